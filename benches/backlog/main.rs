@@ -2,27 +2,14 @@
 //!
 //! `benches/README.md` describes the steps and the method.
 
-#[allow(dead_code, reason = "shared with the tests")]
-#[path = "../../tests/support/backlog/calls.rs"]
-mod calls;
-#[allow(dead_code, reason = "shared with the tests")]
-#[path = "../../tests/support/cluster/mod.rs"]
-mod cluster;
-#[path = "../../tests/support/backlog/jobs.rs"]
-mod jobs;
-#[allow(dead_code, reason = "shared with the tests")]
-#[path = "../../tests/support/backlog/ledger.rs"]
-mod ledger;
 mod options;
-#[path = "../../tests/support/backlog/site.rs"]
-mod site;
 mod steps;
+#[path = "../support/mod.rs"]
+mod support;
 
 use std::process::ExitCode;
 
 use clap::Parser;
-use tokio::signal::unix::{SignalKind, signal};
-use tokio::task::{LocalSet, spawn_local};
 
 use crate::options::Options;
 
@@ -48,15 +35,9 @@ async fn main() -> ExitCode {
         eprintln!("error: {why}");
         return ExitCode::from(2);
     }
-    let [mut interrupt, mut terminate] =
-        [SignalKind::interrupt(), SignalKind::terminate()].map(|kind| signal(kind).unwrap());
-    // The steps are a task, so that the replicas and their data are removed after a panic or a signal too.
-    let run = async {
-        tokio::select! {
-            ended = spawn_local(steps::run(options)) => ended.is_ok(),
-            _ = interrupt.recv() => false,
-            _ = terminate.recv() => false,
-        }
+    let steps = async {
+        steps::run(options).await;
+        true
     };
-    if LocalSet::new().run_until(run).await { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    support::run_and_clean_up(steps).await
 }

@@ -3,9 +3,9 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
-use crate::jobs::{Fails, Jobs, NONE_FAILS};
 use crate::options::Options;
-use crate::site::{Site, bytes_in, until};
+use crate::support::backlog::jobs::{Fails, Jobs, NONE_FAILS};
+use crate::support::backlog::site::{Site, bytes_in, until};
 
 /// The length of a body.
 const JOB: usize = 20_000;

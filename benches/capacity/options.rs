@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use bytesize::ByteSize;
 use clap::{Parser, ValueEnum, value_parser};
 
-use crate::capacity::kinds::Kind;
-use crate::capacity::plan::{Plan, Step};
+use crate::support::capacity::kinds::Kind;
+use crate::support::capacity::plan::{Plan, Step};
 
 /// Fill three replicas with jobs of 600 bytes, operate them, and let every job fail; see benches/README.md
 #[derive(Parser)]

@@ -6,21 +6,23 @@ use std::time::{Duration, SystemTime};
 use ftqueue::testing::proto::{NewItem, Policy, SetQueueRequest};
 use tokio::task::JoinSet;
 
-use crate::compare::{Load, compare, percentiles};
+use crate::compare::{Cycle, compare};
 use crate::options::Options;
-use crate::site::{BATCH, Caller, QUEUE, Site, leases, plain_item, seconds};
+use crate::rig::{BATCH, Caller, Rig, leases, name_of, plain_item};
+use crate::support::backlog::calls::seconds;
+use crate::support::figures::Figures;
 
 /// Jobs without options, at this tree's server and at another.
 pub(crate) async fn plain(options: &Options, other: &Path) {
-    let start = async || [Site::start(None).await, Site::start(Some(other)).await];
-    let sites = start().await;
-    let batches = Load { clients: 12, batch: BATCH, ..Load::SINGLE };
-    for (what, load) in [("single plain jobs", Load::SINGLE), ("plain jobs in batches", batches)] {
-        let sides = sites.each_ref().map(|site| (site, load));
+    let start = async || [Rig::start(None).await, Rig::start(Some(other)).await];
+    let rigs = start().await;
+    let batches = Cycle { clients: 12, batch: BATCH, ..Cycle::SINGLE };
+    for (what, load) in [("single plain jobs", Cycle::SINGLE), ("plain jobs in batches", batches)] {
+        let sides = rigs.each_ref().map(|rig| (rig, load));
         compare(options, &format!("{what}, against --other"), "0.95 or more", sides).await;
     }
     // A faster server would hold more of the log.
-    drop(sites);
+    drop(rigs);
     let ([own, other], items) = (start().await, items(options));
     let print = async |what: &str| {
         let (own, other) = tokio::join!(own.memory(), other.memory());
@@ -29,40 +31,40 @@ pub(crate) async fn plain(options: &Options, other: &Path) {
             "memory with {what}, against --other: ratio {ratio:.2}, target 1.05 or less; {own:.0} against {other:.0} MB"
         );
     };
-    for site in [&own, &other] {
-        site.fill(items, |_| plain_item()).await;
+    for rig in [&own, &other] {
+        rig.fill(items, |_| plain_item()).await;
     }
     print(&format!("{items} plain items")).await;
-    for site in [&own, &other] {
-        site.take(items / 10, false).await;
+    for rig in [&own, &other] {
+        rig.take(items / 10, false).await;
     }
     print("a tenth of them leased").await;
 }
 
 /// Two calls for a job against three.
 pub(crate) async fn riding(options: &Options) {
-    let site = Site::start(None).await;
-    let sides = [(&site, Load { rides: true, ..Load::SINGLE }), (&site, Load::SINGLE)];
+    let rig = Rig::start(None).await;
+    let sides = [(&rig, Cycle { rides: true, ..Cycle::SINGLE }), (&rig, Cycle::SINGLE)];
     compare(options, "single jobs with riding acks, against without", "1.25 or more", sides).await;
 }
 
 /// The SQS port against gRPC, at the same replicas.
 pub(crate) async fn sqs(options: &Options) {
-    let site = Site::start(None).await;
-    let sides = [(&site, Load { sqs: Some("standard"), ..Load::SINGLE }), (&site, Load::SINGLE)];
+    let rig = Rig::start(None).await;
+    let sides = [(&rig, Cycle { sqs: Some("standard"), ..Cycle::SINGLE }), (&rig, Cycle::SINGLE)];
     compare(options, "single jobs through SQS, against gRPC", "0.5 or more", sides).await;
-    let batches = Load { batch: 10, ..Load::SINGLE };
-    let sides = [(&site, Load { sqs: Some("ordered.fifo"), ..batches }), (&site, batches)];
+    let batches = Cycle { batch: 10, ..Cycle::SINGLE };
+    let sides = [(&rig, Cycle { sqs: Some("ordered.fifo"), ..batches }), (&rig, batches)];
     let what = "one FIFO queue in batches of 10, against plain batches through gRPC";
     compare(options, what, "3,000 jobs a second", sides).await;
 }
 
 /// Plain jobs in a queue of delayed items, and how late further ones are handed out.
 pub(crate) async fn delayed(options: &Options) {
-    let sites = pair().await;
-    sites[0].fill(items(options), delayed_item).await;
-    beside(options, "delayed items", &sites, Load::SINGLE).await;
-    lateness(&sites[0]).await;
+    let rigs = pair().await;
+    rigs[0].fill(items(options), delayed_item).await;
+    beside(options, "delayed items", &rigs, Cycle::SINGLE).await;
+    lateness(&rigs[0]).await;
 }
 
 /// Due between an hour and a day from now, in no order.
@@ -72,52 +74,52 @@ fn delayed_item(number: usize) -> NewItem {
 
 /// Jobs with groups, in a queue of groups that each have a leased item and one that waits behind it.
 pub(crate) async fn groups(options: &Options) {
-    let (sites, groups) = (pair().await, items(options));
+    let (rigs, groups) = (pair().await, items(options));
     let item = |number| NewItem { group: format!("group-{number}"), ..plain_item() };
-    sites[0].fill(groups, item).await;
-    sites[0].take(groups, false).await;
-    sites[0].fill(groups, item).await;
+    rigs[0].fill(groups, item).await;
+    rigs[0].take(groups, false).await;
+    rigs[0].fill(groups, item).await;
     let item = |caller: &Caller| NewItem { group: caller.name.clone(), ..plain_item() };
-    beside(options, "blocked groups", &sites, Load { item, ..Load::SINGLE }).await;
+    beside(options, "blocked groups", &rigs, Cycle { item, ..Cycle::SINGLE }).await;
 }
 
 /// Jobs with new keys, in a queue that keeps those of jobs that are done.
 pub(crate) async fn keys(options: &Options) {
-    let (sites, keys) = (pair().await, items(options));
-    for site in &sites {
+    let (rigs, keys) = (pair().await, items(options));
+    for rig in &rigs {
         let policy = Some(Policy { keep_keys: seconds(86_400), ..Policy::default() });
-        let set = SetQueueRequest { queue: QUEUE.to_owned(), policy, ..Default::default() };
-        site.caller().service.set_queue(set).await.unwrap();
+        let set = SetQueueRequest { queue: name_of(0), policy, ..Default::default() };
+        rig.service().await.set_queue(set).await.unwrap();
     }
-    sites[0].fill(keys, |number| NewItem { key: format!("key-{number}"), ..plain_item() }).await;
-    sites[0].take(keys, true).await;
-    let load = Load {
+    rigs[0].fill(keys, |number| NewItem { key: format!("key-{number}"), ..plain_item() }).await;
+    rigs[0].take(keys, true).await;
+    let load = Cycle {
         item: |caller| NewItem {
-            key: format!("key-{}-{}", caller.requests, caller.name),
+            key: format!("key-{}-{}", caller.pushes, caller.name),
             ..plain_item()
         },
-        ..Load::SINGLE
+        ..Cycle::SINGLE
     };
-    beside(options, "kept keys", &sites, load).await;
+    beside(options, "kept keys", &rigs, load).await;
 }
 
 /// One to fill, and one that stays empty.
-async fn pair() -> [Site; 2] {
-    [Site::start(None).await, Site::start(None).await]
+async fn pair() -> [Rig; 2] {
+    [Rig::start(None).await, Rig::start(None).await]
 }
 
 fn items(options: &Options) -> usize {
     (options.items as usize).next_multiple_of(BATCH)
 }
 
-async fn beside(options: &Options, what: &str, sites: &[Site; 2], load: Load) {
-    let memory = sites[0].memory().await;
+async fn beside(options: &Options, what: &str, rigs: &[Rig; 2], load: Cycle) {
+    let memory = rigs[0].memory().await;
     let what = format!("jobs beside {} {what} ({memory:.0} MB), against none", items(options));
-    compare(options, &what, "above 0.80", sites.each_ref().map(|site| (site, load))).await;
+    compare(options, &what, "above 0.80", rigs.each_ref().map(|rig| (rig, load))).await;
 }
 
 /// Items are due 17 ms apart, and workers wait for them at all replicas.
-async fn lateness(site: &Site) {
+async fn lateness(rig: &Rig) {
     const WORKERS: u32 = 12;
     const EACH: u32 = 25;
     let first = SystemTime::now() + Duration::from_secs(1);
@@ -126,11 +128,11 @@ async fn lateness(site: &Site) {
         .map(|number| NewItem { due_time: due(number), ..plain_item() })
         .collect();
     for batch in items.chunks(BATCH) {
-        site.caller().push(batch.to_vec()).await;
+        rig.caller().push(batch.to_vec()).await;
     }
     let mut workers = JoinSet::new();
     for _ in 0..WORKERS {
-        let mut caller = site.caller();
+        let mut caller = rig.caller();
         workers.spawn(async move {
             let mut late = Vec::new();
             for _ in 0..EACH {
@@ -142,8 +144,6 @@ async fn lateness(site: &Site) {
             late
         });
     }
-    let [median, p99, most] = percentiles(workers.join_all().await.concat(), [50, 99, 100]);
-    println!(
-        "lateness of delayed items beside these: median {median:.0} ms, p99 {p99:.0} ms, longest {most:.0} ms, target 200 ms or less"
-    );
+    let late = Figures(workers.join_all().await.concat()).spread();
+    println!("lateness of delayed items beside these: {late}, target 200 ms or less");
 }

@@ -1,13 +1,13 @@
-//! What options of items and riding acks cost or gain, as ratios. benches/README.md has the method.
+//! What options of items and riding acks cost or gain, and what growth costs. benches/README.md has the method.
 
 mod cases;
-#[allow(dead_code, reason = "shared with the tests")]
-#[path = "../../tests/support/cluster/mod.rs"]
-mod cluster;
 mod compare;
+mod growth;
 mod options;
-mod site;
+mod rig;
 mod sqs;
+#[path = "../support/mod.rs"]
+mod support;
 
 use std::sync::atomic::Ordering;
 use std::time::Instant;
@@ -29,8 +29,12 @@ async fn main() {
             (Case::Groups, _) => cases::groups(&options).await,
             (Case::Keys, _) => cases::keys(&options).await,
             (Case::Sqs, _) => cases::sqs(&options).await,
+            (Case::Items, _) => growth::items().await,
+            (Case::Queues, _) => growth::queues().await,
+            (Case::Leases, _) => growth::leases().await,
+            (Case::Parked, _) => growth::parked().await,
         }
     }
-    let repeated = site::REPEATED.load(Ordering::Relaxed);
+    let repeated = support::backlog::calls::REPEATED.load(Ordering::Relaxed);
     println!("the run took {:.0?}; {repeated} calls were refused and repeated", begun.elapsed());
 }

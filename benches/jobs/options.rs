@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Parser, ValueEnum};
 
-/// Measures what options of items and riding acks cost or gain.
+/// Measures what options of items and riding acks cost or gain, and what growth costs.
 #[derive(Parser)]
 pub(crate) struct Options {
     /// What to measure; by default all, but `plain` only with --other
@@ -15,7 +15,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "PROGRAM")]
     pub(crate) other: Option<PathBuf>,
 
-    /// How many items, groups or keys a queue holds
+    /// How many items, groups or keys a queue holds in a comparison
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1_000..))]
     pub(crate) items: u32,
 
@@ -40,4 +40,8 @@ pub(crate) enum Case {
     Groups,
     Keys,
     Sqs,
+    Items,
+    Queues,
+    Leases,
+    Parked,
 }

@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio::time::sleep;
 
-use crate::cluster::LIMIT;
-use crate::site::REPEATED;
+use crate::support::backlog::calls::REPEATED;
+use crate::support::cluster::LIMIT;
 
 /// Without `--callers`, only the presence of a signature is checked.
 const AUTHORIZATION: &str = "AWS4-HMAC-SHA256 Credential=bench/20260101/us-east-1/sqs/aws4_request, SignedHeaders=host, Signature=0";

@@ -10,7 +10,7 @@ use ftqueue::testing::proto::{
     SetQueueRequest,
 };
 use tonic::transport::Channel;
-use tonic::{Code, Request, Response, Status};
+use tonic::{Request, Response, Status};
 use tonic_types::StatusExt;
 
 use crate::cluster::Cluster;
@@ -18,6 +18,7 @@ use crate::error::Result;
 use crate::ledger::Ledger;
 use crate::load::{BATCH, CONNECTIONS, Load, Mix, Queue, unique_name};
 use crate::network::NODES;
+use crate::support::backlog::calls::is_transient;
 
 /// Long enough that a slow cluster shows as a low rate, and not as retries.
 const PUSH_DEADLINE: Duration = Duration::from_secs(30);
@@ -187,10 +188,4 @@ impl Queue for FtQueue {
 
 pub(crate) fn is_overloaded(status: &Status) -> bool {
     status.get_details_error_info().is_some_and(|info| info.reason == "OVERLOADED")
-}
-
-/// An error with a source is the connection's, and not an answer.
-fn is_transient(status: &Status) -> bool {
-    matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled)
-        || std::error::Error::source(status).is_some()
 }

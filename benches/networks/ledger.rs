@@ -2,19 +2,10 @@
 
 use std::cell::{Cell, RefCell};
 use std::ops::Range;
-use std::sync::LazyLock;
 use std::time::Instant;
 
-use ring::rand::{SecureRandom, SystemRandom};
-
 use crate::error::Result;
-
-/// A body is its job's number, then a slice of these bytes. So checking all of it takes one comparison.
-static RANDOM: LazyLock<Vec<u8>> = LazyLock::new(|| {
-    let mut bytes = vec![0; 2 << 20];
-    SystemRandom::new().fill(&mut bytes).expect("the system has random bytes");
-    bytes
-});
+use crate::support::backlog::ledger::Bodies;
 
 /// What the producer knows of a push.
 #[derive(Clone, Copy, PartialEq)]
@@ -33,8 +24,7 @@ struct Job {
 }
 
 pub(crate) struct Ledger {
-    /// The length of each body: 8 bytes to 1 MiB.
-    size: usize,
+    bodies: Bodies,
     jobs: RefCell<Vec<Job>>,
     /// How many jobs are confirmed and not finished.
     pub(crate) backlog: Cell<usize>,
@@ -44,9 +34,9 @@ pub(crate) struct Ledger {
 
 impl Ledger {
     pub(crate) fn new(size: usize) -> Self {
-        LazyLock::force(&RANDOM);
+        let bodies = Bodies::of_size(size);
         let (jobs, backlog, finished) = Default::default();
-        Self { size, jobs, backlog, finished, last_finish: Cell::new(Instant::now()) }
+        Self { bodies, jobs, backlog, finished, last_finish: Cell::new(Instant::now()) }
     }
 
     pub(crate) fn issued(&self) -> usize {
@@ -63,11 +53,7 @@ impl Ledger {
     }
 
     pub(crate) fn body(&self, job: usize) -> Vec<u8> {
-        [&(job as u64).to_le_bytes(), self.random_part(job)].concat()
-    }
-
-    fn random_part(&self, job: usize) -> &[u8] {
-        &RANDOM[job * 7_919 % (RANDOM.len() / 2)..][..self.size - 8]
+        self.bodies.of(job)
     }
 
     pub(crate) fn pushed(&self, jobs: Range<usize>, outcome: Outcome) {
@@ -82,11 +68,7 @@ impl Ledger {
 
     /// Checks every byte of a received body, notes its arrival, and returns its job.
     pub(crate) fn identify(&self, body: &[u8]) -> Result<usize> {
-        let (number, rest) = body.split_first_chunk().ok_or("a body is too short")?;
-        let job = u64::from_le_bytes(*number) as usize;
-        if job >= self.issued() || rest != self.random_part(job) {
-            return Err(format!("job {job} has a body that was never pushed").into());
-        }
+        let job = self.bodies.identify(body, self.issued())?;
         self.jobs.borrow_mut()[job].arrival.get_or_insert_with(Instant::now);
         Ok(job)
     }

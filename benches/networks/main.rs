@@ -3,10 +3,8 @@
 //! `benches/README.md` describes the scenarios and the method.
 
 mod bulk;
-mod calls;
 mod cluster;
 mod error;
-mod figures;
 mod grpc;
 mod isolation;
 mod ledger;
@@ -19,6 +17,8 @@ mod options;
 mod process;
 mod rabbitmq;
 mod scenarios;
+#[path = "../support/mod.rs"]
+mod support;
 mod wait;
 
 use std::process::ExitCode;

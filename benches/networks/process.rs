@@ -2,16 +2,17 @@
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::error::Result;
+use crate::support::process::{Owned, memory};
 use crate::wait::wait_for;
 
 /// A process that is killed when it is dropped.
 pub(crate) struct Process {
-    child: Child,
+    child: Owned,
     log: PathBuf,
 }
 
@@ -21,7 +22,7 @@ impl Process {
         let file = File::options().create(true).append(true).open(log)?;
         let child = command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file).spawn();
         let child = child.map_err(|error| format!("{:?}: {error}", command.get_program()))?;
-        Ok(Self { child, log: log.to_owned() })
+        Ok(Self { child: Owned(child), log: log.to_owned() })
     }
 
     pub(crate) fn id(&self) -> u32 {
@@ -47,13 +48,6 @@ impl Process {
         self.signal(signal)?;
         wait_for("a process to stop", 30, async || Ok(self.child.try_wait()?.is_some())).await?;
         if self.child.wait()?.success() { Ok(()) } else { self.check() }
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        self.child.kill().ok();
-        self.child.wait().ok();
     }
 }
 
@@ -94,7 +88,5 @@ impl Usage {
 
 /// The most memory that a process has had, in MB.
 pub(crate) fn peak_memory(id: u32) -> Result<u64> {
-    let status = fs::read_to_string(format!("/proc/{id}/status"))?;
-    let figure = status.split_whitespace().skip_while(|word| *word != "VmHWM:").nth(1);
-    Ok(figure.ok_or("a process has ended")?.parse::<u64>()? * 1_024 / 1_000_000)
+    Ok(memory(id, "VmHWM").ok_or("a process has ended")? / 1_000_000)
 }

@@ -3,8 +3,7 @@
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Write as _};
-use std::path::PathBuf;
-use std::process::{Child, Stdio};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use ftqueue::testing::proto::QCreateRequest;
@@ -15,6 +14,8 @@ use tonic_health::pb::health_check_response::ServingStatus;
 
 use super::calls::{Call, Calls};
 use super::cluster::{Cluster, LIMIT, ftqueue};
+use super::process::Owned;
+use super::tool::{Ran, run};
 
 /// How many new calls a replica answers before it is said to go on: more than it can have had in flight, and more than
 /// there are turns before that of any other member.
@@ -29,7 +30,7 @@ const PLENTY: usize = 1_000_000;
 
 /// A load that goes on until it is told to end.
 pub(crate) struct Load {
-    bench: Child,
+    bench: Owned,
     directory: TempDir,
     file: BufReader<File>,
     endpoints: Vec<String>,
@@ -62,7 +63,7 @@ impl Load {
         bench.args(["bench", "--endpoints", &endpoints.join(","), "--duration", "24h"]);
         bench.args(["--warmup", "0s", "--timeout", "5s", "--queues", "4", "--drain", "--json"]);
         bench.args(["--mix", "push=40,pop=40,top=10,size=10", "--history"]).arg(&history);
-        let bench = bench.args(further).spawn().unwrap();
+        let bench = Owned(bench.args(further).spawn().unwrap());
         let file = BufReader::new(File::open(&history).unwrap());
         let calls = Calls::default();
         Self { bench, directory, file, endpoints, begun: String::new(), calls }
@@ -109,6 +110,11 @@ impl Load {
         since: u64,
         come: impl Fn(&[Call]) -> bool,
     ) {
+        self.wait_for_dyn(what, since, &come).await;
+    }
+
+    /// Not generic, so that it is compiled once.
+    async fn wait_for_dyn(&mut self, what: &str, since: u64, come: &dyn Fn(&[Call]) -> bool) {
         let started = Instant::now();
         let first = self.first_after(since);
         loop {
@@ -120,19 +126,12 @@ impl Load {
             assert!(ended.is_none(), "the load ended: {ended:?}");
             if started.elapsed() > LIMIT {
                 let last: Vec<_> = self.calls.0.iter().rev().take(8).collect();
-                let status = self.status();
+                let status =
+                    run(&["status", "--json", "--endpoints", &self.endpoints.join(",")]).out;
                 panic!("not within {LIMIT:?}: {what}; the last calls: {last:#?}\n{status}");
             }
             tokio::time::sleep(POLL).await;
         }
-    }
-
-    /// What the replicas say of themselves.
-    fn status(&self) -> String {
-        let mut status = ftqueue();
-        status.args(["status", "--json", "--endpoints", &self.endpoints.join(",")]);
-        let output = status.stdout(Stdio::piped()).output().unwrap();
-        String::from_utf8_lossy(&output.stdout).into_owned()
     }
 
     /// From where on calls may be later than a time: they are in the order of their ends.
@@ -175,35 +174,19 @@ impl Load {
         };
         assert!(status.success(), "bench: {status}");
         self.read();
-        self.check();
+        check_history(&self.directory.path().join("history.jsonl"));
         std::mem::take(&mut self.calls)
-    }
-
-    /// What it writes.
-    fn history(&self) -> PathBuf {
-        self.directory.path().join("history.jsonl")
-    }
-
-    fn check(&self) {
-        let mut check = ftqueue();
-        check.arg("check-history").arg(self.history());
-        let output = check.stdout(Stdio::piped()).stderr(Stdio::piped()).output().unwrap();
-        let said = String::from_utf8_lossy(&output.stdout);
-        print!("{said}");
-        if !output.status.success() {
-            let kept = std::env::temp_dir().join(format!("history-{}.jsonl", std::process::id()));
-            std::fs::copy(self.history(), &kept).unwrap();
-            let errors = String::from_utf8_lossy(&output.stderr);
-            panic!("the history, kept as {}, is wrong: {said}{errors}", kept.display());
-        }
     }
 }
 
-impl Drop for Load {
-    fn drop(&mut self) {
-        // It may have ended.
-        self.bench.kill().ok();
-        self.bench.wait().ok();
+/// Checks a history that has all calls of its cluster.
+pub(crate) fn check_history(history: &Path) {
+    let Ran { exit, out, err } = run(&["check-history", history.to_str().unwrap()]);
+    print!("{out}");
+    if exit != 0 {
+        let kept = std::env::temp_dir().join(format!("history-{}.jsonl", std::process::id()));
+        std::fs::copy(history, &kept).unwrap();
+        panic!("the history, kept as {}, is wrong: {out}{err}", kept.display());
     }
 }
 

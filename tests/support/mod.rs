@@ -1,13 +1,15 @@
-//! The harness of the system tests. Benchmarks and examples include the parts that they need with `#[path]`.
+//! The harness of the system tests. The benchmarks include it too, so nothing here may import from `crate`.
 
 pub(crate) mod backlog;
 pub(crate) mod behind;
+pub(crate) mod bystander;
 pub(crate) mod calls;
 pub(crate) mod capacity;
 pub(crate) mod cluster;
 pub(crate) mod dev_cluster;
 pub(crate) mod files;
 pub(crate) mod load;
+pub(crate) mod long_log;
 pub(crate) mod pool;
 pub(crate) mod process;
 #[allow(dead_code, reason = "shared with the simulator, which uses more of it")]

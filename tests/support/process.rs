@@ -1,12 +1,45 @@
 //! Commands as a user's shell runs them: with the tests' environment, except for its settings.
 
 use std::ffi::OsStr;
+use std::ops::{Deref, DerefMut};
 use std::process::{Child, Command, Output, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 
 /// The program that was built with the tests.
 pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_ftqueue");
+
+/// A process that is killed when this is dropped, so also after a panic.
+pub(crate) struct Owned(pub(crate) Child);
+
+impl Deref for Owned {
+    type Target = Child;
+
+    fn deref(&self) -> &Child {
+        &self.0
+    }
+}
+
+impl DerefMut for Owned {
+    fn deref_mut(&mut self) -> &mut Child {
+        &mut self.0
+    }
+}
+
+impl Drop for Owned {
+    fn drop(&mut self) {
+        // It may have ended by itself.
+        self.0.kill().ok();
+        self.0.wait().ok();
+    }
+}
+
+/// A figure of `/proc/ID/status` in bytes, such as `VmRSS`. None once the process has ended.
+pub(crate) fn memory(id: u32, kind: &str) -> Option<u64> {
+    let status = std::fs::read_to_string(format!("/proc/{id}/status")).ok()?;
+    let line = status.lines().find(|line| line.starts_with(kind))?;
+    Some(line.split_whitespace().nth(1)?.parse::<u64>().ok()? << 10)
+}
 
 /// The program with these arguments.
 pub(crate) fn ftqueue(arguments: &[&str]) -> Command {

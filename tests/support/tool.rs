@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use super::cluster::{Cluster, LIMIT, ftqueue};
+use super::process::outcome;
 
 /// How often a wait polls.
 const POLL: Duration = Duration::from_millis(20);
@@ -22,10 +23,13 @@ pub(crate) struct Ran {
 pub(crate) fn run(arguments: &[&str]) -> Ran {
     let mut command = ftqueue();
     command.args(arguments).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let output = command.output().unwrap();
-    let text = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap();
-    let exit = output.status.code().unwrap_or(-1);
-    Ran { exit, out: text(output.stdout), err: text(output.stderr) }
+    let (exit, out, err) = outcome(&command.output().unwrap());
+    Ran { exit, out, err }
+}
+
+/// The arguments in a line without quotes.
+pub(crate) fn words(line: &str) -> Vec<&str> {
+    line.split(' ').collect()
 }
 
 impl Ran {

@@ -1,7 +1,6 @@
 //! Real `ftqueue serve` processes whose datagrams go through a relay that loses, doubles, delays, reorders, corrupts and
 //! repeats them. A load's history is checked each time.
 
-use std::path::Path;
 use std::process::Stdio;
 use std::time::Instant;
 
@@ -12,6 +11,7 @@ use tonic_health::pb::health_check_response::ServingStatus;
 
 use crate::behind::start;
 use crate::cluster::{Cluster, LIMIT, ftqueue};
+use crate::load::check_history;
 use crate::relay::Faults;
 use crate::tool::endpoints;
 
@@ -47,18 +47,9 @@ fn load(cluster: &Cluster, clients: &str, duration: &str) -> f64 {
     let output = bench.stdout(Stdio::piped()).stderr(Stdio::inherit()).output().unwrap();
     assert!(output.status.success(), "bench: {}", output.status);
     let report: Value = serde_json::from_slice(&output.stdout).unwrap();
-    check(&history);
+    check_history(&history);
     assert_eq!(report["errors"], json!({}), "{report}");
     report["ops_per_second"].as_f64().expect("a rate")
-}
-
-/// Checks a history that has all calls of its cluster.
-fn check(history: &Path) {
-    let mut check = ftqueue();
-    check.arg("check-history").arg(history);
-    let output = check.stdout(Stdio::piped()).stderr(Stdio::piped()).output().unwrap();
-    let said = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success(), "{said}{}", String::from_utf8_lossy(&output.stderr));
 }
 
 /// Puts longer and longer loads on the cluster, until calls were answered and enough has happened.

@@ -18,10 +18,7 @@ mod replicas;
 mod secure;
 mod survive;
 
-#[allow(dead_code, reason = "shared with the benchmarks, which use more of it")]
-#[path = "../../benches/support/long_log.rs"]
-mod long_log;
 #[path = "../support/mod.rs"]
 mod support;
 
-use support::{behind, calls, load, pool, random, relay, scenarios, tmpfs, tool};
+use support::{behind, calls, load, long_log, pool, random, relay, scenarios, tmpfs, tool};

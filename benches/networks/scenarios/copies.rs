@@ -4,11 +4,11 @@ use std::time::Instant;
 
 use crate::cluster::Cluster;
 use crate::error::Result;
-use crate::figures::{heading, number, row};
 use crate::grpc::FtQueue;
 use crate::load::{Load, Mix};
 use crate::network::{Network, Zones};
 use crate::options::{Options, Pushes};
+use crate::support::figures::{heading, number, row};
 
 /// The replica that loses its disk.
 const EMPTIED: usize = 2;

@@ -8,7 +8,6 @@ use tokio::time::sleep;
 
 use crate::cluster::Cluster;
 use crate::error::Result;
-use crate::figures::{Figures, heading, row, size};
 use crate::grpc::FtQueue;
 use crate::load::{Load, Mix, Queue};
 use crate::metronome::Metronome;
@@ -16,6 +15,7 @@ use crate::network::{NODES, Network, Zones};
 use crate::options::{Options, Pushes};
 use crate::process::Process;
 use crate::rabbitmq::RabbitMq;
+use crate::support::figures::{Figures, heading, row, size};
 
 /// Jobs a second.
 const RATE: usize = 1_000;

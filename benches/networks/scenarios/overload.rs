@@ -9,12 +9,12 @@ use tokio::time::timeout;
 
 use crate::cluster::Cluster;
 use crate::error::Result;
-use crate::figures::{Figures, heading, row};
 use crate::grpc::{FtQueue, is_overloaded};
 use crate::ledger::Outcome;
 use crate::load::Mix;
 use crate::network::{NODES, Network, Zones};
 use crate::options::{Options, Pushes};
+use crate::support::figures::{Figures, heading, row};
 
 const CONNECTIONS: usize = 16 * NODES;
 /// Twice the deadline that a replica gives a call without one.

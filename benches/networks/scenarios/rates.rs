@@ -7,12 +7,12 @@ use tokio::time::sleep;
 use crate::bulk;
 use crate::cluster::Cluster;
 use crate::error::Result;
-use crate::figures::{Figures, heading, number, row, size};
 use crate::grpc::FtQueue;
 use crate::load::Mix;
 use crate::network::{NODES, Network, Zones};
 use crate::options::{Options, Pushes};
 use crate::process::Usage;
+use crate::support::figures::{Figures, heading, number, row, size};
 
 pub(super) async fn loss(options: &Options, zones: &Zones) -> Result {
     zones.emulate(Network::Lossy);

@@ -4,20 +4,24 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
-use crate::calls::Calls;
 use crate::cluster::Cluster;
 use crate::error::Result;
-use crate::figures::{Figures, heading, row};
 use crate::grpc::FtQueue;
-use crate::load::Mix;
+use crate::load::{CONNECTIONS, Mix};
 use crate::network::{NODES, Network, Zones};
 use crate::options::{Options, Pushes};
+use crate::support::figures::{Figures, heading, row};
+use crate::support::probe::Probe;
 use crate::wait::wait_for;
 
 /// One client at each replica, and full load.
 const CLIENTS: [usize; 2] = [NODES, 64];
 /// For how long after a failure pauses are looked for, at least. A hang is noticed after 300 ms.
 const WATCHED: Duration = Duration::from_millis(600);
+
+async fn probe(cluster: &Cluster<'_>, clients: usize) -> Result<Probe> {
+    Ok(Probe::start(|id| cluster.connect(id), CONNECTIONS, clients).await?)
+}
 
 async fn old_and_new(options: &Options) -> Result<[Cluster<'_>; 2]> {
     let [old, new] =
@@ -32,7 +36,7 @@ pub(super) async fn alone(options: &Options) -> Result {
         let [mut rates, mut medians, mut tails]: [[Figures; 2]; 3] = Default::default();
         // Each version goes first once in a round.
         for version in [0, 1, 1, 0].repeat(options.rounds) {
-            let took = Calls::start(&clusters[version], clients).await?.latencies(time).await;
+            let took = probe(&clusters[version], clients).await?.latencies(time).await;
             rates[version].add(took.0.len() as f64 / time.as_secs_f64());
             medians[version].add(took.median());
             tails[version].add(took.percentile(99.0));
@@ -63,7 +67,7 @@ pub(super) async fn pauses(options: &Options) -> Result {
 
 /// The longest time in which a surviving replica gives no answer, in ms.
 async fn pause(mut cluster: Cluster<'_>, victim: usize, signal: Signal) -> Result<f64> {
-    let calls = Calls::start(&cluster, 4 * NODES).await?;
+    let calls = probe(&cluster, 4 * NODES).await?;
     tokio::time::sleep(WATCHED).await;
     let (survivors, from) = ([1, 2].map(|step| (victim + step) % NODES), Instant::now());
     let victim = cluster.take(victim);
@@ -84,7 +88,7 @@ pub(super) async fn beside_large(options: &Options, zones: &Zones) -> Result {
             let [mut alone, mut beside, mut pushes]: [Figures; 3] = Default::default();
             for _ in 0..options.rounds {
                 let mut large = FtQueue::load(&cluster, mix).await?;
-                let calls = Calls::start(&cluster, clients).await?;
+                let calls = probe(&cluster, clients).await?;
                 alone.add(calls.latencies(time).await.median());
                 large.produce(usize::MAX);
                 beside.add(calls.latencies(time).await.median());

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use crate::cluster::Cluster;
 use crate::error::Result;
-use crate::figures::{Figures, heading, row, size};
 use crate::grpc::FtQueue;
 use crate::load::Mix;
 use crate::network::{NODES, Network, Zones};
 use crate::options::{Options, Pushes};
 use crate::process::Usage;
 use crate::rabbitmq::RabbitMq;
+use crate::support::figures::{Figures, heading, row, size};
 
 const WARM_UP: Duration = Duration::from_millis(500);
 

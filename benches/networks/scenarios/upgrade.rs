@@ -6,12 +6,12 @@ use rustix::process::Signal;
 
 use crate::cluster::Cluster;
 use crate::error::Result;
-use crate::figures::{heading, number, row};
 use crate::grpc::FtQueue;
 use crate::load::{Load, Mix};
 use crate::network::{NODES, Network};
 use crate::options::{Options, Pushes};
 use crate::process::{Process, output};
+use crate::support::figures::{heading, number, row};
 use crate::wait::wait_for;
 
 pub(super) async fn measure(options: &Options) -> Result {

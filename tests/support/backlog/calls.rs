@@ -6,13 +6,16 @@ use std::time::{Duration, Instant};
 
 use ftqueue::testing::proto::RequestName;
 use ftqueue::testing::proto::queues_client::QueuesClient;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 use tonic_types::StatusExt as _;
 
-use crate::cluster::{LIMIT, Replica};
+use super::super::cluster::{LIMIT, Replica};
 
 pub(crate) type Service = QueuesClient<Channel>;
+
+/// How many calls of this process were made again. They disturb a benchmark's figures.
+pub(crate) static REPEATED: AtomicUsize = AtomicUsize::new(0);
 
 /// A call that the cluster has no room for.
 #[derive(Debug)]
@@ -34,10 +37,7 @@ pub(crate) struct Calls {
 
 impl Calls {
     pub(crate) fn at<'a>(replicas: impl IntoIterator<Item = &'a Replica>) -> Self {
-        let connect = |replica: &Replica| {
-            let endpoint = Endpoint::from_shared(format!("http://{}", replica.grpc)).unwrap();
-            QueuesClient::new(endpoint.connect_lazy())
-        };
+        let connect = |replica: &Replica| QueuesClient::new(replica.endpoint().connect_lazy());
         let services = replicas.into_iter().map(connect).collect();
         Self { services, next: Arc::default(), idle: Arc::default() }
     }
@@ -56,30 +56,17 @@ impl Calls {
         &self,
         call: impl Fn(Service) -> F,
     ) -> Result<(T, bool), Refusal> {
-        let (begun, mut refusals, mut is_in_doubt) = (Instant::now(), 0, false);
+        let replicas = self.services.len();
+        let mut tries =
+            Tries { begun: Instant::now(), refusals_left: replicas, is_in_doubt: false };
         let mut turn = self.next.fetch_add(1, Ordering::Relaxed);
         loop {
-            let status = match call(self.services[turn % self.services.len()].clone()).await {
-                Ok(answer) => return Ok((answer.into_inner(), is_in_doubt)),
+            let status = match call(self.services[turn % replicas].clone()).await {
+                Ok(answer) => return Ok((answer.into_inner(), tries.is_in_doubt)),
                 Err(status) => status,
             };
-            let info = status.get_details_error_info().map(|it| (it.reason, it.metadata));
-            let (reason, metadata) = info.unwrap_or_default();
-            match reason.as_str() {
-                "ITEMS_FULL" | "QUEUES_FULL" | "STORAGE_FULL" => refusals += 1,
-                "OVERLOADED" => {}
-                _ => {
-                    assert!(is_transient(&status), "a call failed: {status:?}");
-                    is_in_doubt |= metadata.get("outcome").is_none_or(|it| it != "not_executed");
-                }
-            }
-            if refusals == self.services.len() {
-                let message = status.message().to_owned();
-                return Err(Refusal { reason, message, is_in_doubt });
-            }
-            assert!(begun.elapsed() < LIMIT, "a call fails again and again: {status:?}");
+            tries.failed(status).await?;
             turn += 1;
-            tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
 
@@ -100,6 +87,41 @@ impl Calls {
     }
 }
 
+/// The failures of one call. It is not generic, so that it is compiled once.
+struct Tries {
+    begun: Instant,
+    refusals_left: usize,
+    is_in_doubt: bool,
+}
+
+impl Tries {
+    /// Returns when the call can be tried again.
+    async fn failed(&mut self, status: Status) -> Result<(), Refusal> {
+        let info = status.get_details_error_info().map(|it| (it.reason, it.metadata));
+        let (reason, metadata) = info.unwrap_or_default();
+        match reason.as_str() {
+            "ITEMS_FULL" | "QUEUES_FULL" | "STORAGE_FULL" => self.refusals_left -= 1,
+            "OVERLOADED" => {}
+            _ => {
+                assert!(is_transient(&status), "a call failed: {status:?}");
+                self.is_in_doubt |= metadata.get("outcome").is_none_or(|it| it != "not_executed");
+            }
+        }
+        if self.refusals_left == 0 {
+            let message = status.message().to_owned();
+            return Err(Refusal { reason, message, is_in_doubt: self.is_in_doubt });
+        }
+        assert!(self.begun.elapsed() < LIMIT, "a call fails again and again: {status:?}");
+        REPEATED.fetch_add(1, Ordering::Relaxed);
+        tokio::time::sleep(Duration::from_millis(10)).await;
+        Ok(())
+    }
+}
+
+pub(crate) fn seconds(seconds: i64) -> Option<prost_types::Duration> {
+    Some(prost_types::Duration { seconds, nanos: 0 })
+}
+
 fn new_client() -> RequestName {
     static CLIENTS: AtomicUsize = AtomicUsize::new(0);
     RequestName {
@@ -109,7 +131,7 @@ fn new_client() -> RequestName {
 }
 
 /// An error with a source is the connection's, and not an answer.
-fn is_transient(status: &Status) -> bool {
+pub(crate) fn is_transient(status: &Status) -> bool {
     matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled)
         || std::error::Error::source(status).is_some()
 }

@@ -13,9 +13,9 @@ use ftqueue::testing::proto::{
 use prost_types::Duration;
 use tokio::task::JoinSet;
 
+use super::super::cluster::LIMIT;
 use super::calls::{Calls, Refusal};
 use super::ledger::{Fate, Ledger};
-use crate::cluster::LIMIT;
 
 /// So long that no job comes again because its worker was slow.
 pub(crate) const LEASE: Duration = Duration { seconds: 3_600, nanos: 0 };

@@ -3,16 +3,40 @@
 use std::ops::Range;
 use std::sync::LazyLock;
 
-/// A body is its job's number, then a slice of these bytes. So making it is one copy, and checking it one comparison.
+use super::super::random::Random;
+
 static NOISE: LazyLock<Vec<u8>> = LazyLock::new(|| {
-    let next = |state: &u64| {
-        let state = state ^ (state << 13);
-        let state = state ^ (state >> 7);
-        Some(state ^ (state << 17))
-    };
-    let words = std::iter::successors(Some(0x9e37_79b9_7f4a_7c15), next);
-    words.take(1 << 17).flat_map(u64::to_le_bytes).collect()
+    let mut random = Random::new(0);
+    (0..1 << 18).flat_map(|_| random.next().to_le_bytes()).collect()
 });
+
+/// A body is its job's number, then a slice of noise. So making it is one copy, and checking it one comparison.
+pub(crate) struct Bodies(usize);
+
+impl Bodies {
+    /// Bodies of 8 bytes to 1 MiB.
+    pub(crate) fn of_size(size: usize) -> Self {
+        // Before any clock runs.
+        LazyLock::force(&NOISE);
+        Self(size)
+    }
+
+    pub(crate) fn of(&self, job: usize) -> Vec<u8> {
+        [&(job as u64).to_le_bytes(), self.noise(job)].concat()
+    }
+
+    /// Compares every byte of a body, and returns its job, which is one of the first `issued`.
+    pub(crate) fn identify(&self, body: &[u8], issued: usize) -> Result<usize, String> {
+        let (number, rest) = body.split_first_chunk().ok_or("a body was cut short")?;
+        let job = u64::from_le_bytes(*number) as usize;
+        let is_whole = job < issued && rest == self.noise(job);
+        if is_whole { Ok(job) } else { Err(format!("job {job} was changed")) }
+    }
+
+    fn noise(&self, job: usize) -> &'static [u8] {
+        &NOISE[job * 7_919 % (NOISE.len() / 2)..][..self.0 - 8]
+    }
+}
 
 /// Where a job is, as far as its producer and its worker know.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -27,14 +51,13 @@ pub(crate) enum Fate {
 }
 
 pub(crate) struct Ledger {
-    /// The length of each body: 8 bytes to 512 KiB.
-    size: usize,
+    bodies: Bodies,
     fates: Vec<Fate>,
 }
 
 impl Ledger {
     pub(crate) fn new(size: usize) -> Self {
-        Self { size, fates: Vec::new() }
+        Self { bodies: Bodies::of_size(size), fates: Vec::new() }
     }
 
     /// The numbers of so many new jobs.
@@ -45,11 +68,7 @@ impl Ledger {
     }
 
     pub(crate) fn body(&self, job: usize) -> Vec<u8> {
-        [&(job as u64).to_le_bytes(), self.noise(job)].concat()
-    }
-
-    fn noise(&self, job: usize) -> &'static [u8] {
-        &NOISE[job * 7_919 % (NOISE.len() / 2)..][..self.size - 8]
+        self.bodies.of(job)
     }
 
     /// Notes the answer to a push. A worker can be faster than that answer.
@@ -64,10 +83,7 @@ impl Ledger {
 
     /// Compares every byte of a body, and returns its job.
     pub(crate) fn identify(&self, body: &[u8]) -> usize {
-        let (number, rest) = body.split_first_chunk().expect("a body was cut short");
-        let job = u64::from_le_bytes(*number) as usize;
-        assert!(job < self.fates.len() && rest == self.noise(job), "job {job} was changed");
-        job
+        self.bodies.identify(body, self.fates.len()).unwrap()
     }
 
     /// The same for a body that a worker got, which must not have come before.

@@ -9,8 +9,9 @@ use std::time::{Duration, Instant};
 
 use tonic_health::pb::health_check_response::ServingStatus;
 
+use super::super::cluster::{Cluster, LIMIT, bare_command, ftqueue};
+use super::super::process::{Owned, memory};
 use super::calls::Calls;
-use crate::cluster::{Cluster, LIMIT, bare_command, ftqueue};
 
 const POLL: Duration = Duration::from_millis(20);
 
@@ -141,20 +142,10 @@ impl Site {
 
 /// Runs a command that must succeed. Returns its peak resident memory, as last seen before its end.
 pub(crate) async fn run(mut command: Command) -> u64 {
-    /// Does not outlive a run that is interrupted.
-    struct Running(std::process::Child);
-    impl Drop for Running {
-        fn drop(&mut self) {
-            self.0.kill().ok();
-            self.0.wait().ok();
-        }
-    }
-    let Running(child) = &mut Running(command.stderr(Stdio::piped()).spawn().unwrap());
+    let mut child = Owned(command.stderr(Stdio::piped()).spawn().unwrap());
     let mut peak = 0;
     loop {
-        let status = fs::read_to_string(format!("/proc/{}/status", child.id())).unwrap();
-        let figure = status.split_whitespace().skip_while(|word| *word != "VmHWM:").nth(1);
-        peak = figure.map_or(peak, |kibibytes| kibibytes.parse::<u64>().unwrap() << 10);
+        peak = memory(child.id(), "VmHWM").unwrap_or(peak);
         if let Some(ended) = child.try_wait().unwrap() {
             let mut errors = String::new();
             child.stderr.take().unwrap().read_to_string(&mut errors).unwrap();

@@ -17,7 +17,7 @@ const AGAINST_OLD: f64 = 0.95;
 const NO_JOURNAL: (&str, &str) = ("FTQUEUE_JOURNAL_KEEP", "0s");
 
 /// How jobs travel.
-struct Load {
+struct Travel {
     name: &'static str,
     batch: usize,
     /// How many producers there are, and how many workers.
@@ -28,12 +28,12 @@ struct Load {
     with_journal: f64,
 }
 
-const LOADS: [Load; 2] = [
-    Load { name: "single", batch: 1, clients: 32, round: 10_000, with_journal: 0.95 },
-    Load { name: "batches", batch: 100, clients: 6, round: 100_000, with_journal: 0.85 },
+const LOADS: [Travel; 2] = [
+    Travel { name: "single", batch: 1, clients: 32, round: 10_000, with_journal: 0.95 },
+    Travel { name: "batches", batch: 100, clients: 6, round: 100_000, with_journal: 0.85 },
 ];
 
-impl Load {
+impl Travel {
     fn jobs(&self, site: &Site, queue: &'static str) -> Jobs {
         let mut jobs = Jobs::new(site.calls(), queue, BODY);
         (jobs.batch, jobs.clients) = (self.batch, self.clients);
@@ -67,7 +67,7 @@ pub(super) async fn run(plan: &Plan, report: &mut Report) {
 pub(super) async fn journal(plan: &Plan, report: &mut Report) {
     let on = plan.start(&plan.binary, plan.memory).await;
     let sites = [on, plan.start_with(&plan.binary, plan.memory, &[NO_JOURNAL]).await];
-    let target = |load: &Load| Some(load.with_journal);
+    let target = |load: &Travel| Some(load.with_journal);
     compare_sites(plan, sites, ["journal", "on against off"], target, report).await;
 }
 
@@ -76,7 +76,7 @@ async fn compare_sites(
     plan: &Plan,
     sites: [Site; 2],
     [step, what]: [&str; 2],
-    target: impl Fn(&Load) -> Option<f64>,
+    target: impl Fn(&Travel) -> Option<f64>,
     report: &mut Report,
 ) {
     for load in &LOADS {

@@ -5,8 +5,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use rustix::process::Signal;
-
 use super::super::backlog::jobs::{Jobs, NONE_FAILS};
 use super::super::backlog::site::{Site, until};
 use super::backlog::{push_all, waiting};
@@ -61,8 +59,7 @@ pub(super) async fn run(plan: &Plan, old: &Path) {
 async fn replace(site: &mut Site, index: usize) {
     site.note_peak(index);
     let replica = &mut site.cluster.replicas[index];
-    replica.signal(Signal::TERM);
-    assert_eq!(replica.exit_code().await, Some(0), "r{index} did not stop cleanly");
+    replica.stop().await;
     site.start(index);
     for index in site.cluster.all() {
         site.until_serves(index).await;

@@ -14,7 +14,6 @@ use tonic::transport::Channel;
 use tonic_health::pb::health_check_response::ServingStatus;
 
 pub(crate) use self::ports::free_ports;
-#[allow(unused_imports, reason = "not every benchmark runs commands")]
 pub(crate) use self::program::{bare_command, ftqueue};
 use self::replica::POLL;
 pub(crate) use self::replica::{LIMIT, Replica};
@@ -38,10 +37,32 @@ impl Cluster {
 
     /// The same, with settings by environment variables.
     pub(crate) async fn start_with(size: usize, settings: &[(&str, &str)]) -> Self {
+        Self::start_by(size, &mut |cluster| cluster.start_all_with(settings)).await
+    }
+
+    /// The same, where `variable` gives each replica a further address to listen on. Returns those too.
+    pub(crate) async fn start_listening(
+        size: usize,
+        variable: &str,
+        settings: &[(&str, &str)],
+    ) -> (Self, Vec<String>) {
+        let mut addresses = Vec::new();
+        let mut start = |cluster: &mut Self| {
+            addresses = free_ports(size).iter().map(|port| format!("127.0.0.1:{port}")).collect();
+            for (replica, address) in cluster.replicas.iter_mut().zip(&addresses) {
+                replica.start_with(&[&[(variable, address.as_str())], settings].concat());
+            }
+        };
+        let cluster = Self::start_by(size, &mut start).await;
+        (cluster, addresses)
+    }
+
+    /// A cluster that serves, whose replicas `start` has started. It can be called again, with a new cluster.
+    pub(crate) async fn start_by(size: usize, start: &mut (dyn FnMut(&mut Self) + Send)) -> Self {
         // Between the choice of a port and its use another program may take it.
         for _ in 0..5 {
             let mut cluster = Self::start_some(size, &[]);
-            cluster.start_all_with(settings);
+            start(&mut cluster);
             if cluster.all_serve().await {
                 return cluster;
             }
@@ -101,6 +122,14 @@ impl Cluster {
         self.replicas.iter().for_each(|replica| replica.signal(Signal::KILL));
         for replica in &mut self.replicas {
             assert_eq!(replica.exit_code().await, None, "it was killed");
+        }
+    }
+
+    /// Ends all processes at once by SIGTERM, and checks that they exit cleanly.
+    pub(crate) async fn stop_all(&mut self) {
+        self.replicas.iter().for_each(|replica| replica.signal(Signal::TERM));
+        for replica in &mut self.replicas {
+            assert_eq!(replica.exit_code().await, Some(0));
         }
     }
 

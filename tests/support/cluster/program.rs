@@ -2,22 +2,13 @@
 
 use std::env;
 use std::ffi::OsStr;
-use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-/// The command under test, without the settings in the tests' own environment.
-pub(crate) fn ftqueue() -> Command {
-    bare_command(program())
-}
+use super::super::process::PROGRAM;
 
-/// The program under test: `FTQUEUE_BINARY`, else the one that was built with the test, else the one of the same build
-/// as the example that asks.
-fn program() -> PathBuf {
-    let built = || match option_env!("CARGO_BIN_EXE_ftqueue") {
-        Some(program) => PathBuf::from(program),
-        None => env::current_exe().unwrap().ancestors().nth(2).unwrap().join("ftqueue"),
-    };
-    env::var_os("FTQUEUE_BINARY").map_or_else(built, PathBuf::from)
+/// `FTQUEUE_BINARY`, or else the program that was built with the tests.
+pub(crate) fn ftqueue() -> Command {
+    bare_command(env::var_os("FTQUEUE_BINARY").unwrap_or_else(|| PROGRAM.into()))
 }
 
 /// Any program, without the settings in the tests' own environment. `FTQ_API_THREADS` gives replicas their `--api-threads`.

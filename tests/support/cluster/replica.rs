@@ -3,7 +3,8 @@
 use std::fs::{self, File};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus};
+use std::pin::Pin;
+use std::process::{Command, ExitStatus};
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
@@ -12,12 +13,16 @@ use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
 
+use super::super::process::{Owned, memory};
 use super::program::{bare_command, ftqueue};
 
 /// The timeout of every wait: far longer than anything takes.
 pub(crate) const LIMIT: Duration = Duration::from_secs(30);
 /// How often a wait polls.
 pub(super) const POLL: Duration = Duration::from_millis(10);
+
+/// Hides the large futures of gRPC, which would otherwise be part of each test's own future.
+type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// One replica, running or not.
 pub(crate) struct Replica {
@@ -29,7 +34,7 @@ pub(crate) struct Replica {
     pub(crate) data: PathBuf,
     /// Where its log is written.
     pub(crate) log_file: PathBuf,
-    process: Option<Child>,
+    process: Option<Owned>,
 }
 
 impl Replica {
@@ -77,7 +82,7 @@ impl Replica {
 
     /// Starts the process by this command, whose log goes where it says.
     pub(crate) fn run(&mut self, mut command: Command) {
-        let process = command.spawn().unwrap();
+        let process = Owned(command.spawn().unwrap());
         assert!(self.process.replace(process).is_none(), "it was running");
     }
 
@@ -93,27 +98,32 @@ impl Replica {
         command
     }
 
+    /// Its address for gRPC, without TLS.
+    pub(crate) fn endpoint(&self) -> Endpoint {
+        Endpoint::from_shared(format!("http://{}", self.grpc)).unwrap()
+    }
+
     /// A connection to it, once it listens.
-    pub(crate) async fn channel(&self) -> Channel {
-        let endpoint = Endpoint::from_shared(format!("http://{}", self.grpc)).unwrap();
-        let started = Instant::now();
-        loop {
-            match endpoint.connect().await {
-                Ok(channel) => return channel,
-                Err(error) => {
-                    assert!(started.elapsed() < LIMIT, "r{} cannot be reached: {error}", self.id);
-                    tokio::time::sleep(POLL).await;
+    pub(crate) fn channel(&self) -> Boxed<'_, Channel> {
+        Box::pin(async {
+            let started = Instant::now();
+            loop {
+                match self.endpoint().connect().await {
+                    Ok(channel) => return channel,
+                    Err(why) => assert!(started.elapsed() < LIMIT, "r{}: {why}", self.id),
                 }
+                tokio::time::sleep(POLL).await;
             }
-        }
+        })
     }
 
     /// What its health service says of a service; none where it does not listen.
-    pub(crate) async fn health(&self, service: &str) -> Option<ServingStatus> {
-        let endpoint = Endpoint::from_shared(format!("http://{}", self.grpc)).unwrap();
-        let mut client = HealthClient::new(endpoint.connect().await.ok()?);
-        let request = HealthCheckRequest { service: service.to_owned() };
-        Some(client.check(request).await.ok()?.into_inner().status())
+    pub(crate) fn health(&self, service: &str) -> Boxed<'static, Option<ServingStatus>> {
+        let (endpoint, request) = (self.endpoint(), HealthCheckRequest { service: service.into() });
+        Box::pin(async move {
+            let mut client = HealthClient::new(endpoint.connect().await.ok()?);
+            Some(client.check(request).await.ok()?.into_inner().status())
+        })
     }
 
     /// Waits until its health service says `expected`.
@@ -137,9 +147,7 @@ impl Replica {
 
     /// Its memory in bytes: `VmRSS` is what it has now, `VmHWM` the most that it had.
     pub(crate) fn memory(&self, kind: &str) -> u64 {
-        let status = fs::read_to_string(format!("/proc/{}/status", self.process_id())).unwrap();
-        let line = status.lines().find(|line| line.starts_with(kind)).expect("it runs");
-        line.split_whitespace().nth(1).unwrap().parse::<u64>().unwrap() << 10
+        memory(self.process_id(), kind).expect("it runs")
     }
 
     /// The processor time that its present threads have used.
@@ -162,6 +170,12 @@ impl Replica {
     pub(crate) async fn kill(&mut self) {
         self.signal(Signal::KILL);
         assert_eq!(self.exit_code().await, None, "it was killed");
+    }
+
+    /// Ends the process by SIGTERM, and checks that it exits cleanly.
+    pub(crate) async fn stop(&mut self) {
+        self.signal(Signal::TERM);
+        assert_eq!(self.exit_code().await, Some(0), "r{} did not stop cleanly", self.id);
     }
 
     /// Its exit status, if it has ended.
@@ -190,11 +204,7 @@ impl Replica {
 
 impl Drop for Replica {
     fn drop(&mut self) {
-        if let Some(mut process) = self.process.take() {
-            // It may have ended by itself.
-            process.kill().ok();
-            process.wait().ok();
-        }
+        self.process = None;
         if std::thread::panicking() {
             eprintln!("--- log of r{}\n{}", self.id, self.log());
         }

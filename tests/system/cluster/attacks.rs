@@ -18,8 +18,9 @@ use tonic_types::StatusExt as _;
 use tower::ServiceExt as _;
 
 use super::raw::{self, begin_call, cancel, empty_call, frame, message};
-use super::victim::{Bystander, answers_a_newcomer, assert_flat, resident, target};
+use super::victim::{answers_a_newcomer, assert_flat, resident, target};
 use crate::cluster::{Cluster, LIMIT};
+use crate::support::bystander::Bystander;
 
 /// A call of `QId`, but for what is said otherwise.
 struct Hostile {

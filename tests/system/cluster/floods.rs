@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::net::{SocketAddr, UdpSocket};
 
 use ftqueue::testing::{ClusterId, ClusterKey, Incarnation, ReplicaId, Sealer};
-use rustix::process::Signal;
 use tonic_health::pb::health_check_response::ServingStatus;
 
-use super::victim::{Bystander, assert_flat, resident};
+use super::victim::{assert_flat, resident};
 use crate::cluster::{Cluster, LIMIT};
+use crate::support::bystander::Bystander;
 
 /// How many rounds; in each, some dozens of datagrams for each replica.
 const ROUNDS: usize = 1_500;
@@ -83,8 +83,7 @@ async fn a_flood_of_datagrams_is_counted_and_dropped() {
     assert_eq!(view(&cluster), first_view);
 
     let replica = &mut cluster.replicas[0];
-    replica.signal(Signal::TERM);
-    assert_eq!(replica.exit_code().await, Some(0));
+    replica.stop().await;
     let counts = counts(&replica.log());
     println!("{counts:?}");
     // The kernel drops what comes too fast; what gets through is counted.

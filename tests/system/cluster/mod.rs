@@ -22,7 +22,7 @@ mod terms;
 mod victim;
 pub(crate) mod work;
 
-// The harness is `crate::cluster` here, as it is in the benchmarks.
+// The tests find the harness's clusters under this module's name.
 pub(crate) use crate::support::cluster::*;
 
 /// The sizes of cluster for which what holds for any size is tested.

@@ -12,6 +12,7 @@ use tonic::{Code, Request};
 use tonic_types::StatusExt as _;
 
 use crate::cluster::Cluster;
+use crate::support::backlog::calls::seconds;
 
 type Client = QueuesClient<Channel>;
 
@@ -41,10 +42,6 @@ async fn push(client: &mut Client, queue: &str, bodies: &[Vec<u8>]) -> Vec<u64> 
         ..Default::default()
     };
     client.push(request).await.unwrap().into_inner().ids
-}
-
-fn seconds(seconds: i64) -> Option<prost_types::Duration> {
-    Some(prost_types::Duration { seconds, nanos: 0 })
 }
 
 fn receive(queue: &str, lease: i64, wait: i64) -> ReceiveRequest {

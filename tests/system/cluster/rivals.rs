@@ -2,17 +2,18 @@
 
 use std::fs::{self, File};
 use std::path::PathBuf;
-use std::process::{Child, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use ftqueue::testing::proto::{QCreateRequest, QPushRequest, QSizeRequest};
 use tempfile::TempDir;
 
 use crate::cluster::{Cluster, LIMIT, free_ports, ftqueue};
+use crate::support::process::Owned;
 
 /// A second replica 0 of a cluster, at another address of this machine.
 struct Second {
-    process: Child,
+    _process: Owned,
     endpoint: String,
     log_file: PathBuf,
     _directory: TempDir,
@@ -33,7 +34,7 @@ impl Second {
             .stdout(Stdio::null())
             .spawn()
             .unwrap();
-        Self { process, endpoint, log_file, _directory: directory }
+        Self { _process: Owned(process), endpoint, log_file, _directory: directory }
     }
 
     fn log(&self) -> String {
@@ -46,14 +47,6 @@ impl Second {
             assert!(started.elapsed() < LIMIT, "it does not say '{what}':\n{}", self.log());
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-    }
-}
-
-impl Drop for Second {
-    fn drop(&mut self) {
-        // It may have ended by itself.
-        self.process.kill().ok();
-        self.process.wait().ok();
     }
 }
 

@@ -55,8 +55,7 @@ async fn a_replica_goes_on_when_its_terminal_is_closed() {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     client.q_create(QCreateRequest { label: 1, request: None }).await.unwrap();
-    replica.signal(Signal::TERM);
-    assert_eq!(replica.exit_code().await, Some(0));
+    replica.stop().await;
 }
 
 /// Calls to replica 0 of three that nobody answers while the other two are paused. They were taken.
@@ -144,8 +143,7 @@ async fn every_start_is_a_new_life() {
 async fn a_damaged_or_foreign_directory_is_refused() {
     let mut cluster = Cluster::start(1).await;
     let replica = &mut cluster.replicas[0];
-    replica.signal(Signal::TERM);
-    assert_eq!(replica.exit_code().await, Some(0));
+    replica.stop().await;
 
     let output = replica.command().args(["--cluster-name", "another"]).output().unwrap();
     assert_eq!(output.status.code(), Some(3));

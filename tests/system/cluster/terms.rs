@@ -8,6 +8,7 @@ use tonic::{Request, Response, Status};
 use tonic_types::StatusExt as _;
 
 use crate::cluster::{Cluster, LIMIT};
+use crate::support::backlog::calls::seconds;
 
 type Client = QueuesClient<Channel>;
 
@@ -31,10 +32,6 @@ macro_rules! call {
 
 fn answer<T>(result: Result<Response<T>, Status>) -> Result<T, String> {
     result.map(Response::into_inner).map_err(|it| it.get_details_error_info().unwrap().reason)
-}
-
-fn seconds(seconds: i64) -> Option<prost_types::Duration> {
-    Some(prost_types::Duration { seconds, nanos: 0 })
 }
 
 /// A push to `q` with an item of each of these groups.

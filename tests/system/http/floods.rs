@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::port::{Port, start};
 use crate::cluster::{Cluster, LIMIT};
-use crate::secure::load::Load;
+use crate::support::bystander::Bystander;
 use crate::tool::{endpoints, run, until};
 
 /// How many callers flood at a time, and how many requests of each kind each sends.
@@ -38,7 +38,8 @@ async fn long_json_and_listings_change_no_view() {
     let items = vec![json!({"text": "\"".repeat(2_000)}); 100];
     ports[0].call("Queues/Push", json!({"queue": "full", "items": items}));
     let flooded = [cluster.replicas[0].grpc.into()];
-    let load = Load::start(Client::new(flooded, ClientOptions::default().timeout(LIMIT)), 1).await;
+    let load =
+        Bystander::pushing(Client::new(flooded, ClientOptions::default().timeout(LIMIT)), 1).await;
     let mut before = Vec::new();
     until("one view", || {
         before = views(&cluster);

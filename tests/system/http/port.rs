@@ -5,7 +5,7 @@ use std::net::TcpStream;
 
 use serde_json::Value;
 
-use crate::cluster::{Cluster, LIMIT, free_ports};
+use crate::cluster::{Cluster, LIMIT};
 
 pub(super) const JSON: &str = "Content-Type: application/json\r\n";
 
@@ -25,15 +25,9 @@ pub(crate) struct Said {
 
 /// A cluster that serves, and its HTTP ports.
 pub(crate) async fn start(size: usize, settings: &[(&str, &str)]) -> (Cluster, Vec<Port>) {
-    let mut cluster = Cluster::start_some(size, &[]);
-    let port =
-        |port| Port { address: format!("127.0.0.1:{port}"), headers: "Host: localhost\r\n".into() };
-    let ports: Vec<_> = free_ports(size).into_iter().map(port).collect();
-    for (replica, port) in cluster.replicas.iter_mut().zip(&ports) {
-        replica.start_with(&[&[("FTQUEUE_HTTP", port.address.as_str())], settings].concat());
-    }
-    assert!(cluster.all_serve().await, "another program has a port");
-    (cluster, ports)
+    let (cluster, addresses) = Cluster::start_listening(size, "FTQUEUE_HTTP", settings).await;
+    let port = |address| Port { address, headers: "Host: localhost\r\n".into() };
+    (cluster, addresses.into_iter().map(port).collect())
 }
 
 impl Port {

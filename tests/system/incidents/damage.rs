@@ -70,7 +70,7 @@ async fn a_replica_starts_with_a_damaged_journal_and_the_others_have_its_events(
     for (round, (harm, apply)) in HARMS.into_iter().enumerate() {
         ok(&cluster, &["send", "q", "before"]);
         journal_of(&cluster, 0).await;
-        stop(&mut cluster, 0).await;
+        cluster.replicas[0].stop().await;
         apply(&folder);
         start(&mut cluster, 0, &[QUICK]).await;
         ok(&cluster, &["send", "q", "after"]);

@@ -17,7 +17,7 @@ async fn a_restart_leaves_no_gap_and_doubles_no_event() {
     // No search writes this one out. Only the stop does.
     client.send("q", ["c"]).await.unwrap();
     for _ in 0..2 {
-        stop(&mut cluster, 0).await;
+        cluster.replicas[0].stop().await;
         start(&mut cluster, 0, &[]).await;
     }
     ok(&cluster, &["send", "q", "d"]);
@@ -91,7 +91,7 @@ async fn bodies_and_headers_are_kept_only_if_a_flag_asks_for_them() {
     let (exit, out, err) = run(&cluster, &["events", "q", "--header", "token=secret"]);
     assert!(exit == 0 && out.is_empty() && err.contains("--journal-bodies"), "{out}{err}");
 
-    stop(&mut cluster, 0).await;
+    cluster.replicas[0].stop().await;
     start(&mut cluster, 0, &[("FTQUEUE_JOURNAL_BODIES", "true")]).await;
     let beginning = "b".repeat(200);
     ok(&cluster, &["send", "q", &format!("{beginning}secret end"), "--header", "shop=7"]);
@@ -109,7 +109,7 @@ async fn a_journal_that_is_turned_off_is_deleted_and_the_command_says_so() {
     let mut cluster = Cluster::start(1).await;
     let folder = cluster.replicas[0].data.join("journal");
     ok(&cluster, &["send", "q", "a"]);
-    stop(&mut cluster, 0).await;
+    cluster.replicas[0].stop().await;
     assert!(folder.exists());
     start(&mut cluster, 0, &[("FTQUEUE_JOURNAL_KEEP", "0s")]).await;
     crate::tool::until("the folder is gone", || !folder.exists()).await;
@@ -120,7 +120,7 @@ async fn a_journal_that_is_turned_off_is_deleted_and_the_command_says_so() {
     let (exit, out, err) = run(&cluster, &["events", "q"]);
     assert!(exit == 1 && out.is_empty() && err.contains("--journal-keep"), "{exit} {out}{err}");
     assert_eq!(peek(&cluster, &[]), json!([1, 2]));
-    stop(&mut cluster, 0).await;
+    cluster.replicas[0].stop().await;
     assert!(!folder.exists());
 }
 

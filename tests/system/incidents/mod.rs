@@ -87,12 +87,6 @@ fn told(page: &ListEventsResponse) -> Vec<String> {
     page.events.iter().map(|event| format!("{} {}", event.kind, event.id)).collect()
 }
 
-/// Stops a replica as an operator does.
-async fn stop(cluster: &mut Cluster, id: usize) {
-    cluster.replicas[id].signal(Signal::TERM);
-    assert_eq!(cluster.replicas[id].exit_code().await, Some(0));
-}
-
 /// Starts a replica, and waits until all serve.
 async fn start(cluster: &mut Cluster, id: usize, settings: &[(&str, &str)]) {
     cluster.replicas[id].start_with(settings);

@@ -5,10 +5,7 @@ use serde_json::json;
 
 use super::*;
 use crate::cluster::work::until;
-
-fn words(line: &str) -> Vec<&str> {
-    line.split(' ').collect()
-}
+use crate::tool::words;
 
 #[tokio::test]
 async fn dead_items_show_their_source_and_go_back_to_it() {

@@ -40,18 +40,14 @@ const NOT_STARTED: i32 = 3;
 const DAMAGED: i32 = 6;
 
 /// A cluster with settings, all of whose replicas serve. `prepare` has the data directory of each made, if it wants to.
-async fn start(settings: &[(&str, &str)], prepare: impl Fn(usize, &Path)) -> Cluster {
-    for _ in 0..5 {
-        let mut cluster = Cluster::start_some(SIZE, &[]);
-        for (id, replica) in cluster.replicas.iter_mut().enumerate() {
-            prepare(id, &replica.data);
+async fn start(settings: &[(&str, &str)], prepare: impl Fn(usize, &Path) + Sync) -> Cluster {
+    let mut start = |cluster: &mut Cluster| {
+        for replica in &mut cluster.replicas {
+            prepare(replica.id, &replica.data);
             replica.start_with(settings);
         }
-        if cluster.all_serve().await {
-            return cluster;
-        }
-    }
-    panic!("ports were taken again and again");
+    };
+    Cluster::start_by(SIZE, &mut start).await
 }
 
 fn backup(cluster: &Cluster, id: usize, file: &Path, further: &[&str]) -> Ran {

@@ -30,8 +30,7 @@ async fn it_is_told_and_only_an_end_in_order_is_trusted() {
 
     // Told to stop, it leaves all on its disk, and starts again: with this setting, and with the other.
     for settings in [&ASYNC[..], &[]] {
-        cluster.replicas[2].signal(Signal::TERM);
-        assert_eq!(cluster.replicas[2].exit_code().await, Some(0));
+        cluster.replicas[2].stop().await;
         let ran = run(&["inspect", &data, "--json"]);
         assert_eq!(ran.object()["acks_ahead_of_disk"], false, "{ran:?}");
         cluster.replicas[2].start_with(settings);

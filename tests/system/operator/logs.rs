@@ -4,7 +4,6 @@ use std::io::{self, Write as _};
 use std::process::Command;
 
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
-use rustix::process::Signal;
 use tonic_health::pb::health_check_response::ServingStatus;
 
 use crate::cluster::Cluster;
@@ -26,8 +25,7 @@ async fn a_replica_goes_on_without_its_log() {
     cluster.replicas[0].run(command);
     cluster.replicas[0].until(ServingStatus::Serving).await;
     assert_eq!(call(&cluster, 0, &["create", "7"]).0, 0);
-    cluster.replicas[0].signal(Signal::TERM);
-    assert_eq!(cluster.replicas[0].exit_code().await, Some(0));
+    cluster.replicas[0].stop().await;
 }
 
 /// The exit code says why one cannot start where the message cannot.
@@ -54,8 +52,7 @@ async fn whose_log_is_not_read_goes_on() {
     command.stderr(log);
     replica.run(command);
     replica.until(ServingStatus::Serving).await;
-    replica.signal(Signal::TERM);
-    assert_eq!(replica.exit_code().await, Some(0));
+    replica.stop().await;
 }
 
 /// An operator reads of a start, a loss and a return in a line each, and needs no other to know what happened.
@@ -113,8 +110,7 @@ async fn start_lose_and_return() -> Result<(), Vec<String>> {
 async fn every_line_can_be_json() {
     let mut cluster = Cluster::start_with(1, &[("FTQUEUE_LOG_FORMAT", "json")]).await;
     let replica = &mut cluster.replicas[0];
-    replica.signal(Signal::TERM);
-    assert_eq!(replica.exit_code().await, Some(0));
+    replica.stop().await;
     replica.start_with(&[("FTQUEUE_LOG_FORMAT", "json"), ("FTQUEUE_CLUSTER_NAME", "other")]);
     assert_eq!(replica.exit_code().await, Some(3));
     let parse = |line: &str| serde_json::from_str(line).expect(line);

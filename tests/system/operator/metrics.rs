@@ -9,7 +9,7 @@ use ftqueue::testing::proto::queues_client::QueuesClient;
 use ftqueue::testing::proto::{NewItem, PushRequest, RenewRequest};
 use rustix::process::Signal;
 
-use crate::cluster::{Cluster, LIMIT, free_ports};
+use crate::cluster::{Cluster, LIMIT};
 use crate::tool::{call, run, serving, until_status};
 
 /// The most connections that the page has at a time.
@@ -17,15 +17,7 @@ const MAX_CONNECTIONS: usize = 16;
 
 /// A cluster whose replicas have metrics, and where.
 pub(crate) async fn start(size: usize, settings: &[(&str, &str)]) -> (Cluster, Vec<String>) {
-    let mut cluster = Cluster::start_some(size, &[]);
-    let addresses: Vec<_> =
-        free_ports(size).into_iter().map(|port| format!("127.0.0.1:{port}")).collect();
-    for (replica, address) in cluster.replicas.iter_mut().zip(&addresses) {
-        let metrics = [("FTQUEUE_METRICS", address.as_str())];
-        replica.start_with(&[&metrics, settings].concat());
-    }
-    assert!(cluster.all_serve().await, "another program has a port");
-    (cluster, addresses)
+    Cluster::start_listening(size, "FTQUEUE_METRICS", settings).await
 }
 
 /// What is answered to a request: its head and its body.

@@ -8,9 +8,9 @@ use rustix::process::Signal;
 use serde_json::json;
 
 use super::line::{Line, scrape, tls};
-use super::load::Load;
 use super::site::{IN_FORCE, Site, change, client};
 use crate::cluster::{Cluster, free_ports};
+use crate::support::bystander::Bystander;
 use crate::tool::until;
 
 #[tokio::test]
@@ -18,7 +18,7 @@ async fn a_file_that_is_broken_empty_or_gone_changes_nothing() {
     let site = Site::new();
     site.write("callers.pem", &site.read("ca.pem"));
     let cluster = site.start(1, &[("FTQUEUE_TLS_CLIENT_CA", &site.path("callers.pem"))]).await;
-    let load = Load::start(client(&cluster, site.options("admin")), 1).await;
+    let load = Bystander::pushing(client(&cluster, site.options("admin")), 1).await;
     let errors = || site.status(&cluster, "/security/file_errors")[0].to_string();
     let files = ["callers.toml", "callers.pem", "replica.pem", "replica.key", "cluster.key"];
     for name in files {
@@ -46,7 +46,7 @@ async fn a_file_that_is_broken_empty_or_gone_changes_nothing() {
 async fn a_file_that_hangs_does_not_stop_the_replica() {
     let site = Site::new();
     let mut cluster = site.start(1, &[]).await;
-    let load = Load::start(client(&cluster, site.options("admin")), 1).await;
+    let load = Bystander::pushing(client(&cluster, site.options("admin")), 1).await;
     mkfifoat(CWD, site.path("pipe"), Mode::RWXU).unwrap();
     fs::rename(site.path("pipe"), site.path("callers.toml")).unwrap();
     // This succeeds once the replica has opened the pipe. Then it waits for bytes that never come.
@@ -58,15 +58,14 @@ async fn a_file_that_hangs_does_not_stop_the_replica() {
     })
     .await;
     load.finish().await;
-    cluster.replicas[0].signal(Signal::TERM);
-    assert_eq!(cluster.replicas[0].exit_code().await, Some(0));
+    cluster.replicas[0].stop().await;
 }
 
 #[tokio::test]
 async fn a_new_certificate_is_served_once_its_key_is_there() {
     let (site, next) = (Site::new(), Site::new());
     let cluster = site.start(1, &[]).await;
-    let load = Load::start(client(&cluster, site.options("admin")), 1).await;
+    let load = Bystander::pushing(client(&cluster, site.options("admin")), 1).await;
     let is_of = |site: &Site| site.run(&cluster, "admin", &["health"]).exit == 0;
     let copy = |name| site.write(name, &next.read(name));
     change(&cluster, "is not the key of", || copy("replica.pem")).await;
@@ -90,7 +89,7 @@ async fn the_cluster_key_is_replaced_without_a_change_of_view() {
         cluster.replicas[id].start_with(&settings(id));
     }
     assert!(cluster.all_serve().await);
-    let load = Load::start(client(&cluster, site.options("admin")), 1).await;
+    let load = Bystander::pushing(client(&cluster, site.options("admin")), 1).await;
     let view = site.view(&cluster).await;
     let keys = || site.status(&cluster, "/security/cluster_keys");
     for step in [format!("{old}{new}"), format!("{new}{old}"), new] {
@@ -114,11 +113,10 @@ async fn the_cluster_key_is_replaced_without_a_change_of_view() {
 }
 
 /// Restarts one replica after the other. Replica 0 serves metrics.
-async fn roll(cluster: &mut Cluster, settings: &[(&str, &str)], metrics: &str, load: &Load) {
+async fn roll(cluster: &mut Cluster, settings: &[(&str, &str)], metrics: &str, load: &Bystander) {
     for id in cluster.all() {
         let replica = &mut cluster.replicas[id];
-        replica.signal(Signal::TERM);
-        assert_eq!(replica.exit_code().await, Some(0));
+        replica.stop().await;
         let metrics = [("FTQUEUE_METRICS", if id == 0 { metrics } else { "" })];
         replica.start_with(&[settings, &metrics].concat());
         assert!(cluster.all_serve().await);
@@ -131,7 +129,7 @@ async fn an_open_cluster_is_secured_without_a_failed_call() {
     let site = Site::new();
     let mut cluster = Cluster::start(3).await;
     let metrics = format!("127.0.0.1:{}", free_ports(1)[0]);
-    let plain = Load::start(client(&cluster, ClientOptions::default()), 1).await;
+    let plain = Bystander::pushing(client(&cluster, ClientOptions::default()), 1).await;
     let (callers, key) = (site.read("callers.toml"), site.read("cluster.key"));
     site.append("callers.toml", "[anonymous]\nadmin = true");
     let page = include_str!("../../../docs/security.md");
@@ -142,7 +140,7 @@ async fn an_open_cluster_is_secured_without_a_failed_call() {
     assert!(status.contains("--tls-optional") && status.contains("[anonymous]"), "{status}");
     assert!(status.contains("well-known cluster key"), "{status}");
 
-    let secured = Load::start(client(&cluster, site.options("admin")), 2).await;
+    let secured = Bystander::pushing(client(&cluster, site.options("admin")), 2).await;
     plain.finish().await;
     let counts = async || {
         let page = scrape(&metrics, &tls(&site), Some(site.token("admin"))).await;

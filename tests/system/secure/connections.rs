@@ -6,9 +6,9 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use super::line::{Line, STATUS, tls};
-use super::load::Load;
 use super::site::{Site, client};
 use crate::cluster::Cluster;
+use crate::support::bystander::Bystander;
 use crate::tool::{endpoints, run, until};
 
 #[tokio::test]
@@ -69,7 +69,7 @@ async fn flood_with_handshakes(api_threads: &str) {
     for _ in 0..1_000 {
         streams.push(TcpStream::connect(cluster.replicas[0].grpc).await.unwrap());
     }
-    let load = Load::start(client(&cluster, site.options("admin")), 1).await;
+    let load = Bystander::pushing(client(&cluster, site.options("admin")), 1).await;
     let view = site.view(&cluster).await;
     for stream in &streams {
         assert_eq!(stream.try_write(&greeting).unwrap(), greeting.len());

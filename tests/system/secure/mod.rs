@@ -9,7 +9,6 @@ mod forgotten;
 mod holder;
 mod incidents;
 mod line;
-pub(crate) mod load;
 #[cfg(linux_calls)]
 mod mounts;
 mod moves;

@@ -8,7 +8,7 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use super::rounds;
 use crate::cluster::Cluster;
 use crate::load::{Load, now};
-use crate::long_log::{LongLog, payload, stop};
+use crate::long_log::{LongLog, payload};
 use crate::tool::until;
 
 const SIZE: usize = 3;
@@ -76,12 +76,12 @@ async fn a_copy_survives_the_kill_of_its_receiver_and_then_of_its_source() {
     let label = QCreateRequest { label: 1, request: None };
     let queue_id = cluster.client(0).await.q_create(label).await.unwrap().into_inner().queue_id;
     let (away, present) = (SIZE - 1, [0, 1]);
-    stop(&mut cluster).await;
+    cluster.stop_all().await;
     // One may have begun another view when the first had left.
     while LongLog::open(&cluster, 0).end() != LongLog::open(&cluster, 1).end() {
         cluster.start_all();
         assert!(cluster.all_serve().await, "a port was taken");
-        stop(&mut cluster).await;
+        cluster.stop_all().await;
     }
     present.iter().for_each(|id| fill(&cluster, *id, queue_id));
     present.iter().for_each(|id| cluster.replicas[*id].start_with(&SETTINGS));

@@ -4,7 +4,7 @@
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::future::pending;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use ftqueue::{Client, ClientOptions, Commit, Job, NewJob, NewSchedule, QueueUpdate, Worker};
@@ -13,6 +13,7 @@ use tonic_health::pb::health_check_response::ServingStatus;
 
 use crate::cluster::{Cluster, LIMIT, ftqueue};
 use crate::random::Random;
+use crate::support::process::Owned;
 use crate::tool::endpoints;
 
 const JOBS: usize = 10_000;
@@ -28,38 +29,26 @@ const KILL_EVERY: Duration = Duration::from_secs(6);
 /// The header of a job that some stage began twice.
 const RETRIED: &str = "retried";
 
-fn client(endpoints: &str) -> Client {
+pub(super) fn client(endpoints: &str) -> Client {
     let endpoints = endpoints.split(',').map(|endpoint| endpoint.parse().unwrap());
     Client::new(endpoints, ClientOptions::default().timeout(LIMIT))
 }
 
-/// A worker's process, which is killed when dropped.
-struct Process(Child);
-
-impl Process {
-    /// Its jobs append the name of their queue to the body.
-    fn start(place: usize, endpoints: &str) -> Self {
-        let (from, to) = (QUEUES[place % 3], QUEUES[place % 3 + 1]);
-        let mut command;
-        if place < 3 {
-            command = ftqueue();
-            let script = r#"read -r body; printf '%s %s' "$body" "$FTQUEUE_ITEM_QUEUE""#;
-            command.args(["work", from, "--then", to, "--", "/bin/sh", "-c", script]);
-        } else {
-            command = Command::new(std::env::current_exe().unwrap());
-            command.args(["--exact", "survive::pipeline::works_on_a_stage", "--ignored"]);
-            command.env("STAGE", from).env("NEXT_STAGE", to);
-        }
-        command.env("FTQUEUE_ENDPOINTS", endpoints).stdout(Stdio::null()).stderr(Stdio::null());
-        Self(command.spawn().unwrap())
+/// Starts a worker. Its jobs append the name of their queue to the body.
+fn start_worker(place: usize, endpoints: &str) -> Owned {
+    let (from, to) = (QUEUES[place % 3], QUEUES[place % 3 + 1]);
+    let mut command;
+    if place < 3 {
+        command = ftqueue();
+        let script = r#"read -r body; printf '%s %s' "$body" "$FTQUEUE_ITEM_QUEUE""#;
+        command.args(["work", from, "--then", to, "--", "/bin/sh", "-c", script]);
+    } else {
+        command = Command::new(std::env::current_exe().unwrap());
+        command.args(["--exact", "survive::pipeline::works_on_a_stage", "--ignored"]);
+        command.env("STAGE", from).env("NEXT_STAGE", to);
     }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        self.0.kill().ok();
-        self.0.wait().ok();
-    }
+    command.env("FTQUEUE_ENDPOINTS", endpoints).stdout(Stdio::null()).stderr(Stdio::null());
+    Owned(command.spawn().unwrap())
 }
 
 #[tokio::test]
@@ -129,13 +118,13 @@ async fn all_jobs(client: &Client, queue: &str) -> Vec<Job> {
 
 /// Gives how many were killed.
 async fn kill_workers(endpoints: &str, mut random: Random, is_over: &Cell<bool>) -> usize {
-    let mut workers: Vec<_> = (0..WORKERS).map(|place| Process::start(place, endpoints)).collect();
+    let mut workers: Vec<_> = (0..WORKERS).map(|place| start_worker(place, endpoints)).collect();
     let mut kills = 0;
     while !is_over.get() {
         sleep(Duration::from_millis(random.between(200, 1_500))).await;
         let place = random.below(WORKERS as u64) as usize;
         assert_eq!(workers[place].0.try_wait().unwrap(), None, "worker {place} ended by itself");
-        workers[place] = Process::start(place, endpoints);
+        workers[place] = start_worker(place, endpoints);
         kills += 1;
     }
     kills

@@ -5,13 +5,12 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use ftqueue::testing::proto::QCreateRequest;
-use rustix::process::Signal;
 use tonic_health::pb::health_check_response::ServingStatus;
 
 use super::others;
 use crate::cluster::{Cluster, LIMIT, Replica};
 use crate::load::{Load, now};
-use crate::long_log::{LongLog, pushes_and_pops, stop};
+use crate::long_log::{LongLog, pushes_and_pops};
 use crate::tool::until;
 
 const SIZE: usize = 3;
@@ -48,15 +47,14 @@ async fn one_that_is_told_to_stop_while_it_reads_its_log_stops() {
     let mut cluster = Cluster::start(1).await;
     let label = QCreateRequest { label: 1, request: None };
     let queue = cluster.client(0).await.q_create(label).await.unwrap().into_inner().queue_id;
-    stop(&mut cluster).await;
+    cluster.stop_all().await;
     LongLog::open(&cluster, 0).append_until(64 << 20, &Bytes::from(pushes_and_pops(queue, 100)));
     let replica = &mut cluster.replicas[0];
     let starts = |replica: &Replica| replica.log().matches("replica starting").count();
     let before = starts(replica);
     replica.start();
     until("a start", || starts(replica) > before).await;
-    replica.signal(Signal::TERM);
-    assert_eq!(replica.exit_code().await, Some(0));
+    replica.stop().await;
     assert!(replica.log().contains("stopped before the log was read"), "it was too late");
     // Nothing came of it.
     replica.start();

@@ -1,7 +1,5 @@
 //! Replicas that are told to stop (SIGTERM) and started again, one after the other, as an upgrade does.
 
-use rustix::process::Signal;
-
 use super::{others, rounds};
 use crate::calls::Call;
 use crate::cluster::Cluster;
@@ -19,8 +17,7 @@ async fn a_rolling_restart_leaves_no_call_unknown() {
     for _ in 0..rounds() {
         for id in cluster.all() {
             let told = now();
-            cluster.replicas[id].signal(Signal::TERM);
-            assert_eq!(cluster.replicas[id].exit_code().await, Some(0));
+            cluster.replicas[id].stop().await;
             load.goes_on(&others(SIZE, id)).await;
             cluster.replicas[id].start();
             load.goes_on(&cluster.all()).await;

@@ -10,12 +10,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use ftqueue::{Client, ClientOptions, Endpoint, Item, Release, RequestName, Worker};
+use ftqueue::{Client, Item, Release, RequestName, Worker};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
 use tonic_health::pb::health_check_response::ServingStatus;
 
+use super::pipeline::client;
 use super::rounds;
 use crate::cluster::{Cluster, LIMIT, ftqueue};
 use crate::load::tell;
@@ -144,11 +145,6 @@ async fn work_on(lines: PathBuf, item: Item) -> Result<(), Release> {
     sleep(Duration::from_secs_f64(seconds.parse()?)).await;
     say("end")?;
     Ok(())
-}
-
-fn client(endpoints: &str) -> Client {
-    let endpoints = endpoints.split(',').map(|endpoint| endpoint.parse::<Endpoint>().unwrap());
-    Client::new(endpoints, ClientOptions::default().timeout(LIMIT))
 }
 
 /// How many items are in the queue: ready ones, and others.

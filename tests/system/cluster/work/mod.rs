@@ -19,7 +19,7 @@ mod suspects;
 mod topics;
 
 use std::io::{BufRead, BufReader, Read};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
@@ -28,7 +28,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use crate::cluster::{Cluster, LIMIT, ftqueue};
-use crate::support::process::outcome;
+use crate::support::process::{Owned, outcome};
 use crate::tool::{endpoints, wait_for};
 
 /// `ftqueue`, for this cluster.
@@ -102,7 +102,7 @@ pub(crate) fn runs(process: &str) -> bool {
 
 /// A command that runs; killed when dropped.
 pub(crate) struct Running {
-    child: Child,
+    child: Owned,
     out: Receiver<String>,
     err: Receiver<String>,
 }
@@ -120,7 +120,7 @@ impl Running {
         let mut child = command.spawn().unwrap();
         let out = child.stdout.take().map_or_else(|| channel().1, lines);
         let err = child.stderr.take().map_or_else(|| channel().1, lines);
-        Self { child, out, err }
+        Self { child: Owned(child), out, err }
     }
 
     pub(crate) fn line(&self) -> String {
@@ -149,14 +149,6 @@ impl Running {
     fn exit_code(&mut self) -> Option<i32> {
         until("it ends", || self.child.try_wait().unwrap().is_some());
         self.child.wait().unwrap().code()
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        // It may have ended.
-        self.child.kill().ok();
-        self.child.wait().ok();
     }
 }
 

@@ -3,13 +3,10 @@
 use serde_json::json;
 
 use super::*;
+use crate::tool::words;
 
 /// Text that would clear a terminal and reverse a line.
 const HOSTILE: &str = "a\x1b[2J\u{202e}b";
-
-fn words(line: &str) -> Vec<&str> {
-    line.split(' ').collect()
-}
 
 #[tokio::test]
 async fn options_reach_the_item_and_its_job() {

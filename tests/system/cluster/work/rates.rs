@@ -5,10 +5,7 @@ use ftqueue::testing::proto::{Policy, Rate, ReceiveRequest, SetQueueRequest};
 use serde_json::json;
 
 use super::*;
-
-fn words(line: &str) -> Vec<&str> {
-    line.split(' ').collect()
-}
+use crate::tool::words;
 
 #[tokio::test]
 async fn no_second_has_more_hand_outs_than_the_rate_after_an_idle_time() {

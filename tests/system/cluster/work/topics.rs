@@ -7,14 +7,11 @@ use serde_json::json;
 use tokio::time::timeout;
 
 use super::*;
+use crate::tool::words;
 
 fn client(cluster: &Cluster) -> Client {
     let endpoints = cluster.replicas.iter().map(|replica| replica.grpc.into());
     Client::new(endpoints, ClientOptions::default().timeout(LIMIT))
-}
-
-fn words(line: &str) -> Vec<&str> {
-    line.split(' ').collect()
 }
 
 /// The topic and the body of each item of a queue.

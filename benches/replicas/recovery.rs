@@ -1,4 +1,4 @@
-//! What it takes to make snapshots and to recover with many queued items: `cargo bench --bench recovery -- [ITEMS [OPERATIONS]]`.
+//! What it takes to make snapshots and to recover with many queued items.
 //!
 //! Three replicas as processes of this machine, with default settings. They are stopped, given logs that leave so many
 //! items queued and are just short of calling for a snapshot, and started again. Told is, with clients at each replica, a
@@ -11,29 +11,19 @@
 //! - how long one takes to be a member again that so many operations passed by, and one whose disk is lost; and the
 //!   99th percentile of the others' calls before and meanwhile.
 
-#[allow(dead_code, reason = "shared with the tests")]
-#[path = "../tests/support/cluster/mod.rs"]
-mod cluster;
-#[path = "support/disk_watch.rs"]
-mod disk_watch;
-#[allow(dead_code, reason = "shared with other benchmarks")]
-#[path = "support/load.rs"]
-mod load;
-#[allow(dead_code, reason = "shared with other benchmarks")]
-#[path = "support/long_log.rs"]
-mod long_log;
-
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use ftqueue::testing::IntegerOp;
 use ftqueue::testing::proto::QCreateRequest;
+use tonic_health::pb::health_check_response::ServingStatus;
 
-use crate::cluster::Cluster;
 use crate::disk_watch::DiskWatch;
-use crate::load::{Load, serves};
-use crate::long_log::{LongLog, payload, pushes_and_pops, stop};
+use crate::support::cluster::Cluster;
+use crate::support::figures::ms;
+use crate::support::long_log::{LongLog, payload, pushes_and_pops};
+use crate::support::probe::Probe;
 
 const SIZE: usize = 3;
 /// How many clients each replica has; and how many while operations pass one by.
@@ -76,30 +66,20 @@ fn scattered(number: u64) -> i64 {
 
 /// How long calls took between two points in time, and what the disk did meanwhile.
 struct Watch {
-    load: Load,
+    load: Probe,
     disk: DiskWatch,
 }
 
 impl Watch {
     async fn start(cluster: &Cluster) -> Self {
-        Self { load: Load::start(cluster, CLIENTS).await, disk: DiskWatch::start() }
+        Self { load: Probe::at(cluster, CLIENTS).await, disk: DiskWatch::start() }
     }
 
     fn told(&self, replicas: &[usize], from: Instant) -> String {
-        let until = Instant::now();
-        let took = self.load.took(replicas, from, until);
-        let ms = |time: Duration| time.as_secs_f64() * 1e3;
-        let Some(slowest) = took.last() else {
-            return "no calls".to_owned();
-        };
-        format!(
-            "{} calls, median {:.2} ms, p99 {:.2} ms, slowest {:.1} ms; slowest sync of another file {:.1} ms",
-            took.len(),
-            ms(took[took.len() / 2]),
-            ms(took[took.len() * 99 / 100]),
-            ms(*slowest),
-            ms(self.disk.slowest(from, until))
-        )
+        let (took, sync) =
+            (self.load.took(replicas, from), ms(self.disk.slowest(from, Instant::now())));
+        let (calls, times) = (took.0.len(), took.spread());
+        format!("{calls} calls, {times}; slowest sync of another file {sync:.1} ms")
     }
 }
 
@@ -117,6 +97,16 @@ fn fill(cluster: &Cluster, id: usize, (queue, other): (i64, i64), items: u64) {
     while log_length(&cluster.replicas[id].data) < SNAPSHOT_AT - SHORT {
         log.append((0..1_000).map(|_| others.clone()));
     }
+}
+
+/// Waits until a replica serves again; how long that took.
+pub(crate) async fn serves(cluster: &Cluster, id: usize) -> Duration {
+    let since = Instant::now();
+    while cluster.replicas[id].health("").await != Some(ServingStatus::Serving) {
+        assert!(since.elapsed() < Duration::from_secs(600), "r{id} does not come back");
+        tokio::time::sleep(Duration::from_millis(2)).await;
+    }
+    since.elapsed()
 }
 
 /// Starts all; how long until all serve.
@@ -141,7 +131,6 @@ async fn comes_back(cluster: &mut Cluster, id: usize, what: &str) {
     let took = serves(cluster, id).await;
     println!("{what}: the others meanwhile: {}", watch.told(&others, from));
     println!("{what}: a member again after {:.1} s", took.as_secs_f64());
-    watch.load.end().await;
 }
 
 /// Tells what memory an item takes, by what the replicas have more than when they were empty.
@@ -156,7 +145,7 @@ fn tell_memory(cluster: &Cluster, empty: &[u64], items: u64) {
     }
 }
 
-async fn measure(items: u64, operations: usize) {
+pub(crate) async fn measure(items: u64, operations: usize) {
     let mut cluster = Cluster::start(SIZE).await;
     let empty: Vec<_> = (0..SIZE).map(|id| memory(&cluster, id)).collect();
     let mut client = cluster.client(0).await;
@@ -165,7 +154,7 @@ async fn measure(items: u64, operations: usize) {
         client.q_create(request).await.unwrap().into_inner().queue_id
     };
     let queues = (create(2).await, create(3).await);
-    stop(&mut cluster).await;
+    cluster.stop_all().await;
     (0..SIZE).for_each(|id| fill(&cluster, id, queues, items));
 
     let took = start_all(&mut cluster).await.as_secs_f64();
@@ -184,33 +173,24 @@ async fn measure(items: u64, operations: usize) {
     let from = Instant::now();
     tokio::time::sleep(STEADY).await;
     println!("after that: {}", watch.told(&all, from));
-    watch.load.end().await;
+    drop(watch);
     tell_memory(&cluster, &empty, items);
 
-    stop(&mut cluster).await;
+    cluster.stop_all().await;
     let took = start_all(&mut cluster).await.as_secs_f64();
     println!("start of all from a snapshot of {items} items: {took:.1} s");
     tell_memory(&cluster, &empty, items);
 
     let away = SIZE - 1;
     cluster.replicas[away].kill().await;
-    let load = Load::start(&cluster, MANY_CLIENTS).await;
+    let load = Probe::at(&cluster, MANY_CLIENTS).await;
     while load.answers() < operations {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    load.end().await;
+    drop(load);
     comes_back(&mut cluster, away, &format!("{operations} operations behind")).await;
 
     cluster.replicas[away].kill().await;
     std::fs::remove_dir_all(&cluster.replicas[away].data).unwrap();
     comes_back(&mut cluster, away, &format!("disk of {items} items lost")).await;
-}
-
-fn main() {
-    let mut arguments = std::env::args().skip(1).filter(|argument| argument != "--bench");
-    let mut number =
-        |default| arguments.next().map_or(default, |number| number.parse().expect("a number"));
-    let (items, operations) = (number(10_000_000), number(1_000_000));
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(measure(items, usize::try_from(operations).expect("a number")));
 }

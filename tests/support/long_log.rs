@@ -6,22 +6,11 @@ use ftqueue::testing::{
     Record, ReplicaId, SEGMENT_LENGTH, Seq, Storage, ViewNumber,
 };
 use ring::digest::{SHA256, digest};
-use rustix::process::Signal;
 
-use crate::cluster::Cluster;
+use super::cluster::Cluster;
 
 /// How many entries are written at a time.
 const BATCH: u64 = 1_000;
-
-/// Stops all replicas in order.
-pub(crate) async fn stop(cluster: &mut Cluster) {
-    for replica in &cluster.replicas {
-        replica.signal(Signal::TERM);
-    }
-    for replica in &mut cluster.replicas {
-        assert_eq!(replica.exit_code().await, Some(0));
-    }
-}
 
 /// A message's operations: as many pushes as pops.
 pub(crate) fn pushes_and_pops(queue: i64, operations: u64) -> Vec<u8> {

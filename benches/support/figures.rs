@@ -1,6 +1,7 @@
 //! Medians and Markdown tables.
 
 use std::fmt;
+use std::time::Duration;
 
 /// Measurements of one thing. They print as their median and range.
 #[derive(Default)]
@@ -25,6 +26,12 @@ impl Figures {
         self.percentile(50.0)
     }
 
+    /// The figures as times in ms.
+    pub(crate) fn spread(&self) -> String {
+        let [median, p99, longest] = [50.0, 99.0, 100.0].map(|it| number(self.percentile(it)));
+        format!("median {median} ms, p99 {p99} ms, longest {longest} ms")
+    }
+
     /// The ratio of the medians.
     pub(crate) fn over(&self, other: &Self) -> String {
         number(self.median() / other.median())
@@ -39,6 +46,10 @@ impl fmt::Display for Figures {
             _ => write!(f, "{median} ({least} to {most})"),
         }
     }
+}
+
+pub(crate) fn ms(time: Duration) -> f64 {
+    time.as_secs_f64() * 1e3
 }
 
 pub(crate) fn number(figure: f64) -> String {
