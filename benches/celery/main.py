@@ -14,8 +14,9 @@ from pathlib import Path
 
 import celery
 import psutil
+from processes import Program
 from rabbitmq import RabbitMq
-from support import Program, Replicas
+from serving import Replicas
 
 PRODUCERS = 4
 # As in program.py.

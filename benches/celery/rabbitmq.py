@@ -5,8 +5,8 @@ import os
 import subprocess
 from pathlib import Path
 
-from cluster import free_base_port, takes_connections
-from support import Program, wait_for
+from ports import free_base_port, takes_connections
+from processes import Program, wait_for
 
 NODES = range(3)
 

@@ -5,8 +5,8 @@
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+source "$root/tests/scripted/harness/install.sh"
 venv=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}/clients/venv")
 
-"$root/tests/scripted/clients/venv.sh" "$venv"
-PYTHONPATH=$root/tests/scripted/clients:$root/tests/scripted/outside PYTHONDONTWRITEBYTECODE=1 \
-    exec "$venv/bin/python" "$root/benches/celery/main.py" "$@"
+venv_install "$venv" "$root/tests/scripted/clients/requirements.txt"
+exec "$venv/bin/python" "$root/benches/celery/main.py" "$@"

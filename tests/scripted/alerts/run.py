@@ -8,7 +8,8 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from servers import REPLICAS, Cluster, Prometheus, soon, started
+from dev_cluster import REPLICAS, DevCluster
+from servers import Prometheus, soon, started
 
 ROOT = Path(__file__).resolve().parents[3]
 DASHBOARD = json.loads((ROOT / "deploy/grafana.json").read_text())
@@ -29,7 +30,7 @@ QUIET = re.compile(r'event="(lease_ended|died|expired|refused|dropped)"')
 Check = tuple[str, bool, object]
 
 
-def prepare(cluster: Cluster) -> None:
+def prepare(cluster: DevCluster) -> None:
     """Leaves a dead job, a running one, ready ones, and a blocked group."""
     cluster.call("send", "films", "dies", "runs", "waits", "waits too")
     cluster.call("release", cluster.call("receive", "films"), "--dead")
@@ -39,7 +40,7 @@ def prepare(cluster: Cluster) -> None:
     cluster.call("send", "hooks", "is not blocked", "--group", "customer-7")
 
 
-def work(cluster: Cluster) -> None:
+def work(cluster: DevCluster) -> None:
     """Jobs fail and then succeed, and a call fails. Rates need this between scrapes."""
     for queue in ("mail", "texts"):
         cluster.call("send", queue, "hello")

@@ -7,6 +7,7 @@
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
+source "$root/tests/scripted/harness/install.sh"
 here=$root/tests/scripted/alerts
 target=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}")
 tools=$target/prometheus
@@ -27,4 +28,4 @@ fi
 
 promtool check rules "$root/deploy/alerts.yml"
 promtool test rules "$here/rules.yml" "$here/backup-rules.yml"
-PYTHONDONTWRITEBYTECODE=1 exec python3 "$here/run.py" "$binary"
+exec python3 "$here/run.py" "$binary"

@@ -7,8 +7,8 @@ import uuid
 
 import ftqueue
 import psutil
+from processes import Program, wait_for
 from programs import celery_tasks
-from support import Program, wait_for
 
 
 class Site:

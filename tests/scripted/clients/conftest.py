@@ -3,7 +3,7 @@ import os
 
 import pytest
 from celery_site import Site
-from support import Replicas
+from serving import Replicas
 
 
 @pytest.fixture(scope="session")

@@ -7,15 +7,13 @@
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
+source "$root/tests/scripted/harness/install.sh"
 work=$(realpath -m "$1")
 
 # Debian's default for golang/protobuf is version 1.3, which cannot read what protoc-gen-go makes.
 packages=(golang-go golang-google-grpc-dev golang-github-golang-protobuf-1-5-dev
     protobuf-compiler libprotobuf-dev protoc-gen-go protoc-gen-go-grpc)
-if [ "$(dpkg-query --show --showformat '${Status}\n' "${packages[@]}" 2>/dev/null | grep -c 'ok installed')" != "${#packages[@]}" ]; then
-    apt-get update -qq
-    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${packages[@]}"
-fi
+apt_install "${packages[@]}"
 
 generate() {
     protoc -I "$root/proto" --go_out="$1" --go-grpc_out="$1" ftqueue/v1/ftqueue.proto ftqueue/v1/queues.proto

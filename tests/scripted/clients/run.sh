@@ -7,14 +7,15 @@
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
+source "$root/tests/scripted/harness/install.sh"
 work=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}/clients")
 FTQUEUE_BINARY=$(realpath "${1:?usage: run.sh BINARY}")
 shift
-export FTQUEUE_BINARY GO_PROGRAMS=$work/go/bin PYTHONPATH=$root/tests/scripted/outside PYTHONDONTWRITEBYTECODE=1
+export FTQUEUE_BINARY GO_PROGRAMS=$work/go/bin
 
 cd "$root/tests/scripted/clients"
 ./go.sh "$work/go"
-./venv.sh "$work/venv"
+venv_install "$work/venv" requirements.txt
 
 # Side by side, because the tests mostly wait. The trials take longest, so they come first.
 code=0

@@ -15,15 +15,15 @@ import ftqueue
 import pytest
 from celery import chain
 from celery_site import agent_of
-from cluster import DevCluster
+from dev_cluster import DevCluster
 from ftqueue.celery._broker import Broker, Unreachable
 from ftqueue.celery._envelope import unpack
 from kombu import Connection, Exchange, Message, Queue, binding
 from kombu.exceptions import OperationalError
 from kombu.utils.json import loads
+from processes import wait_for
 from programs import celery_tasks
 from proxy import Proxies
-from support import wait_for
 
 # That of celery_tasks.
 LEASE = 3

@@ -11,12 +11,14 @@ import ftqueue
 import grpc
 import pytest
 from celery_site import Site
-from cluster import DevCluster, free_base_port
+from dev_cluster import DevCluster
 from ftqueue._plain import pb
 from kombu import Connection, Exchange, Queue
 from kombu.exceptions import OperationalError
+from ports import free_base_port
+from processes import wait_for
 from proxy import Proxy
-from support import Replicas, wait_for
+from serving import Replicas
 
 PONG = {"ok": "pong"}
 # Queues that go within seconds.

@@ -3,7 +3,7 @@
 import sys
 
 from ftqueue.testing import Cluster
-from support import Program
+from processes import Program
 
 
 def test_a_call_blocks_no_other_greenlet_and_ends_with_its_own():

@@ -13,8 +13,9 @@ import time
 from pathlib import Path
 
 import pytest
+from processes import Program, wait_for
 from proxy import Proxies
-from support import Program, Replicas, wait_for
+from serving import Replicas
 
 QUEUE = "trial"
 LEASE = 6
@@ -125,7 +126,7 @@ class Trial:
             print(f"{self.language}: a paused replica cost the {role} {longest:.2f} s")
             assert longest < 3, f"a paused replica cost the {role} {longest:.1f} s"
             assert max(others) < 1.5, f"a paused replica held up the {role} again, for {max(others):.1f} s"
-        self.replicas.wait_for(replica)
+        self.replicas.wait()
         return any(start < at < end for at in proxies[replica].requests_at)
 
     def kill_a_replica_before_it_answers(self):
@@ -140,7 +141,7 @@ class Trial:
             self.producer_proxies[replica].loses_answers = False
         self.goes_on()
         self.replicas.start(replica)
-        self.replicas.wait_for(replica)
+        self.replicas.wait()
 
     def restart_all(self):
         everyone = range(len(self.replicas.endpoints))

@@ -5,13 +5,12 @@ import contextlib
 import functools
 import http.client
 import json
-import os
 import random
-import socket
 import ssl
-import subprocess
 import threading
-import time
+
+from processes import wait_for
+from serving import Replicas
 
 TIMEOUT = 60
 
@@ -22,91 +21,53 @@ class Refused(Exception):
         self.reason = answer.get("reason")
 
 
-def until(what, holds):
-    deadline = time.monotonic() + TIMEOUT
-    while not (result := holds()):
-        assert time.monotonic() < deadline, f"timed out waiting until {what}"
-        time.sleep(0.05)
-    return result
-
-
-def free_ports(count):
-    """Ports for TCP and UDP, below those that the system hands out by itself."""
-    ports = set()
-    while len(ports) < count:
-        port = random.randrange(10_000, 20_000)
-        with contextlib.suppress(OSError), socket.socket() as tcp, socket.socket(type=socket.SOCK_DGRAM) as udp:
-            tcp.bind(("127.0.0.1", port))
-            udp.bind(("127.0.0.1", port))
-            ports.add(port)
-    return list(ports)
+until = functools.partial(wait_for, seconds=TIMEOUT)
 
 
 def item(body, **options):
     return {"body": base64.b64encode(body.encode() if isinstance(body, str) else body).decode(), **options}
 
 
-class Cluster:
+class HttpReplicas(Replicas):
     def __init__(self, binary, folder, replicas=3, flags=(), token=None, ca=None, history_step="1s"):
-        self.binary, self.folder, self.flags, self.token = binary, folder, flags, token
-        self.environment = {name: value for name, value in os.environ.items() if not name.startswith("FTQUEUE_")}
+        super().__init__(binary, folder, replicas)
+        self.flags, self.token, self.http = flags, token, {}
         # Otherwise the page would warn of this machine's disk if that is nearly full.
-        self.environment["FTQUEUE_DISK_QUOTA"] = "4GiB"
+        self._variables["FTQUEUE_DISK_QUOTA"] = "4GiB"
         if history_step:
-            self.environment["FTQUEUE_HISTORY_STEP"] = history_step
-        ports = free_ports(3 * replicas)
-        self.http, self.grpc, self.ring = ports[0::3], ports[1::3], ports[2::3]
+            self._variables["FTQUEUE_HISTORY_STEP"] = history_step
         self.tls = ca and ssl.create_default_context(cafile=ca)
-        self.processes = {}
         self.threads = []
         self.ending = threading.Event()
 
-    def __enter__(self):
-        try:
-            for replica in range(len(self.http)):
-                self.start(replica)
-            until("all replicas serve", self.all_serve)
-        except BaseException:
-            self.__exit__()
-            raise
-        return self
-
     def __exit__(self, *_):
         self.ending.set()
-        for replica in list(self.processes):
-            self.kill(replica)
+        super().__exit__()
         for thread in self.threads:
             thread.join()
 
     def start(self, replica):
-        members = ",".join(f"{id}=127.0.0.1:{port}" for id, port in enumerate(self.ring))
-        command = [self.binary, "serve", "--id", str(replica), "--cluster", members, "--stop-with-stdin"]
-        command += ["--listen", f"127.0.0.1:{self.grpc[replica]}", "--http", f"127.0.0.1:{self.http[replica]}"]
-        command += ["--data", self.folder / str(replica), *self.flags]
-        with (self.folder / f"{replica}.log").open("a") as log:
-            self.processes[replica] = subprocess.Popen(command, stdin=subprocess.PIPE, stderr=log, env=self.environment)
+        if replica not in self.http:
+            self.http[replica] = self._reserve_tcp_port()
+        super().start(replica, "--http", self.http[replica], *self.flags)
 
-    def kill(self, replica):
-        process = self.processes.pop(replica)
-        process.kill()
-        process.communicate()
+    def wait(self):
+        until("all replicas serve", self.all_serve)
 
     def all_serve(self):
-        for replica, process in self.processes.items():
-            assert process.poll() is None, (self.folder / f"{replica}.log").read_text()
         with contextlib.suppress(OSError):
-            views = [self.request("/status.json", replica=replica) for replica in self.processes]
+            views = [self.request("/status.json", replica=replica) for replica in self.running()]
             return all(view["serving"] and all(one["state"] == "serving" for one in view["replicas"]) for view in views)
 
     def url(self, fragment="", replica=0):
-        return f"{'https' if self.tls else 'http'}://127.0.0.1:{self.http[replica]}/{fragment}"
+        return f"{'https' if self.tls else 'http'}://{self.http[replica]}/{fragment}"
 
     def request(self, path, message=None, replica=0):
         headers = {"Content-Type": "application/json", "Connect-Timeout-Ms": "50000"}
         if self.token:
             headers["Authorization"] = f"Bearer {self.token}"
         connect = functools.partial(http.client.HTTPSConnection, context=self.tls) if self.tls else http.client.HTTPConnection
-        with contextlib.closing(connect("127.0.0.1", self.http[replica], timeout=TIMEOUT)) as connection:
+        with contextlib.closing(connect(self.http[replica], timeout=TIMEOUT)) as connection:
             if message is None:
                 connection.request("GET", path, headers=headers)
             else:

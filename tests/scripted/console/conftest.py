@@ -3,7 +3,7 @@ from pathlib import Path
 
 import pytest
 from browser import DESKTOP, PHONE, chromium
-from cluster import TIMEOUT, Cluster
+from cluster import TIMEOUT, HttpReplicas
 from playwright.sync_api import expect
 
 
@@ -31,7 +31,7 @@ def browser():
 @pytest.fixture
 def start(pytestconfig, tmp_path):
     with contextlib.ExitStack() as stack:
-        yield lambda **options: stack.enter_context(Cluster(pytestconfig.option.binary, tmp_path, **options))
+        yield lambda **options: stack.enter_context(HttpReplicas(pytestconfig.option.binary, tmp_path, **options))
 
 
 @pytest.fixture

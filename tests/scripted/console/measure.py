@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from browser import DESKTOP, chromium
-from cluster import Cluster, item
+from cluster import HttpReplicas, item
 
 # The most queues in one Commit.
 BATCH = 8
@@ -24,16 +24,16 @@ def fill(cluster, queues):
     assert cluster.request("/status.json")["totals"]["queues"] == queues
 
 
-def cpu_seconds(process):
+def cpu_seconds(pid):
     """Of all threads that the process has now. Those of a replica last as long as it does."""
-    tasks = Path(f"/proc/{process.pid}/task").iterdir()
+    tasks = Path(f"/proc/{pid}/task").iterdir()
     return sum(int((task / "schedstat").read_text().split()[0]) for task in tasks) / 1e9
 
 
-def cpu_percent(process, seconds, wait):
-    before, started = cpu_seconds(process), time.monotonic()
+def cpu_percent(pid, seconds, wait):
+    before, started = cpu_seconds(pid), time.monotonic()
     wait(seconds)
-    return 100 * (cpu_seconds(process) - before) / (time.monotonic() - started)
+    return 100 * (cpu_seconds(pid) - before) / (time.monotonic() - started)
 
 
 def load_ms(browser, url, selector):
@@ -61,9 +61,9 @@ def main():
         ("a queue", f"#/queues/{last}", "#items td"),
         ("workers", "#/workers", "#workers"),
     ]
-    with tempfile.TemporaryDirectory() as folder, Cluster(options.binary, Path(folder), history_step=None) as cluster:
+    with tempfile.TemporaryDirectory() as folder, HttpReplicas(options.binary, Path(folder), history_step=None) as cluster:
         fill(cluster, options.queues)
-        replica = cluster.processes[0]
+        replica = cluster.pid(0)
         # Lets snapshots end, and the history take in the new queues.
         time.sleep(options.seconds)
         idle = cpu_percent(replica, options.seconds, time.sleep)

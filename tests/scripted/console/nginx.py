@@ -1,10 +1,10 @@
 """The real nginx, in front of a replica."""
 
 import contextlib
-import socket
 import subprocess
 
-from cluster import free_ports, until
+from cluster import until
+from ports import free_base_port, takes_connections
 
 CONFIG = """
 daemon off;
@@ -29,15 +29,14 @@ http {{
 @contextlib.contextmanager
 def nginx(folder, server):
     """Serves these directives of a server block, and gives its port."""
-    [port] = free_ports(1)
+    port = free_base_port() + 1
     config = folder / "nginx.conf"
     config.write_text(CONFIG.format(port=port, tls="ssl" if "ssl_certificate" in server else "", server=server))
     process = subprocess.Popen(["nginx", "-p", folder, "-c", config, "-e", "stderr"], stdin=subprocess.DEVNULL)
 
     def listens():
         assert process.poll() is None, "nginx has ended"
-        with socket.socket() as probe:
-            return probe.connect_ex(("127.0.0.1", port)) == 0
+        return takes_connections(f"127.0.0.1:{port}")
 
     try:
         until("nginx listens", listens)

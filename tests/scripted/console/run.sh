@@ -21,12 +21,7 @@ if ! command -v nginx >/dev/null; then
     (cd "$work/nginx" && apt-get download -qq nginx && dpkg-deb --extract ./*.deb .)
 fi
 
-linters=(biome=2.4.10 typescript=5.9.3)
-if [ "$(cat "$work/lint/installed" 2>/dev/null)" != "${linters[*]}" ] && command -v micromamba >/dev/null; then
-    rm -rf "$work/lint"
-    micromamba create --quiet --yes --prefix "$work/lint" --channel conda-forge "${linters[@]}"
-    echo "${linters[*]}" >"$work/lint/installed"
-fi
+if command -v micromamba >/dev/null; then conda_install "$work/lint" biome=2.4.10 typescript=5.9.3; fi
 
 cd "$here"
 CONDA_PREFIX=$work/lint PATH=$work/lint/bin:$PATH exec "$work/venv/bin/python" -m pytest -p no:cacheprovider -q -ra --tb=short \

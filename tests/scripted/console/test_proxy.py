@@ -33,7 +33,7 @@ def replica(start):
 def proxy(replica, page, tmp_path):
     """Starts nginx with these directives, and gives its port."""
     with contextlib.ExitStack() as stack:
-        yield lambda server: stack.enter_context(nginx(tmp_path, server.replace(":7081", f":{replica.http[0]}")))
+        yield lambda server: stack.enter_context(nginx(tmp_path, server.replace("127.0.0.1:7081", replica.http[0])))
         # An open page would go on polling.
         page.goto("about:blank")
 

@@ -9,23 +9,19 @@
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
+source "$root/tests/scripted/harness/install.sh"
 
 # Installs packages into a folder of target, unless it has just these, and puts them on the PATH.
 use_tools() {
     local tools
     tools=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}/$1")
-    shift
-    if [ "$(cat "$tools/installed" 2>/dev/null)" != "$*" ]; then
-        rm -rf "$tools"
-        micromamba create --yes --quiet --prefix "$tools" --channel conda-forge "$@"
-        echo "$*" >"$tools/installed"
-    fi
+    conda_install "$tools" "${@:2}"
     PATH=$tools/bin:$PATH
 }
 
 run_checks() {
     cd "$root"
-    PYTHONPATH=tests/scripted/outside PYTHONDONTWRITEBYTECODE=1 python3 tests/scripted/deploy/run.py "$@"
+    python3 tests/scripted/deploy/run.py "$@"
 }
 
 if ! command -v micromamba >/dev/null; then
@@ -44,10 +40,7 @@ if ! timeout 20 docker info >/dev/null 2>&1; then
     echo "SKIPPED: it needs a Docker engine, or --no-cluster"
     exit 0
 fi
-if ! command -v systemd-analyze >/dev/null; then
-    apt-get update -qq
-    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends systemd
-fi
+command -v systemd-analyze >/dev/null || apt_install systemd
 
 binary=$(realpath "${1:-$("$root/deploy/build-binary.sh")}")
 image=ftqueue-chart:$$

@@ -10,6 +10,7 @@
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
+source "$root/tests/scripted/harness/install.sh"
 binary=$(realpath "${1:?it needs BINARY}")
 release=${2:+$(realpath --canonicalize-existing "$2")}
 
@@ -18,24 +19,12 @@ if [ "$(id -u)" != 0 ] || ! command -v micromamba >/dev/null; then
     exit 0
 fi
 
-missing=()
-for package in containerd runc containernetworking-plugins busybox-static iproute2 iptables openssl; do
-    [ "$(dpkg-query --show --showformat '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || missing+=("$package")
-done
-if [ "${#missing[@]}" != 0 ]; then
-    apt-get update -qq
-    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}"
-fi
+apt_install containerd runc containernetworking-plugins busybox-static iproute2 iptables openssl
 
 # The controller of 1.33 ignores minReadySeconds, which the chart must not rely on.
-packages=(kubernetes-{server,node,client}'=1.33' kubernetes-helm etcd coredns)
 tools=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}/node")
-if [ "$(cat "$tools/installed" 2>/dev/null)" != "${packages[*]}" ]; then
-    rm -rf "$tools"
-    micromamba create --yes --quiet --prefix "$tools" --channel conda-forge "${packages[@]}"
-    echo "${packages[*]}" >"$tools/installed"
-fi
+conda_install "$tools" kubernetes-{server,node,client}'=1.33' kubernetes-helm etcd coredns
 
 cd "$root"
-PATH=$tools/bin:$PATH PYTHONPATH=tests/scripted/outside:tests/scripted/deploy PYTHONDONTWRITEBYTECODE=1 \
+PATH=$tools/bin:$PATH PYTHONPATH=$PYTHONPATH:tests/scripted/deploy \
     exec python3 tests/scripted/kubernetes/isolation.py python3 tests/scripted/kubernetes/run.py "$binary" "$release"

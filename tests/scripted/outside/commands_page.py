@@ -6,8 +6,11 @@ import sys
 from collections import Counter
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import TYPE_CHECKING
 
-from checks import Checks
+# As a program, this runs without the harness.
+if TYPE_CHECKING:
+    from checks import Checks
 
 PAGE = Path(__file__).resolve().parents[3] / "docs" / "commands.md"
 REGENERATE = "python3 tests/scripted/outside/commands_page.py PROGRAM"
@@ -30,7 +33,7 @@ class Help:
     commands: list[str] = field(default_factory=list)
 
 
-def run(checks: Checks, binary: str) -> None:
+def run(checks: "Checks", binary: str) -> None:
     checks.true("docs/commands.md is current", PAGE.read_text() == page(binary), f"run {REGENERATE}")
 
 

@@ -4,7 +4,7 @@ import signal
 import subprocess
 
 from checks import Checks
-from cluster import DevCluster
+from dev_cluster import DevCluster
 
 
 def run(checks: Checks, cluster: DevCluster) -> None:

@@ -3,6 +3,9 @@
 import sys
 from pathlib import Path
 
+# For the harness only. The programs under test must work with the generated modules alone.
+sys.path.append(str(Path(__file__).resolve().parents[3] / "clients" / "python" / "src"))
+
 import commands_page
 import lines_to_paste
 import with_client
@@ -13,7 +16,7 @@ import with_retries
 import with_tls
 import with_worker
 from checks import Checks
-from cluster import DevCluster
+from dev_cluster import DevCluster
 
 
 def main(binary: str, work: Path) -> int:

@@ -7,6 +7,7 @@
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
+source "$root/tests/scripted/harness/install.sh"
 here=$root/tests/scripted/outside
 target=${CARGO_TARGET_DIR:-$root/target}
 work=$target/outside
@@ -28,5 +29,4 @@ mkdir -p "$work/generated"
     ftqueue/v1/ftqueue.proto ftqueue/v1/queues.proto
 
 cd "$root"
-PATH=$work/venv/bin:$PATH PYTHONPATH=$work/generated PYTHONDONTWRITEBYTECODE=1 \
-    exec "$work/venv/bin/python" "$here/run.py" "$binary" "$work"
+PATH=$work/venv/bin:$PATH PYTHONPATH=$work/generated:$PYTHONPATH exec "$work/venv/bin/python" "$here/run.py" "$binary" "$work"

@@ -5,7 +5,7 @@ from itertools import pairwise
 
 import grpc
 from checks import Checks
-from cluster import DevCluster
+from dev_cluster import DevCluster
 from ftqueue.v1 import ftqueue_pb2 as pb
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2

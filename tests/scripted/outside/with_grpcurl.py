@@ -5,7 +5,7 @@ import re
 import subprocess
 
 from checks import Checks
-from cluster import DevCluster
+from dev_cluster import DevCluster
 
 SERVICE = "ftqueue.v1.FTQueue"
 RPCS = ["QCreate", "QDestroy", "QId", "QPop", "QPush", "QSize", "QTop"]

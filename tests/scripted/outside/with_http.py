@@ -6,12 +6,12 @@ import subprocess
 from pathlib import Path
 
 from checks import Checks
-from cluster import DevCluster
 from connectrpc.client import ConnectClientSync
 from connectrpc.code import Code
 from connectrpc.compat import google_protobuf_codecs
 from connectrpc.errors import ConnectError
 from connectrpc.method import IdempotencyLevel, MethodInfo, StreamType
+from dev_cluster import DevCluster
 from ftqueue.v1 import queues_pb2 as pb
 from with_pages import ROOT, console
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from checks import Checks
-from cluster import DevCluster
+from dev_cluster import DevCluster
 
 ROOT = Path(__file__).resolve().parents[3]
 DOCUMENTED = ["127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003"]

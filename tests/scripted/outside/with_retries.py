@@ -14,7 +14,7 @@ from ftqueue.v1 import ftqueue_pb2 as pb
 from google.protobuf import any_pb2
 from google.rpc import code_pb2, error_details_pb2, status_pb2
 from grpc_status import rpc_status
-from serving import Serving
+from serving import Replicas
 
 sys.path.append(str(Path(__file__).resolve().parents[3] / "examples" / "python"))
 import once
@@ -22,7 +22,7 @@ from once import Once
 
 
 def run(checks: Checks, binary: str, work: Path) -> None:
-    with Serving(binary, work) as replicas:
+    with Replicas(binary, work) as replicas:
         the_example_runs(checks, replicas)
         with Refusing() as refusing:
             through_one_that_refuses(checks, replicas, refusing)
@@ -33,7 +33,7 @@ def run(checks: Checks, binary: str, work: Path) -> None:
         through_kills(checks, replicas)
 
 
-def the_example_runs(checks: Checks, replicas: Serving) -> None:
+def the_example_runs(checks: Checks, replicas: Replicas) -> None:
     command = [sys.executable, once.__file__, *replicas.endpoints]
     example = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     checks.equal("what the example prints", (example.returncode, example.stdout), (0, "sent item 1\n"))
@@ -71,7 +71,7 @@ class Refusing:
         context.abort_with_status(rpc_status.to_status(exhausted))
 
 
-def through_one_that_refuses(checks: Checks, replicas: Serving, refusing: Refusing) -> None:
+def through_one_that_refuses(checks: Checks, replicas: Replicas, refusing: Refusing) -> None:
     """Nothing of what it refused was executed, so this holds even where names are not remembered."""
     queue = Once(replicas.endpoints).create(1).queue_id
     pusher = Once([refusing.endpoint, *replicas.endpoints])
@@ -93,7 +93,7 @@ def through_one_that_refuses(checks: Checks, replicas: Serving, refusing: Refusi
     checks.equal("what was pushed", pop_all(replicas, queue), items)
 
 
-def through_one_that_is_overloaded(checks: Checks, replicas: Serving, refusing: Refusing) -> None:
+def through_one_that_is_overloaded(checks: Checks, replicas: Replicas, refusing: Refusing) -> None:
     """gRPC does not try that again; the example does, since an earlier try may have been executed elsewhere."""
     queue = Once(replicas.endpoints).create(3).queue_id
     pusher = Once([refusing.endpoint, *replicas.endpoints])
@@ -120,24 +120,24 @@ def from_the_beginning_again(checks: Checks, refusing: Refusing) -> None:
     checks.equal("numbers of first requests", (first, second, one != other), (1, 1, True))
 
 
-def through_a_pause(checks: Checks, replicas: Serving) -> None:
+def through_a_pause(checks: Checks, replicas: Replicas) -> None:
     """The example's pings find a paused replica, and gRPC retries even a long push elsewhere."""
     caller = Once(replicas.endpoints)
     for _ in range(20):
         caller.send("paused", b"")
-    replicas.pause(0, paused=True)
+    replicas.pause(0)
     began = time.monotonic()
     # Without patience the example itself does not try again.
     ids = [caller.send("paused", bytes(300_000), patience=0).ids[0] for _ in range(9)]
     took = time.monotonic() - began
-    replicas.pause(0, paused=False)
-    replicas.wait_for(0)
+    replicas.resume(0)
+    replicas.wait()
     caller.channel.close()
     checks.equal("the ids past a paused replica", ids, list(range(21, 30)))
     checks.true("no push waits for its deadline", took < 30, took)
 
 
-def through_kills(checks: Checks, replicas: Serving) -> None:
+def through_kills(checks: Checks, replicas: Replicas) -> None:
     """Each replica is killed and started again under a load; nothing is lost, and nothing doubled."""
     caller = Once(replicas.endpoints)
     queue = caller.create(2).queue_id
@@ -162,7 +162,7 @@ def through_kills(checks: Checks, replicas: Serving) -> None:
             replicas.kill(replica)
             wait_for_more(pushed, failed, done)
             replicas.start(replica)
-            replicas.wait_for(replica)
+            replicas.wait()
         wait_for_more(pushed, failed, done)
     finally:
         done.set()
@@ -185,7 +185,7 @@ def wait_for_more(pushed: list[int], failed: list[grpc.RpcError], done: threadin
     raise AssertionError(f"no more than {len(pushed)} pushes were answered")
 
 
-def pop_all(replicas: Serving, queue: int) -> list[int]:
+def pop_all(replicas: Replicas, queue: int) -> list[int]:
     caller = Once(replicas.endpoints)
     popped = []
     while not (answer := caller.pop(queue)).empty:

@@ -9,7 +9,7 @@ import time
 from pathlib import Path
 
 from checks import Checks
-from cluster import DevCluster
+from dev_cluster import DevCluster
 from with_pages import ROOT, real
 
 EXAMPLE = re.compile(r"^<!-- run: secured -->\n```(\w+)\n(.*?)^```$", re.MULTILINE | re.DOTALL)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import grpc
 from checks import Checks
-from cluster import DevCluster
+from dev_cluster import DevCluster
 from ftqueue.v1 import queues_pb2 as pb
 from ftqueue.v1 import queues_pb2_grpc
 

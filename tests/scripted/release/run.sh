@@ -10,6 +10,7 @@
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
+source "$root/tests/scripted/harness/install.sh"
 builds=
 if [ "${1:-}" = --build ]; then builds=1 && shift; fi
 folder=$(realpath -m "${1:?it needs FOLDER}")
@@ -19,22 +20,10 @@ if [ "$(id -u)" != 0 ] || ! command -v micromamba >/dev/null || ! timeout 20 doc
     exit 0
 fi
 
-missing=()
-for package in iproute2 lintian man-db python3-venv shellcheck systemd zsh; do
-    [ "$(dpkg-query --show --showformat '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || missing+=("$package")
-done
-if [ "${#missing[@]}" != 0 ]; then
-    apt-get update -qq
-    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}"
-fi
+apt_install iproute2 lintian man-db python3-venv shellcheck systemd zsh
 
-packages=(kubernetes-helm actionlint)
 tools=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}/release-tools")
-if [ "$(cat "$tools/installed" 2>/dev/null)" != "${packages[*]}" ]; then
-    rm -rf "$tools"
-    micromamba create --yes --quiet --prefix "$tools" --channel conda-forge "${packages[@]}"
-    echo "${packages[*]}" >"$tools/installed"
-fi
+conda_install "$tools" kubernetes-helm actionlint
 
 if [ -n "$builds" ]; then PATH=$tools/bin:$PATH "$root/deploy/release.sh" "$folder"; fi
 
@@ -42,5 +31,4 @@ scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 cd "$scratch"
 # Mounts and processes end with the namespaces.
-PATH=$tools/bin:$PATH PYTHONPATH=$root/tests/scripted/outside PYTHONDONTWRITEBYTECODE=1 \
-    unshare --mount --pid --fork --kill-child --mount-proc python3 "$root/tests/scripted/release/run.py" "$folder"
+PATH=$tools/bin:$PATH unshare --mount --pid --fork --kill-child --mount-proc python3 "$root/tests/scripted/release/run.py" "$folder"

@@ -3,7 +3,7 @@ import functools
 import os
 
 import pytest
-from door import Cluster, Queue, UnknownOutcome, connect, notice_repeats
+from door import Queue, SqsReplicas, UnknownOutcome, connect, notice_repeats
 
 # No client may find the machine's own settings for AWS, or ask a metadata service.
 for name in list(os.environ):
@@ -35,8 +35,7 @@ def pytest_pyfunc_call(pyfuncitem):
 
 @pytest.fixture(scope="session")
 def cluster(tmp_path_factory):
-    work = tmp_path_factory.mktemp("cluster")
-    with contextlib.ExitStack() as cleanup, Cluster(os.environ["FTQUEUE_BINARY"], work, cleanup) as cluster:
+    with SqsReplicas(os.environ["FTQUEUE_BINARY"], tmp_path_factory.mktemp("cluster")) as cluster:
         yield cluster
 
 

@@ -3,7 +3,6 @@
 import contextlib
 import os
 import re
-import socket
 import subprocess
 import urllib.request
 import uuid
@@ -13,7 +12,8 @@ import boto3
 import pytest
 from botocore.config import Config
 from botocore.exceptions import ClientError
-from support import Replicas, wait_for
+from processes import wait_for
+from serving import Replicas
 
 REGION = "us-east-1"
 # A lease or delay that no test outlasts.
@@ -31,14 +31,6 @@ class Keys(NamedTuple):
     secret: str
 
 
-def reserve_port(cleanup):
-    """A port that the system gives to nobody else, also while its server is down."""
-    reserved = cleanup.enter_context(socket.socket())
-    reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    reserved.bind(("127.0.0.1", 0))
-    return f"127.0.0.1:{reserved.getsockname()[1]}"
-
-
 def is_healthy(address):
     try:
         with urllib.request.urlopen(f"http://{address}/health", timeout=5):
@@ -47,19 +39,18 @@ def is_healthy(address):
         return False
 
 
-class Cluster(Replicas):
-    def __init__(self, binary, work, cleanup):
-        super().__init__(binary, work / "replicas")
-        self.endpoints = [reserve_port(cleanup) for _ in self.endpoints]
-        self.doors = [reserve_port(cleanup) for _ in self.endpoints]
-        # The same numbers in UDP.
-        self._ring = ",".join(f"{replica}={address}" for replica, address in enumerate(self.endpoints))
-        self._certs = work / "certs"
-        subprocess.run([binary, "certs", self._certs], capture_output=True, check=True)
+class SqsReplicas(Replicas):
+    def _prepare_secrets(self):
+        super()._prepare_secrets()
+        self.doors = [self._reserve_tcp_port() for _ in self.endpoints]
+        self._certs = self.folder / "sqs"
+        subprocess.run([self.program, "certs", self._certs], capture_output=True, check=True)
         self.keys = {name: self._add_caller(name, rights) for name, rights in RIGHTS.items()}
+        self._flags += ["--sqs-key-file", self._certs / "sqs.key", "--callers", self._certs / "callers.toml"]
+        self.environment["FTQUEUE_TOKEN_FILE"] = str(self._certs / "admin.token")
 
     def _add_caller(self, name, rights):
-        command = [self._binary, "token", name, "--sqs", "--sqs-key-file", self._certs / "sqs.key"]
+        command = [self.program, "token", name, "--sqs", "--sqs-key-file", self._certs / "sqs.key"]
         printed = subprocess.run(command, capture_output=True, text=True, check=True)
         with (self._certs / "callers.toml").open("a") as callers:
             callers.write(f"\n{printed.stderr}{rights}\n")
@@ -67,26 +58,12 @@ class Cluster(Replicas):
         return Keys(variables["AWS_ACCESS_KEY_ID"], variables["AWS_SECRET_ACCESS_KEY"])
 
     def start(self, replica):
-        command = [self._binary, "serve", "--id", str(replica), "--cluster", self._ring]
-        command += ["--listen", self.endpoints[replica], "--data", self._work / f"replica-{replica}"]
-        command += ["--sqs", self.doors[replica], "--sqs-key-file", self._certs / "sqs.key"]
-        command += ["--callers", self._certs / "callers.toml", "--cluster-key-file", self._certs / "cluster.key"]
-        with (self._work / f"replica-{replica}.log").open("a") as log:
-            self._processes[replica] = subprocess.Popen(
-                command, env={}, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT
-            )
+        super().start(replica, "--sqs", self.doors[replica])
 
-    def wait_for(self, replica):
-        def serves():
-            assert self._processes[replica].poll() is None, (self._work / f"replica-{replica}.log").read_text()
-            return is_healthy(self.doors[replica])
+    def wait(self):
+        wait_for("the replicas", lambda: all(is_healthy(self.doors[replica]) for replica in self.running()))
 
-        wait_for(f"replica {replica}", serves)
-
-    def command(self, *words):
-        return super().command(*words, "--token-file", self._certs / "admin.token")
-
-    def environment(self):
+    def aws_environment(self):
         """What leads a program to this cluster, as the caller `owner`."""
         return {
             "AWS_ENDPOINT_URL": f"http://{self.doors[0]}",

@@ -11,42 +11,31 @@
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
+source "$root/tests/scripted/harness/install.sh"
 work=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}/sqs")
 FTQUEUE_BINARY=$(realpath "${1:?usage: run.sh BINARY [PART…]}")
 shift
 parts=("$@")
 if [ "$#" = 0 ]; then parts=(opentofu json query frameworks failover); fi
-export FTQUEUE_BINARY OPENTOFU=$work/opentofu PYTHONDONTWRITEBYTECODE=1
-export PYTHONPATH=$root/tests/scripted/clients:$root/tests/scripted/outside PATH=$PATH:/usr/sbin
+export FTQUEUE_BINARY OPENTOFU=$work/opentofu PATH=$PATH:/usr/sbin
 cd "$root/tests/scripted/sqs"
 
 install_python() {
-    if ! cat requirements*.txt | cmp --silent - "$work/venv/installed"; then
-        local install=("$work/venv/bin/pip" install --quiet --disable-pip-version-check)
-        python3 -m venv --clear "$work/venv"
-        "${install[@]}" --requirement requirements.txt
-        "${install[@]}" --requirement requirements-query.txt --no-deps --target "$work/venv/query"
-        cat requirements*.txt >"$work/venv/installed"
+    venv_install "$work/venv" requirements.txt
+    if ! cmp --silent requirements-query.txt "$work/venv/query/installed"; then
+        rm -rf "$work/venv/query"
+        "$work/venv/bin/pip" install --quiet --disable-pip-version-check --requirement requirements-query.txt --no-deps --target "$work/venv/query"
+        cp requirements-query.txt "$work/venv/query/installed"
     fi
 }
 
 install_debian() {
-    local packages=(haproxy php-cli php-symfony-amazon-sqs-messenger php-symfony-event-dispatcher
-        php-symfony-property-access php-symfony-serializer)
-    if [ "$(dpkg-query --show --showformat '${Status}\n' "${packages[@]}" 2>/dev/null | grep -c 'ok installed')" != "${#packages[@]}" ]; then
-        apt-get update -qq
-        DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${packages[@]}" >/dev/null
-    fi
+    apt_install haproxy php-cli php-symfony-{amazon-sqs-messenger,event-dispatcher,property-access,serializer}
 }
 
 install_opentofu() {
     # 6.46.0 passes too, but waits more than two minutes after it has deleted a queue.
-    local packages=(opentofu=1.11.5 terraform-provider-aws=5.100.0)
-    if ! echo "${packages[*]}" | cmp --silent - "$OPENTOFU/installed"; then
-        rm -rf "$OPENTOFU"
-        micromamba create --yes --quiet --prefix "$OPENTOFU" --channel conda-forge "${packages[@]}"
-        echo "${packages[*]}" >"$OPENTOFU/installed"
-    fi
+    conda_install "$OPENTOFU" opentofu=1.11.5 terraform-provider-aws=5.100.0
 }
 
 # The first part that needs something installs it. The others wait here, and then find it.

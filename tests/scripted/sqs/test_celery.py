@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from door import Queue, new_name
-from support import Program, wait_for
+from processes import Program, wait_for
 
 PROGRAMS = Path(__file__).parent / "programs"
 
@@ -15,7 +15,7 @@ PROGRAMS = Path(__file__).parent / "programs"
 @pytest.mark.parametrize("suffix", ["", ".fifo"])
 def test_chains_and_retries(cluster, sqs, suffix):
     name = new_name("celery") + suffix
-    environment = cluster.environment() | {"QUEUE": name, "PYTHONPATH": str(PROGRAMS)}
+    environment = cluster.aws_environment() | {"QUEUE": name, "PYTHONPATH": str(PROGRAMS)}
     subprocess.run([sys.executable, PROGRAMS / "celery_app.py"], env=os.environ | environment, check=True, timeout=120)
     queue = Queue(sqs, sqs.get_queue_url(QueueName=name)["QueueUrl"])
     assert queue.attributes()["VisibilityTimeout"] == "15"

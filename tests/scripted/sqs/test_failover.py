@@ -11,9 +11,10 @@ from pathlib import Path
 
 import pytest
 from botocore.exceptions import BotoCoreError, ClientError
-from door import Queue, connect, is_healthy, reserve_port
+from door import Queue, connect, is_healthy
+from ports import reserve_port
+from processes import wait_for
 from relay import Relay
-from support import wait_for
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/sqs.md"
 GROUPS = "abc"
@@ -151,7 +152,7 @@ def test_a_retry_counts_once_after_its_first_replica_died(cluster, haproxy):
         sent = queue.through(connect(relay.address, cluster.keys["owner"])).send("once")
     [lost] = relay.lost
     cluster.start(0)
-    cluster.wait_for(0)
+    cluster.wait()
     assert sent["MessageId"] in lost
     queue.wait_for_counts(1, 0, 0)
 
@@ -189,12 +190,12 @@ def test_nothing_is_lost_doubled_or_reordered(cluster, haproxy):
                 cluster.kill(replica)
                 goes_on()
                 cluster.start(replica)
-                cluster.wait_for(replica)
+                cluster.wait()
                 goes_on()
                 # It wakes up with requests that were long repeated elsewhere.
                 with cluster.paused((replica + 1) % 3):
                     goes_on()
-                cluster.wait_for((replica + 1) % 3)
+                cluster.wait()
             goes_on()
         finally:
             load.stopped.set()

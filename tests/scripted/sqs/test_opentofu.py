@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from door import Queue, connect
-from support import Program, wait_for
+from processes import Program, wait_for
 
 REATTACH = "TF_REATTACH_PROVIDERS"
 
@@ -18,7 +18,7 @@ def tofu(cluster, tmp_path):
     installed = Path(os.environ["OPENTOFU"])
     shutil.copy(Path(__file__).parent / "programs/queues.tf", tmp_path)
     # GOGC shortens the time that each command needs to load the provider's schema.
-    environment = cluster.environment() | {"GOGC": "400", "HOME": str(tmp_path)}
+    environment = cluster.aws_environment() | {"GOGC": "400", "HOME": str(tmp_path)}
     environment |= {"TF_LOG_SDK": "error", "TF_LOG_PROVIDER_AWS": "error"}
     environment["TF_VAR_endpoint"] = environment["AWS_ENDPOINT_URL"]
 

@@ -4,7 +4,7 @@ import json
 
 import pytest
 from door import Queue, new_name, refused
-from support import wait_for
+from processes import wait_for
 
 MISSING = "AWS.SimpleQueueService.NonExistentQueue"
 

@@ -4,7 +4,7 @@ import subprocess
 from pathlib import Path
 
 from door import Queue, new_name
-from support import Program, wait_for
+from processes import Program, wait_for
 
 PROGRAM = Path(__file__).parent / "programs/messenger.php"
 

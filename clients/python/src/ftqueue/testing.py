@@ -52,6 +52,8 @@ class Cluster:
         self.program = os.fspath(found)
         self._size = replicas
         self._secure = secure
+        # As a variable, so that a flag can replace it.
+        self._variables = {"FTQUEUE_MEMORY": "256MiB"}
         self._processes: dict[int, subprocess.Popen[bytes]] = {}
         self._cleanup = contextlib.ExitStack()
 
@@ -102,8 +104,7 @@ class Cluster:
         ring = ",".join(f"{id}={address}" for id, address in enumerate(self._ring))
         command = [self.program, "serve", "--id", str(replica), "--cluster", ring, "--listen", self.endpoints[replica]]
         command += ["--data", str(data), "--stop-with-stdin", *self._flags, *flags]
-        # As a variable, so that a flag can replace it.
-        variables = _without_settings() | {"FTQUEUE_MEMORY": "256MiB"}
+        variables = _without_settings() | self._variables
         with data.with_suffix(".log").open("ab") as log:
             self._processes[replica] = subprocess.Popen(
                 command, stdin=subprocess.PIPE, stdout=log, stderr=log, env=variables, start_new_session=True

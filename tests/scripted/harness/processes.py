@@ -1,14 +1,11 @@
-"""Replicas and programs as processes, for the tests of this folder and for benches/celery."""
+"""Programs as processes, and waits."""
 
 import contextlib
-import json
 import os
 import signal
 import subprocess
 import threading
 import time
-
-from serving import Serving
 
 
 def wait_for(what, holds, seconds=90):
@@ -17,39 +14,6 @@ def wait_for(what, holds, seconds=90):
         assert time.monotonic() < deadline, f"waited {seconds} s for {what}"
         time.sleep(0.05)
     return result
-
-
-class Replicas(Serving):
-    def pid(self, replica):
-        return self._processes[replica].pid
-
-    @contextlib.contextmanager
-    def paused(self, replica):
-        os.kill(self.pid(replica), signal.SIGSTOP)
-        try:
-            yield
-        finally:
-            os.kill(self.pid(replica), signal.SIGCONT)
-
-    def command(self, *words):
-        """What a command of ftqueue prints."""
-        environment = {"FTQUEUE_ENDPOINTS": ",".join(self.endpoints), "FTQUEUE_TIMEOUT": "1m"}
-        return subprocess.run(
-            [self._binary, *words], env=environment, stdout=subprocess.PIPE, text=True, check=True
-        ).stdout
-
-    def records(self, *words):
-        return [json.loads(line) for line in self.command(*words, "--json").splitlines()]
-
-    def counts(self, queue):
-        """Those that are not 0."""
-        found = [record for record in self.records("queues", queue) if record["name"] == queue]
-        return {
-            state: record[state]
-            for record in found
-            for state in ("ready", "leased", "delayed", "dead")
-            if record[state]
-        }
 
 
 class Program:
