@@ -17,7 +17,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "jobs::service",
             "config jobs::cron",
             "jobs::queue messages",
-            "jobs::packed jobs::tree blocks counters planted",
+            "jobs::packed jobs::tree blocks counters panics planted",
         ],
     ),
     ("core::messages::", &["event", "wire", "entry"]),

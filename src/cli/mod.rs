@@ -102,7 +102,7 @@ enum Command {
     /// Have the replicas read all bodies on their disks now, and repair damaged ones
     CheckBodies(check_bodies::CheckBodiesArguments),
 
-    /// Write all queues of a running cluster to a file
+    /// Write all queues of a cluster to a file
     Backup(backup::BackupArguments),
 
     /// Create the data directory of a replica of a new cluster from a backup

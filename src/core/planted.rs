@@ -399,3 +399,16 @@ macro_rules! planted {
     };
 }
 pub(crate) use planted;
+
+/// A bug for real processes: panics if the variable `FTQ_PLANTED_PANIC` is `STEP QUEUE`. Does nothing without the feature.
+#[inline]
+pub(crate) fn planted_panic(step: &str, queue: &dyn std::fmt::Display) {
+    use std::sync::LazyLock;
+    static PLANTED: LazyLock<Option<String>> =
+        LazyLock::new(|| std::env::var("FTQ_PLANTED_PANIC").ok());
+    if cfg!(feature = "planted-bugs")
+        && let Some(planted) = &*PLANTED
+    {
+        assert_ne!(*planted, format!("{step} {queue}"), "a planted panic");
+    }
+}

@@ -1,17 +1,17 @@
-//! `ftqueue backup`: all queues of a running cluster, in a file.
+//! `ftqueue backup`: all queues of a cluster, in a file.
 
 mod check;
 mod confirm;
 mod series;
+mod stopped;
 mod stream;
 pub(super) mod summary;
 mod threads;
 pub(super) mod whole_file;
 
 use std::fs::{self, File};
-use std::io::{self, IsTerminal as _, Write};
+use std::io::{self, Write};
 use std::num::NonZeroUsize;
-use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -21,7 +21,8 @@ use serde_json::{Value, json};
 
 use self::check::{NotMade, check};
 use self::confirm::confirm;
-use self::stream::pass_on;
+use self::stopped::StoppedArguments;
+use self::stream::{pass_on, standard_output};
 use self::summary::Summary;
 use self::threads::{feed, spawn};
 use self::whole_file::WholeFile;
@@ -55,6 +56,9 @@ check the exit code (in a shell with `set -o pipefail`), or check the result wit
 With --keep, FILE is how the name begins, and the time in UTC follows: FILE-20270301T030002Z.backup. Once the new backup is \
 checked, the oldest files of that pattern are removed.
 
+With --from, no replica is called. The command reads the directories of stopped replicas, changes nothing in them, and prints \
+what it leaves out. With fewer than a majority, it warns that answered calls can be missing. See docs/bugs.md.
+
 Keep a backup as safe as the data itself: it is not encrypted. `ftqueue restore --help` describes how to start a new \
 cluster from it.
 
@@ -62,6 +66,7 @@ Examples:
   ftqueue backup monday.backup
   ftqueue backup monday.backup --endpoint q2:7001 --force --json
   ftqueue backup /backups/jobs --keep 7
+  ftqueue backup rescue.backup --from old/r0 old/r1 old/r2 --before 5120:3
   ftqueue backup - | gzip > monday.backup.gz")]
 pub(crate) struct BackupArguments {
     /// The file to write, or `-` for standard output
@@ -101,6 +106,9 @@ pub(crate) struct BackupArguments {
     keep: Option<NonZeroUsize>,
 
     #[command(flatten)]
+    stopped: StoppedArguments,
+
+    #[command(flatten)]
     output: OutputArguments,
 }
 
@@ -109,6 +117,9 @@ pub(crate) struct BackupArguments {
 /// # Errors
 /// When its output cannot be written.
 pub(crate) async fn run(arguments: BackupArguments) -> io::Result<Exit> {
+    if !arguments.stopped.from.is_empty() {
+        return stopped::run(arguments).await;
+    }
     if arguments.keep.is_some() && (is_stream(&arguments.file) || arguments.file.is_dir()) {
         complain("with --keep, FILE is how the names of files begin, such as /backups/jobs");
         return Ok(Exit::Usage);
@@ -128,10 +139,7 @@ pub(crate) async fn run(arguments: BackupArguments) -> io::Result<Exit> {
             done = Exit::Unreachable;
         }
     }
-    let mut out: Box<dyn Write> = match is_stream(&arguments.file) {
-        true => Box::new(io::stderr()),
-        false => Box::new(io::stdout().lock()),
-    };
+    let mut out = summary_output(&arguments.file);
     let (exit, told) = match made {
         Ok(summary) if arguments.output.json => (done, summary.object()),
         Ok(summary) => {
@@ -153,6 +161,11 @@ pub(crate) async fn run(arguments: BackupArguments) -> io::Result<Exit> {
     };
     writeln!(out, "{told}")?;
     Ok(exit)
+}
+
+/// Standard output, unless the backup itself goes there.
+fn summary_output(file: &Path) -> Box<dyn Write> {
+    if is_stream(file) { Box::new(io::stderr()) } else { Box::new(io::stdout().lock()) }
 }
 
 /// Tries the replicas in turn, and repeats while that can help and time is left. Sets `called` to the replica that the
@@ -203,13 +216,9 @@ async fn back_up(
     let BackupArguments { file, credentials, timeout, force, keep, output, .. } = arguments;
     let progress = |doing| Progress::new(doing, output.json);
     if is_stream(file) {
-        if io::stdout().is_terminal() {
-            let why = "a backup is not text for a terminal: name a file, or send it to a pipe";
-            return Err(NotMade::Here(why.to_owned()));
-        }
+        let out = standard_output()?;
         let pieces = call(endpoint, &credentials.get(), *timeout).await.map_err(NotMade::Call)?;
         *is_streaming = true;
-        let out = io::stdout().as_fd().try_clone_to_owned()?.into();
         return pass_on(pieces, out, &progress("writing")).await;
     }
     if keep.is_none() {

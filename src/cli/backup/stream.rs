@@ -1,14 +1,15 @@
-//! A backup on its way to standard output. It cannot be read back there, so it is checked as it passes.
+//! A backup that is checked as it passes, because standard output cannot be read back.
 
 use std::fs::File;
-use std::io::{self, Cursor, Read, Write as _};
+use std::io::{self, Cursor, IsTerminal as _, Read, Write};
+use std::os::fd::AsFd as _;
 use std::path::Path;
 
 use tokio::sync::mpsc;
 
 use super::check::{NotMade, check};
 use super::summary::Summary;
-use super::threads::feed;
+use super::threads::{feed, spawn};
 use crate::cli::output::progress::Progress;
 use crate::client::Answers;
 use crate::core::storage::BackupReader;
@@ -23,6 +24,50 @@ pub(super) async fn pass_on(
     progress: &Progress,
 ) -> Result<Summary, NotMade> {
     feed(pieces, progress, |pieces| pass(Passing::new(pieces, out))).await
+}
+
+/// As [`pass_on`], for a backup that `make` writes on a thread of this process.
+///
+/// # Errors
+/// Those of the output, and of `make`.
+pub(super) async fn pass_written<T: Send + 'static>(
+    make: impl FnOnce(&mut dyn Write) -> Result<T, NotMade> + Send + 'static,
+    out: File,
+) -> Result<(Summary, T), NotMade> {
+    let (send, pieces) = mpsc::channel(2);
+    let passed = spawn(move || pass(Passing::new(pieces, out)));
+    let made = spawn(move || make(&mut Pieces(send))).await;
+    // A failure of either side fails the other too.
+    match (passed.await, made) {
+        (Err(NotMade::Damaged(_)), Err(cause)) => Err(cause),
+        (passed, made) => Ok((passed?, made?)),
+    }
+}
+
+/// Sends each write as a piece.
+struct Pieces(mpsc::Sender<Vec<u8>>);
+
+impl Write for Pieces {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.blocking_send(bytes.to_vec()).map_err(io::Error::other)?;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Standard output as a file.
+///
+/// # Errors
+/// If it is a terminal.
+pub(super) fn standard_output() -> Result<File, NotMade> {
+    if io::stdout().is_terminal() {
+        let why = "a backup is not text for a terminal: name a file, or send it to a pipe";
+        return Err(NotMade::Here(why.to_owned()));
+    }
+    Ok(io::stdout().as_fd().try_clone_to_owned()?.into())
 }
 
 /// Writes and checks all pieces.

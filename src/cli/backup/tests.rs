@@ -84,6 +84,7 @@ async fn back_up_from(sent: Vec<Piece>) -> (Result<Summary, NotMade>, Vec<Vec<u8
         timeout: Duration::from_secs(30),
         force: false,
         keep: None,
+        stopped: StoppedArguments::default(),
         output: OutputArguments { json: true },
     };
     let made = back_up(&arguments, &endpoint, &mut false).await;

@@ -15,6 +15,7 @@ mod security;
 mod sockets;
 mod sqs;
 
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -45,9 +46,10 @@ use crate::server::runtime::{Backups, Start};
 pub(crate) fn run(arguments: ServeArguments, warnings: &[String]) -> Exit {
     let warnings = if arguments.stop_with_stdin { &[] } else { warnings };
     let log_format = arguments.log_format;
-    let ended = serve(arguments, warnings);
+    // The last lines before a panic say where it happened, so they must be written too.
+    let ended = catch_unwind(AssertUnwindSafe(|| serve(arguments, warnings)));
     logs::end();
-    match ended {
+    match ended.unwrap_or_else(|panic| resume_unwind(panic)) {
         Ok(()) => Exit::Ok,
         Err(failure) => {
             let (exit, message) = failure.into_parts();

@@ -73,6 +73,7 @@ pub use detector::peers::Unreached;
 pub use log::image::Image;
 pub use log::recovery::Recovery;
 pub use log::snapshot::Snapshot;
+pub(crate) use log::stopped::StoppedLog;
 pub use report::{Marks, PeerReport, Report};
 pub use ring::deliver::Unreadable;
 pub use view::View;
@@ -248,7 +249,7 @@ impl Replica {
             }
             Record::Delivered(through) => {
                 self.deliver_at_once(through, &mut Vec::new());
-                self.service.state_mut().free_garbage();
+                self.service.state_mut().free_garbage(through);
                 self.writes.knows_delivered(through);
                 self.service.state_mut().bodies_mut().drop_stored(&self.body_store.stored);
                 self.note_peak();

@@ -93,7 +93,7 @@ impl Replica {
     /// Lets the service do its background work, and begins the next slice.
     pub(super) fn end_slice(&mut self, now: Instant) {
         self.slices.was_full = self.slice_is_full();
-        self.slices.steps += self.service.end_turn(now);
+        self.slices.steps += self.service.end_turn(now, self.log.delivered_through());
         self.slices.steps_before = self.slices.steps;
     }
 }

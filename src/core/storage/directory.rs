@@ -27,12 +27,29 @@ impl DataDirectory {
     /// # Errors
     /// [`Error::Locked`], or [`Error::Unusable`], which includes an unfinished restore.
     pub(crate) fn open(path: &Path) -> Result<Self, Error> {
-        let directory = Self::lock(path)?;
-        if directory.is_half_restored()? {
+        Self::lock(path)?.unless_half_restored()
+    }
+
+    /// Opens a directory that can be read-only, and creates nothing. It shares the lock with other readers.
+    ///
+    /// # Errors
+    /// As [`Self::open`].
+    pub(crate) fn open_to_read(path: &Path) -> Result<Self, Error> {
+        let lock = match File::open(path.join(LOCK)) {
+            // A copy can lack that file. Then no replica runs on it.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => File::open(path),
+            opened => opened,
+        };
+        let lock = lock.map_err(|source| Error::Unusable { path: path.to_owned(), source })?;
+        Self::hold(path, lock, FlockOperation::NonBlockingLockShared)?.unless_half_restored()
+    }
+
+    fn unless_half_restored(self) -> Result<Self, Error> {
+        if self.is_half_restored()? {
             let why = "a restore into it did not end: restore again, or empty it";
-            return Err(Error::Unusable { path: path.to_owned(), source: io::Error::other(why) });
+            return Err(Error::Unusable { path: self.path, source: io::Error::other(why) });
         }
-        Ok(directory)
+        Ok(self)
     }
 
     /// Whether a restore into it was begun, and did not end.
@@ -59,12 +76,18 @@ impl DataDirectory {
             .write(true)
             .open(path.join(LOCK))
             .map_err(unusable)?;
-        match flock(&lock, FlockOperation::NonBlockingLockExclusive) {
+        Self::hold(path, lock, FlockOperation::NonBlockingLockExclusive)
+    }
+
+    fn hold(path: &Path, lock: File, how: FlockOperation) -> Result<Self, Error> {
+        match flock(&lock, how) {
             Ok(()) => {}
             Err(rustix::io::Errno::WOULDBLOCK) => {
                 return Err(Error::Locked { path: path.to_owned() });
             }
-            Err(errno) => return Err(unusable(errno.into())),
+            Err(errno) => {
+                return Err(Error::Unusable { path: path.to_owned(), source: errno.into() });
+            }
         }
         Ok(Self { path: path.to_owned(), _lock: lock })
     }

@@ -3,6 +3,8 @@
 
 mod backup_series;
 mod backups;
+#[cfg(feature = "planted-bugs")]
+mod bugs;
 mod contents;
 mod disk_full;
 mod durability;

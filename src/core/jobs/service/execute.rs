@@ -4,6 +4,7 @@ use bytes::Bytes;
 
 use super::Service;
 use crate::core::messages::event::{CallId, Effect};
+use crate::core::panics::{Doing, Place};
 use crate::model::codec::Malformed;
 use crate::model::operation::{
     Command, Executed, InternalOp, Objection, Operation, decode_message,
@@ -12,6 +13,7 @@ use crate::model::types::{MessageName, Seq};
 
 /// The operations of one entry.
 pub(crate) struct Message {
+    seq: Seq,
     pub(crate) name: MessageName,
     /// Whether it has this replica's name, but not its operations. Only a member that lies can have made it.
     pub(crate) is_forged: bool,
@@ -41,7 +43,7 @@ impl Message {
         let calls = if is_own { service.calls.delivered(name.local) } else { Vec::new() };
         let is_forged = is_own && calls.len() != operations.len();
         let urgent = operations.iter().rposition(is_about_list).map_or(0, |last| last + 1);
-        Ok(Self { name, is_forged, operations, calls, executed: 0, urgent })
+        Ok(Self { seq, name, is_forged, operations, calls, executed: 0, urgent })
     }
 
     /// Whether all its operations are executed.
@@ -49,12 +51,13 @@ impl Message {
         self.executed == self.operations.len()
     }
 
-    /// The next operation with its call. None at the end, or for a pause.
-    fn next(&mut self, wants_pause: bool) -> Option<(&Operation, Option<CallId>)> {
+    /// The next operation with its place and its call. None at the end, or for a pause.
+    fn next(&mut self, wants_pause: bool) -> Option<(&Operation, Place, Option<CallId>)> {
         let at = self.executed;
         let operation = self.operations.get(at).filter(|_| !wants_pause || at < self.urgent)?;
         self.executed += 1;
-        Some((operation, self.calls.get(at).copied().flatten()))
+        let place = Place { entry: self.seq, operation: self.executed };
+        Some((operation, place, self.calls.get(at).copied().flatten()))
     }
 }
 
@@ -71,9 +74,10 @@ impl Service {
         effects: &mut Vec<Effect>,
     ) -> u64 {
         let (origin, before) = (message.name.member(), self.state.queues.steps());
-        while let Some((operation, call)) =
+        while let Some((operation, place, call)) =
             message.next(self.state.queues.steps() - before >= most_steps)
         {
+            let _doing = Doing::Executing(place, &operation.command);
             let queues = &mut self.state.queues;
             let executed = if is_about_list(operation) {
                 configure(&operation.command)

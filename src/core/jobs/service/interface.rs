@@ -11,6 +11,7 @@ use super::state::ServiceState;
 use super::{Refused, Service};
 use crate::core::messages::event::{Effect, Event, Unavailable};
 use crate::core::messages::wire::SpaceReport;
+use crate::core::panics::Doing;
 use crate::model::codec::Malformed;
 use crate::model::operation::{Command, Objection};
 use crate::model::types::{Instant, LocalSeq, MessageName, ReplicaId, Seq};
@@ -133,13 +134,14 @@ impl Service {
         self.keep_calendar(cluster, now);
     }
 
-    /// The ring has run. Returns the steps that work in the background took.
-    pub(crate) fn end_turn(&mut self, now: Instant) -> u64 {
+    /// The ring has run, and has `delivered` this entry. Returns the steps that work in the background took.
+    pub(crate) fn end_turn(&mut self, now: Instant, delivered: Seq) -> u64 {
         assert!(
             self.calls.waiting() <= self.config.max_waiting + self.parked.len(),
             "the wait for multicast is bounded"
         );
         assert!(self.parked.len() <= self.calls.open(), "a parked receive is not answered");
+        let _doing = Doing::Freeing(delivered);
         self.free_some(now)
     }
 

@@ -3,10 +3,11 @@
 
 use super::space::judge::slack;
 use crate::core::jobs::queue::{Bodies, Limits, Queues, Stored};
+use crate::core::panics::Doing;
 use crate::core::planted::PlantedBug;
 use crate::model::codec::{Malformed, Reader};
 use crate::model::operation::Operation;
-use crate::model::types::{Level, Member, ViewNumber};
+use crate::model::types::{Level, Member, Seq, ViewNumber};
 
 /// The result of the delivered entries, in a running replica or in a snapshot.
 #[derive(Debug)]
@@ -58,9 +59,15 @@ impl ServiceState {
         self.queues.unreadable()
     }
 
-    /// Frees at once what a running replica frees in slices.
-    pub(crate) fn free_garbage(&mut self) {
+    /// Frees at once what a running replica frees in slices. The state is that `after` this entry.
+    pub(crate) fn free_garbage(&mut self, after: Seq) {
+        let _doing = Doing::Freeing(after);
         self.queues.free_deleted(u64::MAX);
+    }
+
+    /// See [`Queues::abandon_deleted`].
+    pub(crate) fn abandon_garbage(&mut self) {
+        self.queues.abandon_deleted();
     }
 
     /// About how much memory it takes, in bytes. Long bodies are no part of it.

@@ -12,6 +12,7 @@
 //! image         the running replica's state, as a shortcut for a snapshot
 //! compaction    when space calls for a snapshot
 //! recovery      reads the snapshot and the log at a start
+//! stopped       reads them for a backup, up to one operation
 //! contents      the bytes of a snapshot
 //! rewrite       a log that storage cannot read back is written again
 //! ```
@@ -27,5 +28,6 @@ mod last_names;
 pub(super) mod recovery;
 mod rewrite;
 pub(super) mod snapshot;
+pub(super) mod stopped;
 mod weights;
 pub(super) mod writes;

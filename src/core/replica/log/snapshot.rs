@@ -27,6 +27,7 @@ use crate::core::messages::entry::{
     Replacement, Replay, Salvage, decode_disks, decode_entry, decode_view_number,
 };
 use crate::core::messages::wire::MAX_NUMBER;
+use crate::core::panics::{Doing, Place};
 use crate::core::planted::PlantedBug;
 use crate::core::replica::Replica;
 use crate::model::codec::{Malformed, Reader};
@@ -41,18 +42,18 @@ const _: () = assert!(MAX_STATE_PART < MAX_PART && MAX_MESSAGE + 1_024 <= MAX_PA
 #[derive(Debug)]
 pub struct Snapshot {
     promised: ViewNumber,
-    delivered_through: Seq,
+    pub(super) delivered_through: Seq,
     /// Each origin's last delivered message.
     delivered_names: LastNames,
-    incarnations: Incarnations,
-    disk: DiskState,
+    pub(super) incarnations: Incarnations,
+    pub(super) disk: DiskState,
     /// The disks of all replicas when the cluster was first started; none if that is not known.
-    first_disks: Vec<DiskId>,
-    configuration: Configuration,
-    state: ServiceState,
-    boundaries: Boundaries,
+    pub(super) first_disks: Vec<DiskId>,
+    pub(super) configuration: Configuration,
+    pub(super) state: ServiceState,
+    pub(super) boundaries: Boundaries,
     /// The entries past the delivered ones.
-    undelivered: Blocks<Entry>,
+    pub(super) undelivered: Blocks<Entry>,
     /// The kind of the last part that was read; 0 before the first.
     part: u8,
     /// The image whose state this one adopts when it reaches its entry. Until then it executes nothing.
@@ -293,11 +294,11 @@ impl Snapshot {
         {
             (self.state, self.configuration) = (image.state, image.configuration);
         }
-        self.state.free_garbage();
+        self.state.free_garbage(self.delivered_through);
         self.drop_bodies();
     }
 
-    fn drop_bodies(&mut self) {
+    pub(super) fn drop_bodies(&mut self) {
         self.state.bodies_mut().drop_stored(&self.stored);
         self.state.bodies_mut().drop_loose_beyond(self.most_loose);
     }
@@ -371,7 +372,9 @@ fn execute(
         }
         Body::Message { name, payload } => {
             let Ok(operations) = decode_message(payload) else { return false };
-            for operation in &operations {
+            for (number, operation) in (1..).zip(&operations) {
+                let place = Place { entry: entry.seq, operation: number };
+                let _doing = Doing::Executing(place, &operation.command);
                 state.replay(name.member(), operation);
                 configuration.execute(entry.view, &operation.command);
                 after(state);

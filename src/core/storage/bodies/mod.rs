@@ -65,8 +65,29 @@ impl BodyFiles {
     /// # Errors
     /// [`Error::Failed`]. Damage is no error: it only makes bodies missing.
     pub fn open(disk: &mut impl Disk) -> Result<Self, Error> {
+        let (files, path) = (Self::open_to_read(disk)?, disk.path(""));
+        let has_files = files.lock().last_file > 0;
+        let mut settle = || {
+            for name in disk.list()? {
+                if let Some((_, false)) = number_of(&name) {
+                    disk.remove(&name)?;
+                }
+            }
+            // The process may have ended between a rename and its sync.
+            if has_files { disk.sync_names() } else { Ok(()) }
+        };
+        settle().map_err(|source| Error::Failed {
+            doing: "opening the bodies in",
+            path,
+            source,
+        })?;
+        Ok(files)
+    }
+
+    /// As [`Self::open`], but it changes and syncs nothing.
+    pub(crate) fn open_to_read(disk: &impl Disk) -> Result<Self, Error> {
         let path = disk.path("");
-        let mut open = || {
+        let open = || {
             let mut shared = Shared::default();
             for name in disk.list()? {
                 let Some((number, is_finished)) = number_of(&name) else { continue };
@@ -75,13 +96,7 @@ impl BodyFiles {
                     let length = disk.length(&name)?;
                     let (stubs, is_damaged) = file::read_index(disk, number, length)?;
                     shared.catalog.add(number, &stubs, length, is_damaged);
-                } else {
-                    disk.remove(&name)?;
                 }
-            }
-            if shared.last_file > 0 {
-                // The process may have ended between a rename and its sync.
-                disk.sync_names()?;
             }
             if shared.catalog.files.values().any(|file| file.is_damaged) {
                 shared.begin_check();

@@ -3,6 +3,7 @@
 
 use super::size::Size;
 use crate::core::jobs::queue::Queues;
+use crate::core::planted::planted_panic;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 
 impl Queues {
@@ -14,6 +15,18 @@ impl Queues {
     /// Frees at most so many items of deleted queues.
     pub fn free_deleted(&mut self, most: u64) {
         (0..most).all(|_| self.free_one().is_some());
+    }
+
+    /// Drops the deleted queues without the work of freeing them, in which a bug may lie. Their leases and bodies stay
+    /// counted, so the state is only good for a backup.
+    pub(crate) fn abandon_deleted(&mut self) {
+        self.deleted = Default::default();
+    }
+
+    /// Deletes a queue outside the order, for a backup. Gives how many items it had, if it exists.
+    pub(crate) fn leave_out(&mut self, name: &str) -> Option<u64> {
+        let before = self.items;
+        self.delete(self.find(name)?).then(|| before - self.items)
     }
 
     /// An operation has added so many bytes and items. The limits no longer count deleted queues, so as much of those is freed.
@@ -28,6 +41,7 @@ impl Queues {
     fn free_one(&mut self) -> Option<u64> {
         let id = *self.deleted.last_key_value()?.0;
         let queue = self.deleted.get_mut(&id)?;
+        planted_panic("free", &queue.name);
         self.steps += 1;
         let before = queue.size();
         if queue.free_any(&mut self.leases, &mut self.bodies) {

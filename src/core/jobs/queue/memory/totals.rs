@@ -9,6 +9,7 @@ use crate::core::jobs::queue::items::records::Records;
 use crate::core::jobs::queue::observe::recorder::Recorder;
 use crate::core::jobs::queue::{Bodies, ItemEvents, Queues, StoredQueue};
 use crate::model::operation::{Name, QueueId};
+use crate::model::text::shown;
 
 /// What all queues share, for a change of one of them.
 pub(in crate::core::jobs::queue) struct Shared<'a> {
@@ -51,6 +52,18 @@ impl Tally {
     }
 }
 
+/// Logs the queue's name if a panic drops it. An operator can then leave that queue out of a backup.
+struct Changing<'a>(&'a mut StoredQueue);
+
+impl Drop for Changing<'_> {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            let queue = shown(self.0.name.to_string());
+            tracing::error!(%queue, "a bug stopped the change of a queue");
+        }
+    }
+}
+
 impl Queues {
     /// Changes a queue, and the totals with it. None if there is no such queue.
     pub(in crate::core::jobs::queue) fn change<T>(
@@ -58,12 +71,14 @@ impl Queues {
         id: QueueId,
         change: impl FnOnce(&mut StoredQueue, &mut Shared<'_>) -> T,
     ) -> Option<T> {
-        let queue = self.queues.get_mut(&id)?;
+        let changing = Changing(self.queues.get_mut(&id)?);
+        let queue = &mut *changing.0;
         let before = Tally::of(queue);
         self.recorder.aim(self.sequence, id);
         let (leases, bodies, recorder) = (&mut self.leases, &mut self.bodies, &mut self.recorder);
         let changed = change(queue, &mut Shared { leases, bodies, recorder });
         let after = Tally::of(queue);
+        drop(changing);
         self.settle(id, before, after);
         Some(changed)
     }

@@ -4,7 +4,7 @@ use crate::core::jobs::queue::Queues;
 use crate::core::jobs::queue::items::Lease;
 use crate::core::jobs::queue::memory::size::{Measure, Size};
 use crate::core::jobs::queue::memory::totals::Shared;
-use crate::core::planted::planted;
+use crate::core::planted::{planted, planted_panic};
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::MAX_ANSWER;
 use crate::model::operation::work::{Item, JobReply, ReceiveExtras, Released, State};
@@ -129,6 +129,7 @@ impl Queues {
             return;
         };
         self.serve(id, |queue, Shared { leases, recorder, .. }| {
+            planted_panic("receive", &queue.name);
             let (mut run, max_attempts) = (None, Some(queue.settings().max_attempts));
             while batch.items.len() < batch.most
                 && queue.allowance() > 0

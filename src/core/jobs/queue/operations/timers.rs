@@ -11,7 +11,7 @@ use crate::core::jobs::queue::items::record::end_of;
 use crate::core::jobs::queue::items::records::{Records, Wait};
 use crate::core::jobs::queue::memory::rankings::Ranking;
 use crate::core::jobs::queue::{Now, Queues, StoredQueue};
-use crate::core::planted::planted;
+use crate::core::planted::{planted, planted_panic};
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::{Name, QueueId};
@@ -198,6 +198,7 @@ impl Queues {
                 self.events.expired += items - self.items;
             } else {
                 self.change(id, |queue, shared| {
+                    planted_panic("tick", &queue.name);
                     queue.with_records(|work, line| work.end(line, next, now));
                     if let (_, End::Lease(item)) = next {
                         shared.recorder.end_of_attempt(EventKind::Failed, queue, item);
