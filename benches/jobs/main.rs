@@ -4,6 +4,7 @@ mod cases;
 mod compare;
 mod growth;
 mod options;
+mod pauses;
 mod rig;
 mod sqs;
 #[path = "../support/mod.rs"]
@@ -33,6 +34,7 @@ async fn main() {
             (Case::Queues, _) => growth::queues().await,
             (Case::Leases, _) => growth::leases().await,
             (Case::Parked, _) => growth::parked().await,
+            (Case::Pauses, _) => pauses::pauses(&options).await,
         }
     }
     let repeated = support::backlog::calls::REPEATED.load(Ordering::Relaxed);

@@ -15,7 +15,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "PROGRAM")]
     pub(crate) other: Option<PathBuf>,
 
-    /// How many items, groups or keys a queue holds in a comparison
+    /// How many items, groups or keys a queue holds in a comparison; how many queues `pauses` makes
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1_000..))]
     pub(crate) items: u32,
 
@@ -44,4 +44,5 @@ pub(crate) enum Case {
     Queues,
     Leases,
     Parked,
+    Pauses,
 }

@@ -12,7 +12,7 @@ mod quick;
 pub(crate) mod report;
 mod search;
 mod small_queues;
-mod snapshots;
+pub(crate) mod snapshots;
 mod upgrade;
 
 use self::backlog::Backlog;

@@ -33,7 +33,7 @@ pub(super) async fn watch(site: &mut Site) -> Seen {
 }
 
 /// The highest number among the finished files whose names begin so; 0 if there is none.
-fn newest(folder: &Path, prefix: &str) -> u64 {
+pub(crate) fn newest(folder: &Path, prefix: &str) -> u64 {
     let number = |file: fs::DirEntry| file.file_name().to_str()?.strip_prefix(prefix)?.parse().ok();
     fs::read_dir(folder).unwrap().flatten().filter_map(number).max().unwrap_or(0)
 }
