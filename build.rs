@@ -1,5 +1,8 @@
 //! Generates the gRPC code, embeds the page, chooses the system calls, and finds out the version.
 
+#[path = "build/calls.rs"]
+mod calls;
+
 use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -30,7 +33,7 @@ fn embed_page() -> Result<(), Box<dyn Error>> {
     Ok(fs::write(out.join("assets.rs"), format!("&[\n{}]", rows.concat()))?)
 }
 
-/// Writes what `src/net/proto.rs` includes. protox compiles the protos, so a build needs no `protoc`.
+/// Writes what `src/net` includes. protox compiles the protos, so a build needs no `protoc`.
 fn generate_grpc() -> Result<(), Box<dyn Error>> {
     println!("cargo:rerun-if-changed=proto");
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("cargo did not set OUT_DIR")?);
@@ -39,6 +42,7 @@ fn generate_grpc() -> Result<(), Box<dyn Error>> {
     compiler
         .open_files(["ftqueue", "queues", "monitor"].map(|it| format!("ftqueue/v1/{it}.proto")))?;
     fs::write(out.join("descriptors.bin"), compiler.encode_file_descriptor_set())?;
+    fs::write(out.join("calls.rs"), calls::generate(&compiler.descriptor_pool())?)?;
     tonic_prost_build::configure()
         .build_transport(false)
         // Bodies share the buffers that they come from.

@@ -8,7 +8,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::AtomicUsize;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -52,8 +52,8 @@ struct Opened {
     /// What calls name as their authority: the endpoint, whichever of its addresses this is.
     origin: Uri,
     credentials: Contents,
-    /// Whether its replica has shown that it knows what release 0.4.0 added.
-    is_0_4: AtomicBool,
+    /// How many of the probes in `older.rs` its replica is known to pass.
+    probes_passed: AtomicUsize,
 }
 
 impl Link {
@@ -127,7 +127,7 @@ impl Link {
             let opened = Arc::new(Opened {
                 origin: endpoint.origin(scheme),
                 credentials,
-                is_0_4: false.into(),
+                probes_passed: 0.into(),
             });
             Ok(Self { requests, opened })
         })
@@ -138,9 +138,9 @@ impl Link {
         !self.requests.is_closed()
     }
 
-    /// See [`Opened::is_0_4`].
-    pub(super) fn is_0_4(&self) -> &AtomicBool {
-        &self.opened.is_0_4
+    /// See [`Opened::probes_passed`].
+    pub(super) fn probes_passed(&self) -> &AtomicUsize {
+        &self.opened.probes_passed
     }
 
     /// Whether the files of the credentials have changed since it was opened.

@@ -21,9 +21,11 @@ mod host;
 mod learn;
 mod link;
 mod location;
+mod messages;
 #[cfg(feature = "server")]
 mod monitor;
 mod names;
+mod older;
 mod options;
 mod queues;
 mod random;
@@ -60,6 +62,7 @@ pub use failure::Outcome;
 pub(crate) use failure::{Failure, FailureCause, code_name};
 pub(crate) use link::{Answers, Link, decode};
 pub(crate) use location::Location;
+pub(crate) use older::Push;
 pub use options::ClientOptions;
 pub use queues::{
     Change, Commit, Filter, Item, ItemState, Job, JobSource, KeyInfo, Moved, NewItem, NewJob,

@@ -3,7 +3,6 @@
 use std::io::{self, Write as _};
 use std::time::Duration;
 
-use prost::Message as _;
 use tokio::time::{Instant, sleep};
 
 use super::watch::Watch;
@@ -13,9 +12,7 @@ use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::serve::members::Members;
 use crate::cli::status::json;
 use crate::cli::stop::signals::Signals;
-use crate::client::{Answered, Ask, Failure, Link, decode};
-use crate::model::operation::RequestName;
-use crate::net::proto::{Configuration, ReplicaAddress, SetReplicasRequest, SetReplicasResponse};
+use crate::net::proto::{Configuration, ReplicaAddress, SetReplicasRequest};
 
 /// How often the replicas are asked how far they are.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
@@ -26,27 +23,6 @@ const ADVICE_AFTER: Duration = Duration::from_secs(5);
 
 /// How the command ends, unless its output cannot be written.
 type Ended = io::Result<Result<(), Stopped>>;
-
-impl Ask for SetReplicasRequest {
-    type Answer = u64;
-
-    /// The configuration's number makes the call idempotent, as a request name would.
-    fn is_named(&self) -> bool {
-        false
-    }
-
-    async fn send(
-        &self,
-        link: Link,
-        _: Option<&RequestName>,
-        timeout: Duration,
-    ) -> Result<Answered<u64>, Failure> {
-        let path = "/ftqueue.v1.FTQueueAdmin/SetReplicas";
-        let SetReplicasResponse { number } =
-            decode(link.unary(path, self.encode_to_vec(), timeout).await?)?;
-        Ok(Answered { answer: number, sequence: 0, duplicate: false })
-    }
-}
 
 pub(super) async fn run(
     list: &Members,
@@ -83,7 +59,7 @@ async fn ask(
         .map(|(id, address)| ReplicaAddress { replica: id.0.into(), address: address.to_string() });
     let request = SetReplicasRequest { number: present.number + 1, replicas: replicas.collect() };
     let answered = connection.client().call(request).await.result;
-    answered.map(|answered| answered.answer).map_err(|mut failure| {
+    answered.map(|answered| answered.answer.number).map_err(|mut failure| {
         // The first change fixes the addresses, such as a loopback one that no new machine can reach.
         if present.number == 1 && failure.reason == "LIST_REFUSED" {
             failure.message += ". If it is the same machine, first restart the replicas with the new address in --cluster";

@@ -6,9 +6,7 @@ mod find;
 mod fixed;
 mod jobs;
 mod keys;
-mod messages;
 mod moves;
-mod older;
 mod receive;
 mod release;
 mod retry;
@@ -30,7 +28,8 @@ pub use self::settings::{Policy, QueueInfo, QueueUpdate, Rate};
 pub(crate) use self::topics::publish_request;
 pub use self::topics::{NewSubscription, Published, Subscription};
 pub use self::types::{Item, ItemState, NewItem, Page, Queue, QueueSettings, Receive, Remove};
-use super::{Answered, CallError, Called, Client, Failure, Named};
+use super::{Answered, CallError, Called, Client, Failure, Named, Push};
+use crate::net::calls::{Fields as _, Version};
 use crate::net::proto::get_item_request::By;
 use crate::net::proto::{
     AckRequest, AckResponse, DeleteQueueRequest, GetItemRequest, GetQueueRequest, ListItemsRequest,
@@ -71,7 +70,7 @@ impl Client {
         items: impl IntoIterator<Item = I>,
     ) -> Result<Answered<Vec<u64>>, CallError> {
         let request = push_request(queue, items);
-        let count = request.items.len();
+        let count = request.0.items.len();
         self.call(request).await.typed(|answer| ids(answer, count))
     }
 
@@ -130,13 +129,16 @@ impl Client {
         update: QueueUpdate,
     ) -> Result<Answered<QueueInfo>, CallError> {
         let request = SetQueueRequest { queue: queue.to_owned(), ..update.0 };
-        let (has_policy, is_0_4) = (request.policy.is_some(), older::since_0_4(&request).is_some());
+        let newest = request.newest();
         let mut called = self.call(request).await;
         // The replica on this connection knows policies. But a proxy can pass each call to another one.
         if let Ok(Answered { answer, .. }) = &called.result
-            && (has_policy || is_0_4)
+            && let Some(field) = newest
             && let Some(queue) = &answer.queue
-            && queue.policy.as_ref().is_none_or(|policy| is_0_4 && !older::has_ages(policy))
+            && queue
+                .policy
+                .as_ref()
+                .is_none_or(|it| field.since >= Version(0, 4, 0) && it.max_age.is_none())
         {
             let why = "an older replica changed the settings, but ignored a part of the update: upgrade it, and call again";
             called.result = Err(Failure::bad_answer(why));
@@ -277,7 +279,7 @@ impl Named<'_> {
         items: impl IntoIterator<Item = I>,
     ) -> Result<Answered<Vec<u64>>, CallError> {
         let request = push_request(queue, items);
-        let count = request.items.len();
+        let count = request.0.items.len();
         let called: Called<PushResponse> = self.call(request).await;
         called.typed(|answer| ids(answer, count))
     }
@@ -296,9 +298,9 @@ impl Named<'_> {
 pub(crate) fn push_request<I: Into<NewJob>>(
     queue: &str,
     items: impl IntoIterator<Item = I>,
-) -> PushRequest {
+) -> Push {
     let items = items.into_iter().map(|item| item.into().0).collect();
-    PushRequest { queue: queue.to_owned(), items, request: None, ..Default::default() }
+    Push(PushRequest { queue: queue.to_owned(), items, ..Default::default() })
 }
 
 /// The ids of an answer, one for each item.

@@ -1,8 +1,11 @@
 //! Moves ready jobs to another queue, or back to the queues in which they died.
 
-use crate::client::{CallError, Client};
+use std::time::Duration;
+
+use crate::client::{Answered, Ask, CallError, Client, Failure, Link};
+use crate::model::operation::RequestName;
 use crate::model::operation::work::limits::MAX_TOUCHED;
-use crate::net::proto::MoveItemsRequest;
+use crate::net::proto::{MoveItemsRequest, MoveItemsResponse};
 
 /// The counts of [`Client::move_jobs`].
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
@@ -20,7 +23,8 @@ impl Client {
     /// to 1,000 jobs, `progress` gets the counts so far.
     ///
     /// It takes no more jobs than were ready at first, so it ends even if they die again and come back. No job is lost or
-    /// doubled. But a step whose answer is lost is not counted, so after a failover more jobs can have moved.
+    /// doubled. But a step whose answer is lost is not counted, so after a failover more jobs can have moved. With
+    /// `most`, such a step fails with an unknown outcome instead, because a repeat could exceed it.
     ///
     /// The caller needs `manage` and `work` on the queue, and `push` on each target.
     ///
@@ -47,7 +51,8 @@ impl Client {
         loop {
             let size = left(counts).clamp(1, MAX_TOUCHED as u64);
             request.page_size = size.try_into().unwrap_or(1);
-            let page = self.call(request.clone()).await.typed(Some)?.answer;
+            let step = Step { request: request.clone(), takes_all: most.is_none() };
+            let page = self.call(step).await.typed(Some)?.answer;
             counts.moved += u64::from(page.moved);
             counts.stayed += u64::from(page.stayed);
             progress(counts);
@@ -56,5 +61,32 @@ impl Client {
                 return Ok(counts);
             }
         }
+    }
+}
+
+/// A repeat of `MoveItems` moves a further page. That does no harm if all pages must move.
+struct Step {
+    request: MoveItemsRequest,
+    takes_all: bool,
+}
+
+impl Ask for Step {
+    type Answer = MoveItemsResponse;
+
+    fn is_named(&self) -> bool {
+        false
+    }
+
+    fn is_repeatable(&self) -> bool {
+        self.takes_all
+    }
+
+    async fn send(
+        &self,
+        link: Link,
+        _: Option<&RequestName>,
+        timeout: Duration,
+    ) -> Result<Answered<MoveItemsResponse>, Failure> {
+        self.request.send(link, None, timeout).await
     }
 }

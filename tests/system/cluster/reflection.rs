@@ -18,7 +18,11 @@ const SYMBOLS: [&str; 9] = [
     "grpc.reflection.v1.ServerReflection",
     "grpc.reflection.v1alpha.ServerReflection",
 ];
-const FILES: [&str; 2] = ["google/protobuf/any.proto", "google/protobuf/duration.proto"];
+const FILES: [&str; 3] = [
+    "google/protobuf/descriptor.proto",
+    "google/protobuf/any.proto",
+    "google/protobuf/duration.proto",
+];
 const SERVICES: [&str; 7] = [
     "ftqueue.v1.FTQueue",
     "ftqueue.v1.FTQueueAdmin",

@@ -11,9 +11,9 @@ use super::{Input, Target};
 use crate::cli::exit::Exit;
 use crate::cli::queues::key::holders;
 use crate::cli::queues::{items, named, print, queue_name, tell};
-use crate::client::{Client, NewJob, push_request};
+use crate::client::{Client, NewJob, Push, push_request};
 use crate::model::text::shown_apart;
-use crate::net::proto::{PushRequest, PushResponse};
+use crate::net::proto::PushResponse;
 
 /// How long the question for a key's holder may take. During an upgrade it is refused until the timeout.
 const FOR_HOLDER: Duration = Duration::from_secs(1);
@@ -60,13 +60,13 @@ struct Queue {
 
 impl Target for Queue {
     const COMMAND: &str = "send";
-    type Request = PushRequest;
+    type Request = Push;
 
     fn name(&self) -> &str {
         &self.name
     }
 
-    fn request(&self, items: &[NewJob]) -> PushRequest {
+    fn request(&self, items: &[NewJob]) -> Push {
         push_request(&self.name, items.iter().cloned())
     }
 

@@ -15,7 +15,8 @@ use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 use tonic_types::StatusExt as _;
 use tower::ServiceExt as _;
 
-use crate::net::proto;
+use crate::net::calls::Call;
+use crate::net::proto::{ReceiveRequest, ReleaseRequest};
 use crate::server::api::access::gate::Pass;
 use crate::server::api::http::{Grpc, PREFIX, failed};
 use crate::server::api::transport::origin::Origin;
@@ -26,41 +27,6 @@ const HOLD: Duration = Duration::from_secs(10);
 const HOLD_WITHOUT_MAJORITY: Duration = Duration::from_secs(3);
 /// The first pause between two tries, and the longest.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(25), Duration::from_millis(400));
-
-/// A request of the service `Queues`.
-pub(super) trait Call: Message {
-    type Answer: Message + Default;
-    const PATH: &'static str;
-    /// Whether a second execution does no harm, and gives an answer that is as good.
-    const CAN_REPEAT: bool;
-}
-
-macro_rules! calls {
-    ($($method:literal: $request:ident -> $answer:ident, $can_repeat:literal;)*) => {$(
-        impl Call for proto::$request {
-            type Answer = proto::$answer;
-            const PATH: &'static str = concat!("/ftqueue.v1.Queues/", $method);
-            const CAN_REPEAT: bool = $can_repeat;
-        }
-    )*};
-}
-
-// Each push of this port has a one-time name, or keys with a window.
-calls! {
-    "Push": PushRequest -> PushResponse, true;
-    "Receive": ReceiveRequest -> ReceiveResponse, false;
-    "Ack": AckRequest -> AckResponse, true;
-    "Renew": RenewRequest -> RenewResponse, true;
-    "Release": ReleaseRequest -> ReleaseResponse, false;
-    "SetQueue": SetQueueRequest -> SetQueueResponse, false;
-    "GetQueue": GetQueueRequest -> GetQueueResponse, true;
-    "DeleteQueue": DeleteQueueRequest -> DeleteQueueResponse, false;
-    "ListQueues": ListQueuesRequest -> ListQueuesResponse, true;
-    "GetKey": GetKeyRequest -> GetKeyResponse, true;
-    "FreeKey": FreeKeyRequest -> FreeKeyResponse, false;
-    "RemoveItems": RemoveItemsRequest -> RemoveItemsResponse, false;
-    "MoveItems": MoveItemsRequest -> MoveItemsResponse, false;
-}
 
 /// A call's permit, and the memory reservation of its answer.
 pub(super) struct Held {
@@ -82,7 +48,8 @@ impl Services {
         loop {
             match self.once(C::PATH, framed(request), origin, pass).await {
                 Ok((answer, held)) => return Ok((decoded(answer)?, held)),
-                Err(status) if begun.elapsed() + pause < patience(&status, C::CAN_REPEAT) => {}
+                Err(status) if begun.elapsed() + pause < patience(&status, can_repeat(request)) => {
+                }
                 Err(status) => return Err(status),
             }
             sleep(pause).await;
@@ -121,6 +88,13 @@ impl Services {
         answer.advance(PREFIX.min(answer.len()));
         Ok((answer.clone(), Held { _body: body, _answer: answer }))
     }
+}
+
+/// Whether a second execution does no harm, and gives an answer that is as good. The second answer of a receive would hide
+/// the messages of the first, and that of a release would call their receipts invalid.
+fn can_repeat<C: Call>(request: &C) -> bool {
+    // Each push of this port has a one-time name, or keys with a window.
+    request.is_repeatable(true) && ![ReceiveRequest::NAME, ReleaseRequest::NAME].contains(&C::NAME)
 }
 
 /// For how long after its first try a call that failed like this is tried again.

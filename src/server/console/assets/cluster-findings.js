@@ -21,7 +21,8 @@ function prose(text) {
 
 /** @param {ClusterFinding} finding @returns {Finding} */
 function drawn({ severity, kind, headline, advice }) {
-  return { level: severity, headline: line(headline, 500), advice: prose(advice), chart: CHARTS[kind] };
+  const level = /** @type {Finding["level"]} */ (severity);
+  return { level, headline: line(headline, 500), advice: prose(advice), chart: CHARTS[kind] };
 }
 
 /** Why this replica answers no calls. @param {Status} status @returns {Finding} */

@@ -114,6 +114,19 @@ async fn an_older_replica_ignores_nothing_silently() {
 }
 
 #[tokio::test]
+async fn a_move_whose_answer_is_lost_is_repeated_only_without_a_limit() {
+    let cluster = with_items(5).await;
+    let client = direct(&cluster);
+    client.update_queue("to", QueueUpdate::default()).await.unwrap();
+    for (most, outcome, moved) in [(Some(2), Some(Outcome::Unknown), 2), (None, None, 5)] {
+        let proxy = Proxy::start(&cluster, Mode::LosesFirst("move_items")).await;
+        let ended = client_of(&[proxy.address]).move_jobs("q", Some("to"), most, drop).await;
+        assert_eq!(ended.err().map(|error| error.outcome()), outcome);
+        assert_eq!(jobs(&client, "to").await.len(), moved);
+    }
+}
+
+#[tokio::test]
 async fn conditions_runs_and_first_times_reach_the_replica() {
     let cluster = with_items(0).await;
     let client = direct(&cluster);

@@ -24,6 +24,8 @@ pub(super) enum Mode {
     IgnoresAges,
     /// It loses the answer to the first receive with acks.
     LosesAnswer,
+    /// It loses the first answer of one of the later methods.
+    LosesFirst(&'static str),
     /// It never answers a receive with acks, or passes it on.
     HoldsReceives,
     /// After the first retry in the queue `q`, 100 items die before the caller gets its answer.
@@ -101,7 +103,11 @@ macro_rules! service {
                 if self.mode == Mode::Older {
                     return Err(refusal(Code::Unimplemented, "METHOD_UNKNOWN", "no such method"));
                 }
-                replica.$later(request.into_inner()).await
+                let answer = replica.$later(request.into_inner()).await;
+                if self.mode == Mode::LosesFirst(stringify!($later)) && self.count(stringify!($later)) == 1 {
+                    return Err(Status::unavailable("the answer is lost"));
+                }
+                answer
             })*
 
             async fn push(&self, request: Request<PushRequest>) -> Answer<PushResponse> {

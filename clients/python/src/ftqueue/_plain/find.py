@@ -40,12 +40,10 @@ def change_items(session: Session, queue: str, change: Change, which: Filter | I
         request.before_lease = next_lease if is_retry else 0
     else:
         ids = sorted(set(which))
-    # Without before_lease, a second try could retry an item that has run and died again.
-    repeatable = not is_retry or request.before_lease > 0
     total = 0
     for at in range(0, len(ids), MAX_TOUCHED):
         request.ids[:] = ids[at : at + MAX_TOUCHED]
-        total += (yield from session.call("ChangeItems", request, repeatable=repeatable)).changed
+        total += (yield from session.call("ChangeItems", request)).changed
     return total
 
 
@@ -72,14 +70,14 @@ def free_key(session: Session, queue: str, key: str) -> Steps[bool]:
 
     Without a window, an item that still has the key goes on holding it. A try of unknown outcome is not repeated.
     """
-    return bool((yield from session.call("FreeKey", pb.FreeKeyRequest(queue=queue, key=key), repeatable=False)).freed)
+    return bool((yield from session.call("FreeKey", pb.FreeKeyRequest(queue=queue, key=key))).freed)
 
 
 def free_all_keys(session: Session, queue: str) -> Steps[int]:
     """The same for all kept keys of a queue, 1,000 at a time. Returns how many it freed."""
     request, total = pb.FreeKeyRequest(queue=queue, oldest=True), 0
     while True:
-        count: int = (yield from session.call("FreeKey", request, repeatable=False)).count
+        count: int = (yield from session.call("FreeKey", request)).count
         total += count
         if count < MAX_TOUCHED:
             return total

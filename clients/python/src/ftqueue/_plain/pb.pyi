@@ -1,10 +1,14 @@
-# Generated from proto/ by tools/generate.py. Do not edit.
+# Generated from proto/ by clients/python/tools/generate.py. Do not edit.
 # mypy: ignore-errors
+from google.protobuf import descriptor_pb2 as _descriptor_pb2
 from google.protobuf.internal import containers as _containers
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
 from collections.abc import Iterable as _Iterable, Mapping as _Mapping
 from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
+
+
 
 
 class RequestName(_message.Message):

@@ -48,14 +48,12 @@ def set_queue(
             request.annotations[key] = text
 
     def lacks(answer: pb.SetQueueResponse) -> str | None:
-        if request.policy.HasField("rate") and not answer.queue.policy.HasField("rate"):
-            return "a rate with this period"
-        for name in ("max_age", "max_idle", "key_window", "dead_queue"):
-            if request.policy.HasField(name) and not answer.queue.policy.HasField(name):
-                return f"the setting {name}"
+        for field, _ in request.policy.ListFields():
+            if answer.queue.HasField("policy") and not answer.queue.policy.HasField(field.name):
+                return "a rate with this period" if field.name == "rate" else f"the setting {field.name}"
         return "a queue's policy" if request.HasField("policy") and not answer.queue.HasField("policy") else None
 
-    return convert.queue((yield from session.call("SetQueue", request, repeatable=not must_be_new, lacks=lacks)).queue)
+    return convert.queue((yield from session.call("SetQueue", request, lacks=lacks)).queue)
 
 
 def get_queue(session: Session, queue: str) -> Steps[Queue]:
@@ -76,7 +74,7 @@ def get_annotations(session: Session, queue: str) -> Steps[dict[str, str]]:
 
 def delete_queue(session: Session, queue: str) -> Steps[None]:
     """Deletes a queue with its schedules, subscriptions and items. A try of unknown outcome is not repeated."""
-    yield from session.call("DeleteQueue", pb.DeleteQueueRequest(queue=queue), repeatable=False)
+    yield from session.call("DeleteQueue", pb.DeleteQueueRequest(queue=queue))
 
 
 def list_queues(
@@ -140,7 +138,7 @@ def retry_items(session: Session, queue: str, *, ids: Iterable[int] | None = Non
         return listed
     total = 0
     for _ in range(0, max(dead, 1), MAX_TOUCHED):
-        total += (yield from session.call("RetryItems", request, repeatable=False)).retried
+        total += (yield from session.call("RetryItems", request)).retried
     return total
 
 
@@ -169,6 +167,7 @@ def move_items(session: Session, queue: str, *, to: str | None = None, limit: in
 
     Args:
         to: The queue that gets them, which must exist. By default each goes back to the queue of its `source`.
+        limit: It is never exceeded. So a step of unknown outcome raises, and is not repeated.
 
     Raises:
         Full: A target cannot take all of a step, which has up to 1,000 items.
@@ -184,7 +183,8 @@ def move_items(session: Session, queue: str, *, to: str | None = None, limit: in
     while True:
         # An empty queue gets one call too, which reports a missing target or right.
         request.page_size = min(max(left, 1), MAX_TOUCHED)
-        page = yield from session.call("MoveItems", request)
+        # A repeat moves a further page. That does no harm if all pages must move.
+        page = yield from session.call("MoveItems", request, repeatable=limit is None)
         moved, stayed = moved + page.moved, stayed + page.stayed
         left = min(ready - moved - stayed, (limit or ready) - moved)
         if left <= 0 or not page.next_page_token:
@@ -246,10 +246,10 @@ def _change(
     if ids is not None:
         for some in hundreds(list(ids)):
             request.ids[:] = some
-            total += count((yield from session.call(method, request, repeatable=False)))
+            total += count((yield from session.call(method, request)))
         return total
     while True:
-        changed = count((yield from session.call(method, request, repeatable=False)))
+        changed = count((yield from session.call(method, request)))
         total += changed
         if changed < MAX_TOUCHED:
             return total

@@ -8,6 +8,7 @@ from typing import Any
 
 from ..errors import Error, Unavailable, Unsupported
 from . import failure, fork, older, pb
+from .calls import CALLS
 from .names import Name, Names
 from .replicas import Replicas
 from .settings import Settings
@@ -84,20 +85,22 @@ class Session:
         *,
         deadline: float | None = None,
         wait: float = 0,
-        repeatable: bool = True,
+        repeatable: bool = False,
         lacks: Callable[[Any], str | None] = lambda _: None,
     ) -> Steps[Any]:
         """Tries the replicas in turn until one answers, an error is final, or the deadline passes.
 
         Args:
             wait: How many seconds a Receive asks the replica to wait for items.
-            repeatable: Whether it is safe to try again after a try of unknown outcome.
+            repeatable: Try again after a try of unknown outcome, even if the call's options say that this is unsafe.
             lacks: Given an answer, names the part of the request that an old replica has ignored, if any.
         """
         fork.check()
         replicas = self.shared.connections().replicas
         path, answer_class = pb.METHODS[method]
-        ignorable = older.ignorable(request)
+        repeatable = repeatable or CALLS[method].is_repeatable(request)
+        new_field = CALLS[method].new_field(request)
+        ignorable = new_field and f"the option {new_field}"
         wait_ends = time.monotonic() + wait
         deadline = deadline or wait_ends + self.timeout
         error, maybe_executed = failure.not_sent(), False

@@ -1,0 +1,45 @@
+"""The client follows the options in proto/."""
+
+import contextlib
+import re
+
+import pytest
+from support import Fake, Refusal
+
+import ftqueue
+from ftqueue._plain import older, pb
+from ftqueue._plain.calls import CALLS
+
+
+@pytest.mark.parametrize(
+    ("method", "call", "tries"),
+    [
+        ("Push", lambda it: it.push("q", ["x"]), 2),
+        ("FreeKey", lambda it: it.free_key("q", "k"), 1),
+        ("SetQueue", lambda it: it.set_queue("q"), 2),
+        ("SetQueue", lambda it: it.set_queue("q", must_be_new=True), 1),
+        ("ChangeItems", lambda it: it.change_items("q", which=[1], change="remove"), 2),
+        ("ChangeItems", lambda it: it.change_items("q", which=[1], change="retry"), 1),
+        ("MoveItems", lambda it: it.move_items("q"), 2),
+        ("MoveItems", lambda it: it.move_items("q", limit=5), 1),
+    ],
+)
+def test_a_try_of_unknown_outcome_is_repeated_only_if_that_is_safe(method, call, tries):
+    seen = []
+
+    def fail_once(request):
+        seen.append(request)
+        if len(seen) == 1:
+            raise Refusal("UNAVAILABLE", "NO_VIEW", outcome="unknown")
+        return pb.METHODS[method][1]()
+
+    others = {"GetQueue": lambda _: pb.GetQueueResponse(), "CheckLeases": lambda _: pb.CheckLeasesResponse()}
+    ends = pytest.raises(ftqueue.Unavailable) if tries == 1 else contextlib.nullcontext()
+    with Fake(**others, **{method: fail_once}) as fake, ftqueue.Client(fake.endpoint, timeout=60) as client, ends:
+        call(client)
+    assert len(seen) == tries
+
+
+def test_the_probe_is_as_new_as_the_fields_that_need_it():
+    releases = re.findall(r"\d+\.\d+\.\d+", str([call.ignorable for call in CALLS.values()]))
+    assert max(releases, key=lambda it: [int(part) for part in it.split(".")]) == CALLS[older.PROBE].since

@@ -1,0 +1,64 @@
+// Generated from proto/ by clients/python/tools/generate.py. Do not edit.
+
+declare namespace Queues {
+  interface Responses { Push: PushResponse; Publish: PublishResponse; Commit: CommitResponse; Receive: ReceiveResponse; Ack: AckResponse; Renew: RenewResponse; CheckLeases: CheckLeasesResponse; Release: ReleaseResponse; SetQueue: SetQueueResponse; GetQueue: GetQueueResponse; DeleteQueue: DeleteQueueResponse; ListQueues: ListQueuesResponse; ListItems: ListItemsResponse; GetItem: GetItemResponse; FindItems: FindItemsResponse; ChangeItems: ChangeItemsResponse; GetKey: GetKeyResponse; FreeKey: FreeKeyResponse; RemoveItems: RemoveItemsResponse; RetryItems: RetryItemsResponse; MoveItems: MoveItemsResponse; SetSchedule: SetScheduleResponse; DeleteSchedule: DeleteScheduleResponse; ListSchedules: ListSchedulesResponse; Subscribe: SubscribeResponse; Unsubscribe: UnsubscribeResponse; ListSubscriptions: ListSubscriptionsResponse }
+  interface PushResponse { ids: [string, ...string[]]; sequence?: string; duplicate?: boolean }
+  interface PublishResponse { stored?: number; sequence?: string; duplicate?: boolean; dropped?: number }
+  interface CommitResponse { skipped?: number; duplicate?: boolean; sequence?: string; ids?: string[]; stored?: number; dropped?: number }
+  interface ReceiveResponse { items?: Item[]; sequence?: string; lost?: string[]; acksDone?: boolean }
+  interface Item { id: string; lease?: string; queue?: string; body?: string; text?: string; headers?: Record<string, string>; attempts?: number; lastError?: string; timeLeft?: string; pushTime?: string; state: string; bodyLost?: boolean; group?: string; dueTime?: string; priority?: number; key?: string; expireTime?: string; worker?: string; waitsFor?: string; topic?: string; firstTime?: string; source?: Source; moveTime?: string; suspect?: boolean; maxAttempts?: number }
+  interface Source { queue: string; id: string; attempts?: number }
+  interface AckResponse { lost?: string[]; sequence?: string; duplicate?: boolean }
+  interface RenewResponse { lost?: string[]; sequence?: string }
+  interface CheckLeasesResponse { cancelled?: string[] }
+  interface ReleaseResponse { lost?: string[]; sequence?: string }
+  interface SetQueueResponse { queue: Queue; sequence?: string }
+  interface Queue { name: string; queueId?: string; paused?: boolean; leaseDuration?: string; maxAttempts?: number; ready?: string; leased?: string; delayed?: string; dead?: string; policy?: Policy; bytes?: string; annotations?: Record<string, string> }
+  interface Policy { maxItems?: string; maxBytes?: string; maxLeased?: number; maxPerHour?: number; maxLeasedPerGroup?: number; retryDelay?: string; maxRetryDelay?: string; retryJitter?: boolean; keepKeys?: string; keepDead?: string; rate?: Rate; maxAge?: string; maxIdle?: string; keyWindow?: string; deadQueue?: string }
+  interface Rate { count: number; period: string }
+  interface GetQueueResponse { queue: Queue; sequence?: string }
+  interface DeleteQueueResponse { sequence?: string }
+  interface ListQueuesResponse { queues?: Queue[]; nextPageToken?: string; sequence?: string }
+  interface ListItemsResponse { items?: Item[]; nextPageToken?: string; sequence?: string }
+  interface GetItemResponse { item: Item; sequence?: string }
+  interface FindItemsResponse { items?: Item[]; nextPageToken?: string; sequence?: string; ids?: string[]; nextLease?: string }
+  interface ChangeItemsResponse { changed?: number; sequence?: string }
+  interface GetKeyResponse { taken?: boolean; sequence?: string; holder?: string; keptFor?: string }
+  interface FreeKeyResponse { freed?: boolean; sequence?: string; count?: number }
+  interface RemoveItemsResponse { removed?: number; sequence?: string }
+  interface RetryItemsResponse { retried?: number; sequence?: string }
+  interface MoveItemsResponse { moved?: number; sequence?: string; stayed?: number; nextPageToken?: string }
+  interface SetScheduleResponse { schedule?: Schedule; sequence?: string }
+  interface Schedule { queue?: string; name: string; cron: string; timeZone?: string; item?: NewItem; nextTime?: string; lastTime?: string; skipped?: string; lastSkippedTime?: string }
+  interface NewItem { body?: string; text?: string; headers?: Record<string, string>; group?: string; delay?: string; dueTime?: string; priority?: number; key?: string; ttl?: string; replace?: boolean }
+  interface DeleteScheduleResponse { sequence?: string }
+  interface ListSchedulesResponse { schedules?: Schedule[]; nextPageToken?: string; sequence?: string }
+  interface SubscribeResponse { created?: boolean; sequence?: string }
+  interface UnsubscribeResponse { removed?: boolean; sequence?: string }
+  interface ListSubscriptionsResponse { subscriptions?: Subscription[]; nextPageToken?: string; sequence?: string }
+  interface Subscription { queue?: string; pattern: string; lossy?: boolean }
+}
+
+declare namespace Monitor {
+  interface Responses { GetOverview: GetOverviewResponse; ListQueueStatuses: ListQueueStatusesResponse; GetQueueReport: GetQueueReportResponse; ListWorkers: ListWorkersResponse; ListEvents: ListEventsResponse }
+  interface GetOverviewResponse { time_ms: number; cluster: string; version: string; replica: number; serving: boolean; reason: string; why_not: string; serving_ms: number; majority: number; caller: CallerInfo; warnings: string[]; fullness: Fullness; replicas: ReplicaStatus[]; totals: Totals; history: History; queues: QueueStatus[]; more_queues: boolean; events: Event[]; findings: [Finding, ...Finding[]] }
+  interface CallerInfo { name: string; admin: boolean; push: boolean }
+  interface Fullness { memory_bytes: number; memory_limit_bytes: number; disk_size_bytes: number; disk_free_bytes: number; disk_reserve_bytes: number; full: string; seconds_until_full?: number }
+  interface ReplicaStatus { id: number; state: string; state_ms: number; detail: string; behind: number; copy_percent?: number; disk_free_bytes?: number; disk_is_short: boolean }
+  interface Totals { queues: number; ready: number; leased: number; delayed: number; dead: number; in_per_second: number; out_per_second: number; failed_per_second: number; partial: boolean }
+  interface History { end_time_ms: number; step_ms: number; ready: number[]; in_per_second: number[]; out_per_second: number[]; failed_per_second: number[]; slowest_call_ms: number[] }
+  interface QueueStatus { name: string; ready: number; leased: number; delayed: number; dead: number; bytes: number; paused: boolean; oldest_ms?: number; in_per_second: number; out_per_second: number; failed_per_second: number; workers: number; asked_ms?: number; hindrance: string; at_limit: boolean; trend: number[]; may: QueueRights; blocked_group?: BlockedGroup }
+  interface QueueRights { push: boolean; read: boolean; manage: boolean }
+  interface BlockedGroup { group: string; item_id: number; oldest_ms: number }
+  interface Event { time_ms: number; kind: string; text: string; queue: string; replica?: number }
+  interface Finding { severity: string; kind: string; headline: string; advice: string }
+  interface ListQueueStatusesResponse { queues: QueueStatus[]; next_after: string; serving: boolean }
+  interface GetQueueReportResponse { time_ms: number; serving: boolean; queue: QueueStatus; history: History; errors: ErrorGroup[]; dead_examined: number; events: Event[]; available: number }
+  interface ErrorGroup { error: string; count: number; ids: number[]; pattern: string }
+  interface ListWorkersResponse { time_ms: number; serving: boolean; workers: WorkerStatus[]; partial: boolean }
+  interface WorkerStatus { name: string; queues: string[]; asked_ms?: number; leased: number; items: HeldItem[] }
+  interface HeldItem { queue: string; id: number; held_ms: number; attempts: number }
+  interface ListEventsResponse { events: JobEvent[]; next_page_token: string; end_position: string; start_time_ms: number; gaps: JournalGap[]; enabled: boolean; has_bodies: boolean; serving: boolean; time_ms: number }
+  interface JobEvent { position: string; sequence: number; time_ms: number; late: boolean; kind: string; queue: string; id: number; state: string; group: string; key: string; attempt: number; lease: number; worker: string; error: string; headers: Record<string, string>; body_start?: string; to_queue: string; to_id: number }
+  interface JournalGap { start_position: string; end_position: string; start_time_ms: number; end_time_ms: number }
+}
