@@ -34,7 +34,7 @@ pub struct Config {
     pub max_datagram: usize,
     /// Whether several datagrams can leave in one system call, on paths where that works.
     pub offload: bool,
-    /// Whether it probes paths and replies to probes. Tests turn that off to imitate 0.3.0, and to keep old seeds as they are.
+    /// Whether it probes paths and replies to probes. Tests turn that off to keep old seeds as they are.
     pub probes_paths: bool,
     /// The longest message, in bytes: at most 256 KiB. Tests have shorter ones.
     pub max_message: usize,
@@ -89,7 +89,7 @@ pub struct Config {
     pub resends_per_ms: u32,
     /// How much the state machine may hold: [`Limits::DEFAULT`] in every cluster; tests have smaller ones.
     pub limits: Limits,
-    /// The highest level of operations that it knows. Tests of upgrades imitate earlier releases with a lower one.
+    /// The highest level of operations that it knows. Tests of upgrades imitate the previous release with a lower one.
     pub level: Level,
     /// Whether it raises the cluster's level once all replicas know a higher one. Stories are easier to read without that.
     pub raises_level: bool,

@@ -33,6 +33,8 @@ impl Level {
     pub const RATES: Self = Self(3);
     /// Release 0.5.0.
     pub const SNOOZE: Self = Self(4);
+    /// That of the previous release: the oldest one that can run beside this program.
+    pub const PREVIOUS: Self = Self::RATES;
     /// The highest level that this program knows.
     pub const HIGHEST: Self = Self::SNOOZE;
 }

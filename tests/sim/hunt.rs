@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::available_parallelism;
 
-use ftqueue::testing::{Level, PlantedBug};
+use ftqueue::testing::PlantedBug;
 
 use crate::options::{
     EVERY_SIZE_FROM, HUNTS_FROM, MILLISECOND, Options, seed_with_changes, seed_with_short_slices,
@@ -330,16 +330,6 @@ fn sqs() {
     ]);
 }
 
-/// Until the last replica is upgraded, the receives of such workers are refused or go without runs.
-#[test]
-fn sqs_during_an_upgrade() {
-    let total = run_all(1, |seed| {
-        let options = Options { sqs: true, ..Options::before_upgrade_with_jobs(seed) };
-        Some(World::new(options, None).run_upgrade())
-    });
-    total.assert_taken(&["reported_by_id", "one_time_push_repeated"]);
-}
-
 /// Runs of [`jobs`] that once failed: a joiner beside a view of the first list, a disk that stays slow, a retried dead item, and
 /// a worker at a replica that knows no calendar.
 #[test]
@@ -356,7 +346,7 @@ fn timers_are_punctual() {
     run_all(PUNCTUAL, |seed| Some(World::new(Options::punctual(seed), None).run()));
 }
 
-/// Calls go on while replicas are upgraded one by one, from 0.2.0 and from 0.3.0. The level rises once the last one is. Then half
+/// Calls go on while replicas are upgraded one by one. The level rises once the last one is. Then half
 /// of these clusters change their list.
 #[test]
 fn rolling_upgrades() {
@@ -365,7 +355,7 @@ fn rolling_upgrades() {
     let total = run_all(5, |seed| {
         Some(World::new(Options::before_upgrade_with_jobs(4 * seed), None).run_upgrade())
     });
-    total.assert_taken(&["old_rate_reached", "rate_reached"]);
+    total.assert_taken(&["rate_reached"]);
 }
 
 /// Jobs snooze, by their leases and by their ids, beside all other faults.
@@ -382,7 +372,6 @@ fn snoozes() {
 fn snoozes_during_an_upgrade() {
     let total = run_all(2, |seed| {
         let options = Options {
-            level_before: Level::RATES,
             topics: true,
             sqs: true,
             snoozes: true,

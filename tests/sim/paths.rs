@@ -29,8 +29,7 @@ struct Change {
 /// What happens to the paths of a run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Paths {
-    /// The replicas that probe. The others act as those of 0.3.0.
-    pub(crate) probing: Vec<usize>,
+    pub(crate) are_probed: bool,
     /// In the order of time.
     changes: Vec<Change>,
 }
@@ -40,22 +39,22 @@ impl Options {
     fn with_paths(mut self) -> Self {
         let mut random = Random::new(self.seed ^ 0x7061_7468_7300_0000);
         let replicas = self.replicas as u64;
-        let old = random.per_mille(150).then(|| random.below(replicas) as usize);
-        let probing: Vec<_> = (0..self.replicas).filter(|node| Some(*node) != old).collect();
         let mut changes = Vec::new();
         for _ in 0..random.between(1, 3) {
             let since = random.pick(&[0, 1, 1]) * random.below(self.faults_until().min(2 * SECOND));
             let size = random.pick(&[usize::MAX, 1_472, 1_252, 1_252, 1_172, MIN_PATH]);
             let run = random.pick(&[usize::MAX, usize::MAX, 1, 4]);
             let (one, reach) = (random.below(replicas) as usize, random.below(4));
-            for (&from, &to) in probing.iter().flat_map(|a| probing.iter().map(move |b| (a, b))) {
+            for (from, to) in
+                (0..self.replicas).flat_map(|a| (0..self.replicas).map(move |b| (a, b)))
+            {
                 if [true, from == one, to == one, random.per_mille(500)][reach as usize] {
                     changes.push(Change { since, from, to, size, run });
                 }
             }
         }
         changes.sort_by_key(|change| change.since);
-        self.paths = Paths { probing, changes };
+        self.paths = Paths { are_probed: true, changes };
         self
     }
 
@@ -67,7 +66,7 @@ impl Options {
             operations: 1_000,
             max_message: Some(MAX_TRANSFER),
             ballast: 50,
-            paths: Paths { probing: vec![0, 1, 2], changes: changes.collect() },
+            paths: Paths { are_probed: true, changes: changes.collect() },
             ..Self::lossy(3, 0)
         }
     }
@@ -173,7 +172,7 @@ fn a_path_that_changes_under_load_costs_no_view() {
 #[test]
 fn replicas_that_do_not_probe_are_caught() {
     let mut options = Options::with_one_change(1_252, usize::MAX);
-    options.paths.probing.clear();
+    options.paths.are_probed = false;
     let said = panic_of(|| World::new(options, None).run()).err().expect("the ring stops");
     assert!(said.contains("after the faults have gone"), "{said}");
 }

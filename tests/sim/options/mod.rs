@@ -9,7 +9,7 @@ mod stalls;
 mod swarm;
 mod topics;
 
-use ftqueue::testing::{Level, Limits, MAX_TRANSFER};
+use ftqueue::testing::{Limits, MAX_TRANSFER};
 
 pub(crate) use backlog::{Backlog, Keeping};
 pub(crate) use changes::seed_with_changes;
@@ -149,8 +149,6 @@ pub(crate) struct Options {
     pub(crate) earlier: Vec<usize>,
     /// Which replicas run the release before: they know only its datagrams and operations.
     pub(crate) not_upgraded: Vec<usize>,
-    /// The level of their release.
-    pub(crate) level_before: Level,
 }
 
 impl Options {
@@ -259,7 +257,6 @@ impl Options {
             keeping: Keeping::ample(replicas),
             earlier: Vec::new(),
             not_upgraded: Vec::new(),
-            level_before: Level::WORK,
         };
         stalls
             .into_options(drawn)
@@ -393,7 +390,6 @@ impl Options {
             keeping: Keeping::ample(replicas),
             earlier: Vec::new(),
             not_upgraded: Vec::new(),
-            level_before: Level::WORK,
         }
     }
 
@@ -410,7 +406,7 @@ impl Options {
         self
     }
 
-    /// A cluster of release 0.2.0 under a load that does not end, with workers. From seed 11 on, it has spare machines.
+    /// A cluster of the previous release under a load that does not end, with workers. From seed 11 on, it has spare machines.
     pub(crate) fn before_upgrade(seed: u64) -> Self {
         let mut random = Random::new(seed ^ 0x7570_6772_6164_6500);
         let first = random.pick(&[3, 3, 5]);
@@ -433,17 +429,11 @@ impl Options {
         }
     }
 
-    /// The same for release 0.3.0, whose jobs have options and policies.
+    /// The same with jobs that have options and policies.
     pub(crate) fn before_upgrade_with_jobs(seed: u64) -> Self {
         let before = Self::before_upgrade(seed);
         let (operations, think) = (before.operations, before.think);
-        let mut options = Self {
-            level_before: Level::WIDE,
-            operations,
-            think,
-            pushes: 500,
-            ..before.with_jobs()
-        };
+        let mut options = Self { operations, think, pushes: 500, ..before.with_jobs() };
         if let Some(jobs) = &mut options.jobs {
             jobs.clocks.fill(Default::default());
             jobs.is_wild = false;

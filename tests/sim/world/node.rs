@@ -265,7 +265,7 @@ pub(super) fn new_replica(
     config.joins = machine.joins;
     config.planted = planted;
     if options.not_upgraded.contains(&index) {
-        config.level = options.level_before;
+        config.level = Level::PREVIOUS;
     } else if options.earlier.contains(&index) {
         config.level = Level::INTEGERS;
     }
@@ -276,7 +276,7 @@ pub(super) fn new_replica(
     config.slice = options.slice.unwrap_or(config.slice);
     config.log_memory = options.log_memory[index];
     config.max_datagram = options.max_datagram[index];
-    config.probes_paths = options.paths.probing.contains(&index);
+    config.probes_paths = options.paths.are_probed;
     config.memory = options.keeping.memory[index];
     config.loose_bytes = options.keeping.loose_bytes;
     config.log_bytes = options.keeping.log_bytes;

@@ -61,7 +61,7 @@ impl World {
         for (name, count) in counted.chain(self.network.probes.each()) {
             probes.add(name, count);
         }
-        if self.options.paths.probing.is_empty() {
+        if !self.options.paths.are_probed {
             probes.forget("path_probes_sent");
             probes.forget("datagrams_split");
         }

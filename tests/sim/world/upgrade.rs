@@ -28,7 +28,7 @@ impl World {
             }
         }
         assert!(
-            self.levels().all(|level| level == self.options.level_before),
+            self.levels().all(|level| level == Level::PREVIOUS),
             "jobs run at the level of the release before"
         );
         self.upgrade(first);
@@ -62,7 +62,8 @@ impl World {
         self.serve_for_a_while();
     }
 
-    /// Starts a replica with the release before and an empty directory, so that it must catch up.
+    /// Starts a replica with the release before and an empty directory, so that it must catch up. It begins in datagram
+    /// version 7.
     fn put_back(&mut self, node: usize) {
         self.crash(node, false);
         self.nodes[node].wipe(self.planted);

@@ -7,13 +7,11 @@ use crate::core::messages::wire::{Chunk, CopyPosition, FragmentNack};
 /// What must be read from a file for another replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ReadRequest {
-    /// Pieces, which also give the file's length. If there is a newer snapshot, they come from its beginning instead.
-    Pieces {
-        /// Where the first begins.
+    /// A piece, which also gives the file's length. If there is a newer snapshot, it comes from its beginning instead.
+    Piece {
+        /// Where it begins.
         at: CopyPosition,
-        /// How many at most.
-        count: usize,
-        /// The length of each piece but the last, in bytes.
+        /// How many bytes at most.
         length: usize,
     },
     /// Fragments of a block.
@@ -29,7 +27,7 @@ impl ReadRequest {
     /// Where to read, and how many bytes at most.
     pub fn span(&self) -> (CopyPosition, usize) {
         match *self {
-            Self::Pieces { at, count, length } => (at, count * length),
+            Self::Piece { at, length } => (at, length),
             Self::Fragments { at, nack } => (
                 CopyPosition { offset: at.offset + nack.span().start as u64, ..at },
                 nack.span().len(),
@@ -40,15 +38,9 @@ impl ReadRequest {
     /// The answer, if these bytes were read from `at` on. `file` is how long the file is, and which segment is the last.
     pub fn answer(&self, at: CopyPosition, file: (u64, u64), bytes: Bytes) -> Vec<Chunk> {
         match *self {
-            Self::Pieces { length: each, .. } => {
-                let (length, last_segment) = file;
-                let piece = |from: usize| {
-                    let at = CopyPosition { offset: at.offset + from as u64, ..at };
-                    let bytes = bytes.slice(from..bytes.len().min(from + each));
-                    Chunk::Copy { at, length, last_segment, bytes }
-                };
-                // An empty piece marks the end of a file.
-                (0..bytes.len().max(1)).step_by(each).map(piece).collect()
+            // An empty piece marks the end of a file.
+            Self::Piece { .. } => {
+                vec![Chunk::Copy { at, length: file.0, last_segment: file.1, bytes }]
             }
             Self::Fragments { nack, .. } if (at, bytes.len()) == self.span() => {
                 nack.answer(bytes).map(Chunk::from).collect()

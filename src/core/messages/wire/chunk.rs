@@ -294,26 +294,6 @@ pub enum Chunk {
     Endpoint(String),
 }
 
-impl Chunk {
-    /// Whether replicas of the previous release cannot read it.
-    pub fn is_new(&self) -> bool {
-        matches!(
-            self,
-            Self::Announce(_)
-                | Self::Fragment(_)
-                | Self::FragmentNack(_)
-                | Self::Capacity(_)
-                | Self::NoBody { .. }
-                | Self::GarbageRequest { .. }
-                | Self::Garbage { .. }
-                | Self::NewView { quorum: Some(_), .. }
-                | Self::Recovery { voters: Some(_), .. }
-                | Self::Attained(_)
-                | Self::Endpoint(_)
-        ) || matches!(self, Self::Promise { log, .. } if !log.is_of_first_list())
-    }
-}
-
 impl From<Fragment> for Chunk {
     fn from(fragment: Fragment) -> Self {
         Self::Fragment(Box::new(fragment))

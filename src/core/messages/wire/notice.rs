@@ -210,7 +210,6 @@ mod tests {
         assert!(!is_notice(&datagram));
         assert_eq!(open_notice(&opener, &datagram), Err(Dropped::UnknownVersion));
         // Sealing a notice does not change the version of later datagrams.
-        sealer.speak_new(true);
         let before = sealer.seal(&[])[0];
         seal_notice(&mut sealer, &Notice::Knock);
         assert_eq!(sealer.seal(&[])[0], before);

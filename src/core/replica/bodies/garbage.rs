@@ -1,7 +1,6 @@
 //! A replica whose disk is full cannot catch up, so it never sees the acks that would free that disk. It asks a member which
 //! bodies are garbage instead. Deleting those needs no write (docs/internals/backlog.md, B8).
 
-use std::iter::once;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -37,7 +36,7 @@ impl Replica {
             self.peers.delivered_by(*id) >= self.log.delivered_through()
                 && self.space_report_of(*id).is_some_and(|report| report.bodies < stored)
         });
-        // In a rolling upgrade, the member that did not answer may not know the request.
+        // The member that did not answer may not hear this replica.
         let silent = self.body_store.collector.asked;
         let Some(member) = emptier.clone().find(|id| Some(*id) > silent).or_else(|| emptier.next())
         else {
@@ -45,8 +44,7 @@ impl Replica {
         };
         let collector = &mut self.body_store.collector;
         (collector.asked, collector.not_before) = (Some(member), now + INTERVAL);
-        // Sent apart from the other chunks, because release 0.3.0 drops the whole datagram.
-        self.outbox.bulk_for_one(member, once(Chunk::GarbageRequest { from: collector.after + 1 }));
+        self.outbox.for_one_once(member, Chunk::GarbageRequest { from: collector.after + 1 });
     }
 
     /// What this replica has delivered is final, so an item that has left here has left for good.

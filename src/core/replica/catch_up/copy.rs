@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::copying::{Copying, PIECES};
+use super::copying::Copying;
 use super::learner::Fetch;
 
 use crate::core::messages::event::{Copied, Effect, Reason};
@@ -42,7 +42,7 @@ impl Replica {
         }
     }
 
-    /// Asks for the next pieces: at the start, when all requested pieces have arrived, and after a timeout. Abandons a copy
+    /// Asks for the next piece: at the start, when a file has ended, and after a timeout. Abandons a copy
     /// that makes no progress.
     pub(in crate::core::replica) fn ask_for_copy(&mut self, now: Instant) {
         let longest = self.config.longest_repair_wait;
@@ -71,7 +71,7 @@ impl Replica {
         let round_trip = self.peers.round_trip_to(copying.source).bound();
         let bounds = (round_trip, longest.max(round_trip));
         if copying.again.take_due(now, bounds, &mut self.jitter) {
-            copying.came = 0;
+            copying.file_has_ended = false;
             self.counters.copy_requests_sent += 1;
             self.outbox.for_one_once(copying.source, Chunk::CopyRequest { at: copying.next });
         }
@@ -79,8 +79,7 @@ impl Replica {
     }
 
     fn begin_blocks(&mut self, now: Instant) {
-        let Some(copying) = self.copies.in_progress().filter(|it| self.transfers_with(it.source))
-        else {
+        let Some(copying) = self.copies.in_progress() else {
             return;
         };
         let fragment_size = self.fragment_size();
@@ -102,7 +101,7 @@ impl Replica {
     pub(in crate::core::replica) fn note_copy_progress(&mut self, now: Instant, bytes: usize) {
         self.throttle.received(now, bytes);
         if let Some(copying) = &mut self.copies.copying {
-            (copying.progress, copying.came) = (now, 0);
+            (copying.progress, copying.file_has_ended) = (now, false);
             // The transfer repairs its own losses. A piece is needed only if the file has gone.
             copying.again.restart(now + self.config.longest_repair_wait);
         }
@@ -163,7 +162,7 @@ impl Replica {
             effects.push(Effect::KeepCopied { at, bytes });
         }
         // While pieces keep arriving, the rest may still be in flight.
-        copying.again.restart(if copying.came >= PIECES { now } else { due });
+        copying.again.restart(if copying.file_has_ended { now } else { due });
         if copying.complete {
             copying.again.stop();
             let copied = Copied { snapshot: copying.next.snapshot, segments: copying.segments() };

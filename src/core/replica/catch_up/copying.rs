@@ -9,8 +9,8 @@ use crate::core::messages::wire::{CopyPosition, MAX_TRANSFER};
 use crate::core::replica::backoff::Backoff;
 use crate::model::types::{Instant, ReplicaId, in_words};
 
-/// How many pieces the previous release asks for at a time.
-pub(super) const PIECES: usize = 64;
+/// How many pieces and blocks are kept that came before their turn.
+const MAX_AHEAD: usize = 64;
 
 /// A file is transferred in blocks of `BLOCK` bytes, `BLOCKS` at a time. That is more than the largest window.
 const BLOCK: u64 = MAX_TRANSFER as u64;
@@ -38,8 +38,8 @@ pub(crate) struct Copying {
     pub(super) file: Option<(u64, u64)>,
     /// Pieces of the present file past the next one, by offset.
     ahead: BTreeMap<u64, Bytes>,
-    /// How many pieces arrived since the last request.
-    pub(super) came: usize,
+    /// Whether a file has ended since the last request, so that the next one must be asked for.
+    pub(super) file_has_ended: bool,
     pub(crate) again: Backoff,
     /// When it began, shifted by all the time in which no piece was wanted.
     pub(super) begun: Instant,
@@ -61,7 +61,7 @@ impl Copying {
             end: None,
             file: None,
             ahead: BTreeMap::new(),
-            came: 0,
+            file_has_ended: false,
             again: Backoff::default(),
             begun: now,
             progress: now,
@@ -161,7 +161,7 @@ impl Copying {
             self.next = CopyPosition { snapshot: at.snapshot, segment: 0, offset: 0 };
             self.end = None;
             self.file = None;
-            self.came = 0;
+            self.file_has_ended = false;
         }
         let end = at.offset + bytes.len() as u64;
         let (end_segment, more_before) = *self.end.get_or_insert((last, u64::MAX));
@@ -173,11 +173,10 @@ impl Copying {
         if at.segment != self.next.segment || !window.contains(&at.offset) {
             return false;
         }
-        let full = self.ahead.len() >= PIECES && at.offset > self.next.offset;
+        let full = self.ahead.len() >= MAX_AHEAD && at.offset > self.next.offset;
         if full || self.bytes() + length.saturating_sub(self.next.offset) > MOST {
             return false;
         }
-        self.came += 1;
         // A file gets shorter if its source cuts a torn tail.
         let (length, last) =
             self.file.filter(|(first, _)| *first < length).unwrap_or((length, last));
@@ -215,8 +214,7 @@ impl Copying {
             self.next = CopyPosition { segment, offset: 0, ..self.next };
             self.file = None;
             self.ahead.clear();
-            // All further pieces belong to the next file, and have not been requested yet.
-            self.came = PIECES;
+            self.file_has_ended = true;
         }
         let new = self.complete || before != (self.next.segment, self.next.offset);
         if new {

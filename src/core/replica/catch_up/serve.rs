@@ -1,11 +1,10 @@
 //! The source of a copy: it reads what is asked for, and remembers nothing.
 
-use super::copying::PIECES;
 use crate::core::messages::event::Effect;
 use crate::core::messages::event::ReadRequest;
 use crate::core::messages::wire::{Chunk, CopyPosition, max_payload};
 use crate::core::replica::Replica;
-use crate::model::types::{Instant, Level, ReplicaId};
+use crate::model::types::{Instant, ReplicaId};
 
 impl Replica {
     /// Another replica copies this one's storage. Any replica answers, since an entry that was delivered anywhere is
@@ -19,14 +18,8 @@ impl Replica {
         if !self.shrink_for_copy(to, effects) {
             return;
         }
-        let count = if self.transfers_with(to) { 1 } else { PIECES };
         let length = max_payload(self.config.max_datagram);
-        effects.push(Effect::ServeCopy { to, request: ReadRequest::Pieces { at, count, length } });
-    }
-
-    /// Whether both replicas know fragments. With the previous release, a whole copy travels in pieces.
-    pub(super) fn transfers_with(&self, other: ReplicaId) -> bool {
-        self.level_of(other).min(self.config.level) >= Level::WIDE
+        effects.push(Effect::ServeCopy { to, request: ReadRequest::Piece { at, length } });
     }
 
     /// Sends what storage has read.

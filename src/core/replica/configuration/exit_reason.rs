@@ -11,7 +11,7 @@ use crate::core::messages::event::{Effect, Readiness};
 use crate::core::messages::wire::Notice;
 use crate::core::replica::Replica;
 use crate::core::replica::status::Status;
-use crate::model::types::{Instant, Level, MAX_SLOTS, Member, ReplicaSet, address_in};
+use crate::model::types::{Instant, MAX_SLOTS, Member, ReplicaSet, address_in};
 
 /// How often a replica asks whether it is still in the list. Answers about one slot are at most twice as frequent.
 const ASK_EACH: Duration = Duration::from_millis(400);
@@ -125,7 +125,6 @@ impl Replica {
     ) {
         if self.readiness == Readiness::Ready
             || now < self.membership.ends.next_question
-            || self.config.level < Level::WIDE
             || self.awaits_slot()
         {
             return;

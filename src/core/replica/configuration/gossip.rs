@@ -7,7 +7,7 @@ use crate::core::messages::entry::{Configuration, DiskState};
 use crate::core::messages::event::Effect;
 use crate::core::messages::wire::{Attained, Chunk, Notice};
 use crate::core::replica::Replica;
-use crate::model::types::{DiskId, Incarnation, Instant, Level, MAX_SLOTS, Member, ReplicaId};
+use crate::model::types::{DiskId, Incarnation, Instant, MAX_SLOTS, Member, ReplicaId};
 
 /// How often a configuration is repeated to a replica that has not confirmed it.
 const REPEAT: Duration = Duration::from_millis(100);
@@ -44,7 +44,7 @@ impl Replica {
         now: Instant,
         effects: &mut Vec<Effect>,
     ) {
-        if self.config.level < Level::WIDE || self.is_mute() {
+        if self.is_mute() {
             return;
         }
         let is_first = self.configuration().is_first();
@@ -96,9 +96,6 @@ impl Replica {
 
     /// Another replica sent a configuration.
     pub(in crate::core::replica) fn on_configuration(&mut self, now: Instant, told: Configuration) {
-        if self.config.level < Level::WIDE {
-            return;
-        }
         let own = self.own_disk.first_disks().first();
         if own.is_some_and(|own| ![*own, DiskId(0)].contains(&told.first_disk)) {
             return self.note_other_cluster(now);

@@ -22,9 +22,6 @@ impl Replica {
         bytes: &Bytes,
         effects: &mut Vec<Effect>,
     ) {
-        if self.is_too_new(bytes) {
-            return self.count_dropped(now, Dropped::UnknownVersion);
-        }
         if wire::is_notice(bytes) {
             return self.on_notice(now, from, bytes, effects);
         }
@@ -47,6 +44,7 @@ impl Replica {
         self.counters.datagrams_accepted += 1;
         self.datagrams.paths.note_arrival(sender, bytes.len());
         self.note_level(sender, datagram.level);
+        self.warn_if_too_old(sender.id, from, &datagram.chunks);
         self.own_disk.listen(&header, &datagram.chunks);
         self.note_heard(now, header.sender, now);
         self.view_attention |= self.peers.on_datagram(now, &header);

@@ -5,7 +5,7 @@
 //! outbox   packs the chunks that leave together
 //! notices  the same for replicas whose ordinary datagrams are not accepted
 //! paths    finds out what passes to each replica, and splits longer datagrams
-//! upgrade  which version is spoken while replicas are upgraded one by one
+//! upgrade  what the others know while replicas are upgraded one by one
 //! rekey    takes a new cluster key
 //! rivals   keeps out a second replica with the same id
 //! ```

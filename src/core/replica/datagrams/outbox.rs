@@ -7,7 +7,7 @@ use crate::core::messages::event::Effect;
 use crate::core::messages::wire::{self, Chunk, Fragment, Header};
 use crate::core::replica::Replica;
 use crate::core::replica::view::{View, new_view_chunk};
-use crate::model::types::{MAX_SLOTS, ReplicaId, ReplicaSet};
+use crate::model::types::{Level, MAX_SLOTS, ReplicaId, ReplicaSet};
 
 /// How many fragments and pieces one replica is sent in a turn: its largest window.
 const MAX_BULK: usize = 1_024;
@@ -96,7 +96,6 @@ impl Replica {
         self.send_chunks(chunks, others.filter(|id| members.contains(*id)), effects);
     }
 
-    /// While a replica of the previous release may listen, the chunks that it cannot read get datagrams of their own.
     fn send_chunks(
         &mut self,
         chunks: Vec<Chunk>,
@@ -107,21 +106,13 @@ impl Replica {
             return;
         }
         let (header, size) = (self.header(), self.datagram_size(receivers.clone()));
-        let (new, old) = if self.speaks_new() {
-            (chunks, Vec::new())
-        } else {
-            chunks.into_iter().partition(Chunk::is_new)
-        };
-        for (chunks, is_new) in [(old, false), (new, true)] {
-            if chunks.is_empty() {
-                continue;
-            }
-            let sealer = &mut self.datagrams.sealer;
-            sealer.speak_new(is_new);
-            for datagram in wire::pack(sealer, &header, &chunks, size) {
-                for to in receivers.clone() {
-                    self.transmit(to, &datagram, effects);
-                }
+        // Only tests have a lower level. They imitate 0.4.0, which begins in version 7 if its disk is empty.
+        if self.config.level < Level::HIGHEST {
+            self.datagrams.sealer.imitate_version_7(self.service.state().level() < Level::WIDE);
+        }
+        for datagram in wire::pack(&mut self.datagrams.sealer, &header, &chunks, size) {
+            for to in receivers.clone() {
+                self.transmit(to, &datagram, effects);
             }
         }
     }

@@ -29,9 +29,6 @@ impl Default for Told {
 impl Replica {
     /// Tells all others what this replica can take.
     pub(in crate::core::replica) fn tell_capacity(&mut self, now: Instant) {
-        if self.config.level < Level::WIDE {
-            return;
-        }
         let small = |count: usize| u32::try_from(count).expect("a window is small");
         let capacity = Capacity {
             level: self.config.level,

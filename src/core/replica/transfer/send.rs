@@ -5,9 +5,7 @@ use bytes::Bytes;
 use crate::core::messages::entry::{Body, Entry};
 use crate::core::messages::event::Effect;
 use crate::core::messages::event::ReadRequest;
-use crate::core::messages::wire::{
-    Chunk, FragmentNack, MAX_PAYLOAD, Subject, Transfer, max_payload,
-};
+use crate::core::messages::wire::{Chunk, FragmentNack, Subject, Transfer, max_payload};
 use crate::core::planted::planted;
 use crate::core::replica::Replica;
 use crate::model::types::{LocalSeq, MessageName, ReplicaId};
@@ -63,11 +61,8 @@ impl Replica {
         })
     }
 
-    /// The previous release knows no fragments. So a message from a replica with larger datagrams is sent to it whole, in a
-    /// datagram of that size.
     fn travels_whole(&self, payload: &Bytes) -> bool {
         payload.len() <= max_payload(self.config.max_datagram)
-            || payload.len() <= MAX_PAYLOAD && self.hears_release_before()
     }
 
     /// Another replica lacks these fragments. If they are not held here, it will ask elsewhere.

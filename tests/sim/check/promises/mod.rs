@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use ftqueue::testing::work::{Item, ItemOptions, JobOp, JobReply, Settings, State};
 use ftqueue::testing::{
-    Answer, Command, Incarnation, IntegerOp, InternalOp, Level, Limits, Member, Operation, Queues,
+    Answer, Command, Incarnation, IntegerOp, InternalOp, Limits, Member, Operation, Queues,
     Rejection, ReplicaId, Reply,
 };
 
@@ -45,9 +45,7 @@ struct Watched {
     has_kept_keys: bool,
     /// The value of the clock at the last receive or change of settings.
     used_at: u64,
-    /// Hand-outs by the value of the clock, since the rate was changed.
-    handed: BTreeMap<u64, u64>,
-    /// From `Level::RATES` on: when each was first executed.
+    /// When each hand-out was first executed, since the rate was changed.
     handed_at: Vec<u64>,
     /// Items that have lost their position in the order of ids.
     retried: BTreeSet<u64>,
@@ -165,7 +163,6 @@ impl Promises {
                 let watched = &mut self.queues[place(queue)];
                 let rate = |it: &Settings| (it.max_per_period, it.rate_period);
                 if rate(&watched.settings) != rate(&summary.settings) {
-                    watched.handed.clear();
                     watched.handed_at.clear();
                 }
                 watched.settings = summary.settings;
@@ -234,13 +231,11 @@ impl Promises {
             let queue = place(&item.queue.to_string());
             let list = &mut lists[queue];
             let index = list.iter().position(|it| it.item.id == item.id).expect("it is listed");
-            let (clock, is_old) = (self.state.clock(), self.state.level() < Level::RATES);
             let watched = &mut self.queues[queue];
             let checked = [
                 ("group_in_order", watched.check_order(list, &list[index])),
                 ("group_waited_its_turn", watched.check_turns(list, &list[index])),
-                ("old_rate_reached", is_old && watched.check_rate_by_ticks(clock)),
-                ("rate_reached", !is_old && watched.check_rate(self.now)),
+                ("rate_reached", watched.check_rate(self.now)),
             ];
             list[index].item.state = State::Leased;
             checked.into_iter().filter(|(_, did)| *did).for_each(|(name, _)| self.hit(name));
@@ -351,23 +346,6 @@ impl Watched {
                 sum <= most,
                 "{sum} hand-outs in {} ms at {count} in {period} s",
                 (now - since) / MILLISECOND
-            );
-            is_reached |= sum == most;
-        }
-        is_reached
-    }
-
-    /// Release 0.3.0 promised that only for k values of the replicated clock.
-    fn check_rate_by_ticks(&mut self, clock: u64) -> bool {
-        let rate = u64::from(self.settings.max_per_period);
-        *self.handed.entry(clock).or_default() += 1;
-        let (mut sum, mut is_reached) = (0, false);
-        for (since, count) in self.handed.iter().rev().filter(|_| rate > 0) {
-            sum += count;
-            let most = ((clock - since + 1) * rate).div_ceil(3_600);
-            assert!(
-                sum <= most,
-                "{sum} hand-outs from second {since} to {clock} at {rate} an hour"
             );
             is_reached |= sum == most;
         }

@@ -48,12 +48,12 @@ use super::dropped::{Dropped, Rival};
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::types::{Incarnation, Level, MAX_SLOTS, Member, ReplicaId};
 
-/// The versions of the datagram format that are opened. Version 7 can carry operations of `Queues`, and version 8 has the
-/// chunks of transfers. A replica of the previous release opens all but the last.
-const VERSIONS: [u8; 3] = [FIRST_VERSION, 7, 8];
-const FIRST_VERSION: u8 = 6;
-/// The version byte of a notice (see `notice.rs`). Replicas that do not know notices drop it unread.
-pub(super) const NOTICE: u8 = FIRST_VERSION | 0x80;
+/// The version of the datagram format that is sent.
+const VERSION: u8 = 8;
+/// It is opened too, because a replica of 0.4.0 with an empty disk begins in it. It only has fewer kinds of chunks.
+const VERSION_7: u8 = 7;
+/// The version byte of a notice (see `notice.rs`).
+pub(super) const NOTICE: u8 = 0x86;
 
 const PREFIX_LEN: usize = 1 + 1 + 8 + 1 + 8 + 8;
 pub(super) const TAG_LEN: usize = 16;
@@ -209,7 +209,7 @@ impl Sealer {
         Self {
             cluster_key: cluster_key.clone(),
             prefix: Prefix {
-                version: FIRST_VERSION,
+                version: VERSION,
                 key_id: cluster_key.key_id,
                 cluster: cluster_key.cluster,
                 sender,
@@ -236,10 +236,9 @@ impl Sealer {
         self.prefix.incarnation
     }
 
-    /// Chooses the version of further datagrams: the newest one if `new`, otherwise one that the previous release opens too.
-    pub fn speak_new(&mut self, new: bool) {
-        let [_, old, newest] = VERSIONS;
-        self.prefix.version = if new { newest } else { old };
+    /// For tests: whether further datagrams have version 7.
+    pub(crate) fn imitate_version_7(&mut self, imitates: bool) {
+        self.prefix.version = if imitates { VERSION_7 } else { VERSION };
     }
 
     /// How many datagrams it has sealed.
@@ -396,7 +395,7 @@ impl Opener {
     ) -> Result<Opened, Dropped> {
         let (prefix, sealed) = split(datagram).map_err(Dropped::Malformed)?;
         let fields = Prefix::decode(prefix).map_err(Dropped::Malformed)?;
-        self.check_address(&fields, &VERSIONS, self.replicas)?;
+        self.check_address(&fields, &[VERSION, VERSION_7], self.replicas)?;
         let peer = self.peers.get_mut(fields.sender.index()).ok_or(Dropped::UnknownSender)?;
         if let Some(peer) = peer {
             match peer.check_unseen(&fields) {
@@ -434,7 +433,7 @@ impl Opener {
         if let Some(key) = new_key {
             peer.keep_key(&fields, key);
         }
-        let level = Level(fields.version - FIRST_VERSION);
+        let level = if fields.version == VERSION { Level::WIDE } else { Level::WORK };
         Ok(Opened { sender, incarnation, level, body })
     }
 

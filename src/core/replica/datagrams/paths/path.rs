@@ -17,9 +17,6 @@ const CHECK_EACH: Duration = Duration::from_millis(20);
 const SAMPLE: u64 = 2;
 /// This many checks in a row must fail before a search begins. A full queue on the way often fails a single one.
 const FAILED_CHECKS: u32 = 3;
-/// A peer of 0.3.0 never replies. The time between checks doubles within these bounds.
-const FIRST_UNANSWERED: Duration = Duration::from_millis(50);
-const LONGEST_UNANSWERED: Duration = Duration::from_secs(60);
 
 /// The time from a change to the next search. It doubles while nothing changes.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
@@ -48,7 +45,7 @@ pub(super) struct Path {
 #[derive(Debug)]
 struct Session {
     incarnation: Incarnation,
-    /// Whether it has shown that it knows probes and parts.
+    /// Whether it has shown that it accepts probes and parts. It does so only after an ordinary datagram.
     understands: bool,
     /// The counts of long datagrams at the last check, sent and arrived.
     counted: Option<(u64, u64)>,
@@ -57,7 +54,6 @@ struct Session {
     /// How many were lost since the last search. Among much other traffic, lost runs are less than half.
     lost: u64,
     next_check: Instant,
-    unanswered_wait: Duration,
     search: Option<Search>,
     /// What passed when the last search began, and when that ended.
     mode_before: Mode,
@@ -96,7 +92,6 @@ impl Path {
                 failed_checks: 0,
                 lost: 0,
                 next_check: Instant(0),
-                unanswered_wait: FIRST_UNANSWERED,
                 search: None,
                 mode_before: self.mode,
                 searched: None,
@@ -183,8 +178,7 @@ impl Session {
         if now < self.next_check || self.counted.is_some_and(|(before, _)| sent < before + SAMPLE) {
             return None;
         }
-        self.unanswered_wait = (self.unanswered_wait * 2).min(LONGEST_UNANSWERED);
-        self.next_check = now + if self.understands { CHECK_EACH } else { self.unanswered_wait };
+        self.next_check = now + CHECK_EACH;
         let id = ProbeId { slot: CHECK, number: sent };
         Some(Probes { id, mode: Mode { size: 0, offload: false }, count: 1 })
     }
