@@ -109,6 +109,7 @@ fn usage(usage: &Usage) -> Value {
         "backup_percent": usage.backup_percent,
         "check_percent": usage.check_percent,
         "damaged_bodies": usage.damaged_bodies,
+        "disks_lower_limit": usage.disks_lower_limit,
         "memory_holder": usage.memory_holder.as_ref().map(holder),
         "disk_holder": usage.disk_holder.as_ref().map(holder),
     })
@@ -121,6 +122,8 @@ fn holder(holder: &Holder) -> Value {
         "queue": holder.queue,
         "state": holder.state,
         "paused": holder.paused,
+        "prefix": holder.prefix,
+        "prefix_bytes": holder.prefix_bytes,
         "small_queues_fit": holder.small_queues_fit,
     })
 }

@@ -6,7 +6,7 @@ use std::io;
 use super::disk::Disk;
 use super::error::{Error, damaged, is_full};
 use super::foreign::refuse_foreign;
-use super::names::{AHEAD, DISTRUSTED, name_of, snapshot_name};
+use super::names::{AHEAD, DISTRUSTED, is_of_log, is_unfinished, name_of, snapshot_name};
 use super::rules::Rules;
 use super::scan::{Scan, scan};
 use super::segment::{
@@ -310,6 +310,27 @@ impl<D: Disk> Storage<D> {
     /// The segment that is appended to. Those before it are finished.
     pub fn segment(&self) -> u64 {
         self.end.segment
+    }
+
+    /// The length of the segments that no snapshot covers, in bytes.
+    pub(crate) fn uncovered(&self) -> u64 {
+        self.whole.iter().map(|(_, length)| length).sum::<u64>() + self.end.offset
+    }
+
+    /// The length of all segments and snapshots, and that of an unfinished snapshot among them, in bytes.
+    pub(crate) fn lengths(&self) -> (u64, u64) {
+        let Ok(names) = self.disk.list() else {
+            return (self.uncovered() + self.snapshot.map_or(0, |it| it.bytes), 0);
+        };
+        let sum = |counts: fn(&str) -> bool| -> u64 {
+            names.iter().filter(|it| counts(it)).filter_map(|it| self.disk.length(it).ok()).sum()
+        };
+        (sum(is_of_log), sum(is_unfinished))
+    }
+
+    /// The length at which a new segment begins, in bytes.
+    pub(crate) fn segment_length(&self) -> u64 {
+        self.segment_length
     }
 
     /// If a snapshot is due, the segment to pass to [`super::make_snapshot`]. None if there is little to gain.

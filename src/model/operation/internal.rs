@@ -52,6 +52,11 @@ pub enum InternalOp {
         /// What a majority of the replicas has, in bytes; at least 1.
         memory: u64,
     },
+    /// The disks have too little room for the snapshots of full queues. So the queues' limits follow from less memory.
+    DiskLimit {
+        /// What the disks of a majority allow, in bytes; 0 if they have room again.
+        memory: u64,
+    },
     /// Advances the calendar: the first items that are due become ready, and those that have expired become dead.
     Due {
         /// In milliseconds since 1970.
@@ -104,6 +109,7 @@ const DUE: u8 = 39;
 const FIRE: u8 = 40;
 const REFILL: u8 = 41;
 const IN_USE: u8 = 42;
+const DISK_LIMIT: u8 = 43;
 
 impl InternalOp {
     /// How many bytes a piece takes besides its own.
@@ -112,7 +118,7 @@ impl InternalOp {
     pub(crate) const WHOLE_LEN: usize = 1 + 10 + 10 + 8;
 
     pub(super) fn has_tag(tag: u8) -> bool {
-        (TICK..=IN_USE).contains(&tag)
+        (TICK..=DISK_LIMIT).contains(&tag)
     }
 
     pub(super) fn tag(&self) -> u8 {
@@ -124,6 +130,7 @@ impl InternalOp {
             Self::Whole { .. } => WHOLE,
             Self::Raise { .. } => RAISE,
             Self::Limit { .. } => LIMIT,
+            Self::DiskLimit { .. } => DISK_LIMIT,
             Self::Due { .. } => DUE,
             Self::Fire { .. } => FIRE,
             Self::Refill { .. } => REFILL,
@@ -136,6 +143,7 @@ impl InternalOp {
             Self::Raise { level } => *level,
             Self::Limit { .. } | Self::Due { .. } | Self::Fire { .. } => Level::WIDE,
             Self::Refill { .. } | Self::InUse { .. } => Level::RATES,
+            Self::DiskLimit { .. } => Level::SNOOZE,
             _ => Level::WORK,
         }
     }
@@ -169,7 +177,7 @@ impl InternalOp {
                 writer.u64(*check);
             }
             Self::Raise { level } => writer.u8(level.0),
-            Self::Limit { memory } => writer.varint(*memory),
+            Self::Limit { memory } | Self::DiskLimit { memory } => writer.varint(*memory),
         }
     }
 
@@ -218,6 +226,7 @@ impl InternalOp {
                 level if (Level::WIDE..=Level::HIGHEST).contains(&level) => Self::Raise { level },
                 _ => return Err(Malformed("a level of operations is unknown")),
             },
+            DISK_LIMIT => Self::DiskLimit { memory: reader.varint()? },
             LIMIT => match reader.varint()? {
                 0 => return Err(Malformed("a limit leaves no memory")),
                 memory => Self::Limit { memory },

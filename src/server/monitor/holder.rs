@@ -1,7 +1,7 @@
 //! Which queue holds the memory or the disk, as far as a caller may know.
 
 use super::viewer::Viewer;
-use crate::core::jobs::queue::Holder;
+use crate::core::jobs::queue::{Family, Holder};
 use crate::net::proto;
 use crate::server::callers::Right;
 
@@ -11,12 +11,18 @@ const LARGE: u64 = 10;
 /// The message for the queue that holds the most of `total_bytes`.
 pub(super) fn holder(
     largest: Option<&Holder>,
+    family: Option<&Family>,
     total_bytes: u64,
     small_queues_fit: bool,
     viewer: &Viewer,
 ) -> proto::Holder {
-    let nobody = proto::Holder { total_bytes, small_queues_fit, ..Default::default() };
-    let Some(largest) = largest.filter(|it| it.bytes >= total_bytes / LARGE) else { return nobody };
+    let largest = largest.filter(|it| it.bytes >= total_bytes / LARGE);
+    let least = largest.map_or(total_bytes / LARGE, |it| 2 * it.bytes);
+    let family = family.filter(|(_, bytes)| *bytes >= least && viewer.sees_all());
+    let (prefix, prefix_bytes) = family.cloned().unwrap_or_default();
+    let nobody =
+        proto::Holder { total_bytes, small_queues_fit, prefix, prefix_bytes, ..Default::default() };
+    let Some(largest) = largest else { return nobody };
     let states = ["ready", "leased", "delayed", "dead"].into_iter().zip(largest.items);
     let main = states.filter(|(_, count)| *count > 0).max_by_key(|(_, count)| *count);
     let is_visible = viewer.has(Right::Any, &largest.name);
@@ -44,7 +50,7 @@ mod tests {
             ([9, 0, 0, 0], 99, ("", "", 0)),
         ] {
             let largest = Holder { name: "mail".into(), items, paused: false, bytes };
-            let told = holder(Some(&largest), 1_000, true, &Viewer(None));
+            let told = holder(Some(&largest), None, 1_000, true, &Viewer(None));
             assert_eq!((&*told.queue, &*told.state, told.queue_bytes), expected);
         }
     }

@@ -47,6 +47,7 @@ pub(crate) fn own_usage(report: &Report, viewer: &Viewer) -> proto::Usage {
         memory_bytes: usage.memory,
         items_memory_bytes: usage.items_memory,
         items_memory_limit_bytes: usage.items_memory_limit,
+        disks_lower_limit: usage.disks_lower_limit,
         disk_size_bytes: usage.disk_size,
         disk_free_bytes: usage.disk_free,
         disk_reserve_bytes: usage.disk_reserve,
@@ -64,12 +65,14 @@ pub(crate) fn own_usage(report: &Report, viewer: &Viewer) -> proto::Usage {
         disks_refuse_pushes: Some(service.disks_refuse_pushes),
         memory_holder: Some(holder(
             service.memory_holder.as_ref(),
+            service.memory_family.as_ref(),
             usage.items_memory,
             service.small_queues_fit_memory,
             viewer,
         )),
         disk_holder: Some(holder(
             service.disk_holder.as_ref(),
+            service.disk_family.as_ref(),
             service.payload_bytes,
             service.small_queues_fit_disks,
             viewer,

@@ -14,6 +14,10 @@ impl Shared {
         within_quota.filter(|(_, left)| *left < free).unwrap_or((size, free))
     }
 
+    pub(super) fn note_snapshot_size(&self, bytes: u64) {
+        self.snapshot_size.store(bytes, Relaxed);
+    }
+
     /// The length of all files in the data directory. There can be too many body files to ask the system for each.
     fn used(&self) -> u64 {
         let length = |folder: Folder| -> u64 {

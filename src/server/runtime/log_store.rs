@@ -1,10 +1,12 @@
 //! The log as the disk's thread uses it.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use tracing::error;
 
 use super::disk_thread::{NotWritten, Store};
+use super::log_room::LogRoom;
 use super::shared::{LENGTHS_INTERVAL, Shared};
 use super::snapshots::{SnapshotThread, Wanted};
 use crate::core::messages::entry::{DiskState, Record, Replacement};
@@ -31,6 +33,11 @@ pub(super) struct Log {
     wanted: u64,
     /// When to retry a snapshot that ran out of space.
     again_at: Option<Instant>,
+    /// The length of the segments when the last snapshot ran out of space, if it did.
+    failed_at: Option<u64>,
+    /// The most bytes that the snapshot in progress has.
+    image_size: u64,
+    room: LogRoom,
     /// No image is requested before then.
     not_before: Instant,
     /// When the lengths of the files were compared last.
@@ -58,6 +65,9 @@ impl Log {
             is_asked: false,
             wanted: 0,
             again_at: None,
+            failed_at: None,
+            image_size: 0,
+            room: LogRoom::PLENTY,
             not_before: Instant::now(),
             checked_at: Instant::now(),
             damaged: false,
@@ -68,14 +78,59 @@ impl Log {
 
     /// Collects the result of the last snapshot.
     fn watch_snapshots(&mut self) -> Result<(), String> {
-        match self.snapshots.made()? {
+        let made = self.snapshots.made()?;
+        self.note_made(made)
+    }
+
+    fn note_made(&mut self, made: Option<Result<Made, Error>>) -> Result<(), String> {
+        match made {
             Some(Ok(Made::Snapshot { segment, bytes })) => {
                 self.storage.snapshot_made(segment, bytes);
+                self.failed_at = None;
             }
-            Some(Ok(Made::Full)) => self.again_at = Some(Instant::now() + RETRY_INTERVAL),
+            Some(Ok(Made::Full)) => {
+                self.again_at = Some(Instant::now() + RETRY_INTERVAL);
+                self.failed_at = Some(self.storage.uncovered());
+            }
             None => {}
             Some(Err(error)) => self.note_damage(error)?,
         }
+        Ok(())
+    }
+
+    fn measure(&mut self) -> Space {
+        // In this order, files that a snapshot removes meanwhile do not make the disk look smaller.
+        let ((log, unfinished), (size, free)) = (self.storage.lengths(), self.shared.disk_space());
+        // Without those files the limit falls, and errors are dropped until a snapshot fits.
+        let log = if self.failed_at.is_some() { unfinished } else { log };
+        let space =
+            Space { size, free, stored: self.shared.files.sweepable_bytes(), log, unfinished };
+        let snapshot = match self.snapshots.is_busy() {
+            true => self.image_size,
+            false => self.shared.snapshot_size.load(Relaxed),
+        };
+        self.room =
+            LogRoom::new(space, self.storage.uncovered(), snapshot, self.storage.segment_length());
+        space
+    }
+
+    fn lacks_room(&self) -> bool {
+        self.room.wants_snapshot(self.storage.uncovered(), self.failed_at.unwrap_or(0))
+    }
+
+    /// Waits for the snapshot in progress, if these records would take its room. To the ring this is a slow disk.
+    fn give_way(&mut self, records: &[Record]) -> Result<(), String> {
+        let more: usize = records.iter().map(Record::bytes).sum();
+        if !self.room.is_used_up(self.storage.uncovered() + more as u64) {
+            return Ok(());
+        }
+        self.watch_snapshots()?;
+        if self.snapshots.is_busy() || self.lacks_room() {
+            self.shared.backup_turn.end();
+        }
+        let made = self.snapshots.wait();
+        self.note_made(made)?;
+        self.measure();
         Ok(())
     }
 
@@ -107,6 +162,7 @@ impl Log {
 
 impl Store for Log {
     fn append(&mut self, records: &[Record]) -> Result<(), NotWritten> {
+        self.give_way(records).map_err(NotWritten::Failed)?;
         let checked = self.storage.check_last_length();
         checked.or_else(|error| self.note_damage(error)).map_err(NotWritten::Failed)?;
         let appended = self.storage.append(records);
@@ -140,7 +196,7 @@ impl Store for Log {
             Some(Err(failure)) => return Err(NotWritten::Failed(failure.to_string())),
         }
         written(self.storage.replace(replacement))?;
-        self.damaged = false;
+        (self.damaged, self.failed_at) = (false, None);
         if replacement.disk == DiskState::Sound {
             // The `Recovered` record may still have been waiting, and been dropped with the others that the replacement
             // covers.
@@ -157,8 +213,7 @@ impl Store for Log {
         }
         self.is_asked |= snapshot;
         self.watch_snapshots()?;
-        let (size, free) = self.shared.disk_space();
-        Ok(Space { size, free, stored: self.shared.files.sweepable_bytes() })
+        Ok(self.measure())
     }
 
     fn wants_image(&self) -> bool {
@@ -166,7 +221,7 @@ impl Store for Log {
         let can_begin = !self.snapshots.is_busy() && !self.damaged && !self.shared.is_folding();
         can_begin
             && self.not_before <= Instant::now()
-            && (self.is_asked || self.snapshot_due().is_some())
+            && (self.is_asked || self.lacks_room() || self.snapshot_due().is_some())
     }
 
     fn begin_snapshot(&mut self, image: Image, is_written: bool) -> Result<(), String> {
@@ -183,6 +238,7 @@ impl Store for Log {
         (self.wanted, self.again_at, self.is_asked) = (below, None, false);
         let ((size, free), image) =
             (self.shared.disk_space(), image.if_useful(has_ended && is_written));
+        self.image_size = self.shared.snapshot_size.load(Relaxed);
         self.snapshots.want(Wanted { below, is_short: free < size / SHORT, image });
         Ok(())
     }

@@ -21,6 +21,7 @@ mod handle;
 mod incarnation;
 mod journaling;
 mod links;
+mod log_room;
 mod log_store;
 mod offload;
 mod peers;

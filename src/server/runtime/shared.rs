@@ -9,6 +9,7 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tracing::warn;
 
+use super::log_room::BackupTurn;
 use super::progress::Percent;
 use crate::core::jobs::queue::Stored;
 use crate::core::messages::entry::LooseBodies;
@@ -37,6 +38,9 @@ pub(super) struct Shared {
     enforced: Option<Arc<Quota>>,
     spill_limits: SpillLimits,
     folding: Arc<Mutex<()>>,
+    pub(super) backup_turn: Arc<BackupTurn>,
+    /// The most bytes that a snapshot of the present state has.
+    pub(super) snapshot_size: Arc<AtomicU64>,
     /// How many answers wait for space.
     pub(super) waiting_answers: Arc<AtomicUsize>,
     /// How far a snapshot and a backup are.

@@ -146,6 +146,7 @@ impl Plausible {
                     bodies: amount(input),
                     is_short: byte(input).is_multiple_of(2),
                     is_tight: byte(input).is_multiple_of(2),
+                    disk_limit: None,
                 },
                 clock: amount(input),
             })),

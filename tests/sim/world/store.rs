@@ -309,7 +309,9 @@ impl World {
         }
         let (size, free) = self.room(index);
         let node = &mut self.nodes[index];
-        let space = Space { size, free, stored: node.store.files.sweepable_bytes() };
+        let log = if size == u64::MAX { 0 } else { node.disk.used() };
+        let space =
+            Space { size, free, stored: node.store.files.sweepable_bytes(), log, unfinished: 0 };
         node.store.looked_at = self.now;
         let has_changed = node.store.space.replace(space) != Some(space);
         if has_changed {

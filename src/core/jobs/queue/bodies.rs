@@ -17,8 +17,8 @@ use crate::core::jobs::packed::Table;
 use crate::core::jobs::tree::Tree;
 use crate::core::planted::{PlantedBug, planted};
 use crate::model::codec::Malformed;
+use crate::model::operation::Executed;
 use crate::model::operation::work::Content;
-use crate::model::operation::{Executed, integer};
 use crate::model::types::{Level, Stub};
 
 /// A content of more bytes gets a stub. Below that, stub and catalog would save little.
@@ -81,9 +81,9 @@ impl Bodies {
         }
     }
 
-    /// What the state keeps of a pushed content: itself, or a stub with this number. Integers stay, for the seven calls.
-    pub(super) fn reduce(content: &Content, number: u64) -> Content {
-        if content.len() <= SHORT || integer(content.body()).is_some() {
+    /// What the state keeps of a pushed content: itself, or a stub with this number.
+    pub(super) fn reduce(content: &Content, number: u64, level: Level) -> Content {
+        if content.len() <= SHORT || level < Level::SNOOZE && content.integer().is_some() {
             return content.clone();
         }
         content.reduced_to(Stub::of(number, content.bytes()))

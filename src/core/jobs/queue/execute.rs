@@ -14,11 +14,13 @@ impl Queues {
     pub fn deliver(&mut self, origin: Member, operation: &Operation) -> Option<Executed> {
         self.steps += 1;
         let (memory, items) = (self.items_memory(), self.items);
+        self.open_overdraft();
         let executed = match &operation.command {
             Command::Internal(internal) => self.internal(origin, internal),
             Command::Integer(_) | Command::Job(_) => Some(self.apply(operation)),
             Command::Configure(_) | Command::InForce(_) => None,
         };
+        self.close_overdraft();
         self.trim_notes();
         self.make_up_for(
             self.items_memory().saturating_sub(memory),
@@ -183,6 +185,10 @@ impl Queues {
             InternalOp::Limit { memory } => {
                 self.level = self.level.max(Level::WIDE);
                 self.set_memory(Some(*memory));
+            }
+            InternalOp::DiskLimit { memory } => {
+                self.disk_limit = (*memory > 0).then_some(*memory);
+                self.set_memory(self.memory);
             }
             InternalOp::GiveBack { leases } => self.give_back(leases),
             InternalOp::Piece { upload, bytes } => self.uploads.add(origin, *upload, bytes),

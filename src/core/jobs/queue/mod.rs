@@ -22,6 +22,7 @@ use digest::Digest;
 use items::StoredQueue;
 use items::leases::Leases;
 pub(crate) use items::slots::Taken;
+use memory::overdraft::Overdraft;
 use memory::rankings::{Ranking, Rankings};
 use memory::size::Size;
 use memory::totals::Tally;
@@ -45,6 +46,7 @@ use crate::model::codec::Malformed;
 use crate::model::operation::{Name, Operation, QueueId, Rejection, RequestName, integer};
 use crate::model::types::{Level, Member, ViewNumber};
 
+pub(crate) use observe::holders::Family;
 pub use observe::holders::Holder;
 pub use observe::stats::{ItemEvents, LONGEST, QueueLength, QueueStats};
 
@@ -100,6 +102,9 @@ pub struct Queues {
     size: Size,
     /// The replicas' memory, from which the limits follow; none until they have told it.
     memory: Option<u64>,
+    /// What replaces it, while the disks have too little room for that.
+    disk_limit: Option<u64>,
+    overdraft: Overdraft,
     bodies: Bodies,
     queues: QueueTable,
     /// The queue of each name: the inverse of `StoredQueue::name`. Those that are labels, and the others.
@@ -118,6 +123,8 @@ pub struct Queues {
     removals: Ranking,
     /// The tick of each queue's next cleaning, which `due` leaves out.
     cleanings: Ranking,
+    /// The queues with dead letters that wait for memory, all with the number 0.
+    letters: Ranking,
     rankings: Rankings,
     schedules: Schedules,
     subscriptions: Subscriptions,
@@ -170,6 +177,8 @@ impl Queues {
             records: 0,
             size: Size::default(),
             memory: None,
+            disk_limit: None,
+            overdraft: Overdraft::default(),
             bodies: Bodies::default(),
             queues: QueueTable::default(),
             labels: Tree::default(),
@@ -181,6 +190,7 @@ impl Queues {
             timers: Ranking::default(),
             removals: Ranking::default(),
             cleanings: Ranking::default(),
+            letters: Ranking::default(),
             rankings: Rankings::default(),
             schedules: Schedules::default(),
             subscriptions: Subscriptions::default(),
@@ -219,6 +229,7 @@ impl Queues {
             timers: self.timers.clone(),
             removals: self.removals.clone(),
             cleanings: self.cleanings.clone(),
+            letters: self.letters.clone(),
             rankings: self.rankings.clone(),
             schedules: self.schedules.clone(),
             subscriptions: self.subscriptions.clone(),
@@ -315,6 +326,7 @@ impl Queues {
         if let Some(memory) = self.memory {
             [memory, self.bodies.last()].into_iter().for_each(|word| digest.add(word));
         }
+        self.room_numbers().into_iter().flatten().for_each(|word| digest.add(word));
         self.schedules.add_to(&mut digest);
         self.subscriptions.add_to(&mut digest);
         digest.finish()

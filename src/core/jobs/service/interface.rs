@@ -225,6 +225,7 @@ impl Service {
         self.judge_disk();
         self.consider_stepping_aside(cluster, now);
         self.send_limit(cluster, now);
+        self.send_disk_limit(cluster, now);
     }
 
     /// How full a replica is, this one or another. None if it has sent no report.

@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::Service;
 use super::cluster::Cluster;
 use super::space::usage::Usage;
-use crate::core::jobs::queue::{Activity, Holder, ItemEvents, Queues, Recording};
+use crate::core::jobs::queue::{Activity, Family, Holder, ItemEvents, Queues, Recording};
 use crate::model::operation::work::job_event::Position;
 use crate::model::types::{Instant, Seq};
 
@@ -24,6 +24,10 @@ pub struct ServiceReport {
     pub memory_holder: Option<Holder>,
     /// The queue with the most payload.
     pub disk_holder: Option<Holder>,
+    /// The queues with one prefix that take the most memory, once half of it is taken.
+    pub memory_family: Option<Family>,
+    /// The same for the disk.
+    pub disk_family: Option<Family>,
     /// The length of all bodies and headers, in bytes.
     pub payload_bytes: u64,
     /// Whether small queues take pushes, even if the memory is full for large ones.
@@ -36,14 +40,19 @@ pub struct ServiceReport {
 
 impl ServiceReport {
     pub(crate) fn of(service: &Service, cluster: &impl Cluster, now: Instant) -> Self {
-        let queues = service.queues();
+        let (queues, usage) = (service.queues(), service.usage(cluster));
+        // The search for a family looks at many queues.
+        let memory_fills = usage.items_memory > usage.items_memory_limit / 2;
+        let disk_fills = usage.disk_free.saturating_sub(usage.disk_reserve) < usage.disk_size / 2;
         Self {
             sequence: service.state.sequence(),
             open_calls: service.calls.open(),
-            usage: service.usage(cluster),
+            usage,
             disks_refuse_pushes: service.refusal_for_disks(cluster, now, false).is_some(),
             memory_holder: queues.holder_of_memory(),
             disk_holder: queues.holder_of_disk(),
+            memory_family: memory_fills.then(|| queues.family_of_memory()).flatten(),
+            disk_family: disk_fills.then(|| queues.family_of_disk()).flatten(),
             payload_bytes: queues.payloads(None).1,
             small_queues_fit_memory: queues.small_queues_fit_memory(),
             small_queues_fit_disks: service.small_queues_fit_disks(cluster, now),

@@ -198,6 +198,10 @@ pub struct Space {
     pub free: u64,
     /// The bodies in files that a sweep would look at.
     pub stored: u64,
+    /// The segments and snapshots, which later snapshots replace. 0 while no snapshot fits.
+    pub log: u64,
+    /// The part of that which a snapshot in progress has written.
+    pub unfinished: u64,
 }
 
 /// What became of a body that was not found in the files.

@@ -124,13 +124,7 @@ impl<'a> Decoder<'a> {
                 windows: self.list(MAX_SLOTS, Self::amount)?,
                 unasked: self.amount()?,
                 throttle: self.amount()?,
-                space: SpaceReport {
-                    memory: self.number()?,
-                    state: self.number()?,
-                    bodies: self.number()?,
-                    is_short: self.reader.bool()?,
-                    is_tight: self.reader.bool()?,
-                },
+                space: self.space_report()?,
                 clock: self.number()?,
             }))),
             NO_BODY => Ok(Chunk::NoBody { stub: self.stub()?, is_sure: self.reader.bool()? }),
@@ -181,6 +175,17 @@ impl<'a> Decoder<'a> {
         }
         let bytes = self.body.slice_ref(self.reader.take(transfer.range_of(index).len())?);
         Ok(Fragment { transfer, index, cause, bytes }.into())
+    }
+
+    fn space_report(&mut self) -> Result<SpaceReport, Malformed> {
+        let (memory, state, bodies) = (self.number()?, self.number()?, self.number()?);
+        let (is_short, flags) = (self.reader.bool()?, self.reader.u8()?);
+        let disk_limit = match flags >> 1 {
+            0 => None,
+            1 => Some(self.positive()?),
+            _ => return Err(Malformed("a space report has unknown flags")),
+        };
+        Ok(SpaceReport { memory, state, bodies, is_short, is_tight: flags & 1 == 1, disk_limit })
     }
 
     fn fragment_nack(&mut self) -> Result<Chunk, Malformed> {

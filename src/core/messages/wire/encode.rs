@@ -189,7 +189,8 @@ fn capacity(capacity: &Capacity, writer: &mut Writer<'_>) {
         number(bytes.min(MAX_NUMBER), writer);
     }
     writer.bool(space.is_short);
-    writer.bool(space.is_tight);
+    writer.u8(u8::from(space.is_tight) | u8::from(space.disk_limit.is_some()) << 1);
+    space.disk_limit.into_iter().for_each(|bytes| number(bytes.clamp(1, MAX_NUMBER), writer));
     number(MAX_NUMBER.min(*clock), writer);
 }
 

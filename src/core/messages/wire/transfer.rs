@@ -119,6 +119,8 @@ pub struct SpaceReport {
     pub is_short: bool,
     /// Whether its disk is too full even for a commit that acks.
     pub is_tight: bool,
+    /// The memory whose full queues its disk has room for, from 1. None if it has enough, and below level 4.
+    pub disk_limit: Option<u64>,
 }
 
 /// The byte range of one of a body's blocks; empty past the body's end.

@@ -96,6 +96,7 @@ mod tests {
                 bodies: 0,
                 is_short: false,
                 is_tight: false,
+                disk_limit: None,
             };
             let windows = vec![16; 3];
             let told = Capacity { level, windows, unasked: 8, throttle: 0, space, clock: 0 };

@@ -24,6 +24,8 @@ pub(in crate::core::replica) struct Snapshots {
     copy_failed: bool,
     /// The log's files pass through no state that takes more than about this, in bytes.
     peak: u64,
+    /// Whether one of those states was too large for the memory. A start would pass through it again.
+    was_too_large: bool,
     /// The write that last shrank them for a copy.
     shrinking: u64,
 }
@@ -75,12 +77,17 @@ impl Replica {
         effects: &mut Vec<Effect>,
     ) {
         let Some(stored) = self.service.headroom().stored else { return };
+        let (state, most) =
+            (self.service.state().memory(), ServiceState::largest_in(self.config.memory));
+        self.snapshots.was_too_large |= state > most;
+        let fits_again = self.snapshots.was_too_large && state <= most / 3 * 2;
         let (bodies, last) = (self.service.state().bodies(), &self.snapshots);
         let elsewhere = bodies.loose_bytes() + bodies.missing_bytes();
         let garbage = stored.saturating_sub(bodies.bytes().saturating_sub(elsewhere));
         let is_worth = self.disk_is_short()
             || last.copy_failed
-            || garbage >= self.config.log_bytes.max(self.service.state().memory());
+            || fits_again
+            || garbage >= self.config.log_bytes.max(state);
         let serves = last.served_at.is_some_and(|at| now.since(at) < self.config.view_timeout);
         let interval = if serves { INTERVAL_WHILE_SERVING } else { INTERVAL };
         let with = (self.log.delivered_through(), stored);
@@ -92,6 +99,7 @@ impl Replica {
         {
             (self.snapshots.asked_with, self.snapshots.asked_at) = (with, Some(now));
             self.snapshots.copy_failed = false;
+            self.snapshots.was_too_large &= !fits_again;
             self.write_delivered(effects);
             effects.push(Effect::Snapshot);
         }
@@ -137,12 +145,13 @@ mod tests {
     #[test]
     fn a_source_with_a_tight_disk_serves_nothing_until_it_has_space_for_one_rewrite() {
         let mut source = source(MEMORY);
-        source
-            .service
-            .handle(Event::Space(Space { size: 1 << 40, free: 0, stored: 0 }), &mut Vec::new());
+        source.service.handle(
+            Event::Space(Space { size: 1 << 40, free: 0, ..Space::default() }),
+            &mut Vec::new(),
+        );
         assert_eq!(asked(&mut source), (false, false));
         source.service.handle(
-            Event::Space(Space { size: 1 << 40, free: 1 << 39, stored: 0 }),
+            Event::Space(Space { size: 1 << 40, free: 1 << 39, ..Space::default() }),
             &mut Vec::new(),
         );
         assert_eq!(asked(&mut source), (false, true));

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use super::limits::{MAX_BODY, MAX_HEADER_BYTES, MAX_HEADER_LENGTHS, MAX_HEADERS, MAX_PAYLOAD};
 use super::tables::ItemOptions;
 use crate::model::codec::{MAX_VARINT_LEN, Malformed, Reader, Writer};
+use crate::model::operation::integer;
 use crate::model::operation::options::{Options as _, Value, longest};
 use crate::model::types::{Level, Stub};
 
@@ -16,7 +17,7 @@ use crate::model::types::{Level, Stub};
 ///
 /// ```text
 /// push time | how many headers | tagged options, if any | key, value of each: length, bytes | body, to the end
-/// push time | 32               | tagged options, if any | stub
+/// push time | 32               | tagged options, if any | stub | the body, zigzag, if it is an integer
 /// ```
 ///
 /// The second form is what the state keeps of a long content. No operation has it.
@@ -134,10 +135,13 @@ impl Content {
             return Self::read(bytes);
         }
         Stub::decode(&mut reader)?;
+        if !reader.is_empty() {
+            reader.zigzag()?;
+        }
         if reader.is_empty() { Ok(Self::own(bytes)) } else { Err(Malformed("bytes follow a stub")) }
     }
 
-    /// Its push time and options, with `stub` instead of headers and body.
+    /// Its push time and options, with `stub` instead of headers and body. It still knows its [`Self::integer`].
     pub(crate) fn reduced_to(&self, stub: Stub) -> Self {
         let options = self.tagged_options().unwrap_or_default();
         let mut bytes = Vec::with_capacity(32 + options.len());
@@ -146,7 +150,17 @@ impl Content {
         writer.count(if options.is_empty() { STUB } else { STUB | HAS_OPTIONS });
         writer.bytes(options);
         stub.encode(&mut writer);
+        self.integer().into_iter().for_each(|body| writer.zigzag(body));
         Self::own(&bytes)
+    }
+
+    /// Its body, if that is an integer.
+    pub(crate) fn integer(&self) -> Option<i64> {
+        let mut reader = Reader::new(self.bytes());
+        if head(&mut reader).ok()? != STUB {
+            return integer(self.body());
+        }
+        Stub::decode(&mut reader).and_then(|_| reader.zigzag()).ok()
     }
 
     /// Its stub, if it has one instead of headers and body.

@@ -15,6 +15,11 @@ const LOOK: &str =
 /// Whole sentences.
 pub(crate) fn memory_advice(usage: &Usage) -> String {
     let queues = of_queues(usage.memory_holder.as_ref());
+    if usage.disks_lower_limit {
+        return format!(
+            "{queues} Or give the replicas more disk space: it limits the queues, not --memory."
+        );
+    }
     format!("{queues} Or restart the replicas one by one with more --memory.")
 }
 
@@ -29,26 +34,43 @@ pub(crate) fn disk_advice(usage: &Usage) -> String {
     let others = format!(
         "Bodies are only {total} of the {taken} in use: free space outside the data directory, or enlarge the disk."
     );
-    if little.queue_bytes == 0 { others } else { format!("{others} {}", of_queues(holder)) }
+    if little.queue_bytes == 0 && little.prefix_bytes == 0 {
+        others
+    } else {
+        format!("{others} {}", of_queues(holder))
+    }
 }
 
 /// A replica of an older release reports no holder.
 fn of_queues(holder: Option<&Holder>) -> String {
     let Some(holder) = holder else { return LOOK.to_owned() };
     let share = percent(holder.queue_bytes, holder.total_bytes).filter(|_| holder.queue_bytes > 0);
+    let family = of_family(holder);
     let Some(share) = share else {
-        return format!("No queue holds a large part: it is spread over many queues. {LOOK}");
+        let spread = "No queue holds a large part: it is spread over many queues. ";
+        return format!("{}{LOOK}", family.as_deref().unwrap_or(spread));
     };
     let queue = match &*holder.queue {
         "" => "Another queue, on which you have no right,".to_owned(),
-        // Advice has commands that people paste. A name must not pass for one.
-        name if name.contains('\'') || name.contains("--") => {
-            "One queue (see 'ftqueue queues')".to_owned()
-        }
+        name if looks_like_command(name) => "One queue (see 'ftqueue queues')".to_owned(),
         name => format!("Queue {}", shown_apart(name)),
     };
-    let bytes = ByteSize(holder.queue_bytes);
-    format!("{queue} holds {bytes}, {share}% of what all queues hold. {}", remedy(holder))
+    let (bytes, family) = (ByteSize(holder.queue_bytes), family.unwrap_or_default());
+    format!("{family}{queue} holds {bytes}, {share}% of what all queues hold. {}", remedy(holder))
+}
+
+/// A sentence, and a space.
+fn of_family(Holder { prefix, prefix_bytes, total_bytes, .. }: &Holder) -> Option<String> {
+    let share = percent(*prefix_bytes, *total_bytes)?;
+    (*prefix_bytes > 0 && !looks_like_command(prefix)).then(|| {
+        let (prefix, bytes) = (shown_apart(prefix), ByteSize(*prefix_bytes));
+        format!("The queues whose names begin with {prefix} hold about {bytes}, {share}% of what all queues hold. ")
+    })
+}
+
+/// Advice has commands that people paste. A name must not pass for one.
+fn looks_like_command(name: &str) -> bool {
+    name.contains('\'') || name.contains("--")
 }
 
 fn remedy(holder: &Holder) -> String {

@@ -12,6 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tracing::{debug, info, warn};
 
 use super::handle::{Handle, Query};
+use super::log_room::BackupTurn;
 use super::progress::Task;
 use super::snapshots::yield_to_others;
 use crate::core::jobs::queue::{Queues, body_part};
@@ -43,6 +44,9 @@ const BODIES_AT_ONCE: usize = 256;
 const BYTES_AT_ONCE: u64 = 1 << 20;
 /// What a part adds to a body, about, in bytes.
 const PART_OVERHEAD: u64 = 25;
+
+const NO_ROOM: &str = "the disk is nearly full, and the backup held up the snapshot that frees it: try again with less load, \
+                       or give the replica more disk space";
 
 /// Makes backups of a replica that runs in this process, one at a time. Cheap to clone.
 #[derive(Clone)]
@@ -110,7 +114,9 @@ impl BackupPermit {
         let Self { permit, source } = self;
         let replica =
             Replica { handle: replica, runtime: tokio::runtime::Handle::try_current().ok() };
-        let (to, pieces) = mpsc::channel(WAITING);
+        let (to, pieces) = mpsc::channel(WAITING + 1);
+        // A slow caller must learn the reason too.
+        let last = to.clone().try_reserve_owned().expect("the channel is new");
         thread::Builder::new()
             .stack_size(crate::model::types::BACKGROUND_STACK)
             .name("backup".to_owned())
@@ -124,8 +130,7 @@ impl BackupPermit {
                     Err(Ended::HungUp) => debug!("the caller of the backup is gone"),
                     Err(Ended::Failed(why)) => {
                         warn!(%why, "backup failed");
-                        // If the channel is full, the pieces just end early, which also signals a failure.
-                        to.try_send(Err(why)).ok();
+                        last.send(Err(why));
                     }
                 }
             })?;
@@ -148,6 +153,7 @@ impl From<io::Error> for Ended {
             io::ErrorKind::TimedOut => {
                 Self::Failed(format!("nothing of it was taken for {STALLED:?}"))
             }
+            io::ErrorKind::StorageFull => Self::Failed(NO_ROOM.to_owned()),
             _ => Self::HungUp,
         }
     }
@@ -164,7 +170,8 @@ struct Replica {
 fn make(source: &Source, replica: &Replica, sequence: u64, to: &Caller) -> Result<(), Ended> {
     let (began, shared) = (Instant::now(), &replica.handle.shared);
     let sequence = replica.until_bodies_are_whole(to)?.max(sequence);
-    let folding = shared.begin_fold();
+    let turn = &*shared.backup_turn;
+    let folding = (shared.begin_fold(), turn.hold());
     let hold = shared.files.hold();
     let reading = shared.backup.begin(0);
     let state = read_through(source, replica, sequence, to)?;
@@ -180,7 +187,7 @@ fn make(source: &Source, replica: &Replica, sequence: u64, to: &Caller) -> Resul
         total += PART_OVERHEAD + part.len() as u64;
         Ok::<_, Ended>(())
     })?;
-    let out = PieceWriter { to, piece: Vec::new(), total, task: shared.backup.begin(total) };
+    let out = PieceWriter { to, turn, piece: Vec::new(), total, task: shared.backup.begin(total) };
     let mut backup = BackupWriter::begin(out, &header, queues.level())?;
     let mut deadline = Instant::now() + STALLED;
     let mut write = |part: &[u8]| {
@@ -321,15 +328,18 @@ fn read_through(
     sequence: u64,
     to: &Caller,
 ) -> Result<Snapshot, Ended> {
-    let began = Instant::now();
+    let (began, turn) = (Instant::now(), &*replica.handle.shared.backup_turn);
     for reading in 1.. {
         let mut state =
-            Reading { state: replica.handle.shared.spilling_state(replica.image()?), to };
+            Reading { state: replica.handle.shared.spilling_state(replica.image()?), to, turn };
         // The log must say that the image's entry is delivered. A slow disk takes a while to write that.
         thread::sleep(PAUSE * (1 << (reading - 1).min(5)));
         let read = scan(&source.disk, Some(source.owner.hash()), &mut state);
         if to.is_closed() {
             return Err(Ended::HungUp);
+        }
+        if turn.must_end() {
+            return Err(Ended::Failed(NO_ROOM.to_owned()));
         }
         let (state, has_bodies) = state.state.finish();
         has_bodies.map_err(|error| Ended::Failed(error.to_string()))?;
@@ -353,11 +363,12 @@ fn read_through(
 struct Reading<'a> {
     state: Spilling<Snapshot, Folder>,
     to: &'a Caller,
+    turn: &'a BackupTurn,
 }
 
 impl Replay for Reading<'_> {
     fn part(&mut self, part: &[u8]) -> Result<(), Malformed> {
-        if self.to.is_closed() {
+        if self.to.is_closed() || self.turn.must_end() {
             return Err(Malformed("nobody waits for it any more"));
         }
         self.state.part(part)
@@ -368,7 +379,7 @@ impl Replay for Reading<'_> {
     }
 
     fn record(&mut self, record: Record) {
-        if !self.to.is_closed() {
+        if !self.to.is_closed() && !self.turn.must_end() {
             self.state.record(record);
         }
     }
@@ -377,6 +388,7 @@ impl Replay for Reading<'_> {
 /// Cuts what is written into pieces, and hands them over as fast as they are taken.
 struct PieceWriter<'a> {
     to: &'a Caller,
+    turn: &'a BackupTurn,
     piece: Vec<u8>,
     /// The length of the whole backup, until the first piece has carried it.
     total: u64,
@@ -390,6 +402,9 @@ impl PieceWriter<'_> {
         let mut piece = Ok(Piece { bytes, total: std::mem::take(&mut self.total) });
         let began = Instant::now();
         loop {
+            if self.turn.must_end() {
+                return Err(io::ErrorKind::StorageFull.into());
+            }
             piece = match self.to.try_send(piece) {
                 Ok(()) => return Ok(()),
                 Err(TrySendError::Closed(_)) => return Err(io::ErrorKind::BrokenPipe.into()),

@@ -210,6 +210,7 @@ impl EventLoop {
     fn settle(&mut self) {
         let now = self.clock.now();
         self.replica.settle(now, &mut self.effects);
+        self.shared.note_snapshot_size(self.replica.service().queues().snapshot_sizes().now);
         let (wanted, given) = self.images;
         let image = (given < wanted).then(|| self.replica.make_image(&mut self.effects));
         if self.replica.unreadable().is_some() {

@@ -238,7 +238,7 @@ class SetReplicasResponse(_message.Message):
     def __init__(self, number: _Optional[int] = ...) -> None: ...
 
 class Usage(_message.Message):
-    __slots__ = ("memory_bytes", "items_memory_bytes", "items_memory_limit_bytes", "disk_size_bytes", "disk_free_bytes", "disk_reserve_bytes", "disk_is_short", "body_bytes", "loose_bytes", "missing_bodies", "missing_bytes", "lost_bodies", "copy_percent", "snapshot_percent", "backup_percent", "check_percent", "damaged_bodies", "disks_refuse_pushes", "memory_holder", "disk_holder")
+    __slots__ = ("memory_bytes", "items_memory_bytes", "items_memory_limit_bytes", "disk_size_bytes", "disk_free_bytes", "disk_reserve_bytes", "disk_is_short", "body_bytes", "loose_bytes", "missing_bodies", "missing_bytes", "lost_bodies", "copy_percent", "snapshot_percent", "backup_percent", "check_percent", "damaged_bodies", "disks_refuse_pushes", "memory_holder", "disk_holder", "disks_lower_limit")
     MEMORY_BYTES_FIELD_NUMBER: _ClassVar[int]
     ITEMS_MEMORY_BYTES_FIELD_NUMBER: _ClassVar[int]
     ITEMS_MEMORY_LIMIT_BYTES_FIELD_NUMBER: _ClassVar[int]
@@ -259,6 +259,7 @@ class Usage(_message.Message):
     DISKS_REFUSE_PUSHES_FIELD_NUMBER: _ClassVar[int]
     MEMORY_HOLDER_FIELD_NUMBER: _ClassVar[int]
     DISK_HOLDER_FIELD_NUMBER: _ClassVar[int]
+    DISKS_LOWER_LIMIT_FIELD_NUMBER: _ClassVar[int]
     memory_bytes: int
     items_memory_bytes: int
     items_memory_limit_bytes: int
@@ -279,23 +280,28 @@ class Usage(_message.Message):
     disks_refuse_pushes: bool
     memory_holder: Holder
     disk_holder: Holder
-    def __init__(self, memory_bytes: _Optional[int] = ..., items_memory_bytes: _Optional[int] = ..., items_memory_limit_bytes: _Optional[int] = ..., disk_size_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_reserve_bytes: _Optional[int] = ..., disk_is_short: _Optional[bool] = ..., body_bytes: _Optional[int] = ..., loose_bytes: _Optional[int] = ..., missing_bodies: _Optional[int] = ..., missing_bytes: _Optional[int] = ..., lost_bodies: _Optional[int] = ..., copy_percent: _Optional[int] = ..., snapshot_percent: _Optional[int] = ..., backup_percent: _Optional[int] = ..., check_percent: _Optional[int] = ..., damaged_bodies: _Optional[int] = ..., disks_refuse_pushes: _Optional[bool] = ..., memory_holder: _Optional[_Union[Holder, _Mapping]] = ..., disk_holder: _Optional[_Union[Holder, _Mapping]] = ...) -> None: ...
+    disks_lower_limit: bool
+    def __init__(self, memory_bytes: _Optional[int] = ..., items_memory_bytes: _Optional[int] = ..., items_memory_limit_bytes: _Optional[int] = ..., disk_size_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_reserve_bytes: _Optional[int] = ..., disk_is_short: _Optional[bool] = ..., body_bytes: _Optional[int] = ..., loose_bytes: _Optional[int] = ..., missing_bodies: _Optional[int] = ..., missing_bytes: _Optional[int] = ..., lost_bodies: _Optional[int] = ..., copy_percent: _Optional[int] = ..., snapshot_percent: _Optional[int] = ..., backup_percent: _Optional[int] = ..., check_percent: _Optional[int] = ..., damaged_bodies: _Optional[int] = ..., disks_refuse_pushes: _Optional[bool] = ..., memory_holder: _Optional[_Union[Holder, _Mapping]] = ..., disk_holder: _Optional[_Union[Holder, _Mapping]] = ..., disks_lower_limit: _Optional[bool] = ...) -> None: ...
 
 class Holder(_message.Message):
-    __slots__ = ("total_bytes", "queue_bytes", "queue", "state", "paused", "small_queues_fit")
+    __slots__ = ("total_bytes", "queue_bytes", "queue", "state", "paused", "small_queues_fit", "prefix", "prefix_bytes")
     TOTAL_BYTES_FIELD_NUMBER: _ClassVar[int]
     QUEUE_BYTES_FIELD_NUMBER: _ClassVar[int]
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     PAUSED_FIELD_NUMBER: _ClassVar[int]
     SMALL_QUEUES_FIT_FIELD_NUMBER: _ClassVar[int]
+    PREFIX_FIELD_NUMBER: _ClassVar[int]
+    PREFIX_BYTES_FIELD_NUMBER: _ClassVar[int]
     total_bytes: int
     queue_bytes: int
     queue: str
     state: str
     paused: bool
     small_queues_fit: bool
-    def __init__(self, total_bytes: _Optional[int] = ..., queue_bytes: _Optional[int] = ..., queue: _Optional[str] = ..., state: _Optional[str] = ..., paused: _Optional[bool] = ..., small_queues_fit: _Optional[bool] = ...) -> None: ...
+    prefix: str
+    prefix_bytes: int
+    def __init__(self, total_bytes: _Optional[int] = ..., queue_bytes: _Optional[int] = ..., queue: _Optional[str] = ..., state: _Optional[str] = ..., paused: _Optional[bool] = ..., small_queues_fit: _Optional[bool] = ..., prefix: _Optional[str] = ..., prefix_bytes: _Optional[int] = ...) -> None: ...
 
 class Security(_message.Message):
     __slots__ = ("tls", "certificate_expires", "callers_hash", "cluster_keys", "warnings", "file_errors")

@@ -9,6 +9,8 @@ pub(in crate::core::jobs::queue) struct Dead {
     undated: Table<u64>,
     dated: Table<u64>,
     by_tick: Table<(u64, u64)>,
+    /// Those that wait to move to the dead queue. Few queues ever have any.
+    letters: Option<Box<Table<u64>>>,
 }
 
 impl Dead {
@@ -16,7 +18,10 @@ impl Dead {
         self.undated.len() + self.dated.len()
     }
 
-    pub(in crate::core::jobs::queue) fn insert(&mut self, tick: u64, id: u64) -> bool {
+    pub(in crate::core::jobs::queue) fn insert(&mut self, tick: u64, id: u64, waits: bool) -> bool {
+        if waits {
+            self.letters.get_or_insert_default().insert(&id, &());
+        }
         match tick {
             0 => self.undated.insert(&id, &()),
             _ => self.dated.insert(&id, &()) && self.by_tick.insert(&(tick, id), &()),
@@ -24,10 +29,16 @@ impl Dead {
     }
 
     pub(in crate::core::jobs::queue) fn remove(&mut self, tick: u64, id: u64) -> bool {
+        self.letters.take_if(|letters| letters.remove(&id) && letters.is_empty());
         match tick {
             0 => self.undated.remove(&id),
             _ => self.dated.remove(&id) && self.by_tick.remove(&(tick, id)),
         }
+    }
+
+    /// The lowest id of those that wait.
+    pub(in crate::core::jobs::queue) fn first_letter(&self) -> Option<u64> {
+        Some(self.letters.as_ref()?.first()?.0)
     }
 
     /// The tick and the id of the item that died first.

@@ -8,7 +8,6 @@ use crate::core::blocks::Blocks;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::memory::size::Size;
 use crate::core::jobs::tree::Tree;
-use crate::model::operation::integer;
 use crate::model::operation::work::Content;
 use crate::model::types::Stub;
 
@@ -26,7 +25,7 @@ impl Value {
     pub(in crate::core::jobs::queue) fn integer(&self) -> Option<i64> {
         match self {
             Self::Integer(item) => Some(*item),
-            Self::Content(content) => integer(content.body()),
+            Self::Content(content) => content.integer(),
         }
     }
 

@@ -87,7 +87,7 @@ impl Lists {
             }
             Some((ItemState::Leased { until, .. }, _)) => drop(self.leased.remove(&(until, id))),
             Some((ItemState::Delayed { until }, _)) => drop(self.delayed.remove(&(until, id))),
-            Some((ItemState::Dead { since }, _)) => drop(self.dead.remove(since, id)),
+            Some((ItemState::Dead { since, .. }, _)) => drop(self.dead.remove(since, id)),
             _ => {}
         }
         if record.has_options() {
@@ -100,7 +100,7 @@ impl Lists {
             }
             Some((ItemState::Leased { until, .. }, _)) => self.leased.insert((until, id)),
             Some((ItemState::Delayed { until }, _)) => self.delayed.insert(&(until, id), &()),
-            Some((ItemState::Dead { since }, _)) => self.dead.insert(since, id),
+            Some((ItemState::Dead { since, waits }, _)) => self.dead.insert(since, id, waits),
             _ => true,
         }
     }

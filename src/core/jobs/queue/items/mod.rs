@@ -167,11 +167,24 @@ impl StoredQueue {
         Size::of_use(self.size, self.records().map(Records::size)) != Size::default()
     }
 
-    /// What it would take more with an item that has options, besides that item.
-    pub(in crate::core::jobs::queue) fn size_of_first_options(&self) -> Size {
+    /// What it would take more with an item, besides that item.
+    pub(in crate::core::jobs::queue) fn size_of_first(&self, has_options: bool) -> Size {
         let has_indexes = self.records().is_some_and(|work| work.lists.indexes.is_some());
-        let parts = [(self.is_in_use(), Size::IN_USE), (has_indexes, Size::INDEXES)];
+        let parts =
+            [(self.is_in_use(), Size::IN_USE), (has_indexes || !has_options, Size::INDEXES)];
         parts.into_iter().filter(|(is_paid, _)| !is_paid).map(|(_, size)| size).sum()
+    }
+
+    /// What it is sure to take less once its last item is acked, besides that item.
+    pub(in crate::core::jobs::queue) fn freed_by_last(&self) -> Size {
+        let Some(Records { lists, settings, .. }) = self.records() else { return Size::default() };
+        if settings.keeps_acked_keys() || lists.keys().is_some_and(|it| it.oldest_tick().is_some())
+        {
+            return Size::default();
+        }
+        let is_plain = *settings == Settings::DEFAULT && self.texts().is_none();
+        let parts = [(is_plain, Size::IN_USE), (lists.indexes.is_some(), Size::INDEXES)];
+        parts.into_iter().filter(|(goes, _)| *goes).map(|(_, size)| size).sum()
     }
 
     /// The stubs of its long bodies.

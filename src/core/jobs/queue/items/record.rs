@@ -43,8 +43,8 @@ pub(in crate::core::jobs::queue) enum ItemState {
     /// It joins the line when the calendar shows this.
     NotDue { due: u64 },
     /// It stays until it is retried or removed. `since` is the tick at which it died, or 0 if its queue then kept dead items
-    /// for ever.
-    Dead { since: u64 },
+    /// for ever. If it `waits`, it moves to the dead queue once there is memory for that.
+    Dead { since: u64, waits: bool },
 }
 
 impl ItemState {
@@ -184,7 +184,7 @@ impl Record {
             ItemState::Ready { claimed } => (u64::from(*claimed), 0),
             ItemState::Leased { until, .. } => (2, *until),
             ItemState::Delayed { until } => (3, *until),
-            ItemState::Dead { since } => (4, *since),
+            ItemState::Dead { since, waits } => (if *waits { 6 } else { 4 }, *since),
             ItemState::NotDue { due } => (5, *due),
         };
         let words = [*lease, (*seconds).into(), (*attempts).into(), place.0, place.1, kind, until];

@@ -288,7 +288,7 @@ impl Records {
 
     fn bury(&mut self, line: &mut ReadyList, id: u64, clock: u64) {
         let since = if self.settings.keep_dead > 0 { clock } else { 0 };
-        self.put(line, id, ItemState::Dead { since });
+        self.put(line, id, ItemState::Dead { since, waits: false });
     }
 
     pub(in crate::core::jobs::queue) fn is_unused(&self) -> bool {

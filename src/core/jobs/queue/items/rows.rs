@@ -201,7 +201,7 @@ fn encode(record: &Record) -> Vec<u8> {
         ItemState::Ready { claimed } => (u8::from(claimed), None),
         ItemState::Delayed { until } => (2, Some(until)),
         ItemState::NotDue { due } => (3, Some(due)),
-        ItemState::Dead { since } => (4, Some(since)),
+        ItemState::Dead { since, waits } => (4 + u8::from(waits), Some(since)),
         ItemState::Leased { .. } => unreachable!("a leased record is not packed"),
     };
     let bits = [
@@ -268,7 +268,7 @@ impl<'a> Row<'a> {
         let state = match flags & STATE {
             2 => ItemState::Delayed { until: reader.varint()? },
             3 => ItemState::NotDue { due: reader.varint()? },
-            4 => ItemState::Dead { since: reader.varint()? },
+            kind @ (4 | 5) => ItemState::Dead { since: reader.varint()?, waits: kind == 5 },
             claimed => ItemState::Ready { claimed: claimed == 1 },
         };
         let (_, mut error) = row.split_at(row.len() - reader.remaining());

@@ -10,13 +10,13 @@ use crate::model::operation::{QueueId, Rejection};
 use crate::model::types::Level;
 
 /// The part of M that queues and items can take. A copy needs a second state.
-const FOR_ITEMS: u64 = 3;
+pub(super) const FOR_ITEMS: u64 = 3;
 /// The last tenth of that is only for small queues: those that hold at most a hundredth of it.
 const LAST: u64 = 10;
 const SMALL: u64 = 100;
 /// The part of M that leases always have, so that workers can drain full queues. A large queue that has
 /// leases can add to them only within half of it.
-const FOR_LEASES: u64 = 32;
+pub(super) const FOR_LEASES: u64 = 32;
 /// The part of M that notes always have. They can take more until the state has this part.
 const FOR_NOTES: u64 = 32;
 const WITH_NOTES: u64 = 4;
@@ -36,7 +36,8 @@ mod released {
 }
 
 impl Queues {
-    /// The most that a state takes whose limits follow from this memory, in bytes.
+    /// The most that a state takes whose limits follow from this memory, in bytes. The overdraft and the runs that removals
+    /// cut come on top: a replica's slack covers them.
     pub(crate) fn largest_state(memory: u64) -> u64 {
         [FOR_ITEMS, FOR_LEASES, FOR_NOTES, FOR_ANSWERS].iter().map(|part| memory / part).sum()
     }
@@ -44,6 +45,16 @@ impl Queues {
     /// The memory from which the limits follow, in bytes; none until the replicas have told it.
     pub fn memory_limit(&self) -> Option<u64> {
         self.memory
+    }
+
+    /// The lower M that the disks allow, in bytes; none while they have room for all that fits the memory.
+    pub(crate) fn disk_limit(&self) -> Option<u64> {
+        self.disk_limit
+    }
+
+    /// M, for all but the kept answers. Callers rely on those, however full the disks are.
+    pub(super) fn budget(&self) -> u64 {
+        self.memory.unwrap_or_default().min(self.disk_limit.unwrap_or(u64::MAX))
     }
 
     pub(in crate::core::jobs::queue) fn measure(&self) -> Measure {
@@ -59,13 +70,13 @@ impl Queues {
     }
 
     /// The queues, with their schedules and subscriptions.
-    fn total_size(&self) -> Size {
+    pub(super) fn total_size(&self) -> Size {
         self.size + self.schedules.size() + self.subscriptions.size()
     }
 
     /// What queues and items count for, and from where on large queues take no pushes, in bytes.
     pub(crate) fn fill(&self) -> (u64, u64) {
-        let (measure, memory) = (self.measure(), self.memory.unwrap_or_default());
+        let (measure, memory) = (self.measure(), self.budget());
         let limit = match measure {
             Measure::Prepaid => self.limits.bytes,
             Measure::Memory => memory / released::FOR_PUSHES,
@@ -100,7 +111,7 @@ impl Queues {
     /// Whether a queue can use the last tenth, even with so many bytes more.
     fn is_small(&self, queue: QueueId, more: u64) -> bool {
         let held = self.queues.get(&queue).map_or(0, |queue| Measure::Lean.of(queue.size()));
-        held + more <= self.memory.unwrap_or_default() / FOR_ITEMS / SMALL
+        held + more <= self.budget() / FOR_ITEMS / SMALL
     }
 
     /// Whether a queue is kept out of the last tenth.
@@ -109,11 +120,11 @@ impl Queues {
     }
 
     /// Whether these queues can grow by so many bytes together.
-    fn can_grow(&self, more: u64, queues: impl IntoIterator<Item = QueueId>) -> bool {
+    pub(super) fn can_grow(&self, more: u64, queues: impl IntoIterator<Item = QueueId>) -> bool {
         let (used, limit) = self.fill();
         used + more <= limit
             || self.is_lean()
-                && used + more <= self.memory.unwrap_or_default() / FOR_ITEMS
+                && used + more <= self.budget() / FOR_ITEMS
                 && queues.into_iter().all(|queue| self.is_small(queue, more))
     }
 
@@ -158,12 +169,15 @@ impl Queues {
 
     /// How many bytes the new records of a queue's hand-outs can take, by [`Measure::of_record`]. None if it can hand out nothing.
     pub(in crate::core::jobs::queue) fn memory_for_records(&self, queue: QueueId) -> Option<u64> {
-        let memory = self.memory.unwrap_or_default();
+        let memory = self.budget();
         if !self.is_lean() {
             return Some(
                 self.memory_for_notes()
                     .max((memory / released::FOR_RECORDS).saturating_sub(self.records)),
             );
+        }
+        if self.is_bounded() {
+            return (self.room_for_leases(queue) > 0).then(|| self.room_for_integers(queue));
         }
         if self.can_grow(0, [queue]) {
             return Some(u64::MAX);
@@ -175,9 +189,10 @@ impl Queues {
 
     /// Drops the oldest notes of the queue that has the most, until all fit. So no queue loses its errors to another's outage.
     pub(in crate::core::jobs::queue) fn trim_notes(&mut self) {
-        let Some(memory) = self.memory.filter(|_| self.is_lean() && self.size.notes > 0) else {
+        if !self.is_lean() || self.size.notes == 0 {
             return;
-        };
+        }
+        let memory = self.budget();
         let most = (memory / WITH_NOTES).saturating_sub(self.fill().0).max(memory / FOR_NOTES);
         for _ in 0..DROPPED_AT_ONCE {
             let Some(id) = self.rankings.most_notes().filter(|_| self.size.notes > most) else {

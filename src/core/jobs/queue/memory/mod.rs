@@ -3,6 +3,8 @@
 //! ```text
 //! size       what each thing counts for
 //! budget     the limits that follow from the memory
+//! overdraft  how far workers can take the state beyond those
+//! on_disk    what the state takes in a snapshot, and the limit that follows from a disk
 //! totals     the sums over all queues
 //! rankings   which queues hold the most
 //! freeing    the memory of deleted queues
@@ -10,6 +12,8 @@
 
 pub(super) mod budget;
 pub(super) mod freeing;
+mod on_disk;
+pub(super) mod overdraft;
 pub(super) mod rankings;
 pub(super) mod size;
 pub(super) mod totals;

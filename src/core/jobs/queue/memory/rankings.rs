@@ -41,6 +41,11 @@ impl Rankings {
         self.leasing.iter_from(Included(&(0, id))).map(|(_, id)| *id)
     }
 
+    /// How many queues have leased items.
+    pub(in crate::core::jobs::queue) fn leasing(&self) -> u64 {
+        self.leasing.len() as u64
+    }
+
     pub(in crate::core::jobs::queue) fn most_memory(&self) -> Option<QueueId> {
         self.memory.last().map(|(_, id)| *id)
     }

@@ -30,6 +30,7 @@ pub(in crate::core::jobs::queue) struct Tally {
     cleaning: Option<u64>,
     timer: Option<u64>,
     removal: Option<u64>,
+    has_letters: bool,
     /// None if counting would take a look at groups.
     available: Option<u64>,
 }
@@ -47,6 +48,7 @@ impl Tally {
             cleaning: work.and_then(Records::next_cleaning).map(|(tick, _)| tick),
             timer: work.and_then(Records::next_timer).map(|(time, ..)| time),
             removal: queue.next_removal().map(|(time, _)| time),
+            has_letters: queue.first_letter().is_some(),
             available: queue.available_at_a_glance(),
         }
     }
@@ -109,6 +111,7 @@ impl Queues {
         shift(&mut self.cleanings, id, [before.cleaning, after.cleaning]);
         shift(&mut self.timers, id, [before.timer, after.timer]);
         shift(&mut self.removals, id, [before.removal, after.removal]);
+        shift(&mut self.letters, id, [before, after].map(|it| it.has_letters.then_some(0)));
         let may_have_more = match after.available {
             Some(available) => available > before.available.unwrap_or(0),
             None => after.items > 0,

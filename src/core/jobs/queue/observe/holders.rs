@@ -1,8 +1,18 @@
 //! Which queue holds the memory or the disk, for refusals, `ftqueue status` and the page.
 
+use std::collections::BTreeMap;
+
 use crate::core::jobs::queue::Queues;
 use crate::core::jobs::queue::memory::size::Size;
 use crate::model::operation::{Name, QueueId};
+
+/// About how many queues a search for a prefix looks at.
+const SAMPLE: u64 = 1_000;
+/// How many prefixes of each name it tries.
+const PREFIXES: usize = 4;
+
+/// What the names of queues begin with that together hold much of something, and about how many bytes that is.
+pub(crate) type Family = (String, u64);
 
 /// The queue that holds the most of something.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -28,6 +38,44 @@ impl Queues {
     pub(crate) fn holder_of_disk(&self) -> Option<Holder> {
         let id = self.rankings.most_payload()?;
         self.holder(id, self.queues.get(&id)?.size().payload)
+    }
+
+    /// The family of queues that takes the most memory.
+    pub(crate) fn family_of_memory(&self) -> Option<Family> {
+        self.family(|size| self.measure().of(size))
+    }
+
+    /// The one with the most payload.
+    pub(crate) fn family_of_disk(&self) -> Option<Family> {
+        self.family(|size| size.payload)
+    }
+
+    /// A prefix ends after a separator, or before a digit. A longer one says more, so it wins unless it loses a quarter.
+    fn family(&self, bytes: impl Fn(Size) -> u64) -> Option<Family> {
+        // Among few queues this takes each. Among many it takes a sample, evenly over their ids.
+        let (mut after, last) = (0, *self.queues.last_key_value()?.0);
+        let is_few = self.queues.len() as u64 <= SAMPLE;
+        let span = last - self.queues.iter().next()?.0;
+        let gap = if is_few { 0 } else { span / SAMPLE.cast_signed() };
+        let (mut sums, mut seen) = (BTreeMap::<&str, u64>::new(), 0);
+        while let Some((id, queue)) = self.queues.after(after).next() {
+            let held = bytes(queue.size());
+            (after, seen) = (id + gap, seen + held);
+            let Name::Text(name) = &queue.name else { continue };
+            let pairs = name.chars().zip(name.char_indices().skip(1));
+            let ends = pairs.filter(|(one, (_, next))| {
+                !one.is_alphanumeric() || one.is_alphabetic() && next.is_numeric()
+            });
+            for (_, (end, _)) in ends.take(PREFIXES) {
+                *sums.entry(name.split_at(end).0).or_default() += held;
+            }
+        }
+        let (widest, most) = sums.iter().max_by_key(|(_, sum)| **sum)?;
+        let close =
+            sums.iter().filter(|(it, sum)| it.starts_with(*widest) && **sum >= most / 4 * 3);
+        let (prefix, sum) = close.max_by_key(|(prefix, _)| prefix.len())?;
+        let held = (u128::from(*sum) * u128::from(bytes(self.size))).checked_div(seen.into())?;
+        Some(((*prefix).to_owned(), u64::try_from(held).ok()?))
     }
 
     /// Whether small queues take pushes, even if the memory is full for large ones.

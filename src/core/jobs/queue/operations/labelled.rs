@@ -60,7 +60,7 @@ impl Queues {
             if let Value::Content(_) = value {
                 shared.recorder.leaving(EventKind::Done, queue, first);
             }
-            queue.pop(first, now, shared.leases)
+            queue.pop(first, now, shared.leases).inspect(|value| shared.bodies.leave(value))
         });
         self.note(id, |events| events.done += 1);
         Ok(Answer::Item(Some(item)))

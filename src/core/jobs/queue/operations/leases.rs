@@ -10,6 +10,9 @@ use crate::model::operation::work::limits::MAX_ANSWER;
 use crate::model::operation::work::{Item, JobReply, ReceiveExtras, Released, State};
 use crate::model::operation::{QueueId, Rejection};
 
+/// The leases of one receive take less than so many bytes. With that much room, they need not be counted one by one.
+const ANY_BATCH: u64 = 1 << 20;
+
 /// The answer to a receive, while it is filled.
 struct HandOut<'a> {
     /// That of the last item.
@@ -128,11 +131,14 @@ impl Queues {
                 self.queues.get(&id).is_some_and(|it| it.allowance() > 0 && it.first().is_some());
             return;
         };
+        let for_leases = self.room_for_leases(id);
         self.serve(id, |queue, Shared { leases, recorder, .. }| {
             planted_panic("receive", &queue.name);
+            let most_leases = (for_leases < ANY_BATCH).then(|| queue.size().leases + for_leases);
             let (mut run, max_attempts) = (None, Some(queue.settings().max_attempts));
             while batch.items.len() < batch.most
                 && queue.allowance() > 0
+                && most_leases.is_none_or(|most| queue.size().leases < most)
                 && let Some((mut first, mut value)) = queue.next_of(&mut run)
             {
                 let left = room.checked_sub(measure.of_record(queue.needs(first, &value)));

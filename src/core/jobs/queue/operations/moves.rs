@@ -3,17 +3,21 @@
 //! An item keeps its content, so a long body stays where it is. All else that it needs in its new queue is in its [`Past`].
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
+use std::ops::Bound::Included;
 use std::sync::Arc;
 
 use super::manage::changed;
 use super::store::Load;
+use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::items::details::Details;
 use crate::core::jobs::queue::items::fresh::Value;
 use crate::core::jobs::queue::items::line::NO_PLACE;
 use crate::core::jobs::queue::items::record::{ItemState, Record};
+use crate::core::jobs::queue::memory::overdraft::Credit;
 use crate::core::jobs::queue::memory::size::Size;
 use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::work::{JobReply, Past, Source, State};
 use crate::model::operation::{Name, QueueId, Rejection};
 
@@ -39,6 +43,11 @@ impl Moving {
 }
 
 impl StoredQueue {
+    /// The first dead item that waits to move to the dead queue.
+    pub(in crate::core::jobs::queue) fn first_letter(&self) -> Option<u64> {
+        self.records()?.lists.dead.first_letter()
+    }
+
     /// A ready item's record, or the one that it would have.
     fn ready_record(&self, id: u64) -> Option<Cow<'_, Record>> {
         let ready = ItemState::Ready { claimed: false };
@@ -53,23 +62,57 @@ impl StoredQueue {
         let new_groups = groups.into_iter().filter(|name| self.items_of_group(name) == 0);
         let mut size: Size =
             records().map(Record::size).chain(new_groups.map(|name| Size::of_group(name))).sum();
-        if records().any(Record::has_options) {
-            size += self.size_of_first_options();
-        } else if !self.is_in_use() {
-            size += Size::IN_USE;
-        }
+        size += self.size_of_first(records().any(Record::has_options));
         Load { items: moving.len() as u64, size }
     }
 }
 
 impl Queues {
-    /// An attempt has failed. If the item died of that, it moves to its queue's dead queue, unless that has no room.
+    /// An attempt has failed. If the item died of that, it moves to its queue's dead queue. Without memory for that, it waits.
     pub(in crate::core::jobs::queue) fn pass_on_dead(&mut self, id: QueueId, item: u64) {
-        let Some((to, letter)) = self.dead_letter(id, item) else { return };
-        let lease = letter.arriving.lease;
-        if self.transfer([id, to], vec![letter]).is_ok() {
-            self.last_lease = lease;
+        let sent = self.send_letter(id, item);
+        if matches!(sent, Some(Err(Rejection::BytesFull { .. }))) && self.is_bounded() {
+            self.set_waiting(id, item, true);
         }
+    }
+
+    /// Moves dead letters that wait, with each tick. Each tick begins at another queue, so that none holds up the others.
+    pub(in crate::core::jobs::queue) fn pass_on_waiting(&mut self) {
+        let mut hash = Digest::new();
+        hash.add(self.clock);
+        let start = (0, (hash.finish() % (self.last_id.cast_unsigned() + 1)).cast_signed());
+        let before = self.letters.iter().take_while(|it| **it < start);
+        let all = self.letters.iter_from(Included(&start)).chain(before);
+        let mut turns: VecDeque<_> = all.take(MAX_TOUCHED).map(|(_, id)| *id).collect();
+        for _ in 0..MAX_TOUCHED {
+            let Some(id) = turns.pop_front() else { return };
+            let Some(item) = self.queues.get(&id).and_then(StoredQueue::first_letter) else {
+                continue;
+            };
+            self.steps += 1;
+            match self.send_letter(id, item) {
+                Some(Ok(())) => {}
+                Some(Err(_)) => continue,
+                None => self.set_waiting(id, item, false),
+            }
+            turns.push_back(id);
+        }
+    }
+
+    /// None if the item is no dead letter, or has no dead queue.
+    fn send_letter(&mut self, id: QueueId, item: u64) -> Option<Result<(), Rejection>> {
+        let (to, letter) = self.dead_letter(id, item)?;
+        let lease = letter.arriving.lease;
+        Some(self.transfer([id, to], vec![letter]).map(|()| self.last_lease = lease))
+    }
+
+    fn set_waiting(&mut self, id: QueueId, item: u64, waits: bool) {
+        let set = |record: &mut Record| {
+            if let ItemState::Dead { since, .. } = record.state {
+                record.state = ItemState::Dead { since, waits };
+            }
+        };
+        self.change(id, |queue, _| queue.with_records(|work, line| work.change(line, item, set)));
     }
 
     fn dead_letter(&self, id: QueueId, item: u64) -> Option<(QueueId, Moving)> {
@@ -118,7 +161,11 @@ impl Queues {
         // As in a commit, the last tenth must not go from small queues into a large one.
         let counts_as_freed = self.is_large(from) || !self.is_large(to);
         let freed = moving.iter().filter(|_| counts_as_freed).map(|it| it.freed).sum();
-        self.admit(comes.size.beyond(freed), [to])?;
+        let more = comes.size.beyond(freed);
+        // The workers of the other queue may be the only ones that can make room.
+        if !self.is_bounded() || self.is_large(to) || more.lean > self.room_with(Credit::Lasting) {
+            self.admit(more, [to])?;
+        }
 
         let (first, name) = (target.line().next_id().max(self.least_id), target.name.to_string());
         let saves_runs = self.is_lean();

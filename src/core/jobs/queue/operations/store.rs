@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::new_items::{NewBatch, Target};
 use crate::core::jobs::queue::bodies::Bodies;
+use crate::core::jobs::queue::memory::overdraft::Credit;
 use crate::core::jobs::queue::memory::size::Size;
 use crate::core::jobs::queue::{Queues, StoredQueue};
 use crate::model::operation::work::job_event::EventKind;
@@ -74,6 +75,7 @@ impl Queues {
         let plan = self.plan_batches(batches, !leaving.is_empty(), last_body);
         self.check_queues(&plan, &leaving)?;
         self.check_cluster(&plan, &leaving)?;
+        self.check_growth(&plan, &leaving)?;
 
         self.ack(acks);
         for (queue, item) in replaced {
@@ -107,7 +109,7 @@ impl Queues {
         if self.memory.is_none() {
             return pushed.clone();
         }
-        let kept = Bodies::reduce(pushed, *last_body + 1);
+        let kept = Bodies::reduce(pushed, *last_body + 1, self.level);
         *last_body += u64::from(kept.stub().is_some());
         kept
     }
@@ -161,11 +163,11 @@ impl Queues {
                 load.add(Load { items: 1, size });
                 all.push(kept);
             }
-            // A push is forgiven these few bytes, but a publication can reach thousands of empty queues.
+            // For a push, only `check_growth` counts these few bytes. But a publication can reach thousands of empty queues.
             if let Some(queue) = new.target.shared.and(queue)
                 && load.items > 0
             {
-                load.size += queue.size_of_first_options();
+                load.size += queue.size_of_first(true);
             }
             Planned { new, kept: all, load }
         };
@@ -230,10 +232,55 @@ impl Queues {
         // Otherwise commits could move the last tenth from small queues into a large one.
         let fills_large = targets().any(|queue| self.is_large(queue));
         let freed = leaving.iter().filter(|(queue, _)| !fills_large || self.is_large(*queue));
-        self.admit(comes.size.beyond(freed.map(|(_, load)| load.size).sum()), targets())?;
+        // A stage of a pipeline can make more than it takes. `check_growth` bounds that.
+        if !self.is_bounded() || leaving.is_empty() || fills_large {
+            self.admit(comes.size.beyond(freed.map(|(_, load)| load.size).sum()), targets())?;
+        }
         let new: BTreeSet<_> =
             plan.iter().filter(|it| it.new.queue.is_none()).map(|it| it.new.target.name).collect();
         self.admit_queues(new.len() as u64, Size::default())
+    }
+
+    /// Counts what queues take for their first jobs too. A call that finishes jobs can take that from the overdraft.
+    fn check_growth(
+        &self,
+        plan: &[Planned<'_>],
+        leaving: &[(QueueId, Load)],
+    ) -> Result<(), Rejection> {
+        if !self.is_bounded() {
+            return Ok(());
+        }
+        let of_queue = |Planned { new, load, .. }: &Planned<'_>| {
+            let has_options = new.items.iter().any(|it| it.options.is_some() && !it.is_skipped());
+            match new.queue.and_then(|id| self.queues.get(&id)) {
+                Some(_) if load.items == 0 || new.target.shared.is_some() => Size::default(),
+                Some(queue) => queue.size_of_first(has_options),
+                None => {
+                    let queue = StoredQueue::new(Name::from(new.target.name), 1);
+                    queue.size() + queue.size_of_first(has_options)
+                }
+            }
+        };
+        let comes: u64 = plan.iter().map(|batch| batch.load.size.lean + of_queue(batch).lean).sum();
+        if comes <= self.room_with(Credit::None) {
+            return Ok(());
+        }
+        let mut sources = BTreeMap::<QueueId, Load>::new();
+        leaving.iter().for_each(|(id, load)| sources.entry(*id).or_default().add(*load));
+        let freed = |(id, load): (&QueueId, &Load)| {
+            let emptied = self.queues.get(id).filter(|queue| {
+                queue.counts().iter().sum::<u64>() == load.items
+                    && plan.iter().all(|batch| batch.new.queue != Some(*id))
+            });
+            load.size.lean + emptied.map_or(0, |queue| queue.freed_by_last().lean)
+        };
+        let credit = match sources.keys().map(|id| self.is_large(*id)).max() {
+            None => Credit::None,
+            Some(true) => Credit::Backlog,
+            Some(false) => Credit::Full,
+        };
+        let more = comes.saturating_sub(sources.iter().map(freed).sum());
+        if more <= self.room_with(credit) { Ok(()) } else { Err(self.full()) }
     }
 
     /// Gives the id of the first item; 0 if there is none.

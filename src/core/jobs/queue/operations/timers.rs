@@ -156,6 +156,7 @@ impl Queues {
     pub(in crate::core::jobs::queue) fn tick(&mut self, from: u64) {
         if from == self.clock || planted!(in self.planted, LateTickCounts) {
             self.clock += 1;
+            self.pass_on_waiting();
             self.end_due();
         }
     }
@@ -247,7 +248,7 @@ impl Queues {
 
     /// Whether anything waits for a tick: only then does the clock go on.
     pub fn needs_clock(&self) -> bool {
-        !self.due.is_empty() || !self.cleanings.is_empty()
+        !self.due.is_empty() || !self.letters.is_empty() || !self.cleanings.is_empty()
     }
 
     /// Whether the tick of something has come that no operation has ended yet.

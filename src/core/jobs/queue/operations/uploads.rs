@@ -76,6 +76,11 @@ impl Uploads {
         self.0.len()
     }
 
+    /// The length of all pieces.
+    pub(in crate::core::jobs::queue) fn bytes(&self) -> u64 {
+        self.0.values().map(|pieces| pieces.len() as u64).sum()
+    }
+
     /// Adds all of it.
     pub(in crate::core::jobs::queue) fn add_to(&self, digest: &mut Digest) {
         for ((id, incarnation, upload), bytes) in &self.0 {

@@ -5,6 +5,7 @@
 //!             | new queues' first item id | least item id | uploads | has worked | level, from 2 on
 //!             | memory and last body, once there is a limit                               first
 //! version  13 | last version of a schedule, if there ever was one                           second
+//! room     18 | the limit that follows from the disks, or 0 | overdraft                     unless both are 0
 //! client    4 | name | last use | forgotten through | answers            in the order of their last use
 //! answer        number | what was asked | sequence | result              numbers rising
 //! queue     5 | id | name | next item id | settings | items that joined the line again      in the order of the ids
@@ -69,6 +70,7 @@ const RECORDS: u8 = 14;
 const SUBSCRIPTION: u8 = 15;
 const TEXTS: u8 = 16;
 const ONE_TIME: u8 = 17;
+const ROOM: u8 = 18;
 
 /// No sequence or id is as great: the next one is counted in 64 bits.
 const MOST: u64 = 1 << 62;
@@ -140,6 +142,13 @@ impl Queues {
             unsigned(LAST_VERSION, self.schedules.last_version, &mut Writer::new(&mut part));
             each(&part)?;
         }
+        if let Some([disk_limit, overdraft]) = self.room_numbers() {
+            part.clear();
+            let mut writer = Writer::new(&mut part);
+            unsigned(ROOM, disk_limit, &mut writer);
+            writer.varint(overdraft);
+            each(&part)?;
+        }
         for (id, queue) in self.queues.iter() {
             part.clear();
             let mut writer = Writer::new(&mut part);
@@ -161,6 +170,11 @@ impl Queues {
         }
         self.requests.one_time.encode((ONE_TIME, FULL), each)?;
         self.uploads.encode(UPLOAD, each)
+    }
+
+    /// The numbers of the part `room`, if the state has that.
+    pub(super) fn room_numbers(&self) -> Option<[u64; 2]> {
+        Some([self.disk_limit.unwrap_or(0), self.overdraft.taken]).filter(|it| *it != [0; 2])
     }
 
     /// Reads the next part of the state that this one becomes.
@@ -207,6 +221,11 @@ impl Queues {
             SUBSCRIPTION => self.take_subscription(reader)?,
             LAST_VERSION if self.queues.is_empty() => {
                 self.schedules.last_version = counted(reader)?
+            }
+            ROOM => {
+                self.disk_limit = Some(reader.varint()?).filter(|memory| *memory > 0);
+                self.overdraft.taken = counted(reader)?;
+                self.set_memory(self.memory);
             }
             UPLOAD => self.uploads.take_part(reader)?,
             BODY => {

@@ -199,8 +199,9 @@ fn encode_record(id: u64, record: &Record, turn: u64, writer: &mut Writer<'_>) {
         ItemState::Ready { claimed } => writer.u8(u8::from(*claimed)),
         ItemState::Leased { until, .. } => unsigned(2, *until, writer),
         ItemState::Delayed { until } => unsigned(3, *until, writer),
-        ItemState::Dead { since: 0 } => writer.u8(4),
-        ItemState::Dead { since } => unsigned(5, *since, writer),
+        ItemState::Dead { since, waits: true } => unsigned(7, *since, writer),
+        ItemState::Dead { since: 0, .. } => writer.u8(4),
+        ItemState::Dead { since, .. } => unsigned(5, *since, writer),
         ItemState::NotDue { due } => unsigned(6, *due, writer),
     }
     error.encode(writer);
@@ -259,8 +260,8 @@ pub(super) fn decode_record(
         1 => ItemState::Ready { claimed: true },
         2 => ItemState::Leased { until: reader.varint()?, since: short(clock) },
         3 => ItemState::Delayed { until: reader.varint()? },
-        4 => ItemState::Dead { since: 0 },
-        5 => ItemState::Dead { since: counted(reader)? },
+        4 => ItemState::Dead { since: 0, waits: false },
+        kind @ (5 | 7) => ItemState::Dead { since: counted(reader)?, waits: kind == 7 },
         6 => ItemState::NotDue { due: reader.varint()? },
         _ => return Err(Malformed("an item's state is unknown")),
     };

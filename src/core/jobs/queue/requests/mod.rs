@@ -196,6 +196,11 @@ impl Requests {
         self.last_used.contains_key(client)
     }
 
+    /// Whether the answer of this request is kept.
+    pub(super) fn has_answer(&self, name: &RequestName) -> bool {
+        self.client(&name.client).is_some_and(|client| client.answer(name.number).is_some())
+    }
+
     /// Keeps the answer of a request that was just executed; forgets what there is no room for.
     pub(super) fn keep(&mut self, name: &RequestName, asked: Asked, executed: &Executed) {
         let result = executed.result.as_ref().map(CachedReply::of).map_err(|rejection| *rejection);

@@ -292,7 +292,7 @@ fn a_commit_that_acks_can_use_some_of_the_reserve() {
     for (free, expected) in
         [(99 << 20, [true, true, false, false]), (49 << 20, [true, true, true, false])]
     {
-        alone.tell(Event::Space(Space { size: 1 << 40, free, stored: 0 }));
+        alone.tell(Event::Space(Space { size: 1 << 40, free, ..Space::default() }));
         let batch = Batch { queue: "mail".into(), items: vec![item(None, None)] };
         let commit = |acks: &[u64], batches| JobOp::Commit {
             acks: acks.to_vec(),
@@ -319,7 +319,7 @@ fn a_push_to_small_queues_can_use_some_of_the_reserve() {
     };
     // Whether pushes of so many bytes to these queues are refused, with this disk.
     let mut is_refused = |size: u64, free: u64, pushes: &[(&str, usize)]| {
-        alone.tell(Event::Space(Space { size, free, stored: 0 }));
+        alone.tell(Event::Space(Space { size, free, ..Space::default() }));
         let pushes = pushes.iter().map(|&(queue, bytes)| batch(queue, bytes)).collect();
         let call = alone.begin(JobOp::Commit { acks: Vec::new(), pushes });
         let is_refused = matches!(alone.answers.get(&call), Some(Err(Refusal::DisksShort { .. })));
@@ -344,7 +344,7 @@ fn a_push_to_small_queues_can_use_some_of_the_reserve() {
     assert!(is_refused(size, tight, &[("mail", 1)]));
 
     // The log's part of this disk's reserve is 800 bytes.
-    alone.tell(Event::Space(Space { size: 6_400, free: plenty, stored: 0 }));
+    alone.tell(Event::Space(Space { size: 6_400, free: plenty, ..Space::default() }));
     let is_small = |more| alone.replica.service().is_small_on_disk(None, more);
     assert_eq!([100, 101].map(is_small), [true, false]);
 }
@@ -354,7 +354,8 @@ fn a_schedule_waits_while_the_disk_is_tight_and_then_fires_once() {
     let mut alone = Alone::start();
     let set = alone.schedule("nightly", "UTC");
     alone.end(set);
-    let space = |free: u64| Event::Space(Space { size: 1 << 40, free: free << 20, stored: 0 });
+    let space =
+        |free: u64| Event::Space(Space { size: 1 << 40, free: free << 20, ..Space::default() });
     alone.tell(space(49));
     alone.offset += HOUR;
     alone.pass(3_000);

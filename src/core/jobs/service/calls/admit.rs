@@ -91,6 +91,8 @@ impl Service {
             Refusal::Unavailable { reason, sent: false, detail }
         } else if adds_items && let Some(refusal) = self.refusal_of_push(cluster, now, operation) {
             refusal
+        } else if let Some(refusal) = self.refusal_of_answer(cluster, now, operation) {
+            refusal
         } else if call.deadline <= now {
             let waiting_for = "nothing: the deadline had passed when the call arrived".to_owned();
             Refusal::DeadlineExceeded { sent: false, waited: Duration::ZERO, waiting_for }

@@ -165,7 +165,7 @@ impl Unsent {
     }
 
     /// Whether an operation without a caller waits, other than a timed one.
-    pub(super) fn has_internal(&self) -> bool {
+    pub(crate) fn has_internal(&self) -> bool {
         !self.internal.is_empty()
     }
 

@@ -37,6 +37,7 @@ impl Service {
             bodies: self.state.queues.bodies().bytes(),
             is_short: self.disk_is_short(cluster),
             is_tight: self.disk_is_tight(cluster),
+            disk_limit: self.own_disk_limit(cluster),
         }
     }
 
@@ -64,29 +65,19 @@ impl Service {
         }
     }
 
-    /// How much of the disk must stay free, in bytes: space for the next snapshot, and for the log until then.
-    pub(in crate::core::jobs::service) fn reserve(&self) -> u64 {
-        let Some(Space { size, .. }) = self.space_usage.space else { return 0 };
-        let snapshot = self.state.queues.state_memory() + self.state.queues.bodies().loose_bytes();
-        snapshot + self.log_reserve(size)
-    }
-
-    pub(super) fn log_reserve(&self, disk_size: u64) -> u64 {
-        self.config.log_bytes.min(disk_size / 8)
-    }
-
     /// How many bytes of pushes can be in progress here before the disk is tight. Each voter may have as many, and each byte
     /// goes to the log and to a file.
     pub(in crate::core::jobs::service) fn space_for_pushes(&self, cluster: &impl Cluster) -> usize {
         let Some(Space { size, free, .. }) = self.space_usage.space else { return usize::MAX };
-        let space = free.saturating_add(self.log_reserve(size) / 2).saturating_sub(self.reserve());
+        let space =
+            free.saturating_add(self.log_reserve(size) / 2).saturating_sub(self.reserve_to_drain());
         usize::try_from(space).unwrap_or(usize::MAX) / (2 * cluster.quorum().voters.len())
     }
 
     /// Whether half of the log's part of the reserve is gone too.
     fn disk_is_tight(&self, cluster: &impl Cluster) -> bool {
         let is_tight =
-            |space: Space| space.free + self.log_reserve(space.size) / 2 < self.reserve();
+            |space: Space| space.free + self.log_reserve(space.size) / 2 < self.reserve_to_drain();
         self.space_usage.is_short && self.space_usage.space.is_some_and(is_tight)
             || cluster.cannot_spill()
     }
@@ -101,7 +92,7 @@ impl Service {
         let (size, free) =
             self.space_usage.space.map_or((u64::MAX, u64::MAX), |it| (it.size, it.free));
         // Many small queues must not use up what commits need to drain a backlog.
-        if free.saturating_add(self.log_reserve(size) / 4) < self.reserve() {
+        if free.saturating_add(self.log_reserve(size) / 4) < self.reserve_to_drain() {
             return 0;
         }
         let (_, all) = self.state.queues.payloads(None);
@@ -195,6 +186,22 @@ impl Service {
         self.space_usage.aside = aside;
     }
 
+    /// The most of something that a majority of the voters has, among those that are connected.
+    pub(super) fn of_majority(
+        &self,
+        cluster: &impl Cluster,
+        now: Instant,
+        amount: fn(SpaceReport) -> u64,
+    ) -> Option<u64> {
+        let voters = cluster.quorum().voters;
+        let mut amounts: Vec<u64> = (cluster.connected(now) & voters)
+            .iter()
+            .filter_map(|id| self.known_space_report(cluster, id).map(amount))
+            .collect();
+        amounts.sort_unstable_by(|one, other| other.cmp(one));
+        amounts.get(voters.majority() - 1).copied()
+    }
+
     /// The first member keeps the state's limit at the memory that a majority of the voters has.
     pub(in crate::core::jobs::service) fn send_limit(
         &mut self,
@@ -207,13 +214,7 @@ impl Service {
         {
             return;
         }
-        let voters = cluster.quorum().voters;
-        let mut memories: Vec<u64> = (cluster.connected(now) & voters)
-            .iter()
-            .filter_map(|id| Some(self.known_space_report(cluster, id)?.memory))
-            .collect();
-        memories.sort_unstable_by(|one, other| other.cmp(one));
-        if let Some(&memory) = memories.get(voters.majority() - 1).filter(|memory| **memory > 0)
+        if let Some(memory) = self.of_majority(cluster, now, |it| it.memory).filter(|it| *it > 0)
             && self.state.queues.memory_limit() != Some(memory)
         {
             self.calls.unsent.add_internal(InternalOp::Limit { memory });

@@ -2,12 +2,14 @@
 //!
 //! ```text
 //! judge      how full the replicas are, the limit that follows, and which replica steps aside     CAPACITY
+//! reserve    the room that snapshots need, and the lower limit that follows from a small disk
 //! headroom   what follows from that for the protocol
 //! usage      how full this replica is, for people
 //! ```
 
 pub(super) mod headroom;
 pub(super) mod judge;
+mod reserve;
 pub(super) mod usage;
 
 use crate::core::messages::event::{Reason, Space};
@@ -30,6 +32,7 @@ pub(crate) struct SpaceUsage {
     was_outgrown: bool,
     /// When it can send a limit next.
     next_limit: Instant,
+    next_disk_limit: Instant,
 }
 
 impl SpaceUsage {

@@ -11,6 +11,8 @@ pub struct Usage {
     pub items_memory: u64,
     /// Beyond this, pushes to large queues are refused.
     pub items_memory_limit: u64,
+    /// Whether that follows from the disks, and not from the memory.
+    pub disks_lower_limit: bool,
     /// The size of its file system; 0 until that is known.
     pub disk_size: u64,
     /// What is free of that.
@@ -52,6 +54,7 @@ impl Service {
             memory: self.config.memory,
             items_memory,
             items_memory_limit,
+            disks_lower_limit: self.state.queues.disk_limit().is_some(),
             disk_size: space.size,
             disk_free: space.free,
             disk_reserve: self.reserve(),

@@ -327,7 +327,14 @@ fn transfers() {
         "16  0e 030400 8210 8008  07000000 00 0500000000000000",
     );
 
-    let space = SpaceReport { memory: 300, state: 2, bodies: 3, is_short: true, is_tight: false };
+    let space = SpaceReport {
+        memory: 300,
+        state: 2,
+        bodies: 3,
+        is_short: true,
+        is_tight: false,
+        disk_limit: None,
+    };
     let capacity = Capacity {
         level: Level::WIDE,
         windows: vec![16, 300],
@@ -336,6 +343,11 @@ fn transfers() {
         space,
         clock: 129,
     };
+    let space = SpaceReport { disk_limit: Some(5), ..space };
+    assert_chunk(
+        Chunk::Capacity(Box::new(Capacity { space, ..capacity.clone() })),
+        "17 02  02 10 ac02  45 00  ac02 02 03 01 02 05  8101",
+    );
     assert_chunk(
         Chunk::Capacity(Box::new(capacity)),
         "17 02  02 10 ac02  45 00  ac02 02 03 01 00  8101",

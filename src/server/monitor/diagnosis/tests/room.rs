@@ -99,6 +99,11 @@ fn the_advice_names_the_queue_and_fits_its_state() {
         (holder("a\x1b[2J", "dead"), r"Queue a\u{1b}[2J holds", false),
         (holder("a; reboot", "dead"), "'ftqueue retry NAME'", false),
         (holder("--yes", "dead"), "'ftqueue retry NAME'", false),
+        (
+            Holder { queue_bytes: 0, prefix: "acme-".into(), prefix_bytes: 80, ..holder("", "") },
+            "begin with acme- hold about 80 B, 80%",
+            true,
+        ),
         (Holder { queue_bytes: 0, ..holder("", "") }, "spread over many queues", true),
     ] {
         for finding in said_of(&holder) {

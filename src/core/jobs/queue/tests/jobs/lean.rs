@@ -12,6 +12,13 @@ pub(super) fn lean(memory: u64) -> Queues {
     queues
 }
 
+/// The same at this level.
+pub(super) fn lean_at(level: Level, memory: u64) -> Queues {
+    let mut queues = lean(memory);
+    internal(&mut queues, InternalOp::Raise { level });
+    queues
+}
+
 /// A time of day, in milliseconds since 1970.
 pub(super) const NOW: u64 = 1_800_000_000_000;
 

@@ -1,0 +1,71 @@
+//! What the state takes in a snapshot, and which M follows from the room for one (docs/internals/backlog.md, B8). Nothing here
+//! decides what an operation does.
+
+use crate::core::jobs::queue::Queues;
+use crate::core::jobs::queue::requests::Asked;
+use crate::model::operation::work::JobOp;
+use crate::model::operation::{Command, IntegerOp, Operation};
+
+/// Upper bounds on the length of a snapshot, in bytes. Nothing takes more there than it counts for in memory.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SnapshotSizes {
+    /// Of one that is made now.
+    pub(crate) now: u64,
+    /// Once leases, notes and the overdraft have taken the shares that they always have.
+    pub(crate) drained: u64,
+    /// With this much room, [`Queues::limit_for`] leaves large queues below their limit.
+    pub(crate) growing: u64,
+}
+
+impl Queues {
+    /// What a snapshot holds that the limits of queues do not bound.
+    fn beside_queues(&self) -> u64 {
+        self.requests.memory() + self.bodies.loose_bytes() + self.uploads.bytes()
+    }
+
+    pub(crate) fn snapshot_sizes(&self) -> SnapshotSizes {
+        let (all, jobs, beside) =
+            (self.items_memory(), self.total_size().lean, self.beside_queues());
+        let [now, drained, growing] =
+            [0, jobs / 4 * 5, jobs / 3 * 5].map(|it| it.max(all) + beside);
+        SnapshotSizes { now, drained, growing }
+    }
+
+    /// The M at which no snapshot has more than so many bytes. Queues with all their shares take less than 5/12 of M.
+    pub(crate) fn limit_for(&self, snapshot: u64) -> u64 {
+        (snapshot.saturating_sub(self.beside_queues()) / 5).saturating_mul(12)
+    }
+
+    /// What the kept answers take, in bytes.
+    pub(crate) fn answers_memory(&self) -> u64 {
+        self.requests.memory()
+    }
+
+    /// Whether an operation would add a kept answer, and take no item away.
+    pub(crate) fn only_adds_answer(&self, operation: &Operation) -> bool {
+        let drains = match &operation.command {
+            Command::Integer(IntegerOp::Destroy { queue }) => self.queues.get(queue).is_some(),
+            Command::Integer(IntegerOp::Pop { queue }) => {
+                self.queues.get(queue).is_some_and(|it| {
+                    it.allowance() > 0
+                        && it.first().is_some_and(|(_, value)| value.integer().is_some())
+                })
+            }
+            Command::Job(work) => match &**work {
+                JobOp::ById { queue, ids, .. } => {
+                    let queue = self.find(queue).and_then(|id| self.queues.get(&id));
+                    ids.iter().filter_map(|id| queue?.record(*id)).any(|it| it.attempts > 0)
+                }
+                _ => work.leases().iter().any(|lease| {
+                    let item = self.leases.get(*lease);
+                    item.and_then(|(queue, id)| self.queues.get(&queue)?.freed_by_ack(id, *lease))
+                        .is_some()
+                }),
+            },
+            _ => false,
+        };
+        !drains
+            && operation.request.as_ref().is_some_and(|name| !self.requests.has_answer(name))
+            && Asked::of(&operation.command, self.level).is_some()
+    }
+}

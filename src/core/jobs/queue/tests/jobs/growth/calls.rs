@@ -1,0 +1,325 @@
+//! What the driver asks.
+
+use super::*;
+use crate::core::jobs::queue::check_of;
+use crate::model::operation::Terms;
+
+/// How many kinds of steps there are.
+pub(super) const KINDS: u64 = 30;
+const QUEUES: u64 = 300;
+
+/// What the calls of one phase have in common.
+#[derive(Clone, Copy)]
+pub(super) struct Shape {
+    /// Whether jobs are taken from many queues, and whether they are pushed to many. Otherwise it is queue 0.
+    from_many: bool,
+    to_many: bool,
+    batch: usize,
+    body: usize,
+    error: usize,
+    /// Choose options, settings, and the variants of calls.
+    bits: u64,
+}
+
+impl Shape {
+    pub(super) fn any(random: &mut Random) -> Self {
+        Self {
+            from_many: random.below(4) == 0,
+            to_many: random.below(4) == 0,
+            batch: [1, 8, 30, 100][random.index(4)],
+            body: [0, 20, 230, 230, 500][random.index(5)],
+            error: [0, 50, 1_000, 1_000][random.index(4)],
+            bits: random.next() & random.next(),
+        }
+    }
+
+    /// True in one phase of four.
+    fn has(self, bit: u32) -> bool {
+        self.bits >> bit & 1 == 1
+    }
+
+    fn settings(self) -> SettingChanges {
+        let some = |bit, value| Some(if self.has(bit) { value } else { 0 });
+        SettingChanges {
+            paused: Some(self.has(10) && self.has(11)),
+            max_attempts: some(12, 1),
+            max_per_period: some(13, 500),
+            rate_period: Some(2),
+            max_leased_per_group: some(14, 1),
+            keep_keys: some(15, 50),
+            key_window: some(16, 50),
+            keep_dead: some(17, 20),
+            max_age: some(18, 40),
+            max_idle: some(19, 30),
+            max_items: Some(if self.has(20) { 500 } else { 0 }),
+            ..Default::default()
+        }
+    }
+}
+
+impl Driver {
+    pub(super) fn step(&mut self, kind: u64) {
+        let Shape { from_many, to_many, batch, .. } = self.shape;
+        let (shape, queue, to) = (self.shape, self.queue(from_many), self.queue(to_many));
+        let work = match kind {
+            0..5 => JobOp::Push { queue: to, items: self.items(batch) },
+            5..9 => {
+                let count = self.pick([1, 2, 8]);
+                let acks = self.leases(queue, count);
+                let pushes =
+                    (0..count).map(|_| Batch { queue: self.next_stage(), items: self.items(1) });
+                JobOp::Commit { acks, pushes: pushes.collect() }
+            }
+            9..12 => {
+                let (leases, (as_what, error)) = (self.leases(queue, batch), self.failure());
+                JobOp::Release { leases, as_what, error }
+            }
+            12 => JobOp::Ack { leases: self.leases(queue, batch) },
+            13 => {
+                self.leases(queue, batch);
+                let first = self.random.below(self.queues.last_lease + 1);
+                JobOp::Renew { leases: (first..).take(batch).collect(), lease: Some(60) }
+            }
+            14 => {
+                let (as_what, error) = self.failure();
+                let report =
+                    self.pick([Report::Ack, Report::Renew(None), Report::Release(as_what, error)]);
+                JobOp::ById { ids: self.ids(&queue), queue, report }
+            }
+            15 => {
+                let acks = if shape.has(21) { self.leases(queue, batch) } else { Vec::new() };
+                let publications =
+                    vec![Publication { topic: "news".into(), items: self.items(batch.min(4)) }];
+                JobOp::Publish { acks, pushes: Vec::new(), publications }
+            }
+            16 => subscribe(&self.queue(true), self.pick(["news", "n*"]), shape.has(22)),
+            17 | 18 => {
+                let note = (self.counter.to_string().into(), Some("x".repeat(shape.error).into()));
+                let annotations = shape.has(23).then_some(note).into_iter().collect();
+                let texts = TextChanges { dead_queue: Some(self.queue(true)), annotations };
+                JobOp::Set { queue: to, changes: shape.settings(), texts }
+            }
+            19 => {
+                // The item of a schedule has no delay.
+                self.shape.bits &= !(1 << 6);
+                let (item, name) = (self.item(), self.counter.to_string().into());
+                let (cron, zone) = ("* * * * *".into(), "UTC".into());
+                let (next, skips) =
+                    (Occurrence { time: self.now(), local: self.now() }, Skips::default());
+                JobOp::SetSchedule {
+                    queue: to,
+                    schedule: Schedule { name, cron, zone, item, next, last: 0, skips },
+                }
+            }
+            20 => JobOp::Move {
+                ids: self.ids(&queue),
+                queue,
+                to: Some(self.queue(true)),
+                time: self.now(),
+            },
+            21 => {
+                let action = self.pick([
+                    ItemAction::Cancel,
+                    ItemAction::Remove,
+                    ItemAction::Retry,
+                    ItemAction::RetryNow,
+                ]);
+                let selection = Selection {
+                    ids: self.ids(&queue),
+                    states: StateSet::default(),
+                    before_lease: 0,
+                };
+                JobOp::Change { queue, action, selection }
+            }
+            22 => self.rare_call(queue),
+            23 => return self.integers(&to),
+            24..27 => return self.use_and_drain(),
+            27 => return self.upload(to),
+            _ => return self.pass_time(),
+        };
+        self.call(work);
+    }
+
+    fn rare_call(&mut self, queue: Box<str>) -> JobOp {
+        let ids = self.ids(&queue);
+        match self.random.below(14) {
+            0 => JobOp::GetQueue { queue },
+            1 => JobOp::Delete { queue: self.queue(true) },
+            2 => JobOp::ListQueues { prefix: "".into(), after: None, most: 5 },
+            3 => JobOp::ListItems { queue, state: None, after: 0, most: 5 },
+            4 => JobOp::GetItem { queue, by: By::Id(ids[0]) },
+            5 => JobOp::Remove { queue, which: Which::Ids(ids) },
+            6 => JobOp::Retry { queue, ids: Vec::new() },
+            7 => JobOp::GetKey { queue, key: "key".into() },
+            8 => JobOp::FreeOldestKeys { queue },
+            9 => JobOp::FreeKey { queue, key: "key".into() },
+            10 => JobOp::DeleteSchedule {
+                queue,
+                name: self.random.below(self.counter).to_string().into(),
+            },
+            11 => JobOp::ListSchedules { queue, after: "".into(), most: 5 },
+            12 => JobOp::Unsubscribe { queue, pattern: pattern("news") },
+            _ => JobOp::ListSubscriptions { queue: None, topic: None, after: None, most: 5 },
+        }
+    }
+
+    fn integers(&mut self, name: &str) {
+        let label = name.parse().unwrap_or(0);
+        self.send(IntegerOp::Create { label });
+        let Some(queue) = self.queues.find(name) else { return };
+        (0..=self.shape.batch).for_each(|_| self.send(IntegerOp::Push { queue, item: i64::MIN }));
+        let others = [
+            IntegerOp::Pop { queue },
+            IntegerOp::Top { queue },
+            IntegerOp::Size { queue },
+            IntegerOp::Id { label },
+            IntegerOp::Destroy { queue: queue + 1 },
+        ];
+        let other = self.pick(others);
+        self.send(other);
+    }
+
+    /// Leaves empty queues behind.
+    fn use_and_drain(&mut self) {
+        for _ in 0..4 {
+            let queue = self.queue(true);
+            self.call(JobOp::Push { queue: queue.clone(), items: vec![content("")] });
+            let leases = self.leases(queue, 8);
+            self.call(JobOp::Ack { leases });
+        }
+    }
+
+    /// A push in pieces, which may never end.
+    fn upload(&mut self, queue: Box<str>) {
+        let (push, mut bytes) =
+            (JobOp::Push { queue, items: self.items(self.shape.batch) }, Vec::new());
+        Operation::new(push.clone(), None).encode(&mut bytes);
+        let (upload, length, check) =
+            (self.counter, bytes.len() as u64, check_of(&bytes, Level::WIDE));
+        self.send(InternalOp::Piece { upload, bytes: bytes.into() });
+        if !self.shape.has(24) {
+            self.deliver(
+                &Operation::new(InternalOp::Whole { upload, length, check }, None),
+                Some(&push),
+            );
+        }
+    }
+
+    fn pass_time(&mut self) {
+        self.send(InternalOp::Tick { from: self.queues.clock() });
+        self.send(InternalOp::Sweep { at: self.queues.clock() });
+        self.send(InternalOp::GiveBack { leases: vec![self.queues.last_lease] });
+        self.send(InternalOp::InUse { queue: self.queues.last_id });
+        let now = self.now();
+        self.send(InternalOp::Due { now });
+        let next = Occurrence { time: now + 1, local: now + 1 };
+        for version in Vec::from_iter(self.queues.firings().take(8).map(|(_, version, _)| version))
+        {
+            self.send(InternalOp::Fire { version, now, at: now, next });
+        }
+    }
+
+    /// Some calls have a name, so that their answers are kept.
+    fn call(&mut self, work: JobOp) -> Option<JobReply> {
+        let number = self.queues.sequence();
+        let is_named = self.shape.has(25) && self.queues.answers_memory() < SNAPSHOT / 4;
+        let mut operation = Operation::new(work.clone(), None);
+        if is_named && number.is_multiple_of(2) && matches!(work, JobOp::Push { .. }) {
+            operation =
+                operation.with_terms(Terms { condition: None, one_time_name: Some([number; 2]) });
+        } else if is_named {
+            operation.request =
+                Some(RequestName { client: format!("{number:64}").into(), number: 1 });
+            self.queues.mark(&mut operation);
+        }
+        self.deliver(&operation, Some(&work))
+    }
+
+    fn leases(&mut self, queue: Box<str>, most: usize) -> Vec<u64> {
+        let shape = self.shape;
+        let extras = ReceiveExtras {
+            acks: Vec::from_iter(shape.has(26).then_some(self.queues.last_lease)),
+            worker: name(1, 100).filter(|_| shape.has(27)),
+            runs: shape.has(28),
+            time: if shape.has(29) { self.now() } else { 0 },
+        };
+        let lease = Some(if shape.has(30) { 600 } else { 1 });
+        let reply =
+            self.call(JobOp::Receive { queues: vec![queue], most: most as u32, lease, extras });
+        for taken in Vec::from_iter(self.queues.drain_taken().filter(|_| !shape.has(31))) {
+            self.send(InternalOp::Refill { batch: taken.batch, count: taken.count });
+        }
+        reply.iter().flat_map(JobReply::handed_out).map(|item| item.lease).collect()
+    }
+
+    fn failure(&mut self) -> (Released, Box<str>) {
+        let delay = self.pick([0, 2]);
+        let later = if self.queues.level() < Level::SNOOZE {
+            Released::Untried(delay)
+        } else {
+            Released::Snoozed(delay)
+        };
+        let all = [
+            Released::Failed(None),
+            Released::Failed(Some(0)),
+            Released::Dead,
+            Released::Untried(0),
+            later,
+        ];
+        (self.pick(all), "e".repeat(self.shape.error).into())
+    }
+
+    /// Ids of a queue's items, more or less far apart.
+    fn ids(&mut self, queue: &str) -> Vec<u64> {
+        let end = self.queues.named(&Name::from(queue)).map_or(1, |it| it.line().next_id());
+        let first = end - self.random.below(end.min(3_000));
+        (first..).step_by(self.pick([1, 2, 66])).take(self.shape.batch).collect()
+    }
+
+    fn items(&mut self, count: usize) -> Vec<Content> {
+        (0..count).map(|_| self.item()).collect()
+    }
+
+    fn item(&mut self) -> Content {
+        self.counter += 1;
+        let shape = self.shape;
+        let text = name(
+            if shape.has(0) { self.counter % 50 } else { self.counter },
+            if shape.has(1) { 100 } else { 16 },
+        );
+        let options = ItemOptions {
+            key: text.clone().filter(|_| shape.has(2)),
+            replace: (shape.has(2) && shape.has(3)).then_some(true),
+            group: text.filter(|_| shape.has(4)),
+            ttl: shape.has(5).then_some(30_000),
+            delay: (shape.has(6) && shape.has(7)).then_some(2_000),
+            priority: shape.has(7).then_some(1),
+            ..ItemOptions::default()
+        };
+        let header = if shape.has(8) { "h".repeat(5_000) } else { String::new() };
+        let headers = Vec::from_iter(shape.has(8).then_some(("trace", &*header)));
+        let body = if shape.has(9) { self.counter.to_string() } else { "x".repeat(shape.body) };
+        Content::with_options(self.now(), &options, headers, body.as_bytes())
+    }
+
+    fn queue(&mut self, of_many: bool) -> Box<str> {
+        self.counter += 1;
+        let number = if of_many { self.random.below(QUEUES) } else { 0 };
+        if number % 4 == 3 { format!("{number:q<100}").into() } else { number.to_string().into() }
+    }
+
+    /// In most phases this is a queue that exists, because a full state takes no new ones.
+    fn next_stage(&mut self) -> Box<str> {
+        let id = self.random.below(self.queues.last_id.cast_unsigned() + 1).cast_signed();
+        let found = self.queues.queues.after(id).next().map(|(_, it)| it.name.to_string().into());
+        found.filter(|_| !self.shape.has(32)).unwrap_or_else(|| self.queue(true))
+    }
+
+    fn pick<T, const N: usize>(&mut self, all: [T; N]) -> T {
+        all.into_iter().nth(self.random.index(N)).unwrap()
+    }
+
+    fn now(&self) -> u64 {
+        NOW + self.queues.clock() * 1_000
+    }
+}

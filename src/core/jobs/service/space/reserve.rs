@@ -1,0 +1,95 @@
+//! A disk must always have room for a second snapshot: only that frees the log and the bodies of finished jobs. The reserve
+//! keeps pushes out of that room. The disk limit bounds all else that makes a state grow, such as errors.
+
+use std::time::Duration;
+
+use crate::core::jobs::service::{Cluster, Service};
+use crate::core::messages::event::{Refusal, Space};
+use crate::model::operation::{InternalOp, Operation};
+use crate::model::types::{Instant, Level};
+
+/// The least time between two changes of the limit.
+const INTERVAL: Duration = Duration::from_millis(100);
+/// Workers need leases even if other files have taken the whole disk. So the limit is at least this, in bytes.
+const LEAST_LIMIT: u64 = 2 << 20;
+/// A new limit is lower than it must be by this part, so that not every write changes it.
+const MARGIN: u64 = 16;
+
+impl Service {
+    /// How much of the disk must stay free, in bytes: space for snapshots, and for the log between them.
+    pub(in crate::core::jobs::service) fn reserve(&self) -> u64 {
+        let sizes = self.state.queues.snapshot_sizes();
+        self.reserve_for(sizes.now, sizes.growing)
+    }
+
+    /// The part of that which queues need if they only drain.
+    pub(super) fn reserve_to_drain(&self) -> u64 {
+        let sizes = self.state.queues.snapshot_sizes();
+        self.reserve_for(sizes.now, sizes.drained)
+    }
+
+    /// The next snapshot must fit beside the log's files. Two later ones must fit in their place.
+    fn reserve_for(&self, next: u64, later: u64) -> u64 {
+        let Some(Space { size, log, unfinished, .. }) = self.space_usage.space else { return 0 };
+        next.saturating_sub(unfinished).max((2 * later).saturating_sub(log))
+            + self.log_reserve(size)
+    }
+
+    pub(super) fn log_reserve(&self, disk_size: u64) -> u64 {
+        self.config.log_bytes.min(disk_size / 8)
+    }
+
+    /// The M for which this disk holds two snapshots, if that is less than the agreed memory.
+    pub(super) fn own_disk_limit(&self, cluster: &impl Cluster) -> Option<u64> {
+        let (Space { size, free, log, .. }, queues) = (self.space_usage.space?, &self.state.queues);
+        let (for_log, memory) = (self.log_reserve(size) / 2, queues.memory_limit()?);
+        let room = free.saturating_add(log).saturating_sub(for_log);
+        let limit = queues.limit_for(room / 2).max(LEAST_LIMIT).max(for_log / 2);
+        // Release 0.4.0 cannot read a report that has it, and must still learn that it is too old.
+        let is_known = || {
+            queues.level() >= Level::SNOOZE && cluster.levels().all(|(_, it)| it != Level::RATES)
+        };
+        (limit < memory && is_known()).then_some(limit)
+    }
+
+    /// The first member keeps the state's disk limit a little below what a majority of the voters has room for.
+    pub(in crate::core::jobs::service) fn send_disk_limit(
+        &mut self,
+        cluster: &impl Cluster,
+        now: Instant,
+    ) {
+        if cluster.rank() != Some(0)
+            || self.state.queues.level() < Level::SNOOZE
+            || now < self.space_usage.next_disk_limit
+            || self.calls.unsent.has_internal()
+        {
+            return;
+        }
+        let Some(most) = self.of_majority(cluster, now, |it| it.disk_limit.unwrap_or(u64::MAX))
+        else {
+            return;
+        };
+        let limit = self.state.queues.disk_limit().unwrap_or(u64::MAX);
+        if !(most - most / MARGIN * 2..=most).contains(&limit) {
+            let memory = if most == u64::MAX { 0 } else { most - most / MARGIN };
+            self.calls.unsent.add_internal(InternalOp::DiskLimit { memory });
+            self.space_usage.next_disk_limit = now + INTERVAL;
+        }
+    }
+
+    /// No answer is forgotten for lack of disk space. So if answers fill the disks, only requests that drain can add more.
+    pub(in crate::core::jobs::service) fn refusal_of_answer(
+        &self,
+        cluster: &impl Cluster,
+        now: Instant,
+        operation: &Operation,
+    ) -> Option<Refusal> {
+        let (size, queues) = (self.space_usage.space?.size, &self.state.queues);
+        if operation.request.is_none()
+            || queues.answers_memory() <= (self.log_reserve(size) / 8).max(LEAST_LIMIT / 8)
+        {
+            return None;
+        }
+        self.refusal_for_disks(cluster, now, true).filter(|_| queues.only_adds_answer(operation))
+    }
+}
