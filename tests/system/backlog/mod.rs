@@ -9,6 +9,7 @@ mod journal;
 mod lost_disks;
 mod memory;
 mod quota;
+mod room;
 mod shrunk_files;
 mod story;
 mod topics;
