@@ -49,9 +49,11 @@ struct IntegersPage;
 #[doc(hidden)]
 #[cfg(feature = "server")]
 pub mod testing {
-    pub use crate::core::config::Config;
+    pub use crate::core::config::{ComparePace, Config};
     pub use crate::core::jobs::queue::*;
-    pub use crate::core::jobs::service::{Service, ServiceReport, ServiceState, Usage};
+    pub use crate::core::jobs::service::{
+        ComparisonReport, Service, ServiceReport, ServiceState, Standing, Unhashed, Usage,
+    };
     pub use crate::core::messages::entry::{
         Body, Configuration, DiskState, Entry, Fold, LooseBodies, Parts, Record, Replacement,
         Replay, Salvage,

@@ -87,7 +87,7 @@ pub(crate) async fn run(arguments: CheckBodiesArguments) -> io::Result<Exit> {
 }
 
 /// A check changes nothing, so it does not matter whether the call was executed.
-fn exit_of(failure: &Failure) -> Exit {
+pub(super) fn exit_of(failure: &Failure) -> Exit {
     if Exit::of_failure(failure) == Exit::Unreachable { Exit::Unreachable } else { Exit::Refused }
 }
 

@@ -4,6 +4,7 @@ mod backup;
 mod bench;
 mod call;
 mod check_bodies;
+mod check_replicas;
 mod cluster;
 mod echo_server;
 mod exit;
@@ -102,6 +103,9 @@ enum Command {
     /// Have the replicas read all bodies on their disks now, and repair damaged ones
     CheckBodies(check_bodies::CheckBodiesArguments),
 
+    /// Compare the states of the replicas now, and repair one that differs
+    CheckReplicas(check_replicas::CheckReplicasArguments),
+
     /// Write all queues of a cluster to a file
     Backup(backup::BackupArguments),
 
@@ -174,6 +178,7 @@ pub fn run() -> ExitCode {
         Command::Replicas(arguments) => block_on(Box::pin(replicas::run(arguments))),
         Command::Inspect(arguments) => inspect::run(&arguments),
         Command::CheckBodies(arguments) => block_on(Box::pin(check_bodies::run(arguments))),
+        Command::CheckReplicas(arguments) => block_on(Box::pin(check_replicas::run(arguments))),
         Command::Backup(arguments) => block_on(Box::pin(backup::run(arguments))),
         Command::Restore(arguments) => restore::run(&arguments),
         Command::Recover(arguments) => recover::run(&arguments),

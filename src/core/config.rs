@@ -16,6 +16,23 @@ pub(crate) const UNSENT_BYTES: usize = 64 << 20;
 /// How many bytes of bodies a file has at most, besides the last body.
 const BODY_FILE: u64 = 32 << 20;
 
+/// How soon after a call the replicas compare their states.
+#[derive(Clone, Copy, Debug)]
+pub struct ComparePace {
+    /// For the running hash of effects. Each comparison costs a short message of each member.
+    pub effects: Duration,
+    /// For the whole state.
+    pub whole: Duration,
+    /// That wait is at least this many times as long as the last hashing took.
+    pub rest: u32,
+}
+
+impl ComparePace {
+    /// Hashing a state of any size takes at most a hundredth of one core.
+    pub const DEFAULT: Self =
+        Self { effects: Duration::from_secs(1), whole: Duration::from_secs(600), rest: 100 };
+}
+
 /// A cluster's and a replica's settings, as the protocol core needs them.
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -93,6 +110,8 @@ pub struct Config {
     pub level: Level,
     /// Whether it raises the cluster's level once all replicas know a higher one. Stories are easier to read without that.
     pub raises_level: bool,
+    /// None if it does not compare its state, and ignores verdicts. Otherwise its driver must serve `Service::take_unhashed`.
+    pub compare: Option<ComparePace>,
     /// A bug that tests must catch. It has no effect without the feature `planted-bugs`.
     pub planted: Option<PlantedBug>,
 }
@@ -143,6 +162,7 @@ impl Config {
             limits: Limits::DEFAULT,
             level: Level::HIGHEST,
             raises_level: true,
+            compare: None,
             planted: None,
         })
     }

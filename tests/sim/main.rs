@@ -3,6 +3,8 @@
 //! `FTQ_RUNS=10000 cargo test --release --test sim` hunts; `FTQ_SEED=… cargo test --test sim -- replay` repeats a run.
 
 mod check;
+#[cfg(feature = "planted-bugs")]
+mod differences;
 mod disk;
 mod hunt;
 mod jobs;

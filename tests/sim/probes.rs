@@ -18,7 +18,7 @@ const NEVER: [&str; 6] = [
 ];
 
 /// What happens to a whole run now and then.
-const OF_WORLDS: [&str; 55] = [
+const OF_WORLDS: [&str; 56] = [
     "answer_waits_for_body",
     "asked_again_elsewhere",
     "asked_again_while_under_way",
@@ -64,6 +64,7 @@ const OF_WORLDS: [&str; 55] = [
     "snapshot_of_damage",
     "snapshot_of_image",
     "snapshot_without_room",
+    "state_hashed",
     "storage_full",
     "storage_full_at_sync",
     "stutters",

@@ -2,6 +2,7 @@
 
 mod check;
 mod confirm;
+mod doubt;
 mod series;
 mod stopped;
 mod stream;
@@ -21,6 +22,7 @@ use serde_json::{Value, json};
 
 use self::check::{NotMade, check};
 use self::confirm::confirm;
+use self::doubt::doubt;
 use self::stopped::StoppedArguments;
 use self::stream::{pass_on, standard_output};
 use self::summary::Summary;
@@ -132,7 +134,9 @@ pub(crate) async fn run(arguments: BackupArguments) -> io::Result<Exit> {
         _ = signals.next() => Err(NotMade::Here("interrupted".to_owned())),
     };
     let mut done = Exit::Ok;
-    if let Ok(Summary { file, header, .. }) = &made {
+    let warning =
+        if made.is_ok() { doubt(endpoint, &arguments.credentials.get()).await } else { None };
+    if let (Ok(Summary { file, header, .. }), None) = (&made, &warning) {
         confirm(&arguments.endpoints, &arguments.credentials.get(), header.unix_milliseconds).await;
         if let Some(Err(error)) = arguments.keep.map(|keep| series::prune(file, keep.get())) {
             complain(&format!("the backup is good, but older ones cannot be removed: {error}"));
@@ -141,9 +145,14 @@ pub(crate) async fn run(arguments: BackupArguments) -> io::Result<Exit> {
     }
     let mut out = summary_output(&arguments.file);
     let (exit, told) = match made {
-        Ok(summary) if arguments.output.json => (done, summary.object()),
+        Ok(summary) if arguments.output.json => {
+            let mut object = summary.object();
+            warning.into_iter().for_each(|it| object["warning"] = it.into());
+            (done, object)
+        }
         Ok(summary) => {
             writeln!(out, "{}", summary.text())?;
+            warning.iter().try_for_each(|it| writeln!(io::stderr(), "warning: {it}"))?;
             return Ok(done);
         }
         Err(not_made) if arguments.output.json => {

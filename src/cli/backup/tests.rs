@@ -42,6 +42,13 @@ impl FtQueueAdmin for Sends {
         Err(Status::unimplemented("it only makes backups"))
     }
 
+    async fn check_replicas(
+        &self,
+        _: Request<crate::net::proto::CheckReplicasRequest>,
+    ) -> Result<Response<crate::net::proto::CheckReplicasResponse>, Status> {
+        Err(Status::unimplemented("it only makes backups"))
+    }
+
     async fn check_bodies(
         &self,
         _: Request<crate::net::proto::CheckBodiesRequest>,

@@ -153,6 +153,10 @@ pub(crate) struct ServeArguments {
     #[arg(long, env = "FTQUEUE_NO_OFFLOAD")]
     pub(super) no_offload: bool,
 
+    /// Do not compare this replica's state with the others', and serve even if it was found to differ
+    #[arg(long, env = "FTQUEUE_NO_COMPARE", hide_short_help = true)]
+    pub(super) no_compare: bool,
+
     /// The receive buffer for datagrams to ask the system for, in bytes. A larger one carries more over a distance
     #[arg(long, env = "FTQUEUE_RECEIVE_BUFFER", value_name = "BYTES", default_value_t = runtime::KERNEL_BUFFER as u32)]
     #[arg(value_parser = clap::value_parser!(u32).range(65_536..=1 << 30))]

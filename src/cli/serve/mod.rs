@@ -33,7 +33,7 @@ use self::security::{Keys, SecurityArguments};
 use self::sockets::{Sockets, bind};
 use super::exit::Exit;
 use super::memory::{self, SystemLimits};
-use crate::core::config::Config;
+use crate::core::config::{ComparePace, Config};
 use crate::core::messages::wire::{ClusterId, ClusterKey};
 use crate::core::storage::{self, DataDirectory, Owner};
 use crate::model::types::{Incarnation, ReplicaId};
@@ -66,6 +66,7 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
     let Members(addresses) = arguments.cluster;
     config.max_datagram = arguments.max_datagram;
     config.offload = !arguments.no_offload;
+    config.compare = (!arguments.no_compare).then_some(ComparePace::DEFAULT);
     let limits = SystemLimits::read();
     let memory = limits.choose(arguments.memory);
     let arenas = memory::arenas::share_one_arena(memory.bytes, arguments.is_second_run);

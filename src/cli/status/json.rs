@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::net::proto::{Configuration, Holder, Place, Usage};
+use crate::net::proto::{Comparison, Configuration, Holder, Place, Standing, Usage};
 use crate::server::monitor::diagnosis::{Answer, disk_percent, memory_percent};
 
 /// A replica as `--json` has it. Keys are added, never renamed.
@@ -66,6 +66,7 @@ pub(super) fn object((endpoint, answer): &Answer) -> Value {
         "security": security,
         "usage": status.usage.as_ref().map(usage),
         "configuration": status.configuration.as_ref().map(configuration),
+        "comparison": status.comparison.as_ref().map(comparison),
         "peers": status.peers.iter().map(peer).collect::<Vec<_>>(),
     })
 }
@@ -85,6 +86,24 @@ pub(in crate::cli) fn configuration(configuration: &Configuration) -> Value {
     };
     let places: Vec<_> = configuration.places.iter().map(place).collect();
     json!({ "number": configuration.number, "in_force": configuration.in_force, "places": places })
+}
+
+fn comparison(comparison: &Comparison) -> Value {
+    let standing = |standing: &Standing| {
+        json!({
+            "replica": standing.replica,
+            "agreed_in": standing.agreed_in,
+            "differences": standing.differences,
+            "differed_since_start": standing.differed_since_start,
+        })
+    };
+    json!({
+        "why_not": comparison.why_not,
+        "begun": comparison.begun,
+        "ended": comparison.ended,
+        "no_majority": comparison.no_majority,
+        "standings": comparison.standings.iter().map(standing).collect::<Vec<_>>(),
+    })
 }
 
 fn usage(usage: &Usage) -> Value {

@@ -18,7 +18,7 @@ use super::flags::credentials::CredentialArguments;
 use super::output::screen::wrapped;
 use crate::client::{Credentials, Endpoint, Failure, FailureCause, Link};
 use crate::net::proto::StatusResponse;
-use crate::server::monitor::diagnosis::{Answer, counted, diagnose};
+use crate::server::monitor::diagnosis::{Answer, counted, diagnose, states_differ};
 
 /// How long a replica has to answer.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -40,7 +40,8 @@ answer at slightly different moments.
 --verbose adds sizes, views, log positions and suspicions. `delivered`, `committed` and `durable` are numbers of log entries, \
 each of which is a view or many operations. `sequence` is the number of the last operation that was executed.
 
-Exits with 0 if a majority of the replicas that were asked serves, with 1 otherwise. Replicas that are being added, or were removed, do not count.
+Exits with 0 if a majority of the replicas that were asked serves, with 1 otherwise. Replicas that are being added, or were removed, do not count. \
+Also exits with 1 if the states of the replicas differ and no majority agrees.
 
 Examples:
   ftqueue status
@@ -102,7 +103,7 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
         }
         remarks.iter().try_for_each(|remark| writeln!(out, "{}", wrapped(remark)))?;
     }
-    Ok(if majority { Exit::Ok } else { Exit::Refused })
+    Ok(if majority && !states_differ(&answers) { Exit::Ok } else { Exit::Refused })
 }
 
 fn serves(answer: &Result<StatusResponse, String>) -> bool {

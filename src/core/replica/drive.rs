@@ -61,6 +61,7 @@ impl Replica {
         self.with_service(|service, cluster| service.begin_turn(cluster, now));
         self.resume_delivery(now, effects);
         self.run_ring(now, effects);
+        self.watch_difference(now, effects);
         self.end_slice(now);
         self.follow_configuration(now);
         if self.writes.last() > before {

@@ -66,6 +66,10 @@ impl Cluster for Replica {
         self.status.view()?.members.iter().position(|member| member.id == self.me.id)
     }
 
+    fn members(&self) -> ReplicaSet {
+        self.status.view().map_or(ReplicaSet::EMPTY, |view| view.set())
+    }
+
     fn is_leaving(&self) -> bool {
         self.leaving
     }

@@ -17,11 +17,11 @@ impl Replica {
         }
     }
 
-    /// Whether it has no space for the entries that it lacks.
+    /// Whether it has no space for the entries that it lacks, or no state to execute them on.
     pub(super) fn cannot_learn(&self) -> bool {
         let is_stuck =
             self.status.new_view().is_none() && self.cannot_spill() && self.has_too_much_loose();
-        self.own_disk.is_full() || !self.service.headroom().can_learn || is_stuck
+        self.own_disk.is_full() || !self.service.headroom().can_learn || is_stuck || self.differs()
     }
 
     /// Whether its disk is nearly full.

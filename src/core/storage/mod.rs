@@ -12,6 +12,7 @@
 //! copy         a copy of another replica's storage      remains      reading what is left of a damaged log
 //! bodies       long bodies, in separate files           quota        a limit on the length of all files
 //! backup       a state in a single file                 restore      a directory that begins with a backup
+//! differed     the files of a state that was outvoted
 //! ```
 #![deny(clippy::unwrap_used, clippy::indexing_slicing, clippy::cast_possible_truncation)]
 
@@ -21,6 +22,7 @@ mod bodies;
 mod buffered;
 mod compact;
 mod copy;
+pub(crate) mod differed;
 mod directory;
 mod disk;
 mod error;

@@ -4,6 +4,7 @@
 use bytes::Bytes;
 
 use super::QueueId;
+use super::compare::Compare;
 use super::work::{Occurrence, limits::MAX_IDS, list_of_numbers, number_list, time};
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::types::Level;
@@ -85,6 +86,8 @@ pub enum InternalOp {
         /// The queue.
         queue: QueueId,
     },
+    /// The replicas compare their states. It does nothing to the queues.
+    Compare(Compare),
 }
 
 /// The rate slots of one kind that a queue's hand-outs took during one tick.
@@ -110,6 +113,7 @@ const FIRE: u8 = 40;
 const REFILL: u8 = 41;
 const IN_USE: u8 = 42;
 const DISK_LIMIT: u8 = 43;
+const COMPARE: u8 = 44;
 
 impl InternalOp {
     /// How many bytes a piece takes besides its own.
@@ -118,7 +122,7 @@ impl InternalOp {
     pub(crate) const WHOLE_LEN: usize = 1 + 10 + 10 + 8;
 
     pub(super) fn has_tag(tag: u8) -> bool {
-        (TICK..=DISK_LIMIT).contains(&tag)
+        (TICK..=COMPARE).contains(&tag)
     }
 
     pub(super) fn tag(&self) -> u8 {
@@ -135,6 +139,7 @@ impl InternalOp {
             Self::Fire { .. } => FIRE,
             Self::Refill { .. } => REFILL,
             Self::InUse { .. } => IN_USE,
+            Self::Compare(_) => COMPARE,
         }
     }
 
@@ -143,7 +148,7 @@ impl InternalOp {
             Self::Raise { level } => *level,
             Self::Limit { .. } | Self::Due { .. } | Self::Fire { .. } => Level::WIDE,
             Self::Refill { .. } | Self::InUse { .. } => Level::RATES,
-            Self::DiskLimit { .. } => Level::SNOOZE,
+            Self::DiskLimit { .. } | Self::Compare(_) => Level::SNOOZE,
             _ => Level::WORK,
         }
     }
@@ -165,6 +170,7 @@ impl InternalOp {
                 writer.varint(*count);
             }
             Self::InUse { queue } => writer.zigzag(*queue),
+            Self::Compare(compare) => compare.encode(writer),
             Self::GiveBack { leases } => number_list(leases, writer),
             Self::Piece { upload, bytes } => {
                 writer.varint(*upload);
@@ -205,6 +211,7 @@ impl InternalOp {
                 Self::Refill { batch, count: reader.varint()? }
             }
             IN_USE => Self::InUse { queue: reader.zigzag()? },
+            COMPARE => Self::Compare(Compare::decode(reader)?),
             GIVE_BACK => Self::GiveBack { leases: list_of_numbers(reader, MAX_IDS)? },
             PIECE => {
                 let upload = reader.varint()?;

@@ -6,6 +6,7 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 #![deny(clippy::unwrap_used, clippy::indexing_slicing, clippy::cast_possible_truncation)]
 
+mod compare;
 mod configure;
 mod internal;
 mod name;
@@ -18,6 +19,7 @@ use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use self::compare::{Ballot, Compare, CompareStep, Scope};
 pub use self::configure::{Configure, Objection};
 pub use self::internal::{InternalOp, SlotBatch};
 pub(crate) use self::name::integer;

@@ -7,6 +7,7 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::registry::Registry;
 
+use super::comparisons::of_comparisons;
 use super::format::Format;
 use super::queues::{of_events, of_events_by_queue, of_queues, of_times, whole};
 use super::security::of_security;
@@ -58,6 +59,7 @@ impl Collector for Scrape {
         self.of_replica(&mut families)?;
         of_queues(&self.queues, self.now, &mut families)?;
         of_usage(&self.report.service.usage, &mut families)?;
+        of_comparisons(&self.report, &mut families)?;
         families.gauge_if_known(
             "last_backup_timestamp_seconds",
             "When the newest good backup was made; absent until `ftqueue backup` has told this process of one",

@@ -1,5 +1,6 @@
 //! What a replica counts and measures, for Prometheus and whatever reads its format.
 
+mod comparisons;
 mod families;
 mod format;
 mod queues;

@@ -44,7 +44,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::time::{MissedTickBehavior, interval};
 
 pub(crate) use self::history::Slowest;
-pub(crate) use self::own_status::{own_status, own_usage};
+pub(crate) use self::own_status::{has_differed, own_status, own_usage};
 pub(crate) use self::viewer::Viewer;
 pub(crate) use self::watch::Watch;
 use crate::server::runtime::{Handle, Refusal};

@@ -37,6 +37,7 @@ pub(crate) fn own_status(report: &Report, viewer: &Viewer) -> StatusResponse {
         rejects: report.rejects.unwrap_or_default().to_owned(),
         usage: Some(own_usage(report, viewer)),
         configuration: configuration(report),
+        comparison: Some(comparison(report)),
     }
 }
 
@@ -77,6 +78,31 @@ pub(crate) fn own_usage(report: &Report, viewer: &Viewer) -> proto::Usage {
             service.small_queues_fit_disks,
             viewer,
         )),
+    }
+}
+
+/// Whether a replica's state has differed from a majority's since that replica's last start.
+pub(crate) fn has_differed(report: &Report, id: ReplicaId) -> bool {
+    let of_peer = report.peers.iter().find(|peer| peer.id == id).and_then(|it| it.incarnation);
+    let present = if id == report.id { Some(report.incarnation) } else { of_peer };
+    let mut standings = report.service.comparison.standings.iter();
+    present.is_some() && standings.any(|(of, it)| *of == id && it.differed_as == present)
+}
+
+fn comparison(report: &Report) -> proto::Comparison {
+    let known = &report.service.comparison;
+    let standings = known.standings.iter().map(|(id, standing)| proto::Standing {
+        replica: id.0.into(),
+        agreed_in: standing.agreed_in,
+        differences: standing.differences,
+        differed_since_start: has_differed(report, *id),
+    });
+    proto::Comparison {
+        why_not: known.why_not.unwrap_or_default().to_owned(),
+        begun: known.begun,
+        ended: known.ended,
+        no_majority: known.no_majority,
+        standings: standings.collect(),
     }
 }
 

@@ -14,8 +14,8 @@ use tracing::{debug, info, warn};
 use super::shared::Shared;
 use crate::core::messages::wire::{Chunk, CopyPosition, FragmentNack};
 use crate::core::replica::{Copied, Event, ReadRequest, Snapshot};
-use crate::core::storage::{self, Folder, Piece, keep_piece, read_piece};
-use crate::model::types::{ReplicaId, Stub};
+use crate::core::storage::{self, Folder, Piece, differed, keep_piece, read_piece};
+use crate::model::types::{ReplicaId, Seq, Stub};
 
 /// How many read requests can wait: several full windows. A replica that is not served asks again.
 const WAITING: usize = 256;
@@ -32,10 +32,12 @@ pub(super) enum Job {
     ServeBody { to: ReplicaId, stub: Stub, nack: FragmentNack },
     /// Add bytes to the files of a copy.
     Keep { at: CopyPosition, bytes: Bytes },
-    /// Read those files.
-    Read(Arc<Copied>),
+    /// Read those files. If they replace a state that differs at this entry, keep that state's files.
+    Read { copied: Arc<Copied>, differs_at: Option<Seq> },
     /// Remove them.
     Discard,
+    /// Remove the files of a state that differed.
+    RemoveDiffered,
     /// Free the state that a copy has replaced, or a copy that came too late.
     Free(Box<dyn Send>),
 }
@@ -54,6 +56,8 @@ pub(super) struct CopyThread {
     done: mpsc::Receiver<CopyResult>,
     /// Whether there may be files of a copy.
     has_files: bool,
+    /// The same for a state that differed.
+    has_differed: bool,
 }
 
 impl CopyThread {
@@ -71,12 +75,19 @@ impl CopyThread {
             .stack_size(crate::model::types::BACKGROUND_STACK)
             .name("copies".to_owned())
             .spawn(move || given.iter().try_for_each(|(job, _permit)| worker.work(job)))?;
-        Ok(Self { jobs, read_permits: Arc::new(Semaphore::new(WAITING)), done, has_files: true })
+        Ok(Self {
+            jobs,
+            read_permits: Arc::new(Semaphore::new(WAITING)),
+            done,
+            has_files: true,
+            has_differed: true,
+        })
     }
 
     /// Submits a job. A read request is dropped if too many wait; the replica bounds the other jobs itself.
     pub(super) fn give(&mut self, job: Job) {
         self.has_files |= matches!(job, Job::Keep { .. });
+        self.has_differed |= matches!(job, Job::Read { differs_at: Some(_), .. });
         let permit = Arc::clone(&self.read_permits).try_acquire_owned().ok();
         if permit.is_some() || !matches!(job, Job::ServeCopy { .. } | Job::ServeBody { .. }) {
             // If the thread has ended, `done` panics.
@@ -88,6 +99,13 @@ impl CopyThread {
     pub(super) fn discard(&mut self) {
         if std::mem::take(&mut self.has_files) {
             self.give(Job::Discard);
+        }
+    }
+
+    /// The disk needs the space of the files that were kept for study.
+    pub(super) fn remove_differed(&mut self) {
+        if std::mem::take(&mut self.has_differed) {
+            self.give(Job::RemoveDiffered);
         }
     }
 
@@ -145,7 +163,13 @@ impl Worker {
                 self.keep(at, &bytes)?;
                 Some(Event::CopyKept(bytes.len()))
             }
-            Job::Read(copied) => return self.tell.clone().blocking_send(self.read(&copied)).ok(),
+            Job::Read { copied, differs_at } => {
+                return self.tell.clone().blocking_send(self.read(&copied, differs_at)).ok();
+            }
+            Job::RemoveDiffered => {
+                self.remove_differed();
+                None
+            }
             Job::Discard => {
                 self.discard();
                 None
@@ -172,13 +196,18 @@ impl Worker {
             warn!(%error, "cannot store the copy from another replica: free some space outside the data directory");
             self.has_failed = true;
             self.discard();
+            self.remove_differed();
             thread::sleep(PAUSE_IF_FAILED);
             self.tell.blocking_send(CopyResult::Event(Event::CopyUnreadable)).ok()?;
         }
         Some(())
     }
 
-    fn read(&mut self, Copied { snapshot, segments }: &Copied) -> CopyResult {
+    fn read(
+        &mut self,
+        Copied { snapshot, segments }: &Copied,
+        differs_at: Option<Seq>,
+    ) -> CopyResult {
         let shared = self.shared.clone();
         let _folding = shared.begin_fold();
         let mut state = Box::new(shared.empty_state().keeping(self.most_loose));
@@ -188,6 +217,8 @@ impl Worker {
         match read {
             Ok(()) if !self.has_failed => {
                 state.find_missing();
+                // No snapshot removes files now, since this thread has the right to fold.
+                differs_at.into_iter().for_each(|entry| self.keep_differed(entry));
                 CopyResult::Read(state)
             }
             Ok(()) => CopyResult::Event(Event::CopyUnreadable),
@@ -195,6 +226,23 @@ impl Worker {
                 info!(%error, "the copy from another replica cannot be read");
                 CopyResult::Event(Event::CopyUnreadable)
             }
+        }
+    }
+
+    fn keep_differed(&self, entry: Seq) {
+        match differed::keep(&self.shared.directory, entry) {
+            Ok(folder) => warn!(?folder, "kept the files of the state that differed"),
+            Err(error) => warn!(%error, "cannot keep the files of the state that differed"),
+        }
+    }
+
+    fn remove_differed(&self) {
+        match differed::remove(&self.shared.directory) {
+            Ok(false) => {}
+            Ok(true) => {
+                warn!("removed the files of the state that differed: their space is needed")
+            }
+            Err(error) => warn!(%error, "cannot remove the files of the state that differed"),
         }
     }
 

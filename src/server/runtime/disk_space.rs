@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 
 use super::shared::{FOLDERS, Shared};
-use crate::core::storage::{Disk as _, Folder};
+use crate::core::storage::{Disk as _, Folder, differed};
 
 impl Shared {
     /// The size of the disk and its free space for this replica, in bytes. Both are `u64::MAX` if they are unknown.
@@ -27,6 +27,7 @@ impl Shared {
         };
         length(self.log())
             + length(self.copy())
+            + differed::bytes(&self.directory)
             + self.files.bytes_on_disk()
             + self.journal_size.load(Relaxed)
     }

@@ -89,6 +89,7 @@ impl EventLoop {
             scrubber,
             threads,
             space: None,
+            hasher: None,
             durable: 0,
             full: false,
             unreadable: 0,

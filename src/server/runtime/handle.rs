@@ -111,6 +111,8 @@ pub(crate) enum Query {
     Bodies(Vec<Stub>, oneshot::Sender<Vec<BodyStatus>>),
     /// To begin a check of all body files; how many bytes it will read.
     CheckBodies(oneshot::Sender<u64>),
+    /// To compare the replicas' whole states; the status before that.
+    Compare(oneshot::Sender<Report>),
 }
 
 /// Whether a caller has gone before its answer. Until one does, workers that wait cost the event loop nothing.
@@ -188,6 +190,14 @@ impl Handle {
     /// As [`Self::report`].
     pub(crate) async fn check_bodies(&self) -> Result<u64, Refusal> {
         self.ask(Query::CheckBodies).await
+    }
+
+    /// Asks for a comparison of the replicas' whole states, and returns the status before it.
+    ///
+    /// # Errors
+    /// As [`Self::report`].
+    pub(crate) async fn compare(&self) -> Result<Report, Refusal> {
+        self.ask(Query::Compare).await
     }
 
     /// The queues' statistics. The replica keeps working meanwhile, so they are not a consistent snapshot.

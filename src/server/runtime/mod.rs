@@ -216,6 +216,7 @@ pub(crate) async fn start(
         shared,
         journal,
         space: None,
+        hasher: None,
         durable: 0,
         full: false,
         unreadable: 0,

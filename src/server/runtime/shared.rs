@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, AtomicUsize};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 use std::time::Duration;
 
@@ -43,6 +43,8 @@ pub(super) struct Shared {
     pub(super) snapshot_size: Arc<AtomicU64>,
     /// How many answers wait for space.
     pub(super) waiting_answers: Arc<AtomicUsize>,
+    /// Rises when the state is found to differ from a majority's, and again when it is replaced.
+    pub(super) verdicts: Arc<AtomicU64>,
     /// How far a snapshot and a backup are.
     pub(super) snapshot: Percent,
     pub(super) backup: Percent,
@@ -71,6 +73,11 @@ impl Shared {
     pub(super) fn for_threads(&self) -> (Self, mpsc::Receiver<Infallible>) {
         let (held, dropped) = mpsc::channel(1);
         (Self { _held: Some(held), ..self.clone() }, dropped)
+    }
+
+    /// A number that stays the same until the state is found to differ. None while it does.
+    pub(super) fn sound_period(&self) -> Option<u64> {
+        Some(self.verdicts.load(Ordering::Relaxed)).filter(|count| count.is_multiple_of(2))
     }
 
     /// The folder of the log.

@@ -45,6 +45,13 @@ impl DiskLog {
         self.records.push(Written::Replacement(replacement, entries));
     }
 
+    /// The same with the state and the promise of another replica.
+    pub(crate) fn repair(&mut self, replacement: Arc<Replacement>) {
+        assert!(replacement.promised >= self.promised().0, "a repair keeps the promise");
+        self.promises.push((replacement.promised, self.records.len() + 1));
+        self.rewrite(replacement);
+    }
+
     /// The disk is lost, and has `left` on it now.
     pub(crate) fn lose(&mut self, left: Self) {
         let lost = std::mem::replace(self, left);

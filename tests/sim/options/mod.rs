@@ -145,6 +145,10 @@ pub(crate) struct Options {
     pub(crate) sqs: bool,
     /// Whether workers let jobs snooze.
     pub(crate) snoozes: bool,
+    /// How long it takes at most to hash a state. None if the replicas do not compare.
+    pub(crate) hashing: Option<u64>,
+    /// The replica in which a difference is planted.
+    pub(crate) differs: Option<usize>,
     /// Which replicas act as an earlier version, which cannot read the operations of work queues.
     pub(crate) earlier: Vec<usize>,
     /// Which replicas run the release before: they know only its datagrams and operations.
@@ -253,6 +257,8 @@ impl Options {
             jobs: None,
             topics: topics::has_topics(seed),
             sqs: sqs::has_sqs(seed),
+            hashing: Some(wide.pick(&[MILLISECOND, 20 * MILLISECOND, 200 * MILLISECOND])),
+            differs: None,
             snoozes: false,
             keeping: Keeping::ample(replicas),
             earlier: Vec::new(),
@@ -331,6 +337,7 @@ impl Options {
     pub(crate) fn is_calm(&self) -> bool {
         let mild = |link: &LinkFaults| link.loss <= 50 && link.burst == 0 && link.clog == 0;
         self.faults.is_empty()
+            && self.differs.is_none()
             && self.changes_from.is_none()
             && self.broken.is_empty()
             && self.cuts.is_empty()
@@ -386,6 +393,8 @@ impl Options {
             jobs: None,
             topics: false,
             sqs: false,
+            hashing: None,
+            differs: None,
             snoozes: false,
             keeping: Keeping::ample(replicas),
             earlier: Vec::new(),
@@ -425,6 +434,7 @@ impl Options {
             log_memory: log_memory(seed, replicas),
             refusals: random.pick(&[0, 1_000]),
             not_upgraded: (0..first).collect(),
+            hashing: Some(20 * MILLISECOND),
             ..Self::lossy(replicas, random.pick(&[0, 10, 50]))
         }
     }

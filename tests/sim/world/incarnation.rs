@@ -355,7 +355,14 @@ impl World {
         assert!(delivered <= self.ledger.last(), "r{index} copies what nobody delivered");
         let entries = self.ledger.entries()[..delivered as usize].into();
         let node = &mut self.nodes[index];
-        node.log.replace(Arc::clone(&replacement), entries);
+        // A copy never shortens a log that has its last entry. Only a replica that differs takes such a copy.
+        let last = self.ledger.entries()[..delivered as usize].last();
+        if self.options.differs == Some(index) && node.log.get(delivered) == last {
+            node.log.repair(Arc::clone(&replacement));
+            self.probes.add("entries_kept_in_repair", replacement.last.0 - delivered);
+        } else {
+            node.log.replace(Arc::clone(&replacement), entries);
+        }
         node.unwritten.clear();
         node.replaced = node.log.len();
         node.replacement = Some(replacement);

@@ -7,6 +7,7 @@ mod backlog;
 mod bulk;
 mod calendar;
 mod clients;
+mod comparing;
 mod copies;
 mod durable;
 mod faults;
@@ -33,6 +34,7 @@ use ftqueue::testing::{Datagram, Event, Level, PlantedBug, ReplicaId, Snapshot, 
 use self::agenda::Agenda;
 pub(crate) use self::backlog::SCRIPTS;
 pub(crate) use self::bulk::run_bulk;
+use self::comparing::Difference;
 use self::incarnation::RETRY;
 pub(crate) use self::node::address;
 use self::node::{Node, cluster_key};
@@ -101,6 +103,13 @@ enum Happening {
         node: usize,
         incarnation: u64,
         state: Box<Snapshot>,
+    },
+    /// An image was hashed.
+    Hashed {
+        node: usize,
+        incarnation: u64,
+        hash: u64,
+        took: u64,
     },
     /// A thread for bodies runs.
     Chore {
@@ -175,6 +184,7 @@ pub(crate) struct World {
     ledger: Ledger,
     list: Operator,
     bodies: Bodies,
+    difference: Difference,
     /// When the world next checks whether the bodies have settled.
     next_settle_check: u64,
     /// Whether an accepted loss has taken calls of `Queues` back. The model cannot follow that.
@@ -225,6 +235,7 @@ impl World {
             ledger: Ledger::new(options.first_replicas()),
             list: Operator::new(options.seed),
             bodies: Bodies::new(options.limits),
+            difference: Difference::default(),
             next_settle_check: 0,
             has_lost_work: false,
             body_random: Random::new(options.seed ^ 0x626f_6469_6573_0000),
@@ -303,6 +314,7 @@ impl World {
                     && self.has_no_open_calls()
                     && self.bodies_are_settled()
                     && self.timers_are_settled()
+                    && self.comparisons_are_settled()
                 {
                     self.level_at = Some(self.now);
                     self.views_at_watch = self.views.len();
@@ -341,6 +353,7 @@ impl World {
                 longest / MILLISECOND
             );
         }
+        (0..self.nodes.len()).for_each(|index| self.check_no_false_alarm(index));
         self.check_bodies_at_end();
         if self.has_lost_work {
             return self.report();
@@ -379,7 +392,9 @@ impl World {
         let worked = if self.options.pushes > 0 { 300 * SECOND } else { 0 };
         // Machines join, and two views follow.
         let rounds = if self.options.changes_from.is_some() { 2 } else { 1 };
-        rounds * (RECOVERY + SYNCS_TO_RECOVER * self.slow_sync) + found_out + slow + worked
+        // One comparison is in progress, one finds a difference, and one follows the repair.
+        let hashed = 3 * self.options.hashing.unwrap_or(0);
+        hashed + rounds * (RECOVERY + SYNCS_TO_RECOVER * self.slow_sync) + found_out + slow + worked
     }
 
     /// How long after that the replicas must be quiet.
@@ -503,6 +518,9 @@ impl World {
             }
             Happening::TakeOver { node, incarnation, state } => {
                 self.take_over(node, incarnation, *state)
+            }
+            Happening::Hashed { node, incarnation, hash, took } => {
+                self.hashed(node, incarnation, hash, took)
             }
             Happening::Chore { node, incarnation, chore } => {
                 self.do_chore(node, incarnation, chore)

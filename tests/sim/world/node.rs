@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::hash::{BuildHasherDefault, Hasher};
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use ftqueue::testing::{
-    ClusterId, ClusterKey, Config, Event, Image, Incarnation, Instant, Level, PlantedBug, Record,
-    Replacement, Replica, Storage, ViewNumber,
+    ClusterId, ClusterKey, ComparePace, Config, Event, Image, Incarnation, Instant, Level,
+    PlantedBug, Record, Replacement, Replica, Storage, ViewNumber,
 };
 
 use super::machines::Machine;
@@ -270,6 +271,12 @@ pub(super) fn new_replica(
         config.level = Level::INTEGERS;
     }
     config.raises_level = options.max_message.is_some();
+    // The checks must catch a planted bug before a repair hides it.
+    config.compare = options.hashing.filter(|_| planted.is_none()).map(|_| ComparePace {
+        effects: Duration::from_millis(100),
+        whole: Duration::from_millis(500),
+        rest: 0,
+    });
     config.max_message = options.max_message.unwrap_or(0);
     config.receive_buffer = options.receive_buffer;
     config.limits = options.limits;

@@ -82,6 +82,7 @@ impl World {
         self.discard_copied(index);
         self.check_delivered(index);
         self.check_counters(index);
+        self.watch_comparisons(index);
         self.check_waits(index);
         self.check_timers(index);
         self.check_resends(index, local);
@@ -122,8 +123,9 @@ impl World {
         assert!(before <= through, "r{index} takes back what it delivered");
         let is_within = replica.is_within_message();
         if before < through || self.nodes[index].was_within_message && !is_within {
-            let digest = (!is_within).then(|| replica.service().queues().digest());
-            if through.is_multiple_of(IMAGE_EVERY) {
+            let is_sound = !self.is_tainted(index);
+            let digest = (!is_within && is_sound).then(|| replica.service().queues().digest());
+            if through.is_multiple_of(IMAGE_EVERY) && is_sound {
                 self.nodes[index].images[0] = replica.image();
             }
             self.nodes[index].was_within_message = is_within;

@@ -9,6 +9,7 @@ use ftqueue::testing::proto::{
 use serde_json::{Value, json};
 
 use super::contents::{as_json, assert_has, assert_leases_count, contents_of, queues};
+use super::differences::assert_none_ever_differed;
 use super::released::{
     RESTORED, SETTINGS, released, restore, time_since, until_the_format_has_changed,
 };
@@ -71,6 +72,7 @@ async fn holds_all(cluster: &Cluster, port: &Port) {
     }
     assert_leases_count(&mut client, &held).await;
     assert_has(&seen_by_sqs(port), &held["sqs"], "sqs");
+    assert_none_ever_differed(cluster);
 }
 
 /// The message of the SQS queue, with the queue's tags and settings.

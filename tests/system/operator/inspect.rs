@@ -71,7 +71,8 @@ fn told<'a>(text: &'a str, name: &str) -> &'a str {
 
 /// A replica that has ended after ten operations, one message each, in its first view; and its last status.
 async fn after_ten_operations() -> (Cluster, Value) {
-    let mut cluster = Cluster::start(SIZE).await;
+    // Comparisons would add entries to the log at any time.
+    let mut cluster = Cluster::start_with(SIZE, &[("FTQUEUE_NO_COMPARE", "true")]).await;
     assert_eq!(call(&cluster, 0, &["create", "7"]).0, 0);
     for item in 0..8 {
         assert_eq!(call(&cluster, item % SIZE, &["push", "1", "5"]).0, 0);

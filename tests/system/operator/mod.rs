@@ -6,6 +6,7 @@ mod backups;
 #[cfg(feature = "planted-bugs")]
 mod bugs;
 mod contents;
+mod differences;
 mod disk_full;
 mod durability;
 mod format_4;

@@ -40,7 +40,8 @@ fn cell<'a>(table: &'a str, row: &str, column: &str) -> &'a str {
 
 #[tokio::test]
 async fn all_replicas_are_shown() {
-    let cluster = Cluster::start(SIZE).await;
+    // Comparisons would add entries to the log at any time.
+    let cluster = Cluster::start_with(SIZE, &[("FTQUEUE_NO_COMPARE", "true")]).await;
     assert_eq!(call(&cluster, 0, &["create", "7"]).0, 0);
     for id in cluster.all() {
         assert_eq!(call(&cluster, id, &["push", "1", "5"]).0, 0);

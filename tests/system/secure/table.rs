@@ -116,6 +116,7 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
         "FTQueueAdmin/Status" => row!("known", Nothing, StatusRequest {}),
         "FTQueueAdmin/SetReplicas" => row!("admin", Nothing, SetReplicasRequest {}),
         "FTQueueAdmin/CheckBodies" => row!("admin", Nothing, CheckBodiesRequest {}),
+        "FTQueueAdmin/CheckReplicas" => row!("admin", Nothing, CheckReplicasRequest {}),
         "FTQueueAdmin/Backup" => row!("backup", Nothing, BackupRequest {}),
         "FTQueueAdmin/ConfirmBackup" => row!("backup", Nothing, ConfirmBackupRequest {}),
         "grpc.reflection.v1.ServerReflection/ServerReflectionInfo"

@@ -50,10 +50,32 @@ impl Directory {
 
     /// Executes its log up to `cut`. The state holds the bodies that are not `stored`.
     pub(super) fn state_before(&self, cut: Place, stored: Stored) -> Result<Queues, NotMade> {
+        Ok(self.execute(cut, stored)?.state().queues().fork())
+    }
+
+    /// The same for the state of a backup, which must not be known to be wrong.
+    pub(super) fn trusted_state_before(
+        &self,
+        cut: Place,
+        stored: Stored,
+        warnings: &mut Vec<String>,
+    ) -> Result<Queues, NotMade> {
+        let (log, name) = (self.execute(cut, stored)?, self.name());
+        if log.is_outvoted(self.member.id) {
+            let why = "its state differs from that of a majority: name it last, or leave it out";
+            return Err(NotMade::Here(format!("{name}: {why}")));
+        }
+        if log.state().is_disputed() {
+            warnings.push(format!("the states of the replicas differ, and no majority agrees: that of {name} may be wrong"));
+        }
+        Ok(log.state().queues().fork())
+    }
+
+    fn execute(&self, cut: Place, stored: Stored) -> Result<StoppedLog, NotMade> {
         let mut log = StoppedLog::executing(cut, stored);
         let ended = catch_unwind(AssertUnwindSafe(|| read(&self.locked, &self.owner, &mut log)));
         let why = match (ended, log.stuck_at) {
-            (Ok(result), None) => return result.map(|()| log.state().queues().fork()),
+            (Ok(result), None) => return result.map(|()| log),
             (Ok(_), Some(at)) => {
                 format!("this version cannot read operation {at}: use that of the replicas")
             }

@@ -107,7 +107,7 @@ fn write(arguments: &StoppedArguments, out: &mut dyn Write) -> Result<Report, No
 
     let files = Vec::from_iter(all.iter().map(|it| it.files.clone()));
     let stored = Stored::by(move |stub| files.iter().any(|it| it.has(stub)));
-    let mut state = source.state_before(cut, stored)?;
+    let mut state = source.trusted_state_before(cut, stored, &mut report.warnings)?;
     for name in &arguments.without_queue {
         let unknown = || NotMade::Here(format!("there is no queue {} before {cut}", shown(name)));
         report.queues.push((name.clone(), state.leave_out(name).ok_or_else(unknown)?));

@@ -178,6 +178,7 @@ impl Queues {
             InternalOp::Fire { version, now, at, next } => self.fire(*version, *now, *at, *next),
             InternalOp::Refill { batch, count } => self.refill(*batch, *count),
             InternalOp::InUse { queue } => self.note_use(*queue),
+            InternalOp::Compare(_) => {}
             InternalOp::Raise { level } => {
                 self.level = self.level.max(*level);
                 self.set_memory(self.memory);

@@ -5,6 +5,7 @@
 
 mod bodies;
 mod digest;
+mod effects;
 mod execute;
 mod items;
 mod memory;
@@ -303,8 +304,9 @@ impl Queues {
         (self.queues.len() as u64, self.items)
     }
 
-    /// A hash of the whole state: equal at all replicas that executed the same operations. Reads every item, so it
-    /// is for tests and for comparing replicas now and then.
+    /// A hash of the whole state: equal at all replicas that executed the same operations. It reads every item.
+    ///
+    /// Replicas of two releases compare it. So the hash of a state can only change with a new level.
     pub fn digest(&self) -> u64 {
         let mut digest = Digest::new();
         digest.add(self.sequence);

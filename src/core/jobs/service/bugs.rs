@@ -44,6 +44,15 @@ impl Service {
         }
     }
 
+    /// Makes this replica differ from the others in its memory, where only a comparison shows it.
+    #[cfg(feature = "planted-bugs")]
+    pub fn plant_difference(&mut self, in_effects: bool) {
+        match &mut self.state.tally.effects {
+            Some(hash) if in_effects => *hash ^= 1,
+            _ => self.state.queues.plant_difference(),
+        }
+    }
+
     fn early_answer(&self, call: CallId, answer: Answer) -> Effect {
         let sequence = self.state.sequence() + 1;
         let executed = Executed { sequence, duplicate: false, result: Ok(Reply::Integer(answer)) };

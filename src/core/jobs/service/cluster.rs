@@ -7,6 +7,8 @@ use crate::model::types::{Instant, Level, LocalSeq, Quorum, ReplicaId, ReplicaSe
 pub(crate) trait Cluster {
     /// This replica's position among the members of its view, from 0. None if it is no member.
     fn rank(&self) -> Option<usize>;
+    /// The members of its view. Empty if it is no member.
+    fn members(&self) -> ReplicaSet;
     /// Whether it was told to stop.
     fn is_leaving(&self) -> bool;
     /// Which replicas vote.

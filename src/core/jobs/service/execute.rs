@@ -78,17 +78,18 @@ impl Service {
             message.next(self.state.queues.steps() - before >= most_steps)
         {
             let _doing = Doing::Executing(place, &operation.command);
-            let queues = &mut self.state.queues;
             let executed = if is_about_list(operation) {
                 configure(&operation.command)
-                    .map(|outcome| Executed::configured(queues.sequence(), outcome))
+                    .map(|outcome| Executed::configured(self.state.sequence(), outcome))
             } else {
-                let executed = queues.deliver(origin, operation);
-                self.refills.note(queues.drain_taken().filter(|_| origin == self.me));
+                let executed = self.state.deliver(origin, operation);
+                self.image_if_begun();
+                self.refills.note(self.state.queues.drain_taken().filter(|_| origin == self.me));
                 executed
             };
             // Only the origin has calls. Some go on, such as a receive that waits for items.
             if let Some(call) = call
+                && !self.is_outvoted()
                 && let Some(executed) = self.unless_call_goes_on(call, executed, effects)
             {
                 self.answer(call, executed, effects);

@@ -131,6 +131,7 @@ impl Service {
         if cluster.all_take_part() {
             self.raise_level(cluster);
         }
+        self.compare(cluster, now);
         self.keep_calendar(cluster, now);
     }
 
@@ -153,7 +154,7 @@ impl Service {
         effects: &mut Vec<Effect>,
     ) {
         self.refuse_unsent_calls(cluster, now, effects);
-        self.refuse_calls_if_removed(cluster, now, effects);
+        self.refuse_hopeless_calls(cluster, now, effects);
         self.shed_load(cluster, now, effects);
     }
 
@@ -203,6 +204,7 @@ impl Service {
     pub(crate) fn restore(&mut self, state: ServiceState) -> ServiceState {
         let old = std::mem::replace(&mut self.state, state);
         self.look_again();
+        self.doubt_state();
         old
     }
 

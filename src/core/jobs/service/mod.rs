@@ -17,6 +17,7 @@
 //! calendar  due times, expiries and schedules
 //! space     memory and disk, before they run out
 //! upgrade   the level of the state
+//! compare   whether the replicas have the same state
 //! freeing   the memory of deleted queues
 //! report    what the runtime and people can ask
 //! bugs      planted bugs, for tests
@@ -31,6 +32,7 @@ mod state;
 mod bugs;
 mod calendar;
 mod calls;
+mod compare;
 mod execute;
 mod freeing;
 mod report;
@@ -39,6 +41,9 @@ mod upgrade;
 
 pub(crate) use self::calls::admit::Call;
 pub(crate) use self::cluster::Cluster;
+pub use self::compare::report::ComparisonReport;
+pub use self::compare::tally::Standing;
+pub use self::compare::voter::Unhashed;
 pub(crate) use self::execute::Message;
 pub use self::report::ServiceReport;
 pub use self::space::usage::Usage;
@@ -51,6 +56,7 @@ use self::calls::open::Calls;
 use self::calls::parked::Parked;
 use self::calls::refills::Refills;
 use self::calls::ticks::Ticks;
+use self::compare::voter::Voter;
 use self::freeing::Freeing;
 use self::space::SpaceUsage;
 use crate::core::config::Config;
@@ -73,6 +79,7 @@ pub struct Service {
     calendar: Calendar,
     space_usage: SpaceUsage,
     freeing: Freeing,
+    voter: Voter,
     /// The level to which this replica has asked to raise the state.
     asked_level: Option<Level>,
 
@@ -105,6 +112,7 @@ impl Service {
             calendar: Calendar::default(),
             space_usage: SpaceUsage::default(),
             freeing: Freeing::default(),
+            voter: Voter::default(),
             asked_level: None,
             refused: Refused::default(),
             item_events: ItemEvents::default(),

@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use super::Service;
 use super::cluster::Cluster;
+use super::compare::report::ComparisonReport;
 use super::space::usage::Usage;
 use crate::core::jobs::queue::{Activity, Family, Holder, ItemEvents, Queues, Recording};
 use crate::model::operation::work::job_event::Position;
@@ -36,6 +37,8 @@ pub struct ServiceReport {
     pub small_queues_fit_disks: bool,
     /// What this replica's calls and ticks did to items since the start.
     pub item_events: ItemEvents,
+    /// Whether the replicas have the same state.
+    pub comparison: ComparisonReport,
 }
 
 impl ServiceReport {
@@ -57,6 +60,7 @@ impl ServiceReport {
             small_queues_fit_memory: queues.small_queues_fit_memory(),
             small_queues_fit_disks: service.small_queues_fit_disks(cluster, now),
             item_events: service.item_events,
+            comparison: ComparisonReport::of(service, cluster),
         }
     }
 }

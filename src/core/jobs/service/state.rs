@@ -1,23 +1,26 @@
 //! The replicated state, as the protocol sees it: something that executes operations, has long bodies, and is written and read
 //! in parts.
 
+use super::compare::part::TALLY;
+use super::compare::tally::Tally;
 use super::space::judge::slack;
 use crate::core::jobs::queue::{Bodies, Limits, Queues, Stored};
 use crate::core::panics::Doing;
 use crate::core::planted::PlantedBug;
 use crate::model::codec::{Malformed, Reader};
-use crate::model::operation::Operation;
-use crate::model::types::{Level, Member, Seq, ViewNumber};
+use crate::model::operation::{Command, Executed, InternalOp, Operation};
+use crate::model::types::{Incarnation, Level, Member, ReplicaId, ReplicaSet, Seq, ViewNumber};
 
 /// The result of the delivered entries, in a running replica or in a snapshot.
 #[derive(Debug)]
 pub struct ServiceState {
     pub(super) queues: Queues,
+    pub(super) tally: Tally,
 }
 
 impl From<Queues> for ServiceState {
     fn from(queues: Queues) -> Self {
-        Self { queues }
+        Self { queues, tally: Tally::default() }
     }
 }
 
@@ -26,7 +29,7 @@ impl ServiceState {
     pub(crate) fn new(limits: Limits, planted: Option<PlantedBug>) -> Self {
         let mut queues = Queues::new(limits);
         queues.plant(planted);
-        Self { queues }
+        queues.into()
     }
 
     /// The queues. The protocol never asks for them.
@@ -51,7 +54,39 @@ impl ServiceState {
 
     /// Executes an operation for which nobody waits.
     pub(crate) fn replay(&mut self, origin: Member, operation: &Operation) {
-        self.queues.deliver(origin, operation);
+        self.deliver(origin, operation);
+    }
+
+    /// Executes an operation, and gives its caller's answer, if it has one.
+    pub(super) fn deliver(&mut self, origin: Member, operation: &Operation) -> Option<Executed> {
+        match &operation.command {
+            // A running replica gives these to the protocol alone.
+            Command::Configure(_) | Command::InForce(_) => return None,
+            Command::Internal(internal) if let InternalOp::Compare(compare) = **internal => {
+                self.tally.execute(origin, compare, self.queues.sequence());
+            }
+            _ => {}
+        }
+        let executed = self.queues.deliver(origin, operation);
+        if let Some(hash) = &mut self.tally.effects {
+            *hash = self.queues.hash_effects(*hash, executed.as_ref());
+        }
+        executed
+    }
+
+    /// The incarnation in which a majority has outvoted the replica that holds this state, unless it has copied since.
+    pub(crate) fn outvoted_as(&self, holder: ReplicaId) -> Option<Incarnation> {
+        self.tally.outvoted_as(holder)
+    }
+
+    /// Whether the votes so far show that replicas differ, and no majority agrees.
+    pub(crate) fn is_disputed(&self) -> bool {
+        self.tally.is_split(ReplicaSet::EMPTY)
+    }
+
+    /// This state was copied, and now belongs to another replica.
+    pub(crate) fn change_holder(&mut self) {
+        self.tally.change_holder();
     }
 
     /// Why an operation that came in pieces cannot be read, if there was one.
@@ -77,7 +112,7 @@ impl ServiceState {
 
     /// A second state that goes on from here, and shares most of its memory with this one.
     pub(crate) fn fork(&self) -> Self {
-        self.queues.fork().into()
+        Self { queues: self.queues.fork(), tally: self.tally.clone() }
     }
 
     /// The largest state that a replica with this memory can hold, in bytes.
@@ -105,7 +140,8 @@ impl ServiceState {
     /// # Errors
     /// Those of `each`.
     pub(crate) fn encode<E>(&self, each: &mut dyn FnMut(&[u8]) -> Result<(), E>) -> Result<(), E> {
-        self.queues.encode(each)
+        self.queues.encode(each)?;
+        self.tally.to_part().map_or(Ok(()), |part| each(&part))
     }
 
     /// The same for the bodies that are in memory.
@@ -124,6 +160,9 @@ impl ServiceState {
     /// # Errors
     /// If it is no part, or does not follow the one before.
     pub(crate) fn read_part(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
+        if reader.clone().u8() == Ok(TALLY) {
+            return Tally::of_part(reader).map(|tally| self.tally = tally);
+        }
         self.queues.take_part(reader)
     }
 

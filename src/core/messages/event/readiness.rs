@@ -36,6 +36,8 @@ pub enum Reason {
     NoView,
     /// It delivered what the others did not.
     Diverged,
+    /// The same operations gave it another state than a majority has.
+    StateDiffers,
     /// Another process has its id.
     IdInUse,
     /// It was started to join a cluster, and waits to be added to the list.
@@ -60,6 +62,7 @@ impl Reason {
             Self::CatchingUp => "CATCHING_UP",
             Self::NoView => "NO_VIEW",
             Self::Diverged => "DIVERGED",
+            Self::StateDiffers => "STATE_DIFFERS",
             Self::IdInUse => "ID_IN_USE",
             Self::Joining => "JOINING",
             Self::Removed => "REMOVED",

@@ -49,6 +49,9 @@ impl Replica {
 
     /// What this replica has delivered is final, so an item that has left here has left for good.
     pub(in crate::core::replica) fn on_garbage_request(&mut self, asker: ReplicaId, from: u64) {
+        if self.differs() {
+            return;
+        }
         let runs = self.service.state().bodies().garbage_from(from).take(MAX_RANGES).collect();
         self.outbox.for_one_once(asker, Chunk::Garbage { runs });
     }

@@ -166,6 +166,7 @@ impl Replica {
         if copying.complete {
             copying.again.stop();
             let copied = Copied { snapshot: copying.next.snapshot, segments: copying.segments() };
+            self.copies.read_from = Some(from);
             effects.push(Effect::ReadCopy(Arc::new(copied)));
         }
     }
@@ -219,6 +220,11 @@ impl Replica {
             self.counters.impossible_views += 1;
             return self.give_copy_up();
         }
+        let repairs = self.must_replace_state();
+        if self.is_of_outvoted(&copy) || repairs && !copy.deliver_as_far_as(&self.log) {
+            self.discard(copy);
+            return self.give_copy_up();
+        }
         self.copies.copying = None;
         if planted!(self, CopyUndelivered) {
             copy.deliver_all();
@@ -244,7 +250,11 @@ impl Replica {
         // If this replica's log has the copy's last entry, the missing entries arrived by other means.
         let own = self.log.boundaries().view_at(through);
         if through <= self.log.ordered_through() && (own.is_none() || own == copy.last_view()) {
-            return self.discard(copy);
+            if !repairs {
+                return self.discard(copy);
+            }
+            // The later entries may have been acked.
+            copy.append_rest_of(&self.log);
         }
         // The rest of a paused message has calls to answer, and bodies that the copy can lack.
         self.deliver_at_once(Seq(0), effects);
@@ -266,6 +276,9 @@ impl Replica {
         let replacement = copy.make_replacement();
         self.begin_with(copy);
         self.write_replacement(Arc::new(replacement), effects);
+        if repairs {
+            self.copies.difference.replaced_by = self.writes.last();
+        }
         let own = self.own_delivered();
         self.service.on_copy(own, effects);
         self.last_local = self.last_local.max(own);

@@ -10,10 +10,12 @@
 //! sources   which replica to ask first
 //! serve     send such pieces                           COPY
 //! throttle  the members slow down, so that it gains on them
+//! differs   a copy also replaces a state that differs from the others'
 //! ```
 
 mod copy;
 pub(super) mod copying;
+mod differs;
 mod fetch;
 mod learn;
 pub(super) mod learner;
@@ -22,10 +24,11 @@ mod sources;
 pub(super) mod throttle;
 
 use self::copying::Copying;
+use self::differs::Difference;
 use self::sources::Sources;
 
 use super::log::snapshot::Snapshot;
-use crate::model::types::Instant;
+use crate::model::types::{Instant, ReplicaId};
 
 /// Copies of storage, to this replica and from it.
 #[derive(Debug, Default)]
@@ -33,6 +36,9 @@ pub(crate) struct Copies {
     copying: Option<Copying>,
     /// A copy that was read, until it can replace the log.
     copied: Option<Snapshot>,
+    /// The source of the last copy that was complete.
+    read_from: Option<ReplicaId>,
+    difference: Difference,
     sources: Sources,
     /// How many bytes of copies wait to be written to their files.
     unkept: usize,

@@ -22,13 +22,16 @@ impl Replica {
         effects.push(Effect::ServeCopy { to, request: ReadRequest::Piece { at, length } });
     }
 
-    /// Sends what storage has read.
+    /// Sends what storage has read, unless that would spread a wrong state.
     pub(in crate::core::replica) fn on_copy_read(
         &mut self,
         now: Instant,
         to: ReplicaId,
         pieces: Vec<Chunk>,
     ) {
+        if self.differs() {
+            return;
+        }
         self.note_served(now);
         self.counters.copy_pieces_sent += pieces.len() as u64;
         self.outbox.bulk_for_one(to, pieces.into_iter());

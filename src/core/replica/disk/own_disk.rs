@@ -70,13 +70,14 @@ impl Replica {
         (count > 0 && self.log.configuration().is_first()).then_some(count)
     }
 
-    /// Whether this replica can promise, number, ack and propose: its disk is certainly sound, and no other replica has its
-    /// slot.
+    /// Whether this replica can promise, number, ack and propose: its disk is certainly sound, its state was not outvoted, and no
+    /// other replica has its slot.
     pub(in crate::core::replica) fn takes_part(&self) -> bool {
         let sound = matches!(self.own_disk.state, DiskState::Sound | DiskState::Accepted)
             || planted!(self, LostDiskTakesPart) && self.own_disk.state == DiskState::Lost;
         sound
             && self.own_disk_is_durable()
+            && !self.differs()
             && !self.datagrams.id_is_taken()
             && !self.is_shut_out()
             && !self.awaits_configuration()
@@ -149,6 +150,7 @@ impl Replica {
         let rejected = self.describe_rejected(now);
         match self.own_disk.state {
             _ if self.takes_part() => None,
+            _ if self.differs() => Some((Reason::StateDiffers, self.describe_difference())),
             DiskState::Sound | DiskState::Accepted => {
                 Some((Reason::Starting, "starting: its disk is being written".to_owned()))
             }

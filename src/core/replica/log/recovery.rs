@@ -25,6 +25,7 @@ impl<'a> Recovery<'a> {
     /// Storage has no more.
     pub fn finish(self) {
         self.replica.service.state_mut().find_missing(&self.replica.body_store.stored);
+        self.replica.note_difference();
     }
 
     fn state(&self) -> &ServiceState {

@@ -191,6 +191,37 @@ impl Snapshot {
         self.boundaries.drop_after(self.delivered_through);
     }
 
+    /// Whether this is the state of a replica that must replace it.
+    pub(in crate::core::replica) fn is_outvoted(&self, holder: ReplicaId) -> bool {
+        is_outvoted(holder, &self.state, &self.incarnations, self.disk)
+    }
+
+    /// Delivers all that `log` has delivered. False if neither of the two has one of those entries.
+    pub(in crate::core::replica) fn deliver_as_far_as(&mut self, log: &Log) -> bool {
+        if self.delivered_through >= log.delivered_through() {
+            return true;
+        }
+        while self.delivered_through < log.delivered_through() {
+            let view = log.boundaries().view_at(self.delivered_through.next());
+            if self.undelivered.get(0).is_none_or(|entry| Some(entry.view) != view) {
+                self.forget_undelivered();
+                self.append_rest_of(log);
+            }
+            if !self.deliver() {
+                return false;
+            }
+        }
+        self.find_missing();
+        true
+    }
+
+    /// Appends the later entries that `log` has in memory. That log must have this one's last entry.
+    pub(in crate::core::replica) fn append_rest_of(&mut self, log: &Log) {
+        while let Some(entry) = log.get(self.ordered_through().next()) {
+            self.append(entry.clone());
+        }
+    }
+
     /// Promises what was promised elsewhere, if that is more.
     pub(in crate::core::replica) fn raise_promise(&mut self, promised: ViewNumber) {
         self.promised = self.promised.max(promised);
@@ -205,6 +236,7 @@ impl Snapshot {
         first_disks: &[DiskId],
     ) {
         self.disk = disk;
+        self.state.change_holder();
         self.incarnations.merge(incarnations);
         if self.first_disks.is_empty() {
             self.first_disks = first_disks.to_vec();
@@ -356,6 +388,18 @@ impl Snapshot {
         }
         if reader.is_empty() { Ok(()) } else { Err(Malformed("bytes follow a part")) }
     }
+}
+
+/// Whether the replica that holds this state must replace it. A verdict lapses once its disk is lost, or a later incarnation has
+/// recovered or joined a view: a replica that builds its state again passes the old verdicts in the log.
+pub(in crate::core::replica) fn is_outvoted(
+    holder: ReplicaId,
+    state: &ServiceState,
+    incarnations: &Incarnations,
+    disk: DiskState,
+) -> bool {
+    state.outvoted_as(holder).is_some_and(|it| it >= incarnations.of(holder).fence)
+        && disk != DiskState::Lost
 }
 
 /// Executes an entry, and calls `after` after each operation. False if it cannot be read: then nothing was executed.

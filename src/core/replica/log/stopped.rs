@@ -7,7 +7,7 @@ use crate::core::messages::entry::{Body, DiskState, Entry, Record, Replay};
 use crate::core::panics::Place;
 use crate::model::codec::Malformed;
 use crate::model::operation::{Command, InternalOp, decode_message};
-use crate::model::types::{Member, Quorum, ReplicaSet, Seq, ViewNumber};
+use crate::model::types::{Member, Quorum, ReplicaId, ReplicaSet, Seq, ViewNumber};
 
 /// A log, cut before one operation.
 pub(crate) struct StoppedLog {
@@ -61,6 +61,11 @@ impl StoppedLog {
 
     pub(crate) fn state(&self) -> &ServiceState {
         &self.log.state
+    }
+
+    /// Whether its state is known to differ from a majority's.
+    pub(crate) fn is_outvoted(&self, holder: ReplicaId) -> bool {
+        self.log.is_outvoted(holder)
     }
 
     /// The view and the number of its last entry. A change of view continues the greatest.

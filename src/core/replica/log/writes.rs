@@ -113,7 +113,7 @@ impl Replica {
         // Its fences are reported only once it is durable.
         self.writes.wrote_fences();
         self.writes.appends.clear();
-        self.writes.appends.push_back((self.writes.last, replacement.delivered));
+        self.writes.appends.push_back((self.writes.last, replacement.last));
         self.writes.delivered = replacement.delivered;
         self.log.nothing_durable();
         effects.push(Effect::Replace(replacement));

@@ -10,8 +10,9 @@ use super::last_backup::LastBackup;
 use super::replicas;
 use crate::net::proto::ft_queue_admin_server::FtQueueAdmin;
 use crate::net::proto::{
-    BackupRequest, CheckBodiesRequest, CheckBodiesResponse, ConfirmBackupRequest,
-    ConfirmBackupResponse, SetReplicasRequest, SetReplicasResponse, StatusRequest, StatusResponse,
+    BackupRequest, CheckBodiesRequest, CheckBodiesResponse, CheckReplicasRequest,
+    CheckReplicasResponse, ConfirmBackupRequest, ConfirmBackupResponse, SetReplicasRequest,
+    SetReplicasResponse, StatusRequest, StatusResponse,
 };
 use crate::server::api::Origin;
 use crate::server::api::access::audit;
@@ -80,6 +81,15 @@ impl FtQueueAdmin for Admin {
     ) -> Result<Response<CheckBodiesResponse>, Status> {
         let total_bytes = self.replica.check_bodies().await.map_err(Failure::Refused)?;
         Ok(Response::new(CheckBodiesResponse { total_bytes }))
+    }
+
+    async fn check_replicas(
+        &self,
+        request: Request<CheckReplicasRequest>,
+    ) -> Result<Response<CheckReplicasResponse>, Status> {
+        let report = self.replica.compare().await.map_err(Failure::Refused)?;
+        let before = own_status(&report, &viewer(request.extensions().get())).comparison;
+        Ok(Response::new(CheckReplicasResponse { before }))
     }
 
     async fn set_replicas(

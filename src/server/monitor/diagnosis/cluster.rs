@@ -65,6 +65,7 @@ impl<'a> Cluster<'a> {
             ("MEMORY_FULL", _) => Some(Trouble::MemoryFull),
             ("DISK_STALLED", _) => Some(Trouble::DiskHangs),
             ("DIVERGED", _) => Some(Trouble::Diverged),
+            ("STATE_DIFFERS", _) => Some(Trouble::StateDiffers),
             (_, "recovering") => Some(Trouble::DiskLost),
             (_, "new") => Some(Trouble::New),
             // Where nobody serves it can do no more than wait for the others.

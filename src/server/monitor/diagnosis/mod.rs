@@ -10,7 +10,7 @@
 //! cluster    which trouble each voter has
 //! trouble    those troubles in words, with their remedies
 //! verdict    whether calls are answered
-//! memory, disks, bodies, clocks, paths   the other findings
+//! states, memory, disks, bodies, clocks, paths   the other findings
 //! advice     what holds the memory or the disk, and how to free it
 //! share, words   percentages, and pieces of sentences
 //! ```
@@ -26,6 +26,7 @@ mod list;
 mod memory;
 mod paths;
 mod share;
+mod states;
 #[cfg(test)]
 pub(crate) mod tests;
 mod trouble;
@@ -39,6 +40,7 @@ use self::finding::Finding;
 pub(crate) use self::list::{counted, latest};
 pub(super) use self::memory::is_memory_full;
 pub(crate) use self::memory::memory_percent;
+pub(crate) use self::states::states_differ;
 pub(crate) use self::words::time;
 
 /// The findings. The first says which replicas serve, also if all is well.
@@ -46,6 +48,7 @@ pub(crate) use self::words::time;
 /// Only a caller that has watched the memory grow knows `seconds_until_full`.
 pub(crate) fn diagnose(answers: &[Answer], seconds_until_full: Option<u64>) -> Vec<Finding> {
     let mut findings = vec![verdict::diagnose(answers)];
+    findings.extend(states::diagnose(answers));
     findings.extend(list::diagnose(answers));
     findings.extend(memory::diagnose(answers, seconds_until_full));
     findings.extend(disks::diagnose(answers));

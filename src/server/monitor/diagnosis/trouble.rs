@@ -29,6 +29,8 @@ pub(super) enum Trouble {
     New,
     /// It has operations that the others lack.
     Diverged,
+    /// It was outvoted, and copies the state of the others.
+    StateDiffers,
     /// It was not asked, and the others say that it cannot take part.
     Unable,
     /// It learns what it missed, or waits to be added to the view.
@@ -55,6 +57,7 @@ impl Trouble {
             Self::DiskLost => format!("{who} lost their disks"),
             Self::New => format!("{who} {is} new"),
             Self::Diverged => format!("{who} {has} operations that the others lack"),
+            Self::StateDiffers => format!("{who} {is} replacing a state that differs"),
             Self::Unable => format!("{who} {does} not take part"),
             Self::Behind => format!("{who} {is} catching up"),
         }
@@ -88,7 +91,7 @@ impl Trouble {
             Self::Unable => {
                 Some(format!("ask {who} for the reason (with 'ftqueue status --endpoints')"))
             }
-            Self::DiskLost | Self::New | Self::Behind => None,
+            Self::DiskLost | Self::New | Self::StateDiffers | Self::Behind => None,
         }
     }
 }

@@ -169,6 +169,7 @@ struct Replica {
 
 fn make(source: &Source, replica: &Replica, sequence: u64, to: &Caller) -> Result<(), Ended> {
     let (began, shared) = (Instant::now(), &replica.handle.shared);
+    let period = shared.sound_period();
     let sequence = replica.until_bodies_are_whole(to)?.max(sequence);
     let turn = &*shared.backup_turn;
     let folding = (shared.begin_fold(), turn.hold());
@@ -203,6 +204,9 @@ fn make(source: &Source, replica: &Replica, sequence: u64, to: &Caller) -> Resul
     // The bodies take far longer, and snapshots must go on meanwhile.
     drop((state, folding));
     let lost = write_bodies(replica, &stored, &mut backup)?;
+    if period.is_none() || period != shared.sound_period() {
+        return Err(Ended::Failed("its state differed from that of a majority".to_owned()));
+    }
     backup.end()?;
     if lost > 0 {
         warn!(items = lost, "the backup has items without their bodies, which no replica has");

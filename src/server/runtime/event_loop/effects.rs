@@ -73,7 +73,11 @@ impl EventLoop {
                     self.copies.give(Job::ServeBody { to, stub, nack })
                 }
                 Effect::KeepCopied { at, bytes } => self.copies.give(Job::Keep { at, bytes }),
-                Effect::ReadCopy(copied) => self.copies.give(Job::Read(copied)),
+                Effect::ReadCopy(copied) => {
+                    let differs_at =
+                        self.replica.differs().then(|| self.replica.delivered_through());
+                    self.copies.give(Job::Read { copied, differs_at });
+                }
                 Effect::StoreBodies(bodies) => self.bodies.store(bodies),
                 Effect::CheckBodies => {
                     self.begin_check();

@@ -162,6 +162,10 @@ impl EventLoop {
             Some(Query::CheckBodies(answer)) => {
                 answer.send(self.begin_check()).ok();
             }
+            Some(Query::Compare(answer)) => {
+                self.replica.service_mut().ask_to_compare();
+                answer.send(self.replica.report(self.clock.now())).ok();
+            }
             Some(Query::Rekey(key)) => {
                 self.replica.rekey(&key);
                 self.recipe.key = *key;

@@ -1,12 +1,14 @@
 //! The task that owns the replica: waits for something to happen, hands over all that happened in one bounded batch,
 //! lets the replica send once, and carries out what it asks for.
 
+mod comparing;
 mod effects;
 mod failure;
 mod intake;
 
 use std::convert::Infallible;
 use std::net::IpAddr;
+use std::thread::JoinHandle;
 use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
@@ -54,6 +56,8 @@ pub(crate) struct EventLoop {
     pub(super) copies: CopyThread,
     pub(super) bodies: BodyThread,
     pub(super) scrubber: Scrubber,
+    /// The thread that hashes an image. It gives the hash, and how long that took.
+    pub(super) hasher: Option<JoinHandle<(u64, Duration)>>,
     /// See [`super::incarnation::Running::threads`].
     pub(super) threads: mpsc::Receiver<Infallible>,
     pub(super) recipe: Recipe,
@@ -113,6 +117,7 @@ impl EventLoop {
             self.timer.set(self.clock.now(), self.next_deadline())?;
             let woken = self.wait().await?;
             let more = self.take_in(woken)?;
+            self.drive_hasher()?;
             self.settle();
             if let Some(incarnation) = self.replica.outlived_by() {
                 self.disk.end().await.map_err(Failure::Storage)?;
@@ -227,6 +232,7 @@ impl EventLoop {
         // What is published still says how this turn began.
         let is_late = self.stopped_by.is_none() && !keeps_pace(&self.readiness.borrow());
         self.journal.follow(&mut self.replica, is_late);
+        self.follow_difference();
         self.publish_readiness();
     }
 

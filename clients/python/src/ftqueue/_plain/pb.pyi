@@ -140,7 +140,7 @@ class StatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class StatusResponse(_message.Message):
-    __slots__ = ("replica", "incarnation", "status", "status_ms", "view", "promised", "serving", "why_not", "serving_ms", "delivered", "committed", "durable", "ordered", "sequence", "open_calls", "durability", "peers", "reason", "rejects", "security", "usage", "configuration")
+    __slots__ = ("replica", "incarnation", "status", "status_ms", "view", "promised", "serving", "why_not", "serving_ms", "delivered", "committed", "durable", "ordered", "sequence", "open_calls", "durability", "peers", "reason", "rejects", "security", "usage", "configuration", "comparison")
     REPLICA_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -163,6 +163,7 @@ class StatusResponse(_message.Message):
     SECURITY_FIELD_NUMBER: _ClassVar[int]
     USAGE_FIELD_NUMBER: _ClassVar[int]
     CONFIGURATION_FIELD_NUMBER: _ClassVar[int]
+    COMPARISON_FIELD_NUMBER: _ClassVar[int]
     replica: int
     incarnation: int
     status: str
@@ -185,7 +186,8 @@ class StatusResponse(_message.Message):
     security: Security
     usage: Usage
     configuration: Configuration
-    def __init__(self, replica: _Optional[int] = ..., incarnation: _Optional[int] = ..., status: _Optional[str] = ..., status_ms: _Optional[int] = ..., view: _Optional[_Union[View, _Mapping]] = ..., promised: _Optional[str] = ..., serving: _Optional[bool] = ..., why_not: _Optional[str] = ..., serving_ms: _Optional[int] = ..., delivered: _Optional[int] = ..., committed: _Optional[int] = ..., durable: _Optional[int] = ..., ordered: _Optional[int] = ..., sequence: _Optional[int] = ..., open_calls: _Optional[int] = ..., durability: _Optional[str] = ..., peers: _Optional[_Iterable[_Union[Peer, _Mapping]]] = ..., reason: _Optional[str] = ..., rejects: _Optional[str] = ..., security: _Optional[_Union[Security, _Mapping]] = ..., usage: _Optional[_Union[Usage, _Mapping]] = ..., configuration: _Optional[_Union[Configuration, _Mapping]] = ...) -> None: ...
+    comparison: Comparison
+    def __init__(self, replica: _Optional[int] = ..., incarnation: _Optional[int] = ..., status: _Optional[str] = ..., status_ms: _Optional[int] = ..., view: _Optional[_Union[View, _Mapping]] = ..., promised: _Optional[str] = ..., serving: _Optional[bool] = ..., why_not: _Optional[str] = ..., serving_ms: _Optional[int] = ..., delivered: _Optional[int] = ..., committed: _Optional[int] = ..., durable: _Optional[int] = ..., ordered: _Optional[int] = ..., sequence: _Optional[int] = ..., open_calls: _Optional[int] = ..., durability: _Optional[str] = ..., peers: _Optional[_Iterable[_Union[Peer, _Mapping]]] = ..., reason: _Optional[str] = ..., rejects: _Optional[str] = ..., security: _Optional[_Union[Security, _Mapping]] = ..., usage: _Optional[_Union[Usage, _Mapping]] = ..., configuration: _Optional[_Union[Configuration, _Mapping]] = ..., comparison: _Optional[_Union[Comparison, _Mapping]] = ...) -> None: ...
 
 class Configuration(_message.Message):
     __slots__ = ("number", "in_force", "places")
@@ -372,6 +374,42 @@ class CheckBodiesResponse(_message.Message):
     TOTAL_BYTES_FIELD_NUMBER: _ClassVar[int]
     total_bytes: int
     def __init__(self, total_bytes: _Optional[int] = ...) -> None: ...
+
+class CheckReplicasRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class CheckReplicasResponse(_message.Message):
+    __slots__ = ("before",)
+    BEFORE_FIELD_NUMBER: _ClassVar[int]
+    before: Comparison
+    def __init__(self, before: _Optional[_Union[Comparison, _Mapping]] = ...) -> None: ...
+
+class Comparison(_message.Message):
+    __slots__ = ("why_not", "begun", "ended", "no_majority", "standings")
+    WHY_NOT_FIELD_NUMBER: _ClassVar[int]
+    BEGUN_FIELD_NUMBER: _ClassVar[int]
+    ENDED_FIELD_NUMBER: _ClassVar[int]
+    NO_MAJORITY_FIELD_NUMBER: _ClassVar[int]
+    STANDINGS_FIELD_NUMBER: _ClassVar[int]
+    why_not: str
+    begun: int
+    ended: int
+    no_majority: bool
+    standings: _containers.RepeatedCompositeFieldContainer[Standing]
+    def __init__(self, why_not: _Optional[str] = ..., begun: _Optional[int] = ..., ended: _Optional[int] = ..., no_majority: _Optional[bool] = ..., standings: _Optional[_Iterable[_Union[Standing, _Mapping]]] = ...) -> None: ...
+
+class Standing(_message.Message):
+    __slots__ = ("replica", "agreed_in", "differences", "differed_since_start")
+    REPLICA_FIELD_NUMBER: _ClassVar[int]
+    AGREED_IN_FIELD_NUMBER: _ClassVar[int]
+    DIFFERENCES_FIELD_NUMBER: _ClassVar[int]
+    DIFFERED_SINCE_START_FIELD_NUMBER: _ClassVar[int]
+    replica: int
+    agreed_in: int
+    differences: int
+    differed_since_start: bool
+    def __init__(self, replica: _Optional[int] = ..., agreed_in: _Optional[int] = ..., differences: _Optional[int] = ..., differed_since_start: _Optional[bool] = ...) -> None: ...
 
 class BackupRequest(_message.Message):
     __slots__ = ()

@@ -24,6 +24,7 @@
 //! topics   15 | pattern | is lossy: a subscription                                          likewise
 //! one-time 17 | sequence, key, first id and skipped items of each push, to the end of the part
 //! upload    9 | origin | upload | bytes, to the end of the part
+//! tally    19 | see `service/compare/part.rs`; no backup has it
 //! body     10 | number | content, to the end of the part                                    last, numbers rising
 //! ```
 //!

@@ -119,8 +119,8 @@ impl Service {
     }
 
     /// A removed replica is never a member again. Soon after its last view it learns of no more deliveries, so its open
-    /// calls would only wait for their deadlines.
-    pub(in crate::core::jobs::service) fn refuse_calls_if_removed(
+    /// calls would only wait for their deadlines. So would those of a replica that was outvoted.
+    pub(in crate::core::jobs::service) fn refuse_hopeless_calls(
         &mut self,
         cluster: &impl Cluster,
         now: Instant,
@@ -129,12 +129,14 @@ impl Service {
         if self.calls.open() == 0 {
             return;
         }
-        let Some(detail) = cluster.removed_for_good(now) else { return };
+        let removed = cluster.removed_for_good(now).map(|why| (Unavailable::Removed, why));
+        let outvoted = || self.is_outvoted().then(|| cluster.cannot_answer(now)).flatten();
+        let Some((reason, detail)) = removed.or_else(outvoted) else { return };
         for Overdue { call, sent, .. } in self.calls.take_overdue(Instant(u64::MAX)) {
             let sent = sent || self.parked.has_acked(call);
             self.parked.remove(call);
             let refusal =
-                Refusal::Unavailable { reason: Unavailable::Removed, sent, detail: detail.clone() };
+                Refusal::Unavailable { reason: reason.clone(), sent, detail: detail.clone() };
             effects.push(Effect::Answer { call, result: Err(refusal), sent: None });
         }
     }

@@ -25,6 +25,9 @@ impl Cluster for Alone {
     fn rank(&self) -> Option<usize> {
         Some(0)
     }
+    fn members(&self) -> ReplicaSet {
+        ReplicaSet::of(ME.id)
+    }
     fn is_leaving(&self) -> bool {
         false
     }

@@ -126,7 +126,7 @@ impl Unsent {
         self.internal.insert(index, waiting);
     }
 
-    /// Sends `Due`, `Fire` or `Refill`.
+    /// Sends `Due`, `Fire`, `Refill` or `Compare`. Unlike other internal operations, they hold up no tick.
     pub(crate) fn add_timed(&mut self, internal: InternalOp) {
         let (kind, waiting) =
             (discriminant(&internal), Waiting::new(Operation::new(internal, None)));
