@@ -296,6 +296,22 @@ tests:
         exp_samples:
           - {labels: '{alertname="FTQueueBodiesLost"}', value: 1}
 
+  - name: states differ until the third vote decides
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x30}
+      - {series: 'ftqueue_states_differ{instance="q0"}', values: 1+0x10 0+0x19}
+      - {series: 'ftqueue_state_differed{instance="q0"}', values: 0+0x10 1+0x19}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="FTQueueStatesDiffer"}', value: 1}
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="FTQueueStateDiffered", instance="q0"}', value: 1}
+
   - name: one clock is a minute behind, and another one second ahead
     interval: 1m
     input_series:

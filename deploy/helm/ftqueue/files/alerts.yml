@@ -119,6 +119,18 @@ groups:
           severity: critical
         annotations:
           summary: "no replica has the bodies of {{ $value }} items"
+      - alert: FTQueueStateDiffered
+        expr: ftqueue_state_differed > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "the state of {{ $labels.instance }} differed from that of a majority"
+      - alert: FTQueueStatesDiffer
+        expr: max(ftqueue_states_differ) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "the states of the replicas differ, and no majority agrees"
       # Each replica sees a wrong clock as an offset. Only the wrong one differs from most of its peers.
       - alert: FTQueueClockOff
         expr: >
