@@ -1,7 +1,7 @@
 //! What is compared with what.
 
 use std::path::Path;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use ftqueue::testing::proto::{NewItem, Policy, SetQueueRequest};
 use tokio::task::JoinSet;
@@ -11,6 +11,7 @@ use crate::options::Options;
 use crate::rig::{BATCH, Caller, Rig, leases, name_of, plain_item};
 use crate::support::backlog::calls::seconds;
 use crate::support::figures::Figures;
+use crate::support::tool::{endpoints, run};
 
 /// Jobs without options, at this tree's server and at another.
 pub(crate) async fn plain(options: &Options, other: &Path) {
@@ -39,6 +40,24 @@ pub(crate) async fn plain(options: &Options, other: &Path) {
         rig.take(items / 10, false).await;
     }
     print("a tenth of them leased").await;
+}
+
+/// Replicas that compare their states against ones that do not, and one comparison of a large state.
+pub(crate) async fn hashes(options: &Options) {
+    let rigs = [Rig::start(None).await, Rig::start_with(None, &["--no-compare"]).await];
+    let check = || {
+        let begun = Instant::now();
+        let checked = run(&["check-replicas", "--endpoints", &endpoints(&rigs[0].cluster)]);
+        assert_eq!(checked.exit, 0, "{checked:?}");
+        begun.elapsed()
+    };
+    let batches = Cycle { clients: 12, batch: BATCH, ..Cycle::SINGLE };
+    for (what, load) in [("single jobs", Cycle::SINGLE), ("jobs in batches", batches)] {
+        let sides = rigs.each_ref().map(|rig| (rig, load));
+        compare(options, &format!("{what}, against --no-compare"), "0.98 or more", sides).await;
+    }
+    rigs[0].fill(items(options), delayed_item).await;
+    println!("check-replicas with {} delayed items: {:.2?}", items(options), check());
 }
 
 /// Two calls for a job against three.

@@ -40,6 +40,7 @@ pub(crate) enum Case {
     Groups,
     Keys,
     Sqs,
+    Hashes,
     Items,
     Queues,
     Leases,

@@ -34,6 +34,11 @@ pub(crate) struct Rig {
 impl Rig {
     /// Replicas of this program, or of this tree's.
     pub(crate) async fn start(program: Option<&Path>) -> Self {
+        Self::start_with(program, &[]).await
+    }
+
+    /// The same with more flags.
+    pub(crate) async fn start_with(program: Option<&Path>, flags: &[&str]) -> Self {
         let mut cluster = Cluster::start_some(3, &[]);
         let loopback = |port| SocketAddr::from(([127, 0, 0, 1], port));
         let sqs_ports = Vec::from_iter(free_ports(3).into_iter().map(loopback));
@@ -41,7 +46,7 @@ impl Rig {
             let own = replica.command();
             let mut command =
                 bare_command(program.map_or_else(|| own.get_program(), Path::as_os_str));
-            command.args(own.get_args()).args(["--memory", MEMORY]);
+            command.args(own.get_args()).args(["--memory", MEMORY]).args(flags);
             // An earlier release would refuse the flag.
             command.env("FTQUEUE_SQS", sqs_port.to_string());
             replica.spawn(command);
