@@ -1,4 +1,4 @@
-//! How long snapshots and a backup hold up a cluster with many queues.
+//! How long snapshots, a backup and a comparison hold up a cluster with many queues.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -14,7 +14,7 @@ use crate::support::backlog::calls::Calls;
 use crate::support::capacity::snapshots::newest;
 use crate::support::figures::{Figures, ms};
 use crate::support::probe::Probe;
-use crate::support::tool::run;
+use crate::support::tool::{endpoints, run};
 
 /// The most queues of a commit.
 const AT_ONCE: usize = 8;
@@ -37,7 +37,14 @@ pub(crate) async fn pauses(options: &Options) {
     println!("pauses: {} queues", commits * AT_ONCE);
     measure(&rig, "at rest", sleep(Duration::from_secs(3))).await;
     measure(&rig, "a backup", back_up(&rig)).await;
+    measure(&rig, "a comparison", compare(&rig)).await;
     measure(&rig, "snapshots", cause_snapshots(&rig)).await;
+}
+
+async fn compare(rig: &Rig) {
+    let all = endpoints(&rig.cluster);
+    let ran = spawn_blocking(move || run(&["check-replicas", "--endpoints", &all])).await.unwrap();
+    assert_eq!(ran.exit, 0, "{ran:?}");
 }
 
 async fn back_up(rig: &Rig) {

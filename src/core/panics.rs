@@ -58,7 +58,7 @@ impl Drop for Doing<'_> {
                 operation = %place,
                 cause = %cause_of(command),
                 "a bug stopped the execution of the log. If a majority fails here at every start, stop all replicas, run \
-                 `ftqueue backup FILE --from DIR… --before {place}` and restore that backup: see docs/bugs.md"
+                 `ftqueue backup FILE --from DIR…`, with `--before {place}` if it asks for that, and restore the backup: see docs/bugs.md"
             ),
             Self::Freeing(entry) => error!(
                 after_entry = entry.0,

@@ -34,7 +34,10 @@ pub(super) fn write_bodies(
         if !wanted.is_empty() {
             let kept = BTreeSet::from_iter(wanted.iter().copied());
             let others = Stored::by(move |stub| !kept.contains(&stub));
-            let state = one.state_before(cut.min(parting(one, greatest)), others)?;
+            // One bad directory must not end the rescue. The report counts the bodies that are missing.
+            let Ok(state) = one.state_before(cut.min(parting(one, greatest)), others) else {
+                continue;
+            };
             wanted = write_found(&wanted, backup, |some| Ok(in_memory(&state, some)))?;
         }
     }

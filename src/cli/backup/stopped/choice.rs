@@ -62,7 +62,7 @@ pub(super) fn has_majority(
 ) -> bool {
     let mut counted = ReplicaSet::EMPTY;
     for one in all {
-        let is_outdated = all.iter().any(|other| other.outline.outdates(one.member));
+        let is_outdated = all.iter().any(|other| other.outline.outdates(one.member, &one.outline));
         match one
             .doubt
             .or_else(|| is_outdated.then_some("its replica has used another directory since"))

@@ -134,7 +134,7 @@ fn a_later_view_beats_a_longer_log_and_is_cut_at_any_operation() {
     let stem = Log::begun(1).push("a").delivered();
     let abandoned = stem.push("w").push("x").push("y").push("z");
     let dropped = Log { last: stem.last, ..abandoned.with(Record::Drop { after: stem.last }) };
-    let (longer, later) = (abandoned.at(0), dropped.view(None).push("bcd").push("e").at(1));
+    let (longer, later) = (abandoned.at(1), dropped.view(None).push("bcd").push("e").at(0));
     for (before, held, calls) in
         [("", "abcde", 0), ("5:3", "abc", 2), ("5", "a", 4), ("5:9", "abcd", 1)]
     {
@@ -153,8 +153,14 @@ fn lost_disks_old_copies_and_former_voters_make_no_majority() {
     let log = Log::begun(1).push("a");
     let fence = Record::Fence(Member { incarnation: Incarnation(1 << 40), ..FIRST });
     let growing = Quorum { voters: ReplicaSet::below(5), before: ReplicaSet::below(3) };
-    for other in [log.with(Record::Lost), log.with(fence), log.view(Some(growing))] {
-        let (_, report) = backed_up(&[&log.at(0), &other.at(1)], "").unwrap();
+    let (later, grown) = (log.view(None), log.view(Some(growing)));
+    for (one, other) in [
+        (&log, &log.with(Record::Lost)),
+        (&log, &log.with(fence)),
+        (&log, &later),
+        (&grown, &grown),
+    ] {
+        let (_, report) = backed_up(&[&one.at(0), &other.at(1)], "").unwrap();
         assert!(!report.has_majority, "{report:?}");
         assert!(report.warnings.last().unwrap().contains("answered calls can be missing"));
     }

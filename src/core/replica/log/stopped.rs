@@ -92,11 +92,13 @@ impl StoppedLog {
         matches!(self.log.disk, DiskState::Sound | DiskState::Accepted)
     }
 
-    /// Whether it knows of a later start in that slot, or of a later machine.
-    pub(crate) fn outdates(&self, Member { id, incarnation }: Member) -> bool {
+    /// Whether it knows of a later start in that slot, of a later machine, or of a promise that `its` log lacks.
+    pub(crate) fn outdates(&self, Member { id, incarnation }: Member, its: &Self) -> bool {
         let is_fence = |fence: &Member| fence.id == id && incarnation < fence.incarnation;
         self.log.incarnations.fences().iter().any(is_fence)
             || incarnation.generation() < self.log.generation_of(id)
+            // A view names only replicas that have promised it.
+            || its.log.promised() < self.log.incarnations.of(id).view
     }
 
     /// Whose logs are needed to continue this one. None in a restored cluster, where only the command line says so.

@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::thread;
 use std::time::Instant;
 
-use tracing::debug;
+use tracing::{debug, error};
 
 use super::{EventLoop, Failure};
 use crate::model::types::BACKGROUND_STACK;
@@ -14,7 +14,9 @@ impl EventLoop {
     /// Starts to hash an image, or passes its hash on. The thread takes no lock and no file, so nothing waits for it.
     pub(super) fn drive_hasher(&mut self) -> Result<(), Failure> {
         if let Some(hasher) = self.hasher.take_if(|hasher| hasher.is_finished()) {
-            let (hash, took) = hasher.join().unwrap_or_else(|it| std::panic::resume_unwind(it));
+            let (hash, took) = hasher.join().unwrap_or_else(|panic| {
+error!("a bug stopped the hashing of the state: start with --no-compare, and see docs/bugs.md");
+std::panic::resume_unwind(panic)});
             debug!(hash, milliseconds = took.as_millis(), "state hashed");
             self.replica.service_mut().on_hashed(hash, took);
         }
