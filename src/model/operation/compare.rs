@@ -37,7 +37,7 @@ pub enum CompareStep {
 pub struct Ballot {
     /// None if it abstains.
     pub hash: Option<u64>,
-    /// Whether it copied its state while no majority agreed. It then only repeats its source.
+    /// Whether it copied its state, and no majority has agreed on the whole state since. It then only repeats its source.
     pub is_echo: bool,
 }
 

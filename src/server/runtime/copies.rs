@@ -32,8 +32,8 @@ pub(super) enum Job {
     ServeBody { to: ReplicaId, stub: Stub, nack: FragmentNack },
     /// Add bytes to the files of a copy.
     Keep { at: CopyPosition, bytes: Bytes },
-    /// Read those files. If they replace a state that differs at this entry, keep that state's files.
-    Read { copied: Arc<Copied>, differs_at: Option<Seq> },
+    /// Read those files. They replace the state at this entry. If either state is in doubt, keep the old one's files.
+    Read { copied: Arc<Copied>, entry: Seq, is_doubted: bool },
     /// Remove them.
     Discard,
     /// Remove the files of a state that differed.
@@ -87,7 +87,7 @@ impl CopyThread {
     /// Submits a job. A read request is dropped if too many wait; the replica bounds the other jobs itself.
     pub(super) fn give(&mut self, job: Job) {
         self.has_files |= matches!(job, Job::Keep { .. });
-        self.has_differed |= matches!(job, Job::Read { differs_at: Some(_), .. });
+        self.has_differed |= matches!(job, Job::Read { .. });
         let permit = Arc::clone(&self.read_permits).try_acquire_owned().ok();
         if permit.is_some() || !matches!(job, Job::ServeCopy { .. } | Job::ServeBody { .. }) {
             // If the thread has ended, `done` panics.
@@ -163,8 +163,8 @@ impl Worker {
                 self.keep(at, &bytes)?;
                 Some(Event::CopyKept(bytes.len()))
             }
-            Job::Read { copied, differs_at } => {
-                return self.tell.clone().blocking_send(self.read(&copied, differs_at)).ok();
+            Job::Read { copied, entry, is_doubted } => {
+                return self.tell.clone().blocking_send(self.read(&copied, entry, is_doubted)).ok();
             }
             Job::RemoveDiffered => {
                 self.remove_differed();
@@ -206,7 +206,8 @@ impl Worker {
     fn read(
         &mut self,
         Copied { snapshot, segments }: &Copied,
-        differs_at: Option<Seq>,
+        entry: Seq,
+        is_doubted: bool,
     ) -> CopyResult {
         let shared = self.shared.clone();
         let _folding = shared.begin_fold();
@@ -218,7 +219,9 @@ impl Worker {
             Ok(()) if !self.has_failed => {
                 state.find_missing();
                 // No snapshot removes files now, since this thread has the right to fold.
-                differs_at.into_iter().for_each(|entry| self.keep_differed(entry));
+                if is_doubted || state.state().is_disputed() {
+                    self.keep_differed(entry);
+                }
                 CopyResult::Read(state)
             }
             Ok(()) => CopyResult::Event(Event::CopyUnreadable),

@@ -119,7 +119,10 @@ fn make(
     // If bodies found no space, `made` says so too.
     let (state, _) = fold.state.finish();
     // Sweep even if the snapshot did not fit: the acks are in the log, and the sweep may free space.
-    shared.files.sweep(|number| state.can_sweep(number, made != Made::Full));
+    // But an outvoted state can lack jobs whose bodies the repaired one needs.
+    if shared.sound_period().is_some() {
+        shared.files.sweep(|number| state.can_sweep(number, made != Made::Full));
+    }
     match made {
         Made::Snapshot { segment, bytes } => debug!(
             segment,

@@ -49,7 +49,7 @@ impl Replica {
 
     /// What this replica has delivered is final, so an item that has left here has left for good.
     pub(in crate::core::replica) fn on_garbage_request(&mut self, asker: ReplicaId, from: u64) {
-        if self.differs() {
+        if self.is_doubted() {
             return;
         }
         let runs = self.service.state().bodies().garbage_from(from).take(MAX_RANGES).collect();

@@ -221,7 +221,8 @@ impl Replica {
             return self.give_copy_up();
         }
         let repairs = self.must_replace_state();
-        if self.is_of_outvoted(&copy) || repairs && !copy.deliver_as_far_as(&self.log) {
+        // In this order: the verdict on the source can be among those entries.
+        if repairs && !copy.deliver_as_far_as(&self.log) || self.is_of_outvoted(&copy) {
             self.discard(copy);
             return self.give_copy_up();
         }

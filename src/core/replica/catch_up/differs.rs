@@ -23,6 +23,11 @@ impl Replica {
         self.copies.difference.is_known
     }
 
+    /// Whether it differs, or may differ because no majority agrees.
+    pub(crate) fn is_doubted(&self) -> bool {
+        self.differs() || self.config.compare.is_some() && self.service.state().is_disputed()
+    }
+
     pub(super) fn must_replace_state(&self) -> bool {
         let (state, disk) = (self.service.state(), self.own_disk.state());
         self.config.compare.is_some()
@@ -39,6 +44,10 @@ impl Replica {
         self.view_attention = true;
         let entry = self.log.delivered_through().0;
         if differs {
+            // Votes are about memory, but copies come from files. Those of the last source may be the cause.
+            if let Some(source) = self.copies.read_from {
+                self.copies.sources.gave_nothing(source);
+            }
             tracing::error!(replica = %self.me.id, entry, "the state differs from that of a majority; refusing calls and copying theirs");
         } else {
             tracing::info!(replica = %self.me.id, entry, "the state that differed was replaced");

@@ -74,9 +74,9 @@ impl EventLoop {
                 }
                 Effect::KeepCopied { at, bytes } => self.copies.give(Job::Keep { at, bytes }),
                 Effect::ReadCopy(copied) => {
-                    let differs_at =
-                        self.replica.differs().then(|| self.replica.delivered_through());
-                    self.copies.give(Job::Read { copied, differs_at });
+                    let (entry, is_doubted) =
+                        (self.replica.delivered_through(), self.replica.is_doubted());
+                    self.copies.give(Job::Read { copied, entry, is_doubted });
                 }
                 Effect::StoreBodies(bodies) => self.bodies.store(bodies),
                 Effect::CheckBodies => {

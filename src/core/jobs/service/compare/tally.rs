@@ -95,7 +95,7 @@ impl Tally {
     pub(crate) fn change_holder(&mut self) {
         if self.effects.is_some() {
             self.rounds.iter_mut().for_each(|round| round.is_inherited = true);
-            (self.outvoted, self.is_echo) = (ReplicaSet::EMPTY, self.is_split(ReplicaSet::EMPTY));
+            (self.outvoted, self.is_echo) = (ReplicaSet::EMPTY, true);
         }
     }
 
@@ -145,6 +145,7 @@ impl Tally {
                 self.outvoted.insert(id);
             }
         }
-        self.is_echo &= self.is_split(ReplicaSet::EMPTY);
+        let confirms = scope == Scope::Whole && !round.is_inherited;
+        self.is_echo &= !confirms || self.is_split(ReplicaSet::EMPTY);
     }
 }

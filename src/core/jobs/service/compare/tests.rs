@@ -63,6 +63,18 @@ fn equal_effects_end_no_alarm_about_the_whole_state() {
 }
 
 #[test]
+fn a_copy_of_an_unnoticed_difference_cannot_outvote_the_third_replica() {
+    let mut tally = Tally::default();
+    vote(&mut tally, Scope::Whole, 1, "aa");
+    tally.change_holder();
+    vote(&mut tally, Scope::Whole, 1, "  a");
+    vote(&mut tally, Scope::Effects, 1, "aAa");
+    assert!(tally.is_echo);
+    vote(&mut tally, Scope::Whole, 2, "bBa");
+    assert!(tally.outvoted.is_empty() && tally.is_split(ALL));
+}
+
+#[test]
 fn a_copy_is_not_judged_by_the_votes_of_the_state_that_it_replaced() {
     let mut tally = Tally::default();
     vote(&mut tally, Scope::Whole, 1, "aa");
