@@ -47,7 +47,11 @@ impl Explainer {
             }
             _ => (memory_advice(&usage), usage.memory_holder),
         };
-        Failure::NoSpace { failure: Box::new(failure), holder: holder.unwrap_or_default(), advice }
+        Failure::NoSpace {
+            failure: Box::new(failure),
+            holder: Box::new(holder.unwrap_or_default()),
+            advice,
+        }
     }
 
     async fn report(&self, replica: &Handle) -> Option<Arc<Report>> {

@@ -78,12 +78,7 @@ impl Log {
 
     /// Collects the result of the last snapshot.
     fn watch_snapshots(&mut self) -> Result<(), String> {
-        let made = self.snapshots.made()?;
-        self.note_made(made)
-    }
-
-    fn note_made(&mut self, made: Option<Result<Made, Error>>) -> Result<(), String> {
-        match made {
+        match self.snapshots.made()? {
             Some(Ok(Made::Snapshot { segment, bytes })) => {
                 self.storage.snapshot_made(segment, bytes);
                 self.failed_at = None;
@@ -125,11 +120,15 @@ impl Log {
             return Ok(());
         }
         self.watch_snapshots()?;
-        if self.snapshots.is_busy() || self.lacks_room() {
+        if self.lacks_room() {
             self.shared.backup_turn.end();
         }
-        let made = self.snapshots.wait();
-        self.note_made(made)?;
+        // A backup can take its turn at any time before the snapshot does.
+        while self.snapshots.is_busy() {
+            self.shared.backup_turn.end();
+            std::thread::sleep(Duration::from_millis(2));
+            self.watch_snapshots()?;
+        }
         self.measure();
         Ok(())
     }

@@ -59,7 +59,7 @@ pub(super) enum Failure {
     /// A failure for lack of memory or disk, with the queue that holds the space.
     NoSpace {
         failure: Box<Self>,
-        holder: Holder,
+        holder: Box<Holder>,
         /// For people, in whole sentences.
         advice: String,
     },
@@ -167,7 +167,7 @@ fn row(failure: Failure) -> Row {
         Failure::Rejected { rejection, sequence, duplicate } => {
             rejected(rejection, sequence, duplicate)
         }
-        Failure::NoSpace { failure, holder, advice } => with_holder(row(*failure), holder, &advice),
+        Failure::NoSpace { failure, holder, advice } => with_holder(row(*failure), *holder, &advice),
         Failure::Refused(Refusal::Overloaded { limit }) => Row {
             code: Code::ResourceExhausted,
             reason: "OVERLOADED",

@@ -28,12 +28,12 @@ fn every_failure() -> Vec<Expected> {
     };
     let no_space = |failure, queue: &str, queue_bytes| Failure::NoSpace {
         failure: Box::new(failure),
-        holder: Holder {
+        holder: Box::new(Holder {
             queue: queue.to_owned(),
             state: "dead".to_owned(),
             queue_bytes,
             ..Holder::default()
-        },
+        }),
         advice: "Do this.".to_owned(),
     };
     let disks_short =

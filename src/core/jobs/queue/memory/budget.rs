@@ -104,7 +104,8 @@ impl Queues {
     pub(in crate::core::jobs::queue) fn set_memory(&mut self, memory: Option<u64>) {
         self.memory = memory;
         if let Some(memory) = memory {
-            self.requests.set_budget(memory / FOR_ANSWERS, self.fill().1);
+            // Nothing removes answers, so they alone must never fill a small disk.
+            self.requests.set_budget((memory / FOR_ANSWERS).min(self.budget()), self.fill().1);
         }
     }
 

@@ -65,14 +65,19 @@ impl Queues {
 
     /// By how many bytes the present operation can still make the state grow.
     pub(in crate::core::jobs::queue) fn room_with(&self, credit: Credit) -> u64 {
-        let most = (self.budget() / FOR_OVERDRAFT).max(LEAST_OVERDRAFT) / 4 * credit as u64;
         (self.budget() / FOR_ITEMS).saturating_sub(self.fill().0)
-            + most.saturating_sub(self.overdrawn())
+            + self.most_with(credit).saturating_sub(self.overdrawn())
+    }
+
+    fn most_with(&self, credit: Credit) -> u64 {
+        (self.budget() / FOR_OVERDRAFT).max(LEAST_OVERDRAFT) / 4 * credit as u64
     }
 
     /// How many bytes the rows can take that a queue's integers get when they are handed out.
     pub(super) fn room_for_integers(&self, queue: QueueId) -> u64 {
-        let room = self.room_with(Credit::Lasting);
+        // Their workers must go on even if others hold the overdraft for good.
+        let least = self.most_with(Credit::Lasting).saturating_sub(self.size.integers);
+        let room = self.room_with(Credit::Lasting).max(least);
         match self.can_grow(0, [queue]) {
             true => room,
             // They must not take the whole last tenth.

@@ -60,7 +60,7 @@ impl Queues {
         let (mut sums, mut seen) = (BTreeMap::<&str, u64>::new(), 0);
         while let Some((id, queue)) = self.queues.after(after).next() {
             let held = bytes(queue.size());
-            (after, seen) = (id + gap, seen + held);
+            (after, seen) = (id + gap, seen + 1_u64);
             let Name::Text(name) = &queue.name else { continue };
             let pairs = name.chars().zip(name.char_indices().skip(1));
             let ends = pairs.filter(|(one, (_, next))| {
@@ -74,8 +74,9 @@ impl Queues {
         let close =
             sums.iter().filter(|(it, sum)| it.starts_with(*widest) && **sum >= most / 4 * 3);
         let (prefix, sum) = close.max_by_key(|(prefix, _)| prefix.len())?;
-        let held = (u128::from(*sum) * u128::from(bytes(self.size))).checked_div(seen.into())?;
-        Some(((*prefix).to_owned(), u64::try_from(held).ok()?))
+        // By count, not by bytes: large queues that the sample misses are not this prefix's.
+        let held = (u128::from(*sum) * self.queues.len() as u128).checked_div(seen.into())?;
+        Some(((*prefix).to_owned(), u64::try_from(held).ok()?.min(bytes(self.size))))
     }
 
     /// Whether small queues take pushes, even if the memory is full for large ones.

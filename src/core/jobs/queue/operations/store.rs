@@ -74,8 +74,8 @@ impl Queues {
         }));
         let plan = self.plan_batches(batches, !leaving.is_empty(), last_body);
         self.check_queues(&plan, &leaving)?;
-        self.check_cluster(&plan, &leaving)?;
-        self.check_growth(&plan, &leaving)?;
+        self.check_cluster(&plan, &leaving, !acks.is_empty())?;
+        self.check_growth(&plan, &leaving, !acks.is_empty())?;
 
         self.ack(acks);
         for (queue, item) in replaced {
@@ -222,6 +222,7 @@ impl Queues {
         &self,
         plan: &[Planned<'_>],
         leaving: &[(QueueId, Load)],
+        finishes: bool,
     ) -> Result<(), Rejection> {
         let comes = sum(plan.iter().map(|batch| batch.load));
         let goes = sum(leaving.iter().map(|(_, load)| *load));
@@ -233,7 +234,7 @@ impl Queues {
         let fills_large = targets().any(|queue| self.is_large(queue));
         let freed = leaving.iter().filter(|(queue, _)| !fills_large || self.is_large(*queue));
         // A stage of a pipeline can make more than it takes. `check_growth` bounds that.
-        if !self.is_bounded() || leaving.is_empty() || fills_large {
+        if !self.is_bounded() || !finishes || fills_large {
             self.admit(comes.size.beyond(freed.map(|(_, load)| load.size).sum()), targets())?;
         }
         let new: BTreeSet<_> =
@@ -246,6 +247,7 @@ impl Queues {
         &self,
         plan: &[Planned<'_>],
         leaving: &[(QueueId, Load)],
+        finishes: bool,
     ) -> Result<(), Rejection> {
         if !self.is_bounded() {
             return Ok(());
@@ -274,7 +276,7 @@ impl Queues {
             });
             load.size.lean + emptied.map_or(0, |queue| queue.freed_by_last().lean)
         };
-        let credit = match sources.keys().map(|id| self.is_large(*id)).max() {
+        let credit = match sources.keys().map(|id| self.is_large(*id)).max().filter(|_| finishes) {
             None => Credit::None,
             Some(true) => Credit::Backlog,
             Some(false) => Credit::Full,

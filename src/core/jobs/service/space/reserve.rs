@@ -31,6 +31,8 @@ impl Service {
     /// The next snapshot must fit beside the log's files. Two later ones must fit in their place.
     fn reserve_for(&self, next: u64, later: u64) -> u64 {
         let Some(Space { size, log, unfinished, .. }) = self.space_usage.space else { return 0 };
+        // An upgraded replica must not step aside for a rule that the others do not have yet.
+        let later = if self.state.queues.level() < Level::SNOOZE { 0 } else { later };
         next.saturating_sub(unfinished).max((2 * later).saturating_sub(log))
             + self.log_reserve(size)
     }
@@ -77,7 +79,7 @@ impl Service {
         }
     }
 
-    /// No answer is forgotten for lack of disk space. So if answers fill the disks, only requests that drain can add more.
+    /// Answers give way last to a lack of disk space. So if they fill the disks, only requests that drain can add more.
     pub(in crate::core::jobs::service) fn refusal_of_answer(
         &self,
         cluster: &impl Cluster,
