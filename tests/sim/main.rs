@@ -33,13 +33,14 @@ use crate::world::World;
 /// Without losses, nothing is asked for or sent twice. If a fifth is lost, the load takes at most three times as long.
 #[test]
 fn losses_cost_little() {
-    for replicas in [3, 5] {
-        let calm = World::new(Options::lossy(replicas, 0), None).run();
+    for (replicas, seed) in [3, 5].into_iter().flat_map(|it| [(it, 1), (it, 2), (it, 3)]) {
+        let world = |loss| World::new(Options { seed, ..Options::lossy(replicas, loss) }, None);
+        let calm = world(0).run();
         for repair in ["nacks_sent", "messages_duplicate", "unnumbered_resent", "handovers_resent"]
         {
             assert_eq!(calm.probes.of(repair), 0, "{repair} without a loss, {replicas} replicas");
         }
-        let lossy = World::new(Options::lossy(replicas, 200), None).run();
+        let lossy = world(200).with_only_planned_crashes().run();
         let ratio = lossy.loaded_for as f64 / calm.loaded_for as f64;
         println!("{replicas} replicas: 20 % loss makes the load take {ratio:.2} times as long");
         assert!(ratio < 3.0, "{replicas} replicas: {ratio:.2} times as long");

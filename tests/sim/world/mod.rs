@@ -199,6 +199,7 @@ pub(crate) struct World {
     calm: bool,
     /// Whether a script decides when replicas stop, and when the faults end.
     is_scripted: bool,
+    only_planned_crashes: bool,
     /// How many views there were when all replicas were in one for the first time.
     views_at_first: Option<usize>,
     views_at_watch: usize,
@@ -246,6 +247,7 @@ impl World {
             views: BTreeMap::new(),
             calm: options.is_calm(),
             is_scripted: false,
+            only_planned_crashes: false,
             views_at_first: None,
             views_at_watch: 0,
             level_at: None,

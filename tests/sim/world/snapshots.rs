@@ -205,7 +205,13 @@ impl World {
     /// Whether unplanned crashes can happen now.
     pub(super) fn may_cut_short(&self) -> bool {
         let faults = !self.calm && self.healed_at.is_none() && !self.options.others_must_remember();
-        faults && !self.is_scripted
+        faults && !self.is_scripted && !self.only_planned_crashes
+    }
+
+    /// For a run that measures something else than a restart.
+    pub(crate) fn with_only_planned_crashes(mut self) -> Self {
+        self.only_planned_crashes = true;
+        self
     }
 
     /// A snapshot is made, unless a crash cuts it short.
