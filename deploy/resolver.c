@@ -1,7 +1,7 @@
 // Makes the static program look up host names in /etc/hosts and DNS, whatever /etc/nsswitch.conf says.
 //
 // A static glibc has only those two sources built in. It loads any other from the machine, such as myhostname or resolve,
-// and such a library can crash a static program. This file is C because the Rust code has no `unsafe`.
+// and such a library can crash a static program. This file is C because the Rust code calls nothing that is unsafe.
 
 #include <nss.h>
 

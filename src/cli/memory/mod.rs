@@ -3,6 +3,7 @@
 pub(super) mod arenas;
 mod cgroup;
 mod machine;
+pub(super) mod trim;
 
 use std::path::Path;
 

@@ -10,7 +10,7 @@ use tracing::{debug, info, warn};
 use super::failure::{Failure, no_signals};
 use super::logs;
 use super::sockets::{Socket, Sockets, listen};
-use crate::cli::memory::Memory;
+use crate::cli::memory::{Memory, trim};
 use crate::cli::stop::signals::Signals;
 use crate::cli::stop::stdin;
 use crate::core::messages::wire::ClusterKey;
@@ -75,6 +75,7 @@ pub(super) async fn run_until_told(
     security.exposures().for_each(|warning| warn!("{warning}"));
     tokio::spawn(handle.clone().follow(key));
     let callers = sockets.runtime;
+    callers.spawn(trim::follow_queues(handle.clone()));
     let listen = |socket| listen(socket, &callers);
     let http = sockets
         .http

@@ -12,7 +12,7 @@ use ftqueue::testing::proto::{
 };
 use tokio::task::JoinSet;
 
-use super::{MEMORY, SHORT, Site, until};
+use super::{MEMORY, MIB, SHORT, Site, until};
 use crate::support::backlog::calls::{Calls, Refusal};
 use crate::support::backlog::jobs::{Jobs, LEASE};
 use crate::tool::{endpoints, run};
@@ -184,6 +184,28 @@ async fn errors_leave_room_for_the_next_snapshot() {
 }
 
 #[tokio::test]
+async fn the_memory_of_a_purged_backlog_returns_to_the_system() {
+    let mut site = Site::new(&[8 * MEMORY]);
+    let jobs = site.start_with_jobs(50_000, SHORT).await;
+    // These jobs stay, and lie between the others in the heap.
+    let kept = Jobs::new(site.calls(), "kept", SHORT);
+    for _ in 0..5 {
+        jobs.push(50_000).await.unwrap();
+        kept.push(100).await.unwrap();
+    }
+    let resident = || site.cluster.replicas[0].memory("RssAnon");
+    let (full, counted) = (resident(), site.items_memory());
+    assert!(counted > 80 * MIB);
+    site.purge("backlog", "ready");
+    until("most of the jobs' memory has returned", async || match resident() {
+        now if now < full - counted / 2 => Ok(()),
+        now => Err((now, full)),
+    })
+    .await;
+    site.kill_all().await;
+}
+
+#[tokio::test]
 async fn a_stalled_backup_ends_before_the_log_fills_the_disk() {
     let mut site = Site::new(&[8 * MEMORY]);
     site.settings.push(QUOTA);
@@ -212,7 +234,6 @@ async fn a_stalled_backup_ends_before_the_log_fills_the_disk() {
 }
 
 #[tokio::test]
-#[ignore = "slow: .ci/run --all"]
 async fn the_way_out_of_a_state_that_outgrew_the_memory() {
     // The replicas have the higher cap from the start, so that each run leaves the same state.
     let mut site = Site::new(&[8 * MEMORY; 3]);
@@ -244,7 +265,6 @@ async fn the_way_out_of_a_state_that_outgrew_the_memory() {
 }
 
 #[tokio::test]
-#[ignore = "slow: .ci/run --all"]
 async fn the_way_out_of_disks_that_errors_have_filled() {
     let mut site = Site::new(&[2 * MEMORY; 3]);
     let program = site.program.clone();
