@@ -10,6 +10,8 @@ pub(crate) fn free_ports(count: usize) -> Vec<u16> {
     /// Below the ephemeral ports, and below the ports that tests give to `ftqueue cluster`.
     const RANGE: Range<u16> = 10_000..22_000;
     static NEXT: Mutex<Option<u16>> = Mutex::new(None);
+    // Each test that starts a replica comes here first.
+    super::super::cores::wait_for_share();
     let mut next = NEXT.lock().unwrap();
     let span = u32::from(RANGE.end - RANGE.start);
     let own = u16::try_from(std::process::id() % span).unwrap();
