@@ -44,6 +44,11 @@ def flaky(context):
     raise ftqueue.Reject("never")
 
 
+@task(takes_context=True, priority=4)
+def introspect(context):
+    calls.append(context.task_result.task)
+
+
 @task(backend="at_once")
 async def endless():
     await asyncio.Event().wait()
@@ -152,6 +157,36 @@ def test_a_task_is_sent_on_commit_unless_its_backend_says_otherwise(postgres, cl
         note.using(backend="at_once").enqueue("at once")
         transaction.set_rollback(True)
     assert [json.loads(item.body)["args"] for item in waiting(client)] == [[["tea"]], ["at once"]]
+
+
+def test_a_job_that_the_cluster_would_refuse_fails_before_the_commit(postgres, client):
+    with transaction.atomic():
+        with pytest.raises(ftqueue.InvalidRequest, match="up to 1 MiB"):
+            note.enqueue("x" * 1_200_000)
+        with pytest.raises(ftqueue.InvalidRequest, match="366 days"):
+            note.using(run_after=datetime.now(UTC) + timedelta(days=730)).enqueue("late")
+        note.enqueue("valid")
+    assert [json.loads(item.body)["args"] for item in waiting(client)] == [["valid"]]
+
+
+@pytest.mark.parametrize(
+    "options",
+    [{"queue_name": "mail", "priority": 17}, {"backend": "kept", "run_after": datetime(2020, 1, 1, tzinfo=UTC)}],
+)
+def test_the_context_has_the_task_as_it_was_enqueued(client, options):
+    introspect.using(**options).enqueue()
+    work()
+    assert calls == [introspect.using(**options)]
+
+
+def test_a_job_runs_without_usable_options_of_its_sender(client):
+    named = {"task": introspect.module_path}
+    client.send("mail", "{}", headers=named, priority=-5)
+    work()
+    for header in ("{", "7", '{"backend": "gone"}', '{"priority": 101}'):
+        client.send("default", "{}", headers=named | {"django.using": header})
+    work()
+    assert calls == [introspect.using(queue_name="mail", priority=-10), *[introspect] * 4]
 
 
 def test_attempts_have_their_context_and_signals(client):

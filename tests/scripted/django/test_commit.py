@@ -5,6 +5,7 @@ import json
 import uuid
 from unittest import mock
 
+import ftqueue
 import pytest
 from django.db import transaction
 from django.test import TestCase
@@ -54,6 +55,33 @@ def test_wrong_arguments_roll_the_transaction_back(postgres, client):
     with pytest.raises(TypeError), transaction.atomic():
         send_on_commit(ship, Order.objects.create())
     assert not Order.objects.exists()
+
+
+@pytest.mark.parametrize(
+    "options", [{"delay": 63e6}, {"priority": 10}, {"queue": "q" * 101}, {"headers": {"long": "x" * 1_200_000}}]
+)
+def test_a_job_that_the_cluster_would_refuse_rolls_the_transaction_back(postgres, client, options):
+    with pytest.raises(ftqueue.InvalidRequest), transaction.atomic():
+        send_on_commit(ship.using(**options), Order.objects.create().id)
+    assert not Order.objects.exists()
+
+
+def test_a_full_queue_does_not_lose_the_later_jobs_of_a_commit(postgres, client):
+    client.set_queue("full", max_items=1)
+    with pytest.raises(ftqueue.Full), transaction.atomic():
+        for queue in ("full", "full", "default", "full", "default"):
+            send_on_commit(ship.using(queue=queue), ID)
+        with rolled_back():
+            send_on_commit(ship, ID)
+    assert (len(waiting(client, "full")), len(waiting(client))) == (1, 2)
+
+
+def test_a_commit_waits_only_once_for_a_cluster_that_is_down(postgres, client):
+    down = mock.patch.object(ftqueue.Client, "push", side_effect=ftqueue.Unavailable("down"))
+    with down as push, pytest.raises(ftqueue.Unavailable), transaction.atomic():
+        send_on_commit(ship, ID)
+        send_on_commit(ship, ID)
+    assert push.call_count == 1
 
 
 def test_a_test_of_the_project_can_run_the_callbacks(postgres, client):

@@ -21,6 +21,13 @@ async def make(kind):
     return {"object": object, "none": lambda: None}[kind]()
 
 
+def test_a_result_has_the_task_as_it_was_enqueued(client):
+    id = make.using(priority=17).enqueue("none").id
+    assert make.get_result(id).task.priority == 17
+    work()
+    assert (make.get_result(id).status, make.get_result(id).task.priority) == ("SUCCESSFUL", 17)
+
+
 def test_a_result_follows_its_job(client):
     result = add.enqueue(1, second=2)
     result.refresh()

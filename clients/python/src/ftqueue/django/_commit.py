@@ -1,13 +1,18 @@
 """Sending after a transaction has committed."""
 
 import functools
+import logging
+import sys
 from collections.abc import Callable
+from types import FrameType
 from typing import Any, ParamSpec
 
 from django.db import connections
 
-from .. import Task
+from .. import InvalidRequest, NewItem, Task, Unavailable
+from .._tasks import limits
 
+log = logging.getLogger("ftqueue")
 P = ParamSpec("P")
 # For each `FakeCluster` in use: the callbacks since its start, each with the connection for whose commit it waits.
 fakes: list[list[tuple[Any, Callable[[], None]]]] = []
@@ -16,19 +21,37 @@ fakes: list[list[tuple[Any, Callable[[], None]]]] = []
 def send_on_commit(task: Task[P], /, *args: P.args, **kwargs: P.kwargs) -> None:
     """Sends a task when this thread's open transactions have committed, and never if one is rolled back.
 
-    Outside `atomic` it sends at once. The arguments are checked and copied now, while an error still rolls back.
+    Outside `atomic` it sends at once. The job is checked and copied now, while an error still rolls back.
 
     Raises:
         TypeError: The arguments do not fit the function.
+        ftqueue.InvalidRequest: The job is too large, or an option is out of its range.
         ftqueue.Error: The send failed. Inside `atomic`, the end of the block raises this, after the commit.
     """
     item = task.item(*args, **kwargs)
+    check_before_commit(task, item)
     after_commit(lambda: task._push([item]))
+
+
+def check_before_commit(task: Task[Any], item: NewItem) -> None:
+    """Inside `atomic`, raises now what the cluster would raise when it is too late for a rollback."""
+    if not _in_atomic():
+        return
+    try:
+        limits.check_name("queue", task.queue)
+        limits.check_item(item)
+        if task._request_id == "":
+            raise ValueError("request_id cannot be empty")
+    except ValueError as error:
+        message = f"cannot send {task.name}: {error}"
+        raise InvalidRequest(
+            message, code="INVALID_ARGUMENT", reason="FIELD_OUT_OF_RANGE", outcome="not_executed"
+        ) from None
 
 
 def after_commit(send: Callable[[], object]) -> None:
     """`transaction.on_commit` for all databases. Unlike that, it opens no connection."""
-    waiting = [each for each in connections.all(initialized_only=True) if each.in_atomic_block]
+    waiting = _in_atomic()
     left = set(waiting)
 
     def committed(connection: Any) -> None:
@@ -36,7 +59,7 @@ def after_commit(send: Callable[[], object]) -> None:
         if connection in left:
             left.remove(connection)
             if not left:
-                send()
+                _send_in_callback(send, sys._getframe(1))
 
     for connection in waiting:
         connection.on_commit(callback := functools.partial(committed, connection))
@@ -45,6 +68,30 @@ def after_commit(send: Callable[[], object]) -> None:
     flush_to_fake()
     if not waiting:
         send()
+
+
+def _in_atomic() -> list[Any]:
+    return [each for each in connections.all(initialized_only=True) if each.in_atomic_block]
+
+
+def _send_in_callback(send: Callable[[], object], caller: FrameType) -> None:
+    """Django skips all callbacks after one that raises. So an error, as of one full queue, goes to the end of them."""
+    try:
+        send()
+    except Unavailable:
+        # Each later send would wait for its whole timeout too.
+        raise
+    except Exception as error:
+        # Only this variable has the remaining callbacks. Django's `robust` would hide the error from the program.
+        if not (remaining := caller.f_locals.get("current_run_on_commit")):
+            raise
+        # Only one error of a commit can be raised.
+        log.error("a send failed after its commit: %s", error)
+        remaining.append((set(), functools.partial(_raise, error), False))
+
+
+def _raise(error: Exception) -> None:
+    raise error
 
 
 def flush_to_fake() -> None:

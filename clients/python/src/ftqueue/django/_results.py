@@ -23,6 +23,7 @@ from .._plain.steps import run
 from .._tasks import results
 from .._tasks.arguments import RETURNED
 from .._tasks.task import HEADER
+from . import _using
 from ._project import get_app
 
 _ID = re.compile(r"(.+)-([0-9a-f]{32})", re.DOTALL)
@@ -60,6 +61,7 @@ def update(result: TaskResult, **fields: object) -> None:
 def update_from_item(result: TaskResult, item: Item) -> None:
     update(
         result,
+        task=_using.of_item(result.task, item),
         status=_STATUS.get(item.state, TaskResultStatus.READY),
         enqueued_at=_as_in_settings(item.push_time),
         # Django counts attempts by this list. The cluster keeps only the last worker's name.
@@ -77,7 +79,8 @@ def as_json(value: object) -> Any:
 def record(result: TaskResult) -> dict[str, Any]:
     """What is kept of a job that has succeeded."""
     times = {name: time.isoformat() for name in _TIMES if (time := getattr(result, name))}
-    return times | {name: getattr(result, name) for name in ("args", "kwargs", "worker_ids", "return_value")}
+    fields = {name: getattr(result, name) for name in ("args", "kwargs", "worker_ids", "return_value")}
+    return times | fields | {"using": _using.encode(result.task)}
 
 
 def load(id: str, backend: str) -> TaskResult:
@@ -105,7 +108,7 @@ def _read(item: Item, id: str, backend: str, *, is_done: bool) -> TaskResult:
     if is_done:
         times = {name: datetime.fromisoformat(fields[name]) for name in _TIMES if name in fields}
         update(result, status=TaskResultStatus.SUCCESSFUL, worker_ids=fields["worker_ids"], **times)
-        update(result, _return_value=fields["return_value"])
+        update(result, _return_value=fields["return_value"], task=_using.apply(result.task, fields.get("using", "{}")))
     else:
         update_from_item(result, item)
         if item.last_error:

@@ -3,7 +3,6 @@
 An item's header `task` has the task's dotted path. Its body is `{"args": [...], "kwargs": {...}, "id": "..."}`.
 """
 
-import bisect
 from collections.abc import Mapping, Sequence
 from typing import Any, cast
 
@@ -17,16 +16,15 @@ from django.utils import timezone
 from .. import App, TaskOptions
 from .. import Task as NativeTask
 from .._tasks.signature import is_generator, warn_of_wrapped_generator
+from . import _using
 from ._attempt import function_for, new_result
-from ._commit import after_commit
+from ._commit import after_commit, check_before_commit
 from ._project import get_app
 from ._results import imported_tasks, load, new_id, update
 from .outbox import Outbox
 
 __all__ = ["Backend", "add_tasks"]
 
-# The lowest of Django's priorities for each of ours, 1 to 9. Small and round numbers stay distinct.
-_PRIORITIES = (1, 2, 3, 5, 10, 20, 50, 75, 100)
 _TASK_OPTIONS = {"max_attempts", "time_limit", "ttl"}
 
 
@@ -61,17 +59,22 @@ class Backend(BaseTaskBackend):
 
         Raises:
             TypeError: The arguments are not JSON, or do not fit the function.
+            ftqueue.InvalidRequest: The job is too large, or due too late. The outbox raises `ValueError` instead.
             ftqueue.Error: The send failed. Inside `atomic`, the end of the block raises this, after the commit.
         """
         self.validate_task(task)
         id, key = new_id(task.queue_name)
         result = new_result(task, id, args, kwargs, self.alias)
-        priority = bisect.bisect(_PRIORITIES, abs(task.priority)) * (-1 if task.priority < 0 else 1)
         due = task.run_after
         if due and timezone.is_naive(due):
             due = timezone.make_aware(due, timezone.get_default_timezone())
         native = NativeTask(get_app(), function_for(task, self), self._options_of(task))
-        native = native.using(priority=priority, due_time=due, key=key if self.supports_get_result else "")
+        native = native.using(
+            priority=_using.our_priority(task),
+            due_time=due,
+            key=key if self.supports_get_result else "",
+            headers={_using.HEADER: _using.encode(task)},
+        )
         item = native.item(args=result.args, kwargs=result.kwargs, id=result.id)
         if outbox := self.options.get("outbox"):
             Outbox(None if outbox is True else outbox)._push(native, [item])
@@ -83,6 +86,7 @@ class Backend(BaseTaskBackend):
             task_enqueued.send(type(self), task_result=result)
 
         if self.options.get("on_commit", True):
+            check_before_commit(native, item)
             after_commit(send)
         else:
             send()
