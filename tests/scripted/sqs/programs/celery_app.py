@@ -10,7 +10,7 @@ app.conf.update(
     # The timeout is short, because a receive whose answer is lost holds its tasks for that long.
     broker_transport_options={
         "region": "us-east-1",
-        "is_secure": False,
+        "is_secure": os.environ["AWS_ENDPOINT_URL"].startswith("https"),
         "visibility_timeout": 15,
         "wait_time_seconds": 1,
     },
