@@ -53,6 +53,8 @@ def test_one_trace_leads_from_a_request_to_its_jobs(postgres, traces):
     assert (sent.kind, ran.kind) == (SpanKind.PRODUCER, SpanKind.CONSUMER)
     assert sent.attributes["messaging.message.id"] == ran.attributes["messaging.message.id"]
     assert ran.attributes["messaging.destination.name"] == "default"
+    assert [link.context.span_id for link in ran.links] == [sent.context.span_id]
+    assert sent.attributes["server.address"] == "127.0.0.1" and "ftqueue.topic" not in ran.attributes
 
 
 def test_the_trace_and_its_baggage_go_on_through_follow_ups(traces):
@@ -77,7 +79,7 @@ def test_the_trace_and_its_baggage_go_on_through_follow_ups(traces):
     assert seen == ["acme"]
 
 
-def test_the_trace_goes_on_through_events(traces):
+def test_the_trace_goes_on_through_events(traces, ftqueue_cluster):
     app = ftqueue.App()
     app.task(lambda job: job.publish("order.paid"), name="pay", topics="order.new")
     app.task(lambda job: None, name="book", topics="order.paid")
@@ -86,6 +88,9 @@ def test_the_trace_goes_on_through_events(traces):
     app.run(until_empty=True)
     assert traces.path("process book") == ["send order.new", "process pay", "create order.paid", "process book"]
     assert traces["send order.new"].attributes["messaging.destination.name"] == "order.new"
+    spans = [traces[name].attributes for name in traces.path("process book")]
+    assert [span["ftqueue.topic"] for span in spans] == ["order.new", "order.new", "order.paid", "order.paid"]
+    assert {f"{span['server.address']}:{span['server.port']}" for span in spans} == {ftqueue_cluster.endpoints[0]}
 
 
 @pytest.mark.parametrize("headers", [{}, {"traceparent": "nonsense", "baggage": "%,;="}])
@@ -96,6 +101,7 @@ def test_an_item_without_a_valid_context_begins_a_trace(traces, client, headers)
     with traces.span("worker"):
         app.run(until_empty=True)
     assert traces.path("process plain") == ["process plain"]
+    assert not traces["process plain"].links
 
 
 def test_failures_are_errors_and_retries_are_not(traces, client):

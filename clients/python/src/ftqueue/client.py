@@ -31,6 +31,10 @@ class BaseClient:
         settings = Settings.of(endpoints, options)
         self._session = Session(Shared(settings), settings.timeout)
 
+    @property
+    def _endpoints(self) -> tuple[str, ...]:
+        return tuple(self._session.shared.settings.endpoints)
+
     def with_timeout(self, timeout: Seconds) -> Self:
         """A view of this client with another timeout. Both share their connection."""
         if not convert.seconds(timeout) > 0:
@@ -50,7 +54,7 @@ class BaseClient:
         self.close()
 
     def __repr__(self) -> str:
-        return f"{type(self).__name__}({','.join(self._session.shared.settings.endpoints)!r})"
+        return f"{type(self).__name__}({','.join(self._endpoints)!r})"
 
 
 def _blocking(call: Callable[Concatenate[Session, P], Steps[T]]) -> Callable[Concatenate[BaseClient, P], T]:

@@ -1,5 +1,6 @@
 """A real client whose requests go to a fake replica, as bytes."""
 
+import contextlib
 from collections.abc import Callable
 from typing import Any, NoReturn, Self, cast
 
@@ -15,6 +16,10 @@ from .store import unsupported
 class FakeClient(Client):
     def __init__(self, replica: Replica) -> None:
         self._session = Session(cast(Any, _Wire(replica)), timeout=60)
+
+    @property
+    def _endpoints(self) -> tuple[str, ...]:
+        return ()
 
     def __repr__(self) -> str:
         return "<client of a fake cluster>"
@@ -42,6 +47,9 @@ class _Wire:
     def link(self, deadline: float) -> Steps[Self]:
         yield from ()
         return self
+
+    def waiting_for(self, link: Self, wait: float = 0) -> contextlib.nullcontext[None]:
+        return contextlib.nullcontext()
 
     def close(self) -> None:
         pass

@@ -11,7 +11,6 @@ from .._plain import convert
 from .._tasks import events, limits
 from .._tasks.app import App
 from .._tasks.task import Task
-from ..client import Client
 from ..values import ItemOptions, NewItem
 
 Rows = list[dict[str, Any]]
@@ -20,7 +19,7 @@ Rows = list[dict[str, Any]]
 @contextlib.contextmanager
 def of_jobs(app: App, task: Task[Any], items: list[NewItem]) -> Iterator[Rows]:
     """`app` is the one through which the relay sends."""
-    if task._app.client is not app.client and _endpoints(task._app.client) != _endpoints(app.client):
+    if task._app.client is not app.client and set(task._app.client._endpoints) != set(app.client._endpoints):
         raise ValueError(f"cannot send {task.name}: its app has other endpoints than the app of the outbox")
     with task._sending(items) as (_, whole):
         try:
@@ -42,10 +41,6 @@ def of_event(
         except ValueError as error:
             raise ValueError(f"cannot publish to {topic!r}: {error}") from None
         yield [row | {"event_group": _digest(item.group) if item.group else None}]
-
-
-def _endpoints(client: Client) -> set[str]:
-    return set(client._session.shared.settings.endpoints)
 
 
 def _row(target: str, item: NewItem, request_id: str | None, at: int) -> dict[str, Any]:

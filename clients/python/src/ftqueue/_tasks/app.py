@@ -204,6 +204,7 @@ class App:
         self, topic: str, arguments: Mapping[str, Any] | None, request_id: str | None, options: ItemOptions
     ) -> contextlib.AbstractContextManager[list[NewItem]]:
         send = Send(task="", queue="", topic=topic, items=[new_event(topic, arguments, options)])
+        send.endpoints = self.client._endpoints
         return around_send(self._hooks, send, request_id)
 
     def _worker(self, options: WorkOptions) -> Worker:

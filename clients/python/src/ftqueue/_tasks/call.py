@@ -27,7 +27,8 @@ class Call:
     def __init__(self, task: Task[Any], job: Job, limit: TimeLimit | None, may_begin: Callable[[], bool]) -> None:
         self.task, self.job, self.limit, self._may_begin = task, job, limit, may_begin
         self.offshoots = Offshoots()
-        job._hooked = functools.partial(follow_up_event, task._app._hooks)
+        job.endpoints = task._app.client._endpoints
+        job._hooked = functools.partial(follow_up_event, task._app._hooks, job.endpoints)
 
     async def run(self, threads: Threads) -> BaseException | None:
         """Returns what the job raised. Cancel this call to stop the job."""

@@ -28,6 +28,7 @@ class Send:
             replicas before 0.4.0 refuse. All are left out of a send with a `request_id`, because its repeat must be
             the same request.
         ids: After a send that succeeded, the items' ids; None for a skipped item. Empty for a follow-up or an event.
+        endpoints: `HOST:PORT` of the replicas, as the app lists them.
     """
 
     task: str
@@ -37,6 +38,7 @@ class Send:
     follow_up: bool = False
     headers: dict[str, str] = dataclasses.field(default_factory=dict)
     ids: Sequence[int | None] = ()
+    endpoints: Sequence[str] = ()
 
 
 class Hook:
@@ -93,8 +95,9 @@ def around_send(of_app: Sequence[Hook], send: Send, request_id: str | None = Non
         yield [_with_headers(item, added) for item in send.items]
 
 
-def follow_up_event(of_app: Sequence[Hook], topic: str, item: NewItem) -> NewItem:
-    with around_send(of_app, Send(task="", queue="", topic=topic, items=[item], follow_up=True)) as [whole]:
+def follow_up_event(of_app: Sequence[Hook], endpoints: Sequence[str], topic: str, item: NewItem) -> NewItem:
+    send = Send(task="", queue="", topic=topic, items=[item], follow_up=True, endpoints=endpoints)
+    with around_send(of_app, send) as [whole]:
         return whole
 
 

@@ -1,7 +1,7 @@
 """What a task's function gets, and what it can raise."""
 
 import logging
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from datetime import timedelta
 from typing import Any, ParamSpec, Protocol, Unpack
 
@@ -80,6 +80,7 @@ class Job:
         follow_ups: What `then` has noted, by queue.
         events: What `publish` has noted, by topic.
         cancelled: Becomes true when the worker learns that the item was cancelled, just before it stops the job.
+        endpoints: `HOST:PORT` of the replicas, as the app lists them.
     """
 
     def __init__(self, item: Item, *, task: str = "") -> None:
@@ -88,6 +89,7 @@ class Job:
         self.follow_ups: dict[str, list[NewItem]] = {}
         self.events: dict[str, list[NewItem]] = {}
         self.cancelled = False
+        self.endpoints: Sequence[str] = ()
         # Why the worker stops the job, if it does.
         self._stopped = ""
         self._has_begun = False

@@ -172,7 +172,8 @@ class Task(Generic[P]):
 
     @contextlib.contextmanager
     def _sending(self, items: list[NewItem], *, follow_up: bool = False) -> Iterator[tuple[Send, list[NewItem]]]:
-        send = Send(task=self.name, queue=self.queue, items=items, follow_up=follow_up)
+        endpoints = self._app.client._endpoints
+        send = Send(task=self.name, queue=self.queue, items=items, follow_up=follow_up, endpoints=endpoints)
         with around_send(self._app._hooks, send, self._request_id) as whole:
             yield send, whole
 
