@@ -53,9 +53,11 @@ func (e *endpoint) dial(ctx context.Context, target string) (conn net.Conn, err 
 	}
 	// Name servers shuffle their answers.
 	sort.Strings(addresses)
+	// A machine that is off neither accepts nor refuses. It must not use up connectTime.
+	dialer := net.Dialer{Timeout: probeTime}
 	for range addresses {
 		address := addresses[e.turn.Add(1)%uint32(len(addresses))]
-		conn, err = new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(address, port))
+		conn, err = dialer.DialContext(ctx, "tcp", net.JoinHostPort(address, port))
 		if err == nil || ctx.Err() != nil {
 			break
 		}

@@ -1,10 +1,16 @@
-"""TCP proxies between a program and the replicas. They show which replica it calls, and can lose the answers."""
+"""TCP proxies between a program and the replicas. They show which replica it calls, and can lose answers or all packets."""
 
 import contextlib
+import ctypes
 import socket
+import struct
 import threading
 import time
 import weakref
+
+_SO_ATTACH_FILTER = 26
+# A socket filter of one instruction, `ret #0`. Unlike a firewall, it needs no root.
+_DROP_ALL = ctypes.create_string_buffer(struct.pack("HBBI", 6, 0, 0, 0))
 
 
 class Proxy:
@@ -16,7 +22,8 @@ class Proxy:
         self.requests_at = []
         self.loses_answers = False
         self._is_cut = False
-        self._callers = weakref.WeakSet()
+        self._is_silent = False
+        self._callers, self._to_replica = weakref.WeakSet(), weakref.WeakSet()
         threading.Thread(target=self._accept, daemon=True).start()
 
     def close(self):
@@ -35,6 +42,18 @@ class Proxy:
         finally:
             self._is_cut = False
 
+    def silence(self):
+        """From now on the kernel drops all packets to this proxy, as if its machine had lost power."""
+        self.loses_answers = self._is_silent = True
+        for each in [self._listener, *self._callers]:
+            # A caller may have gone.
+            with contextlib.suppress(OSError):
+                each.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, struct.pack("HP", 1, ctypes.addressof(_DROP_ALL)))
+        # Otherwise the receives that wait there would go on taking jobs.
+        for each in list(self._to_replica):
+            with contextlib.suppress(OSError):
+                each.shutdown(socket.SHUT_RDWR)
+
     def _accept(self):
         with contextlib.suppress(OSError):
             while True:
@@ -46,6 +65,7 @@ class Proxy:
             caller.close()
             return
         with caller, contextlib.suppress(OSError), socket.create_connection(self._replica) as replica:
+            self._to_replica.add(replica)
             answers = threading.Thread(target=self._copy, args=(replica, caller, False), daemon=True)
             answers.start()
             self._copy(caller, replica, True)
@@ -60,7 +80,8 @@ class Proxy:
                 if requests or not self.loses_answers:
                     target.sendall(data)
         with contextlib.suppress(OSError):
-            target.shutdown(socket.SHUT_RDWR)
+            if not self._is_silent:
+                target.shutdown(socket.SHUT_RDWR)
 
 
 class Proxies(list):

@@ -23,10 +23,14 @@ PAUSE = 7
 PROGRAMS = Path(__file__).parent / "programs"
 
 
-def command(language, role, endpoints):
+def command(language, role, endpoints, queue=QUEUE):
+    if language == "shell":
+        job = ["sh", "-c", 'read -r name _; echo "finished $name"']
+        verb, *rest = ["work", "--", *job] if role == "worker" else ["send", "--lines"]
+        return [os.environ["FTQUEUE_BINARY"], verb, queue, "--endpoints", endpoints, "--timeout", "20s", *rest]
     if language == "go":
-        return [f"{os.environ['GO_PROGRAMS']}/{role}", QUEUE, endpoints]
-    return [sys.executable, PROGRAMS / f"with_{language}.py", role, QUEUE, endpoints, str(LEASE)]
+        return [f"{os.environ['GO_PROGRAMS']}/{role}", queue, endpoints]
+    return [sys.executable, PROGRAMS / f"with_{language}.py", role, queue, endpoints, str(LEASE)]
 
 
 @pytest.mark.parametrize("language", ["python", "celery", "go"])

@@ -1,9 +1,11 @@
 """Which replica a client calls. All its calls share one link, until a try on that link fails."""
 
+import contextlib
 import copy
 import threading
 import time
 import weakref
+from collections.abc import Iterator
 from concurrent.futures import Future
 
 from ..errors import Error
@@ -14,6 +16,8 @@ from .steps import Steps, Wait
 
 # Seconds between two refreshes of the cluster's endpoints.
 _LEARN_EVERY = 10
+# Seconds after which a response is late.
+_LATE = 0.25
 
 
 class Replicas:
@@ -51,16 +55,30 @@ class Replicas:
         # Several calls can wait for one search, and each sets the outcome of its own error.
         return copy.copy(result) if isinstance(result, Error) else result
 
-    def leave(self, link: Link, why: Error) -> None:
+    def leave(self, link: Link, why: Error | None = None) -> None:
         """The next try goes to another replica. Calls that still wait on `link` go on."""
         with self._lock:
             if self._link is not link:
                 return
             self._link = None
             self._endpoints.sort(key=lambda endpoint: endpoint == link.endpoint)
-            if why.reason == "REMOVED":
+            if why and why.reason == "REMOVED":
                 # It may be the last replica that this client knows, and it answers for a few more seconds.
                 self._start_learning(link)
+
+    @contextlib.contextmanager
+    def waiting_for(self, link: Link, wait: float = 0) -> Iterator[None]:
+        """Leaves the link if the caller gives up on a late response, as by an alarm or `asyncio.timeout`.
+
+        A caller with less patience than `failover_after` would otherwise call a silent replica again and again.
+        """
+        late = time.monotonic() + wait + _LATE
+        try:
+            yield
+        except GeneratorExit:
+            if time.monotonic() >= late:
+                self.leave(link)
+            raise
 
     def close(self) -> None:
         with self._lock:

@@ -111,7 +111,8 @@ class Session:
             link = result = yield from replicas.link(min(deadline, time.monotonic() + self.timeout))
             if not isinstance(link, Error) and ignorable:
                 left = deadline - time.monotonic()
-                result = (yield from older.check(link, ignorable, min(_share(left, replicas), left))) or link
+                with replicas.waiting_for(link):
+                    result = (yield from older.check(link, ignorable, min(_share(left, replicas), left))) or link
             if not isinstance(link, Error) and not isinstance(result, Error):
                 now = time.monotonic()
                 # After a failure a Receive does not wait for items, because only the client's timeout is left.
@@ -120,7 +121,8 @@ class Session:
                     request.wait.FromNanoseconds(int(rest * 1e9))
                 share = _share(deadline - now - rest, replicas)
                 try_timeout = min(rest + share, deadline - now) if repeatable else deadline - now
-                result = yield Try(link, path, request.SerializeToString(), try_timeout)
+                with replicas.waiting_for(link, rest):
+                    result = yield Try(link, path, request.SerializeToString(), try_timeout)
                 if isinstance(result, bytes):
                     answer = answer_class.FromString(result)
                     if not (lacking := lacks(answer)):

@@ -7,7 +7,6 @@ import logging
 import random
 import re
 import selectors
-import socket
 import time
 from collections.abc import Callable
 from typing import Any, NamedTuple
@@ -25,6 +24,7 @@ from ._callers import variables_of
 from ._declarations import Accepted, Declaration
 from ._leases import Cancelled
 from ._options import QUEUE_ORDERS, Options
+from ._probe import check_listening
 from ._routing import SentTask, route
 from ._warnings import warn
 
@@ -420,16 +420,8 @@ class Transport(virtual.Transport):
         """Only checks that some replica listens, which needs no gRPC. The first call makes the real connection."""
         if _celery.is_worker_connecting():
             Agent.of(self.options, self.options.key).serves_worker = True
-        failures = []
-        for endpoint in self.options.client.endpoints:
-            host, _, port = endpoint.rpartition(":")
-            try:
-                socket.create_connection((host.strip("[]"), int(port)), self.options.client.failover_after).close()
-            except OSError as error:
-                failures.append(f"{endpoint}: {error}")
-            else:
-                return super().establish_connection()
-        raise Unreachable(f"no replica listens: {'; '.join(failures)}")
+        check_listening(self.options.client.endpoints, self.options.client.failover_after)
+        return super().establish_connection()
 
     def register_with_event_loop(self, connection: object, loop: Any) -> None:
         self.hub = loop
