@@ -1,7 +1,19 @@
 //! Text as a terminal shows it.
 
+use std::io::{self, IsTerminal as _};
+
+use comfy_table::{ContentArrangement, Table};
+
 /// The width that every terminal has.
 pub(crate) const WIDTH: u16 = 80;
+
+/// Wraps a table's cells to that width, but only on a terminal: in a pipe, `grep` and `awk` need each name in one piece.
+pub(crate) fn fit(table: &mut Table) {
+    table.set_content_arrangement(ContentArrangement::Dynamic);
+    if io::stdout().is_terminal() {
+        table.set_width(WIDTH);
+    }
+}
 
 /// A paragraph in lines of that width. Words that are longer have a line of their own. It can contain text from a replica,
 /// so control characters are removed.

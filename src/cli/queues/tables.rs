@@ -5,7 +5,7 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::time::Duration;
 
 use clap::Args;
-use comfy_table::{CellAlignment, ColumnConstraint, ContentArrangement, Table, presets};
+use comfy_table::{CellAlignment, ColumnConstraint, Table, presets};
 use serde::Serialize;
 use tokio::time::sleep;
 
@@ -14,12 +14,11 @@ use super::motion::{self, Motion};
 use super::{Caller, named, print, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
+use crate::cli::output::screen::fit;
 use crate::cli::stop::signals::Signals;
 use crate::client::Queue;
 use crate::net::proto::ListQueueStatusesRequest;
 
-/// The width of a table, whatever the terminal's: a line can be pasted anywhere.
-const WIDTH: u16 = 80;
 /// How many queues a table has at most.
 const MOST: u32 = 1_000;
 /// How often `--watch` looks.
@@ -112,7 +111,7 @@ async fn show_queues(caller: &Caller, arguments: &QueuesArguments) -> io::Result
         }
         let clear = if arguments.watch && io::stdout().is_terminal() { CLEAR } else { "" };
         let queues: Vec<_> = page.entries.into_iter().map(Queue::from).collect();
-        writeln!(io::stdout(), "{clear}{}", queues_table(&queues, &motions))?;
+        writeln!(io::stdout(), "{clear}{}", queues_table(&queues, &motions).trim_fmt())?;
         if next.is_some() {
             tell(&format!("these are the first {MOST}: name a PREFIX, or use --json for all"));
         }
@@ -120,7 +119,7 @@ async fn show_queues(caller: &Caller, arguments: &QueuesArguments) -> io::Result
     }
 }
 
-fn queues_table(queues: &[Queue], motions: &BTreeMap<String, Motion>) -> String {
+fn queues_table(queues: &[Queue], motions: &BTreeMap<String, Motion>) -> Table {
     let header = ["name", "ready", "leased", "delayed", "dead", "age", "in/s", "out/s", "note"];
     let mut table = table(&header, 1..8);
     // If the width does not suffice, names and notes are wrapped, never numbers.
@@ -136,14 +135,14 @@ fn queues_table(queues: &[Queue], motions: &BTreeMap<String, Motion>) -> String 
         }
         table.add_row([named(&queue.name)].into_iter().chain(counts).chain(motion));
     }
-    table.trim_fmt()
+    table
 }
 
 /// An empty table; these columns have numbers.
 pub(super) fn table(header: &[&str], numbers: std::ops::Range<usize>) -> Table {
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
-    table.set_content_arrangement(ContentArrangement::Dynamic).set_width(WIDTH);
+    fit(&mut table);
     table.set_header(header);
     for column in numbers {
         if let Some(column) = table.column_mut(column) {
@@ -156,6 +155,7 @@ pub(super) fn table(header: &[&str], numbers: std::ops::Range<usize>) -> Table {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::output::screen::WIDTH;
 
     #[test]
     fn a_table_has_80_columns_at_most_whatever_the_names() {
@@ -171,11 +171,13 @@ mod tests {
             dead: items,
         };
         let long = "n".repeat(100);
-        let shown = queues_table(&[queue(&long, 100_000_000)], &BTreeMap::new());
+        let shown = queues_table(&[queue(&long, 100_000_000)], &BTreeMap::new())
+            .set_width(WIDTH)
+            .trim_fmt();
         assert!(shown.lines().all(|line| line.chars().count() <= usize::from(WIDTH)), "{shown}");
         assert_eq!(shown.matches('n').count(), 100 + 3, "{shown}");
         assert_eq!(shown.matches("100000000").count(), 4, "{shown}");
-        let shown = queues_table(&[queue("\x1b[2J\n日本", 0)], &BTreeMap::new());
+        let shown = queues_table(&[queue("\x1b[2J\n日本", 0)], &BTreeMap::new()).trim_fmt();
         assert!(shown.contains("\\u{1b}[2J\\n日本") && !shown.contains('\x1b'), "{shown}");
     }
 }

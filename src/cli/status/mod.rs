@@ -94,6 +94,7 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
         }
         paragraphs.iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
         let table = if arguments.verbose { table::wide(&answers) } else { table::narrow(&answers) };
+        let table = table.trim_fmt();
         writeln!(out, "{table}")?;
         let mut remarks = table::remarks(&answers, arguments.verbose);
         remarks.extend(space::remarks(&answers, arguments.verbose));

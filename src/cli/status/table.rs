@@ -1,20 +1,20 @@
 //! The replicas one by one: a row for each, and why one does not serve.
 
-use comfy_table::{ContentArrangement, Table, presets};
+use comfy_table::{Table, presets};
 
-use crate::cli::output::screen::WIDTH;
+use crate::cli::output::screen::fit;
 use crate::net::proto::StatusResponse;
 use crate::server::monitor::diagnosis::{Answer, disk_percent, latest, memory_percent, time, told};
 
 /// What an operator needs first, in a width that every terminal has.
-pub(super) fn narrow(answers: &[Answer]) -> String {
+pub(super) fn narrow(answers: &[Answer]) -> Table {
     let furthest = told(answers).map(|status| status.sequence).max().unwrap_or(0);
     let mut header = vec!["replica", "address", "serves since", "behind"];
     if told(answers).any(|status| status.usage.is_some()) {
         header.extend(["memory full", "disk full"]);
     }
     let mut table = table(&header);
-    table.set_content_arrangement(ContentArrangement::Dynamic).set_width(WIDTH);
+    fit(&mut table);
     for (place, (endpoint, answer)) in answers.iter().enumerate() {
         let (serves, behind) = match answer {
             Ok(status) => {
@@ -35,11 +35,11 @@ pub(super) fn narrow(answers: &[Answer]) -> String {
         }
         table.add_row(row);
     }
-    table.trim_fmt()
+    table
 }
 
 /// All that is told of each replica.
-pub(super) fn wide(answers: &[Answer]) -> String {
+pub(super) fn wide(answers: &[Answer]) -> Table {
     let mut table = table(&[
         "replica",
         "endpoint",
@@ -74,7 +74,7 @@ pub(super) fn wide(answers: &[Answer]) -> String {
             Err(_) => vec![id, endpoint, "?".to_owned(), "no answer".to_owned()],
         });
     }
-    table.trim_fmt()
+    table
 }
 
 /// An empty table in the style of `status`.

@@ -14,7 +14,7 @@ fn the_table_fits_every_terminal() {
             status.usage = Some(Usage { disk_is_short: true, ..Usage::default() });
         }
     }
-    let text = table::narrow(&answers);
+    let text = table::narrow(&answers).set_width(80).trim_fmt();
     assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
     assert!(
         text.contains("2 h ago") && text.contains("no, for 2 h") && text.contains("no answer"),
@@ -25,10 +25,10 @@ fn the_table_fits_every_terminal() {
 #[test]
 fn only_replicas_that_say_how_full_they_are_have_percentages() {
     let mut answers = cluster("ok ok ok");
-    assert!(!table::narrow(&answers).contains("full"));
+    assert!(!table::narrow(&answers).trim_fmt().contains("full"));
     let usage = Usage { items_memory_bytes: 1, items_memory_limit_bytes: 4, ..Usage::default() };
     answers[1].1.as_mut().unwrap().usage = Some(usage);
-    let text = table::narrow(&answers);
+    let text = table::narrow(&answers).trim_fmt();
     let last_words = |line: &str| line.split_whitespace().skip(5).collect::<Vec<_>>().join(" ");
     let ends: Vec<_> = text.lines().map(last_words).collect();
     assert_eq!(ends, ["memory full disk full", "0", "0 25% ?", "0"], "{text}");

@@ -8,6 +8,7 @@ mod manual;
 mod memory;
 mod progress;
 mod signals;
+mod tables;
 
 use crate::support::dev_cluster::DevCluster;
 use crate::support::process::{PROGRAM, children, ftqueue, outcome, runs, signal, under};

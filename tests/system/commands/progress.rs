@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 use super::{DevCluster, PROGRAM, outcome, run};
 
 /// What a terminal shows of a command that succeeds.
-fn on_a_terminal(words: &str) -> String {
+pub(super) fn on_a_terminal(words: &str) -> String {
     let mut script = Command::new("script");
     script.args(["--quiet", "--return", "--command", &format!("{PROGRAM} {words}"), "/dev/null"]);
     script.env("TERM", "xterm").env_remove("NO_COLOR").stdin(Stdio::null());
