@@ -25,10 +25,19 @@ impl File {
         fs::File::open(path)
             .and_then(|open| open.take(MAX_BYTES + 1).read_to_end(&mut file.bytes))
             .map_err(|error| format!("{} cannot be read: {error}", path.display()))?;
-        if file.bytes.len() as u64 > MAX_BYTES {
-            return Err(file.error(&format!("it has more than {} MiB", MAX_BYTES >> 20)));
-        }
+        file.check_size().map_err(|why| file.error(&why))?;
         Ok(file)
+    }
+
+    /// Checks that a file with these bytes can be read.
+    ///
+    /// # Errors
+    /// Says that it has more than 4 MiB.
+    pub(crate) fn check_size(&self) -> Result<(), String> {
+        if self.bytes.len() as u64 > MAX_BYTES {
+            return Err(format!("it has more than {} MiB", MAX_BYTES >> 20));
+        }
+        Ok(())
     }
 
     /// Finds a token or key that was given instead of its file, before an error shows it as a path.

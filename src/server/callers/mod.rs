@@ -18,6 +18,6 @@ pub(crate) use access_key::{AccessKey, SqsKey};
 pub(crate) use caller::{Caller, check_name};
 pub(crate) use file::parse;
 pub(crate) use needs::{Decision, needs};
-pub(crate) use rights::{Missing, Right};
+pub(crate) use rights::{Missing, Right, check_pattern};
 pub(crate) use roster::Roster;
 pub(crate) use token::{TokenHash, is_whole_token, new_token};

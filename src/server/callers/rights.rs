@@ -71,6 +71,14 @@ impl Missing {
     }
 }
 
+/// Checks that a right can be granted on this name or prefix.
+///
+/// # Errors
+/// Says why not.
+pub(crate) fn check_pattern(pattern: &str) -> Result<(), String> {
+    Grant::default().add(pattern)
+}
+
 /// The queues or topics on which a caller has one right.
 #[derive(Default, Debug)]
 pub(super) struct Grant {

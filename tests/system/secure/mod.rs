@@ -12,6 +12,7 @@ mod line;
 #[cfg(linux_calls)]
 mod mounts;
 mod moves;
+mod new_callers;
 mod pki;
 mod recipes;
 mod rights;
