@@ -175,8 +175,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot apply its certificates, callers or cluster key: the old ones stay in force"
       # A replica forgets this time when it restarts, so Prometheus has to remember it.
+      # The part from `and on ()` asks for backups on two days in a row, because a manual backup promises no next one.
       - alert: FTQueueBackupOld
-        expr: time() - max(max_over_time(ftqueue_last_backup_timestamp_seconds[30d])) > 26 * 3600
+        expr: |-
+          time() - max(max_over_time(ftqueue_last_backup_timestamp_seconds[30d])) > 26 * 3600
+          and on () (
+            count_over_time(count_values("day", floor(max_over_time(ftqueue_last_backup_timestamp_seconds[1h]) / 86400))[30d:1h])
+            and
+            count_over_time(count_values("day", floor(max_over_time(ftqueue_last_backup_timestamp_seconds[1h]) / 86400) + 1)[30d:1h])
+          )
         labels:
           severity: warning
         annotations:

@@ -341,3 +341,12 @@ tests:
         eval_time: 51h
         exp_samples:
           - {labels: '{}', value: 1}
+
+  - name: a manual backup, another one an hour later, and a third after two days
+    interval: 1h
+    input_series:
+      - {series: 'ftqueue_last_backup_timestamp_seconds{instance="q0"}', values: _ 3600 7200+0x47 180000+0x30}
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertname="FTQueueBackupOld"}[80h])
+        eval_time: 80h
+        exp_samples: []

@@ -77,12 +77,14 @@ def check_rules(checks, release):
 def check_missing_backup(checks):
     name, daily = "FTQueueBackupMissing", {"backup": {"schedule": "@daily", "claim": "backups"}}
 
-    def found(values):
+    def found(values, name=name):
         groups = Release(values, release="shop").only("PrometheusRule")["spec"]["groups"]
-        return [(rule["expr"], rule["for"]) for group in groups for rule in group["rules"] if rule["alert"] == name]
+        return [(rule["expr"], rule.get("for")) for group in groups for rule in group["rules"] if rule["alert"] == name]
 
     expected = (f"absent_over_time(ftqueue_last_backup_timestamp_seconds{{{SCOPE}}}[5m])", "26h")
     checks.equal("with a schedule, the lack of any backup alerts", found(metrics() | daily), [expected])
     checks.equal("without a schedule it does not", found(metrics()), [])
+    old = f"time() - max(max_over_time(ftqueue_last_backup_timestamp_seconds{{{SCOPE}}}[30d])) > 26 * 3600"
+    checks.equal("with a schedule, even the first backup gets old", found(metrics() | daily, "FTQueueBackupOld"), [(old, None)])
     without = metrics(rules={"disabled": [name]})
     checks.equal("that alert can be left out, with or without a schedule", found(without | daily) + found(without), [])

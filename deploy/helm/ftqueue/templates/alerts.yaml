@@ -31,6 +31,10 @@ spec:
     {{- if not (has .alert $disabled) }}
     {{- /* A metric that had matchers now has two pairs of braces, which `replace` joins. */}}
     {{- $expr := regexReplaceAll `\b(up|ftqueue_\w+)\b` .expr (printf "${1}{%s}" $scope) | replace "}{" "," }}
+    {{- if and (eq .alert "FTQueueBackupOld") ($.Values.backup).schedule }}
+    {{- /* The rule need not infer a schedule that the chart knows of. */}}
+    {{- $expr = splitList "\n" $expr | first }}
+    {{- end }}
     {{- $rules = append $rules (merge (dict "expr" $expr "labels" (deepCopy $release)) .) }}
     {{- end }}
     {{- end }}
