@@ -34,3 +34,37 @@ def check(checks):
     checks.equal("no replica and no backup runs during a restore", (spec["replicas"], "CronJob" in release.kinds()), (0, False))
     claim = release.objects["PersistentVolumeClaim", "data-ftqueue-2"]
     checks.equal("a restore claims what the StatefulSet would", claim["spec"], spec["volumeClaimTemplates"][0]["spec"])
+    check_placement(checks)
+
+
+def check_placement(checks):
+    def expression(key, operator, *values):
+        return {"matchExpressions": [{"key": key, "operator": operator, "values": list(values)}]}
+
+    def rules(selector, avoided):
+        term, *terms = ({"topologyKey": "rack", "labelSelector": it} for it in [selector, *avoided])
+        required, preferred = (f"{it}DuringSchedulingIgnoredDuringExecution" for it in ["required", "preferred"])
+        return {
+            "topologySpreadConstraints": [term | {"maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule"}],
+            "priorityClassName": "high",
+            "affinity": {
+                "nodeAffinity": {required: {"nodeSelectorTerms": [expression("disk", "Exists")]}},
+                "podAffinity": {required: [term | {"topologyKey": "region"}]},
+                "podAntiAffinity": {required: terms, preferred: [{"weight": 5, "podAffinityTerm": it} for it in terms]},
+            },
+        }
+
+    name = "app.kubernetes.io/name"
+    own = {"matchLabels": {name: "ftqueue-restore", "app.kubernetes.io/instance": "ftqueue"}}
+    of_replicas = [{"matchLabels": {name: "ftqueue"}}, expression("tier", "In", "db", "queue"), expression("tier", "Exists")]
+    of_others = [{"matchLabels": {name: "ftqueue", "tier": "db"}}, expression("tier", "NotIn", "queue"), expression("tier", "DoesNotExist")]
+    for selector in of_replicas + of_others:
+        given = rules(selector, [selector])
+        release = Release(given | {"backup": RESTORE, "podLabels": {"tier": "queue"}})
+        pod = release.objects["Job", "ftqueue-restore-2"]["spec"]["template"]
+        expected = rules(own, [selector, own]) if selector in of_replicas else given
+        checks.equal(f"a restore obeys the rules for {selector}", {it: pod["spec"].get(it) for it in given}, expected)
+        checks.equal("the replicas' rules stay", {it: release.pod[it] for it in given}, given)
+    pod = Release({"backup": RESTORE}).objects["Job", "ftqueue-restore-2"]["spec"]["template"]
+    checks.equal("a restore has the default spread", [it["labelSelector"] for it in pod["spec"]["topologySpreadConstraints"]], [own] * 2)
+    checks.true("those rules select its pods", own["matchLabels"].items() <= pod["metadata"]["labels"].items(), pod["metadata"])

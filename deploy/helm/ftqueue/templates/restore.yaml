@@ -15,7 +15,6 @@
 {{- fail "a restored cluster is a new one: set join=false" -}}
 {{- end -}}
 {{- $name := include "ftqueue.name" . -}}
-{{- $selector := dict "app.kubernetes.io/name" "ftqueue-restore" "app.kubernetes.io/instance" .Release.Name -}}
 {{- range $id := until (int .Values.replicas) }}
 ---
 apiVersion: v1
@@ -36,12 +35,7 @@ spec:
   backoffLimit: 0
   template:
     {{- include "ftqueue.jobPod" (dict "root" $ "name" "ftqueue-restore") | nindent 4 }}
-      # A new volume can be bound to the node or zone of its first pod.
-      topologySpreadConstraints: {{- include "ftqueue.spread" (dict "root" $ "selector" $selector) | trim | nindent 8 }}
-      {{- with ($.Values.affinity).nodeAffinity }}
-      affinity:
-        nodeAffinity: {{- toYaml . | nindent 10 }}
-      {{- end }}
+      {{- include "ftqueue.restorePlacement" $ | nindent 6 }}
       containers:
         - name: restore
           image: {{ include "ftqueue.image" $ }}
