@@ -21,5 +21,5 @@ mkdir -p "$share"/{bash-completion/completions,zsh/site-functions,fish/vendor_co
 # The pages keep their folders, so that the links between them work.
 doc=$share/doc/ftqueue
 install -D -m 0644 -t "$doc" "$root"/{LICENSE-MIT,LICENSE-APACHE,README.md,CHANGELOG.md}
-install -D -m 0644 -t "$doc/deploy" "$root"/deploy/{alerts.yml,grafana.json}
+install -D -m 0644 -t "$doc/deploy" "$root"/deploy/{alerts.yml,grafana.json,systemd/needrestart.conf}
 cp --recursive --no-preserve=mode "$root/docs" "$root/proto" "$doc"

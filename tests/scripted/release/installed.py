@@ -15,6 +15,18 @@ COMPLETE = """
     $(complete -p ftqueue | sed -E 's/.*-F ([^ ]+).*/\\1/') ftqueue clu ftqueue
     echo "${{COMPREPLY[@]}}"
 """
+# Reads the settings as needrestart does, and prints the units that it would restart.
+NEEDRESTART = """perl -e '
+    use strict;
+    our %nrconf = (override_rc => {qr(^dbus) => 0});
+    for (glob "/etc/needrestart/conf.d/*.conf") { eval `cat $_`; die $@ if $@ }
+    my %rules = %{$nrconf{override_rc}};
+    for my $unit (@ARGV) { print "$unit " unless grep { $unit =~ $_ && !$rules{$_} } keys %rules }
+' ftqueue.service ftqueue-worker@mail.service dbus.service cron.service"""
+RELOAD = """
+    trap 'echo reloaded' HUP
+    eval "$(sed -n "s/[$]{{MAINPID}}/$$/; s/^ExecReload=//p" {prefix}/lib/systemd/system/ftqueue.service)"
+"""
 
 
 def has_its_files(checks, machine, what, prefix):
@@ -32,6 +44,8 @@ def has_its_files(checks, machine, what, prefix):
     for unit in ["ftqueue.service", "ftqueue-worker@mail.service"]:
         said = str(objections(*machine.command(f"systemd-analyze verify {unit} 2>&1 | grep ftqueue || true")))
         checks.equal(f"{what}: systemd accepts {unit}", said, "0")
+    checks.equal(f"{what}: a reload sends SIGHUP", machine.run(RELOAD.format(prefix=prefix)), "reloaded\n")
+    checks.equal(f"{what}: needrestart leaves the units alone", machine.run(NEEDRESTART), "cron.service ")
     checks.equal(f"{what}: nothing is started", machine.asked_of_systemd(), [])
     checks.equal(f"{what}: nothing is enabled", machine.run("find /etc/systemd -name 'ftqueue*'"), "")
 

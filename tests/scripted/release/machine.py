@@ -37,6 +37,8 @@ class Machine:
         (root / "systemctl.log").touch()
         # Images for containers often leave out manual pages. Rebuilding their index would take long.
         self.run("rm -f /etc/dpkg/dpkg.cfg.d/*excludes /etc/dpkg/dpkg.cfg.d/docker /var/lib/man-db/auto-update")
+        # A minimal system has no procps.
+        self.run("rm -f /bin/kill /usr/bin/kill")
         self.run(f"echo 'DPkg::Path \"{PATH}\";' >/etc/apt/apt.conf.d/99-stand-ins")
 
     def command(self, script):
