@@ -1,19 +1,19 @@
-# One static binary and nothing else: no shell, no libc, no package to keep up to date.
+# One static binary and its licence notices: no shell, no shared library, no package to keep up to date.
 #
-# deploy/build-image.sh builds this from a context that holds the binary `ftqueue` and an empty folder `data`.
+# deploy/build-image.sh builds this from a context that holds the binary `ftqueue`, `NOTICES` and an empty folder `data`.
 # It pulls no base image, so it works without a registry. To build the binary in a container too, put this
 # stage in front,
 #
 #   FROM rust:bookworm AS build
 #   WORKDIR /src
 #   COPY . .
-#   RUN cp "$(deploy/build-binary.sh)" / && mkdir /data
+#   RUN cp "$(deploy/build-binary.sh)" / && mkdir /data && python3 deploy/release/notices.py /ftqueue > /NOTICES
 #
 # add --from=build and a slash before each source to the two COPY lines below, and build with the project's
 # folder as the context: docker build --file deploy/Dockerfile .
 FROM scratch
 
-COPY ftqueue /ftqueue
+COPY ftqueue NOTICES /
 # A new named volume gets its owner from here; there is no shell to change it later.
 COPY --chown=65532:65532 data /data
 

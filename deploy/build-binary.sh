@@ -19,7 +19,10 @@ fi
 
 # The C compiler does the linking, so it can compile this file too. Cargo does not notice if only that file changes.
 link=()
-if [[ $target == *-gnu* ]]; then link=(-C "link-args=-fPIC deploy/resolver.c"); fi
+if [[ $target == *-gnu* ]]; then
+    package=$(dpkg-query --show --showformat '${Version}\n' libc6-dev 2>/dev/null | sed -n 1p) || true
+    link=(-C "link-args=-fPIC -DGLIBC_PACKAGE=\"$package\" deploy/resolver.c")
+fi
 
 # With --target, RUSTFLAGS do not reach build scripts and proc macros, which cannot be static, and the output stays
 # apart from that of an ordinary build.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the static binary and an image that holds nothing else.
+# Builds the static binary and an image that holds only it and its licence notices.
 #
 #   deploy/build-image.sh [TAG]                          the tag is `ftqueue` unless given
 #   FTQUEUE_BINARY=FILE deploy/build-image.sh [TAG]      packs an existing static binary, of any architecture
@@ -26,4 +26,5 @@ mkdir "$context/data"
 cp "$binary" "$context/ftqueue"
 # The binary may come from anywhere, with any mode; the user in the image is not its owner.
 chmod 0755 "$context/ftqueue"
+write_notices "$context/NOTICES"
 docker build --quiet ${platform:+--platform "$platform"} --tag "$tag" --file "$root/deploy/Dockerfile" "$context"

@@ -4,7 +4,7 @@
 #   deploy/release.sh [FOLDER]                        the folder is target/dist unless given
 #   FTQUEUE_BINARY=FILE deploy/release.sh [FOLDER]    compiles nothing, and packs this static program
 #
-# Needs Docker, Helm, dpkg-deb and Python 3.11 or later. An earlier release in the folder is replaced.
+# Needs Debian or Ubuntu, Git, Rust, Docker, Helm and Python 3.11 or later. An earlier release in the folder is replaced.
 set -euo pipefail
 umask 022
 
@@ -17,8 +17,8 @@ fail() {
 }
 
 check_tools() {
-    local tool missing=() tools=(docker helm dpkg-deb python3 tar gzip sha256sum)
-    [ -n "${FTQUEUE_BINARY:-}" ] || tools+=(cargo rustc cc)
+    local tool missing=() tools=(docker helm dpkg-deb python3 tar gzip sha256sum apt-get git cargo rustc)
+    [ -n "${FTQUEUE_BINARY:-}" ] || tools+=(cc)
     for tool in "${tools[@]}"; do
         command -v "$tool" >/dev/null || missing+=("$tool")
     done
@@ -47,6 +47,10 @@ check_program() {
     [ "$(cut -d ' ' -f 2 <<<"$shown")" = "$version" ] || fail "$binary is $shown, but the sources are $version"
 }
 
+pack_folder() {
+    tar --create --gzip --sort=name --owner=0 --group=0 --numeric-owner --directory "$scratch" --file "$packed/$1.tar.gz" "$1"
+}
+
 pack_image() {
     local tag=ftqueue:$version known
     known=$(docker image ls --quiet "$tag")
@@ -59,6 +63,7 @@ pack_image() {
 check_tools
 version=$(python3 "$root/deploy/release/version.py")
 check_folder
+git -C "$root" ls-files --error-unmatch Cargo.toml >/dev/null || fail "a release needs a Git checkout, to tell which files are sources"
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 packed=$scratch/packed
@@ -76,10 +81,16 @@ source "$root/deploy/static-binary.sh"
 export FTQUEUE_BINARY=$scratch/ftqueue
 install -m 0755 "$binary" "$FTQUEUE_BINARY"
 check_program
+export FTQ_NOTICES=$scratch/NOTICES
+python3 "$root/deploy/release/notices.py" "$FTQUEUE_BINARY" >"$FTQ_NOTICES"
+
+name=ftqueue-sources-$version-$architecture
+"$root/deploy/release/sources.sh" "$FTQUEUE_BINARY" "$scratch/$name"
+pack_folder "$name"
 
 name=ftqueue-$version-linux-$architecture
-"$root/deploy/release/lay-out.sh" "$FTQUEUE_BINARY" "$scratch/$name"
-tar --create --gzip --sort=name --owner=0 --group=0 --numeric-owner --directory "$scratch" --file "$packed/$name.tar.gz" "$name"
+"$root/deploy/release/lay-out.sh" "$FTQUEUE_BINARY" "$FTQ_NOTICES" "$scratch/$name"
+pack_folder "$name"
 "$root/deploy/debian/build.sh" "$scratch/$name" "$version" "$architecture" "$packed"
 "$scratch/venv/bin/pip" wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$packed" "$root/clients/python/binary"
 pack_image

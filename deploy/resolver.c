@@ -8,3 +8,8 @@
 __attribute__((constructor)) static void use_built_in_sources(void) {
     __nss_configure_lookup("hosts", "files dns");
 }
+
+// Names the glibc in the program, so that a release brings the sources of that very version.
+#ifdef GLIBC_PACKAGE
+__asm__(".ident \"libc6-dev " GLIBC_PACKAGE "\"");
+#endif

@@ -27,6 +27,17 @@ is_dynamic() {
     return 1
 }
 
+# write_notices FILE: the program's licence notices, from FTQ_NOTICES if a release has made them.
+# An image or a wheel for one's own use needs none, so it can be packed on a machine that cannot make them.
+write_notices() {
+    if [ -n "${FTQ_NOTICES:-}" ]; then
+        cp "$FTQ_NOTICES" "$1"
+    elif ! python3 "$(dirname "${BASH_SOURCE[0]}")/release/notices.py" "$binary" >"$1"; then
+        echo "warning: this build lacks its licence notices, so do not pass it on: see docs/licences.md" | tee "$1" >&2
+    fi
+    chmod 0644 "$1"
+}
+
 binary=${FTQUEUE_BINARY:-}
 [ -n "$binary" ] || binary=$("$(dirname "${BASH_SOURCE[0]}")/build-binary.sh")
 [ -r "$binary" ] || refuse "cannot be read"

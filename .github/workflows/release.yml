@@ -39,6 +39,8 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - name: Install a glibc whose sources apt still has
+        run: sudo apt-get update && sudo apt-get install --yes libc6-dev
       - name: Build
         run: deploy/release.sh target/dist
       - name: Test

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Lays out the program and its files in a new folder, as they belong below /usr/local.
 #
-#   deploy/release/lay-out.sh BINARY FOLDER
+#   deploy/release/lay-out.sh BINARY NOTICES FOLDER
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-binary=$1 folder=$2
+binary=$1 notices=$2 folder=$3
 share=$folder/share
 
 install -D -m 0755 "$binary" "$folder/bin/ftqueue"
@@ -21,5 +21,6 @@ mkdir -p "$share"/{bash-completion/completions,zsh/site-functions,fish/vendor_co
 # The pages keep their folders, so that the links between them work.
 doc=$share/doc/ftqueue
 install -D -m 0644 -t "$doc" "$root"/{LICENSE-MIT,LICENSE-APACHE,README.md,CHANGELOG.md}
+install -m 0644 "$notices" "$doc/NOTICES"
 install -D -m 0644 -t "$doc/deploy" "$root"/deploy/{alerts.yml,grafana.json,systemd/needrestart.conf}
 cp --recursive --no-preserve=mode "$root/docs" "$root/proto" "$doc"

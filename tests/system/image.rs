@@ -71,6 +71,7 @@ fn an_image_is_made_of_static_binaries_only() {
     let folder = tempfile::tempdir().unwrap();
     let docker = "if [ \"$1\" = version ]; then echo amd64; else echo \"$@\"; fi";
     stand_in(folder.path(), "docker", docker);
+    stand_in(folder.path(), "python3", "echo notices");
     let binary = folder.path().join("binary");
     let build = |content: &[u8]| {
         fs::write(&binary, content).unwrap();
@@ -86,6 +87,10 @@ fn an_image_is_made_of_static_binaries_only() {
     assert_eq!(code, 0, "{err}");
     assert!(out.contains("--platform linux/arm64"), "{out}");
     assert!(err.contains("the image is for linux/arm64"), "{err}");
+
+    stand_in(folder.path(), "python3", "exit 1");
+    let (code, _, err) = build(&program(64, X86_64, &[LOAD]));
+    assert!(code == 0 && err.contains("lacks its licence notices"), "{err}");
 
     for (bad, why) in [
         (program(64, X86_64, &[LOAD, INTERPRETER]), "is not a static binary"),

@@ -24,3 +24,5 @@ def job(checks, release):
         finish_job(checks, "image", "/ftqueue", lambda *arguments: [*program, *arguments])
         run("docker", "cp", f"{container}:/ftqueue", "from-image")
         checks.true("the image has the tarball's program", filecmp.cmp("from-image", "tarball/bin/ftqueue", shallow=False))
+        run("docker", "cp", f"{container}:/NOTICES", "image-notices")
+        checks.true("the image has the notices", filecmp.cmp("image-notices", "tarball/share/doc/ftqueue/NOTICES", shallow=False))

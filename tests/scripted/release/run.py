@@ -11,6 +11,7 @@ import building
 import files
 import image
 import installed
+import licences
 import wheels
 from checks import Checks
 from support import Release, run
@@ -37,7 +38,7 @@ def main():
             checks.part(f"{function.__module__}.{function.__name__}", partial(function, checks, release))
 
     parts(files.checksums, files.same_program, files.chart, files.lintian, building.refusals, building.workflow)
-    parts(image.job, wheels.install)
+    parts(licences.notices, licences.sources, licences.refusals, image.job, wheels.install, wheels.alpine)
     leave_the_network()
     parts(wheels.secured_cluster, installed.three_machines)
     print(f"{checks.passed} passed, {checks.failed} failed")

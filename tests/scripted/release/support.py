@@ -16,10 +16,11 @@ class Release:
         self.version = version = run("python3", CHECKOUT / "deploy/release/version.py").strip()
         self.architecture = architecture = run("dpkg", "--print-architecture").strip()
         platform = {
-            "amd64": "manylinux_2_5_x86_64.manylinux1_x86_64",
-            "arm64": "manylinux_2_17_aarch64.manylinux2014_aarch64",
+            "amd64": "manylinux_2_5_x86_64.manylinux1_x86_64.musllinux_1_1_x86_64",
+            "arm64": "manylinux_2_17_aarch64.manylinux2014_aarch64.musllinux_1_1_aarch64",
         }[architecture]
         self.tarball = folder / f"ftqueue-{version}-linux-{architecture}.tar.gz"
+        self.sources = folder / f"ftqueue-sources-{version}-{architecture}.tar.gz"
         self.deb = folder / f"ftqueue_{version}_{architecture}.deb"
         self.image = folder / f"ftqueue-image-{version}-{architecture}.tar.gz"
         self.chart = folder / f"ftqueue-{version}.tgz"

@@ -26,6 +26,13 @@ def install(checks, release):
     save_example(release.page, "own.py")
 
 
+def alpine(checks, release):
+    # On Alpine, pip accepts the tags of its musl 1.2 and of earlier ones.
+    platforms = [f"--platform=musllinux_1_{minor}_{os.uname().machine}" for minor in (1, 2)]
+    ran = attempt("ftqueue-venv/bin/pip", "download", "--no-index", "--no-deps", *platforms, "--find-links", release.folder, "ftqueue-bin")
+    checks.true("pip finds the program for Alpine", ran.returncode == 0, ran.stderr)
+
+
 def finish_python_job(checks, what, exports):
     """`exports` is a script that points clients at a cluster."""
     def events():
