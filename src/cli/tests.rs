@@ -43,7 +43,10 @@ fn every_flag_is_an_environment_variable() {
                 &["key_window", "dead_queue", "no_dead_queue", "to", "back"],
                 &["keep", "until_spare", "snooze", "from", "without_queue"],
                 &["annotations", "remove_annotations"],
-                &["since", "before", "kind", "follow", "now", "dry_run"],
+                &[
+                    "since", "before", "kind", "follow", "now", "dry_run", "cause", "source",
+                    "waiting",
+                ],
             ];
             if no_settings.concat().contains(&flag.get_id().as_str()) {
                 continue;

@@ -65,8 +65,8 @@ pub(crate) use location::Location;
 pub(crate) use older::Push;
 pub use options::ClientOptions;
 pub use queues::{
-    Change, Commit, Filter, Item, ItemState, Job, JobSource, KeyInfo, Moved, NewItem, NewJob,
-    NewSchedule, NewSubscription, Page, Policy, Published, Queue, QueueInfo, QueueSettings,
+    Cause, Change, Commit, Filter, Item, ItemState, Job, JobSource, KeyInfo, Moved, NewItem,
+    NewJob, NewSchedule, NewSubscription, Page, Policy, Published, Queue, QueueInfo, QueueSettings,
     QueueUpdate, Rate, Receive, ReceiveOptions, Received, Release, Remove, Schedule, Selection,
     Subscription,
 };

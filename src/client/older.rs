@@ -12,11 +12,13 @@ use super::{Answered, Ask, Failure, Outcome};
 use crate::model::operation::RequestName;
 use crate::net::calls::{self, Fields, NEWEST_FIELD, NewField, Version};
 use crate::net::proto::{
-    Batch, CommitRequest, CommitResponse, GetKeyRequest, PushRequest, PushResponse,
+    Batch, CommitRequest, CommitResponse, GetKeyRequest, MoveItemsByIdRequest, PushRequest,
+    PushResponse,
 };
 
 /// By rising release. A replica that knows one of these calls objects to its empty request, and executes nothing.
-const PROBES: [(Version, &str); 2] = [probe::<CommitRequest>(), probe::<GetKeyRequest>()];
+const PROBES: [(Version, &str); 3] =
+    [probe::<CommitRequest>(), probe::<GetKeyRequest>(), probe::<MoveItemsByIdRequest>()];
 
 const _: () = {
     let (last, _) = PROBES[PROBES.len() - 1];

@@ -42,4 +42,10 @@ def test_a_try_of_unknown_outcome_is_repeated_only_if_that_is_safe(method, call,
 
 def test_the_probe_is_as_new_as_the_fields_that_need_it():
     releases = re.findall(r"\d+\.\d+\.\d+", str([call.ignorable for call in CALLS.values()]))
-    assert max(releases, key=lambda it: [int(part) for part in it.split(".")]) == CALLS[older.PROBE].since
+    assert all(CALLS[older.PROBES[release][0]].since >= release for release in releases)
+
+
+def test_a_replica_that_would_ignore_a_cause_gets_no_search():
+    calls = {"CheckLeases": lambda _: pb.CheckLeasesResponse(), "FindItems": lambda _: pb.FindItemsResponse()}
+    with Fake(**calls) as fake, pytest.raises(ftqueue.Unsupported, match="cause"):
+        ftqueue.Client(fake.endpoint, timeout=60).change_items("q", "remove", ftqueue.Filter(cause="expired"))

@@ -6,6 +6,7 @@ use clap::Args;
 use serde_json::json;
 
 use super::filter::FilterArguments;
+use super::letters::{self, Letters};
 use super::{Caller, interruptible, items, named, names, tell};
 use crate::cli::exit::Exit;
 use crate::cli::output::progress::Progress;
@@ -28,6 +29,8 @@ pub(super) struct Bulk<'a> {
     pub(super) caller: Caller,
     pub(super) queue: &'a str,
     pub(super) change: Change,
+    /// The dead letters that a retry takes too.
+    pub(super) letters: Letters,
 }
 
 impl Bulk<'_> {
@@ -58,7 +61,7 @@ impl Bulk<'_> {
                 Ok(selected) => selected,
                 Err(error) => return self.failed(0, &error).await,
             };
-        let count = selected.ids().len() as u64;
+        let count = selected.ids().len() as u64 + letters::count(&self.letters);
         let states = filter.state().map_or_else(|| states.to_vec(), |state| vec![state]);
         let found = format!("{} of {}", items_in(count, &states), named(self.queue));
         if consent.dry_run {
@@ -75,31 +78,43 @@ impl Bulk<'_> {
             None if self.caller.json => {}
             None => tell(&format!("found {found}")),
         }
-        let exit = self.run(&selected, "the others had changed since they were found").await?;
-        if count == 0
-            && self.change == Change::Cancel
-            && filter.state().is_none()
-            && !self.caller.json
-        {
-            tell(
-                "to cancel items that wait, name their ids, or add --state ready or --state delayed",
-            );
-        }
-        Ok(exit)
+        let why_not_all = match letters::count(&self.letters) {
+            0 => "the others had changed since they were found",
+            _ => {
+                "the others had changed since they were found, their source is gone, or their group holds them back"
+            }
+        };
+        self.run(&selected, count, why_not_all).await
     }
 
-    /// Changes these items. If some stay as they are, `why_not_all` is said.
-    pub(super) async fn run(&self, selected: &Selection, why_not_all: &str) -> io::Result<Exit> {
+    /// Changes these items, and the letters. If fewer than `total` change, `why_not_all` is said.
+    pub(super) async fn run(
+        &self,
+        selected: &Selection,
+        total: u64,
+        why_not_all: &str,
+    ) -> io::Result<Exit> {
         interruptible(async {
-            let (total, mut changed) = (selected.ids().len() as u64, 0);
+            let mut changed = 0;
             let bar = self.bar(total);
             let show = bar.setter();
             let note = |(seen, so_far)| {
                 changed = so_far;
                 show(seen);
             };
-            let result =
-                self.caller.client.change_jobs(self.queue, self.change, selected, note).await;
+            let mut result = self
+                .caller
+                .client
+                .change_jobs(self.queue, self.change, selected, note)
+                .await
+                .map(drop);
+            if result.is_ok() {
+                let note = |more| {
+                    changed += more;
+                    show(changed);
+                };
+                result = letters::retry(&self.caller, &self.letters, note).await;
+            }
             drop(bar);
             let exit = self.end(changed, result.err()).await?;
             if exit == Exit::Ok && changed < total && !self.caller.json {

@@ -1,4 +1,4 @@
-//! The flags by which `peek`, `retry`, `cancel`, `purge` and `events` choose items.
+//! The flags by which `peek`, `retry`, `cancel`, `move`, `purge` and `events` choose items.
 
 use std::time::SystemTime;
 
@@ -7,12 +7,16 @@ use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser};
 
 use super::json::since_1970;
 use super::options::{header, short_text, time};
+use super::queue_name;
 use crate::cli::flags::arguments::duration;
-use crate::client::{Filter, ItemState};
+use crate::client::{Cause, Filter, ItemState};
 use crate::net::proto::ListEventsRequest;
 
 /// The id of all these flags together, for clap's rules.
 pub(super) const FILTER: &str = "filter";
+
+const CAUSES: [(&str, Cause); 3] =
+    [("failed", Cause::Failed), ("expired", Cause::Expired), ("cancelled", Cause::Cancelled)];
 
 /// A filter. An empty value is most likely a shell variable that is not set, so it is refused and does not mean "all".
 #[derive(Args, Debug)]
@@ -34,6 +38,14 @@ pub(super) struct FilterArguments {
     /// Only items whose error contains this text, in the same case
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true, value_parser = NonEmptyStringValueParser::new())]
     error: Option<String>,
+
+    /// Only dead items and dead letters that died of this
+    #[arg(long, value_name = "CAUSE", value_parser = PossibleValuesParser::new(CAUSES.map(|(name, _)| name)))]
+    cause: Option<String>,
+
+    /// Only dead letters that died in this queue
+    #[arg(long, value_name = "QUEUE", value_parser = queue_name)]
+    source: Option<String>,
 
     /// Only items with this header; can be repeated
     #[arg(long = "header", value_name = "NAME=VALUE", value_parser = header)]
@@ -62,8 +74,17 @@ impl FilterArguments {
     }
 
     pub(super) fn simple(&self) -> Option<Simple<'_>> {
-        let Self { state: _, group: None, key, error: None, headers, since: None, before: None } =
-            self
+        let Self {
+            state: _,
+            group: None,
+            key,
+            error: None,
+            headers,
+            since: None,
+            before: None,
+            cause: None,
+            source: None,
+        } = self
         else {
             return None;
         };
@@ -74,6 +95,11 @@ impl FilterArguments {
             (None, Some(key)) => Some(Simple::Key(key)),
             (Some(_), Some(_)) => None,
         }
+    }
+
+    /// Whether it asks why or where items died. Events cannot be chosen by that.
+    pub(super) fn is_about_death(&self) -> bool {
+        self.cause.is_some() || self.source.is_some()
     }
 
     /// Why no item can match, if the flags contradict each other.
@@ -100,6 +126,9 @@ impl FilterArguments {
             .group(text(&self.group))
             .key(text(&self.key))
             .error(text(&self.error));
+        let cause = CAUSES.into_iter().filter(|(name, _)| Some(*name) == self.cause.as_deref());
+        let filter = cause.map(|(_, cause)| cause).fold(filter, Filter::cause);
+        let filter = self.source.iter().fold(filter, Filter::source);
         let states = self.state().map_or_else(|| states.to_vec(), |state| vec![state]);
         let filter = states.into_iter().fold(filter, Filter::state);
         let filter =

@@ -7,9 +7,11 @@ use serde_json::json;
 
 use super::bulk::{Bulk, ConsentArguments, items_in, refused};
 use super::filter::{FILTER, FilterArguments, Simple};
+use super::letters::{Places, left_in};
 use super::{Caller, interruptible, items, named, names, queue_name, schedule, subscriptions};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
+use crate::cli::output::paste::quoted_visibly;
 use crate::client::{CallError, Change, ItemState, QueueInfo, QueueUpdate, Remove};
 
 /// The most items that one call touches. If a call reaches this number, there may be more.
@@ -34,7 +36,7 @@ impl QueueArguments {
     }
 
     pub(super) fn bulk(&self, change: Change) -> Bulk<'_> {
-        Bulk { caller: self.caller(), queue: &self.name, change }
+        Bulk { caller: self.caller(), queue: &self.name, change, letters: Vec::new() }
     }
 }
 
@@ -68,6 +70,20 @@ pub(crate) struct PurgeArguments {
 pub(super) async fn purge(arguments: PurgeArguments) -> io::Result<Exit> {
     let PurgeArguments { queue, item_id, consent, filter } = arguments;
     let bulk = queue.bulk(Change::Remove);
+    if filter.state() == Some(ItemState::Dead) && !bulk.caller.json {
+        let places = match Places::of(&bulk.caller, bulk.queue).await {
+            Ok(places) => places,
+            Err(error) => return bulk.failed(0, &error).await,
+        };
+        for place in places.all.iter().filter(|it| it.count > 0) {
+            let which = match &*place.source_queue {
+                "" => "--cause failed".to_owned(),
+                source => format!("--source {}", quoted_visibly(source)),
+            };
+            let (left, name) = (left_in(place, place.count), quoted_visibly(&place.queue));
+            bulk.caller.hint(&format!("{left}: see `ftqueue purge {name} {which}`"));
+        }
+    }
     let question = |items: &str| format!("Remove {items} for good?");
     let state = match (item_id, filter.simple().filter(|_| !consent.dry_run)) {
         (Some(id), _) => return interruptible(remove(&bulk, 1, [Chosen::Id(id)], false)).await,

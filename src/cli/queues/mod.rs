@@ -6,6 +6,7 @@ mod filter;
 mod json;
 mod key;
 mod leases;
+mod letters;
 mod manage;
 mod motion;
 mod moves;
@@ -92,7 +93,7 @@ pub(crate) enum QueuesCommand {
     /// Stop running jobs, and keep their items as dead
     Cancel(retry::CancelArguments),
 
-    /// Move ready items to another queue, or back from a dead queue
+    /// Move waiting items to another queue, or back from a dead-letter queue
     Move(moves::MoveArguments),
 
     /// Remove items of a queue: one, some or all
@@ -188,6 +189,13 @@ impl Caller {
             tell(&failed(what, error, &self.client));
         }
         Ok(Exit::of_failure(error.failure()))
+    }
+
+    /// Tells a person what the command leaves out.
+    fn hint(&self, text: &str) {
+        if !self.json {
+            tell(text);
+        }
     }
 
     /// Prints `text`, or the record for machines.

@@ -73,6 +73,7 @@ impl Motion {
         let note = match (self.hindrance.as_str(), self.at_limit) {
             ("", true) => "at limit",
             ("no_worker", _) => "no worker",
+            ("dead_letters", _) => "dead letters",
             ("workers_busy", _) => "workers busy",
             ("max_leased", _) => "max-leased",
             ("rate", _) => "rate limit",

@@ -1,31 +1,35 @@
-//! `ftqueue move`: ready items go to another queue, or back to the queues in which they died.
+//! `ftqueue move`: waiting items go to another queue, or back to the queues in which they died.
 
 use std::io;
 
 use clap::{ArgGroup, Args};
 use serde_json::json;
 
+use super::bulk::items_in;
+use super::filter::{FilterArguments, Simple};
 use super::manage::QueueArguments;
 use super::{Caller, items, named, names, queue_name, tell};
 use crate::cli::exit::Exit;
 use crate::cli::output::progress::Progress;
-use crate::client::{CallError, Moved};
+use crate::client::ItemState::{Dead, Delayed, Leased, Ready};
+use crate::client::{CallError, Moved, Selection};
 
 /// The arguments of `move`.
 #[derive(Args, Debug)]
 #[command(
     group = ArgGroup::new("target").required(true),
     after_help = "\
-The items get new ids and all attempts of their new queue, and no key skips them. Items that are leased, delayed or dead stay. \
-With --back, each item returns to the queue in which it died: see `ftqueue set --dead-queue`. The command takes no more items \
-than were ready when it began, so it ends even if they die again.
+Ready and delayed items move. They get new ids and all attempts of their new queue, keep their delays, and no key skips them. Items \
+that are leased or dead stay. So does a group while one of its items is leased, because it must keep its order. With --back, each item \
+returns to the queue in which it died: see `ftqueue set --dead-queue`. The command takes no more items than waited when it began, so \
+it ends even if they die again.
 
-It needs the rights `manage` and `work` on NAME, and `push` on each target. After a failover, more items can have moved than it \
+It needs the rights `manage` and `work` on NAME, and `push` on each target. A filter also needs `read`. After a failover, more items can have moved than it \
 counts. None is lost or doubled.
 
 Examples:
   ftqueue move failed --back
-  ftqueue move failed --back --limit 10
+  ftqueue move failed --back --source mail --error 'HTTP 503' --limit 10
   ftqueue move mail --to mail-v2"
 )]
 pub(crate) struct MoveArguments {
@@ -43,29 +47,41 @@ pub(crate) struct MoveArguments {
     /// The most items to move, by rising id [default: all]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
+
+    #[command(flatten)]
+    filter: FilterArguments,
 }
 
 /// Runs `move`.
 pub(super) async fn run(
-    MoveArguments { queue, to, back, limit }: MoveArguments,
+    MoveArguments { queue, to, back, limit, filter }: MoveArguments,
 ) -> io::Result<Exit> {
     let (caller, name, to) = (queue.caller(), queue.name.as_str(), to.as_deref());
-    if to == Some(name) {
-        tell("--to must name another queue");
+    let objections = [
+        (to == Some(name)).then_some("--to must name another queue"),
+        matches!(filter.state(), Some(Leased | Dead))
+            .then_some("only ready and delayed items can move; dead letters are ready"),
+        filter.contradiction(),
+    ];
+    if let Some(why) = objections.into_iter().flatten().next() {
+        tell(why);
         return Ok(Exit::Usage);
     }
     // After this, a queue that is missing is the target.
-    let ready = match caller.client.get_queue(name).await {
-        Ok(found) => found.answer.ready,
+    let (count, selected) = match choose(&caller, name, &filter, limit).await {
+        Ok(chosen) => chosen,
         Err(error) => return names::failed(&caller, "move", name, &error).await,
     };
-    let bar = Progress::of_items("moving", ready.min(limit.unwrap_or(ready)), caller.json);
+    let bar = Progress::of_items("moving", count.min(limit.unwrap_or(count)), caller.json);
     let (show, mut so_far) = (bar.setter(), 0);
     let note = |counts: Moved| {
         so_far = counts.moved;
         show(counts.moved + counts.stayed);
     };
-    let result = caller.client.move_jobs(name, to, limit, note).await;
+    let result = match &selected {
+        Some(selected) => caller.client.move_selected(name, to, selected, note).await,
+        None => caller.client.move_pages(name, to, (limit, filter.state().is_none()), note).await,
+    };
     drop(bar);
     let Moved { moved, stayed } = match result {
         Ok(counts) => counts,
@@ -82,8 +98,38 @@ pub(super) async fn run(
             false => "an item stays if a worker has just got it, or if it is an integer",
         };
         tell(&format!("{} stayed: {why}", items(stayed)));
+        tell(
+            "an item also stays behind an earlier one of its group: pause the queue, let its jobs end, and move again",
+        );
+    }
+    if filter.simple() == Some(Simple::All)
+        && limit.is_none()
+        && !caller.json
+        && let Ok(left) = caller.client.get_queue(name).await.map(|it| it.answer)
+    {
+        for (count, state) in [(left.leased, Leased), (left.delayed, Delayed), (left.dead, Dead)] {
+            if count > 0 {
+                tell(&format!("{} still has {}", named(name), items_in(count, &[state])));
+            }
+        }
     }
     Ok(exit)
+}
+
+/// How many items can move, and which ones if that takes a search.
+async fn choose(
+    caller: &Caller,
+    name: &str,
+    filter: &FilterArguments,
+    limit: Option<u64>,
+) -> Result<(u64, Option<Selection>), CallError> {
+    if matches!(filter.simple(), Some(Simple::All | Simple::State(Ready))) {
+        let found = caller.client.get_queue(name).await?.answer;
+        return Ok((found.ready + filter.state().map_or(found.delayed, |_| 0), None));
+    }
+    let found = caller.client.select_jobs(name, &filter.for_items(&[Ready, Delayed])).await?;
+    let first = found.ids().iter().zip(0..limit.unwrap_or(u64::MAX)).map(|(id, _)| *id);
+    Ok((found.ids().len() as u64, Some(first.collect())))
 }
 
 /// A call failed after others had moved so many items.

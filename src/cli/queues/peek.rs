@@ -4,15 +4,17 @@ use std::io::{self, Write as _};
 use std::time::SystemTime;
 
 use clap::Args;
+use serde_json::json;
 
 use super::filter::{FILTER, FilterArguments, Simple};
 use super::json::{ItemRecord, since_1970};
+use super::letters::Places;
 use super::tables::table;
 use super::{Caller, named, names, print, queue_name, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::output::utc::utc;
-use crate::client::{CallError, Job};
+use crate::client::{CallError, Filter, ItemState, Job, JobSource};
 use crate::model::text::{beginning, set_apart, shown, shown_apart};
 
 /// The most items of a page.
@@ -27,6 +29,8 @@ const DETAILS: usize = 4;
 #[command(after_help = "\
 Lists items by id and changes nothing. A long body is cut; --json has all of it. --key alone shows the newest item with \
 that key. With that or with --id, the exit code is 1 if there is no such item. `ftqueue events` also finds finished items.
+
+With --id or a filter, it also finds the jobs of NAME in its dead-letter queue. It lists them last, as dead and with their old ids.
 
 Examples:
   ftqueue peek mail
@@ -64,10 +68,12 @@ pub(super) async fn run(arguments: PeekArguments) -> io::Result<Exit> {
     let caller = Caller::new(&arguments.connection, arguments.output);
     let mut rows = Vec::new();
     let show = |job: &Job| {
+        // Every id that is listed must be one of the named queue: scripts pass them on to other commands.
+        let source = job.source().filter(|_| job.queue != arguments.queue);
         if caller.json {
-            return print(&ItemRecord::from(job));
+            return print_record(job, source);
         }
-        rows.push(row(job));
+        rows.push(row(job, source));
         Ok(())
     };
     let more = match list(&caller, &arguments, show).await? {
@@ -94,10 +100,34 @@ fn print_table(mut rows: Vec<Vec<String>>) -> io::Result<()> {
     writeln!(io::stdout(), "{}", table(&header, 0..1).add_rows(rows).trim_fmt())
 }
 
-fn row(job: &Job) -> Vec<String> {
+/// With a `source`, the job is shown as it was when it died there.
+fn print_record(job: &Job, source: Option<&JobSource>) -> io::Result<()> {
+    let Some(JobSource { queue, id, attempts, .. }) = source else {
+        return print(&ItemRecord::from(job));
+    };
+    let mut record = serde_json::to_value(ItemRecord::from(job))?;
+    record["dead_letter"] = json!({ "queue": job.queue, "id": job.id });
+    for (field, value) in [
+        ("queue", json!(queue)),
+        ("id", json!(id)),
+        ("state", json!("dead")),
+        ("attempts", json!(attempts)),
+    ] {
+        record[field] = value;
+    }
+    print(&record)
+}
+
+/// The same for a table.
+fn row(job: &Job, source: Option<&JobSource>) -> Vec<String> {
     let time = |time: SystemTime| utc(since_1970(time));
     let details = [
-        ("from", job.source().map(|it| format!("{}, item {}", named(&it.queue), it.id))),
+        match source {
+            Some(_) => ("now in", Some(format!("{}, item {}", named(&job.queue), job.id))),
+            None => {
+                ("from", job.source().map(|it| format!("{}, item {}", named(&it.queue), it.id)))
+            }
+        },
         ("topic", job.topic().map(shown_apart)),
         ("group", job.group().map(shown_apart)),
         ("key", job.key().map(shown_apart)),
@@ -113,9 +143,16 @@ fn row(job: &Job) -> Vec<String> {
         true => "(lost)".to_owned(),
         false => set_apart(beginning(&job.body, BODY)),
     };
-    let (id, state, attempts) =
-        (job.id.to_string(), job.state.to_string(), job.attempts.to_string());
-    vec![id, state, attempts, body, details.join("\n"), shown(&job.last_error)]
+    let (id, state, attempts) = source
+        .map_or((job.id, job.state, job.attempts), |it| (it.id, ItemState::Dead, it.attempts));
+    vec![
+        id.to_string(),
+        state.to_string(),
+        attempts.to_string(),
+        body,
+        details.join("\n"),
+        shown(&job.last_error),
+    ]
 }
 
 /// Hands the items to `show`, page by page. Gives whether there are more.
@@ -130,28 +167,89 @@ async fn list(
         (None, Some(Simple::Key(key))) => Some(caller.client.get_job_by_key(queue, key).await),
         (None, _) => None,
     };
-    match one {
+    let (mut left, mut wanted) = (*limit, filter.for_items(&[]));
+    let missing = match one {
         Some(Ok(found)) => return show(&found.answer).map(|()| Ok(false)),
+        Some(Err(error)) if error.reason() == "ITEM_NOT_FOUND" => Some(error),
         Some(Err(error)) => return Ok(Err(error)),
-        None => {}
+        None => {
+            let search =
+                filter.simple().map_or(Search::Filter(&wanted), |_| Search::State(filter.state()));
+            let more = pages(caller, queue, search, &mut left, &mut show).await?;
+            let wants_dead = filter
+                .state()
+                .map_or_else(|| filter.simple().is_none(), |it| it == ItemState::Dead);
+            if !wants_dead || !matches!(more, Ok(false)) {
+                return Ok(more);
+            }
+            None
+        }
+    };
+    let mut places = match Places::of(caller, queue).await {
+        Ok(places) => places,
+        Err(error) => return Ok(Err(error)),
+    };
+    // Without a state, the queue's own letters were looked at above.
+    places.all.retain(|it| it.queue != *queue || filter.state().is_some());
+    wanted.0.source_ids.extend(item_id);
+    for (place, wanted) in places.searches(&wanted) {
+        let (search, mut newest) = (Search::Filter(&wanted), None);
+        let more = match missing {
+            None => pages(caller, &place.queue, search, &mut left, &mut show).await?,
+            Some(_) => {
+                let keep = |job: &Job| {
+                    newest = Some(job.clone());
+                    Ok(())
+                };
+                left = u32::MAX;
+                pages(caller, &place.queue, search, &mut left, keep).await?
+            }
+        };
+        newest.iter().try_for_each(&mut show)?;
+        if newest.is_some() || !matches!(more, Ok(false)) {
+            return Ok(more);
+        }
     }
-    let (mut listed, mut next) = (0, None);
+    Ok(missing.map_or(Ok(false), Err))
+}
+
+/// Replicas before 0.4.0 can only list by state.
+#[derive(Clone, Copy)]
+enum Search<'a> {
+    State(Option<ItemState>),
+    Filter(&'a Filter),
+}
+
+/// The same for up to `left` items of one queue.
+async fn pages(
+    caller: &Caller,
+    queue: &str,
+    search: Search<'_>,
+    left: &mut u32,
+    mut show: impl FnMut(&Job) -> io::Result<()>,
+) -> io::Result<Result<bool, CallError>> {
+    let mut next = None;
     loop {
-        let size = (limit - listed).min(PAGE);
-        let page = match filter.simple() {
-            Some(_) => caller.client.list_jobs(queue, filter.state(), size, next.as_deref()).await,
-            None => {
-                caller.client.find_jobs(queue, &filter.for_items(&[]), size, next.as_deref()).await
+        let size = (*left).clamp(1, PAGE);
+        let page = match search {
+            Search::State(state) => {
+                caller.client.list_jobs(queue, state, size, next.as_deref()).await
+            }
+            Search::Filter(filter) => {
+                caller.client.find_jobs(queue, filter, size, next.as_deref()).await
             }
         };
         let page = match page {
             Ok(page) => page.answer,
             Err(error) => return Ok(Err(error)),
         };
-        page.entries.iter().try_for_each(&mut show)?;
-        listed += u32::try_from(page.entries.len()).unwrap_or(size).min(size);
+        for job in &page.entries {
+            let Some(rest) = left.checked_sub(1) else { return Ok(Ok(true)) };
+            *left = rest;
+            show(job)?;
+        }
         next = page.next;
-        if next.is_none() || listed == *limit {
+        if next.is_none() || *left == 0 {
             return Ok(Ok(next.is_some()));
         }
     }

@@ -4,12 +4,13 @@ use std::io;
 
 use clap::Args;
 
-use super::bulk::{Bulk, ConsentArguments};
+use super::bulk::{Bulk, ConsentArguments, items_in};
 use super::filter::{FILTER, FilterArguments, Simple};
+use super::letters::{self, Places, left_in};
 use super::manage::QueueArguments;
 use super::{interruptible, tell};
 use crate::cli::exit::Exit;
-use crate::client::{Change, ItemState, Selection};
+use crate::client::{CallError, Cause, Change, Filter, ItemState, Selection};
 use crate::model::operation::work::limits::MAX_IDS;
 
 /// The arguments of `retry`.
@@ -18,11 +19,14 @@ use crate::model::operation::work::limits::MAX_IDS;
 A dead item gets the queue's full number of attempts again. One that dies again while this runs stays dead. `ftqueue peek NAME \
 --state dead` shows why they failed.
 
+Without ids or a filter, it takes all dead items in the queue, also those that were cancelled or have expired. --cause failed leaves \
+those out. With ids or a filter other than --state, it also moves dead letters back: those of NAME, and those in NAME. They get new ids.
+
 With --now, items that wait for their retry or their due time become ready too. Unless ids or a filter narrow that down, it asks \
 first; a script must pass --yes.
 
 Examples:
-  ftqueue retry mail
+  ftqueue retry mail --cause failed
   ftqueue retry mail 17 18
   ftqueue retry hooks --error 'HTTP 503' --since 3h
   ftqueue retry hooks --now --group customer-42")]
@@ -54,17 +58,77 @@ pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
         tell("only dead items can be retried, and delayed ones with --now");
         return Ok(Exit::Usage);
     }
-    let (bulk, named) = (queue.bulk(change), Selection::from_iter(ids));
+    let (mut bulk, named) = (queue.bulk(change), Selection::from_iter(ids));
     let is_all = matches!(filter.simple(), Some(Simple::All | Simple::State(_)));
+    // This changes nothing, so a signal may end the process.
+    let prepared = async {
+        let is_plain = is_all && named.ids().is_empty();
+        if filter.state() == Some(Delayed)
+            || filter.contradiction().is_some()
+            || is_plain && bulk.caller.json
+        {
+            return Ok(Vec::new());
+        }
+        let (places, wanted) =
+            (Places::of(&bulk.caller, bulk.queue).await?, filter.for_items(&[Dead]));
+        if places.may_read
+            && named.ids().is_empty()
+            && !filter.is_about_death()
+            && !bulk.caller.json
+        {
+            warn_of_revivals(&bulk, &wanted).await?;
+        }
+        if !is_plain {
+            return places.select(&bulk.caller, &wanted, named.ids()).await;
+        }
+        // Scripts for 0.4.0 rely on a plain retry to leave these alone.
+        for place in places.all.iter().filter(|it| it.count > 0) {
+            tell(&format!(
+                "{}: --cause failed also retries dead letters",
+                left_in(place, place.count)
+            ));
+        }
+        Ok(Vec::new())
+    };
+    bulk.letters = match prepared.await {
+        Ok(letters) => letters,
+        Err(error) => return bulk.failed(0, &error).await,
+    };
     if !now && is_all && !consent.dry_run {
         return interruptible(retry_dead(&bulk, named.ids())).await;
     }
     if !named.ids().is_empty() {
-        return bulk.run(&named, "an item that is ready, leased or finished stays as it is").await;
+        return bulk
+            .run(
+                &named,
+                named.ids().len() as u64,
+                "an item that is ready, leased or finished stays as it is",
+            )
+            .await;
     }
     // Without a filter, that includes jobs which were meant for next month.
     let question: fn(&str) -> String = |items| format!("Run {items} now?");
     bulk.by_filter((&filter, states), consent, (now && is_all).then_some(question)).await
+}
+
+/// Says how many of the dead items that match have not failed.
+async fn warn_of_revivals(bulk: &Bulk<'_>, filter: &Filter) -> Result<(), CallError> {
+    let mut kinds = Vec::new();
+    for (cause, word) in [(Cause::Cancelled, "cancelled"), (Cause::Expired, "expired")] {
+        let count =
+            match bulk.caller.client.select_jobs(bulk.queue, &filter.clone().cause(cause)).await {
+                Err(error) if error.failure().is_unknown_method() => return Ok(()),
+                selected => selected?.ids().len(),
+            };
+        kinds.extend((count > 0).then(|| format!("{count} {word}")));
+    }
+    if !kinds.is_empty() {
+        tell(&format!(
+            "warning: this includes items that did not fail ({}); --cause failed leaves them out",
+            kinds.join(", ")
+        ));
+    }
+    Ok(())
 }
 
 /// Retries these dead items, or all. That works with replicas of earlier releases, and without the right `read`.
@@ -86,7 +150,7 @@ async fn retry_dead(bulk: &Bulk<'_>, ids: &[u64]) -> io::Result<Exit> {
         for ids in ids.chunks(MAX_IDS) {
             retried += u64::from(client.retry_items(queue, ids).await?.answer);
         }
-        Ok(())
+        letters::retry(&bulk.caller, &bulk.letters, |more| retried += more).await
     };
     let error = calls.await.err();
     let exit = bulk.end(retried, error).await?;
@@ -103,12 +167,12 @@ async fn retry_dead(bulk: &Bulk<'_>, ids: &[u64]) -> io::Result<Exit> {
 The items become dead, with the error `cancelled`, so `ftqueue retry` can run them again. `ftqueue work` and the workers for \
 Rust and Python notice within about 2 seconds. Other workers notice when they next renew the lease.
 
-An id can be that of a running or a waiting item. A filter finds running items, unless it has --state. It asks first; a script \
+An id can be that of a running or a waiting item. A filter finds running items, unless it has --state or --waiting. It asks first; a script \
 must pass --yes. `ftqueue workers` shows which items run longest.
 
 Examples:
   ftqueue cancel reports 17
-  ftqueue cancel hooks --group customer-42 --yes")]
+  ftqueue cancel hooks --group customer-42 --waiting --yes")]
 pub(crate) struct CancelArguments {
     #[command(flatten)]
     queue: QueueArguments,
@@ -116,6 +180,10 @@ pub(crate) struct CancelArguments {
     /// The ids of the items; without any, all running items that match the filter
     #[arg(value_name = "ID", conflicts_with_all = [FILTER, "dry_run"])]
     ids: Vec<u64>,
+
+    /// Also cancel the ready and delayed items that match
+    #[arg(long, conflicts_with_all = ["ids", "state"])]
+    waiting: bool,
 
     #[command(flatten)]
     consent: ConsentArguments,
@@ -125,15 +193,44 @@ pub(crate) struct CancelArguments {
 
 /// Runs `cancel`.
 pub(super) async fn cancel(arguments: CancelArguments) -> io::Result<Exit> {
-    let CancelArguments { queue, ids, consent, filter } = arguments;
+    use ItemState::{Delayed, Leased, Ready};
+    let CancelArguments { queue, ids, waiting, consent, filter } = arguments;
     let bulk = queue.bulk(Change::Cancel);
     if filter.state() == Some(ItemState::Dead) {
         tell("dead items cannot be cancelled: `ftqueue purge` removes them");
         return Ok(Exit::Usage);
     }
-    if ids.is_empty() {
-        let question = |items: &str| format!("Cancel {items}?");
-        return bulk.by_filter((&filter, &[ItemState::Leased]), consent, Some(question)).await;
+    if !ids.is_empty() {
+        let named = Selection::from_iter(ids);
+        return bulk
+            .run(
+                &named,
+                named.ids().len() as u64,
+                "an item that is dead or finished stays as it is",
+            )
+            .await;
     }
-    bulk.run(&Selection::from_iter(ids), "an item that is dead or finished stays as it is").await
+    if !waiting && filter.state().is_none() && filter.contradiction().is_none() && !bulk.caller.json
+    {
+        match count_waiting(&bulk, &filter).await {
+            Ok(0) => {}
+            Ok(count) => tell(&format!(
+                "this leaves out {}: add --waiting to cancel all that match",
+                items_in(count, &[Ready, Delayed])
+            )),
+            Err(error) => return bulk.failed(0, &error).await,
+        }
+    }
+    let states = if waiting { &[Leased, Ready, Delayed][..] } else { &[Leased][..] };
+    let question = |items: &str| format!("Cancel {items}?");
+    bulk.by_filter((&filter, states), consent, Some(question)).await
+}
+
+async fn count_waiting(bulk: &Bulk<'_>, filter: &FilterArguments) -> Result<u64, CallError> {
+    let client = &bulk.caller.client;
+    if filter.simple() == Some(Simple::All) {
+        return Ok(client.describe_queue(bulk.queue).await?.map_or(0, |it| it.ready + it.delayed));
+    }
+    let filter = filter.for_items(&[ItemState::Ready, ItemState::Delayed]);
+    Ok(client.select_jobs(bulk.queue, &filter).await?.ids().len() as u64)
 }

@@ -6,7 +6,7 @@ use super::{ItemState, Job, Page, number, page};
 use crate::client::{Answered, CallError, Client};
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::net::proto::change_items_request::Action;
-use crate::net::proto::{ChangeItemsRequest, FindItemsRequest, ItemFilter};
+use crate::net::proto::{ChangeItemsRequest, FindItemsRequest, ItemFilter, item_filter};
 
 /// Which jobs are meant. A job must match all that is given, so the default matches all jobs.
 #[derive(Clone, PartialEq, Default, Debug)]
@@ -61,6 +61,36 @@ impl Filter {
         self.0.before_time = Some(time.into());
         self
     }
+
+    /// It died of this: it is dead, or a dead letter. This needs replicas of 0.5.0.
+    #[must_use]
+    pub fn cause(mut self, cause: Cause) -> Self {
+        self.0.set_cause(match cause {
+            Cause::Failed => item_filter::Cause::Failed,
+            Cause::Expired => item_filter::Cause::Expired,
+            Cause::Cancelled => item_filter::Cause::Cancelled,
+        });
+        self
+    }
+
+    /// It is a dead letter with this [source](Job::source); empty for any. This needs replicas of 0.5.0.
+    #[must_use]
+    pub fn source(mut self, queue: impl Into<String>) -> Self {
+        self.0.source_queue = Some(queue.into());
+        self
+    }
+}
+
+/// Why a job died.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Cause {
+    /// Its last attempt failed, or its worker gave it up.
+    Failed,
+    /// Its time to live ended.
+    Expired,
+    /// It was cancelled.
+    Cancelled,
 }
 
 /// Jobs of one queue, for [`Client::change_jobs`]. [`Client::select_jobs`] gives one, and ids can be collected into one.

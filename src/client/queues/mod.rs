@@ -18,7 +18,7 @@ mod types;
 use std::time::{Duration, SystemTime};
 
 pub use self::commit::Commit;
-pub use self::find::{Change, Filter, Selection};
+pub use self::find::{Cause, Change, Filter, Selection};
 pub use self::jobs::{Job, JobSource, NewJob, ReceiveOptions, Received};
 pub use self::keys::KeyInfo;
 pub use self::moves::Moved;

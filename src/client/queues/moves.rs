@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use crate::client::{Answered, Ask, CallError, Client, Failure, Link};
+use crate::client::{Answered, Ask, CallError, Client, Failure, Link, Selection};
 use crate::model::operation::RequestName;
 use crate::model::operation::work::limits::MAX_TOUCHED;
-use crate::net::proto::{MoveItemsRequest, MoveItemsResponse};
+use crate::net::proto::{MoveItemsByIdRequest, MoveItemsRequest, MoveItemsResponse};
 
 /// The counts of [`Client::move_jobs`].
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
@@ -13,7 +13,8 @@ use crate::net::proto::{MoveItemsRequest, MoveItemsResponse};
 pub struct Moved {
     /// How many jobs have moved.
     pub moved: u64,
-    /// How many have not: they have no source, that queue is gone, a worker has just got them, or they are integers.
+    /// How many have not: they have no source, that queue is gone, a worker has just got them, their group holds them
+    /// back, or they are integers.
     pub stayed: u64,
 }
 
@@ -37,15 +38,50 @@ impl Client {
         queue: &str,
         to: Option<&str>,
         most: Option<u64>,
+        progress: impl FnMut(Moved),
+    ) -> Result<Moved, CallError> {
+        self.move_pages(queue, to, (most, false), progress).await
+    }
+
+    /// The same for selected jobs that are ready or delayed. A delayed job keeps the time until which it waits.
+    ///
+    /// # Errors
+    /// As [`Self::move_jobs`]. A replica before 0.5.0 refuses it with `METHOD_UNKNOWN`.
+    pub async fn move_selected(
+        &self,
+        queue: &str,
+        to: Option<&str>,
+        selected: &Selection,
         mut progress: impl FnMut(Moved),
     ) -> Result<Moved, CallError> {
-        let ready = self.get_queue(queue).await?.answer.ready;
+        let mut counts = Moved::default();
+        for ids in selected.ids().chunks(MAX_TOUCHED) {
+            let (queue, to_queue) = (queue.to_owned(), to.unwrap_or_default().to_owned());
+            let request = MoveItemsByIdRequest { queue, to_queue, ids: ids.to_vec() };
+            let moved = u64::from(self.call(request).await.typed(Some)?.answer.moved);
+            counts.moved += moved;
+            counts.stayed += (ids.len() as u64).saturating_sub(moved);
+            progress(counts);
+        }
+        Ok(counts)
+    }
+
+    /// [`Self::move_jobs`], which can take delayed jobs too.
+    pub(crate) async fn move_pages(
+        &self,
+        queue: &str,
+        to: Option<&str>,
+        (most, with_delayed): (Option<u64>, bool),
+        mut progress: impl FnMut(Moved),
+    ) -> Result<Moved, CallError> {
+        let found = self.get_queue(queue).await?.answer;
+        let waiting = found.ready + if with_delayed { found.delayed } else { 0 };
         let left = |Moved { moved, stayed }| {
             let wanted = most.unwrap_or(u64::MAX).saturating_sub(moved);
-            ready.saturating_sub(moved + stayed).min(wanted)
+            waiting.saturating_sub(moved + stayed).min(wanted)
         };
         let (queue, to_queue) = (queue.to_owned(), to.unwrap_or_default().to_owned());
-        let mut request = MoveItemsRequest { queue, to_queue, ..Default::default() };
+        let mut request = MoveItemsRequest { queue, to_queue, with_delayed, ..Default::default() };
         let mut counts = Moved::default();
         // An empty queue gets one call too, which reports a missing target or right.
         loop {

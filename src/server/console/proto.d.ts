@@ -1,7 +1,7 @@
 // Generated from proto/ by clients/python/tools/generate.py. Do not edit.
 
 declare namespace Queues {
-  interface Responses { Push: PushResponse; Publish: PublishResponse; Commit: CommitResponse; Receive: ReceiveResponse; Ack: AckResponse; Renew: RenewResponse; CheckLeases: CheckLeasesResponse; Release: ReleaseResponse; SetQueue: SetQueueResponse; GetQueue: GetQueueResponse; DeleteQueue: DeleteQueueResponse; ListQueues: ListQueuesResponse; ListItems: ListItemsResponse; GetItem: GetItemResponse; FindItems: FindItemsResponse; ChangeItems: ChangeItemsResponse; GetKey: GetKeyResponse; FreeKey: FreeKeyResponse; RemoveItems: RemoveItemsResponse; RetryItems: RetryItemsResponse; MoveItems: MoveItemsResponse; SetSchedule: SetScheduleResponse; DeleteSchedule: DeleteScheduleResponse; ListSchedules: ListSchedulesResponse; Subscribe: SubscribeResponse; Unsubscribe: UnsubscribeResponse; ListSubscriptions: ListSubscriptionsResponse }
+  interface Responses { Push: PushResponse; Publish: PublishResponse; Commit: CommitResponse; Receive: ReceiveResponse; Ack: AckResponse; Renew: RenewResponse; CheckLeases: CheckLeasesResponse; Release: ReleaseResponse; SetQueue: SetQueueResponse; GetQueue: GetQueueResponse; DeleteQueue: DeleteQueueResponse; ListQueues: ListQueuesResponse; ListItems: ListItemsResponse; GetItem: GetItemResponse; FindItems: FindItemsResponse; ChangeItems: ChangeItemsResponse; GetKey: GetKeyResponse; FreeKey: FreeKeyResponse; RemoveItems: RemoveItemsResponse; RetryItems: RetryItemsResponse; MoveItems: MoveItemsResponse; MoveItemsById: MoveItemsByIdResponse; SetSchedule: SetScheduleResponse; DeleteSchedule: DeleteScheduleResponse; ListSchedules: ListSchedulesResponse; Subscribe: SubscribeResponse; Unsubscribe: UnsubscribeResponse; ListSubscriptions: ListSubscriptionsResponse }
   interface PushResponse { ids: [string, ...string[]]; sequence?: string; duplicate?: boolean }
   interface PublishResponse { stored?: number; sequence?: string; duplicate?: boolean; dropped?: number }
   interface CommitResponse { skipped?: number; duplicate?: boolean; sequence?: string; ids?: string[]; stored?: number; dropped?: number }
@@ -28,6 +28,7 @@ declare namespace Queues {
   interface RemoveItemsResponse { removed?: number; sequence?: string }
   interface RetryItemsResponse { retried?: number; sequence?: string }
   interface MoveItemsResponse { moved?: number; sequence?: string; stayed?: number; nextPageToken?: string }
+  interface MoveItemsByIdResponse { moved?: number; sequence?: string }
   interface SetScheduleResponse { schedule?: Schedule; sequence?: string }
   interface Schedule { queue?: string; name: string; cron: string; timeZone?: string; item?: NewItem; nextTime?: string; lastTime?: string; skipped?: string; lastSkippedTime?: string }
   interface NewItem { body?: string; text?: string; headers?: Record<string, string>; group?: string; delay?: string; dueTime?: string; priority?: number; key?: string; ttl?: string; replace?: boolean }
@@ -53,8 +54,9 @@ declare namespace Monitor {
   interface Event { time_ms: number; kind: string; text: string; queue: string; replica?: number }
   interface Finding { severity: string; kind: string; headline: string; advice: string }
   interface ListQueueStatusesResponse { queues: QueueStatus[]; next_after: string; serving: boolean }
-  interface GetQueueReportResponse { time_ms: number; serving: boolean; queue: QueueStatus; history: History; errors: ErrorGroup[]; dead_examined: number; events: Event[]; available: number }
+  interface GetQueueReportResponse { time_ms: number; serving: boolean; queue: QueueStatus; history: History; errors: ErrorGroup[]; dead_examined: number; events: Event[]; available: number; dead_letters: DeadLetters[] }
   interface ErrorGroup { error: string; count: number; ids: number[]; pattern: string }
+  interface DeadLetters { queue: string; source_queue: string; count: number; errors: ErrorGroup[]; may_retry: boolean }
   interface ListWorkersResponse { time_ms: number; serving: boolean; workers: WorkerStatus[]; partial: boolean }
   interface WorkerStatus { name: string; queues: string[]; asked_ms?: number; leased: number; items: HeldItem[] }
   interface HeldItem { queue: string; id: number; held_ms: number; attempts: number }

@@ -375,10 +375,10 @@ fn random_search(random: &mut Random, rig: &Rig) -> Search {
         group: name(group, &event.group),
         key: name(key, &event.key),
         error: name(error, event.error.get(3..).unwrap_or_default()),
-        error_pattern: None,
         headers: event.headers.clone().into_iter().filter(|_| header).collect(),
         since: since.then(|| event.time_ms - STEP * random.below(20)),
         before: before.then(|| event.time_ms + STEP * random.below(20)),
+        ..Filter::default()
     };
     let named = EventKind::NAMED.into_iter().find(|(_, name)| kind && *name == event.kind);
     Search {

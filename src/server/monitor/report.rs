@@ -7,9 +7,12 @@ use super::viewer::Viewer;
 use super::watch::Watch;
 use crate::core::jobs::queue::Queues;
 use crate::model::operation::Name;
-use crate::net::proto::GetQueueReportResponse;
+use crate::net::proto::{DeadLetters, GetQueueReportResponse};
 use crate::server::callers::Right;
 use crate::server::runtime::Refusal;
+
+/// How many dead-letter queues in a row are followed.
+const DEPTH: usize = 4;
 
 impl Watch {
     /// None if there is no such queue.
@@ -29,9 +32,10 @@ impl Watch {
         let mut status = self.status(viewer, &facts, Instant::now());
         self.complete(std::slice::from_mut(&mut status)).await?;
         let (errors, dead_examined) = match viewer.has(Right::Read, queue) {
-            true => self.deaths.of(&self.replica, queue, status.dead).await?,
+            true => self.deaths.of(&self.replica, (queue.clone(), None), status.dead).await?,
             false => Default::default(),
         };
+        let dead_letters = self.dead_letters(viewer, queue).await?;
         let none = History::default();
         let history = self.tracks.get(queue).map_or(&none, |track| &track.history);
         Ok(Some(GetQueueReportResponse {
@@ -42,7 +46,44 @@ impl Watch {
             errors,
             dead_examined,
             available,
+            dead_letters,
             events: self.events.about(|name| name == queue),
         }))
+    }
+
+    /// The dead letters in a queue, and those that have left it.
+    async fn dead_letters(
+        &mut self,
+        viewer: &Viewer,
+        queue: &Name,
+    ) -> Result<Vec<DeadLetters>, Refusal> {
+        let (mut all, mut seen, mut next) = (Vec::new(), Vec::new(), Some(queue.clone()));
+        while let Some(name) = next
+            .filter(|it| seen.len() <= DEPTH && !seen.contains(it) && viewer.has(Right::Read, it))
+        {
+            let (text, is_own) = (name.to_string(), name == *queue);
+            let Some(summary) = self.replica.read(move |it| it.summary(&text)).await? else {
+                break;
+            };
+            let source_queue = if is_own { String::new() } else { queue.to_string() };
+            let (subject, [ready, ..]) =
+                ((name.clone(), Some(source_queue.as_str().into())), summary.counts);
+            let (errors, count) = self.deaths.of(&self.replica, subject, ready).await?;
+            let may_retry = viewer.has(Right::Manage, &name)
+                && viewer.has(Right::Work, &name)
+                && (is_own || viewer.has(Right::Push, queue));
+            if count > 0 || !is_own {
+                all.push(DeadLetters {
+                    queue: name.to_string(),
+                    source_queue,
+                    count,
+                    errors,
+                    may_retry,
+                });
+            }
+            next = summary.texts.and_then(|it| it.dead_queue.as_deref().map(Name::from));
+            seen.push(name);
+        }
+        Ok(all)
     }
 }

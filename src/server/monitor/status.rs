@@ -32,6 +32,7 @@ fn word(obstacle: Obstacle) -> &'static str {
     match obstacle {
         Obstacle::Paused => "paused",
         Obstacle::NoWorker => "no_worker",
+        Obstacle::DeadLetters => "dead_letters",
         Obstacle::WorkersBusy => "workers_busy",
         Obstacle::MaxLeased => "max_leased",
         Obstacle::Rate => "rate",
@@ -104,6 +105,7 @@ impl Watch {
         match age(facts) {
             Some(age) if age < WAKING => None,
             age if has_workers => (age? > LATE).then_some(Obstacle::WorkersBusy),
+            _ if facts.offers_letter => Some(Obstacle::DeadLetters),
             _ => Some(Obstacle::NoWorker),
         }
     }
@@ -157,7 +159,10 @@ impl Watch {
             for (status, (mut workers, name)) in page.iter_mut().zip(self.replica.read(read).await?)
             {
                 // Otherwise those that asked are gone: they would have been woken.
-                if status.hindrance != word(Obstacle::NoWorker) {
+                if ![Obstacle::NoWorker, Obstacle::DeadLetters]
+                    .map(word)
+                    .contains(&&*status.hindrance)
+                {
                     workers.extend(self.askers.of(&name).map(|(worker, _)| worker.clone()));
                 }
                 status.workers = workers.len() as u32;

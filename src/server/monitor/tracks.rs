@@ -22,6 +22,8 @@ const DECAY: f64 = 0.98;
 pub(super) enum Obstacle {
     Paused,
     NoWorker,
+    /// They wait for an operator, not for a worker.
+    DeadLetters,
     WorkersBusy,
     MaxLeased,
     Rate,

@@ -29,9 +29,38 @@ def test_a_dead_item_is_followed_to_its_dead_queue_and_back(alone, page, look):
     page.locator("#story").get_by_role("link", name="1", exact=True).click()
     expect(page.locator("#details")).to_contain_text("Died inmail as item 1, after 1 attempt")
 
-    alone.call("MoveItems", queue="<b>failed")
+    press(page, "Retry")
+    expect(page.get_by_text("Retried item 1.")).to_be_visible()
     page.goto(alone.url("#/queues/mail?id=2"))
     expect(page.locator("#details")).to_contain_text("Moved")
+
+
+def test_dead_jobs_are_grouped_and_retried_wherever_they_lie(alone, page, look):
+    alone.call("SetQueue", queue="failed")
+    for queue, error in [("other", "HTTP 503"), ("mail", "HTTP 503"), ("mail", "no route")]:
+        alone.call("SetQueue", queue=queue, policy={"deadQueue": "failed"})
+        alone.call("Push", queue=queue, items=[item("7")])
+        [leased] = alone.call("Receive", queues=[queue], leaseDuration="3600s")["items"]
+        alone.call("Release", leases=[leased["lease"]], dead=True, error=error)
+    cancelled = alone.call("Push", queue="mail", items=[item("8")])["ids"]
+    alone.call("ChangeItems", queue="mail", action="ACTION_CANCEL", ids=cancelled)
+
+    def ready():
+        return [int(alone.call("GetQueue", queue=name)["queue"].get("ready", 0)) for name in ("mail", "other")]
+
+    page.goto(alone.url("#/queues/mail"))
+    press(page, "Retry failed…")
+    expect(page.get_by_text("There are no such dead items")).to_be_visible()
+    look("dead-letters")
+    press(page.locator("#letters-0 tr", has_text="HTTP 503"), "Retry…")
+    press(page, "Retry")
+    until("one is back", lambda: ready() == [1, 0])
+
+    page.goto(alone.url("#/queues/failed"))
+    expect(page.locator("h1")).to_have_text("failed holds dead letters: 2 items wait")
+    press(page, "Retry all…")
+    press(page, "Retry")
+    until("all are back", lambda: ready() == [2, 1])
 
 
 def test_a_purge_frees_the_keys_of_a_window(alone, page):

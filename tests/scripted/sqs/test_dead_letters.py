@@ -1,8 +1,10 @@
 """Dead-letter queues, and the way back from them."""
 
 import json
+import time
 
-from door import bodies, refused
+from door import LONG, bodies, refused
+from processes import wait_for
 
 
 def policy(arn, receives=1):
@@ -81,8 +83,54 @@ def test_a_move_task_can_name_another_queue(sqs, create):
     source.send("x")
     source.hide(source.take_one(), 0)
     dead.wait_for_counts(1, 0, 0)
-    with refused("AWS.SimpleQueueService.UnsupportedOperation"):
-        sqs.start_message_move_task(SourceArn=dead.arn(), MaxNumberOfMessagesPerSecond=1)
+    with refused("InvalidParameterValue"):
+        sqs.start_message_move_task(SourceArn=dead.arn(), MaxNumberOfMessagesPerSecond=501)
     sqs.start_message_move_task(SourceArn=dead.arn(), DestinationArn=other.arn())
     assert other.take_one()["Body"] == "x"
     assert source.counts() == dead.counts() == (0, 0, 0)
+
+
+def test_a_tool_sends_fifo_dead_letters_back_in_their_order(create):
+    dead = create(FifoQueue="true")
+    queue = create(FifoQueue="true", RedrivePolicy=policy(dead.arn()))
+    for body in "abc":
+        queue.send(body, MessageGroupId="g", MessageDeduplicationId=body)
+    for message in reversed(queue.take(3, VisibilityTimeout=LONG)):
+        queue.hide(message, 0)
+    dead.wait_for_counts(3, 0, 0)
+    for letter in dead.take(3, VisibilityTimeout=LONG):
+        ids = {name: letter["Attributes"][name] for name in ("MessageGroupId", "MessageDeduplicationId")}
+        assert ids["MessageDeduplicationId"] == letter["MessageId"]
+        queue.send(letter["Body"], **ids)
+    assert [message["Body"] for message in queue.take(3)] == ["a", "b", "c"]
+
+
+def test_a_move_task_keeps_its_rate_and_any_replica_cancels_it(sqs, client_of, create):
+    dead, elsewhere = create(), client_of("owner", 1)
+    target = create(RedrivePolicy=policy(dead.arn()))
+    for _ in range(10):
+        dead.send_message_batch(Entries=[{"Id": f"m{at}", "MessageBody": "x"} for at in range(10)])
+    ends = {"SourceArn": dead.arn(), "DestinationArn": target.arn()}
+
+    def task():
+        return elsewhere.list_message_move_tasks(SourceArn=ends["SourceArn"])["Results"][0]
+
+    began = time.monotonic()
+    handle = sqs.start_message_move_task(**ends, MaxNumberOfMessagesPerSecond=1)["TaskHandle"]
+    assert task().items() >= {"Status": "RUNNING", "TaskHandle": handle, "MaxNumberOfMessagesPerSecond": 1}.items()
+    with refused("InvalidParameterValue"):
+        elsewhere.start_message_move_task(**ends)
+    wait_for("a second step", lambda: task()["ApproximateNumberOfMessagesMoved"] >= 2)
+    moved = elsewhere.cancel_message_move_task(TaskHandle=handle)["ApproximateNumberOfMessagesMoved"]
+    assert 2 <= moved <= time.monotonic() - began + 1
+    assert task()["Status"] == "CANCELLED"
+
+    # Another task takes two seconds, in which the cancelled one must not go on.
+    other = create()
+    create(RedrivePolicy=policy(other.arn()))
+    other.send_message_batch(Entries=[{"Id": f"m{at}", "MessageBody": "x"} for at in range(5)])
+    left, ends["SourceArn"] = dead.counts()[0], other.arn()
+    sqs.start_message_move_task(**ends, MaxNumberOfMessagesPerSecond=2)
+    wait_for("its end", lambda: task()["Status"] == "COMPLETED")
+    assert task()["ApproximateNumberOfMessagesMoved"] == 5
+    assert dead.counts()[0] >= left - 1, "only a step in flight can follow"

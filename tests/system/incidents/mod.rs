@@ -6,6 +6,7 @@ mod events;
 mod filters;
 mod journal;
 mod keys;
+mod letters;
 mod metrics;
 mod moves;
 mod stories;
@@ -53,6 +54,18 @@ fn leases(jobs: &[Job]) -> Vec<u64> {
 async fn bury(client: &Client, queue: &str, count: u32, error: &str) {
     let held = leases(&take(client, queue, "w", count).await);
     client.release(&held, Release::failed(error).dead()).await.unwrap();
+}
+
+/// What a command that succeeds prints, and what it says besides.
+fn said(cluster: &Cluster, line: &str) -> (String, String) {
+    let (exit, out, err) = run(cluster, &crate::tool::words(line));
+    assert_eq!(exit, 0, "{line}: {err}");
+    (out, err)
+}
+
+/// The bodies of the items that `peek` finds with these arguments.
+fn bodies(cluster: &Cluster, arguments: &str) -> Value {
+    each(&json(cluster, &crate::tool::words(&format!("peek {arguments}"))), "body")
 }
 
 /// One field of each record, as an array.

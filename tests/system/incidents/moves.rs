@@ -69,7 +69,8 @@ async fn a_move_takes_all_ready_items_or_says_why_not() {
     ok(&cluster, &words("set target --max-items 0"));
     let rest = client.get_queue("q").await.unwrap().answer.ready;
     assert!(rest > 1_000, "{rest} items fit into one call");
-    let moved = ok(&cluster, &words("move q --to target"));
+    let (moved, left) = said(&cluster, "move q --to target");
+    assert_eq!(left, "q still has 1 leased item\n");
     assert_eq!(moved, format!("moved {rest} items of q to target\n"));
     assert_eq!(peek(&cluster, &[]), json!([1]), "a leased item stays");
     let bodies = each(&json(&cluster, &words("peek target --limit 9999")), "body");
@@ -85,4 +86,41 @@ async fn a_move_leaves_items_that_arrive_after_it_began() {
     let arrive = |_| drop(ok(&cluster, &words("send q late")));
     assert_eq!(client.move_jobs("q", Some("target"), None, arrive).await.unwrap().moved, 1_001);
     assert_eq!(each(&json(&cluster, &words("peek q")), "body"), json!(["late", "late"]));
+}
+
+#[tokio::test]
+async fn a_move_keeps_delays_and_the_order_of_a_group() {
+    let cluster = Cluster::start_with(1, &[QUICK]).await;
+    let client = client_of(&cluster);
+    ok(&cluster, &words("set target --create"));
+    send(&client, "q", ["first", "second"].map(|body| NewJob::new(body).group("g"))).await;
+    let lease = take(&client, "q", "w", 1).await[0].lease;
+    assert!(said(&cluster, "move q --to target").1.starts_with("1 item stayed"));
+    ok(&cluster, &["release", &lease.to_string(), "--delay", "1h"]);
+    ok(&cluster, &words("send q later --delay 1h"));
+    let ready_only = client.move_jobs("q", Some("target"), None, drop).await.unwrap();
+    assert_eq!((ready_only.moved, ready_only.stayed), (0, 1));
+
+    assert_eq!(ok(&cluster, &words("move q --to target")), "moved 3 items of q to target\n");
+    let arrived = json(&cluster, &words("peek target"));
+    assert_eq!(each(&arrived, "state"), json!(["delayed", "ready", "delayed"]));
+    assert_eq!(arrived[1]["waits_for"], 1);
+    ok(&cluster, &words("retry target 1 --now"));
+    assert_eq!(take(&client, "target", "w", 1).await[0].id, 1);
+}
+
+#[tokio::test]
+async fn a_retried_job_stays_last_in_its_group_through_a_move() {
+    let cluster = Cluster::start_with(1, &[QUICK]).await;
+    send(&client_of(&cluster), "q", ["c", "a", "b"].map(|body| NewJob::new(body).group("g"))).await;
+    for line in [
+        "set target --create",
+        "cancel q 1",
+        "retry q 1",
+        "move q --to target --limit 1",
+        "move q --to target",
+    ] {
+        said(&cluster, line);
+    }
+    assert_eq!(bodies(&cluster, "target"), json!(["a", "b", "c"]));
 }

@@ -35,6 +35,15 @@ async fn start() -> (Site, Cluster, Client) {
     (site, cluster, admin)
 }
 
+/// A job dies in `to`, and becomes a dead letter in `from`.
+async fn bury_secret(admin: &Client) {
+    admin.update_queue("to", QueueUpdate::default().dead_queue("from")).await.unwrap();
+    admin.send("to", ["secret"]).await.unwrap();
+    let long = ReceiveOptions::default().lease(Duration::from_secs(3_600));
+    let lease = admin.receive_jobs(&["to"], long).await.unwrap().answer.jobs[0].lease;
+    admin.release(&[lease], Release::failed("no").dead()).await.unwrap();
+}
+
 /// How many items are ready in `from` and in `to`.
 async fn ready(admin: &Client) -> [u64; 2] {
     let of = async |queue| admin.get_queue(queue).await.unwrap().answer.ready;
@@ -56,15 +65,34 @@ async fn a_move_needs_each_of_its_rights() {
 #[tokio::test]
 async fn a_move_back_needs_the_same_rights_though_it_names_no_target() {
     let (site, cluster, admin) = start().await;
-    admin.update_queue("to", QueueUpdate::default().dead_queue("from")).await.unwrap();
-    admin.send("to", ["secret"]).await.unwrap();
-    let long = ReceiveOptions::default().lease(Duration::from_secs(3_600));
-    let lease = admin.receive_jobs(&["to"], long).await.unwrap().answer.jobs[0].lease;
-    admin.release(&[lease], Release::failed("no").dead()).await.unwrap();
+    bury_secret(&admin).await;
     for (caller, _, expected) in CALLERS {
         assert_eq!(ready(&admin).await, [1, 0], "before {caller}");
         let own = client(&cluster, site.options(caller));
         assert_eq!(verdict(own.move_jobs("from", None, None, drop).await), expected);
+    }
+    assert_eq!(ready(&admin).await, [0, 1]);
+}
+
+#[tokio::test]
+async fn a_dead_letter_is_shown_and_retried_only_with_rights_where_it_lies() {
+    let site = Site::new();
+    CALLERS.iter().for_each(|(name, rights, _)| site.add_caller(name, rights));
+    site.add_caller("no-read", "manage = ['*']\nwork = ['*']\npush = ['*']\nread = ['to']");
+    let cluster = site.start(1, &[("FTQUEUE_DURABILITY", "async")]).await;
+    let admin = client(&cluster, site.options("admin"));
+    admin.update_queue("from", QueueUpdate::default()).await.unwrap();
+    bury_secret(&admin).await;
+    for caller in ["no-read", "no-manage", "no-work", "no-push", "admin"] {
+        assert_eq!(ready(&admin).await, [1, 0], "before {caller}");
+        let seen = site.run(&cluster, caller, &["peek", "to", "--state", "dead"]);
+        assert_eq!((seen.exit, seen.out.contains("secret")), (0, caller != "no-read"), "{caller}");
+        let retried = site.run(&cluster, caller, &["retry", "to", "--error", "no"]);
+        assert_eq!(
+            (retried.exit, retried.err.contains("letter")),
+            (0, caller != "admin"),
+            "{caller}"
+        );
     }
     assert_eq!(ready(&admin).await, [0, 1]);
 }

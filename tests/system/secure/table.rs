@@ -84,6 +84,7 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
         "Queues/GetQueue" => row!("any", Name, GetQueueRequest { queue }),
         // Each of its rights is tested in `moves`.
         "Queues/MoveItems" => row!("manage and work", Name, MoveItemsRequest { queue }),
+        "Queues/MoveItemsById" => row!("manage and work", Name, MoveItemsByIdRequest { queue }),
         "Queues/ListQueues" => row!("any", Prefix, ListQueuesRequest { prefix }),
         "Queues/ListItems" => row!("read", Name, ListItemsRequest { queue }),
         "Queues/RemoveItems" => row!("manage", Name, RemoveItemsRequest { queue, ids }),

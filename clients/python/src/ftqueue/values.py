@@ -121,6 +121,8 @@ class Filter:
         headers: It has these headers, and perhaps others.
         since: It was pushed at this time or later. It must have a time zone, like `before`.
         before: It was pushed before this time.
+        cause: It died of this: it is dead, or a dead letter.
+        source: It is a dead letter that died in this queue.
     """
 
     state: State | Sequence[State] | None = None
@@ -130,6 +132,8 @@ class Filter:
     headers: Mapping[str, str] | None = None
     since: datetime | None = None
     before: datetime | None = None
+    cause: Literal["failed", "expired", "cancelled"] | None = None
+    source: str | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -275,7 +279,8 @@ class Moved:
 
     Attributes:
         moved: How many items have moved.
-        stayed: How many have not: they have no source, that queue is gone, or a worker has just got them.
+        stayed: How many have not: they have no source, that queue is gone, a worker has just got them, or their
+            group holds them back.
     """
 
     moved: int

@@ -342,7 +342,7 @@ impl<'a> JsonLine<'a> {
             "DeleteSchedule" | "Unsubscribe" => other(vec![queue()?]),
             "Push" if request.items.iter().any(|it| it.options.are_set()) => other(vec![queue()?]),
             "SetQueue" if request.policy.has_limits() => with_target(&request.policy.dead_queue)?,
-            "MoveItems" => with_target(&request.to_queue)?,
+            "MoveItems" | "MoveItemsById" => with_target(&request.to_queue)?,
             "Ack" | "Renew" | "Release" if !ids.is_empty() => other(vec![queue()?]),
             "RemoveItems" if request.key.is_some() => other(vec![queue()?]),
             "Push" => {

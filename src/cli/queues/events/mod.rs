@@ -42,6 +42,7 @@ Examples:
   ftqueue events hooks --id 17
   ftqueue events hooks --kind failed --follow
   ftqueue events hooks --kind dead --limit 10000 --json | jq -r .key")]
+#[command(mut_arg("cause", |it| it.hide(true)), mut_arg("source", |it| it.hide(true)))]
 pub(crate) struct EventsArguments {
     #[command(flatten)]
     queue: QueueArguments,
@@ -68,7 +69,11 @@ pub(crate) struct EventsArguments {
 
 /// Runs `events`.
 pub(super) async fn run(arguments: EventsArguments) -> io::Result<Exit> {
-    if let Some(why) = arguments.filter.contradiction() {
+    let unfit = arguments
+        .filter
+        .is_about_death()
+        .then_some("events have no --cause or --source: use --kind");
+    if let Some(why) = unfit.or_else(|| arguments.filter.contradiction()) {
         tell(why);
         return Ok(Exit::Usage);
     }

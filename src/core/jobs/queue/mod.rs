@@ -33,7 +33,7 @@ pub(crate) use observe::facts::{Hindrance, Holding, QueueFacts};
 pub(crate) use observe::lookup::{Lookup, Pattern};
 use observe::recorder::Recorder;
 pub(crate) use observe::recorder::Recording;
-pub(crate) use operations::moves::ReadyPage;
+pub(crate) use operations::moves::MovePage;
 use operations::schedules::Schedules;
 use operations::subscriptions::Subscriptions;
 pub(crate) use operations::uploads::check_of;

@@ -1,5 +1,8 @@
 //! The one filter for items and for events, and the patterns by which errors are grouped.
 
+use std::collections::BTreeSet;
+
+use super::Source;
 use super::answers::Item;
 use super::content::Content;
 use super::state::StateSet;
@@ -21,10 +24,38 @@ pub(crate) struct Filter {
     /// In milliseconds since 1970. The first is included, the second is not.
     pub since: Option<u64>,
     pub before: Option<u64>,
+    pub death: Death,
+}
+
+/// Why and where an item must have died. The default matches all, living items too.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Death {
+    pub cause: Option<Cause>,
+    /// The source of a dead letter; empty for any.
+    pub queue: Option<Box<str>>,
+    /// Its id there, if this has any.
+    pub ids: BTreeSet<u64>,
+}
+
+/// Why an item died.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Cause {
+    Failed,
+    Expired,
+    Cancelled,
+}
+
+impl Death {
+    pub(crate) fn allows(&self, cause: Option<Cause>, source: Option<&Source>) -> bool {
+        let died_in = |name: &str| source.is_some_and(|it| name.is_empty() || *it.queue == *name);
+        (self.cause.is_none() || self.cause == cause)
+            && self.queue.as_deref().is_none_or(died_in)
+            && (self.ids.is_empty() || source.is_some_and(|it| self.ids.contains(&it.id)))
+    }
 }
 
 impl Filter {
-    /// Whether an item matches in all but its headers, which can be on disk. Its time is that of its push.
+    /// Whether an item matches in all but its death and its headers, which can be on disk. Its time is that of its push.
     pub(crate) fn allows_item(&self, item: &Item) -> bool {
         let has_names = || {
             let options = item.content.options();

@@ -169,7 +169,8 @@ pub enum JobOp {
         /// To which items.
         selection: Selection,
     },
-    /// Move ready items to another queue, as new items: all that can move, or none.
+    /// Move ready items to another queue, as new items: all that can move, or none. From [`Level::SNOOZE`] on, delayed ones
+    /// move too, and groups keep their order.
     Move {
         /// The name of the queue that has them.
         queue: Box<str>,

@@ -1,14 +1,14 @@
 //! The checks of filters, and of the requests that act on what they found.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use super::request::Check;
 use super::times;
-use crate::model::operation::work::filter::Filter;
+use crate::model::operation::work::filter::{Cause, Death, Filter};
 use crate::model::operation::work::limits::{MAX_ERROR, MAX_HEADERS, MAX_TOUCHED};
 use crate::model::operation::work::{ItemAction, JobOp, Selection, StateSet};
 use crate::net::proto::change_items_request::Action;
-use crate::net::proto::{ChangeItemsRequest, ItemFilter};
+use crate::net::proto::{ChangeItemsRequest, ItemFilter, item_filter};
 
 /// An item's last error can be a worker's with some words before it.
 const LONGEST_ERROR: usize = MAX_ERROR + 100;
@@ -24,6 +24,9 @@ impl Check {
             headers,
             since_time,
             before_time,
+            cause,
+            source_queue,
+            source_ids,
         } = filter;
         Filter {
             states: self.states("filter.states", states),
@@ -35,7 +38,36 @@ impl Check {
             headers: self.headers("filter.headers", headers),
             since: self.time("filter.since_time", since_time),
             before: self.time("filter.before_time", before_time),
+            death: Death {
+                cause: self.cause(cause),
+                queue: source_queue
+                    .map(|it| self.optional_name("filter.source_queue", it).unwrap_or_default()),
+                ids: self.id_set("filter.source_ids", source_ids),
+            },
         }
+    }
+
+    fn cause(&mut self, number: i32) -> Option<Cause> {
+        match item_filter::Cause::try_from(number) {
+            Ok(item_filter::Cause::Unspecified) => None,
+            Ok(item_filter::Cause::Failed) => Some(Cause::Failed),
+            Ok(item_filter::Cause::Expired) => Some(Cause::Expired),
+            Ok(item_filter::Cause::Cancelled) => Some(Cause::Cancelled),
+            Err(_) => {
+                self.wrong("filter.cause", "must be a cause, such as CAUSE_FAILED");
+                None
+            }
+        }
+    }
+
+    pub(super) fn id_set(&mut self, field: &str, ids: Vec<u64>) -> BTreeSet<u64> {
+        if ids.len() > MAX_TOUCHED {
+            self.wrong(
+                field,
+                format!("has {} numbers, but may have up to {MAX_TOUCHED}", ids.len()),
+            );
+        }
+        ids.into_iter().take(MAX_TOUCHED).collect()
     }
 
     pub(super) fn change(&mut self, request: ChangeItemsRequest) -> JobOp {

@@ -39,12 +39,13 @@ use crate::net::proto::{
     FreeKeyRequest, FreeKeyResponse, GetItemRequest, GetItemResponse, GetKeyRequest,
     GetKeyResponse, GetQueueRequest, GetQueueResponse, ListItemsRequest, ListItemsResponse,
     ListQueuesRequest, ListQueuesResponse, ListSchedulesRequest, ListSchedulesResponse,
-    ListSubscriptionsRequest, ListSubscriptionsResponse, MoveItemsRequest, MoveItemsResponse,
-    PublishRequest, PublishResponse, PushRequest, PushResponse, Queue, ReceiveRequest,
-    ReceiveResponse, ReleaseRequest, ReleaseResponse, RemoveItemsRequest, RemoveItemsResponse,
-    RenewRequest, RenewResponse, RetryItemsRequest, RetryItemsResponse, SetQueueRequest,
-    SetQueueResponse, SetScheduleRequest, SetScheduleResponse, SubscribeRequest, SubscribeResponse,
-    UnsubscribeRequest, UnsubscribeResponse,
+    ListSubscriptionsRequest, ListSubscriptionsResponse, MoveItemsByIdRequest,
+    MoveItemsByIdResponse, MoveItemsRequest, MoveItemsResponse, PublishRequest, PublishResponse,
+    PushRequest, PushResponse, Queue, ReceiveRequest, ReceiveResponse, ReleaseRequest,
+    ReleaseResponse, RemoveItemsRequest, RemoveItemsResponse, RenewRequest, RenewResponse,
+    RetryItemsRequest, RetryItemsResponse, SetQueueRequest, SetQueueResponse, SetScheduleRequest,
+    SetScheduleResponse, SubscribeRequest, SubscribeResponse, UnsubscribeRequest,
+    UnsubscribeResponse,
 };
 use crate::server::runtime::{Refusal, Wait, WaitsSince};
 
@@ -454,6 +455,13 @@ impl Queues for QueuesService {
         request: Request<MoveItemsRequest>,
     ) -> Result<Response<MoveItemsResponse>, Status> {
         self.move_page(Call::of(&request), request.into_inner()).await.map(Response::new)
+    }
+
+    async fn move_items_by_id(
+        &self,
+        request: Request<MoveItemsByIdRequest>,
+    ) -> Result<Response<MoveItemsByIdResponse>, Status> {
+        self.move_chosen(Call::of(&request), request.into_inner()).await.map(Response::new)
     }
 
     async fn set_schedule(

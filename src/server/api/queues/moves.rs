@@ -1,4 +1,4 @@
-//! `MoveItems`: the replica finds a page of ready items in its own state, and orders one move for each target.
+//! `MoveItems` and `MoveItemsById`: the replica finds the items in its own state, and orders one move for each target.
 //!
 //! So each operation names its target, and the caller's rights on that can be checked before it is ordered.
 
@@ -11,51 +11,116 @@ use tonic::Status;
 use super::QueuesService;
 use super::request::Check;
 use super::times::now;
-use crate::core::jobs::queue::ReadyPage;
+use crate::core::jobs::queue::MovePage;
 use crate::model::operation::Name;
-use crate::model::operation::work::JobOp;
-use crate::net::proto::{MoveItemsRequest, MoveItemsResponse};
+use crate::model::operation::work::{JobOp, State};
+use crate::net::proto::{
+    MoveItemsByIdRequest, MoveItemsByIdResponse, MoveItemsRequest, MoveItemsResponse,
+};
 use crate::server::api::errors::Failure;
 use crate::server::api::executor::Call;
+
+/// One call's moves.
+struct Mover<'a> {
+    service: &'a QueuesService,
+    call: Call,
+    deadline: Instant,
+    queue: Box<str>,
+    /// None if each item goes back to its source.
+    to: Option<Box<str>>,
+    moved: u32,
+    sequence: u64,
+}
 
 impl QueuesService {
     pub(super) async fn move_page(
         &self,
         call: Call,
-        MoveItemsRequest { queue, to_queue, page_size, page_token }: MoveItemsRequest,
+        request: MoveItemsRequest,
     ) -> Result<MoveItemsResponse, Status> {
-        let (mut check, deadline) = (Check::default(), Instant::now() + call.timeout);
-        let (most, after) = (check.page_size(page_size), check.id_token(&page_token));
-        let queue = check.name("queue", queue);
-        let to = (!to_queue.is_empty()).then(|| check.name("to_queue", to_queue));
+        let MoveItemsRequest { queue, to_queue, page_size, page_token, with_delayed } = request;
+        let mut check = Check::default();
+        let (most, after) = (check.page_size(page_size) as usize, check.id_token(&page_token));
+        let mover = Mover::begin(self, call, check, [queue, to_queue]).await?;
+        let (name, to_one) = (Name::from(&*mover.queue), mover.to.is_some());
+        let states =
+            with_delayed.then_some(State::Delayed).into_iter().chain([State::Ready]).collect();
+        let page = self
+            .executor
+            .replica()
+            .read(move |it| it.page_to_move(&name, states, (after, most), to_one));
+        let MovePage { count, ids, next } =
+            page.await.map_err(Failure::Refused)?.unwrap_or_default();
+        let (moved, sequence) = mover.finish(ids).await?;
+        let next_page_token = next.map(|id| id.to_string()).unwrap_or_default();
+        Ok(MoveItemsResponse { moved, sequence, stayed: count as u32 - moved, next_page_token })
+    }
+
+    pub(super) async fn move_chosen(
+        &self,
+        mut call: Call,
+        MoveItemsByIdRequest { queue, to_queue, ids }: MoveItemsByIdRequest,
+    ) -> Result<MoveItemsByIdResponse, Status> {
+        call.method = Some("MoveItemsById");
+        let mut check = Check::default();
+        let ids = Vec::from_iter(check.id_set("ids", ids));
+        let (moved, sequence) =
+            Mover::begin(self, call, check, [queue, to_queue]).await?.finish(ids).await?;
+        Ok(MoveItemsByIdResponse { moved, sequence })
+    }
+}
+
+impl<'a> Mover<'a> {
+    /// An empty move comes first. That checks the rights and the queues, and brings this replica up to date.
+    async fn begin(
+        service: &'a QueuesService,
+        call: Call,
+        mut check: Check,
+        [queue, to]: [String; 2],
+    ) -> Result<Self, Status> {
+        let (queue, to) = (check.name("queue", queue), check.optional_name("to_queue", to));
         if to.as_ref() == Some(&queue) {
             check.wrong("to_queue", "is the queue itself, but must be another one");
         }
-        let step = async |check, to, ids| {
-            let timeout = deadline.saturating_duration_since(Instant::now());
-            let mut call = call.clone();
-            call.timeout = timeout;
-            let work = JobOp::Move { queue: queue.clone(), to, ids, time: now() };
-            self.execute(call, check, work).await.map(|answered| answered.changed())
-        };
-        // An empty move comes first. That checks the rights and the queues, and brings this replica up to date.
-        let (mut moved, mut sequence) = step(check, to.clone(), Vec::new()).await?;
-        let name = Name::from(&*queue);
-        let page =
-            self.executor.replica().read(move |it| it.ready_page(&name, after, most as usize));
-        let ReadyPage { items, next } = page.await.map_err(Failure::Refused)?.unwrap_or_default();
-        let (count, mut targets) = (items.len() as u32, BTreeMap::<Box<str>, Vec<u64>>::new());
-        for (id, source) in items {
-            if let Some(target) = to.as_deref().or(source.as_deref()) {
-                targets.entry(target.into()).or_default().push(id);
+        let deadline = Instant::now() + call.timeout;
+        let mut mover =
+            Self { service, call, deadline, queue, to: to.clone(), moved: 0, sequence: 0 };
+        mover.step(check, to, Vec::new()).await?;
+        Ok(mover)
+    }
+
+    async fn step(
+        &mut self,
+        check: Check,
+        to: Option<Box<str>>,
+        ids: Vec<u64>,
+    ) -> Result<(), Status> {
+        self.call.timeout = self.deadline.saturating_duration_since(Instant::now());
+        let work = JobOp::Move { queue: self.queue.clone(), to, ids, time: now() };
+        let (moved, sequence) =
+            self.service.execute(self.call.clone(), check, work).await?.changed();
+        (self.moved, self.sequence) = (self.moved + moved, sequence);
+        Ok(())
+    }
+
+    /// Moves the items with these rising ids. Gives how many moved, and the sequence of the last step.
+    async fn finish(mut self, ids: Vec<u64>) -> Result<(u32, u64), Status> {
+        let targets = match self.to.clone() {
+            _ if ids.is_empty() => BTreeMap::new(),
+            Some(to) => BTreeMap::from([(to, ids)]),
+            None => {
+                let name = Name::from(&*self.queue);
+                let read =
+                    self.service.executor.replica().read(move |it| it.by_source(&name, &ids));
+                read.await.map_err(Failure::Refused)?
             }
-        }
+        };
         let mut refusal = None;
         for (target, ids) in targets {
-            match step(Check::default(), Some(target), ids).await {
-                Ok((its, at)) => (moved, sequence) = (moved + its, at),
+            match self.step(Check::default(), Some(target), ids).await {
+                Ok(()) => {}
                 // The items of a source that was deleted stay.
-                Err(status) if status.code() == Code::NotFound && to.is_none() => {}
+                Err(status) if status.code() == Code::NotFound && self.to.is_none() => {}
                 // One that is full or forbidden must not hold up the items of the others.
                 Err(status)
                     if matches!(
@@ -68,8 +133,6 @@ impl QueuesService {
                 Err(status) => return Err(status),
             }
         }
-        refusal.map_or(Ok(()), Err)?;
-        let next_page_token = next.map(|id| id.to_string()).unwrap_or_default();
-        Ok(MoveItemsResponse { moved, sequence, stayed: count - moved, next_page_token })
+        refusal.map_or(Ok((self.moved, self.sequence)), Err)
     }
 }

@@ -19,10 +19,10 @@ pub(super) fn search(request: ListEventsRequest, most: usize) -> Result<Search, 
         group: check.optional_name("group", request.group),
         key: check.optional_name("key", request.key),
         error: check.error("error", request.error),
-        error_pattern: None,
         headers: check.headers("headers", request.headers),
         since: given(request.since_time_ms),
         before: given(request.before_time_ms),
+        ..Filter::default()
     };
     let kind = word(&mut check, "kind", &request.kind, &EventKind::NAMED);
     let token = request.page_token.parse().ok();

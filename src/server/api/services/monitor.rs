@@ -32,6 +32,8 @@ const MOST: u32 = 1_000;
 const PER_QUEUE: usize = 512;
 const REPORT: usize = 128 << 10;
 const WORKERS: usize = 1 << 20;
+/// The same for the errors of dead letters, in up to five queues.
+const DEAD_LETTERS: usize = 5 * REPORT;
 /// The same for the longest event, and for the gaps of a journal.
 const PER_EVENT: usize = 6 << 10;
 const GAPS: usize = 12 << 10;
@@ -154,7 +156,7 @@ impl monitor_server::Monitor for Service {
         let viewer = viewer(&request);
         let answer = async { self.monitor.look().await?.report(&viewer, &queue).await };
         let (metadata, report, extensions) =
-            self.answer(&request, REPORT, answer).await?.into_parts();
+            self.answer(&request, REPORT + DEAD_LETTERS, answer).await?.into_parts();
         Ok(Response::from_parts(metadata, report.ok_or(Failure::QueueNotHere)?, extensions))
     }
 

@@ -80,6 +80,16 @@ impl Claim {
     }
 }
 
+/// The pass of a request that was admitted earlier. The callers file can have changed since.
+pub(super) fn renewed(gate: &Gate, head: &Parts, pass: &Pass) -> Result<Pass, Fault> {
+    if gate.callers.is_none() {
+        return Ok(pass.clone());
+    }
+    let key = Authorization::of(&head.headers).ok().and_then(|it| AccessKey::parse(&it.access_key));
+    let owner = key.ok_or(Denial::AccessKeyMalformed).and_then(|key| gate.owner_of(&key));
+    Ok(Pass { caller: Some(owner.map_err(Failure::Denied)?), address: pass.address })
+}
+
 fn flawed(key: &AccessKey, flaw: &Flaw) -> Denial {
     let why = flaw.to_string();
     match flaw {

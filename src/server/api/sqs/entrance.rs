@@ -38,7 +38,7 @@ pub(super) async fn answer(State(door): State<Arc<Door>>, request: Request) -> R
 }
 
 async fn act(
-    door: &Door,
+    door: &Arc<Door>,
     request: Request,
     protocol: Option<Protocol>,
     id: &str,

@@ -1,5 +1,5 @@
 //! The SQS port (docs/internals/sqs.md). An action becomes calls of the gRPC service `Queues` within this process, so it has
-//! the same rights, bounds, audit log and metrics. Nothing is kept between two requests.
+//! the same rights, bounds, audit log and metrics. Only a move task with a rate outlasts its request.
 //!
 //! ```text
 //! entrance   an HTTP request becomes an action, and its result a response
@@ -61,6 +61,8 @@ const LONGEST_REQUEST: usize = 13 << 19;
 const QUICK: usize = 32 << 10;
 /// How many threads do such work at a time.
 const THREADS_ASIDE: usize = 4;
+/// How many move tasks with a rate run at a time.
+const MOVE_TASKS: usize = 100;
 
 /// Where SQS is served, and how.
 pub(crate) struct SqsPort {
@@ -89,6 +91,7 @@ struct Door {
     disks_are_encrypted: bool,
     budget: Budget,
     threads_aside: Arc<Semaphore>,
+    move_tasks: Arc<Semaphore>,
     unique: Unique,
 }
 
@@ -111,6 +114,7 @@ pub(super) fn router(
         disks_are_encrypted,
         budget: Budget::new(capacity, LONGEST_REQUEST),
         threads_aside: Arc::new(Semaphore::new(THREADS_ASIDE)),
+        move_tasks: Arc::new(Semaphore::new(MOVE_TASKS)),
         unique: Unique::new().ok_or("the system gives no random bytes")?,
     };
     // A queue can have the name `health`, and its URL can be the path of a request.

@@ -5,11 +5,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use hyper::header::{AUTHORIZATION, HOST};
 use hyper::http::request::Parts;
 
-use super::Door;
 use super::fault::Fault;
 use super::names::{self, Addresses};
 use super::queue::Queue;
 use super::services::Held;
+use super::{Door, caller};
 use crate::model::operation::work::limits::MAX_NAME;
 use crate::net::calls::Call;
 use crate::net::proto::GetQueueRequest;
@@ -20,7 +20,7 @@ use crate::server::api::transport::origin::Origin;
 use crate::server::callers::{Missing, Right};
 
 pub(super) struct Visit<'a> {
-    pub door: &'a Door,
+    pub door: &'a Arc<Door>,
     pub action: &'a str,
     head: Parts,
     origin: Arc<Origin>,
@@ -30,15 +30,43 @@ pub(super) struct Visit<'a> {
     held: Mutex<Option<Held>>,
 }
 
+/// A request whose work goes on after its response.
+pub(super) struct Detached {
+    door: Arc<Door>,
+    action: String,
+    head: Parts,
+    origin: Arc<Origin>,
+    pass: Pass,
+}
+
+impl Detached {
+    /// The request again, with the rights that its access key has now.
+    pub(super) fn resume(&self) -> Result<Visit<'_>, Fault> {
+        let Self { door, action, head, origin, pass } = self;
+        let pass = caller::renewed(&door.gate, head, pass)?;
+        Ok(Visit::new(door, head.clone(), (Arc::clone(origin), pass), action, None))
+    }
+}
+
 impl<'a> Visit<'a> {
     pub(super) fn new(
-        door: &'a Door,
+        door: &'a Arc<Door>,
         head: Parts,
         (origin, pass): (Arc<Origin>, Pass),
         action: &'a str,
         queue_url: Option<String>,
     ) -> Self {
         Self { door, action, head, origin, pass, queue_url, held: Mutex::default() }
+    }
+
+    pub(super) fn detach(&self) -> Detached {
+        Detached {
+            door: Arc::clone(self.door),
+            action: self.action.to_owned(),
+            head: self.head.clone(),
+            origin: Arc::clone(&self.origin),
+            pass: self.pass.clone(),
+        }
     }
 
     /// A header of the request, if it is ASCII.

@@ -65,6 +65,19 @@ export function retryItem(queue, id) {
 
 /**
  * @param {string} queue
+ * @param {string} id
+ */
+export function retryLetter(queue, id) {
+  atOnce(async () => {
+    const { moved } = await call("MoveItemsById", { queue, ids: [id] });
+    return moved
+      ? `Retried item ${id}.`
+      : `Item ${id} was not retried: it or its source is gone, or a worker has it or its group.`;
+  });
+}
+
+/**
+ * @param {string} queue
  * @param {Item} item
  */
 export function removeItem(queue, item) {

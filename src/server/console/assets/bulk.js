@@ -13,7 +13,7 @@ import { line } from "./text.js";
 
 /**
  * @typedef {object} Change
- * @property {string} action as ChangeItems names it
+ * @property {string} [action] as ChangeItems names it; none for dead letters that move back
  * @property {State[]} states that it applies to; none for all
  * @property {string} label of its button
  * @property {string} verb
@@ -25,7 +25,7 @@ import { line } from "./text.js";
 /** The most ids that ChangeItems takes. */
 const STEP = 1000;
 
-/** @type {Record<"retry" | "runNow" | "cancel" | "remove", Change>} */
+/** @type {Record<"retry" | "sendBack" | "runNow" | "cancel" | "remove", Change>} */
 export const CHANGES = {
   retry: {
     action: "ACTION_RETRY",
@@ -34,6 +34,14 @@ export const CHANGES = {
     verb: "Retry",
     done: "Retried",
     effect: "They become ready, and their attempts count from 0.",
+    destroys: false,
+  },
+  sendBack: {
+    states: ["ready"],
+    label: "Retry the dead letters…",
+    verb: "Retry",
+    done: "Retried",
+    effect: "They go back to the queues in which they died, with new ids. Their attempts count from 0.",
     destroys: false,
   },
   runNow: {
@@ -90,17 +98,22 @@ async function collect(queue, filter, progress) {
 /**
  * Changes items step by step. After a failure, a second call of the result goes on with the step that failed.
  * @param {Change} change
- * @param {object} request of ChangeItems, without ids
+ * @param {{ queue: string }} request of ChangeItems, without ids
  * @param {string[]} ids
  * @returns {(progress: Progress) => Promise<string>}
  */
-function steps({ done }, request, ids) {
+function steps({ action, done }, request, ids) {
   let [seen, changed] = [0, 0];
+  /** @param {string[]} ids */
+  const step = async (ids) =>
+    action
+      ? (await call("ChangeItems", { ...request, ids })).changed
+      : (await call("MoveItemsById", { queue: request.queue, ids })).moved;
   return async (progress) => {
     try {
       while (seen < ids.length && !progress.stopped()) {
         progress.report([h("progress", { value: seen, max: ids.length }), `${done} ${count(changed)} of ${count(ids.length)}…`]);
-        changed += (await call("ChangeItems", { ...request, ids: ids.slice(seen, seen + STEP) })).changed ?? 0;
+        changed += (await step(ids.slice(seen, seen + STEP))) ?? 0;
         seen += STEP;
       }
     } catch (error) {
@@ -109,7 +122,8 @@ function steps({ done }, request, ids) {
         : error;
     }
     if (changed === ids.length) return `${done} ${counted(changed, "item")}.`;
-    const why = seen < ids.length ? "You stopped it." : "The others had changed since they were counted.";
+    const also = action ? "" : ", their source is gone, or their group holds them back";
+    const why = seen < ids.length ? "You stopped it." : `The others had changed since they were counted${also}.`;
     return `${done} ${count(changed)} of ${counted(ids.length, "item")}. ${why}`;
   };
 }
@@ -120,19 +134,24 @@ function steps({ done }, request, ids) {
  * @param {Filter} filter
  */
 export async function changeAll(change, queue, filter) {
-  const wanted = itemFilter(filter, change.states);
+  const source = filter.source ?? (change === CHANGES.sendBack ? "" : undefined);
+  const wanted = itemFilter({ ...filter, source }, change.states);
   const found = await meanwhile("Counting the items", (progress) => collect(queue, wanted, progress));
   if (!found) return;
   const state = filter.state ?? (change.states.length === 1 ? change.states[0] : undefined);
-  const noun = state ? `${state} item` : "item";
+  const noun = source !== undefined ? "dead letter" : state ? `${state} item` : "item";
   if (found.ids.length === 0) return announce(`There are no such ${noun}s to ${change.verb.toLowerCase()}.`);
 
   // An item that has run since the count is not retried twice. It can also have another error now.
   const unlessRun = !change.destroys || filter.error !== undefined || filter.pattern !== undefined;
   const request = { queue, action: change.action, states: wanted.states, beforeLease: unlessRun ? found.nextLease : undefined };
+  const revives = change === CHANGES.retry && !filter.failed && filter.pattern === undefined;
   const question = {
     title: [`${change.verb} ${counted(found.ids.length, noun)} of `, line(queue), change === CHANGES.runNow ? " now?" : "?"],
-    content: [facts(filterFacts(filter)), h("p", {}, change.effect)],
+    content: [
+      facts(filterFacts(filter)),
+      h("p", {}, change.effect, revives && " That includes any that were cancelled or have expired."),
+    ],
     destroys: change.destroys,
   };
   const words = change === CHANGES.cancel ? { verb: "Cancel them", decline: "Keep them" } : { verb: change.verb };
@@ -144,11 +163,12 @@ export async function changeAll(change, queue, filter) {
  * @param {string} queue
  * @param {Filter} filter
  * @param {State[]} present the states in which they can be
+ * @param {boolean} hasLetters whether some are dead letters
  */
-export function changeButtons(queue, filter, present) {
+export function changeButtons(queue, filter, present, hasLetters) {
   /** @param {Change} change */
   const applies = ({ states }) => states.length === 0 || states.some((state) => present.includes(state));
   return Object.values(CHANGES)
-    .filter(applies)
+    .filter((change) => applies(change) && (hasLetters || change !== CHANGES.sendBack))
     .map((change) => button(change.label, () => changeAll(change, queue, filter)));
 }

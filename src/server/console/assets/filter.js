@@ -18,6 +18,8 @@ import { line } from "./text.js";
  * @property {string} [key]
  * @property {string} [error] a part of the last error
  * @property {string} [pattern] of an error group. Here the empty text matches only items without an error
+ * @property {string} [source] only dead letters from this queue. Here the empty text matches those from any
+ * @property {boolean} [failed] leaves out those that were cancelled or have expired
  * @property {[string, string]} [header]
  * @property {number} [since] ms since 1970
  * @property {number} [before] the same
@@ -65,7 +67,7 @@ export function stateIn({ query }) {
 
 /** Whether a route has a filter on more than the state. @param {Route} route */
 export function isFiltered({ query }) {
-  return [...ALL_FIELDS, "pattern"].some((name) => query.get(name));
+  return [...ALL_FIELDS, "pattern", "source"].some((name) => query.get(name));
 }
 
 /**
@@ -80,7 +82,13 @@ export function filterOf(route, now) {
   const [since, before] = [text("since"), text("before")].map((time) => (time ? parseTime(time.trim(), now) : undefined));
   if (since && before && since >= before) throw new Error("Since must be earlier than Before, as in since 2h and before 1h");
   const header = text("header");
-  const names = { group: text("group"), key: text("key"), error: text("error"), pattern: text("pattern") };
+  const names = {
+    group: text("group"),
+    key: text("key"),
+    error: text("error"),
+    pattern: text("pattern"),
+    source: text("source"),
+  };
   return { state: stateIn(route), ...names, header: header ? parseHeader(header) : undefined, since, before };
 }
 
@@ -89,7 +97,7 @@ export function filterOf(route, now) {
  * @param {Filter} filter
  * @param {State[]} states that count if the filter names none
  */
-export function itemFilter({ state, group, key, error, pattern, header, since, before }, states = []) {
+export function itemFilter({ state, group, key, error, pattern, source, failed, header, since, before }, states = []) {
   const [sinceTime, beforeTime] = [since, before].map((time) => time && new Date(time).toISOString());
   const headers = header && Object.fromEntries([header]);
   return {
@@ -98,6 +106,8 @@ export function itemFilter({ state, group, key, error, pattern, header, since, b
     key,
     error,
     errorPattern: pattern,
+    sourceQueue: source,
+    cause: failed ? "CAUSE_FAILED" : undefined,
     headers,
     sinceTime,
     beforeTime,
@@ -114,7 +124,7 @@ export function patternText(pattern) {
  * @param {Filter} filter
  * @returns {[string, import("./dom.js").Content][]}
  */
-export function filterFacts({ group, key, error, pattern, header, since, before }) {
+export function filterFacts({ group, key, error, pattern, source, failed, header, since, before }) {
   /** @param {number | undefined} time */
   const when = (time) => time !== undefined && moment(time, Date.now());
   return [
@@ -122,6 +132,8 @@ export function filterFacts({ group, key, error, pattern, header, since, before 
     ["Key", key && line(key)],
     ["Error contains", error && line(error)],
     ["Error", pattern !== undefined && patternText(pattern)],
+    ["Died in", source && line(source)],
+    ["Cause", failed && "a failed attempt"],
     ["Header", header && line(header.join("="))],
     ["Pushed since", when(since)],
     ["Pushed before", when(before)],

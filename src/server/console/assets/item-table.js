@@ -92,9 +92,21 @@ export function itemSection(queue, route, items) {
           {},
           filtered ? `The ${state ?? ""} items that match the filter` : `All ${state} items`,
           filter.pattern && [", with the error ", patternText(filter.pattern)],
+          filter.source && [", which died in ", line(filter.source)],
           filtered && [". ", h("a", { href: link("queues", queue.name, { state }) }, "Clear the filter")],
         ),
-        queue.may.manage && rows.length > 0 && h("div.buttons", {}, changeButtons(queue.name, filter, present(rows, page))),
+        queue.may.manage &&
+          rows.length > 0 &&
+          h(
+            "div.buttons",
+            {},
+            changeButtons(
+              queue.name,
+              filter,
+              present(rows, page),
+              rows.some((item) => item.source),
+            ),
+          ),
       ),
     rows.length > 0 ? itemTable(queue, rows, time) : empty(`No ${state ?? ""} items${filtered ? " match" : ""}.`),
     h(

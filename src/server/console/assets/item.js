@@ -1,6 +1,6 @@
 // One job: the item if it is still in its queue, and its story.
 
-import { cancelItem, removeItem, retryItem, runNow } from "./actions.js";
+import { cancelItem, removeItem, retryItem, retryLetter, runNow } from "./actions.js";
 import { call, hasReason, stateOf } from "./api.js";
 import { bodySection } from "./body.js";
 import { h } from "./dom.js";
@@ -161,6 +161,10 @@ function finding(queue, item) {
         advice: "No worker gets it. Correct the cause and retry it, or remove it.",
       };
     default:
+      if (item.source) {
+        const headline = [`Item ${item.id} died in `, line(item.source.queue)];
+        return { level: "warning", headline, advice: "Correct the cause and retry it, or remove it." };
+      }
       if (item.waitsFor) {
         const advice = ["It waits for item ", itemLink(queue, item.waitsFor), ", which is ahead of it in its group."];
         return { level: "note", headline: `Item ${item.id} waits for its group`, advice };
@@ -181,6 +185,7 @@ function itemView(queue, item, story, now) {
   const state = stateOf(item);
   const buttons = queue.may.manage && [
     state === "dead" && button("Retry", () => retryItem(queue.name, item.id)),
+    state === "ready" && item.source && button("Retry", () => retryLetter(queue.name, item.id)),
     state === "delayed" && button("Run now", () => runNow(queue.name, item.id)),
     state !== "dead" && button("Cancel…", () => cancelItem(queue.name, item)),
     button("Remove…", () => removeItem(queue.name, item)),

@@ -70,6 +70,13 @@ function hindrance(queue) {
       const start = ["Start a worker, such as ", command("work", queue.name, "--", "COMMAND"), "."];
       return found("no worker", ["No worker takes from ", name, `: ${waiting(queue)}`], [start, last]);
     }
+    case "dead_letters":
+      return found(
+        "dead letters",
+        [name, ` holds dead letters: ${waiting(queue)}`],
+        "They died in other queues. Read their errors, correct the cause, and retry them.",
+        "note",
+      );
     case "max_leased":
       return found(
         "lease limit",

@@ -2,15 +2,15 @@
 
 import { pause, purge } from "./actions.js";
 import { hasReason, read } from "./api.js";
-import { CHANGES, changeAll } from "./bulk.js";
 import { historyChart } from "./chart.js";
 import { notServing } from "./cluster-findings.js";
+import { deathSections } from "./deaths.js";
 import { h } from "./dom.js";
-import { filterOf, patternText, stateIn } from "./filter.js";
+import { filterOf, stateIn } from "./filter.js";
 import { bytes, count, rate, span } from "./format.js";
 import { itemSearch, itemSection, loadItems } from "./item-table.js";
 import { Loaded } from "./loaded.js";
-import { also, button, empty, eventList, facts, itemLink, note, section, table, verdict } from "./parts.js";
+import { also, button, empty, eventList, facts, section, verdict } from "./parts.js";
 import { queueFindings, queueIsWell } from "./queue-findings.js";
 import { link } from "./route.js";
 import { send } from "./send.js";
@@ -78,7 +78,7 @@ export function openQueue(route, redraw) {
           charts.map((kind) => historyChart(kind, undefined, known, queue)),
         ),
         figures(queue),
-        known.errors.length > 0 && errorSection(known),
+        deathSections(known),
         queue.may.read
           ? itemSection(queue, route, items)
           : section(
@@ -141,43 +141,5 @@ function figures(queue) {
       ],
       "figures",
     ),
-  );
-}
-
-/** @param {QueueFacts} known */
-function errorSection({ queue, errors, dead_examined: examined }) {
-  const grouped = errors.reduce((sum, group) => sum + group.count, 0);
-  const about = grouped < queue.dead && note(`the most common errors of the first ${count(examined)}`);
-  /** @param {ErrorGroup} group */
-  const buttons = ({ pattern }) =>
-    h(
-      "div.buttons",
-      {},
-      button("Retry…", () => changeAll(CHANGES.retry, queue.name, { state: "dead", pattern })),
-      button("Remove…", () => changeAll(CHANGES.remove, queue.name, { state: "dead", pattern })),
-    );
-  return section(
-    "errors",
-    ["Dead items by error ", about],
-    queue.may.manage && button("Retry all…", () => changeAll(CHANGES.retry, queue.name, {})),
-    table(errors, (group) => group.pattern, [
-      {
-        title: errors.some(({ error, pattern }) => error !== pattern) ? "last error, with # for numbers and ids" : "last error",
-        style: "wraps",
-        cell: (group) => patternText(group.pattern),
-      },
-      {
-        title: "items",
-        style: "number",
-        cell: ({ pattern, count: items }) =>
-          pattern ? h("a.name", { href: link("queues", queue.name, { state: "dead", pattern }) }, count(items)) : count(items),
-      },
-      {
-        title: "first",
-        style: "number medium",
-        cell: (group) => group.ids.slice(0, 1).map((id) => itemLink(queue.name, String(id))),
-      },
-      queue.may.manage && { title: "actions", style: "number", cell: buttons },
-    ]),
   );
 }

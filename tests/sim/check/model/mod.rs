@@ -218,6 +218,7 @@ impl Model {
         match internal {
             InternalOp::Tick { from } if *from == self.clock => {
                 self.clock += 1;
+                self.pass_on_waiting();
                 self.queues
                     .values_mut()
                     .for_each(|line| line.rate.tick(&line.settings, self.clock));

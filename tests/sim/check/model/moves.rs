@@ -1,5 +1,7 @@
 //! Items of the model go to other queues.
 
+use std::collections::VecDeque;
+
 use ftqueue::testing::work::JobReply;
 use ftqueue::testing::{QueueId, Rejection};
 
@@ -10,18 +12,46 @@ impl Model {
     /// What has just died of its attempts or of a release moves to its dead queue, if it can.
     pub(super) fn pass_on_dead(&mut self, from: QueueId) {
         for id in std::mem::take(&mut self.at(from).just_died) {
-            let line = &self.queues[&from];
-            let to = line.texts.dead_queue.as_ref().and_then(|name| self.find(name));
-            let letter = line.dead_letter(id, self.leases + 1);
-            let Some((to, letter)) = to.filter(|to| *to != from).zip(letter) else { continue };
-            let (is_long, had_source) = (letter.is_long(), line.items[&id].has_source());
-            let has_moved = self.transfer(from, to, vec![(id, letter)]).is_ok();
-            self.leases += u64::from(has_moved);
-            self.hit("dead_letter", has_moved);
-            self.hit("dead_letter_long", has_moved && is_long);
-            self.hit("dead_letter_again", has_moved && had_source);
-            self.hit("dead_queue_full", !has_moved);
+            if self.letter(from, id).is_some() && self.queues[&from].holds_letter(id) {
+                self.at(from).items.get_mut(&id).unwrap().waits = true;
+                self.hit("dead_letter_held", true);
+            } else {
+                self.send_letter(from, id);
+            }
         }
+    }
+
+    /// The queues take turns with their letters that wait. Logs depend on the hash that says which begins.
+    pub(super) fn pass_on_waiting(&mut self) {
+        let mixed = (0xcbf2_9ce4_8422_2325 ^ self.clock).wrapping_mul(0x0100_0000_01b3);
+        let start = ((mixed ^ mixed >> 32) % (self.last_id.cast_unsigned() + 1)).cast_signed();
+        let queues = self.queues.range(start..).chain(self.queues.range(..start));
+        let mut turns: VecDeque<_> = queues.map(|(id, _)| (*id, 0)).collect();
+        while let Some((from, least)) = turns.pop_front() {
+            let Some(id) = self.queues[&from].letter_from(least) else { continue };
+            if !self.queues[&from].is_behind_lease(id) {
+                self.at(from).items.get_mut(&id).unwrap().waits = false;
+                self.send_letter(from, id);
+            }
+            turns.push_back((from, id + 1));
+        }
+    }
+
+    fn letter(&self, from: QueueId, id: u64) -> Option<(QueueId, Known)> {
+        let line = &self.queues[&from];
+        let to = line.texts.dead_queue.as_ref().and_then(|name| self.find(name));
+        to.filter(|to| *to != from).zip(line.dead_letter(id, self.leases + 1))
+    }
+
+    fn send_letter(&mut self, from: QueueId, id: u64) {
+        let Some((to, letter)) = self.letter(from, id) else { return };
+        let (is_long, had_source) = (letter.is_long(), self.queues[&from].items[&id].has_source());
+        let has_moved = self.transfer(from, to, vec![(id, letter)]).is_ok();
+        self.leases += u64::from(has_moved);
+        self.hit("dead_letter", has_moved);
+        self.hit("dead_letter_long", has_moved && is_long);
+        self.hit("dead_letter_again", has_moved && had_source);
+        self.hit("dead_queue_full", !has_moved);
     }
 
     pub(super) fn move_items(
@@ -35,8 +65,7 @@ impl Model {
         if from == to {
             return Ok(JobReply::Changed(0));
         }
-        let moved = |id: &u64| Some((*id, self.queues[&from].moved(*id, time)?));
-        let items: Vec<_> = ids.iter().filter_map(moved).collect();
+        let items = self.queues[&from].moved(ids, time);
         let count = items.len() as u32;
         let result = self.transfer(from, to, items);
         self.hit("items_moved", result.is_ok() && count > 0);
@@ -55,7 +84,7 @@ impl Model {
         self.queues[&to].admit([items.len() as u64, bytes], [0, 0], 0)?;
         for (id, item) in items {
             self.at(from).remove(id);
-            self.at(to).append(item);
+            self.at(to).arrive(item);
         }
         Ok(())
     }

@@ -190,6 +190,7 @@ service! {
         get_key GetKeyRequest GetKeyResponse,
         get_queue GetQueueRequest GetQueueResponse,
         move_items MoveItemsRequest MoveItemsResponse,
+        move_items_by_id MoveItemsByIdRequest MoveItemsByIdResponse,
         free_key FreeKeyRequest FreeKeyResponse,
         publish PublishRequest PublishResponse,
         subscribe SubscribeRequest SubscribeResponse,

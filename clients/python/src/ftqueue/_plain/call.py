@@ -1,5 +1,6 @@
 """What the options in proto/ say about one call. calls.py has the generated table."""
 
+from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from google.protobuf.message import Message
@@ -22,18 +23,23 @@ class Call(NamedTuple):
                 break
         return repeat == "REPEAT_SAFE" or (repeat == "REPEAT_WITH_NAME" and request.HasField("request"))
 
-    def new_field(self, request: Any) -> str | None:
-        """Names a field of the request that an older replica would silently ignore."""
-        return _first_set(request, self.ignorable) if self.ignorable else None
+    def new_field(self, request: Any) -> "NewField | None":
+        """The newest field of the request that an older replica would silently ignore."""
+        if not self.ignorable:
+            return None
+        return max(_all_set(request, self.ignorable), key=lambda it: [*map(int, it.since.split("."))], default=None)
 
 
-def _first_set(message: Message, fields: dict[str, Any]) -> str | None:
+class NewField(NamedTuple):
+    name: str
+    since: str
+
+
+def _all_set(message: Message, fields: dict[str, Any]) -> Iterator[NewField]:
     for field, value in message.ListFields():
         within = fields.get(field.name)
         if isinstance(within, str):
-            return str(field.name)
-        if within:
+            yield NewField(field.name, within)
+        elif within:
             for each in [value] if isinstance(value, Message) else value:
-                if found := _first_set(each, within):
-                    return found
-    return None
+                yield from _all_set(each, within)

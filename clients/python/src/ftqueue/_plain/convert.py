@@ -161,7 +161,7 @@ def item(message: pb.Item) -> Item:
 
 def item_filter(filter: Filter) -> pb.ItemFilter:
     # To a replica, an empty field means any. A variable that is empty by mistake must not select every item.
-    for name in ("state", "group", "key", "error", "headers"):
+    for name in ("state", "group", "key", "error", "headers", "cause", "source"):
         if (value := getattr(filter, name)) is not None and not value:
             raise ValueError(f"the {name} of a filter cannot be empty: leave it out to match any")
     states = [filter.state] if isinstance(filter.state, str) else filter.state or ()
@@ -173,6 +173,8 @@ def item_filter(filter: Filter) -> pb.ItemFilter:
         headers=filter.headers,
         since_time=_timestamp(filter.since, "since"),
         before_time=_timestamp(filter.before, "before"),
+        cause=filter.cause and f"CAUSE_{filter.cause.upper()}",
+        source_queue=filter.source,
     )
 
 

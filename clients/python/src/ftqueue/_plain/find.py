@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import get_args
 
-from ..values import Change, Filter, Item, Key, Page
+from ..values import Change, Filter, Item, Key, Moved, Page
 from . import convert, pb
 from .queues import MAX_TOUCHED, list_pages
 from .session import Session
@@ -45,6 +45,25 @@ def change_items(session: Session, queue: str, change: Change, which: Filter | I
         request.ids[:] = ids[at : at + MAX_TOUCHED]
         total += (yield from session.call("ChangeItems", request)).changed
     return total
+
+
+def move_selected(
+    session: Session, queue: str, which: Filter | Iterable[int], *, to: str | None = None
+) -> Steps[Moved]:
+    """`move_items` for the ready and delayed items that match a filter, or have these ids. They keep their delays.
+
+    Without `to`, this retries chosen dead letters. A filter needs the right `read`.
+    """
+    if to == "":
+        raise ValueError("to cannot be empty: leave it out to move the items back to their sources")
+    if isinstance(which, Filter):
+        search = pb.FindItemsRequest(queue=queue, filter=convert.item_filter(which), ids_only=True)
+        which, _ = yield from _select(session, search)
+    ids, moved = sorted(set(which)), 0
+    for at in range(0, len(ids), MAX_TOUCHED):
+        request = pb.MoveItemsByIdRequest(queue=queue, to_queue=to, ids=ids[at : at + MAX_TOUCHED])
+        moved += (yield from session.call("MoveItemsById", request)).moved
+    return Moved(moved=moved, stayed=len(ids) - moved)
 
 
 def _select(session: Session, search: pb.FindItemsRequest) -> Steps[tuple[list[int], int]]:

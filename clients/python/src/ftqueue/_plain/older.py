@@ -2,10 +2,13 @@
 
 from ..errors import Error, InvalidRequest, Unsupported
 from . import failure, pb
+from .call import NewField
 from .link import Link
 from .steps import Steps, Try
 
-PROBE = "CheckLeases"
+_CHECK_LEASES = ("CheckLeases", pb.CheckLeasesRequest(leases=[1]).SerializeToString())
+# By a field's release: a call that no earlier replica knows, and a request that writes nothing.
+PROBES = {"0.3.0": _CHECK_LEASES, "0.4.0": _CHECK_LEASES, "0.5.0": ("MoveItemsById", b"")}
 
 
 def lacks_topics(request: object, error: Error) -> bool:
@@ -15,15 +18,16 @@ def lacks_topics(request: object, error: Error) -> bool:
     return any(batch.topic and f"pushes[{at}].queue" in error.message for at, batch in enumerate(request.pushes))
 
 
-def check(link: Link, what: str, timeout: float) -> Steps[Error | None]:
-    """Returns an error unless the replica knows `what`. It makes a call of the same release that writes nothing.
+def check(link: Link, field: NewField, timeout: float) -> Steps[Error | None]:
+    """Returns an error unless the replica knows the field.
 
     The answer is not remembered: gRPC can connect a link to another replica without notice.
     """
-    answer = yield Try(link, pb.METHODS[PROBE][0], pb.CheckLeasesRequest(leases=[1]).SerializeToString(), timeout)
+    method, request = PROBES[field.since]
+    answer = yield Try(link, pb.METHODS[method][0], request, timeout)
     if isinstance(answer, Unsupported):
-        return failure.too_old(link.endpoint, what)
-    if isinstance(answer, Error):
+        return failure.too_old(link.endpoint, f"the option {field.name}")
+    if isinstance(answer, Error) and not isinstance(answer, InvalidRequest):
         answer.outcome = "not_executed"
         return answer
     return None

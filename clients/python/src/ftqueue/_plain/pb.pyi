@@ -965,7 +965,17 @@ class GetItemResponse(_message.Message):
     def __init__(self, item: _Optional[_Union[Item, _Mapping]] = ..., sequence: _Optional[int] = ...) -> None: ...
 
 class ItemFilter(_message.Message):
-    __slots__ = ("states", "group", "key", "error", "error_pattern", "headers", "since_time", "before_time")
+    __slots__ = ("states", "group", "key", "error", "error_pattern", "headers", "since_time", "before_time", "cause", "source_queue", "source_ids")
+    class Cause(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        CAUSE_UNSPECIFIED: _ClassVar[ItemFilter.Cause]
+        CAUSE_FAILED: _ClassVar[ItemFilter.Cause]
+        CAUSE_EXPIRED: _ClassVar[ItemFilter.Cause]
+        CAUSE_CANCELLED: _ClassVar[ItemFilter.Cause]
+    CAUSE_UNSPECIFIED: ItemFilter.Cause
+    CAUSE_FAILED: ItemFilter.Cause
+    CAUSE_EXPIRED: ItemFilter.Cause
+    CAUSE_CANCELLED: ItemFilter.Cause
     class HeadersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -981,6 +991,9 @@ class ItemFilter(_message.Message):
     HEADERS_FIELD_NUMBER: _ClassVar[int]
     SINCE_TIME_FIELD_NUMBER: _ClassVar[int]
     BEFORE_TIME_FIELD_NUMBER: _ClassVar[int]
+    CAUSE_FIELD_NUMBER: _ClassVar[int]
+    SOURCE_QUEUE_FIELD_NUMBER: _ClassVar[int]
+    SOURCE_IDS_FIELD_NUMBER: _ClassVar[int]
     states: _containers.RepeatedScalarFieldContainer[Item.State]
     group: str
     key: str
@@ -989,7 +1002,10 @@ class ItemFilter(_message.Message):
     headers: _containers.ScalarMap[str, str]
     since_time: _timestamp_pb2.Timestamp
     before_time: _timestamp_pb2.Timestamp
-    def __init__(self, states: _Optional[_Iterable[_Union[Item.State, str]]] = ..., group: _Optional[str] = ..., key: _Optional[str] = ..., error: _Optional[str] = ..., error_pattern: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., since_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., before_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    cause: ItemFilter.Cause
+    source_queue: str
+    source_ids: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, states: _Optional[_Iterable[_Union[Item.State, str]]] = ..., group: _Optional[str] = ..., key: _Optional[str] = ..., error: _Optional[str] = ..., error_pattern: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., since_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., before_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., cause: _Optional[_Union[ItemFilter.Cause, str]] = ..., source_queue: _Optional[str] = ..., source_ids: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class FindItemsRequest(_message.Message):
     __slots__ = ("queue", "filter", "page_size", "page_token", "as_text", "ids_only")
@@ -1132,16 +1148,18 @@ class RetryItemsResponse(_message.Message):
     def __init__(self, retried: _Optional[int] = ..., sequence: _Optional[int] = ...) -> None: ...
 
 class MoveItemsRequest(_message.Message):
-    __slots__ = ("queue", "to_queue", "page_size", "page_token")
+    __slots__ = ("queue", "to_queue", "page_size", "page_token", "with_delayed")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     TO_QUEUE_FIELD_NUMBER: _ClassVar[int]
     PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    WITH_DELAYED_FIELD_NUMBER: _ClassVar[int]
     queue: str
     to_queue: str
     page_size: int
     page_token: str
-    def __init__(self, queue: _Optional[str] = ..., to_queue: _Optional[str] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+    with_delayed: bool
+    def __init__(self, queue: _Optional[str] = ..., to_queue: _Optional[str] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., with_delayed: _Optional[bool] = ...) -> None: ...
 
 class MoveItemsResponse(_message.Message):
     __slots__ = ("moved", "sequence", "stayed", "next_page_token")
@@ -1154,6 +1172,24 @@ class MoveItemsResponse(_message.Message):
     stayed: int
     next_page_token: str
     def __init__(self, moved: _Optional[int] = ..., sequence: _Optional[int] = ..., stayed: _Optional[int] = ..., next_page_token: _Optional[str] = ...) -> None: ...
+
+class MoveItemsByIdRequest(_message.Message):
+    __slots__ = ("queue", "to_queue", "ids")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    TO_QUEUE_FIELD_NUMBER: _ClassVar[int]
+    IDS_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    to_queue: str
+    ids: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, queue: _Optional[str] = ..., to_queue: _Optional[str] = ..., ids: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class MoveItemsByIdResponse(_message.Message):
+    __slots__ = ("moved", "sequence")
+    MOVED_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    moved: int
+    sequence: int
+    def __init__(self, moved: _Optional[int] = ..., sequence: _Optional[int] = ...) -> None: ...
 
 class Schedule(_message.Message):
     __slots__ = ("queue", "name", "cron", "time_zone", "item", "next_time", "last_time", "skipped", "last_skipped_time")

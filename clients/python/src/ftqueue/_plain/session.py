@@ -99,8 +99,7 @@ class Session:
         replicas = self.shared.connections().replicas
         path, answer_class = pb.METHODS[method]
         repeatable = repeatable or CALLS[method].is_repeatable(request)
-        new_field = CALLS[method].new_field(request)
-        ignorable = new_field and f"the option {new_field}"
+        ignorable = CALLS[method].new_field(request)
         wait_ends = time.monotonic() + wait
         deadline = deadline or wait_ends + self.timeout
         error, maybe_executed = failure.not_sent(), False

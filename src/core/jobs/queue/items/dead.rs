@@ -36,9 +36,9 @@ impl Dead {
         }
     }
 
-    /// The lowest id of those that wait.
-    pub(in crate::core::jobs::queue) fn first_letter(&self) -> Option<u64> {
-        Some(self.letters.as_ref()?.first()?.0)
+    /// The lowest id of those that wait, from this one on.
+    pub(in crate::core::jobs::queue) fn letter_from(&self, id: u64) -> Option<u64> {
+        Some(self.letters.as_ref()?.iter_from(&id).next()?.0)
     }
 
     /// The tick and the id of the item that died first.

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use super::line::{Place, Rank};
+use super::line::{NO_PLACE, Place, Rank};
 use crate::core::jobs::packed::{Buffer, Pack, Table};
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::memory::size::Size;
@@ -183,6 +183,24 @@ impl Groups {
     /// How many items of a group are leased.
     pub(in crate::core::jobs::queue) fn leases_of(&self, name: &Arc<str>) -> u32 {
         self.groups.get(name).map_or(0, |group| group.leases)
+    }
+
+    /// How many items of a group are leased, or wait for their retry.
+    pub(in crate::core::jobs::queue) fn begun_of(&self, name: &Arc<str>) -> usize {
+        self.groups.get(name).map_or(0, |group| group.leases + group.retries) as usize
+    }
+
+    /// The ids of a group's ready items of one rank, in their order.
+    pub(in crate::core::jobs::queue) fn line_of(
+        &self,
+        name: &Arc<str>,
+        rank: Rank,
+    ) -> impl Iterator<Item = u64> + use<'_> {
+        let number = self.groups.get(name).map_or(0, |group| group.number);
+        let rest = self.lines.iter_from(&(number, (rank, NO_PLACE)));
+        rest.map_while(move |((group, (its, _)), id)| {
+            ((group, its) == (number, rank)).then_some(id)
+        })
     }
 
     /// How many items can be handed out, counted up to `most`.

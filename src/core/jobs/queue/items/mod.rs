@@ -109,14 +109,19 @@ impl StoredQueue {
         }
     }
 
-    /// Appends a ready item that comes from another queue. Gives its id, which is at least `least_id`.
+    /// Appends a ready or delayed item that comes from another queue. Gives its id, which is at least `least_id`.
     pub(in crate::core::jobs::queue) fn push_record(
         &mut self,
         record: Record,
         least_id: u64,
     ) -> u64 {
         let id = self.line.new_id(least_id);
-        self.add_record(id, Record { place: (id, 0), ..record });
+        let place = match record.state {
+            ItemState::Ready { .. } => (id, 0),
+            ItemState::Delayed { .. } if record.group().is_some() => (id, 0),
+            _ => NO_PLACE,
+        };
+        self.add_record(id, Record { place, ..record });
         id
     }
 

@@ -10,7 +10,8 @@ use super::line::{Place, Rank};
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::memory::size::Size;
 use crate::model::operation::Name;
-use crate::model::operation::work::{Item, Past, State};
+use crate::model::operation::work::filter::Cause;
+use crate::model::operation::work::{Item, Past, Source, State};
 
 /// An item that was handed out, or has options.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -43,7 +44,7 @@ pub(in crate::core::jobs::queue) enum ItemState {
     /// It joins the line when the calendar shows this.
     NotDue { due: u64 },
     /// It stays until it is retried or removed. `since` is the tick at which it died, or 0 if its queue then kept dead items
-    /// for ever. If it `waits`, it moves to the dead queue once there is memory for that.
+    /// for ever. If it `waits`, it moves to the dead queue once there is memory, and its group allows that.
     Dead { since: u64, waits: bool },
 }
 
@@ -136,6 +137,23 @@ impl Record {
 
     pub(in crate::core::jobs::queue) fn past(&self) -> Option<&Past> {
         self.details.as_ref()?.past.as_deref()
+    }
+
+    /// Where it died, if it is a dead letter.
+    pub(in crate::core::jobs::queue) fn source(&self) -> Option<&Source> {
+        self.past()?.source.as_ref()
+    }
+
+    /// Why it died, if it is dead or a dead letter. A worker's error never counts as a cancellation, whatever it says.
+    pub(in crate::core::jobs::queue) fn cause(&self) -> Option<Cause> {
+        match self.error {
+            _ if self.state() != State::Dead => self.source().map(|_| Cause::Failed),
+            Error::Cancelled => Some(Cause::Cancelled),
+            Error::Expired | Error::ExpiredAfterLease | Error::ExpiredAfter(_) => {
+                Some(Cause::Expired)
+            }
+            _ => Some(Cause::Failed),
+        }
     }
 
     pub(in crate::core::jobs::queue) fn set_past(&mut self, past: Past) {

@@ -20,6 +20,8 @@ pub(crate) struct QueueFacts {
     pub waits_since: Option<u64>,
     pub hindrance: Option<Hindrance>,
     pub blocked_group: Option<BlockedGroup>,
+    /// Whether its next item is a dead letter.
+    pub offers_letter: bool,
 }
 
 /// Why a queue would hand out none of its ready items.
@@ -61,6 +63,10 @@ impl StoredQueue {
             waits_since: self.next_pushed_at(),
             hindrance,
             blocked_group: self.blocked_group(),
+            offers_letter: self
+                .first()
+                .and_then(|(id, _)| self.record(id))
+                .is_some_and(|it| it.source().is_some()),
         }
     }
 }
@@ -137,13 +143,5 @@ impl Queues {
         }
         let next = last.filter(|_| holdings.len() == most);
         (holdings, next)
-    }
-
-    /// The next dead items of a queue after an id, up to `most` and up to 1,000, with their last errors.
-    pub(crate) fn dead_after(&self, name: &Name, id: u64, most: usize) -> Vec<(u64, Arc<str>)> {
-        let Some(queue) = self.named(name) else { return Vec::new() };
-        let ids = queue.records().map(|work| work.lists.dead.ids_from(id + 1)).unwrap_or_default();
-        let error = |id| Some((id, queue.item(id, self.clock)?.last_error.unwrap_or_default()));
-        ids.into_iter().take(most).filter_map(error).collect()
     }
 }

@@ -6,7 +6,7 @@ use crate::core::jobs::queue::items::error::Error;
 use crate::core::jobs::queue::{Queues, StoredQueue};
 use crate::model::operation::Name;
 use crate::model::operation::work::Item;
-use crate::model::operation::work::filter::Filter;
+use crate::model::operation::work::filter::{Death, Filter};
 use crate::model::operation::work::limits::MAX_ANSWER;
 
 /// How many blocked groups of a queue are compared.
@@ -51,7 +51,12 @@ impl Queues {
         let queue = self.named(name)?;
         let (ids, looked_through) = queue.ids_after(after, filter.states.single());
         let (mut found, mut bytes, mut last) = (Vec::new(), 0, None);
-        for item in ids.into_iter().filter_map(|id| queue.item(id, self.clock)) {
+        let has_died_so = |id: &u64| {
+            filter.death == Death::default()
+                || queue.record(*id).is_some_and(|it| filter.death.allows(it.cause(), it.source()))
+        };
+        for item in ids.into_iter().filter(has_died_so).filter_map(|id| queue.item(id, self.clock))
+        {
             let (id, is_allowed) = (item.id, filter.allows_item(&item));
             bytes += if with_bodies && is_allowed {
                 item.content.full_len()

@@ -105,7 +105,8 @@ impl Recorder {
 
     /// An item has just come from another queue.
     pub(in crate::core::jobs::queue) fn arrived(&mut self, queue: &StoredQueue, id: u64) {
-        self.write_named(queue, JobEvent::new(EventKind::Pushed, id, Some(State::Ready)));
+        let state = queue.state_of(id).map(|(state, _)| state);
+        self.write_named(queue, JobEvent::new(EventKind::Pushed, id, state));
     }
 
     /// Notes an event with its item's group and key, if the queue has that item.

@@ -8,6 +8,7 @@
 //! leases         receives, acks and releases
 //! by_id          acks, renewals and releases of items that are named by their ids
 //! moves          items that go to another queue
+//! letters        when dead items go to their dead-letter queue
 //! manage         settings, retries, cancellations and removals
 //! labelled       the seven calls for integers
 //! listing        the calls that only look
@@ -20,6 +21,7 @@
 mod by_id;
 pub(super) mod labelled;
 pub(super) mod leases;
+mod letters;
 pub(super) mod listing;
 pub(super) mod manage;
 pub(super) mod moves;

@@ -3,56 +3,102 @@
 //! An item keeps its content, so a long body stays where it is. All else that it needs in its new queue is in its [`Past`].
 
 use std::borrow::Cow;
-use std::collections::{BTreeSet, VecDeque};
-use std::ops::Bound::Included;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::manage::changed;
 use super::store::Load;
-use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::items::details::Details;
 use crate::core::jobs::queue::items::fresh::Value;
+use crate::core::jobs::queue::items::groups::Groups;
 use crate::core::jobs::queue::items::line::NO_PLACE;
 use crate::core::jobs::queue::items::record::{ItemState, Record};
 use crate::core::jobs::queue::memory::overdraft::Credit;
 use crate::core::jobs::queue::memory::size::Size;
 use crate::core::jobs::queue::{Queues, StoredQueue};
-use crate::model::operation::work::limits::MAX_TOUCHED;
-use crate::model::operation::work::{JobReply, Past, Source, State};
+use crate::model::operation::work::{JobReply, Past, State, StateSet};
 use crate::model::operation::{Name, QueueId, Rejection};
+use crate::model::types::Level;
+
+/// An item's id and record in the queue that it leaves.
+type Leaving<'a> = (u64, Cow<'a, Record>);
 
 /// An item that is about to move.
-struct Moving {
+pub(super) struct Moving {
     id: u64,
     /// What its queue no longer counts afterwards.
     freed: Size,
     /// Its record in the other queue, without a place.
-    arriving: Record,
+    pub(super) arriving: Record,
 }
 
 impl Moving {
-    /// The item arrives ready, without attempts, and never expires. None for an integer, which stays with the seven calls.
-    fn of(queue: &StoredQueue, id: u64, record: &Record, past: Past) -> Option<Self> {
+    /// The item keeps its delay, has no attempts, and never expires. None for an integer, which stays with the seven calls.
+    pub(super) fn of(queue: &StoredQueue, id: u64, record: &Record, past: Past) -> Option<Self> {
         let Value::Content(content) = &record.value else { return None };
         let details = Details::of(content).map(|(it, _)| Box::new(Details { expires: None, ..it }));
-        let ready = ItemState::Ready { claimed: false };
-        let mut arriving = Record::unleased(record.value.clone(), NO_PLACE, ready, details);
+        let state = match record.state() {
+            State::Delayed => record.state,
+            _ => ItemState::Ready { claimed: false },
+        };
+        let mut arriving = Record::unleased(record.value.clone(), NO_PLACE, state, details);
         arriving.set_past(past);
         Some(Self { id, freed: queue.freed_by_removal(record), arriving })
     }
 }
 
 impl StoredQueue {
-    /// The first dead item that waits to move to the dead queue.
-    pub(in crate::core::jobs::queue) fn first_letter(&self) -> Option<u64> {
-        self.records()?.lists.dead.first_letter()
-    }
-
-    /// A ready item's record, or the one that it would have.
-    fn ready_record(&self, id: u64) -> Option<Cow<'_, Record>> {
+    /// An item's record, or the one that it would have.
+    fn any_record(&self, id: u64) -> Option<Cow<'_, Record>> {
         let ready = ItemState::Ready { claimed: false };
         let fresh = || Some(Record::unleased(self.line().fresh().get(id)?, NO_PLACE, ready, None));
-        self.record(id).or_else(|| fresh().map(Cow::Owned)).filter(|it| it.state() == State::Ready)
+        self.record(id).or_else(|| fresh().map(Cow::Owned))
+    }
+
+    /// Its groups, if each runs one item at a time, in order.
+    pub(super) fn ordered_groups(&self) -> Option<&Groups> {
+        self.groups().filter(|_| self.settings().max_leased_per_group == 1)
+    }
+
+    /// Puts the items of each group into the group's order. Leaves out a group if an item that has begun would stay behind.
+    fn in_order<'a>(&self, items: Vec<Leaving<'a>>) -> Vec<Leaving<'a>> {
+        let Some(groups) = self.ordered_groups() else { return items };
+        let (mut lines, mut ordered) =
+            (BTreeMap::<_, (Vec<usize>, Vec<Leaving<'a>>)>::new(), BTreeMap::new());
+        for (slot, (id, record)) in items.into_iter().enumerate() {
+            match record.group().filter(|_| !matches!(record.state, ItemState::NotDue { .. })) {
+                Some(name) => {
+                    lines.entry(Arc::clone(name)).or_default().extend([(slot, (id, record))])
+                }
+                None => ordered.extend([(slot, (id, record))]),
+            }
+        }
+        for (name, (slots, mut line)) in lines {
+            let retries = line.iter().filter(|(_, it)| it.state() == State::Delayed);
+            if retries.count() == groups.begun_of(&name) {
+                line.sort_by_key(|(_, it)| it.place);
+                ordered.extend(slots.into_iter().zip(line));
+            }
+        }
+        ordered.into_values().collect()
+    }
+
+    /// Leaves out the ready items that stand behind one of their group which is not among these rising ids.
+    fn without_overtakers(&self, ids: &[u64]) -> Vec<u64> {
+        let Some(groups) = self.ordered_groups() else { return ids.to_vec() };
+        let (mut lines, mut kept) = (BTreeSet::new(), Vec::new());
+        for id in ids {
+            let ready = self.record(*id).filter(|it| it.state() == State::Ready);
+            match ready.and_then(|it| Some((Arc::clone(it.group()?), it.rank()))) {
+                Some(line) => lines.extend([line]),
+                None => kept.push(*id),
+            }
+        }
+        for (name, rank) in lines {
+            kept.extend(groups.line_of(&name, rank).take_while(|id| ids.binary_search(id).is_ok()));
+        }
+        kept.sort_unstable();
+        kept
     }
 
     /// What these items add to this queue.
@@ -68,70 +114,6 @@ impl StoredQueue {
 }
 
 impl Queues {
-    /// An attempt has failed. If the item died of that, it moves to its queue's dead queue. Without memory for that, it waits.
-    pub(in crate::core::jobs::queue) fn pass_on_dead(&mut self, id: QueueId, item: u64) {
-        let sent = self.send_letter(id, item);
-        if matches!(sent, Some(Err(Rejection::BytesFull { .. }))) && self.is_bounded() {
-            self.set_waiting(id, item, true);
-        }
-    }
-
-    /// Moves dead letters that wait, with each tick. Each tick begins at another queue, so that none holds up the others.
-    pub(in crate::core::jobs::queue) fn pass_on_waiting(&mut self) {
-        let mut hash = Digest::new();
-        hash.add(self.clock);
-        let start = (0, (hash.finish() % (self.last_id.cast_unsigned() + 1)).cast_signed());
-        let before = self.letters.iter().take_while(|it| **it < start);
-        let all = self.letters.iter_from(Included(&start)).chain(before);
-        let mut turns: VecDeque<_> = all.take(MAX_TOUCHED).map(|(_, id)| *id).collect();
-        for _ in 0..MAX_TOUCHED {
-            let Some(id) = turns.pop_front() else { return };
-            let Some(item) = self.queues.get(&id).and_then(StoredQueue::first_letter) else {
-                continue;
-            };
-            self.steps += 1;
-            match self.send_letter(id, item) {
-                Some(Ok(())) => {}
-                Some(Err(_)) => continue,
-                None => self.set_waiting(id, item, false),
-            }
-            turns.push_back(id);
-        }
-    }
-
-    /// None if the item is no dead letter, or has no dead queue.
-    fn send_letter(&mut self, id: QueueId, item: u64) -> Option<Result<(), Rejection>> {
-        let (to, letter) = self.dead_letter(id, item)?;
-        let lease = letter.arriving.lease;
-        Some(self.transfer([id, to], vec![letter]).map(|()| self.last_lease = lease))
-    }
-
-    fn set_waiting(&mut self, id: QueueId, item: u64, waits: bool) {
-        let set = |record: &mut Record| {
-            if let ItemState::Dead { since, .. } = record.state {
-                record.state = ItemState::Dead { since, waits };
-            }
-        };
-        self.change(id, |queue, _| queue.with_records(|work, line| work.change(line, item, set)));
-    }
-
-    fn dead_letter(&self, id: QueueId, item: u64) -> Option<(QueueId, Moving)> {
-        let queue = self.queues.get(&id)?;
-        let to = self.find(queue.texts()?.dead_queue.as_deref()?).filter(|to| *to != id)?;
-        let record =
-            queue.record(item).filter(|it| it.state() == State::Dead && !it.has_expired())?;
-        let mut past = record.past().cloned().unwrap_or_default();
-        let here = || Source { queue: queue.name.to_string().into(), id: item, attempts: 0 };
-        let source = past.source.get_or_insert_with(here);
-        source.attempts = source.attempts.saturating_add(record.attempts);
-        let mut letter = Moving::of(queue, item, &record, past)?;
-        // Notes are dropped in the order of their leases. The old one cannot serve: rights rely on it to keep its queue.
-        (letter.arriving.lease, letter.arriving.error) =
-            (self.last_lease + 1, record.error.clone());
-        letter.arriving.set_worker(record.worker().cloned());
-        Some((to, letter))
-    }
-
     /// See `JobOp::Move`.
     pub(in crate::core::jobs::queue) fn move_items(
         &mut self,
@@ -143,8 +125,13 @@ impl Queues {
         let to = to.map(|to| self.find(to).ok_or(Rejection::NameNotFound)).transpose()?;
         let Some(to) = to.filter(|to| *to != id) else { return Ok(changed(0)) };
         let past = || Past { move_time, ..Past::default() };
-        let moving = |item: &u64| Moving::of(queue, *item, &*queue.ready_record(*item)?, past());
-        let moving: Vec<_> = items.iter().filter_map(moving).collect();
+        let keeps_order = self.level >= Level::SNOOZE;
+        let can_move = |state| state == State::Ready || state == State::Delayed && keeps_order;
+        let records = items.iter().filter_map(|item| Some((*item, queue.any_record(*item)?)));
+        let leaving: Vec<_> = records.filter(|(_, it)| can_move(it.state())).collect();
+        let leaving = if keeps_order { queue.in_order(leaving) } else { leaving };
+        let moving: Vec<_> =
+            leaving.iter().filter_map(|(item, it)| Moving::of(queue, *item, it, past())).collect();
         let count = moving.len();
         self.steps += (items.len() - count) as u64;
         if count > 0 {
@@ -154,7 +141,11 @@ impl Queues {
     }
 
     /// Moves all items, or none.
-    fn transfer(&mut self, [from, to]: [QueueId; 2], moving: Vec<Moving>) -> Result<(), Rejection> {
+    pub(super) fn transfer(
+        &mut self,
+        [from, to]: [QueueId; 2],
+        moving: Vec<Moving>,
+    ) -> Result<(), Rejection> {
         let target = self.queues.get(&to).ok_or(Rejection::NameNotFound)?;
         let comes = target.load_of(&moving);
         target.admit(comes, Load::default(), 0)?;
@@ -190,24 +181,52 @@ impl Queues {
         Ok(())
     }
 
-    /// A page of a queue's ready items after an id, for a move. None if there is no such queue.
-    pub(crate) fn ready_page(&self, name: &Name, after: u64, most: usize) -> Option<ReadyPage> {
+    /// A page of the items in some states after an id, for a move. None if there is no such queue.
+    ///
+    /// If all go `to_one` queue, the pages together keep the order of each group. Otherwise an item that cannot go back would hold up
+    /// its group for good.
+    pub(crate) fn page_to_move(
+        &self,
+        name: &Name,
+        states: StateSet,
+        (after, most): (u64, usize),
+        to_one: bool,
+    ) -> Option<MovePage> {
         let queue = self.named(name)?;
-        let (mut ids, mut next) = queue.ids_after(after, Some(State::Ready));
+        let (mut ids, mut next) = queue.ids_after(after, None);
+        ids.retain(|id| queue.state_of(*id).is_some_and(|(state, _)| states.allows(state)));
         if ids.len() > most {
             ids.truncate(most);
             next = ids.last().copied();
         }
-        let source = |id| Some(Arc::clone(&queue.record(id)?.past()?.source.as_ref()?.queue));
-        Some(ReadyPage { items: ids.into_iter().map(|id| (id, source(id))).collect(), next })
+        Some(MovePage {
+            count: ids.len(),
+            ids: if to_one { queue.without_overtakers(&ids) } else { ids },
+            next,
+        })
+    }
+
+    /// The dead letters among these items, by the names of their sources.
+    pub(crate) fn by_source(&self, name: &Name, ids: &[u64]) -> BTreeMap<Box<str>, Vec<u64>> {
+        let (queue, mut sources) = (self.named(name), BTreeMap::<Box<str>, Vec<u64>>::new());
+        for id in ids {
+            if let Some(source) =
+                queue.and_then(|it| it.record(*id)).as_deref().and_then(Record::source)
+            {
+                sources.entry((*source.queue).into()).or_default().push(*id);
+            }
+        }
+        sources
     }
 }
 
-/// Ready items of a queue.
+/// A page of a queue's items.
 #[derive(Default)]
-pub(crate) struct ReadyPage {
-    /// Their ids, rising, and the names of their sources.
-    pub items: Vec<(u64, Option<Arc<str>>)>,
+pub(crate) struct MovePage {
+    /// How many it has.
+    pub count: usize,
+    /// The ids of those that can move, rising.
+    pub ids: Vec<u64>,
     /// After which id the next page begins, if more may follow.
     pub next: Option<u64>,
 }

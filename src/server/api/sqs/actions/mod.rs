@@ -8,11 +8,13 @@
 //! queues    makes, changes, purges and deletes a queue
 //! tags      a queue's tags
 //! lists     lists of queues
-//! moves     move tasks
+//! moves     starts, lists and cancels move tasks
+//! move_task one such task
 //! ```
 
 mod batch;
 mod lists;
+mod move_task;
 mod moves;
 mod queues;
 mod receive;

@@ -1,14 +1,13 @@
-//! Move tasks. A task runs within the request that starts it, so nobody ever sees one running.
+//! The actions on move tasks. A task without a rate runs within the request that starts it.
+
+use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 
+use super::move_task::{Task, as_json};
 use super::{Outcome, lists};
-use crate::model::operation::work::State;
-use crate::model::operation::work::limits::MAX_TOUCHED;
-use crate::net::proto::{MoveItemsRequest, SetQueueRequest};
-use crate::server::api::queues::times::now;
 use crate::server::api::sqs::fault::{Fault, Kind};
 use crate::server::api::sqs::names;
 use crate::server::api::sqs::queue::Queue;
@@ -16,20 +15,6 @@ use crate::server::api::sqs::requests::{CancelMove, ListMoves, StartMove, requir
 use crate::server::api::sqs::visit::Visit;
 use crate::server::api::sqs::wire::Record;
 use crate::server::callers::Right;
-
-/// The annotation in which a queue keeps the last [`Task`] that moved its messages.
-const LAST_TASK: &str = "aws.move";
-
-#[derive(Serialize, Deserialize)]
-struct Task {
-    /// In milliseconds since 1970.
-    started: u64,
-    /// None if each message goes back to its source.
-    destination: Option<String>,
-    to_move: u64,
-    moved: u64,
-    failure: Option<String>,
-}
 
 /// A task handle is this, as JSON in base64. Those of AWS are the same.
 #[derive(Serialize, Deserialize)]
@@ -40,11 +25,8 @@ struct TaskHandle {
 }
 
 pub(super) async fn start(visit: &Visit<'_>, given: StartMove) -> Outcome {
-    if given.max_number_of_messages_per_second.is_some() {
-        return Err(Kind::UnsupportedOperation.because(
-            "FTQueue moves all messages at once: leave MaxNumberOfMessagesPerSecond out.",
-        ));
-    }
+    let rate =
+        within("MaxNumberOfMessagesPerSecond", given.max_number_of_messages_per_second, 1..=500)?;
     let source = find(visit, "SourceArn", &given.source_arn, Right::Manage).await?;
     if !lists::has_source(visit, &source.name).await? {
         return Err(Kind::InvalidParameterValue
@@ -59,51 +41,37 @@ pub(super) async fn start(visit: &Visit<'_>, given: StartMove) -> Outcome {
         }
         destination = Some(queue.name);
     }
-    let to_move = source.count(State::Ready);
-    let mut task = Task { started: now(), destination, to_move, moved: 0, failure: None };
-    let ended = run(visit, &source.name, &mut task).await;
-    match &ended {
-        Err(fault) if task.moved == 0 => return Err(fault.clone()),
-        Err(fault) => task.failure = Some(fault.kind.row().2.to_owned()),
-        Ok(()) => {}
+    if Task::last_of(&source).is_some_and(|it| it.is_running()) {
+        return Err(Kind::InvalidParameterValue
+            .because("There is already a task running for this source queue."));
     }
-    let annotations = [(LAST_TASK.to_owned(), as_json(&task))].into();
-    let request =
-        SetQueueRequest { queue: source.name, must_exist: true, annotations, ..Default::default() };
-    let noted = visit.call(&request).await;
-    ended.and(noted)?;
-    let handle = TaskHandle { task_id: visit.door.unique.next(), source_arn: given.source_arn };
-    Ok(Some(Record::default().with("TaskHandle", STANDARD.encode(as_json(&handle)))))
+    let turn = rate.map(|_| Arc::clone(&visit.door.move_tasks).try_acquire_owned()).transpose();
+    let turn =
+        turn.map_err(|_| Kind::Unavailable.because("This replica runs too many move tasks."))?;
+    let mut task = Task::new(visit.door.unique.next(), &source, destination, rate);
+    task.advance(visit, &source.name).await?;
+    let result = Record::default().with("TaskHandle", handle_of(&task, &given.source_arn));
+    if let Some(turn) = turn {
+        tokio::spawn(task.go_on(visit.detach(), source.name, turn));
+    }
+    Ok(Some(result))
 }
 
-/// Looks at as many messages as were ready at the start. So one that dies again at once does not go round for ever.
-async fn run(visit: &Visit<'_>, source: &str, task: &mut Task) -> Result<(), Fault> {
-    let to_queue = task.destination.clone().unwrap_or_default();
-    let mut request = MoveItemsRequest { queue: source.to_owned(), to_queue, ..Default::default() };
-    let mut left = task.to_move;
-    while left > 0 {
-        request.page_size = left.min(MAX_TOUCHED as u64) as i32;
-        let page = visit.call(&request).await?;
-        task.moved += u64::from(page.moved);
-        left = left.saturating_sub(u64::from(page.moved) + u64::from(page.stayed));
-        if page.stayed > 0 && task.destination.is_none() {
-            task.failure = Some("CouldNotDetermineMessageSource".to_owned());
-        }
-        if page.next_page_token.is_empty() {
-            break;
-        }
-        request.page_token = page.next_page_token;
-    }
-    Ok(())
+fn handle_of(task: &Task, source_arn: &str) -> String {
+    STANDARD.encode(as_json(&TaskHandle {
+        task_id: task.id.clone(),
+        source_arn: source_arn.to_owned(),
+    }))
 }
 
 pub(super) async fn list(visit: &Visit<'_>, given: ListMoves) -> Outcome {
     within("MaxResults", given.max_results, 1..=10)?;
     let source = find(visit, "SourceArn", &given.source_arn, Right::Any).await?;
-    let task = source.annotation(LAST_TASK).and_then(|it| serde_json::from_str::<Task>(it).ok());
-    let result = task.map(|task| {
+    let result = Task::last_of(&source).map(|task| {
         Record::default()
-            .with("Status", if task.failure.is_some() { "FAILED" } else { "COMPLETED" })
+            .maybe("TaskHandle", task.is_running().then(|| handle_of(&task, &given.source_arn)))
+            .with("Status", task.status())
+            .maybe("MaxNumberOfMessagesPerSecond", task.rate.map(u64::from))
             .with("SourceArn", given.source_arn)
             .maybe("DestinationArn", task.destination.map(|name| visit.addresses().arn(&name)))
             .with("ApproximateNumberOfMessagesMoved", task.moved)
@@ -117,11 +85,14 @@ pub(super) async fn list(visit: &Visit<'_>, given: ListMoves) -> Outcome {
 pub(super) async fn cancel(visit: &Visit<'_>, CancelMove { task_handle }: CancelMove) -> Outcome {
     required("TaskHandle", &task_handle)?;
     let handle = STANDARD.decode(task_handle).ok().and_then(|it| serde_json::from_slice(&it).ok());
-    let TaskHandle { source_arn, .. } = handle.ok_or_else(|| {
+    let TaskHandle { source_arn, task_id } = handle.ok_or_else(|| {
         Kind::InvalidParameterValue.because("Value for parameter TaskHandle is invalid.")
     })?;
-    find(visit, "SourceArn", &source_arn, Right::Manage).await?;
-    Err(Kind::ResourceNotFound.because("Task does not exist."))
+    let source = find(visit, "SourceArn", &source_arn, Right::Manage).await?;
+    let task = Task::last_of(&source).filter(|it| it.id == task_id && it.is_running());
+    let task = task.ok_or_else(|| Kind::ResourceNotFound.because("Task does not exist."))?;
+    task.cancel(visit, &source.name).await?;
+    Ok(Some(Record::default().with("ApproximateNumberOfMessagesMoved", task.moved)))
 }
 
 /// The queue whose ARN a parameter has.
@@ -139,8 +110,4 @@ async fn find(visit: &Visit<'_>, parameter: &str, arn: &str, right: Right) -> Re
         )),
         _ => fault,
     })
-}
-
-fn as_json(value: &impl Serialize) -> String {
-    serde_json::to_string(value).expect("it has only texts and numbers")
 }

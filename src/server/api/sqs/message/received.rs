@@ -45,7 +45,7 @@ pub(in crate::server::api::sqs) fn message(
     wanted: &Wanted,
     addresses: &Addresses,
 ) -> Record {
-    let system = system_attributes(&item, queue, addresses);
+    let system = system_attributes((&item, &id), queue, addresses);
     let system = system.filter(|(name, _)| wanted.has_system(name));
     let mut attributes = Attributes::of_headers(item.headers, |name| wanted.has(name));
     let body = match str::from_utf8(&item.body) {
@@ -66,7 +66,7 @@ pub(in crate::server::api::sqs) fn message(
 }
 
 fn system_attributes(
-    item: &Item,
+    (item, id): (&Item, &str),
     queue: &Queue,
     addresses: &Addresses,
 ) -> impl Iterator<Item = (&'static str, String)> + use<> {
@@ -77,8 +77,11 @@ fn system_attributes(
     let sent = item.move_time.or(item.push_time).and_then(times::time).unwrap_or(0);
     // A replica that is short of memory does not keep it.
     let first = item.first_time.and_then(times::time).unwrap_or_else(times::now);
-    let deduplication =
-        || header(DEDUPLICATION).or_else(|| text(item.key.rsplit(SEPARATOR).next()?));
+    let deduplication = || match source {
+        // As at AWS. With its first id, its source would drop it as a duplicate when a tool sends it back.
+        Some(_) => text(id),
+        None => header(DEDUPLICATION).or_else(|| text(item.key.rsplit(SEPARATOR).next()?)),
+    };
     let all = [
         ("SenderId", text(SENDER)),
         ("SentTimestamp", Some(sent.to_string())),

@@ -46,6 +46,8 @@ pub(super) struct Known {
     has_expired: bool,
     /// Whether its lease ended by itself, and still counts.
     claimed: bool,
+    /// While it is dead: whether it moves to the dead queue with a later tick.
+    pub(super) waits: bool,
     error: Option<Arc<str>>,
     /// How many leases have ended since it had another error, up to 2.
     ended: u8,
@@ -75,6 +77,7 @@ impl Known {
             expires: options.ttl.map(|ttl| due.unwrap_or(pushed) + ttl),
             has_expired: false,
             claimed: false,
+            waits: false,
             error: None,
             ended: 0,
             worker: None,
@@ -566,6 +569,7 @@ impl Line {
     fn bury(&mut self, id: u64, clock: u64) {
         let item = self.item(id);
         (item.state, item.claimed, item.due, item.tick) = (State::Dead, false, None, clock);
+        item.waits = false;
         let group = item.group.clone();
         self.drop_if_empty(&group);
     }

@@ -1,5 +1,6 @@
 //! What an item takes along to another queue.
 
+use ftqueue::testing::Level;
 use ftqueue::testing::work::{Past, Source, State};
 
 use super::{Known, Line};
@@ -21,10 +22,82 @@ impl Line {
         })
     }
 
-    /// What this item is after a move at this time. None if it has to stay.
-    pub(crate) fn moved(&self, id: u64, move_time: u64) -> Option<Known> {
-        let item = self.items.get(&id).filter(|it| !it.is_integer && it.state == State::Ready)?;
-        Some(Known { past: Past { move_time, ..Past::default() }, ..item.anew() })
+    /// The first dead item from this id on that waits to move.
+    pub(crate) fn letter_from(&self, id: u64) -> Option<u64> {
+        self.items
+            .range(id..)
+            .find(|(_, it)| it.state == State::Dead && it.waits)
+            .map(|(id, _)| *id)
+    }
+
+    /// Whether an item that has just died waits for the sake of its group's order.
+    pub(crate) fn holds_letter(&self, id: u64) -> bool {
+        self.is_ordered(&self.items[&id])
+            && self.settings.keep_dead == 0
+            && (self.is_behind_lease(id) || self.letter_from(0).is_some_and(|first| first < id))
+    }
+
+    pub(crate) fn is_behind_lease(&self, id: u64) -> bool {
+        let item = &self.items[&id];
+        let is_ahead = |it: &Known| {
+            it.state == State::Leased
+                && it.group == item.group
+                && (it.lease + 1..=it.lease + 100).contains(&item.lease)
+        };
+        self.is_ordered(item) && self.items.range(..id).any(|(_, it)| is_ahead(it))
+    }
+
+    fn is_ordered(&self, item: &Known) -> bool {
+        self.level >= Level::SNOOZE
+            && self.settings.max_leased_per_group == 1
+            && item.group.is_some()
+            && item.due.is_none()
+    }
+
+    /// Those of these items that move at this time, in their new order: their old ids, and what they are afterwards.
+    pub(crate) fn moved(&self, ids: &[u64], move_time: u64) -> Vec<(u64, Known)> {
+        let holds_up =
+            |id, it: &Known| it.state == State::Leased || it.awaits_retry() && !ids.contains(&id);
+        let can_move = |item: &Known| {
+            let is_held = self.is_ordered(item)
+                && self.items.iter().any(|(id, it)| it.group == item.group && holds_up(*id, it));
+            let waits = item.state == State::Ready
+                || item.state == State::Delayed && self.level >= Level::SNOOZE;
+            waits && !item.is_integer && !is_held
+        };
+        let slots = Vec::from_iter(
+            ids.iter().filter_map(|id| self.items.get_key_value(id)).filter(|(_, it)| can_move(it)),
+        );
+        let mut rest = slots.clone();
+        rest.sort_by_key(|(_, it)| it.place);
+        let mut moved = Vec::new();
+        for (slot, its) in slots {
+            let is_mate =
+                |it: &Known| self.is_ordered(its) && self.is_ordered(it) && it.group == its.group;
+            let (id, item) =
+                rest.remove(rest.iter().position(|(id, it)| *id == slot || is_mate(it)).unwrap());
+            let tick = if item.awaits_retry() { item.tick } else { 0 };
+            moved.push((
+                *id,
+                Known {
+                    past: Past { move_time, ..Past::default() },
+                    due: item.due,
+                    tick,
+                    ..item.anew()
+                },
+            ));
+        }
+        moved
+    }
+
+    /// An item comes from another queue. If it has a tick, it waits for that.
+    pub(crate) fn arrive(&mut self, item: Known) {
+        let id = self.append(item);
+        let item = self.item(id);
+        if item.tick > 0 {
+            item.state = State::Delayed;
+            item.place = if item.group.is_some() { item.place } else { 0 };
+        }
     }
 }
 

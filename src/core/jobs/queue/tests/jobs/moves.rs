@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::lean::*;
 use super::*;
+use crate::model::types::Level;
 
 /// The items of `queue` die of their first failure, and go to `to`.
 pub(super) fn redirect(queues: &mut Queues, queue: &str, to: &str) {
@@ -122,4 +123,30 @@ fn a_full_memory_loses_no_job_to_its_dead_queue() {
     assert!(queues.state_memory() <= Queues::largest_state(MEMORY));
     let [stayed, moved] = ["q", "dead"].map(|name| queues.summary(name).unwrap().counts);
     assert!(moved[0] > 0 && moved[0] + stayed[3] == jobs, "{stayed:?} {moved:?}");
+}
+
+#[test]
+fn the_items_of_a_run_become_dead_letters_in_their_order() {
+    for (level, expected) in [(Level::RATES, [2, 1, 3]), (Level::SNOOZE, [1, 2, 3])] {
+        let mut queues = lean_at(level, 1 << 30);
+        redirect(&mut queues, "q", "dead");
+        configure(&mut queues, "dead", SettingChanges::default());
+        push_with(&mut queues, "q", &["g"; 3].map(in_group));
+        let extras = ReceiveExtras { runs: true, ..Default::default() };
+        call(
+            &mut queues,
+            JobOp::Receive { queues: vec!["q".into()], most: 3, lease: None, extras },
+        )
+        .unwrap();
+        let held = listed(&mut queues, "q");
+        for dying in [&[1][..], &[0, 2]] {
+            for at in dying {
+                assert_eq!(release(&mut queues, held[*at].lease, Released::Dead, ""), NONE_LOST);
+            }
+            queues = again(&queues);
+            tick(&mut queues);
+        }
+        let letters = listed(&mut queues, "dead");
+        assert_eq!(Vec::from_iter(letters.iter().map(|it| source(it).unwrap().1)), expected);
+    }
 }

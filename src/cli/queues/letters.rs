@@ -1,0 +1,114 @@
+//! Finds a queue's dead jobs that are ready items: those in its dead-letter queue, and those that other queues have sent to it.
+
+use super::{Caller, named};
+use crate::client::{CallError, Filter, ItemState, Selection};
+use crate::model::operation::work::limits::MAX_TOUCHED;
+use crate::net::proto::{DeadLetters, GetQueueReportRequest};
+
+/// Dead letters, with the names of the queues that have them.
+pub(super) type Letters = Vec<(String, Selection)>;
+
+/// Where a queue's dead letters lie, as far as the caller may see them.
+#[derive(Default)]
+pub(super) struct Places {
+    pub(super) all: Vec<DeadLetters>,
+    /// Whether the caller may read the queue itself.
+    pub(super) may_read: bool,
+}
+
+impl Places {
+    /// It needs no particular right, so no refusal gets into the audit log. Replicas before 0.5.0 name no places.
+    pub(super) async fn of(caller: &Caller, queue: &str) -> Result<Self, CallError> {
+        // This also brings the replica up to date for the report.
+        let Some(found) = caller.client.describe_queue(queue).await? else {
+            return Ok(Self::default());
+        };
+        let report =
+            match caller.client.read(GetQueueReportRequest { name: queue.to_owned() }).await {
+                Err(error) if error.failure().is_unknown_method() => return Ok(Self::default()),
+                report => report?,
+            };
+        let is_hidden =
+            |name: &&str| *name != queue && report.dead_letters.iter().all(|it| it.queue != *name);
+        if let Some(name) = found.dead_queue().filter(is_hidden).map(named) {
+            caller.hint(&format!("the dead-letter queue {name} is left out: it is missing, you lack the right `read`, or the replica is older than 0.5.0"));
+        }
+        let may_read = report.queue.and_then(|it| it.may).is_some_and(|it| it.read);
+        Ok(Self { all: report.dead_letters, may_read })
+    }
+
+    /// Each place, with the filter that finds there what this one would find among dead items.
+    pub(super) fn searches(&self, filter: &Filter) -> Vec<(&DeadLetters, Filter)> {
+        let search = |place: &DeadLetters| {
+            let mut filter = filter.clone();
+            filter.0.states.clear();
+            let source = filter.0.source_queue.get_or_insert_with(|| place.source_queue.clone());
+            let can_match = place.source_queue.is_empty() || *source == place.source_queue;
+            can_match.then(|| filter.state(ItemState::Ready))
+        };
+        self.all.iter().filter_map(|place| Some((place, search(place)?))).collect()
+    }
+
+    /// The letters that match, and that the caller may retry. If there are `ids`, they have or had one of those in the queue.
+    pub(super) async fn select(
+        &self,
+        caller: &Caller,
+        filter: &Filter,
+        ids: &[u64],
+    ) -> Result<Letters, CallError> {
+        let mut letters = Vec::new();
+        for (place, mut filter) in self.searches(filter) {
+            let mut found = Vec::new();
+            if ids.is_empty() || place.source_queue.is_empty() {
+                found.extend_from_slice(
+                    caller.client.select_jobs(&place.queue, &filter).await?.ids(),
+                );
+                found.retain(|id| ids.is_empty() || ids.binary_search(id).is_ok());
+            } else {
+                for ids in ids.chunks(MAX_TOUCHED) {
+                    filter.0.source_ids = ids.to_vec();
+                    found.extend_from_slice(
+                        caller.client.select_jobs(&place.queue, &filter).await?.ids(),
+                    );
+                }
+            }
+            if place.may_retry {
+                letters.push((place.queue.clone(), Selection::from_iter(found)));
+            } else if !found.is_empty() {
+                caller.hint(&format!(
+                    "{}: a retry needs `manage` and `work` there, and `push` on the source",
+                    left_in(place, found.len() as u64)
+                ));
+            }
+        }
+        Ok(letters)
+    }
+}
+
+/// Such as `2 dead letters stay in failed`.
+pub(super) fn left_in(place: &DeadLetters, count: u64) -> String {
+    let stay = if count == 1 { "letter stays" } else { "letters stay" };
+    format!("{count} dead {stay} in {}", named(&place.queue))
+}
+
+pub(super) fn count(letters: &Letters) -> u64 {
+    letters.iter().map(|(_, selected)| selected.ids().len() as u64).sum()
+}
+
+/// Moves letters back to their sources. `progress` gets how many more have moved.
+pub(super) async fn retry(
+    caller: &Caller,
+    letters: &Letters,
+    mut progress: impl FnMut(u64),
+) -> Result<(), CallError> {
+    for (queue, selected) in letters {
+        let mut before = 0;
+        caller
+            .client
+            .move_selected(queue, None, selected, |it| {
+                progress(it.moved - std::mem::replace(&mut before, it.moved))
+            })
+            .await?;
+    }
+    Ok(())
+}
