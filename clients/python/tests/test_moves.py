@@ -31,6 +31,31 @@ def test_a_failed_job_goes_to_the_dead_queue_and_back(cluster, client):
     assert client.set_queue("default", dead_queue="").policy.dead_queue == ""
 
 
+def test_a_dead_letter_is_a_failed_job_until_it_is_retried(cluster, client):
+    app, prices = ftqueue.App(), {"old": 1}
+    app.queue("default", max_attempts=1, dead_queue="failed")
+    client.set_queue("failed")
+    price = app.task(lambda job, name: prices[name], name="price", keep_result=600)
+    for name in ("old", "new"):
+        id = price.using(key="k").send(name)
+        cluster.run(app, raise_errors=False)
+    # The letters of another queue have the same ids and key.
+    client.set_queue("other", dead_queue="failed")
+    for _ in range(3):
+        client.send("other", "x", key="k")
+        client.release(client.receive("other"), dead=True)
+    for which in ({"id": id}, {"key": "k"}):
+        with pytest.raises(ftqueue.JobFailed, match="item 2 of queue 'default' is dead: KeyError"):
+            price.result(**which)
+    with pytest.raises(ftqueue.NoResult):
+        price.result(3)
+
+    prices["new"] = 2
+    assert client.move_selected("failed", ftqueue.Filter(source="default", cause="failed")) == Moved(moved=1, stayed=0)
+    cluster.run(app)
+    assert price.result(id, key="k") == 2
+
+
 def test_a_move_takes_what_was_ready_when_it_began(cluster, client):
     def move_and_refill(request):
         answer = forward(cluster.endpoints[0], "MoveItems", request)

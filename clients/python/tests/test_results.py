@@ -249,8 +249,12 @@ def test_the_rights_of_the_page_are_enough(cluster, client):
     echoing(300)[0].declare()
     with acting("worker"):
         app.run(until_empty=True)
+    client.send("hidden", "x")
+    client.set_queue("default", dead_queue="hidden")
     with acting("web"):
         assert echo.result(id) == 7
+        with pytest.raises(NoResult):
+            echo.result(id + 1)
 
 
 @pytest.mark.parametrize("keep_result", [True, 0, -1, 367 * 86_400])

@@ -56,6 +56,17 @@ def test_a_dead_item_has_failed(client):
         assert (result.status, error.exception_class) == ("FAILED", ftqueue.JobFailed) and why in error.traceback
 
 
+def test_a_dead_letter_has_failed_until_it_is_retried(client):
+    client.set_queue("failed")
+    client.set_queue("default", max_attempts=1, dead_queue="failed")
+    result = make.enqueue("unknown")
+    work()
+    result.refresh()
+    assert (result.status, result.attempts) == ("FAILED", 1) and "KeyError" in result.errors[0].traceback
+    assert client.move_items("failed").moved == 1
+    assert make.get_result(result.id).status == "READY"
+
+
 def test_an_id_from_outside_finds_only_djangos_tasks(client):
     foreign, malformed = "a" * 32, "b" * 32
     client.send("default", '{"args": [], "kwargs": {}}', key=foreign, headers={"task": "os.system"})

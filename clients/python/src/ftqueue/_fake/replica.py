@@ -30,6 +30,7 @@ class Replica:
             "Publish": lambda it: {"stored": self._push([pb.Batch(topic=it.topic, items=it.items)])["stored"]},
             "Commit": self._commit,
             "GetItem": self._get_item,
+            "GetQueue": self._get_queue,
             "SetQueue": self._set_queue,
             "ListQueues": self._list_queues,
             "Subscribe": self._subscribe,
@@ -109,6 +110,11 @@ class Replica:
         self._looks = (seen, self._looks[1] + 1 if is_idle and self._looks[0] == seen else 0)
         if self._looks[1] > _MOST_LOOKS:
             raise RuntimeError("the fake cluster runs no job by itself: call its run() before you wait for a result")
+
+    def _get_queue(self, request: pb.GetQueueRequest) -> dict[str, Any]:
+        if request.queue not in self.store.queues:
+            raise NotFound("there is no such queue", code="NOT_FOUND", reason="QUEUE_NOT_FOUND", outcome="executed")
+        return {"queue": self._counted(self.store.queues[request.queue])}
 
     def _set_queue(self, request: pb.SetQueueRequest) -> dict[str, Any]:
         queue = self.store.queue(request.queue)

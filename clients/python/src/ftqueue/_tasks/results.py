@@ -14,6 +14,7 @@ from .._plain.session import Session
 from .._plain.steps import Steps, Wait
 from ..errors import Denied, NotFound, Unavailable
 from ..values import Item, NewItem
+from . import letters
 from .host import TaskFacts
 from .limits import shortened
 
@@ -29,7 +30,7 @@ class JobFailed(Exception):
     """The job's item is dead. The message has its last error.
 
     Attributes:
-        item: The dead item.
+        item: The dead item. One in a dead-letter queue has the queue, the id and the attempts of its `source`.
     """
 
     def __init__(self, item: Item) -> None:
@@ -57,18 +58,30 @@ def new_items(job: Item, body: bytes, headers: Mapping[str, str]) -> list[NewIte
 
 
 def find(session: Session, queue: str, id: int | None, key: str | None) -> Steps[Item | None]:
-    """The job's item if it is still in the queue, or else its result. It looks by id first, and then by key."""
-    # The job comes first. In the other order, its ack could fall between the two calls.
-    if id and (found := (yield from _get(session, queue, id=id)) or (yield from _result(session, queue, id))):
+    """The job's item if it is still in the queue or a dead letter, or else its result. It looks by id first."""
+    # The job comes first. In another order, its ack or its death could fall between two calls.
+    if id and (
+        found := (yield from _get(session, queue, id=id))
+        or (yield from _result(session, queue, id))
+        or (yield from letters.find(session, queue, id=id))
+    ):
         return found
     if not key:
         return None
+    # A dead letter that is retried between two calls is missed in both queues.
+    return (yield from _by_key(session, queue, id, key)) or (yield from _by_key(session, queue, id, key))
+
+
+def _by_key(session: Session, queue: str, id: int | None, key: str) -> Steps[Item | None]:
     job = yield from _get(session, queue, key=key)
     # A later job can have replaced the one with this id. An earlier one had other arguments.
     least = id or 1
     job = job if job and job.id >= least else None
     if job and job.state != "dead":
         return job
+    letter = yield from letters.find(session, queue, key=key)
+    if letter and letter.id >= (job.id if job else least):
+        job = letter
     link = yield from _get(session, queue_of(queue), key=shortened(f"key/{key}"))
     done = int(link.body) if link and link.body.isdigit() and len(link.body) <= 20 else 0
     return (yield from _result(session, queue, done)) if done >= (job.id + 1 if job else least) else job

@@ -1,0 +1,54 @@
+"""Finds a job that has gone to a dead-letter queue."""
+
+import contextlib
+import dataclasses
+
+from .._plain import convert, pb, queues
+from .._plain.session import Session
+from .._plain.steps import Steps
+from ..errors import Denied, NotFound, Unsupported
+from ..values import Item
+
+# How many dead-letter queues in a row are followed.
+_DEPTH = 4
+
+
+def find(session: Session, queue: str, *, id: int | None = None, key: str | None = None) -> Steps[Item | None]:
+    """The job as a dead item of `queue`: the one with this id, or the newest with this key.
+
+    None also if the caller may not read the dead-letter queue, or if the replica is too old to search it.
+    """
+    wanted = pb.ItemFilter(source_queue=queue, source_ids=[id] if id else [], key=key)
+    with contextlib.suppress(Denied, NotFound, Unsupported):
+        place = yield from _queue(session, queue)
+        for _ in range(_DEPTH):
+            if place.policy.dead_queue in ("", queue):
+                break
+            place = yield from _queue(session, place.policy.dead_queue)
+            has_items = place.ready or place.leased or place.delayed or place.dead
+            if has_items and (item := (yield from _search(session, place.name, wanted))) and (source := item.source):
+                return dataclasses.replace(item, queue=queue, id=source.id, attempts=source.attempts, state="dead")
+    return None
+
+
+def _queue(session: Session, name: str) -> Steps[pb.Queue]:
+    queue: pb.Queue = (yield from session.call("GetQueue", pb.GetQueueRequest(queue=name))).queue
+    return queue
+
+
+def _search(session: Session, name: str, wanted: pb.ItemFilter) -> Steps[Item | None]:
+    # Keys have an index. So a search is needed only if another source has used the same key.
+    if wanted.key:
+        try:
+            newest = yield from queues.get_item(session, name, key=wanted.key)
+        except NotFound:
+            return None
+        if newest.source and newest.source.queue == wanted.source_queue:
+            return newest
+    request, last = pb.FindItemsRequest(queue=name, filter=wanted), None
+    while True:
+        page = yield from session.call("FindItems", request)
+        last = convert.item(page.items[-1]) if page.items else last
+        if not page.next_page_token or (last and wanted.source_ids):
+            return last
+        request.page_token = page.next_page_token
