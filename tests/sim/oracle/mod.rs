@@ -589,6 +589,8 @@ fn answers_are_those_of_the_model_also_across_snapshots() {
         "one_time_push_repeated",
         "skipped_in_window",
         "keys_freed",
+        "outdated",
+        "spared_by_publisher",
         "run_handed_out",
         "first_time_kept",
         "reported_by_id",

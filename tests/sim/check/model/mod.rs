@@ -317,10 +317,12 @@ impl Model {
             {
                 continue;
             }
-            if let Some(at) = rival {
-                stored.remove(at);
-            }
-            replaced.extend(waiting);
+            let (new, is_old) = (item.options(), self.level < Level::SNOOZE);
+            stored.retain(|it| !(is_rival(it) && (is_old || it.1.options().topic == new.topic)));
+            let own = |(id, _)| Some((id, *self.queues[&id].versions(&new, false).first()?));
+            let goes = if is_old { waiting } else { waiting.and_then(own) };
+            self.hit("spared_by_publisher", goes != waiting);
+            replaced.extend(goes);
             stored.push((batch, item, place));
         }
         holders.extend(&replaced);
@@ -342,6 +344,11 @@ impl Model {
         }
         for (name, ..) in batches {
             self.make(name);
+        }
+        for (batch, item, _) in &stored {
+            let runs = self.level >= Level::SNOOZE
+                && self.line(batches[*batch].0)?.outdate(&item.options());
+            self.hit("outdated", runs);
         }
         let mut ids: Vec<_> = batches.iter().map(|(_, items, _)| vec![0; items.len()]).collect();
         for (batch, item, place) in stored {

@@ -27,6 +27,7 @@ class Entry:
     place: tuple[float, int]
     status: str = "waiting"
     deliveries: int = 0
+    is_outdated: bool = False
 
 
 class Store:
@@ -64,7 +65,7 @@ class Store:
     def add(self, queue: str, entry: Entry) -> int:
         """Returns its id, or 0 if its key is taken."""
         policy = self.queue(queue).policy
-        if entry.new.key and not self._take_key(queue, entry.new):
+        if entry.new.key and not self._take_key(queue, entry.new, entry.item.topic):
             return 0
         if policy.max_items or policy.max_bytes:
             sizes = [len(each.new.body) for each in [*self.of_queue(queue), entry]]
@@ -120,15 +121,22 @@ class Store:
         entry.due = self.now + (usual if back.delay is None else back.delay)
         if not item.group:
             entry.place = (entry.due, next(self._places))
+        if entry.is_outdated:
+            entry.status = "done"
+            self.entries.remove(entry)
 
-    def _take_key(self, queue: str, new: pb.NewItem) -> bool:
+    def _take_key(self, queue: str, new: pb.NewItem, topic: str) -> bool:
         policy = self.queues[queue].policy
         window = convert._length(policy.key_window)
         holding = ("ready", "delayed", "leased") if convert._length(policy.keep_keys) else ("ready", "delayed")
         holders = [each for each in self.of_queue(queue) if each.item.key == new.key and self.state(each) in holding]
-        if holders and new.replace and holders[-1].new.replace and holders[-1].status == "waiting":
-            self.entries.remove(holders[-1])
-        elif self._kept.get((queue, new.key), 0) > self.now or (holders and not window):
+        replaces = holders and new.replace and holders[-1].new.replace and holders[-1].status == "waiting"
+        if not replaces and (self._kept.get((queue, new.key), 0) > self.now or (holders and not window)):
             return False
+        for old in self.of_queue(queue) if new.replace else ():
+            if old.new.replace and old.item.key == new.key and topic in ("", old.item.topic):
+                old.is_outdated = True
+                if old.status == "waiting":
+                    self.entries.remove(old)
         self._kept[queue, new.key] = self.now + window
         return True

@@ -59,6 +59,17 @@ impl Keys {
         holds.filter_map(|hold| self.last(key, hold)).max()
     }
 
+    /// The ids of the items that run with this key, or else of those that wait with it. The newest comes first.
+    pub(in crate::core::jobs::queue) fn newest_first(
+        &self,
+        key: &Arc<str>,
+        runs: bool,
+    ) -> impl Iterator<Item = u64> {
+        let prefix = (Arc::clone(key), if runs { Hold::Runs } else { Hold::Waits } as u8);
+        let below = move |end: &u64| self.items.last_under(&prefix, end).map(|(id, ())| id);
+        std::iter::successors(below(&u64::MAX), below)
+    }
+
     fn last(&self, key: &Arc<str>, hold: Hold) -> Option<u64> {
         self.items.last_under(&(Arc::clone(key), hold as u8), &u64::MAX).map(|(id, ())| id)
     }

@@ -271,7 +271,11 @@ impl StoredQueue {
     ) -> Option<Item> {
         let (work, clock) = (self.work.get_or_insert_default(), now.clock);
         let seconds = lease.seconds.unwrap_or(work.settings.lease);
-        let state = ItemState::Leased { until: end_of(clock, seconds), since: short(clock) };
+        let state = ItemState::Leased {
+            until: end_of(clock, seconds),
+            since: short(clock),
+            is_outdated: false,
+        };
         let Some((place, value)) = self.line.take_fresh(id) else {
             work.change(&mut self.line, id, |record| {
                 leases.remove(std::mem::replace(&mut record.lease, lease.number));
@@ -371,13 +375,13 @@ impl StoredQueue {
         let Some(record) = self.record(id).filter(|record| record.is_claimed_by(lease)) else {
             return false;
         };
-        let since = match record.state {
-            ItemState::Leased { since, .. } => since,
-            _ if has_memory && self.admits_late_renewal(id, &record) => short(clock),
+        let (since, is_outdated) = match record.state {
+            ItemState::Leased { since, is_outdated, .. } => (since, is_outdated),
+            _ if has_memory && self.admits_late_renewal(id, &record) => (short(clock), false),
             _ => return false,
         };
         let seconds = seconds.unwrap_or(record.seconds);
-        let state = ItemState::Leased { until: end_of(clock, seconds), since };
+        let state = ItemState::Leased { until: end_of(clock, seconds), since, is_outdated };
         self.with_records(|work, line| {
             work.change(line, id, |it| {
                 if !matches!(it.state, ItemState::Leased { .. }) {

@@ -38,7 +38,9 @@ pub(in crate::core::jobs::queue) enum ItemState {
     Ready { claimed: bool },
     /// With a worker, until the clock shows `until`. Renewals keep `since`, the [`short`] time of the hand-out. That is
     /// for the metrics alone: it is in no snapshot or digest, so replicas can differ in it.
-    Leased { until: u64, since: u32 },
+    ///
+    /// It `is_outdated` if a later version was pushed meanwhile. This attempt is then its last.
+    Leased { until: u64, since: u32, is_outdated: bool },
     /// It joins the line when the clock shows this.
     Delayed { until: u64 },
     /// It joins the line when the calendar shows this.
@@ -200,6 +202,7 @@ impl Record {
         value.add_to(digest);
         let (kind, until) = match state {
             ItemState::Ready { claimed } => (u64::from(*claimed), 0),
+            ItemState::Leased { until, is_outdated: true, .. } => (13, *until),
             ItemState::Leased { until, .. } => (2, *until),
             ItemState::Delayed { until } => (3, *until),
             ItemState::Dead { since, waits } => (if *waits { 6 } else { 4 }, *since),

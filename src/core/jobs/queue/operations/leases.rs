@@ -197,12 +197,10 @@ impl Queues {
             let (now, room) = (state.now(), state.memory_for_notes());
             let has_failed = as_what.is_failure();
             let released = state.change(id, |queue, shared| {
-                let released = queue.release((item, lease), as_what, (error, room), now);
-                if released {
-                    let kind = if has_failed { EventKind::Failed } else { EventKind::Released };
-                    shared.recorder.end_of_attempt(kind, queue, item);
-                }
-                released
+                let kind = if has_failed { EventKind::Failed } else { EventKind::Released };
+                queue.end_attempt((item, kind), shared, |queue| {
+                    queue.release((item, lease), as_what, (error, room), now)
+                })
             })?;
             if released && has_failed {
                 state.note(id, |events| events.failed += 1);

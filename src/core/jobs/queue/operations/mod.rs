@@ -3,6 +3,7 @@
 //! ```text
 //! store          a push or a commit
 //! new_items      what their keys decide
+//! versions       which items a new one replaces, at once or after their attempts
 //! publish        a call that publishes
 //! subscriptions  which queues subscribe to which topics
 //! leases         receives, acks and releases
@@ -33,3 +34,4 @@ pub(super) mod store;
 pub(super) mod subscriptions;
 pub(super) mod timers;
 pub(super) mod uploads;
+mod versions;

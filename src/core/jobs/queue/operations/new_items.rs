@@ -1,13 +1,14 @@
 //! What the keys of a push decide: each item is stored, is skipped, or replaces one that waits.
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
+use super::versions::Version;
 use crate::core::jobs::queue::Queues;
 use crate::core::jobs::queue::items::details::Details;
 use crate::model::operation::QueueId;
 use crate::model::operation::work::Content;
+use crate::model::types::Level;
 
 /// The items that a call brings for one queue.
 #[derive(Clone, Copy)]
@@ -41,6 +42,8 @@ pub(super) struct NewItem<'a> {
     pub(super) pushed: &'a Content,
     /// If it has options: those, and when it is due.
     pub(super) options: Option<(Box<Details>, Option<u64>)>,
+    /// If it has `replace`, from level 4 on.
+    version: Option<Version>,
     verdict: Verdict,
 }
 
@@ -65,6 +68,12 @@ impl NewItem<'_> {
 }
 
 impl NewBatch<'_> {
+    /// The versions that it stores in a queue that exists.
+    pub(super) fn versions(&self) -> impl Iterator<Item = (QueueId, &Version)> {
+        let stored = self.items.iter().filter(|item| !item.is_skipped());
+        stored.filter_map(|item| self.queue.zip(item.version.as_ref()))
+    }
+
     /// The queue and the id of each item that it replaces.
     pub(super) fn replaced(&self) -> impl Iterator<Item = (QueueId, u64)> {
         self.items.iter().filter_map(|item| match item.verdict {
@@ -96,33 +105,46 @@ impl Queues {
     /// Judges one item against its queue.
     fn judge<'a>(&self, queue: Option<QueueId>, pushed: &'a Content) -> NewItem<'a> {
         let options = Details::of(pushed).map(|(details, due)| (Box::new(details), due));
-        let mut item = NewItem { pushed, options, verdict: Verdict::Stored };
+        let mut item = NewItem { pushed, options, version: None, verdict: Verdict::Stored };
+        if let Some((key, true)) = item.key().filter(|_| self.level >= Level::SNOOZE) {
+            item.version = Some(Version { key: Arc::clone(key), topic: pushed.options().topic });
+        }
         if let Some((key, replaces)) = item.key()
             && let Some(queue) = queue.and_then(|id| self.queues.get(&id))
             && queue.is_taken(key)
         {
             let replaced = replaces.then(|| queue.replaceable(key)).flatten();
-            item.verdict = replaced.map_or(Verdict::Skipped, Verdict::Replaces);
+            item.verdict = match (replaced, &item.version) {
+                (None, _) => Verdict::Skipped,
+                (Some(id), None) => Verdict::Replaces(id),
+                // Beside an item that it may not replace, it is stored. A skip would lose the newer data.
+                (Some(_), Some(new)) => queue
+                    .versions_before(new, false)
+                    .next()
+                    .map_or(Verdict::Stored, Verdict::Replaces),
+            };
         }
         item
     }
 }
 
-/// Of the items of one call that have the same queue and key, the first is stored. A later one takes its place if both replace.
+/// Of the items of one call that have the same queue and key, the first is stored. If that one replaces, the last one that
+/// replaces is stored instead: one for each topic.
 fn skip_rivals(batches: &mut [NewBatch<'_>]) {
-    let mut winners = BTreeMap::new();
+    let (mut firsts, mut lasts) = (BTreeMap::new(), BTreeMap::new());
     for NewBatch { target, items, .. } in batches {
         for item in items.iter_mut().filter(|item| !item.is_skipped()) {
             let Some((key, replaces)) = item.key() else { continue };
-            match winners.entry((Arc::clone(key), target.name)) {
-                Entry::Vacant(free) => {
-                    free.insert((replaces, &mut item.verdict));
-                }
-                Entry::Occupied(mut taken) if replaces && taken.get().0 => {
-                    let (_, earlier) = taken.insert((replaces, &mut item.verdict));
+            let (place, count) = ((Arc::clone(key), target.name), firsts.len());
+            let first_replaces = *firsts.entry(place.clone()).or_insert(replaces);
+            let is_first = firsts.len() > count;
+            if replaces && first_replaces {
+                let topic = item.version.as_ref().and_then(|it| it.topic.clone());
+                if let Some(earlier) = lasts.insert((place, topic), &mut item.verdict) {
                     *earlier = Verdict::Skipped;
                 }
-                Entry::Occupied(_) => item.verdict = Verdict::Skipped,
+            } else if !is_first {
+                item.verdict = Verdict::Skipped;
             }
         }
     }

@@ -67,7 +67,10 @@ impl Queues {
     ) -> Result<Outcome, Rejection> {
         let mut leaving = self.plan_acks(acks)?;
         let batches = self.judge_keys(targets);
-        let replaced: Vec<_> = batches.iter().flat_map(NewBatch::replaced).collect();
+        // A pushed item and a published one can replace the same one.
+        let mut seen = BTreeSet::new();
+        let replaced: Vec<_> =
+            batches.iter().flat_map(NewBatch::replaced).filter(|it| seen.insert(*it)).collect();
         leaving.extend(replaced.iter().filter_map(|(id, item)| {
             let queue = self.queues.get(id)?;
             Some((*id, Load { items: 1, size: queue.freed_by_removal(&*queue.record(*item)?) }))
@@ -80,6 +83,9 @@ impl Queues {
         self.ack(acks);
         for (queue, item) in replaced {
             self.remove_items(queue, &[item], EventKind::Replaced);
+        }
+        for (queue, version) in plan.iter().flat_map(|batch| batch.new.versions()) {
+            self.outdate(queue, version);
         }
         let (mut outcome, mut skipped) = (Outcome::default(), Vec::new());
         let items =

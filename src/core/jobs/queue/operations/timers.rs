@@ -200,9 +200,14 @@ impl Queues {
             } else {
                 self.change(id, |queue, shared| {
                     planted_panic("tick", &queue.name);
-                    queue.with_records(|work, line| work.end(line, next, now));
-                    if let (_, End::Lease(item)) = next {
-                        shared.recorder.end_of_attempt(EventKind::Failed, queue, item);
+                    let end = |queue: &mut StoredQueue| {
+                        queue.with_records(|work, line| work.end(line, next, now)).is_some()
+                    };
+                    match next {
+                        (_, End::Lease(item)) => {
+                            queue.end_attempt((item, EventKind::Failed), shared, end)
+                        }
+                        _ => end(queue),
                     }
                 });
             }

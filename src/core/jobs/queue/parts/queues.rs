@@ -197,6 +197,7 @@ fn encode_record(id: u64, record: &Record, turn: u64, writer: &mut Writer<'_>) {
     }
     match state {
         ItemState::Ready { claimed } => writer.u8(u8::from(*claimed)),
+        ItemState::Leased { until, is_outdated: true, .. } => unsigned(13, *until, writer),
         ItemState::Leased { until, .. } => unsigned(2, *until, writer),
         ItemState::Delayed { until } => unsigned(3, *until, writer),
         ItemState::Dead { since, waits: true } => unsigned(7, *since, writer),
@@ -258,7 +259,11 @@ pub(super) fn decode_record(
     let state = match reader.u8()? {
         0 => ItemState::Ready { claimed: false },
         1 => ItemState::Ready { claimed: true },
-        2 => ItemState::Leased { until: reader.varint()?, since: short(clock) },
+        kind @ (2 | 13) => ItemState::Leased {
+            until: reader.varint()?,
+            since: short(clock),
+            is_outdated: kind == 13,
+        },
         3 => ItemState::Delayed { until: reader.varint()? },
         4 => ItemState::Dead { since: 0, waits: false },
         kind @ (5 | 7) => ItemState::Dead { since: counted(reader)?, waits: kind == 7 },

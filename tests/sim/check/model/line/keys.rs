@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ftqueue::testing::work::{KeyStatus, State};
+use ftqueue::testing::work::{ItemOptions, KeyStatus, State};
 
 use super::{Known, Line};
 
@@ -37,6 +37,35 @@ impl Line {
     pub(crate) fn replaceable(&self, key: &str) -> Option<u64> {
         let can_go = |id: &u64| self.items[id].content.options().replace.is_some();
         self.newest(key, false).filter(|id| self.is_taken(key) && can_go(id))
+    }
+
+    /// The earlier versions of a new item that run, or those that wait, the newest first.
+    pub(crate) fn versions(&self, new: &ItemOptions, runs: bool) -> Vec<u64> {
+        let mut ids =
+            new.replace.and(new.key.as_ref()).map_or(Vec::new(), |key| self.with_key(key));
+        ids.retain(|id| self.items[id].state != State::Dead && self.items[id].runs() == runs);
+        let is_reached = |id: &u64| {
+            let old = self.items[id].content.options();
+            old.replace.is_some() && [&None, &old.topic].contains(&&new.topic)
+        };
+        ids.into_iter().rev().take(16).filter(is_reached).collect()
+    }
+
+    /// An item is about to be stored. Gives whether an earlier version goes on running.
+    pub(crate) fn outdate(&mut self, new: &ItemOptions) -> bool {
+        let mut any_runs = false;
+        for id in [self.versions(new, false), self.versions(new, true)].concat() {
+            if self.items[&id].state == State::Leased {
+                (self.item(id).is_outdated, any_runs) = (true, true);
+            } else {
+                self.remove(id);
+            }
+        }
+        any_runs
+    }
+
+    pub(super) fn remove_outdated(&mut self, id: u64) -> bool {
+        self.items[&id].is_outdated && self.remove(id)
     }
 
     /// An item was pushed.

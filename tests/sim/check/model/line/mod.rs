@@ -44,6 +44,8 @@ pub(super) struct Known {
     due: Option<u64>,
     expires: Option<u64>,
     has_expired: bool,
+    /// Whether a later version was pushed during its present attempt.
+    is_outdated: bool,
     /// Whether its lease ended by itself, and still counts.
     claimed: bool,
     /// While it is dead: whether it moves to the dead queue with a later tick.
@@ -76,6 +78,7 @@ impl Known {
             due,
             expires: options.ttl.map(|ttl| due.unwrap_or(pushed) + ttl),
             has_expired: false,
+            is_outdated: false,
             claimed: false,
             waits: false,
             error: None,
@@ -322,6 +325,9 @@ impl Line {
     }
 
     pub(super) fn release(&mut self, id: u64, as_what: Released, error: &str, clock: u64) {
+        if self.remove_outdated(id) {
+            return;
+        }
         let settings = self.settings;
         let item = self.item(id);
         item.claimed = false;
@@ -391,7 +397,7 @@ impl Line {
         for (_, was_delayed, id) in ended {
             if was_delayed {
                 self.make_ready(id);
-            } else {
+            } else if !self.remove_outdated(id) {
                 let most = if self.level >= Level::SNOOZE { 2 } else { 1 };
                 let item = self.item(id);
                 (item.error, item.ended) = (Some("lease ended".into()), (item.ended + 1).min(most));
@@ -569,6 +575,7 @@ impl Line {
     fn bury(&mut self, id: u64, clock: u64) {
         let item = self.item(id);
         (item.state, item.claimed, item.due, item.tick) = (State::Dead, false, None, clock);
+        item.is_outdated = false;
         item.waits = false;
         let group = item.group.clone();
         self.drop_if_empty(&group);

@@ -24,6 +24,7 @@ mod snoozes;
 mod suspects;
 mod terms;
 mod topics;
+mod versions;
 mod windows;
 
 use crate::core::jobs::queue::{Limits, Queues};

@@ -1,0 +1,84 @@
+//! Items with one key and `replace` are versions of one job. From level 4 on, no version begins an attempt once a later one is
+//! stored. Only an operator can bring one back.
+
+use std::sync::Arc;
+
+use crate::core::jobs::queue::items::record::ItemState;
+use crate::core::jobs::queue::memory::totals::Shared;
+use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::model::operation::QueueId;
+use crate::model::operation::work::job_event::EventKind;
+
+/// How many waiting items with its key a push looks at, and how many running ones. A move can bring millions together.
+const MOST_VERSIONS: usize = 16;
+
+/// A new item that has `replace`.
+pub(super) struct Version {
+    pub(super) key: Arc<str>,
+    pub(super) topic: Option<Arc<str>>,
+}
+
+impl StoredQueue {
+    /// The earlier versions that run, or else those that wait, the newest first.
+    ///
+    /// A publisher has no right on the queue. So it reaches only the items of the topic to which it publishes.
+    pub(super) fn versions_before(&self, new: &Version, runs: bool) -> impl Iterator<Item = u64> {
+        let keys = self.records().and_then(|work| work.lists.keys());
+        let ids = keys.into_iter().flat_map(move |keys| keys.newest_first(&new.key, runs));
+        ids.take(MOST_VERSIONS).filter(move |id| {
+            self.record(*id).map(|record| record.value.content().options()).is_some_and(|old| {
+                old.replace.is_some() && (new.topic.is_none() || new.topic == old.topic)
+            })
+        })
+    }
+
+    /// An attempt ends without an ack, if `end` returns true. The item is then removed if it was outdated.
+    pub(super) fn end_attempt(
+        &mut self,
+        (id, event): (u64, EventKind),
+        shared: &mut Shared<'_>,
+        end: impl FnOnce(&mut Self) -> bool,
+    ) -> bool {
+        let before = self.leased_state(id);
+        if !end(self) {
+            return false;
+        }
+        if matches!(before, Some(ItemState::Leased { is_outdated: true, .. })) {
+            shared.recorder.of_item(event, self, id);
+            self.remove_version(id, shared);
+        } else {
+            shared.recorder.end_of_attempt(event, self, id);
+        }
+        true
+    }
+
+    fn leased_state(&self, id: u64) -> Option<ItemState> {
+        Some(self.records()?.records.leased(id)?.state)
+    }
+
+    fn remove_version(&mut self, id: u64, shared: &mut Shared<'_>) {
+        shared.recorder.leaving(EventKind::Replaced, self, id);
+        if let Some(value) = self.remove(id, shared.leases) {
+            shared.bodies.leave(&value);
+        }
+    }
+}
+
+impl Queues {
+    /// A version is about to be stored. Earlier ones are removed, or marked if they are leased. A look for later versions at the
+    /// end of the attempt would not do: those can be done and gone by then.
+    pub(super) fn outdate(&mut self, id: QueueId, new: &Version) {
+        let Some(queue) = self.queues.get(&id) else { return };
+        let earlier: Vec<_> =
+            queue.versions_before(new, false).chain(queue.versions_before(new, true)).collect();
+        for item in earlier {
+            self.change(id, |queue, shared| match queue.leased_state(item) {
+                Some(ItemState::Leased { until, since, .. }) => {
+                    let state = ItemState::Leased { until, since, is_outdated: true };
+                    queue.with_records(|work, line| work.put(line, item, state));
+                }
+                _ => queue.remove_version(item, shared),
+            });
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! Which items a new one replaces, before and after the level rises.
+
+use super::levels::at;
+use super::*;
+use crate::model::types::Level;
+
+/// It is pushed if the topic is empty.
+fn version(topic: &str) -> ItemOptions {
+    let topic = (!topic.is_empty()).then(|| topic.into());
+    ItemOptions { key: Some("k".into()), replace: Some(true), topic, ..Default::default() }
+}
+
+fn publication(topic: &str) -> Publication {
+    let items = vec![Content::with_options(1, &version(topic), Vec::new(), b"")];
+    Publication { topic: topic.into(), items }
+}
+
+#[test]
+fn an_earlier_version_is_gone_after_its_attempt_or_its_window() {
+    for (level, left) in [(Level::RATES, &[1, 2][..]), (Level::SNOOZE, &[2])] {
+        // Its lease runs or has ended, or it still waits when the window is over.
+        for (leased, ticks, window) in [(1, 0, 0), (1, 2, 0), (0, 2, 1)] {
+            let mut queues = at(level);
+            configure(
+                &mut queues,
+                "q",
+                SettingChanges { key_window: Some(window), ..Default::default() },
+            );
+            push_with(&mut queues, "q", &[version("")]);
+            let held = receive(&mut queues, "q", leased, Some(1));
+            (0..ticks).for_each(|_| tick(&mut queues));
+            push_with(&mut queues, "q", &[version("")]);
+            for item in held {
+                release(&mut queues, item.lease, Released::Failed(None), "broken").unwrap();
+            }
+            assert_eq!(ids_of(&listed(&mut queues, "q")), left, "{leased} {ticks} {window}");
+        }
+    }
+}
+
+#[test]
+fn a_publisher_replaces_only_the_items_of_its_topic() {
+    for (level, left) in [(Level::RATES, &[1, 5][..]), (Level::SNOOZE, &[1, 2, 5, 6])] {
+        let mut queues = at(level);
+        call(&mut queues, subscribe("q", "*", false)).unwrap();
+        push_with(&mut queues, "q", &[version("")]);
+        let lease = receive(&mut queues, "q", 1, None)[0].lease;
+        // Item 2 waits. It comes by a move, because a push would outdate item 1.
+        let ids = push_with(&mut queues, "other", &[version("")]);
+        moves::move_items(&mut queues, ["other", "q"], ids, 1).unwrap();
+        for topics in [&["paid"][..], &["shipped"], &["paid", "shipped", "paid"]] {
+            let publications = topics.iter().copied().map(publication).collect();
+            call(&mut queues, JobOp::Publish { acks: vec![], pushes: vec![], publications })
+                .unwrap();
+        }
+        assert_eq!(release(&mut queues, lease, Released::Failed(None), "broken"), NONE_LOST);
+        assert_eq!(ids_of(&listed(&mut queues, "q")), left);
+    }
+}
