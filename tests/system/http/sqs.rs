@@ -142,11 +142,58 @@ async fn a_long_poll_whose_caller_has_gone_takes_no_message() {
 async fn a_send_that_its_sdk_repeats_counts_once() {
     let (_cluster, _, sqs) = start().await;
     let send = |port: &Port| call(port, "SendMessage", json!({"MessageBody": "a"})).ok();
-    let named = sqs.with("amz-sdk-invocation-id: 1");
-    assert_eq!(send(&named), send(&named));
+    for header in ["amz-sdk-invocation-id: 1", "aws-sdk-invocation-id: 2"] {
+        assert_eq!(send(&sqs.with(header)), send(&sqs.with(header)));
+    }
     assert_ne!(send(&sqs), send(&sqs));
     let queue = call(&sqs, "GetQueueAttributes", json!({"AttributeNames": ["All"]})).ok();
-    assert_eq!(queue["Attributes"]["ApproximateNumberOfMessages"], "3");
+    assert_eq!(queue["Attributes"]["ApproximateNumberOfMessages"], "4");
+}
+
+#[tokio::test]
+async fn a_parameter_of_the_wrong_type_is_named() {
+    let (_cluster, _, sqs) = start().await;
+    call(&sqs, "SendMessage", json!({"MessageBody": "a", "DelaySeconds": 5.0})).ok();
+    for (action, request, name) in [
+        ("SendMessage", json!({"DelaySeconds": 5.5}), "DelaySeconds"),
+        ("SendMessageBatch", json!({"Entries": [{}, {"Id": 1}]}), "Entries[1].Id"),
+        (
+            "SetQueueAttributes",
+            json!({"Attributes": {"DelaySeconds": 5.0}}),
+            "Attributes.DelaySeconds",
+        ),
+    ] {
+        let message = call(&sqs, action, request).message();
+        assert!(message.starts_with(&format!("The parameter {name} has")), "{message}");
+    }
+}
+
+#[tokio::test]
+async fn a_published_message_has_its_topic() {
+    let (_cluster, http, sqs) = start().await;
+    http.call("Queues/Subscribe", json!({"subscription": {"queue": "mail", "pattern": "*"}}));
+    let item = json!({"text": "a", "headers": {"ftqueue.topic": "other"}});
+    for (asked, topic) in [("All", json!("order.paid")), ("colour", Value::Null)] {
+        http.call("Queues/Publish", json!({"topic": "order.paid", "items": [item]}));
+        let received = call(&sqs, "ReceiveMessage", json!({"MessageAttributeNames": [asked]})).ok();
+        let message = &received["Messages"][0];
+        assert_eq!(message["Body"], "a");
+        assert_eq!(message["MessageAttributes"]["ftqueue.topic"]["StringValue"], topic);
+    }
+}
+
+#[tokio::test]
+async fn a_fifo_queue_deduplicates_whichever_call_created_it() {
+    let (_cluster, http, sqs) = start().await;
+    http.call("Queues/Subscribe", json!({"subscription": {"queue": "a.fifo", "pattern": "*"}}));
+    http.call("Queues/SetQueue", json!({"queue": "b.fifo"}));
+    for queue in ["a.fifo", "b.fifo"] {
+        let message = json!({"QueueUrl": queue, "MessageBody": "a", "MessageGroupId": "g", "MessageDeduplicationId": "1"});
+        let first = call(&sqs, "SendMessage", message.clone()).ok();
+        let received = call(&sqs, "ReceiveMessage", json!({"QueueUrl": queue})).ok();
+        assert_eq!(received["Messages"][0]["MessageId"], first["MessageId"]);
+        assert_eq!(call(&sqs, "SendMessage", message).ok(), first);
+    }
 }
 
 #[tokio::test]

@@ -65,3 +65,7 @@ pub const DEFAULT_LEASE: u32 = 60;
 pub const DEFAULT_ATTEMPTS: u32 = 20;
 /// The default for the longest retry delay, in seconds. The first delay is 1 s; each is twice the one before.
 pub const LONGEST_DEFAULT_DELAY: u32 = 600;
+/// What the name of a FIFO queue of SQS ends in.
+pub const FIFO: &str = ".fifo";
+/// How long such a queue remembers a deduplication id, in seconds.
+pub const FIFO_WINDOW: u32 = 300;

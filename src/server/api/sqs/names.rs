@@ -4,11 +4,11 @@ use hyper::http::uri::Authority;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use super::fault::{Fault, Kind};
+use crate::model::operation::work::limits::FIFO;
 
 /// The account in every URL and ARN.
 const ACCOUNT: &str = "000000000000";
 const DEFAULT_REGION: &str = "us-east-1";
-const FIFO: &str = ".fifo";
 /// The longest name of a new queue, and the longest id of an entry.
 const LONGEST_NAME: usize = 80;
 /// The longest `Host` that goes into URLs: a DNS name and a port.

@@ -73,14 +73,17 @@ requests! {
     CancelMove { task_handle: String }
 }
 
-/// A whole number. A form has it as a text.
+/// A whole number. A form has it as a text, and a client that computes with floats writes `5.0`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Integer(pub i64);
 
 impl<'de> Deserialize<'de> for Integer {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let value = Value::deserialize(deserializer)?;
-        let number = value.as_i64().or_else(|| value.as_str()?.parse().ok());
+        let number = value.as_i64().or_else(|| {
+            let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+            text.strip_suffix(".0").unwrap_or(&text).parse().ok()
+        });
         number.map(Self).ok_or_else(|| D::Error::custom("a whole number is expected"))
     }
 }

@@ -94,7 +94,12 @@ impl Model {
             JobOp::Publish { .. } => self.publish(work)?,
             JobOp::Subscribe { queue, pattern, lossy } => {
                 self.make(queue);
-                let before = self.line(queue)?.subscriptions.insert(pattern.clone(), *lossy);
+                let line = self.line(queue)?;
+                let before = line.subscriptions.insert(pattern.clone(), *lossy);
+                let is_fifo = line.level >= Level::SNOOZE && queue.ends_with(".fifo");
+                if is_fifo && before.is_none() && line.key_seconds() == 0 {
+                    line.set(Settings { key_window: 300, ..line.settings }, clock);
+                }
                 JobReply::Changed(before.is_none().into())
             }
             JobOp::Unsubscribe { queue, pattern } => {

@@ -7,9 +7,12 @@ use crate::core::jobs::queue::Queues;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::memory::size::Size;
 use crate::core::jobs::tree::Tree;
-use crate::model::operation::work::limits::MAX_SUBSCRIPTIONS;
-use crate::model::operation::work::{JobReply, Subscription, TopicPattern};
+use crate::model::operation::work::limits::{FIFO, FIFO_WINDOW, MAX_SUBSCRIPTIONS};
+use crate::model::operation::work::{
+    JobReply, SettingChanges, Subscription, TextChanges, TopicPattern,
+};
 use crate::model::operation::{Name, QueueId, Rejection};
+use crate::model::types::Level;
 
 /// Queues, and whether each is lossy.
 pub(in crate::core::jobs::queue) type Subscribers = BTreeMap<QueueId, bool>;
@@ -129,6 +132,13 @@ impl Queues {
                 return Err(Rejection::SubscriptionsFull);
             }
             self.admit(Size::of_subscription(pattern), id)?;
+            // SQS clients take it for a FIFO queue by its name, and publishers never pass their port.
+            let keeps_keys =
+                self.named_queue(queue).is_ok_and(|(_, it)| it.settings().key_time() > 0);
+            if self.level >= Level::SNOOZE && queue.ends_with(FIFO) && !keeps_keys {
+                let window = SettingChanges { key_window: Some(FIFO_WINDOW), ..Default::default() };
+                self.set(queue, &window, &TextChanges::default())?;
+            }
         }
         let id = self.find_or_make(Name::from(queue))?;
         Ok(JobReply::Changed(self.subscriptions.put(id, pattern, lossy).into()))

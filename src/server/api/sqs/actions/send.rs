@@ -2,7 +2,7 @@
 
 use prost::Message as _;
 
-use super::{Outcome, batch};
+use super::{Outcome, batch, queues};
 use crate::model::operation::RequestName;
 use crate::model::operation::work::limits::MAX_PUSH;
 use crate::net::proto::{GetKeyRequest, NewItem, PushRequest};
@@ -65,6 +65,7 @@ async fn send(
         Ok((items, checked))
     };
     let (mut items, checked) = visit.door.work_on(size, check).await?;
+    queues::complete_fifo(visit, queue).await?;
     let (mut ids, name) = (Vec::new(), one_time_name(visit, queue));
     // Headers and keys can make a full batch longer than one push.
     while !items.is_empty() {
@@ -87,7 +88,9 @@ fn one_time_name(visit: &Visit<'_>, queue: &Queue) -> Option<String> {
     if queue.is_fifo() && queue.has_key_window() {
         return None;
     }
-    let given = visit.header("amz-sdk-invocation-id");
+    // The second spelling is that of the SDK for PHP.
+    let given =
+        visit.header("amz-sdk-invocation-id").or_else(|| visit.header("aws-sdk-invocation-id"));
     let given = given.filter(|id| (1..RequestName::MAX_CLIENT_BYTES).contains(&id.len()));
     Some(given.map_or_else(|| visit.door.unique.next(), str::to_owned))
 }

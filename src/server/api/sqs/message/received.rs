@@ -15,6 +15,8 @@ use crate::server::api::sqs::wire::{Record, is_allowed};
 
 /// The attribute that says that a body is in base64. It comes unasked, because the body cannot be understood without it.
 const ENCODING: &str = "ftqueue.encoding";
+/// The attribute with the topic to which an item was published. It wins over a header of that name.
+const TOPIC: &str = "ftqueue.topic";
 /// The `SenderId` of every message. An item does not know who pushed it.
 const SENDER: &str = "FTQUEUE";
 
@@ -48,6 +50,9 @@ pub(in crate::server::api::sqs) fn message(
     let system = system_attributes((&item, &id), queue, addresses);
     let system = system.filter(|(name, _)| wanted.has_system(name));
     let mut attributes = Attributes::of_headers(item.headers, |name| wanted.has(name));
+    if !item.topic.is_empty() && wanted.has(TOPIC) {
+        attributes.add_string(TOPIC, &item.topic.replace(|char| !is_allowed(char), "\u{fffd}"));
+    }
     let body = match str::from_utf8(&item.body) {
         Ok(text) if text.chars().all(is_allowed) => text.to_owned(),
         _ => {

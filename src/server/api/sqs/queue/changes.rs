@@ -8,6 +8,7 @@ use super::policies::{self, Redrive};
 use super::{
     CREATED, DELAY, KEY_REUSE, MODIFIED, PREFIX, Queue, RETENTION, SIZE, VISIBILITY, WAIT,
 };
+use crate::model::operation::work::limits::FIFO_WINDOW;
 use crate::net::proto::{Policy, SetQueueRequest};
 use crate::server::api::queues::times::now;
 use crate::server::api::sqs::fault::{Fault, Kind};
@@ -15,8 +16,6 @@ use crate::server::api::sqs::names::Addresses;
 use crate::server::api::sqs::requests::Texts;
 use crate::server::api::sqs::wire::is_allowed;
 
-/// How long a FIFO queue remembers a deduplication id, in seconds.
-const DEDUPLICATION_WINDOW: u32 = 300;
 const KMS_KEY: &str = "KmsMasterKeyId";
 const MANAGED_KEY: &str = "SqsManagedSseEnabled";
 const REDRIVE: &str = "RedrivePolicy";
@@ -96,7 +95,7 @@ impl Changes {
         let policy = Policy {
             max_age: seconds(RETENTION.default),
             max_leased_per_group: Some(self.is_fifo.into()),
-            key_window: seconds(DEDUPLICATION_WINDOW).filter(|_| self.is_fifo),
+            key_window: seconds(FIFO_WINDOW).filter(|_| self.is_fifo),
             ..Policy::default()
         };
         let request = SetQueueRequest {

@@ -99,6 +99,11 @@ impl Queue {
         self.summary.settings.key_window > 0
     }
 
+    /// Whether it is a FIFO queue by its name alone: it was made through gRPC, and forgets a key once its item runs.
+    pub(super) fn lacks_deduplication(&self) -> bool {
+        self.is_fifo() && self.summary.settings.key_time() == 0 && self.created() == 0
+    }
+
     pub(super) fn annotation(&self, key: &str) -> Option<&str> {
         self.summary.texts.as_ref()?.annotations.get(key).map(|text| &**text)
     }

@@ -60,9 +60,11 @@ impl Parameters {
     }
 
     pub(super) fn read<T: DeserializeOwned>(self) -> Result<T, Fault> {
-        T::deserialize(Value::Object(self.0)).map_err(|error| {
-            let why = quoted(&error.to_string());
-            Kind::InvalidParameterValue.because(format!("A parameter has the wrong type: {why}."))
+        serde_path_to_error::deserialize(Value::Object(self.0)).map_err(|error| {
+            let [name, why] =
+                [error.path().to_string(), error.inner().to_string()].map(|it| quoted(&it));
+            Kind::InvalidParameterValue
+                .because(format!("The parameter {name} has the wrong type: {why}."))
         })
     }
 }

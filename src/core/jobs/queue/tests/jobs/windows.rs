@@ -2,6 +2,7 @@
 
 use super::lean::lean;
 use super::*;
+use crate::model::types::Level;
 
 fn with_window() -> Queues {
     let mut queues = lean(1 << 30);
@@ -45,4 +46,22 @@ fn the_oldest_keys_are_freed_in_steps() {
         assert_eq!(freed, Ok(JobReply::Changed(count)));
     }
     assert!(push_key(&mut queues, "0") > 0);
+}
+
+#[test]
+fn a_subscription_gives_a_window_to_a_fifo_queue_that_keeps_no_keys() {
+    for (level, window) in [(Level::RATES, 0), (Level::SNOOZE, 300)] {
+        let mut queues = levels::at(level);
+        configure(
+            &mut queues,
+            "own.fifo",
+            SettingChanges { keep_keys: Some(9), ..Default::default() },
+        );
+        push(&mut queues, "old.fifo", &["a"]);
+        let windows = ["new.fifo", "old.fifo", "own.fifo", "plain"].map(|name| {
+            call(&mut queues, subscribe(name, "*", false)).unwrap();
+            queues.summary(name).unwrap().settings.key_window
+        });
+        assert_eq!(windows, [window, window, 0, 0]);
+    }
 }
