@@ -66,12 +66,19 @@ pub(super) async fn subscribe(arguments: SubscribeArguments) -> io::Result<Exit>
     let (caller, lossy) = (Caller::new(&connection, output), arguments.lossy);
     match caller.client.subscribe(&queue, NewSubscription::new(&pattern).lossy(lossy)).await {
         Ok(created) => {
+            warn_of(&pattern);
             let kind = if lossy { ", lossy" } else { "" };
             let text = format!("{} subscribes to {}{kind}", named(&queue), shown_apart(&pattern));
             let record = json!({ "queue": queue, "pattern": pattern, "lossy": lossy, "created": created.answer });
             caller.done(&text, &record)
         }
         Err(error) => caller.failed("subscribe", &error),
+    }
+}
+
+fn warn_of(pattern: &str) {
+    if let Some(warning) = TopicPattern::new(pattern).and_then(|it| it.warning()) {
+        tell(&format!("warning: {warning}"));
     }
 }
 
@@ -202,6 +209,7 @@ pub(super) async fn list(arguments: ListArguments) -> io::Result<Exit> {
     } else {
         let mut table = table(&["queue", "pattern", "kind", "items", "size", "note"], 3..5);
         writeln!(io::stdout(), "{}", table.add_rows(rows.iter().map(Row::cells)).trim_fmt())?;
+        BTreeSet::from_iter(rows.iter().map(|row| row.pattern)).into_iter().for_each(warn_of);
     }
     Ok(Exit::Ok)
 }

@@ -94,6 +94,7 @@ impl Client {
 
     /// Gives a queue the jobs that are published from now on, and says whether it did not have this pattern before. Creates the
     /// queue if there is none. Every start of a program can repeat this call. If an answer was lost on the way, the result is false.
+    /// A pattern with another broker's wildcard, such as `order.#`, gets a warning through `tracing`.
     ///
     /// # Errors
     /// A [`CallError`]; its reason is `SUBSCRIPTIONS_FULL`, `QUEUES_FULL` or `ITEMS_FULL` if there is no capacity left.
@@ -104,7 +105,12 @@ impl Client {
     ) -> Result<Answered<bool>, CallError> {
         let subscription =
             Some(proto::Subscription { queue: queue.to_owned(), ..subscription.into().0 });
-        self.call(SubscribeRequest { subscription }).await.typed(|answer| Some(answer.created))
+        self.call(SubscribeRequest { subscription }).await.typed(|answer| {
+            if !answer.warning.is_empty() {
+                tracing::warn!("{}", answer.warning);
+            }
+            Some(answer.created)
+        })
     }
 
     /// Deletes the subscription with exactly this pattern, and says whether there was one. The queue keeps its jobs. If an answer

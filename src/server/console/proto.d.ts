@@ -34,7 +34,7 @@ declare namespace Queues {
   interface NewItem { body?: string; text?: string; headers?: Record<string, string>; group?: string; delay?: string; dueTime?: string; priority?: number; key?: string; ttl?: string; replace?: boolean }
   interface DeleteScheduleResponse { sequence?: string }
   interface ListSchedulesResponse { schedules?: Schedule[]; nextPageToken?: string; sequence?: string }
-  interface SubscribeResponse { created?: boolean; sequence?: string }
+  interface SubscribeResponse { created?: boolean; sequence?: string; warning?: string }
   interface UnsubscribeResponse { removed?: boolean; sequence?: string }
   interface ListSubscriptionsResponse { subscriptions?: Subscription[]; nextPageToken?: string; sequence?: string }
   interface Subscription { queue?: string; pattern: string; lossy?: boolean }

@@ -11,6 +11,20 @@ Change = Literal["retry", "retry_now", "cancel", "remove"]
 T = TypeVar("T")
 
 
+class Scoped(str):
+    """A key that holds only within its task or topic: `Scoped("7")` is stored as `NAME:7`.
+
+    All jobs of a queue share its plain keys. `Client.send` knows no task, so there it is plain too.
+    """
+
+    __slots__ = ()
+
+
+def key_within(scope: str, key: str) -> str:
+    """The key that is stored for the task or topic with this name."""
+    return f"{scope}:{key}" if key and isinstance(key, Scoped) else key
+
+
 class ItemOptions(TypedDict, total=False):
     """The options of an item. `NewItem` explains them."""
 

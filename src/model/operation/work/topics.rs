@@ -6,6 +6,7 @@ use super::Content;
 use super::encoding::{name, text};
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::{Name, QueueId};
+use crate::model::text::shown;
 
 /// Items for every queue that subscribes to a topic.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -39,6 +40,21 @@ impl TopicPattern {
     /// Whether it takes the items of this topic.
     pub fn matches(&self, topic: &str) -> bool {
         self.prefix().map_or_else(|| *self.0 == *topic, |prefix| topic.starts_with(prefix))
+    }
+
+    /// Why it probably does not match what its author means: a part of it is a wildcard of AMQP, NATS or MQTT.
+    pub fn warning(&self) -> Option<String> {
+        let mut before = String::new();
+        for part in self.0.split_inclusive(['.', '/']) {
+            if let sign @ ("#" | ">" | "+") = part.trim_end_matches(['.', '/']) {
+                let (given, meant) = (shown(self.as_str()), shown(before));
+                return Some(format!(
+                    "{sign} is no wildcard: in '{given}' it matches only itself. Did you mean '{meant}*'?"
+                ));
+            }
+            before.push_str(part);
+        }
+        None
     }
 
     /// It sorts before all patterns that a caller can give.

@@ -528,8 +528,12 @@ impl Queues for QueuesService {
     ) -> Result<Response<SubscribeResponse>, Status> {
         let (call, mut check) = (Call::of(&request), Check::default());
         let work = check.subscribe(request.into_inner());
+        let warning = match &work {
+            JobOp::Subscribe { pattern, .. } => pattern.warning().unwrap_or_default(),
+            _ => String::new(),
+        };
         let (created, sequence) = self.execute(call, check, work).await?.changed();
-        Ok(Response::new(SubscribeResponse { created: created > 0, sequence }))
+        Ok(Response::new(SubscribeResponse { created: created > 0, sequence, warning }))
     }
 
     async fn unsubscribe(

@@ -27,8 +27,8 @@ export function subscribe(queue) {
   ];
   ask({ title: ["Subscribe ", line(queue), " to topics"], content, verb: "Subscribe" }, async ({ form }) => {
     const pattern = entered(form, "pattern");
-    await call("Subscribe", { subscription: { queue, pattern, lossy: form.has("lossy") } });
-    return [line(queue), " subscribes to ", line(pattern), "."];
+    const { warning } = await call("Subscribe", { subscription: { queue, pattern, lossy: form.has("lossy") } });
+    return [line(queue), " subscribes to ", line(pattern), warning ? `. But ${warning}` : "."];
   });
 }
 

@@ -76,7 +76,9 @@ def commit(
         LeaseLost: One of the leases no longer counts.
     """
     batches = [pb.Batch(queue=queue, items=convert.new_items(items)) for queue, items in (pushes or {}).items()]
-    batches += [pb.Batch(topic=topic, items=convert.new_items(items)) for topic, items in (publishes or {}).items()]
+    batches += [
+        pb.Batch(topic=topic, items=convert.new_items(items, topic)) for topic, items in (publishes or {}).items()
+    ]
     request = pb.CommitRequest(acks=_numbers(acks), pushes=[batch for batch in batches if batch.items])
     if not request.acks and not request.pushes:
         return []

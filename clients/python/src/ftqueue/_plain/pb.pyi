@@ -1280,12 +1280,14 @@ class SubscribeRequest(_message.Message):
     def __init__(self, subscription: _Optional[_Union[Subscription, _Mapping]] = ...) -> None: ...
 
 class SubscribeResponse(_message.Message):
-    __slots__ = ("created", "sequence")
+    __slots__ = ("created", "sequence", "warning")
     CREATED_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    WARNING_FIELD_NUMBER: _ClassVar[int]
     created: bool
     sequence: int
-    def __init__(self, created: _Optional[bool] = ..., sequence: _Optional[int] = ...) -> None: ...
+    warning: str
+    def __init__(self, created: _Optional[bool] = ..., sequence: _Optional[int] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class UnsubscribeRequest(_message.Message):
     __slots__ = ("queue", "pattern")

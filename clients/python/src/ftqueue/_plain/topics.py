@@ -1,5 +1,6 @@
 """The calls for topics. Each becomes a method of `Client` and of `AsyncClient`."""
 
+import logging
 from typing import Unpack
 
 from ..values import ItemOptions, NewItem, Page, Published, Subscription
@@ -7,6 +8,8 @@ from . import convert, pb
 from .queues import list_pages
 from .session import Session
 from .steps import Steps
+
+log = logging.getLogger("ftqueue")
 
 
 def publish(
@@ -23,7 +26,7 @@ def publish(
 
 
 def publish_item(session: Session, topic: str, item: NewItem, request_id: str | None) -> Steps[Published]:
-    request = pb.PublishRequest(topic=topic, items=[convert.new_item(item)])
+    request = pb.PublishRequest(topic=topic, items=[convert.new_item(item, topic)])
     answer = yield from session.call_once("Publish", request, request_id)
     return Published(stored=answer.stored, dropped=answer.dropped)
 
@@ -39,7 +42,10 @@ def subscribe(session: Session, queue: str, pattern: str, *, lossy: bool = False
         Whether the subscription is new. After a failover it can be False although the first try has created it.
     """
     request = pb.SubscribeRequest(subscription=pb.Subscription(queue=queue, pattern=pattern, lossy=lossy))
-    return bool((yield from session.call("Subscribe", request)).created)
+    answer = yield from session.call("Subscribe", request)
+    if answer.warning:
+        log.warning("a subscription of queue %r: %s", queue, answer.warning)
+    return bool(answer.created)
 
 
 def unsubscribe(session: Session, queue: str, pattern: str) -> Steps[bool]:

@@ -14,6 +14,7 @@ from .declared import Declared
 from .events import new_event
 from .hooks import Hook, Send, around_send
 from .job import Job
+from .keys import TaskKeys
 from .result_task import ResultDecorator, ResultTask
 from .results import Bounds
 from .signals import handle_signals
@@ -57,6 +58,7 @@ class App:
         self.tasks: dict[str, Task[Any]] = {}
         self._strict = strict
         self._declared = Declared(name or "")
+        self._keys = TaskKeys()
         self._hooks: list[Hook] = []
         self._clients = _both(Client(endpoints, **options))
 
@@ -122,6 +124,8 @@ class App:
             if "cron" in options:
                 task.schedule(options["cron"], time_zone=options.get("time_zone", ""))
             self._declared.add_subscriptions(task.queue, task.topics, options.get("lossy", False))
+            self._keys.add(task.name, task.queue, options.get("key", ""), replace=options.get("replace", False))
+            self._keys.check_debounce(task.queue, self._declared.settings)
             self.tasks[task.name] = task
             return task
 
@@ -166,6 +170,7 @@ class App:
     def queue(self, name: str, **settings: Unpack[QueueSettings]) -> None:
         """Declares settings of a queue. `declare` stores them."""
         self._declared.add_queue(name, settings)
+        self._keys.check_debounce(name, self._declared.settings)
 
     def declare(self, *, prune: bool = False) -> None:
         """Stores the declared settings, schedules and subscriptions in the cluster. Workers do that by themselves.

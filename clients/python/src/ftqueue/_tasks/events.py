@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 from typing import Any
 
-from ..values import ItemOptions, NewItem
-from . import limits
+from ..values import ItemOptions, NewItem, key_within
+from . import keys, limits
 from .arguments import TYPED, encode_by_class
 
 
@@ -16,7 +16,8 @@ def new_event(topic: str, arguments: Mapping[str, Any] | None, options: ItemOpti
         raise TypeError(f"cannot publish to {topic!r}: {error}") from None
     # A job may pass on the headers of its own item.
     headers = {name: value for name, value in options.get("headers", {}).items() if name != TYPED}
-    key, group = (limits.shortened(text) for text in (options.get("key", ""), options.get("group", "")))
+    key, group = map(limits.shortened, (key_within(topic, options.get("key", "")), options.get("group", "")))
+    keys.note_event(topic, key)
     return NewItem(body, **(options | ItemOptions(headers=headers | typed, key=key, group=group)))
 
 

@@ -7,7 +7,7 @@ from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast
 
 from .._plain import convert
 from .._plain.steps import Steps, run, run_async
-from ..values import Seconds
+from ..values import Seconds, key_within
 from . import results
 from .arguments import RETURNED, ReturnCodec
 from .job import Job, Refused
@@ -52,6 +52,7 @@ class ResultTask(Task[P], Generic[P, R]):
     def _result(self, id: int | None, key: str | None, timeout: Seconds | None) -> Steps[R]:
         if not id and not key:
             raise TypeError("give an id or a key: a send that was skipped has no id, so ask by its key")
+        key = key and key_within(self.name, key)
         seconds = math.inf if timeout is None else convert.seconds(timeout)
         found = yield from results.wait(self._app.client._session, self.queue, id, key and shortened(key), seconds)
         if not found or found.body_lost or (not found.topic and found.headers.get(HEADER, self.name) != self.name):

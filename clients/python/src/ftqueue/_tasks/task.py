@@ -11,7 +11,7 @@ from typing import Any, Concatenate, Generic, ParamSpec, Protocol, Self, Unpack
 
 from .._plain import convert
 from ..client import AsyncClient, Client
-from ..values import ItemOptions, NewItem, Seconds
+from ..values import ItemOptions, NewItem, Scoped, Seconds, key_within
 from . import limits
 from .arguments import TYPED, Codec
 from .declared import Declared
@@ -29,7 +29,7 @@ class TaskOptions(ItemOptions, total=False):
     """The options of `App.task`. Those of `NewItem` are defaults for each send.
 
     Here `key` and `group` are templates of `str.format` for the arguments, such as `"invoice-{number}"`. One of
-    more than 100 bytes is shortened with a hash.
+    more than 100 bytes is shortened with a hash. All tasks of a queue share its keys, unless those are `Scoped`.
     """
 
     name: str
@@ -199,7 +199,10 @@ class Task(Generic[P]):
             raise TypeError(f"cannot send {self.name}: {error}") from None
         bound.apply_defaults()
         options: dict[str, Any] = {key: text.format_map(_by_name(bound)) for key, text in self._templates.items()}
+        if isinstance(self._templates.get("key"), Scoped):
+            options["key"] = Scoped(options["key"])
         options |= self._options
+        options["key"] = key_within(self.name, options.get("key", ""))
         # A job may pass on the headers of its own item.
         given = {name: value for name, value in options.get("headers", {}).items() if name != TYPED}
         options["headers"] = {**given, **typed, HEADER: self.name}
