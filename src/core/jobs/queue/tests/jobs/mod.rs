@@ -15,6 +15,7 @@ mod memory;
 mod model;
 mod moves;
 mod options;
+mod pairs;
 mod pressure;
 mod released;
 mod room;

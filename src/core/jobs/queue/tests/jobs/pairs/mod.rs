@@ -1,0 +1,69 @@
+//! Each option and setting, crossed with each way in which a job can end or move, and with each route by which it comes and goes.
+//!
+//! ```text
+//! table  what a user expects of each pair
+//! story  plays one pair
+//! ```
+
+mod story;
+mod table;
+
+use std::collections::BTreeSet;
+
+use prost_reflect::DescriptorPool;
+
+use self::story::Story;
+use self::table::{APART, ENDINGS, FEATURES, ROUTES};
+use crate::net::proto::DESCRIPTORS;
+
+fn has(names: &str, name: &str) -> bool {
+    names.split_whitespace().any(|it| it == name)
+}
+
+#[test]
+fn each_pair_ends_as_users_expect() {
+    let neutral = || FEATURES.iter().filter(|(.., differences)| differences.is_empty());
+    let mut wrong = Vec::new();
+    for feature @ (name, _, differences) in FEATURES {
+        let mut mixes = vec![("alone", vec![feature])];
+        if !differences.is_empty() {
+            mixes.push(("with all neutral features", neutral().chain([feature]).collect()));
+        }
+        for (ending, _, end, usual) in ENDINGS {
+            let special = differences.iter().find(|(endings, _)| has(endings, ending));
+            let expected = special.map_or(usual, |(_, outcome)| outcome);
+            for (mix, features) in &mixes {
+                wrong.extend(ROUTES.iter().find_map(|route| {
+                    let pair = format!("{name} ({mix}), {ending}, by {route}");
+                    let outcome = Story::play(&pair, features, route, *end);
+                    (outcome != *expected).then(|| format!("{pair}: {outcome:?}, not {expected:?}"))
+                }));
+            }
+        }
+        for ending in differences.iter().flat_map(|(endings, _)| endings.split_whitespace()) {
+            assert!(ENDINGS.iter().any(|it| it.0 == ending), "there is no ending {ending}");
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn each_option_setting_and_call_of_the_api_is_in_the_table() {
+    let pool = DescriptorPool::decode(DESCRIPTORS).unwrap();
+    let service = pool.get_service_by_name("ftqueue.v1.Queues").unwrap();
+    let mut api: BTreeSet<_> = service.methods().map(|it| it.name().to_owned()).collect();
+    api.retain(|call| !["Get", "List", "Find", "Check"].iter().any(|it| call.starts_with(it)));
+    for name in ["NewItem", "Policy", "SetQueueRequest", "ReceiveRequest", "ReleaseRequest", "Subscription"] {
+        let message = pool.get_message_by_name(&format!("ftqueue.v1.{name}")).unwrap();
+        let short = name.trim_end_matches("Request");
+        api.extend(message.fields().map(|it| format!("{short}.{}", it.name())));
+    }
+    let actions = pool.get_enum_by_name("ftqueue.v1.ChangeItemsRequest.Action").unwrap();
+    api.extend(actions.values().filter(|it| it.number() > 0).map(|it| it.name().to_owned()));
+
+    let rows = FEATURES.iter().map(|it| it.0).chain(ENDINGS.iter().map(|it| it.1));
+    let rows = rows.chain(ROUTES.iter().chain(APART).copied());
+    let table: BTreeSet<_> = rows.flat_map(str::split_whitespace).map(str::to_owned).collect();
+    let unmatched: Vec<_> = api.symmetric_difference(&table).collect();
+    assert!(unmatched.is_empty(), "give each of these a row in pairs/table.rs, or correct its name: {unmatched:?}");
+}

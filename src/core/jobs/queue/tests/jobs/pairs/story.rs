@@ -1,0 +1,239 @@
+//! Plays one story of the table on the state machine, where an hour passes at once.
+
+use super::super::lean::{NOW, lean_at};
+use super::super::moves::move_items;
+use super::super::*;
+use super::has;
+use super::table::{End, Feature};
+use crate::model::types::Level;
+
+const QUEUES: [&str; 3] = ["q", "other", "failed"];
+
+/// What features turn on.
+#[derive(Default)]
+pub(super) struct Setup {
+    pub job: ItemOptions,
+    pub headers: Vec<(&'static str, &'static str)>,
+    pub length: usize,
+    pub queue: SettingChanges,
+    pub has_dead_queue: bool,
+    /// Whether the queue is paused during the ending.
+    pub pauses: bool,
+}
+
+impl Setup {
+    pub(super) fn keyed(&mut self) -> &mut Self {
+        self.job.key = Some("k".into());
+        self
+    }
+
+    pub(super) fn grouped(&mut self) -> &mut Self {
+        self.job.group = Some("g".into());
+        self
+    }
+
+    pub(super) fn debounced(&mut self) -> &mut Self {
+        self.job.replace = Some(true);
+        self.keyed()
+    }
+}
+
+pub(super) struct Story {
+    name: String,
+    queues: Queues,
+    setup: Setup,
+    route: &'static str,
+    now: u64,
+    /// Of job 1.
+    id: u64,
+    lease: u64,
+    outcome: Vec<String>,
+}
+
+impl Story {
+    /// Gives the outcome. Panics if a job loses a part of itself, or a snapshot a part of the state.
+    pub(super) fn play(name: &str, features: &[&Feature], route: &'static str, end: End) -> String {
+        let (mut setup, queues) = (Setup::default(), lean_at(Level::SNOOZE, 1 << 30));
+        features.iter().for_each(|(_, turn_on, _)| turn_on(&mut setup));
+        setup.job.topic = has(route, "Publish").then(|| "order.paid".into());
+        if has(route, "SetSchedule") {
+            // The API refuses these for a schedule.
+            (setup.job.delay, setup.job.due_time) = (None, None);
+        }
+        let (name, outcome) = (name.to_owned(), Vec::new());
+        let mut story = Self { name, queues, setup, route, now: NOW, id: 0, lease: 0, outcome };
+        let first = story.declare().send(1).receive("q").expect("job 1 is ready");
+        (story.id, story.lease) = (first.id, first.lease);
+        end(story.send(2).pause(true).restart());
+        story.restart().pause(false).work().send(3).work().ticks(2);
+        for queue in QUEUES {
+            for item in listed(&mut story.queues, queue) {
+                story.outcome.push(format!("{}:{:?}", story.label(&item), item.state).to_lowercase());
+            }
+        }
+        story.outcome.join(" ")
+    }
+
+    pub(super) fn ack(&mut self) -> &mut Self {
+        self.report(Report::Ack, JobOp::Ack { leases: vec![self.lease] })
+    }
+
+    pub(super) fn ack_in_receive(&mut self) -> &mut Self {
+        let extras = ReceiveExtras { acks: vec![self.lease], ..Default::default() };
+        self.call(JobOp::Receive { queues: vec!["other".into()], most: 1, lease: None, extras })
+    }
+
+    /// Writes a result and finds it, as docs/results.md says.
+    pub(super) fn commit_result(&mut self) -> &mut Self {
+        let options = ItemOptions { key: Some("id/1".into()), delay: Some(1 << 30), ..Default::default() };
+        let items = vec![Content::with_options(self.now, &options, Vec::new(), b"{}")];
+        let pushes = vec![Batch { queue: "results".into(), items }];
+        self.call(JobOp::Commit { acks: vec![self.lease], pushes });
+        self.call(JobOp::GetItem { queue: "results".into(), by: By::Key("id/1".into()) })
+    }
+
+    pub(super) fn lose_lease(&mut self) -> &mut Self {
+        let by_lease = JobOp::Renew { leases: vec![self.lease], lease: Some(1) };
+        self.report(Report::Renew(Some(1)), by_lease).ticks(2)
+    }
+
+    pub(super) fn release(&mut self, as_what: Released) -> &mut Self {
+        let by_lease = JobOp::Release { leases: vec![self.lease], as_what, error: "broken".into() };
+        self.report(Report::Release(as_what, "broken".into()), by_lease)
+    }
+
+    pub(super) fn change(&mut self, action: ItemAction) -> &mut Self {
+        let selection = Selection { ids: vec![self.id], states: StateSet::default(), before_lease: 0 };
+        self.call(JobOp::Change { queue: "q".into(), action, selection })
+    }
+
+    /// Brings dead jobs back, wherever they lie.
+    pub(super) fn revive(&mut self) -> &mut Self {
+        let letters = ids_of(&listed(&mut self.queues, "failed"));
+        move_items(&mut self.queues, ["failed", "q"], letters, self.now).expect(&self.name);
+        self.call(JobOp::Retry { queue: "q".into(), ids: Vec::new() })
+    }
+
+    pub(super) fn move_away(&mut self) -> &mut Self {
+        move_items(&mut self.queues, ["q", "other"], vec![self.id], self.now).expect(&self.name);
+        self
+    }
+
+    pub(super) fn purge(&mut self) -> &mut Self {
+        for state in [State::Leased, State::Ready] {
+            self.call(JobOp::Remove { queue: "q".into(), which: Which::State(state) });
+        }
+        self.call(JobOp::FreeOldestKeys { queue: "q".into() })
+    }
+
+    pub(super) fn delete(&mut self) -> &mut Self {
+        self.call(JobOp::Delete { queue: "q".into() }).declare()
+    }
+
+    /// On the calendar alone, as while the cluster is down.
+    pub(super) fn pass_an_hour(&mut self) -> &mut Self {
+        self.pass(3_600_000)
+    }
+
+    /// Workers finish what they get within eight seconds: those of the first queue, and then those of the other.
+    pub(super) fn work(&mut self) -> &mut Self {
+        for queue in ["q", "other"] {
+            for _ in 0..8 {
+                while let Some(item) = self.receive(queue) {
+                    self.outcome.push(self.label(&item));
+                    self.call(JobOp::Ack { leases: vec![item.lease] });
+                }
+                if let [0, _, 0, _] = self.queues.summary(queue).expect(&self.name).counts {
+                    break;
+                }
+                self.ticks(1);
+            }
+        }
+        self
+    }
+
+    fn declare(&mut self) -> &mut Self {
+        for queue in QUEUES {
+            configure(&mut self.queues, queue, SettingChanges::default());
+        }
+        let dead_queue = self.setup.has_dead_queue.then(|| "failed".into());
+        let texts = TextChanges { dead_queue, ..Default::default() };
+        set_texts(&mut self.queues, "q", self.setup.queue, texts);
+        self.call(subscribe("q", "order.*", has(self.route, "Subscription.lossy")))
+    }
+
+    /// Sends a job, and waits until it is due.
+    fn send(&mut self, number: u8) -> &mut Self {
+        let (Setup { job, headers, length, .. }, now) = (&self.setup, self.now);
+        let body = format!("{number:<0$}", *length);
+        let item = Content::with_options(now, job, headers.clone(), body.as_bytes());
+        if has(self.route, "Publish") {
+            self.call(publish("order.paid", vec![item]));
+        } else if has(self.route, "SetSchedule") {
+            let [name, cron, zone] = ["s", "* * * * *", "UTC"].map(Into::into);
+            let next = Occurrence::default();
+            let schedule = Schedule { name, cron, zone, item, next, last: 0, skips: Skips::default() };
+            self.call(JobOp::SetSchedule { queue: "q".into(), schedule });
+            let (_, version, _) = self.queues.firings().next().unwrap();
+            internal(&mut self.queues, InternalOp::Fire { version, now, at: now, next });
+        } else {
+            self.call(JobOp::Push { queue: "q".into(), items: vec![item] });
+        }
+        self.pass(10)
+    }
+
+    fn receive(&mut self, queue: &str) -> Option<Item> {
+        let extras = ReceiveExtras {
+            acks: Vec::new(),
+            worker: has(self.route, "Receive.worker").then(|| "w".into()),
+            runs: has(self.route, "Receive.runs"),
+            time: if has(self.route, "Receive.keep_first_time") { self.now } else { 0 },
+        };
+        let work = JobOp::Receive { queues: vec![queue.into()], most: 1, lease: None, extras };
+        call(&mut self.queues, work).expect(&self.name).handed_out().first().cloned()
+    }
+
+    /// How an outcome names a job. Wherever it is, it must have what it was sent with.
+    fn label(&self, item: &Item) -> String {
+        let long = item.content.stub().map(|it| self.queues.bodies().loose(it).expect(&self.name));
+        let (content, Setup { job, headers, .. }) = (long.unwrap_or(&item.content), &self.setup);
+        // A schedule gives the due time.
+        let options = ItemOptions { due_time: job.due_time, ..content.options() };
+        assert_eq!((&options, &content.headers()), (job, headers), "{}", self.name);
+        let number = str::from_utf8(content.body()).unwrap().trim_end();
+        format!("{number}@{}", item.queue).replace("@q", "")
+    }
+
+    fn report(&mut self, report: Report, by_lease: JobOp) -> &mut Self {
+        let by_id = JobOp::ById { queue: "q".into(), ids: vec![self.id], report };
+        self.call(if has(self.route, "Release.ids") { by_id } else { by_lease })
+    }
+
+    fn pause(&mut self, paused: bool) -> &mut Self {
+        if self.setup.pauses {
+            configure(&mut self.queues, "q", SettingChanges { paused: Some(paused), ..Default::default() });
+        }
+        self
+    }
+
+    fn restart(&mut self) -> &mut Self {
+        self.queues = again(&self.queues);
+        self
+    }
+
+    fn pass(&mut self, milliseconds: u64) -> &mut Self {
+        self.now += milliseconds;
+        internal(&mut self.queues, InternalOp::Due { now: self.now });
+        self
+    }
+
+    fn ticks(&mut self, count: u32) -> &mut Self {
+        (0..count).for_each(|_| tick(&mut self.queues));
+        self
+    }
+
+    fn call(&mut self, work: JobOp) -> &mut Self {
+        call(&mut self.queues, work).expect(&self.name);
+        self
+    }
+}

@@ -1,0 +1,126 @@
+//! All stories go like this. Job 1 runs, and job 2 is sent with the same options. Then job 1 meets its ending, and workers finish
+//! what they get. At last job 3 is sent, and they work again.
+//!
+//! An outcome has the jobs that those workers ran, in their order, and then the jobs that are left, with their states. `@` names
+//! another queue. Write down what a user expects before you run the test.
+
+use super::super::lean::NOW;
+use super::story::{Setup, Story};
+use crate::model::operation::work::ItemAction::{Cancel, Remove, Retry, RetryNow};
+use crate::model::operation::work::Released::{Dead, Failed, Snoozed, Untried};
+
+pub(super) type End = fn(&mut Story) -> &mut Story;
+
+/// A name, what it uses of the API, what happens, and the outcome for plain jobs.
+#[rustfmt::skip]
+pub(super) const ENDINGS: &[(&str, &str, End, &str)] = &[
+    ("ack",          "Ack",                     |it| it.ack(),                                    "2 3"),
+    ("ack-in-next",  "Receive.acks",            |it| it.ack_in_receive(),                         "2 3"),
+    ("result",       "Commit",                  |it| it.commit_result(),                          "2 3"),
+    ("late-ack",     "Renew",                   |it| it.lose_lease().ack(),                       "2 3"),
+    ("crash",        "",                        |it| it.lose_lease(),                             "2 1 3"),
+    ("fail",         "Release Release.error",   |it| it.release(Failed(None)),                    "2 1 3"),
+    ("overtaken",    "",                        |it| it.work().release(Failed(None)),             "2 1 3"),
+    ("stall",        "",                        |it| it.pass_an_hour().release(Failed(None)),     "2 1 3"),
+    ("hurry",        "ACTION_RETRY_NOW",        |it| it.release(Failed(Some(99))).change(RetryNow), "2 1 3"),
+    ("untried",      "Release.untried",         |it| it.release(Untried(0)),                      "1 2 3"),
+    ("snooze",       "Release.snooze Release.delay", |it| it.release(Snoozed(2)),                 "2 1 3"),
+    ("reject",       "Release.dead",            |it| it.release(Dead),                            "2 3 1:dead"),
+    ("revive",       "RetryItems",              |it| it.release(Dead).revive(),                   "2 1 3"),
+    ("cancel",       "ChangeItems ACTION_CANCEL", |it| it.change(Cancel),                         "2 3 1:dead"),
+    ("uncancel",     "ACTION_RETRY",            |it| it.change(Cancel).change(Retry),             "2 1 3"),
+    ("remove",       "ACTION_REMOVE",           |it| it.change(Remove),                           "2 3"),
+    ("purge",        "RemoveItems FreeKey",     |it| it.purge(),                                  "3"),
+    ("delete",       "DeleteQueue",             |it| it.delete(),                                 "3"),
+    ("move",         "MoveItems MoveItemsById", |it| it.release(Untried(0)).move_away(),          "2 1@other 3"),
+    ("move-retry",   "",                        |it| it.release(Snoozed(2)).move_away(),          "2 1@other 3"),
+    ("move-stall",   "",                        |it| it.release(Untried(0)).move_away().pass_an_hour(), "2 1@other 3"),
+];
+
+const DONE: &str = "ack ack-in-next result late-ack";
+const AGAIN: &str = "crash fail overtaken stall hurry untried snooze";
+const MOVED: &str = "move move-retry move-stall";
+const LAST_ATTEMPT: &str = "late-ack crash fail overtaken stall reject";
+
+/// Endings, and the outcome that they have instead.
+type Differences = &'static [(&'static str, &'static str)];
+
+/// Old data never runs after new data, unless an operator retries it.
+const LATEST_WINS: Differences = &[(AGAIN, "2 3"), (MOVED, "2 3"), ("reject revive", "2 3")];
+/// The key's job is done once. If it leaves undone, the key is free.
+#[rustfmt::skip]
+const DONE_ONCE: Differences = &[
+    (DONE, ""), (AGAIN, "1"), ("revive uncancel", "1"), ("reject cancel", "3 1:dead"), ("remove", "3"), (MOVED, "1@other 3"),
+];
+/// The key's job is accepted once.
+#[rustfmt::skip]
+const SENT_ONCE: Differences = &[
+    (DONE, ""), (AGAIN, "1"), ("revive uncancel", "1"), ("reject cancel", "1:dead"), ("remove", ""), (MOVED, "1@other"),
+];
+
+/// Its fields in the API, how it is turned on, and its differences. One without any is neutral: it must not change the outcomes of
+/// other features either. Limits are tight, so that an ending that fails to give capacity back stops the queue.
+pub(super) type Feature = (&'static str, fn(&mut Setup), Differences);
+
+#[rustfmt::skip]
+pub(super) const FEATURES: &[Feature] = &[
+    ("NewItem.body NewItem.text",       |it| it.length = 300, &[]),
+    ("NewItem.headers",                 |it| it.headers = vec![("task", "mail")], &[]),
+    ("NewItem.delay",                   |it| it.job.delay = Some(5), &[]),
+    ("NewItem.due_time",                |it| it.job.due_time = Some(NOW + 5), &[]),
+    ("NewItem.priority",                |it| it.job.priority = Some(3), &[]),
+    ("NewItem.key",                     |it| it.job.key = Some("k".into()), &[]),
+    ("SetQueue.paused",                 |it| it.pauses = true, &[]),
+    ("SetQueue.lease_duration",         |it| it.queue.lease = Some(20), &[]),
+    ("Policy.max_items",                |it| it.queue.max_items = Some(3), &[]),
+    ("Policy.max_bytes",                |it| it.queue.max_bytes = Some(1_000), &[]),
+    ("Policy.max_leased",               |it| it.queue.max_leased = Some(1), &[]),
+    ("Policy.rate Policy.max_per_hour", |it| it.queue.max_per_period = Some(3_600), &[]),
+    ("Policy.retry_delay",              |it| it.queue.retry_delay = Some(2), &[]),
+    ("Policy.max_retry_delay",          |it| it.queue.max_retry_delay = Some(1), &[]),
+    ("Policy.retry_jitter",             |it| it.queue.retry_jitter = Some(true), &[]),
+    ("Policy.max_idle",                 |it| it.queue.max_idle = Some(3), &[]),
+
+    ("NewItem.group",                   |it| it.job.group = Some("g".into()), &[(AGAIN, "1 2 3")]),
+    ("Policy.max_leased_per_group",     |it| it.grouped().queue.max_leased_per_group = Some(2), &[("crash hurry", "1 2 3")]),
+    ("NewItem.ttl",                     |it| (it.job.ttl, it.job.due_time) = (Some(60_000), None),
+        &[("stall", "3 1:dead 2:dead"), ("move-stall", "3 2:dead 1@other:dead")]),
+    ("Policy.max_age",                  |it| it.queue.max_age = Some(60), &[("stall", "3"), ("move-stall", "1@other 3")]),
+    ("SetQueue.max_attempts",           |it| it.queue.max_attempts = Some(1), &[(LAST_ATTEMPT, "2 3 1:dead")]),
+    ("Policy.keep_dead",                |it| it.queue.keep_dead = Some(1), &[("reject cancel", "2 3")]),
+    ("Policy.dead_queue",               |it| it.has_dead_queue = true, &[("reject", "2 3 1@failed:ready")]),
+    ("Policy.keep_keys",                |it| it.keyed().queue.keep_keys = Some(300), DONE_ONCE),
+    ("Policy.key_window",               |it| it.keyed().queue.key_window = Some(300), SENT_ONCE),
+    ("NewItem.replace",                 |it| it.keyed().job.replace = Some(true), LATEST_WINS),
+
+    // A FIFO queue of SQS, and a redrive policy.
+    ("Policy.key_window NewItem.group", |it| it.keyed().grouped().queue.key_window = Some(300), SENT_ONCE),
+    ("Policy.dead_queue SetQueue.max_attempts", |it| (it.has_dead_queue, it.queue.max_attempts) = (true, Some(1)),
+        &[(LAST_ATTEMPT, "2 3 1@failed:ready"), ("hurry", "2 3 1@failed:ready")]),
+    ("NewItem.replace NewItem.group",   |it| it.debounced().job.group = Some("g".into()), LATEST_WINS),
+    ("NewItem.replace SetQueue.max_attempts", |it| it.debounced().queue.max_attempts = Some(1), LATEST_WINS),
+    ("NewItem.replace Policy.dead_queue", |it| it.debounced().has_dead_queue = true, LATEST_WINS),
+    // Users may expect the latest to win here too. But kept keys have their released meaning, and the manual warns.
+    ("NewItem.replace Policy.keep_keys", |it| it.debounced().queue.keep_keys = Some(300), DONE_ONCE),
+    ("NewItem.replace Policy.key_window", |it| it.debounced().queue.key_window = Some(300), SENT_ONCE),
+];
+
+/// How jobs come, and how workers call. No route changes an outcome. The last two call as the SQS port does.
+pub(super) const ROUTES: &[&str] = &[
+    "Push Release.leases Receive.worker",
+    "SetSchedule",
+    "Publish Subscribe Subscription.lossy",
+    "Push Release.ids Receive.keep_first_time",
+    "Publish Receive.runs Receive.keep_first_time",
+];
+
+/// What needs no row.
+pub(super) const APART: &[&str] = &[
+    // Each story uses these.
+    "SetQueue SetQueue.policy Receive Receive.max_items Receive.lease_duration",
+    // These name things.
+    "SetQueue.queue Receive.queues Release.queue Subscription.queue Subscription.pattern",
+    // These change no job.
+    "SetQueue.must_exist SetQueue.must_be_new SetQueue.annotations SetQueue.remove_annotations",
+    "Receive.wait Receive.as_text Receive.must_exist DeleteSchedule Unsubscribe",
+];
