@@ -130,8 +130,21 @@ impl Queues {
         let records = items.iter().filter_map(|item| Some((*item, queue.any_record(*item)?)));
         let leaving: Vec<_> = records.filter(|(_, it)| can_move(it.state())).collect();
         let leaving = if keeps_order { queue.in_order(leaving) } else { leaving };
-        let moving: Vec<_> =
-            leaving.iter().filter_map(|(item, it)| Moving::of(queue, *item, it, past())).collect();
+        let moving = leaving.iter().filter_map(|(item, record)| {
+            let mut moving = Moving::of(queue, *item, record, past())?;
+            // An item that is useless when late is so in any queue. A dead letter has no expiry left to keep.
+            if self.level >= Level::SNOOZE
+                && let Some(details) = &mut moving.arriving.details
+            {
+                details.expires = record.details.as_ref().and_then(|it| it.expires);
+                // It is about to die here. A receive that is on its way to the other queue would not wait for that.
+                if details.expires.is_some_and(|time| time <= move_time) {
+                    return None;
+                }
+            }
+            Some(moving)
+        });
+        let moving: Vec<_> = moving.collect();
         let count = moving.len();
         self.steps += (items.len() - count) as u64;
         if count > 0 {

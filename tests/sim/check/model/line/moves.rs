@@ -82,11 +82,13 @@ impl Line {
                 Known {
                     past: Past { move_time, ..Past::default() },
                     due: item.due,
+                    expires: item.expires.filter(|_| self.level >= Level::SNOOZE),
                     tick,
                     ..item.anew()
                 },
             ));
         }
+        moved.retain(|(_, it)| it.expires.is_none_or(|time| time > move_time));
         moved
     }
 

@@ -53,7 +53,9 @@ fn each_option_setting_and_call_of_the_api_is_in_the_table() {
     let service = pool.get_service_by_name("ftqueue.v1.Queues").unwrap();
     let mut api: BTreeSet<_> = service.methods().map(|it| it.name().to_owned()).collect();
     api.retain(|call| !["Get", "List", "Find", "Check"].iter().any(|it| call.starts_with(it)));
-    for name in ["NewItem", "Policy", "SetQueueRequest", "ReceiveRequest", "ReleaseRequest", "Subscription"] {
+    for name in
+        ["NewItem", "Policy", "SetQueueRequest", "ReceiveRequest", "ReleaseRequest", "Subscription"]
+    {
         let message = pool.get_message_by_name(&format!("ftqueue.v1.{name}")).unwrap();
         let short = name.trim_end_matches("Request");
         api.extend(message.fields().map(|it| format!("{short}.{}", it.name())));
@@ -65,5 +67,8 @@ fn each_option_setting_and_call_of_the_api_is_in_the_table() {
     let rows = rows.chain(ROUTES.iter().chain(APART).copied());
     let table: BTreeSet<_> = rows.flat_map(str::split_whitespace).map(str::to_owned).collect();
     let unmatched: Vec<_> = api.symmetric_difference(&table).collect();
-    assert!(unmatched.is_empty(), "give each of these a row in pairs/table.rs, or correct its name: {unmatched:?}");
+    assert!(
+        unmatched.is_empty(),
+        "give each of these a row in pairs/table.rs, or correct its name: {unmatched:?}"
+    );
 }

@@ -68,7 +68,9 @@ impl Story {
         story.restart().pause(false).work().send(3).work().ticks(2);
         for queue in QUEUES {
             for item in listed(&mut story.queues, queue) {
-                story.outcome.push(format!("{}:{:?}", story.label(&item), item.state).to_lowercase());
+                story
+                    .outcome
+                    .push(format!("{}:{:?}", story.label(&item), item.state).to_lowercase());
             }
         }
         story.outcome.join(" ")
@@ -85,7 +87,8 @@ impl Story {
 
     /// Writes a result and finds it, as docs/results.md says.
     pub(super) fn commit_result(&mut self) -> &mut Self {
-        let options = ItemOptions { key: Some("id/1".into()), delay: Some(1 << 30), ..Default::default() };
+        let options =
+            ItemOptions { key: Some("id/1".into()), delay: Some(1 << 30), ..Default::default() };
         let items = vec![Content::with_options(self.now, &options, Vec::new(), b"{}")];
         let pushes = vec![Batch { queue: "results".into(), items }];
         self.call(JobOp::Commit { acks: vec![self.lease], pushes });
@@ -103,7 +106,8 @@ impl Story {
     }
 
     pub(super) fn change(&mut self, action: ItemAction) -> &mut Self {
-        let selection = Selection { ids: vec![self.id], states: StateSet::default(), before_lease: 0 };
+        let selection =
+            Selection { ids: vec![self.id], states: StateSet::default(), before_lease: 0 };
         self.call(JobOp::Change { queue: "q".into(), action, selection })
     }
 
@@ -172,7 +176,8 @@ impl Story {
         } else if has(self.route, "SetSchedule") {
             let [name, cron, zone] = ["s", "* * * * *", "UTC"].map(Into::into);
             let next = Occurrence::default();
-            let schedule = Schedule { name, cron, zone, item, next, last: 0, skips: Skips::default() };
+            let schedule =
+                Schedule { name, cron, zone, item, next, last: 0, skips: Skips::default() };
             self.call(JobOp::SetSchedule { queue: "q".into(), schedule });
             let (_, version, _) = self.queues.firings().next().unwrap();
             internal(&mut self.queues, InternalOp::Fire { version, now, at: now, next });
@@ -211,7 +216,11 @@ impl Story {
 
     fn pause(&mut self, paused: bool) -> &mut Self {
         if self.setup.pauses {
-            configure(&mut self.queues, "q", SettingChanges { paused: Some(paused), ..Default::default() });
+            configure(
+                &mut self.queues,
+                "q",
+                SettingChanges { paused: Some(paused), ..Default::default() },
+            );
         }
         self
     }
