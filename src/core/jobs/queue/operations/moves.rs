@@ -20,6 +20,9 @@ use crate::model::operation::work::{JobReply, Past, State, StateSet};
 use crate::model::operation::{Name, QueueId, Rejection};
 use crate::model::types::Level;
 
+/// How many staying items a page of dead letters can pass. That bounds its time on the replication thread.
+const MOST_PASSED: usize = 20_000;
+
 /// An item's id and record in the queue that it leaves.
 type Leaving<'a> = (u64, Cow<'a, Record>);
 
@@ -84,18 +87,34 @@ impl StoredQueue {
     }
 
     /// Leaves out the ready items that stand behind one of their group which is not among these rising ids.
-    fn without_overtakers(&self, ids: &[u64]) -> Vec<u64> {
+    /// Unless all go `to_one` queue, only those of the same source count: an item that cannot go back must not hold up the others.
+    fn without_overtakers(&self, ids: &[u64], to_one: bool) -> Vec<u64> {
         let Some(groups) = self.ordered_groups() else { return ids.to_vec() };
-        let (mut lines, mut kept) = (BTreeSet::new(), Vec::new());
+        let (mut lines, mut kept) = (BTreeMap::<_, usize>::new(), Vec::new());
         for id in ids {
             let ready = self.record(*id).filter(|it| it.state() == State::Ready);
             match ready.and_then(|it| Some((Arc::clone(it.group()?), it.rank()))) {
-                Some(line) => lines.extend([line]),
+                Some(line) => *lines.entry(line).or_default() += 1,
                 None => kept.push(*id),
             }
         }
-        for (name, rank) in lines {
-            kept.extend(groups.line_of(&name, rank).take_while(|id| ids.binary_search(id).is_ok()));
+        let mut passes = if to_one { 0 } else { MOST_PASSED };
+        for ((name, rank), mut left) in lines {
+            let (mut line, mut held) = (groups.line_of(&name, rank), BTreeSet::new());
+            while left > 0
+                && let Some(id) = line.next()
+            {
+                let source = self.record(id).and_then(|it| Some(Arc::clone(&it.source()?.queue)));
+                if ids.binary_search(&id).is_ok() {
+                    left -= 1;
+                    kept.extend((!held.contains(&source)).then_some(id));
+                } else if passes > 0 {
+                    passes -= 1;
+                    held.insert(source);
+                } else {
+                    break;
+                }
+            }
         }
         kept.sort_unstable();
         kept
@@ -196,8 +215,7 @@ impl Queues {
 
     /// A page of the items in some states after an id, for a move. None if there is no such queue.
     ///
-    /// If all go `to_one` queue, the pages together keep the order of each group. Otherwise an item that cannot go back would hold up
-    /// its group for good.
+    /// The pages together keep the order of each group. The items go `to_one` queue, or else back to their sources.
     pub(crate) fn page_to_move(
         &self,
         name: &Name,
@@ -212,11 +230,7 @@ impl Queues {
             ids.truncate(most);
             next = ids.last().copied();
         }
-        Some(MovePage {
-            count: ids.len(),
-            ids: if to_one { queue.without_overtakers(&ids) } else { ids },
-            next,
-        })
+        Some(MovePage { count: ids.len(), ids: queue.without_overtakers(&ids, to_one), next })
     }
 
     /// The dead letters among these items, by the names of their sources.

@@ -150,3 +150,16 @@ fn the_items_of_a_run_become_dead_letters_in_their_order() {
         assert_eq!(Vec::from_iter(letters.iter().map(|it| source(it).unwrap().1)), expected);
     }
 }
+
+#[test]
+fn a_later_page_of_dead_letters_passes_only_those_of_other_sources() {
+    let mut queues = lean_at(Level::SNOOZE, 1 << 30);
+    configure(&mut queues, "dead", SettingChanges::default());
+    for source in ["a", "a", "b"] {
+        redirect(&mut queues, source, "dead");
+        push_with(&mut queues, source, &[in_group("g")]);
+        fail_each(&mut queues, source, Released::Dead, 9);
+    }
+    let page = |after| queues.page_to_move(&"dead".into(), Default::default(), (after, 9), false);
+    assert_eq!([0, 1].map(|after| page(after).unwrap().ids), [vec![1, 2, 3], vec![3]]);
+}
