@@ -41,7 +41,7 @@ fn every_flag_is_an_environment_variable() {
                 &["keep_keys", "keep_dead", "replace", "free"],
                 &["max_age", "max_idle", "topic", "batch", "lossy"],
                 &["key_window", "dead_queue", "no_dead_queue", "to", "back"],
-                &["keep", "until_spare", "snooze", "from", "without_queue"],
+                &["keep", "until_spare", "snooze", "from", "without_queue", "add_to"],
                 &["annotations", "remove_annotations"],
                 &[
                     "since", "before", "kind", "follow", "now", "dry_run", "cause", "source",

@@ -71,10 +71,8 @@ pub(super) async fn purge(arguments: PurgeArguments) -> io::Result<Exit> {
     let PurgeArguments { queue, item_id, consent, filter } = arguments;
     let bulk = queue.bulk(Change::Remove);
     if filter.state() == Some(ItemState::Dead) && !bulk.caller.json {
-        let places = match Places::of(&bulk.caller, bulk.queue).await {
-            Ok(places) => places,
-            Err(error) => return bulk.failed(0, &error).await,
-        };
+        // This is only for a hint, which must not stop a purge.
+        let places = Places::of(&bulk.caller, bulk.queue).await.unwrap_or_default();
         for place in places.all.iter().filter(|it| it.count > 0) {
             let which = match &*place.source_queue {
                 "" => "--cause failed".to_owned(),
