@@ -183,8 +183,8 @@ async fn a_published_message_has_its_topic() {
 }
 
 #[tokio::test]
-async fn a_fifo_queue_deduplicates_whichever_call_created_it() {
-    let (_cluster, http, sqs) = start().await;
+async fn a_fifo_queue_that_a_subscription_created_deduplicates_and_another_is_warned_of() {
+    let (cluster, http, sqs) = start().await;
     http.call("Queues/Subscribe", json!({"subscription": {"queue": "a.fifo", "pattern": "*"}}));
     http.call("Queues/SetQueue", json!({"queue": "b.fifo"}));
     for queue in ["a.fifo", "b.fifo"] {
@@ -192,8 +192,12 @@ async fn a_fifo_queue_deduplicates_whichever_call_created_it() {
         let first = call(&sqs, "SendMessage", message.clone()).ok();
         let received = call(&sqs, "ReceiveMessage", json!({"QueueUrl": queue})).ok();
         assert_eq!(received["Messages"][0]["MessageId"], first["MessageId"]);
-        assert_eq!(call(&sqs, "SendMessage", message).ok(), first);
+        let receipt = &received["Messages"][0]["ReceiptHandle"];
+        call(&sqs, "DeleteMessage", json!({"QueueUrl": queue, "ReceiptHandle": receipt})).ok();
+        assert_eq!(call(&sqs, "SendMessage", message).ok() == first, queue == "a.fifo");
     }
+    let warned = async || cluster.replicas[0].log().find("does not deduplicate").ok_or(());
+    crate::support::backlog::site::until("the log warns", warned).await;
 }
 
 #[tokio::test]

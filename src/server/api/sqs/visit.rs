@@ -110,10 +110,6 @@ impl<'a> Visit<'a> {
         self.require(right, &name).map(|()| name)
     }
 
-    pub(super) fn has(&self, right: Right, name: &str) -> bool {
-        self.pass.caller.as_ref().is_none_or(|caller| caller.has(right, name))
-    }
-
     /// Refuses a caller without this right. The name alone decides, so a refusal does not tell whether the queue exists.
     pub(super) fn require(&self, right: Right, name: &str) -> Result<(), Fault> {
         if !(1..=MAX_NAME).contains(&name.len()) {

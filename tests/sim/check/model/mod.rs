@@ -93,11 +93,12 @@ impl Model {
             }
             JobOp::Publish { .. } => self.publish(work)?,
             JobOp::Subscribe { queue, pattern, lossy } => {
+                let is_new = self.line(queue).is_err();
                 self.make(queue);
                 let line = self.line(queue)?;
                 let before = line.subscriptions.insert(pattern.clone(), *lossy);
                 let is_fifo = line.level >= Level::SNOOZE && queue.ends_with(".fifo");
-                if is_fifo && before.is_none() && line.key_seconds() == 0 {
+                if is_fifo && is_new {
                     line.set(Settings { key_window: 300, ..line.settings }, clock);
                 }
                 JobReply::Changed(before.is_none().into())

@@ -133,9 +133,8 @@ impl Queues {
             }
             self.admit(Size::of_subscription(pattern), id)?;
             // SQS clients take it for a FIFO queue by its name, and publishers never pass their port.
-            let keeps_keys =
-                self.named_queue(queue).is_ok_and(|(_, it)| it.settings().key_time() > 0);
-            if self.level >= Level::SNOOZE && queue.ends_with(FIFO) && !keeps_keys {
+            // The keys of an existing queue keep their meaning.
+            if self.level >= Level::SNOOZE && id.is_none() && queue.ends_with(FIFO) {
                 let window = SettingChanges { key_window: Some(FIFO_WINDOW), ..Default::default() };
                 self.set(queue, &window, &TextChanges::default())?;
             }

@@ -6,14 +6,12 @@ use tracing::warn;
 
 use super::{Outcome, tags};
 use crate::model::operation::work::State;
-use crate::model::operation::work::limits::{FIFO_WINDOW, MAX_TOUCHED};
+use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::text::shown;
-use crate::net::proto::{
-    DeleteQueueRequest, FreeKeyRequest, Policy, RemoveItemsRequest, SetQueueRequest, item,
-};
+use crate::net::proto::{DeleteQueueRequest, FreeKeyRequest, RemoveItemsRequest, item};
 use crate::server::api::sqs::fault::{Fault, Kind};
 use crate::server::api::sqs::names;
-use crate::server::api::sqs::queue::changes::{Changes, seconds};
+use crate::server::api::sqs::queue::changes::Changes;
 use crate::server::api::sqs::queue::policies::Redrive;
 use crate::server::api::sqs::queue::{ATTRIBUTES, Queue};
 use crate::server::api::sqs::requests::{
@@ -41,7 +39,7 @@ pub(super) async fn create(visit: &Visit<'_>, given: NamedQueue) -> Outcome {
         match visit.latest(name.clone()).await {
             Ok(queue) => {
                 compare(visit, &queue, &changes, &tags)?;
-                return complete_fifo(visit, &queue).await.map(|()| url_of(visit, &name));
+                return Ok(url_of(visit, &name));
             }
             Err(fault) if fault.kind == Kind::QueueDoesNotExist => {}
             Err(fault) => return Err(fault),
@@ -60,24 +58,14 @@ pub(super) async fn create(visit: &Visit<'_>, given: NamedQueue) -> Outcome {
     Err(Kind::Unavailable.because("Other calls keep making and deleting this queue."))
 }
 
-/// Gives a FIFO queue that was made through gRPC the deduplication that its SQS client counts on, if that caller may change it.
-pub(super) async fn complete_fifo(visit: &Visit<'_>, queue: &Queue) -> Result<(), Fault> {
+/// A FIFO queue that was made through gRPC can lack a key window. Only its owner may add one: that changes what native keys do.
+pub(super) fn warn_without_deduplication(queue: &Queue) {
     static WARNING: Once = Once::new();
-    if !queue.lacks_deduplication() {
-        return Ok(());
-    }
-    let name = queue.name.clone();
-    if !visit.has(Right::Manage, &name) {
+    if queue.lacks_deduplication() {
         WARNING.call_once(|| {
-            warn!(queue = %shown(&name), "an SQS client uses a FIFO queue that does not deduplicate: run `ftqueue set QUEUE --key-window 5m`");
+            warn!(queue = %shown(&queue.name), "an SQS client uses a FIFO queue that does not deduplicate: run `ftqueue set QUEUE --key-window 5m`");
         });
-    } else if Box::pin(visit.latest(name.clone())).await?.lacks_deduplication() {
-        let policy = Some(Policy { key_window: seconds(FIFO_WINDOW), ..Policy::default() });
-        let request =
-            SetQueueRequest { queue: name, must_exist: true, policy, ..Default::default() };
-        Box::pin(visit.call(&request)).await?;
     }
-    Ok(())
 }
 
 /// Refuses attributes and tags that an existing queue does not have.

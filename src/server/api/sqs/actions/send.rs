@@ -65,7 +65,7 @@ async fn send(
         Ok((items, checked))
     };
     let (mut items, checked) = visit.door.work_on(size, check).await?;
-    queues::complete_fifo(visit, queue).await?;
+    queues::warn_without_deduplication(queue);
     let (mut ids, name) = (Vec::new(), one_time_name(visit, queue));
     // Headers and keys can make a full batch longer than one push.
     while !items.is_empty() {

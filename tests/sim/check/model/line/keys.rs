@@ -83,7 +83,7 @@ impl Line {
     }
 
     /// For how long keys are kept.
-    pub(crate) fn key_seconds(&self) -> u64 {
+    pub(super) fn key_seconds(&self) -> u64 {
         match self.settings.key_window {
             0 => self.settings.keep_keys.into(),
             window => window.into(),

@@ -49,7 +49,7 @@ fn the_oldest_keys_are_freed_in_steps() {
 }
 
 #[test]
-fn a_subscription_gives_a_window_to_a_fifo_queue_that_keeps_no_keys() {
+fn a_subscription_gives_a_window_to_a_fifo_queue_that_it_creates() {
     for (level, window) in [(Level::RATES, 0), (Level::SNOOZE, 300)] {
         let mut queues = levels::at(level);
         configure(
@@ -62,6 +62,6 @@ fn a_subscription_gives_a_window_to_a_fifo_queue_that_keeps_no_keys() {
             call(&mut queues, subscribe(name, "*", false)).unwrap();
             queues.summary(name).unwrap().settings.key_window
         });
-        assert_eq!(windows, [window, window, 0, 0]);
+        assert_eq!(windows, [window, 0, 0, 0]);
     }
 }
