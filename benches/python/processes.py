@@ -35,7 +35,21 @@ def throughput(cluster: Cluster, processes: int, jobs: int, steps: int) -> float
     return jobs / seconds
 
 
+def machine_ratio() -> float:
+    """What two bare processes compute against one. Virtual cores can share a real one, and no worker gains more than this."""
+
+    def seconds(count: int) -> float:
+        began = time.monotonic()
+        command = [sys.executable, "-c", "sum(step * step for step in range(30_000_000))"]
+        for process in [subprocess.Popen(command) for _ in range(count)]:
+            process.wait()
+        return time.monotonic() - began
+
+    return 2 * seconds(1) / seconds(2)
+
+
 def main() -> None:
+    print(f"two bare processes: {statistics.median(machine_ratio() for _ in range(ROUNDS)):.2f} times the work of one")
     with Cluster(replicas=1) as cluster:
         for kind, load in KINDS.items():
             rounds = [[throughput(cluster, processes, *load) for processes in range(3)] for _ in range(ROUNDS)]
