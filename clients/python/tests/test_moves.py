@@ -51,7 +51,8 @@ def test_a_dead_letter_is_a_failed_job_until_it_is_retried(cluster, client):
         price.result(3)
 
     prices["new"] = 2
-    assert client.move_selected("failed", ftqueue.Filter(source="default", cause="failed")) == Moved(moved=1, stayed=0)
+    moved = client.move_items_by_id("failed", ftqueue.Filter(source="default", cause="failed"))
+    assert moved == Moved(moved=1, stayed=0)
     cluster.run(app)
     assert price.result(id, key="k") == 2
 

@@ -112,7 +112,7 @@ class Client(BaseClient):
 
     find_items = _blocking(find.find_items)
     change_items = _blocking(find.change_items)
-    move_selected = _blocking(find.move_selected)
+    move_items_by_id = _blocking(find.move_items_by_id)
     get_key = _blocking(find.get_key)
     free_key = _blocking(find.free_key)
     free_all_keys = _blocking(find.free_all_keys)
@@ -166,7 +166,7 @@ class AsyncClient(BaseClient):
 
     find_items = _awaited(find.find_items)
     change_items = _awaited(find.change_items)
-    move_selected = _awaited(find.move_selected)
+    move_items_by_id = _awaited(find.move_items_by_id)
     get_key = _awaited(find.get_key)
     free_key = _awaited(find.free_key)
     free_all_keys = _awaited(find.free_all_keys)

@@ -47,7 +47,7 @@ def change_items(session: Session, queue: str, change: Change, which: Filter | I
     return total
 
 
-def move_selected(
+def move_items_by_id(
     session: Session, queue: str, which: Filter | Iterable[int], *, to: str | None = None
 ) -> Steps[Moved]:
     """`move_items` for the ready and delayed items that match a filter, or have these ids. They keep their delays.
