@@ -25,8 +25,9 @@ async fn the_journal_gives_up_its_space_before_a_push_is_refused() {
     (jobs.clients, jobs.batch) = (1, 5);
     jobs.fill("STORAGE_FULL", QUOTA as usize / LONG).await;
     until_journal_has(0..=0).await;
-    let log = site.cluster.replicas[0].log();
-    assert!(log.contains("the journal has given up its space"), "{log}");
+    // The line is written after the files are gone.
+    let line = || site.cluster.replicas[0].log().find("the journal has given up its space");
+    until("the log says so", async || line().ok_or(())).await;
 
     jobs.batch = 50;
     jobs.drain(NONE_FAILS).await;
