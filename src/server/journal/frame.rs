@@ -8,7 +8,8 @@ use twox_hash::XxHash3_64;
 
 use crate::model::codec::{Reader, Writer};
 
-const FORMAT: u8 = 1;
+/// Release 0.4.0 wrote format 1, which has no tasks. It takes a newer frame for a gap, and does not misread it.
+const FORMAT: u8 = 2;
 const HEAD: usize = 12;
 
 /// A frame with what `write` appends, which takes about `length` bytes.
@@ -29,7 +30,8 @@ pub(super) fn frames(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     let next = move || {
         let (length, check) = (reader.u32().ok()?, reader.u64().ok()?);
         let rest = reader.take(length as usize).ok()?;
-        rest.strip_prefix(&[FORMAT]).filter(|_| XxHash3_64::oneshot(rest) == check)
+        let (1..=FORMAT, content) = rest.split_first()? else { return None };
+        (XxHash3_64::oneshot(rest) == check).then_some(content)
     };
     std::iter::from_fn(next).fuse()
 }

@@ -149,6 +149,7 @@ impl Search {
             && self.kind.is_none_or(|kind| kind == event.kind)
             && self.token.is_none_or(|token| (subject.position >= token) == self.oldest_first)
             && filter.allows_names(event.group, event.key)
+            && filter.task.as_ref().is_none_or(|task| task.as_bytes() == event.task)
             && filter.allows_time(stamp.time)
             && event
                 .state
@@ -170,6 +171,7 @@ impl Search {
             queue: self.name.clone(),
             id: event.id,
             state: event.state.map(State::name).unwrap_or_default().to_owned(),
+            task: text(event.task),
             group: text(event.group),
             key: text(event.key),
             attempt: u32::try_from(event.attempt).unwrap_or(u32::MAX),

@@ -224,6 +224,7 @@ fn plain_list(bytes: &[u8], stamp: Stamp) -> impl Iterator<Item = (QueueId, JobE
             queue: String::new(),
             id: event.id,
             state: event.state.map_or("", State::name).to_owned(),
+            task: text(event.task),
             group: text(event.group),
             key: text(event.key),
             attempt: event.attempt as u32,

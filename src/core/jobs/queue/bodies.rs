@@ -19,6 +19,7 @@ use crate::core::planted::{PlantedBug, planted};
 use crate::model::codec::Malformed;
 use crate::model::operation::Executed;
 use crate::model::operation::work::Content;
+use crate::model::operation::work::task::TaskHash;
 use crate::model::types::{Level, Stub};
 
 /// A content of more bytes gets a stub. Below that, stub and catalog would save little.
@@ -86,7 +87,8 @@ impl Bodies {
         if content.len() <= SHORT || level < Level::SNOOZE && content.integer().is_some() {
             return content.clone();
         }
-        content.reduced_to(Stub::of(number, content.bytes()))
+        let task = Some(content.task()).filter(|name| level >= Level::SNOOZE && !name.is_empty());
+        content.reduced_to(Stub::of(number, content.bytes()), task.map(TaskHash::of))
     }
 
     /// An item was pushed with this stub for this content.

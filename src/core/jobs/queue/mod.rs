@@ -50,6 +50,7 @@ use crate::model::types::{Level, Member, ViewNumber};
 pub(crate) use observe::holders::Family;
 pub use observe::holders::Holder;
 pub use observe::stats::{ItemEvents, LONGEST, QueueLength, QueueStats};
+pub use observe::tasks::TaskCounts;
 
 /// How much the queues and the table of requests may hold. Part of the state machine: a replica with other limits would reject what its peers
 /// execute and so differ from them for ever. Hence constants of the program, not settings of a replica.

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use super::limits::{MAX_BODY, MAX_HEADER_BYTES, MAX_HEADER_LENGTHS, MAX_HEADERS, MAX_PAYLOAD};
 use super::tables::ItemOptions;
+use super::task::{TaskHash, TaskMark, name_in};
 use crate::model::codec::{MAX_VARINT_LEN, Malformed, Reader, Writer};
 use crate::model::operation::integer;
 use crate::model::operation::options::{Options as _, Value, longest};
@@ -18,9 +19,10 @@ use crate::model::types::{Level, Stub};
 /// ```text
 /// push time | how many headers | tagged options, if any | key, value of each: length, bytes | body, to the end
 /// push time | 32               | tagged options, if any | stub | the body, zigzag, if it is an integer
+/// push time | 33               | the same | hash of its task 3
 /// ```
 ///
-/// The second form is what the state keeps of a long content. No operation has it.
+/// The last two forms are what the state keeps of a long content. No operation has them.
 #[derive(Clone)]
 pub struct Content(Memory);
 
@@ -43,6 +45,8 @@ pub(crate) const MAX_CONTENT: usize =
 const HAS_OPTIONS: usize = 0x40;
 /// Replaces that number if a stub follows instead of headers and body.
 const STUB: usize = 0x20;
+/// The same for a job with a task, from level 4 on.
+const TASK_STUB: usize = 0x21;
 
 const _: () = assert!(MAX_HEADERS < STUB && MAX_CONTENT <= Stub::LONGEST as usize);
 
@@ -131,36 +135,53 @@ impl Content {
     /// As [`Self::read`], but it can also be a stub.
     pub(crate) fn read_kept(bytes: &[u8]) -> Result<Self, Malformed> {
         let mut reader = Reader::new(bytes);
-        if checked_head(&mut reader)? != STUB {
+        let form @ (STUB | TASK_STUB) = checked_head(&mut reader)? else {
             return Self::read(bytes);
-        }
-        Stub::decode(&mut reader)?;
+        };
+        let mut reader = after_stub(reader, form)?;
         if !reader.is_empty() {
             reader.zigzag()?;
         }
         if reader.is_empty() { Ok(Self::own(bytes)) } else { Err(Malformed("bytes follow a stub")) }
     }
 
-    /// Its push time and options, with `stub` instead of headers and body. It still knows its [`Self::integer`].
-    pub(crate) fn reduced_to(&self, stub: Stub) -> Self {
+    /// Its push time and options, with `stub` and `task` instead of headers and body. It still knows its [`Self::integer`].
+    pub(crate) fn reduced_to(&self, stub: Stub, task: Option<TaskHash>) -> Self {
         let options = self.tagged_options().unwrap_or_default();
         let mut bytes = Vec::with_capacity(32 + options.len());
         let mut writer = Writer::new(&mut bytes);
         writer.varint(self.push_time());
-        writer.count(if options.is_empty() { STUB } else { STUB | HAS_OPTIONS });
+        let form = if task.is_some() { TASK_STUB } else { STUB };
+        writer.count(if options.is_empty() { form } else { form | HAS_OPTIONS });
         writer.bytes(options);
         stub.encode(&mut writer);
         self.integer().into_iter().for_each(|body| writer.zigzag(body));
+        task.into_iter().for_each(|hash| writer.bytes(&hash.bytes()));
         Self::own(&bytes)
     }
 
     /// Its body, if that is an integer.
     pub(crate) fn integer(&self) -> Option<i64> {
         let mut reader = Reader::new(self.bytes());
-        if head(&mut reader).ok()? != STUB {
-            return integer(self.body());
+        match head(&mut reader).ok()? {
+            form @ STUB.. => after_stub(reader, form).ok()?.zigzag().ok(),
+            _ => integer(self.body()),
         }
-        Stub::decode(&mut reader).and_then(|_| reader.zigzag()).ok()
+    }
+
+    /// The name of its task, in UTF-8. Empty if it has none, or has a stub.
+    pub fn task(&self) -> &[u8] {
+        if let Some(TaskMark::Name(name)) = self.task_mark() { name } else { &[] }
+    }
+
+    /// What it says of its task. A stub of release 0.4.0 says nothing.
+    pub(crate) fn task_mark(&self) -> Option<TaskMark<'_>> {
+        let mut reader = Reader::new(self.bytes());
+        match head(&mut reader).ok()? {
+            STUB => None,
+            TASK_STUB => Some(TaskMark::Hash(TaskHash::from_bytes(*self.bytes().last_chunk()?))),
+            headers => name_in(reader, headers).map(TaskMark::Name),
+        }
     }
 
     /// Its stub, if it has one instead of headers and body.
@@ -171,7 +192,7 @@ impl Content {
     /// The same for the [`Self::bytes`] of a content.
     pub(crate) fn stub_in(bytes: &[u8]) -> Option<Stub> {
         let mut reader = Reader::new(bytes);
-        head(&mut reader).ok().filter(|count| *count == STUB)?;
+        head(&mut reader).ok().filter(|count| *count >= STUB)?;
         Stub::decode(&mut reader).ok()
     }
 
@@ -278,7 +299,7 @@ impl Content {
         let mut reader = Reader::new(self.bytes());
         let count = head(&mut reader).expect("a content was read before");
         let rest = reader.remaining();
-        let stub = (count == STUB).then(|| Stub::decode(&mut reader).ok()).flatten();
+        let stub = (count >= STUB).then(|| Stub::decode(&mut reader).ok()).flatten();
         (stub, stub.map_or(rest, |stub| (stub.length as usize).saturating_sub(self.len() - rest)))
     }
 
@@ -308,7 +329,7 @@ impl Content {
         let mut reader = Reader::new(self.bytes());
         let parts = (|| {
             let (push_time, count) = (self.push_time(), head(&mut reader)?);
-            if count == STUB {
+            if count >= STUB {
                 return Ok((push_time, Vec::new(), &[][..]));
             }
             let mut headers = Vec::with_capacity(count);
@@ -357,6 +378,13 @@ fn write_head(push_time: u64, count: usize, options: &ItemOptions, writer: &mut 
     } else {
         writer.count(count);
     }
+}
+
+/// Skips a stub. What is left has the integer, if there is one.
+fn after_stub(mut reader: Reader<'_>, form: usize) -> Result<Reader<'_>, Malformed> {
+    Stub::decode(&mut reader)?;
+    let length = reader.remaining().checked_sub(if form == TASK_STUB { 3 } else { 0 });
+    reader.take(length.ok_or(Malformed("a stub lacks its task"))?).map(Reader::new)
 }
 
 /// Checks the push time and the options. Gives the number of headers.
@@ -410,7 +438,7 @@ mod tests {
     fn a_stub_is_kept_but_cannot_be_pushed() {
         let content = Content::new(7, vec![("kind", "")], &[1; 500]);
         let stub = Stub { number: 9, length: 508, check: u64::MAX };
-        let reduced = content.reduced_to(stub);
+        let reduced = content.reduced_to(stub, None);
         assert_eq!((content.stub(), reduced.stub()), (None, Some(stub)));
         assert_eq!((reduced.push_time(), reduced.full_len()), (7, content.len()));
         assert_eq!(Content::read_kept(reduced.bytes()), Ok(reduced.clone()));
@@ -418,7 +446,11 @@ mod tests {
         let mut random = Random::new(2);
         for _ in 0..20_000 {
             if let Ok(read) = Content::read_kept(&random.mutated(reduced.bytes())) {
-                assert!(read.stub().is_none_or(|stub| read.reduced_to(stub) == read));
+                let task = match read.task_mark() {
+                    Some(TaskMark::Hash(hash)) => Some(hash),
+                    _ => None,
+                };
+                assert!(read.stub().is_none_or(|stub| read.reduced_to(stub, task) == read));
             }
         }
     }

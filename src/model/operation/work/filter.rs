@@ -6,6 +6,7 @@ use super::Source;
 use super::answers::Item;
 use super::content::Content;
 use super::state::StateSet;
+use super::task::{OTHER_TASKS, TaskHash, TaskMark};
 
 /// A number of up to three digits after one of these words says what went wrong, not to whom.
 const BEFORE_STATUS: [&str; 3] = ["http", "status", "code"];
@@ -14,6 +15,9 @@ const BEFORE_STATUS: [&str; 3] = ["http", "status", "code"];
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Filter {
     pub states: StateSet,
+    pub task: Option<Box<str>>,
+    /// A part of the body. Events have none.
+    pub body: Option<Box<str>>,
     pub group: Option<Box<str>>,
     pub key: Option<Box<str>>,
     /// A part of the error.
@@ -55,7 +59,7 @@ impl Death {
 }
 
 impl Filter {
-    /// Whether an item matches in all but its death and its headers, which can be on disk. Its time is that of its push.
+    /// Whether an item matches in all but its death and its content, which can be on disk. Its time is that of its push.
     pub(crate) fn allows_item(&self, item: &Item) -> bool {
         let has_names = || {
             let options = item.content.options();
@@ -82,6 +86,28 @@ impl Filter {
     pub(crate) fn allows_error(&self, error: &str) -> bool {
         self.error.as_ref().is_none_or(|part| error.contains(&**part))
             && self.error_pattern.as_ref().is_none_or(|wanted| error_pattern(error) == **wanted)
+    }
+
+    /// Whether it asks for more than a stub always has.
+    pub(crate) fn is_about_content(&self) -> bool {
+        !self.headers.is_empty() || self.task.is_some() || self.body.is_some()
+    }
+
+    /// Whether an item from `Queues::find_items` matches in its task, its headers and its body. It has a stub only if those are lost.
+    pub(crate) fn allows_content(&self, content: &Content) -> bool {
+        let has_task = |wanted: &str| match content.task_mark() {
+            Some(_) if wanted == OTHER_TASKS => true,
+            Some(TaskMark::Name(name)) => name == wanted.as_bytes(),
+            // The search has compared it.
+            Some(TaskMark::Hash(hash)) => hash != TaskHash::OTHER,
+            None => false,
+        };
+        // A search in text takes linear time, whatever the caller asks for.
+        let has_text =
+            |part: &str| content.body().utf8_chunks().any(|it| it.valid().contains(part));
+        self.task.as_deref().is_none_or(has_task)
+            && self.allows_headers(content)
+            && self.body.as_deref().is_none_or(has_text)
     }
 
     pub(crate) fn allows_headers(&self, content: &Content) -> bool {

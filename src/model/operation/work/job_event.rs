@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Numbers are varints. The last five fields each have a length, and then bytes. A move also has the item's new id, and the
-//! name of its new queue in that form.
+//! name of its new queue in that form. The task comes last, also in that form, if the state has the bit 128.
 
 use std::fmt;
 use std::str::FromStr;
@@ -18,6 +18,8 @@ use crate::model::operation::QueueId;
 
 const TIME: u8 = 255;
 const SUBJECT: u8 = 254;
+/// A bit beside the state. Release 0.4.0 never set it.
+const HAS_TASK: u8 = 128;
 
 /// An event's place among all events. It is the same at every replica.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
@@ -122,6 +124,8 @@ pub(crate) struct JobEvent<'a> {
     pub attempt: u64,
     /// For an item's first hand-out: since when it has waited, in milliseconds since 1970. Otherwise 0.
     pub waits_since: u64,
+    /// Up to 100 bytes; empty if the job has none. `OTHER_TASKS` if the name is longer, or if only a file has it.
+    pub task: &'a [u8],
     pub group: &'a [u8],
     pub key: &'a [u8],
     pub worker: &'a [u8],
@@ -143,6 +147,7 @@ impl<'a> JobEvent<'a> {
             lease: 0,
             attempt: 0,
             waits_since: 0,
+            task: &[],
             group,
             key,
             worker,
@@ -153,7 +158,8 @@ impl<'a> JobEvent<'a> {
     }
 
     pub(crate) fn encode(&self, writer: &mut Writer<'_>) {
-        writer.bytes(&[self.kind as u8, self.state.map_or(0, State::tag)]);
+        let has_task = if self.task.is_empty() { 0 } else { HAS_TASK };
+        writer.bytes(&[self.kind as u8, self.state.map_or(0, State::tag) | has_task]);
         [self.id, self.lease, self.attempt, self.waits_since]
             .into_iter()
             .for_each(|number| writer.varint(number));
@@ -168,12 +174,16 @@ impl<'a> JobEvent<'a> {
             writer.count(queue.len());
             writer.bytes(queue);
         }
+        if !self.task.is_empty() {
+            writer.count(self.task.len());
+            writer.bytes(self.task);
+        }
     }
 
     #[inline]
     fn decode(kind: u8, reader: &mut Reader<'a>) -> Result<Self, Malformed> {
         let kind = EventKind::NAMED.get(usize::from(kind)).ok_or(Malformed("no kind of event"))?.0;
-        let (state, id, lease) = (State::of_tag(reader.u8()?), reader.varint()?, reader.varint()?);
+        let (bits, id, lease) = (reader.u8()?, reader.varint()?, reader.varint()?);
         let (attempt, waits_since) = (reader.varint()?, reader.varint()?);
         let mut text = || reader.count(usize::MAX).and_then(|length| reader.take(length));
         let (group, key, worker, error, preview) = (text()?, text()?, text()?, text()?, text()?);
@@ -181,9 +191,11 @@ impl<'a> JobEvent<'a> {
         if kind == EventKind::Moved {
             target = (reader.varint()?, reader.count(usize::MAX).and_then(|it| reader.take(it))?);
         }
+        let length = if bits & HAS_TASK == 0 { 0 } else { reader.count(usize::MAX)? };
         Ok(Self {
             kind,
-            state,
+            state: State::of_tag(bits & !HAS_TASK),
+            task: reader.take(length)?,
             id,
             lease,
             attempt,
@@ -284,6 +296,10 @@ mod tests {
         assert_eq!(hex(&bytes), hex(&unhex(expected)));
         let second = Subject { position: position.next(), ..subject };
         assert!(events_in(&bytes).eq([(stamp, subject, failed), (stamp, second, done)]));
+        let (named, start) = (JobEvent { task: b"t", ..done }, bytes.len());
+        named.encode(&mut Writer::new(&mut bytes));
+        assert_eq!(bytes[start..], unhex("0380 01000000 0000000000 0174"));
+        assert_eq!(events_in(&bytes).last().unwrap().2, named);
 
         let mut random = Random::new(1);
         for _ in 0..20_000 {

@@ -20,6 +20,8 @@ pub const MAX_HEADER_LENGTHS: usize = 2 * 3 * MAX_HEADERS;
 pub const MAX_HEADER_BYTES: usize = 4 << 10;
 /// The most bytes of an item's headers and body together.
 pub const MAX_PAYLOAD: usize = MAX_BODY + MAX_HEADER_BYTES;
+/// The most tasks whose jobs one queue counts by name. Such a name has up to [`MAX_NAME`] bytes.
+pub const MAX_TASKS: usize = 200;
 /// The most annotations of a queue.
 pub const MAX_ANNOTATIONS: usize = 200;
 /// The longest key of an annotation, in bytes.

@@ -128,7 +128,7 @@ mod tests {
                 content: if has_body {
                     whole
                 } else {
-                    whole.reduced_to(Stub::of(1, whole.bytes()))
+                    whole.reduced_to(Stub::of(1, whole.bytes()), None)
                 },
                 attempts: 1,
                 last_error: None,

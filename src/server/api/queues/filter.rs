@@ -6,12 +6,15 @@ use super::request::Check;
 use super::times;
 use crate::model::operation::work::filter::{Cause, Death, Filter};
 use crate::model::operation::work::limits::{MAX_ERROR, MAX_HEADERS, MAX_TOUCHED};
+use crate::model::operation::work::task::LONGEST_TASK;
 use crate::model::operation::work::{ItemAction, JobOp, Selection, StateSet};
 use crate::net::proto::change_items_request::Action;
 use crate::net::proto::{ChangeItemsRequest, ItemFilter, item_filter};
 
 /// An item's last error can be a worker's with some words before it.
 const LONGEST_ERROR: usize = MAX_ERROR + 100;
+/// The longest text that is looked for in bodies, in bytes.
+const LONGEST_PART: usize = 1_000;
 
 impl Check {
     pub(super) fn filter(&mut self, filter: ItemFilter) -> Filter {
@@ -27,9 +30,13 @@ impl Check {
             cause,
             source_queue,
             source_ids,
+            task,
+            body,
         } = filter;
         Filter {
             states: self.states("filter.states", states),
+            task: self.wanted_text("filter.task", task, LONGEST_TASK),
+            body: self.wanted_text("filter.body", body, LONGEST_PART),
             group: self.optional_name("filter.group", group),
             key: self.optional_name("filter.key", key),
             error: self.error("filter.error", error),
@@ -113,11 +120,12 @@ impl Check {
 
     /// A part of an error, or its pattern. None if it is empty.
     pub(in crate::server::api) fn error(&mut self, field: &str, text: String) -> Option<Box<str>> {
-        if text.len() > LONGEST_ERROR {
-            self.wrong(
-                field,
-                format!("has {} bytes, but may have up to {LONGEST_ERROR}", text.len()),
-            );
+        self.wanted_text(field, text, LONGEST_ERROR)
+    }
+
+    fn wanted_text(&mut self, field: &str, text: String, longest: usize) -> Option<Box<str>> {
+        if text.len() > longest {
+            self.wrong(field, format!("has {} bytes, but may have up to {longest}", text.len()));
         }
         (!text.is_empty()).then(|| text.into())
     }

@@ -43,18 +43,21 @@ impl Search {
     /// Searches slice by slice, so that other calls are executed in between. It takes less than `timeout`.
     pub(super) async fn run(self, replica: &Handle, timeout: Duration) -> Result<Found, Failure> {
         let (begun, with_bodies) =
-            (Instant::now(), self.most_items.is_some() || !self.filter.headers.is_empty());
+            (Instant::now(), self.most_items.is_some() || self.filter.is_about_content());
         let next_lease = replica.read(Queues::next_lease).await.map_err(Failure::Refused)?;
         let (mut page, mut bytes) =
             (Found { next: Some(self.after), next_lease, ..Found::default() }, 0);
         while let Some(after) = page.next {
             let (queue, filter) = (self.queue.clone(), Arc::clone(&self.filter));
-            let read = replica.read(move |it| it.find_items(&queue, &filter, after, with_bodies));
-            let mut slice;
-            (slice, page.next) =
+            let read = replica.read(move |it| {
+                let (slice, next) = it.find_items(&queue, &filter, after, with_bodies)?;
+                Some((it.needs_contents(&queue, &filter, &slice), slice, next))
+            });
+            let (needs_contents, mut slice);
+            (needs_contents, slice, page.next) =
                 read.await.map_err(Failure::Refused)?.ok_or(Failure::QueueNotHere)?;
             // Without a filter on them, no more bodies are read than the page takes.
-            let wanted = self.most_items.filter(|_| self.filter.headers.is_empty());
+            let wanted = self.most_items.filter(|_| !needs_contents);
             cut(&mut slice, wanted.map(|most| most - page.ids.len()), &mut page.next);
             // The page has memory for one answer. A slice that does not fit beside it begins the next page.
             let more: usize = slice.iter().map(|item| item.content.full_len()).sum();
@@ -62,10 +65,10 @@ impl Search {
                 page.next = Some(after);
                 break;
             }
-            if with_bodies {
+            if needs_contents || self.most_items.is_some() {
                 bodies::complete_page(replica, &mut slice, timeout.saturating_sub(begun.elapsed()))
                     .await?;
-                slice.retain(|item| self.filter.allows_headers(&item.content));
+                slice.retain(|item| self.filter.allows_content(&item.content));
             }
             let most = self.most_items.unwrap_or(MOST_IDS);
             cut(&mut slice, Some(most - page.ids.len()), &mut page.next);

@@ -343,7 +343,7 @@ impl Queues for QueuesService {
             after: check.id_token(&page_token),
             most_items: (!ids_only).then_some(most as usize),
         };
-        call.timeout = match ids_only && search.filter.headers.is_empty() {
+        call.timeout = match ids_only && !search.filter.is_about_content() {
             true => reservation.for_ids(MOST_IDS).await?,
             false => reservation.for_items(most).await?,
         };
@@ -417,7 +417,7 @@ impl Queues for QueuesService {
         bodies::complete_page(self.executor.replica(), &mut items, reservation.left()).await?;
         // The item can have been removed while its body was read.
         let gone = Failure::Rejected { rejection: Rejection::ItemNotFound, sequence, duplicate };
-        let mut item = Some(response::item(items.pop().ok_or(gone)?, as_text));
+        let mut item = Some(response::listed(items.pop().ok_or(gone)?, as_text));
         find::add_blockers(self.executor.replica(), item.as_mut_slice()).await;
         Ok(reservation.respond(GetItemResponse { item, sequence }))
     }

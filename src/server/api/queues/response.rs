@@ -73,7 +73,14 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
         move_time: time(move_time),
         suspect,
         max_attempts,
+        task: String::new(),
     }
+}
+
+/// The same with its task. Workers do not pay for that.
+pub(super) fn listed(listed: Item, as_text: bool) -> proto::Item {
+    let task = String::from_utf8_lossy(listed.content.task()).into_owned();
+    proto::Item { task, ..item(listed, as_text) }
 }
 
 /// A schedule of this queue.
@@ -147,7 +154,7 @@ pub(super) fn page(
     let next_page_token = u64::MAX.to_string();
     let mut page = proto::ListItemsResponse { items: Vec::new(), next_page_token, sequence };
     let mut bytes = page.encoded_len();
-    for item in items.into_iter().map(|it| item(it, as_text)) {
+    for item in items.into_iter().map(|it| listed(it, as_text)) {
         // With its tag and its length, and with space for `waits_for`.
         let length = item.encoded_len() + if item.group.is_empty() { 0 } else { 12 };
         bytes += 1 + prost::length_delimiter_len(length) + length;

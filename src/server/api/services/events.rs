@@ -16,6 +16,7 @@ pub(super) fn search(request: ListEventsRequest, most: usize) -> Result<Search, 
     let states = State::ALL.map(|state| (state, state.name()));
     let filter = Filter {
         states: word(&mut check, "state", &request.state, &states).into_iter().collect(),
+        task: check.optional_name("task", request.task),
         group: check.optional_name("group", request.group),
         key: check.optional_name("key", request.key),
         error: check.error("error", request.error),

@@ -4,6 +4,7 @@
 //! a record, so the line keeps only their places. [`ReadyList::ids`] merges the two.
 
 use super::fresh::{Fresh, Value};
+use super::tasks::Tasks;
 use crate::core::jobs::packed::Table;
 use crate::model::codec::Malformed;
 
@@ -30,6 +31,8 @@ pub(in crate::core::jobs::queue) struct ReadyList {
     fresh: Fresh,
     /// Boxed, because queues of integers never need it.
     returned: Option<Box<Returned>>,
+    /// Of all items, in any state. They are here because each change of an item has the line at hand.
+    pub(in crate::core::jobs::queue) tasks: Tasks,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -43,7 +46,7 @@ impl ReadyList {
     /// An empty line. Its next item gets this id, and so many items have joined its end again.
     pub(in crate::core::jobs::queue) fn new(next_id: u64, joined: u64) -> Self {
         let returned = (joined > 0).then(|| Box::new(Returned { joined, ..Returned::default() }));
-        Self { next_id, fresh: Fresh::default(), returned }
+        Self { next_id, fresh: Fresh::default(), returned, tasks: Tasks::default() }
     }
 
     /// How many items stand in it.

@@ -21,6 +21,7 @@ pub(super) mod records;
 pub(super) mod rows;
 pub(super) mod search;
 pub(super) mod slots;
+pub(super) mod tasks;
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -34,14 +35,16 @@ use self::line::{NO_PLACE, ReadyList};
 use self::lists::Position;
 use self::record::{ItemState, Record, end_of, short};
 use self::records::Records;
+use self::tasks::Tasks;
 use crate::core::jobs::queue::Now;
 use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::queue::memory::totals::Shared;
 use crate::model::codec::{Malformed, Writer};
 use crate::model::operation::Name;
 use crate::model::operation::options::Options as _;
-use crate::model::operation::work::{Content, Item, Released, Settings, Texts};
+use crate::model::operation::work::{Content, Item, Released, Settings, State, Texts};
 use crate::model::types::Stub;
 
 /// A run of at most so many contents is not worth its own memory.
@@ -140,6 +143,11 @@ impl StoredQueue {
         &self.line
     }
 
+    /// A job from a push or a move must enter these before it is appended. From then on, the queue keeps its count.
+    pub(in crate::core::jobs::queue) fn tasks_mut(&mut self) -> &mut Tasks {
+        &mut self.line.tasks
+    }
+
     /// What it has only while workers use it.
     pub(in crate::core::jobs::queue) fn records(&self) -> Option<&Records> {
         self.work.as_deref()
@@ -162,7 +170,8 @@ impl StoredQueue {
 
     /// What it counts for towards the limits, with all that it holds.
     pub(in crate::core::jobs::queue) fn size(&self) -> Size {
-        let own = Size::of_queue(&self.name, self.line.fresh().further_runs());
+        let own =
+            Size::of_queue(&self.name, self.line.fresh().further_runs()) + self.line.tasks.size();
         let records = self.records().map(Records::size);
         self.size + own + Size::of_use(self.size, records) + records.unwrap_or_default()
     }
@@ -290,6 +299,7 @@ impl StoredQueue {
         };
         work.serve(id, now);
         self.size -= value.size();
+        self.line.tasks.shift(id, &value, [Some(State::Ready), Some(State::Leased)]);
         let (error, details) = (Error::None, None);
         let mut record = Record {
             value,
@@ -333,13 +343,17 @@ impl StoredQueue {
         &mut self,
         (id, lease): (u64, u64),
         clock: u64,
-        leases: &mut Leases,
+        shared: &mut Shared<'_>,
     ) -> Option<Record> {
         if !self.claimed(id, lease) {
             return None;
         }
         self.keep_key(id, clock);
-        self.remove_record(id, leases)
+        let record = self.remove_record(id, shared.leases)?;
+        // The name of a task leaves with its last job, so the event comes first.
+        shared.recorder.done(self, id, &record);
+        self.line.tasks.shift(id, &record.value, [Some(record.state()), None]);
+        Some(record)
     }
 
     /// A ready item is handed out and acked in one step.
@@ -422,10 +436,12 @@ impl StoredQueue {
         leases: &mut Leases,
     ) -> Option<Value> {
         if let Some(record) = self.remove_record(id, leases) {
+            self.line.tasks.shift(id, &record.value, [Some(record.state()), None]);
             return Some(record.value);
         }
         let (_, value) = self.line.take_fresh(id)?;
         self.size -= value.size();
+        self.line.tasks.shift(id, &value, [Some(State::Ready), None]);
         Some(value)
     }
 
@@ -460,6 +476,7 @@ impl StoredQueue {
         value: Value,
     ) -> Result<(), Malformed> {
         self.size += value.size();
+        self.line.tasks.shift(id, &value, [None, Some(State::Ready)]);
         self.line.restore(id, value)
     }
 
@@ -474,6 +491,7 @@ impl StoredQueue {
             let lists = &mut self.work.get_or_insert_default().lists;
             lists.indexes.get_or_insert_default().groups.restore(name, turn);
         }
+        self.line.tasks.shift(id, &record.value, [None, Some(record.state())]);
         self.add_record(id, record)
     }
 
@@ -483,6 +501,7 @@ impl StoredQueue {
             Name::Label(label) => digest.add(label.cast_unsigned()),
             Name::Text(text) => digest.add_bytes(text.as_bytes()),
         }
+        self.line.tasks.add_to(digest);
         digest.add(self.line.fresh().len());
         let (mut next, mut is_plain) = (1, true);
         for (id, value) in self.line.fresh().after(0) {

@@ -132,7 +132,9 @@ impl Records {
     ) {
         self.records.change(id, |record| {
             let (before, size) = (Position::of(record), record.changing_size());
+            let state = record.state();
             change(record);
+            line.tasks.shift(id, &record.value, [Some(state), Some(record.state())]);
             self.size = self.size - size + record.changing_size();
             self.lists.shift(line, (id, record), [Some(before), Some(Position::of(record))]);
         });

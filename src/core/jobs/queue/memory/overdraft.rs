@@ -69,6 +69,15 @@ impl Queues {
             + self.most_with(credit).saturating_sub(self.overdrawn())
     }
 
+    /// How many bytes new names of tasks can take, beside so many that their jobs need. They never add to the overdraft.
+    pub(in crate::core::jobs::queue) fn room_for_tasks(&self, needed: u64) -> u64 {
+        match self.is_lean() {
+            _ if self.level < Level::SNOOZE => 0,
+            true => self.room_with(Credit::None).saturating_sub(needed),
+            false => u64::MAX,
+        }
+    }
+
     fn most_with(&self, credit: Credit) -> u64 {
         (self.budget() / FOR_OVERDRAFT).max(LEAST_OVERDRAFT) / 4 * credit as u64
     }

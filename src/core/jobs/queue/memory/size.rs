@@ -37,6 +37,8 @@ const IN_USE: u64 = 1_240;
 const INDEXES: u64 = 1_500;
 /// A further run of items in a line.
 const RUN: u64 = 300;
+/// The name of a task in one queue, with its counts and the slack of their list.
+const TASK: u64 = 432;
 /// A schedule, without its texts and its item.
 const SCHEDULE: u64 = 600;
 /// A subscription, without the two texts of its pattern.
@@ -186,6 +188,11 @@ impl Size {
             + key.map_or(0, |key| KEY + key.len())
             + usize::from(has_ttl) * EXPIRY;
         Self { memory, lean: memory_for(packed), ..Self::ZERO }
+    }
+
+    /// Of so many names of tasks.
+    pub(in crate::core::jobs::queue) fn of_tasks(count: usize) -> Self {
+        Self { lean: TASK * count as u64, ..Self::ZERO }
     }
 
     /// Of a group, once for all its items.

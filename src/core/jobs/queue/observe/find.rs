@@ -23,6 +23,12 @@ pub(crate) struct BlockedGroup {
 }
 
 impl StoredQueue {
+    /// Whether an item has the filter's task. None if only its long body can tell.
+    fn has_task(&self, item: &Item, filter: &Filter) -> Option<bool> {
+        let Some(wanted) = &filter.task else { return Some(true) };
+        self.line().tasks.has((item.id, &item.content), wanted.as_bytes())
+    }
+
     /// Among the first blocked groups, the one whose items have waited longest.
     pub(in crate::core::jobs::queue) fn blocked_group(&self) -> Option<BlockedGroup> {
         let limit = self.settings().max_leased_per_group;
@@ -39,7 +45,7 @@ impl StoredQueue {
 }
 
 impl Queues {
-    /// Looks at up to 1,000 items after an id. Gives those that the filter allows, whatever their headers, and the id after
+    /// Looks at up to 1,000 items after an id. Gives those that the filter allows before [`Filter::allows_content`], and the id after
     /// which the search goes on. `with_bodies` keeps them to what one answer can have. None if there is no such queue.
     pub(crate) fn find_items(
         &self,
@@ -57,7 +63,8 @@ impl Queues {
         };
         for item in ids.into_iter().filter(has_died_so).filter_map(|id| queue.item(id, self.clock))
         {
-            let (id, is_allowed) = (item.id, filter.allows_item(&item));
+            let may_have_task = queue.has_task(&item, filter) != Some(false);
+            let (id, is_allowed) = (item.id, may_have_task && filter.allows_item(&item));
             bytes += if with_bodies && is_allowed {
                 item.content.full_len()
             } else {
@@ -69,6 +76,15 @@ impl Queues {
             found.extend(is_allowed.then_some(item));
         }
         Some((found, looked_through))
+    }
+
+    /// Whether [`Filter::allows_content`] can still refuse one of the items that were just found.
+    pub(crate) fn needs_contents(&self, name: &Name, filter: &Filter, found: &[Item]) -> bool {
+        let is_unsure =
+            |queue: &StoredQueue| found.iter().any(|it| queue.has_task(it, filter).is_none());
+        !filter.headers.is_empty()
+            || filter.body.is_some()
+            || self.named(name).is_some_and(is_unsure)
     }
 
     /// The id of an item that takes a group's capacity, if the group has none left.

@@ -6,6 +6,7 @@
 //! find       items that match a filter, and what they wait for
 //! facts      one queue at one moment
 //! stats      all queues, in steps
+//! tasks      the jobs of one queue, by task
 //! held       the oldest lease of a queue
 //! holders    the queue that holds the most memory or disk
 //! lookup     the queue of an id or a lease
@@ -19,3 +20,4 @@ pub(super) mod holders;
 pub(super) mod lookup;
 pub(super) mod recorder;
 pub(super) mod stats;
+pub(super) mod tasks;

@@ -8,6 +8,7 @@ use crate::core::jobs::queue::items::details::Details;
 use crate::core::jobs::queue::items::error::Error;
 use crate::core::jobs::queue::items::fresh::Value;
 use crate::core::jobs::queue::items::record::Record;
+use crate::core::jobs::queue::items::tasks::bounded;
 use crate::core::jobs::queue::{Queues, StoredQueue};
 use crate::model::codec::Writer;
 use crate::model::operation::work::job_event::{EventKind, JobEvent, Position, QueueTag, Subject};
@@ -47,18 +48,16 @@ impl Recorder {
         self.subject = (sequence, queue);
     }
 
-    /// An item with these options and this due time is about to get this id.
+    /// An item with this task and these options is about to get this id and this state.
     pub(in crate::core::jobs::queue) fn pushed(
         &mut self,
         queue: &Name,
-        id: u64,
-        pushed: &Content,
-        options: Option<&(Box<Details>, Option<u64>)>,
+        (id, state): (u64, State),
+        (pushed, task): (&Content, &[u8]),
+        details: Option<&Details>,
     ) {
-        let is_delayed = options.is_some_and(|(_, due)| due.is_some());
-        let state = if is_delayed { State::Delayed } else { State::Ready };
         let event = JobEvent::new(EventKind::Pushed, id, Some(state));
-        self.write_push(queue, named(event, options.map(|(details, _)| &**details)), pushed);
+        self.write_push(queue, named(event, task, details), pushed);
     }
 
     /// A push was skipped because of its key.
@@ -66,20 +65,27 @@ impl Recorder {
         let Some((details, _)) = self.next.and_then(|_| Details::of(pushed)) else { return };
         let holder = details.key.as_ref().and_then(|key| queue.key_status(key, 0).holder);
         let event = JobEvent::new(EventKind::Skipped, holder.unwrap_or(0), None);
-        self.write_push(&queue.name, named(event, Some(&details)), pushed);
+        self.write_push(&queue.name, named(event, pushed.task(), Some(&details)), pushed);
     }
 
     /// A lossy subscription has lost an item.
     pub(in crate::core::jobs::queue) fn dropped(&mut self, queue: &Name, published: &Content) {
         let Some((details, _)) = self.next.and_then(|_| Details::of(published)) else { return };
         let event = JobEvent::new(EventKind::Dropped, 0, None);
-        self.write_push(queue, named(event, Some(&details)), published);
+        self.write_push(queue, named(event, published.task(), Some(&details)), published);
     }
 
     /// An item was acked, and had this record.
-    pub(in crate::core::jobs::queue) fn done(&mut self, queue: &Name, id: u64, record: &Record) {
-        let event = named(JobEvent::new(EventKind::Done, id, None), record.details.as_deref());
-        self.write(queue, &with_attempt(event, record));
+    pub(in crate::core::jobs::queue) fn done(
+        &mut self,
+        queue: &StoredQueue,
+        id: u64,
+        record: &Record,
+    ) {
+        if self.next.is_some() {
+            let event = named_by(JobEvent::new(EventKind::Done, id, None), queue, record);
+            self.write(&queue.name, &with_attempt(event, record));
+        }
     }
 
     /// An item is about to leave without an ack. Notes nothing if the queue does not have it.
@@ -109,15 +115,16 @@ impl Recorder {
         self.write_named(queue, JobEvent::new(EventKind::Pushed, id, state));
     }
 
-    /// Notes an event with its item's group and key, if the queue has that item.
+    /// Notes an event with its item's task, group and key, if the queue has that item.
     fn write_named(&mut self, queue: &StoredQueue, event: JobEvent<'_>) {
         if self.next.is_none() {
             return;
         }
-        let record = queue.record(event.id);
-        if record.is_some() || queue.line().fresh().get(event.id).is_some() {
-            let details = record.as_ref().and_then(|record| record.details.as_deref());
-            self.write(&queue.name, &named(event, details));
+        if let Some(record) = queue.record(event.id) {
+            self.write(&queue.name, &named_by(event, queue, &record));
+        } else if let Some(value) = queue.line().fresh().get(event.id) {
+            let task = queue.line().tasks.name_of(event.id, &value);
+            self.write(&queue.name, &named(event, task, None));
         }
     }
 
@@ -129,7 +136,7 @@ impl Recorder {
         id: u64,
     ) {
         if let Some(record) = self.next.and_then(|_| queue.record(id)) {
-            self.of_record(kind, &queue.name, id, &record);
+            self.of_record(kind, queue, id, &record);
         }
     }
 
@@ -141,17 +148,16 @@ impl Recorder {
         id: u64,
     ) {
         let Some(record) = self.next.and_then(|_| queue.record(id)) else { return };
-        self.of_record(kind, &queue.name, id, &record);
+        self.of_record(kind, queue, id, &record);
         if record.state() == State::Dead {
             let kind = if record.has_expired() { EventKind::Expired } else { EventKind::Dead };
-            self.of_record(kind, &queue.name, id, &record);
+            self.of_record(kind, queue, id, &record);
         }
     }
 
-    fn of_record(&mut self, kind: EventKind, queue: &Name, id: u64, record: &Record) {
+    fn of_record(&mut self, kind: EventKind, queue: &StoredQueue, id: u64, record: &Record) {
         use EventKind::{Cancelled, Dead, Expired, Failed, HandedOut, Released};
-        let mut event =
-            named(JobEvent::new(kind, id, Some(record.state())), record.details.as_deref());
+        let mut event = named_by(JobEvent::new(kind, id, Some(record.state())), queue, record);
         if matches!(kind, HandedOut | Failed | Released | Dead | Cancelled) {
             event = with_attempt(event, record);
             // An attempt that is released as untried has already been taken from the count.
@@ -166,7 +172,7 @@ impl Recorder {
         let error =
             matches!(kind, Failed | Dead | Expired | Cancelled).then(|| record.error.text());
         let error = error.flatten();
-        self.write(queue, &JobEvent { error: bytes_of(error.as_ref()), ..event });
+        self.write(&queue.name, &JobEvent { error: bytes_of(error.as_ref()), ..event });
     }
 
     fn write_push(&mut self, queue: &Name, event: JobEvent<'_>, pushed: &Content) {
@@ -208,7 +214,12 @@ fn bytes_of(text: Option<&Arc<str>>) -> &[u8] {
     text.map_or(&[], |text| text.as_bytes())
 }
 
-fn named<'a>(event: JobEvent<'a>, details: Option<&'a Details>) -> JobEvent<'a> {
+fn named_by<'a>(event: JobEvent<'a>, queue: &'a StoredQueue, record: &'a Record) -> JobEvent<'a> {
+    named(event, queue.line().tasks.name_of(event.id, &record.value), record.details.as_deref())
+}
+
+fn named<'a>(event: JobEvent<'a>, task: &'a [u8], details: Option<&'a Details>) -> JobEvent<'a> {
+    let event = JobEvent { task: bounded(task), ..event };
     let Some(Details { group, key, .. }) = details else { return event };
     JobEvent { group: bytes_of(group.as_ref()), key: bytes_of(key.as_ref()), ..event }
 }

@@ -41,10 +41,9 @@ impl Queues {
                 while let Some((place, lease, item)) = next {
                     let is_refused =
                         needs_running && !matches!(queue.state_of(item), Some((State::Leased, _)));
-                    match (!is_refused).then(|| queue.ack((item, lease), clock, shared.leases)) {
+                    match (!is_refused).then(|| queue.ack((item, lease), clock, shared)) {
                         Some(Some(record)) => {
                             shared.bodies.leave(&record.value);
-                            shared.recorder.done(&queue.name, item, &record);
                             done += 1;
                         }
                         _ => lost |= 1 << place,

@@ -13,6 +13,7 @@ use crate::core::jobs::queue::items::fresh::Value;
 use crate::core::jobs::queue::items::groups::Groups;
 use crate::core::jobs::queue::items::line::NO_PLACE;
 use crate::core::jobs::queue::items::record::{ItemState, Record};
+use crate::core::jobs::queue::items::tasks::TaskName;
 use crate::core::jobs::queue::memory::overdraft::Credit;
 use crate::core::jobs::queue::memory::size::Size;
 use crate::core::jobs::queue::{Queues, StoredQueue};
@@ -31,6 +32,8 @@ pub(super) struct Moving {
     id: u64,
     /// What its queue no longer counts afterwards.
     freed: Size,
+    /// A stub does not have the name, and its queue can forget it when the item leaves.
+    task: TaskName,
     /// Its record in the other queue, without a place.
     pub(super) arriving: Record,
 }
@@ -46,7 +49,8 @@ impl Moving {
         };
         let mut arriving = Record::unleased(record.value.clone(), NO_PLACE, state, details);
         arriving.set_past(past);
-        Some(Self { id, freed: queue.freed_by_removal(record), arriving })
+        let task = TaskName::new(queue.line().tasks.name_of(id, &record.value));
+        Some(Self { id, task, freed: queue.freed_by_removal(record), arriving })
     }
 }
 
@@ -200,9 +204,13 @@ impl Queues {
             moving.iter().filter(|_| saves_runs).for_each(|it| queue.dissolve_runs_beside(it.id));
         });
         self.note(to, |events| events.pushed += comes.items);
+        let mut for_tasks = self.room_for_tasks(comes.size.lean);
         self.change(to, |queue, shared| {
-            for Moving { arriving, .. } in moving {
-                let lease = arriving.lease;
+            for (Moving { mut arriving, task, .. }, id) in moving.into_iter().zip(first..) {
+                let (lease, state) = (arriving.lease, arriving.state());
+                if let Value::Content(kept) = &mut arriving.value {
+                    queue.tasks_mut().enter((id, state), task.get(), kept, &mut for_tasks);
+                }
                 let id = queue.push_record(arriving, first);
                 if lease > 0 {
                     shared.leases.insert(lease, (to, id));

@@ -10,7 +10,7 @@ use crate::core::jobs::queue::memory::size::Size;
 use crate::core::jobs::queue::{Queues, StoredQueue};
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::MAX_NAMES;
-use crate::model::operation::work::{Content, JobReply, NewIds};
+use crate::model::operation::work::{Content, JobReply, NewIds, State};
 use crate::model::operation::{Name, QueueId, Rejection};
 
 /// A number of items, and what they count for.
@@ -78,7 +78,7 @@ impl Queues {
         let plan = self.plan_batches(batches, !leaving.is_empty(), last_body);
         self.check_queues(&plan, &leaving)?;
         self.check_cluster(&plan, &leaving, !acks.is_empty())?;
-        self.check_growth(&plan, &leaving, !acks.is_empty())?;
+        let needed = self.check_growth(&plan, &leaving, !acks.is_empty())?;
 
         self.ack(acks);
         for (queue, item) in replaced {
@@ -96,10 +96,11 @@ impl Queues {
             }
             skipped.push((target.name, item.pushed));
         }
+        let mut for_tasks = self.room_for_tasks(needed);
         for batch in plan {
             let place = usize::from(batch.new.target.place);
             let stored = u32::try_from(batch.kept.len()).unwrap_or(u32::MAX);
-            let first = self.store_batch(batch);
+            let first = self.store_batch(batch, &mut for_tasks);
             if let Some(its) = outcome.ids.firsts.get_mut(place).zip(outcome.stored.get_mut(place))
             {
                 (*its.0, *its.1) = (first, *its.1 + stored);
@@ -249,14 +250,15 @@ impl Queues {
     }
 
     /// Counts what queues take for their first jobs too. A call that finishes jobs can take that from the overdraft.
+    /// Gives the bytes that the batches need.
     fn check_growth(
         &self,
         plan: &[Planned<'_>],
         leaving: &[(QueueId, Load)],
         finishes: bool,
-    ) -> Result<(), Rejection> {
+    ) -> Result<u64, Rejection> {
         if !self.is_bounded() {
-            return Ok(());
+            return Ok(0);
         }
         let of_queue = |Planned { new, load, .. }: &Planned<'_>| {
             let has_options = new.items.iter().any(|it| it.options.is_some() && !it.is_skipped());
@@ -271,7 +273,7 @@ impl Queues {
         };
         let comes: u64 = plan.iter().map(|batch| batch.load.size.lean + of_queue(batch).lean).sum();
         if comes <= self.room_with(Credit::None) {
-            return Ok(());
+            return Ok(comes);
         }
         let mut sources = BTreeMap::<QueueId, Load>::new();
         leaving.iter().for_each(|(id, load)| sources.entry(*id).or_default().add(*load));
@@ -288,23 +290,33 @@ impl Queues {
             Some(false) => Credit::Full,
         };
         let more = comes.saturating_sub(sources.iter().map(freed).sum());
-        if more <= self.room_with(credit) { Ok(()) } else { Err(self.full()) }
+        if more <= self.room_with(credit) { Ok(comes) } else { Err(self.full()) }
     }
 
     /// Gives the id of the first item; 0 if there is none.
-    fn store_batch(&mut self, Planned { new, kept, load }: Planned<'_>) -> u64 {
+    fn store_batch(
+        &mut self,
+        Planned { new, kept, load }: Planned<'_>,
+        for_tasks: &mut u64,
+    ) -> u64 {
         let id = new.queue.or_else(|| self.find(new.target.name));
         let id = id.unwrap_or_else(|| self.make(Name::from(new.target.name)));
         self.note(id, |events| events.pushed += load.items);
         let (how, clock) = ((self.least_id, self.is_lean()), self.clock);
         let first = self.change(id, |queue, shared| {
             let items = new.items.into_iter().filter(|item| !item.is_skipped());
-            let ids = items.zip(kept).map(|(item, kept)| {
+            let ids = items.zip(kept).map(|(item, mut kept)| {
                 if let Some(stub) = kept.stub() {
                     shared.bodies.add(stub, item.pushed.clone());
                 }
                 let id = queue.line().next_id().max(how.0);
-                shared.recorder.pushed(&queue.name, id, item.pushed, item.options.as_ref());
+                let (state, details) = match &item.options {
+                    Some((details, Some(_))) => (State::Delayed, Some(&**details)),
+                    options => (State::Ready, options.as_ref().map(|(details, _)| &**details)),
+                };
+                let task = item.pushed.task();
+                queue.tasks_mut().enter((id, state), task, &mut kept, for_tasks);
+                shared.recorder.pushed(&queue.name, (id, state), (item.pushed, task), details);
                 if let Some((key, _)) = item.key().filter(|_| queue.settings().key_window > 0) {
                     queue.open_window(key, id, clock);
                 }

@@ -1,13 +1,28 @@
-//! The parts of a queue that are no items: its texts, its kept keys, its schedules and its subscriptions.
+//! The parts of a queue that are no items: its tasks, its texts, its kept keys, its schedules and its subscriptions.
 
 use super::queues::counted;
-use super::{Each, KEPT_KEY, SCHEDULE, SUBSCRIPTION, TEXTS, text, unsigned};
+use super::{Each, KEPT_KEY, SCHEDULE, SUBSCRIPTION, TASK, TEXTS, text, unsigned};
 use crate::core::jobs::queue::operations::schedules::Stored;
 use crate::core::jobs::queue::{Queues, StoredQueue};
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::QueueId;
 use crate::model::operation::work::limits::{MAX_NAME, MAX_SUBSCRIPTIONS};
 use crate::model::operation::work::{Schedule, Skips, TextChanges, Texts, TopicPattern};
+
+pub(super) fn encode_tasks<E>(
+    queue: &StoredQueue,
+    part: &mut Vec<u8>,
+    each: Each<'_, E>,
+) -> Result<(), E> {
+    queue.line().tasks.iter().try_for_each(|task| {
+        part.clear();
+        let mut writer = Writer::new(part);
+        unsigned(TASK, task.first_id, &mut writer);
+        writer.count(task.name().len());
+        writer.bytes(task.name());
+        each(part)
+    })
+}
 
 impl Queues {
     pub(super) fn encode_besides_items<E>(
@@ -64,6 +79,16 @@ impl Queues {
             return Err(Malformed("a subscription is there twice, or there are too many"));
         }
         Ok(())
+    }
+
+    pub(super) fn take_task(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
+        let (first_id, name) = (reader.varint()?, text(reader, MAX_NAME)?);
+        self.fill_last(|_, queue, _| {
+            let fits = queue.counts() == [0; 4]
+                && first_id < queue.line().next_id()
+                && queue.tasks_mut().restore(name.as_bytes(), first_id);
+            fits.then_some(()).ok_or(Malformed("a task contradicts the rest of its queue"))
+        })
     }
 
     pub(super) fn take_texts(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {

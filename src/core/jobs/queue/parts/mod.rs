@@ -12,6 +12,7 @@
 //!             | tick of its last use, if it has `max_idle`
 //!             | debt, its tick, since when dead items are removed, two turns; unless all are 0 and nothing follows
 //!             | three times: held slots of the rate, their tick; if any is held
+//! task     20 | first id that it counts | name                                              of the queue before, ahead of its items
 //! integers  6 | first id | integers, each zigzag, to the end of the part                    of the queue before
 //! contents  7 | first id | contents, each with its length, to the end of the part           likewise
 //! record    8 | id | lease | …                                                              likewise
@@ -72,6 +73,7 @@ const SUBSCRIPTION: u8 = 15;
 const TEXTS: u8 = 16;
 const ONE_TIME: u8 = 17;
 const ROOM: u8 = 18;
+const TASK: u8 = 20;
 
 /// No sequence or id is as great: the next one is counted in 64 bits.
 const MOST: u64 = 1 << 62;
@@ -157,6 +159,7 @@ impl Queues {
             writer.zigzag(*id);
             encode_queue(queue, &mut writer);
             each(&part)?;
+            jobs::encode_tasks(queue, &mut part, each)?;
             for run in queue.line().fresh().runs() {
                 encode_run(run, &mut part, each)?;
             }
@@ -215,6 +218,7 @@ impl Queues {
             }
             RECORD => self.take_records(reader, |reader| Ok(reader.remaining()))?,
             RECORDS => self.take_records(reader, |reader| reader.count(usize::MAX))?,
+            TASK if self.level >= Level::SNOOZE => self.take_task(reader)?,
             TEXTS => self.take_texts(reader)?,
             ONE_TIME => self.requests.one_time.take_part(reader, self.sequence)?,
             KEPT_KEY => self.take_kept_key(reader)?,
@@ -251,6 +255,10 @@ impl Queues {
         let present = [queues, self.items, self.requests.clients(), self.uploads.len() as u64];
         if std::mem::take(&mut self.announced) != present {
             return Err(Malformed("parts of the state are missing"));
+        }
+        if self.queues.values().flat_map(|it| it.line().tasks.iter()).any(|it| it.counts == [0; 4])
+        {
+            return Err(Malformed("a task has no job"));
         }
         // The dead items of a snapshot did not die now.
         self.take_events();

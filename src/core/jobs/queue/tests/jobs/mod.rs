@@ -23,6 +23,7 @@ mod rules;
 mod runs;
 mod snoozes;
 mod suspects;
+mod tasks;
 mod terms;
 mod topics;
 mod versions;
