@@ -22,6 +22,7 @@ def test_chains_and_retries(cluster, sqs, suffix):
     queue = Queue(sqs, sqs.get_queue_url(QueueName=name)["QueueUrl"])
     assert queue.attributes()["VisibilityTimeout"] == "15"
     assert queue.counts() == (13, 0, 0)
+    assert [job["task"] for job in cluster.records("peek", name)] == ["celery_app.square"] * 12 + ["celery_app.flaky"]
 
     expected = {str(number * number) for number in range(12)} | {"after 2 retries"}
     command = [sys.executable, "-m", "celery", "--app", "celery_app", "worker", "--concurrency", "1"]

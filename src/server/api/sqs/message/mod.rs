@@ -2,11 +2,13 @@
 //!
 //! ```text
 //! attributes  message attributes: their checks, their MD5, and their headers
+//! celery      the task of a message from Celery
 //! sent        a message becomes an item
 //! received    an item becomes a message
 //! ```
 
 mod attributes;
+mod celery;
 pub(super) mod received;
 pub(super) mod sent;
 

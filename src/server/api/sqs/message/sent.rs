@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, HashMap};
 use ring::digest::{SHA256, digest};
 
 use super::attributes::Attributes;
-use super::{DEDUPLICATION, GROUP, SEPARATOR, TRACE, md5};
+use super::{DEDUPLICATION, GROUP, SEPARATOR, TRACE, celery, md5};
 use crate::model::operation::work::limits::{MAX_NAME, MAX_PAYLOAD};
+use crate::model::operation::work::task::SQS_TASK;
 use crate::model::text::hex;
 use crate::net::proto::NewItem;
 use crate::server::api::sqs::fault::{Fault, Kind};
@@ -118,13 +119,14 @@ pub(in crate::server::api::sqs) fn item(
         key = fitted(key, (DEDUPLICATION, &id), &mut headers);
     }
     let group = fitted(group.clone(), (GROUP, &group), &mut headers);
-    if body.len() + headers.iter().map(|(name, it)| name.len() + it.len()).sum::<usize>()
-        > MAX_PAYLOAD
-    {
+    let size = body.len() + headers.iter().map(|(name, it)| name.len() + it.len()).sum::<usize>();
+    if size > MAX_PAYLOAD {
         return Err(Kind::InvalidParameterValue.because(format!(
             "Message must be shorter than {MAX_PAYLOAD} bytes as FTQueue stores it, with binary attributes in base64."
         )));
     }
+    let task = celery::task_of(&body).filter(|it| size + SQS_TASK.len() + it.len() <= MAX_PAYLOAD);
+    headers.extend(task.map(|task| (SQS_TASK.to_owned(), task)));
     let delay = seconds(delay).filter(|_| delay > 0);
     Ok((NewItem { body: body.into(), headers, group, key, delay, ..NewItem::default() }, digests))
 }
