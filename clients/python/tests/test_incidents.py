@@ -23,7 +23,7 @@ def kill_ready(client, error):
 
 
 def test_each_part_of_a_filter_narrows_the_search(client):
-    client.send("q", "dead", group="a")
+    client.send("q", "dead", group="a", headers={"task": "mail"})
     kill_ready(client, "HTTP 503 for order 7")
     client.push("q", [NewItem("late", delay=600, key="k"), NewItem("ready", group="b", headers={"h": "1", "i": "2"})])
     hour_ago = datetime.now(UTC) - timedelta(hours=1)
@@ -33,6 +33,8 @@ def test_each_part_of_a_filter_narrows_the_search(client):
         (Filter(state=["delayed", "ready"]), ["late", "ready"]),
         (Filter(group="b"), ["ready"]),
         (Filter(key="k"), ["late"]),
+        (Filter(task="mail"), ["dead"]),
+        (Filter(body="ead"), ["dead", "ready"]),
         (Filter(error="503"), ["dead"]),
         (Filter(error="503", group="b"), []),
         (Filter(headers={"h": "1"}), ["ready"]),
@@ -43,6 +45,7 @@ def test_each_part_of_a_filter_narrows_the_search(client):
     ]:
         assert bodies(client.find_items("q", filter)) == expected, filter
     first = client.find_items("q", Filter(), limit=2)
+    assert [item.task for item in first] == ["mail", ""]
     assert bodies(first + client.find_items("q", Filter(), page_token=first.next_page_token)) == [
         "dead",
         "late",
@@ -52,7 +55,8 @@ def test_each_part_of_a_filter_narrows_the_search(client):
 
 def test_a_mistake_changes_nothing(client):
     client.send("q", "x")
-    for filter in (Filter(group=""), Filter(key=""), Filter(error=""), Filter(state=[]), Filter(headers={})):
+    texts = (Filter(group=""), Filter(key=""), Filter(error=""), Filter(task=""), Filter(body=""))
+    for filter in (*texts, Filter(state=[]), Filter(headers={})):
         with pytest.raises(ValueError, match="cannot be empty"):
             client.change_items("q", "remove", filter)
     with pytest.raises(ValueError, match="since needs a time zone"):

@@ -38,6 +38,15 @@ def test_a_task_is_acked_late_and_keeps_its_lease(site):
     assert worker.said("started") == worker.said("finished") == ["slow"]
 
 
+def test_the_replicas_know_the_name_of_each_task(site):
+    site.send("note", "first", 0, headers={"a": "b"})
+    site.app.send_task("größe")
+    with ftqueue.Client(site.replicas.endpoints) as client:
+        for task, headers in [("note", {}), ("größe", {"task": "größe"})]:
+            [job] = client.find_items(site.queue, ftqueue.Filter(task=task))
+            assert (job.task, job.headers) == (task, headers)
+
+
 @pytest.mark.parametrize("pool", ["prefork", "gevent", "threads"])
 def test_a_cancelled_task_is_stopped_if_the_pool_can_and_runs_again_after_a_retry(site, pool):
     # No renewal comes during the test, so only the check for cancellations can notice.

@@ -98,6 +98,7 @@ class Item:
         move_time: When `move_items` last moved it.
         suspect: Its last two attempts both ended with their leases. It may be what crashes its workers.
         max_attempts: For a received item, its queue's limit; 0 for none. None from a replica before 0.5.0.
+        task: Its header `task`, or for a listed job of Celery, Celery's name for it. Empty if it has neither.
     """
 
     id: int
@@ -123,6 +124,7 @@ class Item:
     move_time: datetime | None = None
     suspect: bool = False
     max_attempts: int | None = None
+    task: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -137,6 +139,8 @@ class Filter:
         before: It was pushed before this time.
         cause: It died of this: it is dead, or a dead letter.
         source: It is a dead letter that died in this queue.
+        task: Its task has this name: see `Item.task`.
+        body: Its body contains this text, in the same case.
     """
 
     state: State | Sequence[State] | None = None
@@ -148,6 +152,8 @@ class Filter:
     before: datetime | None = None
     cause: Literal["failed", "expired", "cancelled"] | None = None
     source: str | None = None
+    task: str | None = None
+    body: str | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

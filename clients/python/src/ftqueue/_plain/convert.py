@@ -132,13 +132,13 @@ def set_queue(name: str, settings: QueueSettings) -> pb.SetQueueRequest:
 
 
 def item(message: pb.Item) -> Item:
-    source = message.source
+    source, headers = message.source, dict(message.headers)
     return Item(
         id=message.id,
         lease=message.lease,
         queue=message.queue,
         body=message.body,
-        headers=dict(message.headers),
+        headers=headers,
         state=_STATES[message.state - 1],
         attempts=message.attempts,
         last_error=message.last_error,
@@ -155,6 +155,7 @@ def item(message: pb.Item) -> Item:
         topic=message.topic,
         source=Source(queue=source.queue, id=source.id, attempts=source.attempts) if source.queue else None,
         move_time=_time(message, "move_time"),
+        task=message.task or headers.get("task", ""),
         suspect=message.suspect,
         max_attempts=message.max_attempts if message.HasField("max_attempts") else None,
     )
@@ -162,7 +163,7 @@ def item(message: pb.Item) -> Item:
 
 def item_filter(filter: Filter) -> pb.ItemFilter:
     # To a replica, an empty field means any. A variable that is empty by mistake must not select every item.
-    for name in ("state", "group", "key", "error", "headers", "cause", "source"):
+    for name in ("state", "group", "key", "error", "headers", "cause", "source", "task", "body"):
         if (value := getattr(filter, name)) is not None and not value:
             raise ValueError(f"the {name} of a filter cannot be empty: leave it out to match any")
     states = [filter.state] if isinstance(filter.state, str) else filter.state or ()
@@ -176,6 +177,8 @@ def item_filter(filter: Filter) -> pb.ItemFilter:
         before_time=_timestamp(filter.before, "before"),
         cause=filter.cause and f"CAUSE_{filter.cause.upper()}",
         source_queue=filter.source,
+        task=filter.task,
+        body=filter.body,
     )
 
 

@@ -17,6 +17,7 @@ from ..values import NewItem
 # A day less than the replicas accept, in case clocks differ. A worker holds the task for the rest.
 _LONGEST_DELAY = timedelta(days=365)
 _MAX_BODY = 2**20
+_LONGEST_TASK = 1_000
 
 
 def pack(message: dict[str, Any], what: str) -> NewItem:
@@ -40,7 +41,7 @@ def pack(message: dict[str, Any], what: str) -> NewItem:
         )
     priority = min(max(int(message["properties"].get("priority") or 0), 0), 9)
     eta = message["headers"].get("eta")
-    return NewItem(body, priority=priority, due_time=_due_time(eta) if eta else None)
+    return NewItem(body, headers=_task_header(message, body), priority=priority, due_time=_due_time(eta) if eta else None)
 
 
 def unpack(body: bytes, lease: int, attempts: int, channel: object) -> Any:
@@ -68,8 +69,16 @@ def unpack(body: bytes, lease: int, attempts: int, channel: object) -> Any:
 
 
 def _dump(message: dict[str, Any]) -> str:
-    """The result is ASCII, so its length is its size. Headers come first, so that `ftqueue peek` shows the task."""
+    """The result is ASCII, so its length is its size. Headers come first, so that replicas find the task."""
     return str(json.dumps({"headers": message["headers"]} | message, separators=(",", ":")))
+
+
+def _task_header(message: dict[str, Any], body: str) -> dict[str, str]:
+    """Replicas read the task from the usual beginning of a message. Only other messages need the header."""
+    task = message["headers"].get("task")
+    if not isinstance(task, str) or body.startswith(f'{{"headers":{{"lang":"py","task":"{task}"'):
+        return {}
+    return {"task": task} if task.isprintable() and len(task.encode()) <= _LONGEST_TASK else {}
 
 
 def _is_json(value: object) -> bool:
