@@ -54,6 +54,25 @@ def test_each_part_of_the_filter_narrows_the_list_and_its_actions(alone, page, l
         assert alone.counts("mail") == {"delayed": 1, **counts}
 
 
+def test_a_task_leads_to_its_jobs_and_narrows_an_action(alone, page, look):
+    mail, markup = "shop.orders.tasks.send_confirmation_mail", "<b>x</b>&state=dead"
+    alone.push("default", '{"order": 7}', '{"order": 8}' + " " * 600, headers={"task": mail}, group="customer-42")
+    alone.push("default", '{"order": 8}', headers={"task": markup})
+    alone.bury("default", 1, "SMTPRecipientsRefused: no such mailbox")
+    ids = page.locator("#items td:first-child")
+    page.goto(alone.url("#/queues/default"))
+    expect(page.locator("#items td:nth-child(3)")).to_have_text([mail, mail, markup])
+    look("jobs-with-tasks")
+    page.locator("#items").get_by_role("link", name=markup).click()
+    expect(ids).to_have_text(["3"])
+    apply_filter(page, task=mail, body='"order": 8')
+    expect(ids).to_have_text(["2"])
+    press(page, "Remove these…")
+    expect(page.locator("dialog dd")).to_contain_text([mail, '"order": 8'])
+    press(page, "Remove")
+    expect(page.locator("#notice")).to_have_text("Removed 1 item.")
+
+
 @pytest.mark.provokes("status of 404")
 def test_finished_jobs_are_found_past_empty_pages(alone, page):
     """A real page is empty only after half a second of searching, so this puts one before the replica's first."""

@@ -14,6 +14,8 @@ import { line } from "./text.js";
  * What an item must match. An empty text matches all.
  * @typedef {object} Filter
  * @property {State} [state]
+ * @property {string} [task]
+ * @property {string} [body] a part of it
  * @property {string} [group]
  * @property {string} [key]
  * @property {string} [error] a part of the last error
@@ -27,9 +29,11 @@ import { line } from "./text.js";
 
 /** The label and the example of each field. */
 const FIELDS = {
+  task: ["Task", ""],
   group: ["Group", ""],
   key: ["Key", ""],
   error: ["Error contains", ""],
+  body: ["Body contains", ""],
   header: ["Header", "name=value"],
   since: ["Since", "2h, or a date"],
   before: ["Before", "2027-03-01 08:00"],
@@ -83,6 +87,8 @@ export function filterOf(route, now) {
   if (since && before && since >= before) throw new Error("Since must be earlier than Before, as in since 2h and before 1h");
   const header = text("header");
   const names = {
+    task: text("task"),
+    body: text("body"),
     group: text("group"),
     key: text("key"),
     error: text("error"),
@@ -97,11 +103,14 @@ export function filterOf(route, now) {
  * @param {Filter} filter
  * @param {State[]} states that count if the filter names none
  */
-export function itemFilter({ state, group, key, error, pattern, source, failed, header, since, before }, states = []) {
+export function itemFilter(filter, states = []) {
+  const { state, task, body, group, key, error, pattern, source, failed, header, since, before } = filter;
   const [sinceTime, beforeTime] = [since, before].map((time) => time && new Date(time).toISOString());
   const headers = header && Object.fromEntries([header]);
   return {
     states: (state ? [state] : states).map(stateName),
+    task,
+    body,
     group,
     key,
     error,
@@ -114,6 +123,15 @@ export function itemFilter({ state, group, key, error, pattern, source, failed, 
   };
 }
 
+/**
+ * A task's name. It leads to the task's jobs in a queue.
+ * @param {string} queue
+ * @param {string | undefined} task
+ */
+export function taskLink(queue, task) {
+  return task && h("a", { href: link("queues", queue, { task }) }, line(task, 100));
+}
+
 /** An error group's pattern. @param {string} pattern */
 export function patternText(pattern) {
   return h("span.mono", {}, pattern ? line(pattern, 300) : h("span.soft", {}, "none given"));
@@ -124,13 +142,15 @@ export function patternText(pattern) {
  * @param {Filter} filter
  * @returns {[string, import("./dom.js").Content][]}
  */
-export function filterFacts({ group, key, error, pattern, source, failed, header, since, before }) {
+export function filterFacts({ task, body, group, key, error, pattern, source, failed, header, since, before }) {
   /** @param {number | undefined} time */
   const when = (time) => time !== undefined && moment(time, Date.now());
   return [
+    ["Task", task && line(task)],
     ["Group", group && line(group)],
     ["Key", key && line(key)],
     ["Error contains", error && line(error)],
+    ["Body contains", body && line(body)],
     ["Error", pattern !== undefined && patternText(pattern)],
     ["Died in", source && line(source)],
     ["Cause", failed && "a failed attempt"],

@@ -5,7 +5,7 @@ import { call, STATES, stateOf } from "./api.js";
 import { preview } from "./body.js";
 import { changeButtons } from "./bulk.js";
 import { h } from "./dom.js";
-import { ALL_FIELDS, changed, filterForm, isFiltered, itemFilter, patternText, stateIn } from "./filter.js";
+import { ALL_FIELDS, changed, filterForm, isFiltered, itemFilter, patternText, stateIn, taskLink } from "./filter.js";
 import { count, relative, seconds, span } from "./format.js";
 import { button, empty, entered, figure, itemLink, none, reload, table } from "./parts.js";
 import { link } from "./route.js";
@@ -160,6 +160,7 @@ export function itemTable({ name: queue, may }, items, now) {
   return table(items, (item) => item.id, [
     { title: "id", style: "tight", cell: (item) => itemLink(queue, item.id) },
     { title: "state", style: "tight", cell: state },
+    items.some((item) => item.task) && { title: "task", style: "fills", cell: (item) => taskLink(queue, item.task) || none() },
     {
       title: "body",
       style: "fills",

@@ -4,6 +4,7 @@ import { cancelItem, removeItem, retryItem, retryLetter, runNow } from "./action
 import { call, hasReason, stateOf } from "./api.js";
 import { bodySection } from "./body.js";
 import { h } from "./dom.js";
+import { taskLink } from "./filter.js";
 import { count, counted, moment, relative, seconds, span } from "./format.js";
 import { itemSearch } from "./item-table.js";
 import { reach } from "./journal.js";
@@ -100,15 +101,16 @@ export function jobView(queue, { id, item, story }, now, first) {
 }
 
 /**
- * A job's key and group. Each leads to the other jobs that have it.
+ * A job's task, key and group. Each leads to the other jobs that have it.
  * @param {string} queue
- * @param {{ key?: string, group?: string }} job
+ * @param {{ task?: string, key?: string, group?: string }} job
  * @returns {[Content, Content][]}
  */
-function names(queue, { key, group }) {
+function names(queue, { task, key, group }) {
   /** @param {string | undefined} find */
   const search = (find) => find && h("a", { href: link("queues", queue, { find }) }, line(find));
   return [
+    ["Task", taskLink(queue, task)],
     ["Key", search(key)],
     ["Group", search(group)],
   ];

@@ -138,7 +138,7 @@ function keySection(queue, key, { keptFor, holder }) {
  */
 function finishedSection(route, finished, now) {
   const { events, next } = finished;
-  /** @type {(field: "key" | "group" | "worker", style: string) => import("./parts.js").Column<JobEvent> | false} */
+  /** @type {(field: "task" | "key" | "group" | "worker", style: string) => import("./parts.js").Column<JobEvent> | false} */
   const optional = (field, style) =>
     events.some((event) => event[field]) && {
       title: field,
@@ -153,6 +153,7 @@ function finishedSection(route, finished, now) {
   const rows = table(events, (event) => event.position, [
     { title: "id", style: "tight", cell: (event) => (wasStored(event) ? itemLink(route.name, String(event.id)) : none()) },
     { title: "end", cell: (event) => (event.kind === "skipped" ? skipped(event) : outcome(event)) },
+    optional("task", "wraps medium"),
     optional("key", "wraps"),
     optional("group", "tight wide"),
     optional("worker", "tight medium"),
