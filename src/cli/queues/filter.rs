@@ -27,6 +27,10 @@ pub(super) struct FilterArguments {
     #[arg(long, value_name = "STATE", value_parser = PossibleValuesParser::new(ItemState::ALL.map(ItemState::name)))]
     state: Option<String>,
 
+    /// Only jobs of this task: their header `task`, or Celery's name for them
+    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
+    task: Option<String>,
+
     /// Only items of this group
     #[arg(long, value_name = "NAME", value_parser = short_text)]
     group: Option<String>,
@@ -38,6 +42,10 @@ pub(super) struct FilterArguments {
     /// Only items whose error contains this text, in the same case
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true, value_parser = NonEmptyStringValueParser::new())]
     error: Option<String>,
+
+    /// Only jobs whose body contains this text, in the same case
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true, value_parser = NonEmptyStringValueParser::new())]
+    body: Option<String>,
 
     /// Only dead items and dead letters that died of this
     #[arg(long, value_name = "CAUSE", value_parser = PossibleValuesParser::new(CAUSES.map(|(name, _)| name)))]
@@ -76,6 +84,8 @@ impl FilterArguments {
     pub(super) fn simple(&self) -> Option<Simple<'_>> {
         let Self {
             state: _,
+            task: None,
+            body: None,
             group: None,
             key,
             error: None,
@@ -97,9 +107,17 @@ impl FilterArguments {
         }
     }
 
-    /// Whether it asks why or where items died. Events cannot be chosen by that.
+    /// Whether it asks why or where items died.
     pub(super) fn is_about_death(&self) -> bool {
         self.cause.is_some() || self.source.is_some()
+    }
+
+    /// Why events cannot be chosen by it, if they cannot.
+    pub(super) fn unfit_for_events(&self) -> Option<&'static str> {
+        if self.body.is_some() {
+            return Some("events have no --body: `ftqueue peek --body` finds stored jobs");
+        }
+        self.is_about_death().then_some("events have no --cause or --source: use --kind")
     }
 
     /// Why no item can match, if the flags contradict each other.
@@ -123,6 +141,8 @@ impl FilterArguments {
     pub(super) fn for_items(&self, states: &[ItemState]) -> Filter {
         let text = |text: &Option<String>| text.clone().unwrap_or_default();
         let filter = Filter::default()
+            .task(text(&self.task))
+            .body(text(&self.body))
             .group(text(&self.group))
             .key(text(&self.key))
             .error(text(&self.error));
@@ -143,6 +163,7 @@ impl FilterArguments {
         let text = |text: &Option<String>| text.clone().unwrap_or_default();
         ListEventsRequest {
             state: text(&self.state),
+            task: text(&self.task),
             group: text(&self.group),
             key: text(&self.key),
             error: text(&self.error),

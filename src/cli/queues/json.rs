@@ -40,6 +40,8 @@ pub(super) struct ItemRecord<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     waits_for: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    task: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     topic: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     first_time_ms: Option<u64>,
@@ -70,6 +72,7 @@ impl<'a> From<&'a Job> for ItemRecord<'a> {
             expire_time_ms: job.expire_time().map(since_1970),
             worker: job.worker(),
             waits_for: job.waits_for(),
+            task: job.task(),
             topic: job.topic(),
             first_time_ms: job.first_time().map(since_1970),
             move_time_ms: job.move_time().map(since_1970),

@@ -37,6 +37,7 @@ Examples:
   ftqueue peek mail --state dead
   ftqueue peek mail --key reminder-7
   ftqueue peek hooks --group customer-42 --error timeout
+  ftqueue peek default --task shop.send_mail --body bob@example.com
   ftqueue peek mail --limit 1 --json | jq -r .body")]
 pub(crate) struct PeekArguments {
     /// The queue's name
@@ -128,6 +129,7 @@ fn row(job: &Job, source: Option<&JobSource>) -> Vec<String> {
                 ("from", job.source().map(|it| format!("{}, item {}", named(&it.queue), it.id)))
             }
         },
+        ("task", job.task().map(shown_apart)),
         ("topic", job.topic().map(shown_apart)),
         ("group", job.group().map(shown_apart)),
         ("key", job.key().map(shown_apart)),

@@ -20,6 +20,20 @@ impl Filter {
         self
     }
 
+    /// It has this [task](Job::task): up to 1,000 bytes; empty for any. This needs replicas of 0.5.0.
+    #[must_use]
+    pub fn task(mut self, task: impl Into<String>) -> Self {
+        self.0.task = task.into();
+        self
+    }
+
+    /// Its body contains this text, in the same case: up to 1,000 bytes. This needs replicas of 0.5.0.
+    #[must_use]
+    pub fn body(mut self, part: impl Into<String>) -> Self {
+        self.0.body = part.into();
+        self
+    }
+
     /// It has this group: up to 100 bytes; empty for any.
     #[must_use]
     pub fn group(mut self, group: impl Into<String>) -> Self {

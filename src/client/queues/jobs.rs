@@ -111,6 +111,7 @@ pub struct Job {
     expire_time: Option<SystemTime>,
     worker: Option<String>,
     waits_for: Option<u64>,
+    task: Option<String>,
     topic: Option<String>,
     first_time: Option<SystemTime>,
     move_time: Option<SystemTime>,
@@ -173,6 +174,12 @@ impl Job {
         self.waits_for
     }
 
+    /// Its header `task`. For a listed job of Celery, replicas from 0.5.0 on give Celery's name for it.
+    pub fn task(&self) -> Option<&str> {
+        let header = || self.headers.get("task").filter(|name| !name.is_empty());
+        self.task.as_ref().or_else(header).map(String::as_str)
+    }
+
     /// The topic to which it was [published](crate::Client::publish), if it was.
     pub fn topic(&self) -> Option<&str> {
         self.topic.as_deref()
@@ -227,6 +234,7 @@ impl From<proto::Item> for Job {
             expire_time: time(item.expire_time),
             worker: given(take(&mut item.worker)),
             waits_for: (item.waits_for > 0).then_some(item.waits_for),
+            task: given(take(&mut item.task)),
             topic: given(take(&mut item.topic)),
             first_time: time(item.first_time),
             move_time: time(item.move_time),

@@ -9,6 +9,7 @@ mod keys;
 mod letters;
 mod metrics;
 mod moves;
+mod names;
 mod stories;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

@@ -72,6 +72,7 @@ fn record(event: &JobEvent, took: Option<u64>) -> Record<'_> {
     let JobEvent { state, group, key, worker, error, to_queue, .. } = event;
     let texts = [
         ("state", state),
+        ("task", &event.task),
         ("group", group),
         ("key", key),
         ("worker", worker),
@@ -115,6 +116,7 @@ fn line(event: &JobEvent, took: Option<u64>) -> String {
             .then(|| "removed by max-age".to_owned()),
         (event.kind == "dropped").then(|| "published, but the queue had no room".to_owned()),
         named("to", &event.to_queue).map(|to| format!("{to} as item {}", event.to_id)),
+        named("task", &event.task),
         named("group", &event.group),
         named("key", &event.key),
         (event.attempt > 0).then(|| format!("attempt {}", event.attempt)),

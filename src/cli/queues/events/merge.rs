@@ -57,11 +57,12 @@ pub(super) fn merge(mut answers: Vec<ListEventsResponse>, oldest_first: bool) ->
     }
 }
 
-/// The copy with the truest time, and with the body if any has that.
+/// The copy with the truest time, and with the body and the task if any has them.
 fn best_of(mut copies: Vec<JobEvent>) -> Option<JobEvent> {
     let (late, time_ms) = copies.iter().map(|copy| (copy.late, copy.time_ms)).min()?;
     copies.sort_by_key(|copy| copy.body_start.is_some());
-    Some(JobEvent { late, time_ms, ..copies.pop()? })
+    let task = copies.iter().map(|copy| &copy.task).max()?.clone();
+    Some(JobEvent { late, time_ms, task, ..copies.pop()? })
 }
 
 /// A replica's gaps, and all after its end.

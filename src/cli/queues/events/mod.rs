@@ -43,6 +43,7 @@ Examples:
   ftqueue events hooks --kind failed --follow
   ftqueue events hooks --kind dead --limit 10000 --json | jq -r .key")]
 #[command(mut_arg("cause", |it| it.hide(true)), mut_arg("source", |it| it.hide(true)))]
+#[command(mut_arg("body", |it| it.hide(true)))]
 pub(crate) struct EventsArguments {
     #[command(flatten)]
     queue: QueueArguments,
@@ -69,10 +70,7 @@ pub(crate) struct EventsArguments {
 
 /// Runs `events`.
 pub(super) async fn run(arguments: EventsArguments) -> io::Result<Exit> {
-    let unfit = arguments
-        .filter
-        .is_about_death()
-        .then_some("events have no --cause or --source: use --kind");
+    let unfit = arguments.filter.unfit_for_events();
     if let Some(why) = unfit.or_else(|| arguments.filter.contradiction()) {
         tell(why);
         return Ok(Exit::Usage);
