@@ -60,6 +60,27 @@ pub(crate) async fn hashes(options: &Options) {
     println!("check-replicas with {} delayed items: {:.2?}", items(options), check());
 }
 
+/// Jobs of 40 tasks, against jobs with another header of the same size.
+pub(crate) async fn tasks(options: &Options) {
+    fn job<const IS_TASK: bool, const BODY: usize>(caller: &Caller) -> NewItem {
+        let name = format!("shop.tasks.send_mail_{:02}", caller.pushes % 40);
+        let headers = [(if IS_TASK { "task" } else { "kind" }.to_owned(), name)].into();
+        NewItem { headers, body: vec![b'x'; BODY].into(), ..NewItem::default() }
+    }
+    let rig = Rig::start(None).await;
+    let batches = Cycle { clients: 12, batch: BATCH, ..Cycle::SINGLE };
+    let short: [fn(&Caller) -> NewItem; 2] = [job::<true, 100>, job::<false, 100>];
+    let long: [fn(&Caller) -> NewItem; 2] = [job::<true, 600>, job::<false, 600>];
+    for (what, load, items) in [
+        ("single jobs", Cycle::SINGLE, short),
+        ("jobs in batches", batches, short),
+        ("long jobs in batches", batches, long),
+    ] {
+        let sides = items.map(|item| (&rig, Cycle { item, ..load }));
+        compare(options, &format!("{what} with tasks, against without"), "above 0.97", sides).await;
+    }
+}
+
 /// Two calls for a job against three.
 pub(crate) async fn riding(options: &Options) {
     let rig = Rig::start(None).await;

@@ -31,6 +31,7 @@ async fn main() {
             (Case::Keys, _) => cases::keys(&options).await,
             (Case::Sqs, _) => cases::sqs(&options).await,
             (Case::Hashes, _) => cases::hashes(&options).await,
+            (Case::Tasks, _) => cases::tasks(&options).await,
             (Case::Items, _) => growth::items().await,
             (Case::Queues, _) => growth::queues().await,
             (Case::Leases, _) => growth::leases().await,

@@ -41,6 +41,7 @@ pub(crate) enum Case {
     Keys,
     Sqs,
     Hashes,
+    Tasks,
     Items,
     Queues,
     Leases,
