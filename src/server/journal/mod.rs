@@ -9,14 +9,21 @@
 //! bloom    which items a segment can have
 //! search   a page of events
 //! timings  how long jobs wait and run, for the metrics
+//! tasks    what the jobs of each task did in the last day
+//! summary  the file that keeps those figures
+//! hand_outs, durations   how long attempts took: as events arrive, and on a page of events
 //! ```
 
 mod bloom;
+mod durations;
 mod frame;
+mod hand_outs;
 mod inbox;
 mod search;
 mod segment;
 mod store;
+mod summary;
+mod tasks;
 #[cfg(test)]
 mod tests;
 mod timings;
@@ -30,8 +37,11 @@ use std::time::Duration;
 
 use self::inbox::Inbox;
 pub(crate) use self::search::Search;
+use self::segment::{Block, Span};
 use self::store::Store;
 pub(crate) use self::store::{DiskSpace, Retention};
+use self::tasks::Tasks;
+pub(crate) use self::tasks::{TaskKey, TaskQuery, TaskReport, TaskTotals};
 use self::timings::Timings;
 pub(crate) use self::timings::{QueueTimes, Spread};
 use crate::model::operation::QueueId;
@@ -66,6 +76,7 @@ struct Parts {
     inbox: Inbox,
     /// Whoever holds it can wait for the disk.
     store: Mutex<Store>,
+    tasks: Mutex<Tasks>,
     timings: Mutex<Timings>,
     /// How much of the disk the replica needs free, in bytes.
     reserve: AtomicU64,
@@ -83,6 +94,7 @@ impl Journal {
                 settings.is_new,
                 disk,
             )),
+            tasks: Mutex::new(Tasks::new(settings.retention.time)),
             timings: Mutex::default(),
             reserve: AtomicU64::new(0),
             folder,
@@ -125,13 +137,21 @@ impl Journal {
 
     fn flushed(&self, now: u64) -> MutexGuard<'_, Store> {
         let mut store = locked(&self.0.store);
+        if let Some(tasks) = store.begin(now) {
+            *locked(&self.0.tasks) = tasks;
+        }
         let reserve = self.0.reserve.load(Relaxed);
         let batches = self.0.inbox.take();
         store.make_space(now, reserve, batches.iter().map(|it| it.bytes.len() as u64).sum());
         for batch in batches {
             store.append(&batch);
-            locked(&self.0.timings).add(&batch);
+            let (mut tasks, mut timings) = (locked(&self.0.tasks), locked(&self.0.timings));
+            timings.make_room(batch.times[0]);
+            let span = Span { covered: batch.covered, times: batch.times };
+            tasks.add(&Block { span, bytes: &batch.bytes }, Some(&mut timings));
         }
+        locked(&self.0.tasks).tidy_if_due(now);
+        store.summarize(now, || frame::frame(0, |writer| locked(&self.0.tasks).encode(writer)));
         store
     }
 
@@ -149,6 +169,17 @@ impl Journal {
     /// How long the jobs of some queues have waited and run since the start, and those of all others.
     pub(crate) fn timings(&self) -> Vec<(Option<QueueId>, QueueTimes)> {
         locked(&self.0.timings).by_queue()
+    }
+
+    /// What the jobs of each task did since the start. It never waits for the disk.
+    pub(crate) fn task_totals(&self) -> Vec<(TaskKey, TaskTotals)> {
+        locked(&self.0.tasks).totals()
+    }
+
+    /// What they did in a window of time, up to the last [`Self::flush`]. It can compute for some milliseconds.
+    pub(crate) fn tasks(&self, query: &TaskQuery, now: u64) -> TaskReport {
+        let excerpt = locked(&self.0.tasks).excerpt(query, now);
+        excerpt.report()
     }
 }
 

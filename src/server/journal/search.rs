@@ -8,6 +8,8 @@ use std::time::{Duration, Instant};
 use prost::Message as _;
 
 use super::bloom::{Bloom, Term};
+use super::durations::Durations;
+use super::hand_outs::waited;
 use super::segment::{Block, Segment, Span, blocks};
 use super::store::Catalog;
 use crate::model::operation::work::filter::Filter;
@@ -23,7 +25,7 @@ const LONGEST: Duration = Duration::from_millis(500);
 /// How many gaps an answer has. The oldest ones become one.
 const GAPS: usize = 100;
 /// The position of a cluster's first event is no lower.
-const FIRST: Position = Position { round: 0, entry: 1, index: 0 };
+pub(super) const FIRST: Position = Position { round: 0, entry: 1, index: 0 };
 
 type Found<'a> = (Stamp, Subject, JobEvent<'a>);
 
@@ -48,6 +50,7 @@ pub(crate) struct Search {
 struct Page {
     events: Vec<proto::JobEvent>,
     bytes: usize,
+    durations: Durations,
     /// Where the search has stopped, if that is before its end.
     stop: Option<Position>,
 }
@@ -71,6 +74,7 @@ impl Search {
                 break;
             }
         }
+        page.durations.fill(folder, &catalog.segments, &mut page.events);
         catalog.segments.retain(|segment| !segment.span.covered.is_empty());
         ListEventsResponse {
             events: page.events,
@@ -123,6 +127,7 @@ impl Search {
                     page.stop = Some(if self.oldest_first { position } else { position.next() });
                     return;
                 }
+                page.durations.note(page.events.len(), &found);
                 page.events.push(event);
             }
         }
@@ -176,6 +181,8 @@ impl Search {
             key: text(event.key),
             attempt: u32::try_from(event.attempt).unwrap_or(u32::MAX),
             lease: event.lease,
+            waited_ms: waited(stamp, &event),
+            ran_ms: None,
             worker: text(event.worker),
             error: text(event.error),
             headers: headers.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),

@@ -198,12 +198,12 @@ fn paths(folder: &Path, number: u64) -> [PathBuf; 2] {
 }
 
 /// Errors and keys are for callers with the right `read`, so other users of the machine cannot open it.
-fn create(path: &Path) -> io::Result<File> {
+pub(super) fn create(path: &Path) -> io::Result<File> {
     File::options().write(true).create(true).truncate(true).mode(0o600).open(path)
 }
 
 /// Up to `most` bytes of a file. What cannot be read is missing, as if the file ended there.
-fn read(path: &Path, most: u64) -> Vec<u8> {
+pub(super) fn read(path: &Path, most: u64) -> Vec<u8> {
     let mut bytes =
         Vec::with_capacity(fs::metadata(path).map_or(0, |it| it.len().min(most)) as usize);
     File::open(path).and_then(|file| file.take(most).read_to_end(&mut bytes)).unwrap_or_default();

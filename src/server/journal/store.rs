@@ -11,6 +11,8 @@ use tracing::{info, warn};
 
 use super::inbox::Batch;
 use super::segment::{Block, OpenSegment, Segment, Span, delete};
+use super::summary::Summary;
+use super::tasks::Tasks;
 use crate::model::operation::work::job_event::Position;
 
 /// By default the journal takes this part of the disk, or so many bytes if the disk's size is unknown.
@@ -20,6 +22,8 @@ const ON_ANY_DISK: u64 = 1 << 30;
 const SEGMENT: u64 = 4 << 20;
 /// It also ends at this part of the journal's size or time, because only whole segments are deleted.
 const PARTS: u64 = 16;
+/// About how many bytes a write takes besides its events.
+const FRAME: u64 = 48;
 
 /// How much is kept.
 #[derive(Clone, Copy, Debug)]
@@ -52,6 +56,7 @@ pub(super) struct Store {
     closed: VecDeque<Segment>,
     closed_size: u64,
     open: Option<OpenSegment>,
+    summary: Summary,
     last_number: u64,
     /// No earlier event is taken any more.
     end: Position,
@@ -70,6 +75,7 @@ impl Store {
         disk: DiskSpace,
     ) -> Self {
         Self {
+            summary: Summary::new(&folder),
             folder,
             retention,
             disk,
@@ -83,6 +89,28 @@ impl Store {
             has_space: true,
             is_failing: false,
         }
+    }
+
+    /// The first call reads the folder, and gives the figures of tasks that it has.
+    pub(super) fn begin(&mut self, now: u64) -> Option<Tasks> {
+        let (clears, mut tasks) = (self.unread.take()?, Tasks::new(self.retention.time));
+        self.load(clears);
+        if clears {
+            self.summary.delete();
+        }
+        self.summary.restore(&self.folder, self.closed.make_contiguous(), &mut tasks, now);
+        self.disk.taken.store(self.size(), Relaxed);
+        Some(tasks)
+    }
+
+    /// Writes the figures of tasks, if that is due. They go with the last segment.
+    pub(super) fn summarize(&mut self, now: u64, tasks: impl FnOnce() -> Vec<u8>) {
+        if self.open.is_some() || !self.closed.is_empty() {
+            self.summary.keep_up(tasks, now, self.limit, self.time() / PARTS);
+        } else if self.summary.size > 0 {
+            self.summary.delete();
+        }
+        self.disk.taken.store(self.size(), Relaxed);
     }
 
     /// Finds the segments. One that cannot be read, or does not follow the others, is deleted.
@@ -105,10 +133,6 @@ impl Store {
     /// Deletes what is too old, and what leaves no space for so many more bytes. The journal keeps twice the replica's
     /// `reserve` free, so it is gone before the disk counts as short.
     pub(super) fn make_space(&mut self, now: u64, reserve: u64, more: u64) {
-        if let Some(clears) = self.unread.take() {
-            self.load(clears);
-            self.disk.taken.store(self.size(), Relaxed);
-        }
         let (disk, free) = (self.disk.look)();
         let of_disk = if disk == u64::MAX { ON_ANY_DISK } else { disk / PART_OF_DISK };
         self.limit = self.retention.size.unwrap_or(of_disk);
@@ -146,6 +170,7 @@ impl Store {
         if covered.is_empty() || !self.has_space || bytes.len() as u64 > self.limit {
             return;
         }
+        self.summary.behind += bytes.len() as u64 + FRAME;
         let written = self.write(&Block { span, bytes });
         if let Err(error) = &written {
             self.close();
@@ -194,7 +219,9 @@ impl Store {
     }
 
     fn size(&self) -> u64 {
-        self.closed_size + self.open.as_ref().map_or(0, |open| open.segment.size())
+        self.summary.size
+            + self.closed_size
+            + self.open.as_ref().map_or(0, |open| open.segment.size())
     }
 
     /// How long events are kept, in milliseconds.

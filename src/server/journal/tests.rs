@@ -137,7 +137,9 @@ impl Rig {
         loop {
             let page = self.journal.search(&search, TIMELESS);
             assert!(page.events.len() <= search.most);
-            events.extend(page.events);
+            // Durations depend on other events, and have a test of their own.
+            let plain = |event| JobEvent { waited_ms: None, ran_ms: None, ..event };
+            events.extend(page.events.into_iter().map(plain));
             gaps.extend(page.gaps);
             gaps.dedup();
             if page.next_page_token.is_empty() {
@@ -229,6 +231,8 @@ fn plain_list(bytes: &[u8], stamp: Stamp) -> impl Iterator<Item = (QueueId, JobE
             key: text(event.key),
             attempt: event.attempt as u32,
             lease: event.lease,
+            waited_ms: None,
+            ran_ms: None,
             worker: text(event.worker),
             error: text(event.error),
             headers: headers.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
@@ -779,6 +783,53 @@ fn lost_indexes_lose_no_event() {
     rig.reopen();
     assert_eq!(rig.missing(), []);
     assert!(indexes.iter().map(|file| fs::read(file).unwrap()).eq(before), "made again");
+}
+
+#[test]
+fn the_end_of_an_attempt_has_its_durations_though_the_hand_out_is_far_back() {
+    let mut rig = Rig::new(KEEP);
+    let filler = vec![vec![push("hooks", &ItemOptions::default())]; 50];
+    rig.run(&[vec![push("mail", &ItemOptions::default())], vec![receive("mail", 1)]]);
+    rig.run(&filler);
+    rig.one(release(1, Released::Failed(Some(0)), "no"));
+    rig.run(&[vec![receive("mail", 1)], vec![ack(2)]]);
+    for (kind, expected) in [
+        (EventKind::HandedOut, (Some(2 * STEP), None)),
+        (EventKind::Failed, (Some(2 * STEP), Some(51 * STEP))),
+        (EventKind::Done, (None, Some(STEP))),
+    ] {
+        let search = Search { kind: Some(kind), ..rig.everything("mail") };
+        let event = rig.journal.search(&search, TIMELESS).events.remove(0);
+        assert_eq!((event.waited_ms, event.ran_ms), expected, "{kind:?}");
+    }
+}
+
+#[test]
+fn the_figures_of_tasks_outlast_a_restart_and_their_events_or_else_have_a_gap() {
+    let mut rig = Rig::new(Retention { time: Duration::from_secs(3_600), size: Some(256 << 10) });
+    let job = |lease| [push("mail", &ItemOptions::default()), receive("mail", 1), ack(lease)];
+    let log = Vec::from_iter((1..=6_000).flat_map(job));
+    let log = Vec::from_iter(log.chunks(50).map(<[_]>::to_vec));
+    let figures = |rig: &Rig| {
+        rig.journal.flush(TIMELESS);
+        let query = TaskQuery { queues: vec![rig.tag("mail")], since: 0, before: 0 };
+        let mut report = rig.journal.tasks(&query, rig.stamp.time);
+        (report.tasks.remove(0).1.figures.unwrap(), report.answer.gaps.len())
+    };
+    rig.run(&log);
+    let before = figures(&rig);
+    assert!(before.0.done == 6_000 && before.1 == 0 && !rig.gaps().is_empty(), "{before:?}");
+    rig.reopen();
+    assert_eq!(figures(&rig), before);
+    rig.forget_state();
+    rig.run(&log);
+    assert_eq!(figures(&rig), before, "a log that is executed again counts once");
+    assert_eq!(rig.journal.task_totals()[0].1.done, 0, "the metrics begin with the process");
+
+    fs::write(rig.folder.path().join(FOLDER).join("tasks"), "damaged").unwrap();
+    rig.reopen();
+    let (rest, gaps) = figures(&rig);
+    assert!((1..6_000).contains(&rest.done) && gaps == 1, "{rest:?}");
 }
 
 /// The sum of a histogram in seconds, and its buckets that are not empty.

@@ -11,11 +11,13 @@ use super::comparisons::of_comparisons;
 use super::format::Format;
 use super::queues::{of_events, of_events_by_queue, of_queues, of_times, whole};
 use super::security::of_security;
+use super::tasks::of_tasks;
 use super::usage::of_usage;
 use super::writer::{Families, Histogram};
 use crate::model::operation::Name;
 use crate::server::api::{CallStats, Security};
 use crate::server::journal::QueueTimes;
+use crate::server::monitor::TaskMetrics;
 use crate::server::runtime::{
     Counters, Durability, ItemEvents, PeerReport, QueueStats, Readiness, Report, RingCounters,
 };
@@ -28,6 +30,7 @@ pub(super) struct Scrape {
     pub(super) queues: QueueStats,
     pub(super) by_queue: Vec<(Name, ItemEvents)>,
     pub(super) times: Vec<(Option<Name>, QueueTimes)>,
+    pub(super) tasks: TaskMetrics,
     pub(super) calls: CallStats,
     pub(super) security: Security,
     /// In seconds since 1970.
@@ -68,6 +71,7 @@ impl Collector for Scrape {
         of_events(&self.report.service.item_events, &mut families)?;
         of_events_by_queue(&self.by_queue, &mut families)?;
         of_times(&self.times, &mut families)?;
+        of_tasks(&self.tasks, &mut families)?;
         self.of_calls(&mut families)?;
         of_security(&self.security, &mut families)?;
         self.of_progress(&mut families)?;

@@ -6,6 +6,7 @@ mod format;
 mod queues;
 mod security;
 mod server;
+mod tasks;
 mod usage;
 mod writer;
 

@@ -174,14 +174,6 @@ pub(super) fn of_times(
     let named =
         |name: &Option<Name>| name.as_ref().map(|it| label(&it.to_string())).unwrap_or_default();
     let queues: Vec<_> = queues.iter().map(|(name, times)| (named(name), times)).collect();
-    let histogram = |spread: &Spread| {
-        let buckets = spread.buckets();
-        Histogram {
-            count: buckets.iter().map(|(_, count)| count).sum(),
-            sum: spread.sum(),
-            buckets,
-        }
-    };
     families.histograms(
         "job_wait",
         "How long jobs waited for their first worker after they were due. Up to 100 queues have their own label, and the \
@@ -195,7 +187,12 @@ pub(super) fn of_times(
     )
 }
 
-fn by_state(items: &[u64; 4]) -> impl Iterator<Item = (&'static str, i64)> {
+pub(super) fn histogram(spread: &Spread) -> Histogram {
+    let buckets = spread.buckets();
+    Histogram { count: buckets.iter().map(|(_, count)| count).sum(), sum: spread.sum(), buckets }
+}
+
+pub(super) fn by_state(items: &[u64; 4]) -> impl Iterator<Item = (&'static str, i64)> {
     STATES.into_iter().zip(items.map(whole))
 }
 
@@ -214,10 +211,10 @@ fn age(pushed_at: u64, now: SystemTime) -> Duration {
     now.saturating_sub(Duration::from_millis(pushed_at))
 }
 
-/// A queue's name as a label has it. The format takes any text, but people read the page in terminals: what could move the
+/// A name as a label has it. The format takes any text, but people read the page in terminals: what could move the
 /// cursor, colour, hide or reorder text is escaped, as `ftqueue queues` does it. A backslash becomes two, so no two queues have
 /// one label, which Prometheus would refuse with the whole page.
-fn label(name: &str) -> String {
+pub(super) fn label(name: &str) -> String {
     shown(name)
 }
 

@@ -25,6 +25,7 @@ use crate::net::tls::Protocol;
 use crate::server::api::{Denial, Observers, Origin, Purpose, Security};
 use crate::server::callers::Right;
 use crate::server::journal::QueueTimes;
+use crate::server::monitor::task_metrics;
 use crate::server::runtime::{Durability, Handle, QueueStats, Refusal};
 
 /// Where the page is.
@@ -90,6 +91,7 @@ impl Source {
 
     async fn scrape(&self) -> Result<Scrape, Refusal> {
         let (queues, times) = (self.queues().await?, self.times().await?);
+        let tasks = task_metrics(&self.replica).await?;
         let by_queue = self.observers.monitor.look().await?.counters();
         let (report, counters) = self.replica.report_and_counters().await?;
         let (durability, calls, now) =
@@ -104,6 +106,7 @@ impl Source {
             queues,
             by_queue,
             times,
+            tasks,
             calls,
             security,
             now,

@@ -16,7 +16,7 @@
 //! deaths     dead items by their errors
 //! status     a queue's status, and why it does not move
 //! viewer     what a caller may see
-//! overview, report, workers   the answers
+//! overview, report, workers, tasks   the answers
 //! ```
 
 mod askers;
@@ -31,6 +31,7 @@ mod own_status;
 mod replicas;
 mod report;
 mod status;
+mod tasks;
 mod tracks;
 mod traffic;
 mod viewer;
@@ -45,6 +46,7 @@ use tokio::time::{MissedTickBehavior, interval};
 
 pub(crate) use self::history::Slowest;
 pub(crate) use self::own_status::{has_differed, own_status, own_usage};
+pub(crate) use self::tasks::{TaskMetrics, list_tasks, task_metrics};
 pub(crate) use self::viewer::Viewer;
 pub(crate) use self::watch::Watch;
 use crate::server::runtime::{Handle, Refusal};

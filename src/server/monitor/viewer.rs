@@ -26,6 +26,11 @@ impl Viewer {
         self.limited(Right::Any).is_none()
     }
 
+    /// Whether it may look into all queues.
+    pub(super) fn reads_all(&self) -> bool {
+        self.limited(Right::Read).is_none()
+    }
+
     /// Up to `most` of the queues that it may know of, by name, and whether more follow.
     pub(super) fn page(
         &self,

@@ -12,7 +12,10 @@ use crate::core::replica::Replica;
 use crate::model::operation::QueueId;
 use crate::model::operation::work::job_event::Stamp;
 use crate::net::proto::ListEventsResponse;
-use crate::server::journal::{self, DiskSpace, Journal, QueueTimes, Search, Settings};
+use crate::server::journal::{
+    self, DiskSpace, Journal, QueueTimes, Search, Settings, TaskKey, TaskQuery, TaskReport,
+    TaskTotals,
+};
 
 /// How many searches run at a time. Each has a segment in memory.
 static SEARCHES: Semaphore = Semaphore::const_new(2);
@@ -61,18 +64,39 @@ impl Journaling {
         }
     }
 
-    /// A page of events. It is read on another thread, so calls go on meanwhile.
+    /// A page of events.
     pub(crate) async fn search(&self, search: Search) -> ListEventsResponse {
-        let mut page = ListEventsResponse::default();
-        if let Some((journal, _)) = self.0.clone() {
-            let permit = SEARCHES.acquire().await;
-            let run = move || {
-                let _permit = permit;
-                journal.search(&search, wall_clock())
-            };
-            page = spawn_blocking(run).await.unwrap_or_default();
-        }
+        let page = self.read(move |journal| journal.search(&search, wall_clock())).await;
         ListEventsResponse { time_ms: wall_clock(), ..page }
+    }
+
+    /// Returns once the journal has taken in all events so far.
+    pub(crate) async fn flush(&self) {
+        self.read(|journal| journal.flush(wall_clock())).await;
+    }
+
+    /// See [`Journal::tasks`].
+    pub(crate) async fn tasks(&self, query: TaskQuery) -> TaskReport {
+        self.read(move |journal| journal.tasks(&query, wall_clock())).await
+    }
+
+    /// Reads on another thread, so calls go on meanwhile. Without a journal, it gives the default.
+    async fn read<T: Default + Send + 'static>(
+        &self,
+        read: impl FnOnce(&Journal) -> T + Send + 'static,
+    ) -> T {
+        let Some((journal, _)) = self.0.clone() else { return T::default() };
+        let permit = SEARCHES.acquire().await;
+        let run = move || {
+            let _permit = permit;
+            read(&journal)
+        };
+        spawn_blocking(run).await.unwrap_or_default()
+    }
+
+    /// See [`Journal::task_totals`]. There are none without a journal.
+    pub(crate) fn task_totals(&self) -> Vec<(TaskKey, TaskTotals)> {
+        self.0.as_ref().map(|(journal, _)| journal.task_totals()).unwrap_or_default()
     }
 
     /// See [`Journal::timings`]. There are none without a journal.

@@ -201,7 +201,7 @@ async fn a_caller_learns_nothing_of_other_queues() {
     let [admin, team] = ["admin", "team"]
         .map(|name| ports[0].with(&format!("Authorization: Bearer {}", site.token(name))));
     for (queue, worker) in [("own-a", "ours"), ("outbox", "secret-1"), ("secret", "secret-2")] {
-        push(&admin, queue, 5, json!({}));
+        push(&admin, queue, 5, json!({ "headers": { "task": worker } }));
         bury(&admin, &receive(&admin, queue, worker, 2)[..1], worker);
     }
     until(&admin, "/queue.json?name=secret", |it| has_event(it, "items_died"));
@@ -210,9 +210,13 @@ async fn a_caller_learns_nothing_of_other_queues() {
     });
     assert_eq!((&status["totals"]["queues"], &status["totals"]["dead"]), (&json!(2), &json!(2)));
     assert_eq!(status["caller"], json!({ "name": "team", "admin": false, "push": true }));
-    for path in
-        ["/status.json", "/status.json?prefix=s", "/workers.json", "/queue.json?name=outbox"]
-    {
+    for path in [
+        "/status.json",
+        "/status.json?prefix=s",
+        "/workers.json",
+        "/tasks.json",
+        "/queue.json?name=outbox",
+    ] {
         let said = team.get(path).ok().to_string();
         assert!(!said.contains("secret"), "{path}: {said}");
     }
@@ -220,6 +224,8 @@ async fn a_caller_learns_nothing_of_other_queues() {
     assert_eq!(own["queue"]["may"], json!({ "push": false, "read": true, "manage": false }));
     assert_eq!(each(&own["errors"], "error"), ["ours"]);
     assert_eq!(each(&team.get("/workers.json").ok()["workers"], "name"), ["ours"]);
+    assert_eq!(each(&team.get("/tasks.json").ok()["tasks"], "task"), ["ours"]);
+    assert_eq!(team.get("/tasks.json?queue=outbox").refusal(), "403 RIGHT_MISSING");
     assert_eq!(team.get("/queue.json?name=secret").refusal(), "403 RIGHT_MISSING");
     assert_eq!(ports[0].get("/status.json").refusal(), "401 CREDENTIALS_MISSING");
 }

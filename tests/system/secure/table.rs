@@ -112,6 +112,7 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
         "Monitor/GetQueueReport" => {
             ("any", By::Name, GetQueueReportRequest { name: queue }.encode_to_vec())
         }
+        "Monitor/ListTasks" => row!("read", Name, ListTasksRequest { queue }),
         "Monitor/ListWorkers" => row!("read", Name, ListWorkersRequest { queue }),
         "Monitor/ListEvents" => row!("read", Name, ListEventsRequest { queue }),
         "FTQueueAdmin/Status" => row!("known", Nothing, StatusRequest {}),

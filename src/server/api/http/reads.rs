@@ -16,10 +16,11 @@ use super::request::malformed;
 use crate::server::api::errors::Failure;
 
 /// Each path, and the method behind it. The query has the fields of its request.
-pub(super) const READS: [(&str, &str); 4] = [
+pub(super) const READS: [(&str, &str); 5] = [
     ("/status.json", "/ftqueue.v1.Monitor/GetOverview"),
     ("/queue.json", "/ftqueue.v1.Monitor/GetQueueReport"),
     ("/workers.json", "/ftqueue.v1.Monitor/ListWorkers"),
+    ("/tasks.json", "/ftqueue.v1.Monitor/ListTasks"),
     ("/events.json", "/ftqueue.v1.Monitor/ListEvents"),
 ];
 

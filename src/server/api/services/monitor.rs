@@ -11,7 +11,7 @@ use crate::model::operation::work::limits::{MAX_ANSWER, MAX_NAME};
 use crate::net::proto::{
     GetOverviewRequest, GetOverviewResponse, GetQueueReportRequest, GetQueueReportResponse,
     ListEventsRequest, ListEventsResponse, ListQueueStatusesRequest, ListQueueStatusesResponse,
-    ListWorkersRequest, ListWorkersResponse, monitor_server,
+    ListTasksRequest, ListTasksResponse, ListWorkersRequest, ListWorkersResponse, monitor_server,
 };
 use crate::server::api::access::denial::Denial;
 use crate::server::api::access::gate::{self, Pass};
@@ -23,7 +23,7 @@ use crate::server::api::errors::Failure;
 use crate::server::api::request::Violation;
 use crate::server::api::transport::origin::Origin;
 use crate::server::callers::{Missing, Right};
-use crate::server::monitor::{Monitor, Viewer};
+use crate::server::monitor::{Monitor, Viewer, list_tasks};
 use crate::server::runtime::{Handle, Refusal};
 
 /// The most queues in an answer.
@@ -32,6 +32,8 @@ const MOST: u32 = 1_000;
 const PER_QUEUE: usize = 512;
 const REPORT: usize = 128 << 10;
 const WORKERS: usize = 1 << 20;
+/// The same for all tasks.
+const TASKS: usize = 1 << 20;
 /// The same for the errors of dead letters, in up to five queues.
 const DEAD_LETTERS: usize = 5 * REPORT;
 /// The same for the longest event, and for the gaps of a journal.
@@ -158,6 +160,25 @@ impl monitor_server::Monitor for Service {
         let (metadata, report, extensions) =
             self.answer(&request, REPORT + DEAD_LETTERS, answer).await?.into_parts();
         Ok(Response::from_parts(metadata, report.ok_or(Failure::QueueNotHere)?, extensions))
+    }
+
+    async fn list_tasks(
+        &self,
+        request: Request<ListTasksRequest>,
+    ) -> Result<Response<ListTasksResponse>, Status> {
+        let ListTasksRequest { queue, since_time_ms: since, before_time_ms: before } =
+            request.get_ref();
+        let name = Some(queue).filter(|name| !name.is_empty());
+        let queue = name.map(|name| self.allowed(&request, "ListTasks", Right::Read, name));
+        let (queue, viewer) = (queue.transpose()?, viewer(&request));
+        if (1..=*since).contains(before) {
+            return Err(
+                out_of_range("before_time_ms", "must be after since_time_ms".to_owned()).into()
+            );
+        }
+        let answer = list_tasks(&self.replica, &viewer, queue, [*since, *before]);
+        let (metadata, list, extensions) = self.answer(&request, TASKS, answer).await?.into_parts();
+        Ok(Response::from_parts(metadata, list.ok_or(Failure::QueueNotHere)?, extensions))
     }
 
     async fn list_workers(

@@ -1,0 +1,178 @@
+//! The tasks: their stored jobs, from the state, and what their jobs did, from the journal.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::history::wall_clock;
+use super::viewer::Viewer;
+use crate::core::jobs::queue::{Lookup, Queues};
+use crate::model::operation::Name;
+use crate::model::operation::work::OTHER_TASKS;
+use crate::model::operation::work::job_event::QueueTag;
+use crate::net::proto::{ListTasksResponse, TaskStatus};
+use crate::server::callers::Right;
+use crate::server::journal::{TaskKey, TaskQuery, TaskReport, TaskTotals};
+use crate::server::runtime::{Handle, Readiness, Refusal};
+
+/// How many queues are looked at besides those that the journal knows: in one turn of the event loop, and in all.
+const QUEUES: (usize, usize) = (100, 2_000);
+/// The most rows. The last one is the sum of all that have none.
+const MOST: usize = 1_000;
+
+/// The name of a queue, which is empty for all other queues, and that of a task.
+type Label = (String, String);
+/// How many jobs are ready, leased, delayed and dead.
+type Stored = BTreeMap<Label, [u64; 4]>;
+
+/// What the metrics say of tasks.
+pub(crate) struct TaskMetrics {
+    pub stored: Stored,
+    pub totals: Vec<(Label, TaskTotals)>,
+}
+
+/// The queues that an answer is about.
+struct Scope {
+    /// Those whose rows in the journal count.
+    tagged: Vec<(QueueTag, String)>,
+    names: BTreeSet<Name>,
+    is_partial: bool,
+}
+
+impl Scope {
+    async fn one(replica: &Handle, queue: Name) -> Result<Option<Self>, Refusal> {
+        let read = move |queues: &Queues| {
+            let tagged = vec![(queues.tag_of(&queue)?, queue.to_string())];
+            Some(Self { tagged, names: [queue].into(), is_partial: false })
+        };
+        replica.read(read).await
+    }
+
+    /// All that the viewer may read, without the internal and the deleted ones.
+    async fn all(replica: &Handle, viewer: &Viewer) -> Result<Self, Refusal> {
+        let wanted = |name: &Name| {
+            viewer.has(Right::Read, name) && !name.to_string().starts_with("ftqueue.")
+        };
+        let tags = Vec::from_iter(replica.journal.task_totals().into_iter().map(|it| it.0.queue));
+        let read = move |queues: &Queues| {
+            let named = |tag: QueueTag| match queues.look_up_id(tag.id) {
+                Lookup::Queue(name) if queues.tag_of(name) == Some(tag) => {
+                    Some((name.clone(), tag))
+                }
+                _ => None,
+            };
+            BTreeMap::from_iter(tags.into_iter().filter_map(named))
+        };
+        let mut known = replica.read(read).await?;
+        known.retain(|name, _| wanted(name));
+        let rest = viewer.reads_all().then(Default::default);
+        let tagged = known.iter().map(|(name, tag)| (*tag, name.to_string())).chain(rest).collect();
+        let (mut names, mut after) = (BTreeSet::from_iter(known.into_keys()), None::<String>);
+        for _ in 0..QUEUES.1 / QUEUES.0 {
+            let viewer = viewer.clone();
+            let read = move |it: &Queues| viewer.page(it, "", after.as_deref(), QUEUES.0 as u32);
+            let (page, more) = replica.read(read).await?;
+            after = page.last().filter(|_| more).map(|last| last.summary.name.to_string());
+            let filled = page.into_iter().filter(|facts| facts.summary.counts != [0; 4]);
+            names.extend(filled.map(|facts| facts.summary.name).filter(wanted));
+            if after.is_none() {
+                break;
+            }
+        }
+        Ok(Self { tagged, names, is_partial: after.is_some() })
+    }
+
+    fn labelled<T>(&self, rows: Vec<(TaskKey, T)>) -> impl Iterator<Item = (Label, T)> {
+        rows.into_iter().filter_map(|(key, row)| {
+            let (_, queue) = self.tagged.iter().find(|(tag, _)| *tag == key.queue)?;
+            Some(((queue.clone(), key.task), row))
+        })
+    }
+
+    /// The stored jobs of these tasks, and of as many others as fit.
+    async fn stored(&self, replica: &Handle, first: Vec<Label>) -> Result<Stored, Refusal> {
+        let mut stored: Stored = first.into_iter().map(|label| (label, [0; 4])).collect();
+        for names in Vec::from_iter(self.names.iter().cloned()).chunks(QUEUES.0) {
+            let asked = names.to_vec();
+            let read =
+                move |it: &Queues| Vec::from_iter(asked.iter().map(|name| it.task_counts(name)));
+            for (queue, rows) in names.iter().zip(replica.read(read).await?) {
+                for row in rows.into_iter().flatten() {
+                    // Queues without tasks must not take all rows.
+                    let most = if row.task.is_empty() { MOST / 2 } else { MOST - 1 };
+                    let mut label = (queue.to_string(), row.task);
+                    if stored.len() >= most && !stored.contains_key(&label) {
+                        label = (String::new(), OTHER_TASKS.to_owned());
+                    }
+                    let sums = stored.entry(label).or_default();
+                    sums.iter_mut().zip(row.counts).for_each(|(sum, count)| *sum += count);
+                }
+            }
+        }
+        Ok(stored)
+    }
+}
+
+/// The tasks of one queue, or of all that the viewer may read. None if there is no such queue. The window is in milliseconds
+/// since 1970, with 0 for an open end.
+///
+/// # Errors
+/// If the replica stops.
+pub(crate) async fn list_tasks(
+    replica: &Handle,
+    viewer: &Viewer,
+    only: Option<Name>,
+    [since, before]: [u64; 2],
+) -> Result<Option<ListTasksResponse>, Refusal> {
+    // The event loop hands over a turn's events after its answers. So it has done that once it gets to this read.
+    replica.read(|_| ()).await?;
+    replica.journal.flush().await;
+    let scope = match only {
+        Some(queue) => Scope::one(replica, queue).await?,
+        None => Some(Scope::all(replica, viewer).await?),
+    };
+    let Some(scope) = scope else { return Ok(None) };
+    let now = wall_clock();
+    let queues = scope.tagged.iter().map(|(tag, _)| *tag).collect();
+    let TaskReport { answer, tasks } =
+        replica.journal.tasks(TaskQuery { queues, since, before }).await;
+    let mut known: BTreeMap<_, _> = scope.labelled(tasks).collect();
+    let stored = scope.stored(replica, known.keys().cloned().collect()).await?;
+    let status = |(label, [ready, leased, delayed, dead]): (Label, [u64; 4])| {
+        let (mut status, (queue, task)) = (known.remove(&label).unwrap_or_default(), label);
+        status.figures.get_or_insert_default();
+        status.history.get_or_insert_default();
+        TaskStatus { queue, task, ready, leased, delayed, dead, ..status }
+    };
+    let mut tasks: Vec<_> = stored.into_iter().map(status).collect();
+    tasks.sort_by_key(|task| Reverse(rank(task)));
+    Ok(Some(ListTasksResponse {
+        time_ms: now,
+        serving: *replica.readiness().borrow() == Readiness::Ready,
+        partial: answer.partial || scope.is_partial,
+        tasks,
+        ..answer
+    }))
+}
+
+/// Higher ranks are listed first. They are coarse, so that rows stay in place while somebody reads them.
+fn rank(task: &TaskStatus) -> (bool, bool, bool, bool) {
+    let (done, failed) = task.figures.as_ref().map_or((0, 0), |it| (it.done, it.failed));
+    let is_failing = task.changes.iter().any(|change| change.kind == "failing");
+    (is_failing, !task.changes.is_empty(), failed > done / 9, failed > 0 || task.dead > 0)
+}
+
+/// The tasks of all queues that have any. The other queues have their own metrics.
+///
+/// # Errors
+/// If the replica stops.
+pub(crate) async fn task_metrics(replica: &Handle) -> Result<TaskMetrics, Refusal> {
+    let scope = Scope::all(replica, &Viewer(None)).await?;
+    let mut totals: Vec<_> = scope.labelled(replica.journal.task_totals()).collect();
+    let labels = totals.iter().map(|(label, _)| label.clone()).collect();
+    let mut stored = scope.stored(replica, labels).await?;
+    let named = stored.keys().filter(|(_, task)| !task.is_empty());
+    let queues: BTreeSet<_> = named.map(|(queue, _)| queue.clone()).collect();
+    stored.retain(|(queue, _), _| queues.contains(queue));
+    totals.retain(|((queue, _), _)| queues.contains(queue));
+    Ok(TaskMetrics { stored, totals })
+}
