@@ -175,7 +175,8 @@ impl FilterArguments {
     }
 }
 
-fn past(text: &str) -> Result<SystemTime, String> {
+/// Reads a time in the past.
+pub(super) fn past(text: &str) -> Result<SystemTime, String> {
     let ago =
         duration(text.strip_suffix(" ago").unwrap_or(text)).map(|ago| SystemTime::now() - ago);
     ago.or_else(|_| time(text)).map_err(|_| {

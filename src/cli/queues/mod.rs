@@ -23,6 +23,7 @@ mod settings;
 mod skips;
 mod subscriptions;
 mod tables;
+mod tasks;
 mod variables;
 mod work;
 mod workers;
@@ -65,6 +66,9 @@ pub(crate) enum QueuesCommand {
 
     /// List the queues, how many items they hold, and how fast they move
     Queues(tables::QueuesArguments),
+
+    /// List the tasks, and which of them have become slow or fail
+    Tasks(tasks::TasksArguments),
 
     /// List the workers, and what each holds
     Workers(workers::WorkersArguments),
@@ -138,6 +142,7 @@ pub(crate) async fn run(command: QueuesCommand) -> io::Result<Exit> {
         }
         QueuesCommand::Work(arguments) => work::run(arguments).await,
         QueuesCommand::Queues(arguments) => tables::queues(arguments).await,
+        QueuesCommand::Tasks(arguments) => interruptible(tasks::run(arguments)).await,
         QueuesCommand::Workers(arguments) => interruptible(workers::run(arguments)).await,
         QueuesCommand::Peek(arguments) => interruptible(peek::run(arguments)).await,
         QueuesCommand::Set(arguments) => interruptible(settings::set(arguments)).await,

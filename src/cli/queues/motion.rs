@@ -105,6 +105,15 @@ pub(super) fn age(milliseconds: u64) -> String {
     }
 }
 
+/// How long an attempt or a wait took.
+pub(super) fn length(milliseconds: u64) -> String {
+    match milliseconds {
+        ..1_000 => format!("{milliseconds}ms"),
+        1_000..120_000 => format!("{:.1}s", milliseconds as f64 / 1e3),
+        _ => format!("{}m", milliseconds / 60_000),
+    }
+}
+
 fn rate(per_second: f64) -> String {
     let decimals = match per_second {
         0.0 | 9.95.. => 0,

@@ -11,6 +11,7 @@ mod metrics;
 mod moves;
 mod names;
 mod stories;
+mod task_figures;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 

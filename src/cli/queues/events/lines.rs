@@ -6,6 +6,7 @@ use std::io::{self, Write as _};
 use serde::Serialize;
 
 use crate::cli::output::utc::utc;
+use crate::cli::queues::motion::length;
 use crate::cli::queues::print;
 use crate::model::text::{set_apart, shown, shown_apart};
 use crate::net::proto::JobEvent;
@@ -47,7 +48,9 @@ impl Printer {
     }
 
     pub(super) fn print(&mut self, event: &JobEvent) -> io::Result<()> {
-        let took = self.duration_of(event);
+        // `dead` follows `failed`, which has said it.
+        let took =
+            self.duration_of(event).or_else(|| event.ran_ms.filter(|_| event.kind != "dead"));
         match self.json {
             true => print(&record(event, took)),
             false => writeln!(io::stdout(), "{}", line(event, took)),
@@ -82,6 +85,10 @@ fn record(event: &JobEvent, took: Option<u64>) -> Record<'_> {
     let numbers =
         [("attempt", event.attempt.into()), ("lease", event.lease), ("to_id", event.to_id)];
     let numbers = numbers.into_iter().filter(|(_, number)| *number > 0);
+    // `duration_ms` is the name that 0.4.0 has.
+    let durations =
+        [("waited_ms", event.waited_ms), ("ran_ms", took.or(event.ran_ms)), ("duration_ms", took)];
+    let durations = durations.into_iter().filter_map(|(name, time)| Some((name, time?)));
     Record {
         time_ms: event.time_ms,
         late: event.late,
@@ -95,7 +102,7 @@ fn record(event: &JobEvent, took: Option<u64>) -> Record<'_> {
             .filter(|(_, it)| !it.is_empty())
             .map(|(name, it)| (name, &**it))
             .collect(),
-        numbers: numbers.chain(took.map(|took| ("duration_ms", took))).collect(),
+        numbers: numbers.chain(durations).collect(),
         headers: event.headers.iter().collect(),
         body_start: event.body_start.as_deref(),
     }
@@ -135,12 +142,4 @@ fn line(event: &JobEvent, took: Option<u64>) -> String {
     format!("{}  item {id:<6} {kind:<10}  {}", utc(event.time_ms), details.join(", "))
         .trim_end()
         .to_owned()
-}
-
-fn length(milliseconds: u64) -> String {
-    match milliseconds {
-        ..1_000 => format!("{milliseconds}ms"),
-        1_000..120_000 => format!("{:.1}s", milliseconds as f64 / 1e3),
-        _ => format!("{}m", milliseconds / 60_000),
-    }
 }

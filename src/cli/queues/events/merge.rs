@@ -60,9 +60,11 @@ pub(super) fn merge(mut answers: Vec<ListEventsResponse>, oldest_first: bool) ->
 /// The copy with the truest time, and with the body and the task if any has them.
 fn best_of(mut copies: Vec<JobEvent>) -> Option<JobEvent> {
     let (late, time_ms) = copies.iter().map(|copy| (copy.late, copy.time_ms)).min()?;
+    let waited_ms = copies.iter().filter_map(|copy| copy.waited_ms).min();
+    let ran_ms = copies.iter().filter_map(|copy| copy.ran_ms).max();
     copies.sort_by_key(|copy| copy.body_start.is_some());
     let task = copies.iter().map(|copy| &copy.task).max()?.clone();
-    Some(JobEvent { late, time_ms, task, ..copies.pop()? })
+    Some(JobEvent { late, time_ms, task, waited_ms, ran_ms, ..copies.pop()? })
 }
 
 /// A replica's gaps, and all after its end.
