@@ -16,6 +16,8 @@ type QueueFacts = Monitor.GetQueueReportResponse;
 type ErrorGroup = Monitor.ErrorGroup;
 type JournalPage = Monitor.ListEventsResponse;
 type JobEvent = Monitor.JobEvent;
+type TaskList = Monitor.ListTasksResponse;
+type TaskRow = Monitor.TaskStatus;
 type WorkerFacts = Monitor.ListWorkersResponse;
 type WorkerRow = Monitor.WorkerStatus;
 
@@ -29,5 +31,6 @@ interface Files {
   "status.json": Status;
   "queue.json": QueueFacts;
   "events.json": JournalPage;
+  "tasks.json": TaskList;
   "workers.json": WorkerFacts;
 }

@@ -9,7 +9,7 @@ import { openOverview } from "./overview.js";
 import { verdict } from "./parts.js";
 import { openQueue } from "./queue.js";
 import { currentRoute } from "./route.js";
-
+import { openTasks } from "./tasks.js";
 import { openWorkers } from "./workers.js";
 
 /** @typedef {(status: Status) => import("./dom.js").Content} Drawing */
@@ -42,6 +42,7 @@ let leafed = false;
 /** @returns {View} */
 function chooseView() {
   const redraw = () => asked || draw(false);
+  if (route.view === "tasks") return openTasks(route);
   if (route.view === "workers") return openWorkers(route);
   if (route.view === "queues" && route.name) return itemOf(route) ? openJob(route, redraw) : openQueue(route, redraw);
   if (route.view === "" || route.view === "queues") return openOverview(route);

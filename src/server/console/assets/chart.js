@@ -4,7 +4,7 @@ import { h } from "./dom.js";
 import { clock, rate } from "./format.js";
 
 /** @typedef {import("./dom.js").Content} Content */
-/** @typedef {{ name: string, tone: string, points: [time: number, value: number][] }} Curve */
+/** @typedef {{ name: string, label?: Content, tone: string, points: [time: number, value: number][] }} Curve */
 
 const HEIGHT = 150;
 /** The narrowest chart, in steps of the history. */
@@ -54,8 +54,10 @@ function gridStep(peak) {
  * @param {Curve[]} curves
  * @param {{ earliest: number, now: number }} range that it shows at least
  * @param {{ time: number, text: string } | undefined} marker
+ * @param {{ unit?: (value: number) => string, sparse?: boolean, ended?: boolean }} options `sparse` if steps can lack a value:
+ *   each point then has a dot. `ended` if the range does not reach the present
  */
-function chart(title, curves, { earliest, now }, marker) {
+export function chart(title, curves, { earliest, now }, marker, { unit = rate, sparse = false, ended = false } = {}) {
   const points = curves.flatMap((curve) => curve.points);
   const start = Math.min(earliest, ...points.map(([time]) => time));
   const peak = Math.max(4, ...points.map(([, value]) => value));
@@ -69,10 +71,10 @@ function chart(title, curves, { earliest, now }, marker) {
   const step = gridStep(peak);
   const levels = Array.from({ length: Math.floor(peak / step) + 1 }, (_, index) => index * step);
   const grid = levels.map((level) => h("line", { x1: 0, x2: "100%", y1: y(level), y2: y(level) }));
-  const labels = levels.slice(1).map((level) => h("text", { x: 0, y: y(level) - 4 }, rate(level)));
+  const labels = levels.slice(1).map((level) => h("text", { x: 0, y: y(level) - 4 }, unit(level)));
   const times = [0, 1, 2, 3].map((third) => {
     const anchor = ["start", "middle", "middle", "end"][third];
-    const label = third === 3 ? "now" : timeLabel(start + ((now - start) * third) / 3);
+    const label = third === 3 && !ended ? "now" : timeLabel(start + ((now - start) * third) / 3);
     return h("text", { x: `${(100 * third) / 3}%`, y: HEIGHT + 18, "text-anchor": anchor }, label);
   });
   const paths = curves.map(({ tone, points }) => {
@@ -80,14 +82,15 @@ function chart(title, curves, { earliest, now }, marker) {
     if (!first || !last) return undefined;
     const d = `M${points.map(([time, value]) => `${x(time)},${y(value)}`).join("L")}`;
     const area = curves.length === 1 && h("path.area", { d: `${d}V${HEIGHT}H${x(first[0])}Z` });
-    return h("g", { class: tone }, area, h("path", { d }));
+    const dots = sparse && h("path.dots", { d: `${d.replaceAll("L", "h0M")}h0` });
+    return h("g", { class: tone }, area, h("path", { d }), dots);
   });
-  const legend = curves.map(({ name, tone, points }) => {
+  const legend = curves.map(({ name, label, tone, points }) => {
     const latest = points.at(-1);
-    return h("span", { class: tone }, name, latest && ` ${rate(latest[1])}`);
+    return h("span", { class: tone }, label ?? name, latest && ` ${unit(latest[1])}`);
   });
-  const young = (curves[0]?.points.length ?? 0) < 2;
-  const summary = curves.map(({ name, points }) => `${name}: at most ${rate(Math.max(0, ...points.map(([, value]) => value)))}`);
+  const young = !sparse && (curves[0]?.points.length ?? 0) < 2;
+  const summary = curves.map(({ name, points }) => `${name}: at most ${unit(Math.max(0, ...points.map(([, value]) => value)))}`);
 
   return h(
     "section",
@@ -128,11 +131,11 @@ function markerAt(place, text) {
  * A curve for a table's cell.
  * @param {number[]} values
  * @param {string} tone
+ * @param {number} least the lowest peak: a few items more or less must not look like a mountain
  */
-export function sparkline(values, tone) {
+export function sparkline(values, tone, least = 10) {
   if (values.length < 2) return undefined;
-  // A few items more or less must not look like a mountain.
-  const peak = Math.max(10, ...values);
+  const peak = Math.max(least, ...values);
   const points = values.map(
     (value, index) => `${((120 * index) / (values.length - 1)).toFixed(1)},${(19 - (18 * value) / peak).toFixed(1)}`,
   );

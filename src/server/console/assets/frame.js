@@ -36,6 +36,7 @@ export function header(route, status, signIn) {
       { "aria-label": "Views" },
       h("span", {}, h("b", {}, "FTQueue"), name && [" · ", line(name)]),
       h("a", { href: link(""), "aria-current": route.view === "" && "page" }, "Overview"),
+      h("a", { href: link("tasks"), "aria-current": route.view === "tasks" && "page" }, "Tasks"),
       h("a", { href: link("workers"), "aria-current": route.view === "workers" && "page" }, "Workers"),
     ),
     h(
@@ -56,7 +57,7 @@ export function header(route, status, signIn) {
  */
 export function footer(route, status) {
   /** @type {Record<string, string[]>} */
-  const commands = { workers: ["workers"], queues: route.name ? ["peek", route.name] : ["queues"] };
+  const commands = { tasks: ["tasks"], workers: ["workers"], queues: route.name ? ["peek", route.name] : ["queues"] };
   const words = Object.hasOwn(commands, route.view) ? commands[route.view] : undefined;
   return [
     h(

@@ -137,9 +137,10 @@ function figures(queue) {
         ["out/s", rate(queue.out_per_second)],
         ["failed/s", rate(queue.failed_per_second)],
         ["workers", queue.may.read ? h("a", { href: link("workers", "", { queue: queue.name }) }, workers) : workers],
+        ["tasks", queue.may.read && h("a", { href: link("tasks", "", { queue: queue.name }) }, "show")],
         ["size", bytes(queue.bytes)],
       ],
-      "figures",
+      "figures many",
     ),
   );
 }

@@ -22,8 +22,8 @@ export function queryString(values) {
 }
 
 /**
- * @param {"" | "queues" | "workers"} view
- * @param {string} name of a queue or a worker
+ * @param {"" | "queues" | "tasks" | "workers"} view
+ * @param {string} name of a queue, a task or a worker
  * @param {Record<string, string | undefined | null>} query
  */
 export function link(view, name = "", query = {}) {
