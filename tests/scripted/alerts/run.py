@@ -22,6 +22,9 @@ EXACT = {
     "Dead jobs": {"films": 1},
     "Running jobs": {"films": 1},
     "Ready jobs": {"films": 2},
+    "Dead jobs by task": {"films": 1},
+    "Running jobs by task": {"films": 1},
+    "Waiting jobs by task": {"films": 2},
 }
 # Queries for events that `work` does not cause. They must still have series.
 QUIET = re.compile(r'event="(lease_ended|died|expired|refused|dropped)"')
@@ -32,7 +35,7 @@ Check = tuple[str, bool, object]
 
 def prepare(cluster: DevCluster) -> None:
     """Leaves a dead job, a running one, ready ones, and a blocked group."""
-    cluster.call("send", "films", "dies", "runs", "waits", "waits too")
+    cluster.call("send", "films", "dies", "runs", "waits", "waits too", "--header", "task=encode")
     cluster.call("release", cluster.call("receive", "films"), "--dead")
     cluster.call("receive", "films", "--lease", "1h")
     cluster.call("send", "hooks", "fails", "is blocked", "--group", "customer-42")
@@ -43,7 +46,7 @@ def prepare(cluster: DevCluster) -> None:
 def work(cluster: DevCluster) -> None:
     """Jobs fail and then succeed, and a call fails. Rates need this between scrapes."""
     for queue in ("mail", "texts"):
-        cluster.call("send", queue, "hello")
+        cluster.call("send", queue, "hello", "--header", "task=greet")
         cluster.call("release", cluster.call("receive", queue), "--error", "timeout", "--delay", "1ms")
         cluster.call("ack", cluster.call("receive", queue, "--wait", "20s"))
     cluster.call("pop", "999", code=1)
