@@ -99,8 +99,10 @@ export function noChange(list, rows) {
     return { level: "note", headline: "No attempt is known to have ended in this time", advice };
   }
   const [only] = rows;
+  // A nightly task that has failed its only attempt has no finding, but all is not well.
+  const doubtful = list.gaps.some((gap) => !gap.late) || rows.some((row) => row.dead > 0 || failedShare(row.figures) > 10);
   return {
-    level: list.gaps.some((gap) => !gap.late) ? "note" : "ok",
+    level: doubtful ? "note" : "ok",
     headline:
       rows.length === 1 && only?.task ? [line(only.task), " shows no change"] : "No task has become slower or fails more often",
     advice: `${count(sum("done"))} done, ${counted(sum("failed"), "failed attempt")}.`,

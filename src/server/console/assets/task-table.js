@@ -66,7 +66,7 @@ export function taskTable(list, query) {
       style: "wraps medium",
       cell: (row) => (row.queue ? queueLink(row.queue) : OTHER),
     },
-    column("waiting", "waiting", "", (row) => row.ready + row.delayed, figure),
+    column("waiting", "waiting", list.enabled ? "medium" : "", (row) => row.ready + row.delayed, figure),
     column("running", "running", "medium", (row) => row.leased, figure),
     list.enabled && column("done", "done", "medium", (row) => row.figures.done, figure),
     list.enabled && column("failed", "failed", "", (row) => row.figures.failed, figure, failing),
