@@ -2,10 +2,11 @@
 //!
 //! An operation is a tag byte and its fields. If the tag has the bit [`NAMED`], the request's name follows: the number as a
 //! varint, the client's length in one byte, the client, and as a varint the sequence at which the client was unknown.
-//! [`Terms`] can come before the tag. A replica that does not know a tag reports that instead of guessing.
+//! An actor and [`Terms`] can come before the tag. A replica that does not know a tag reports that instead of guessing.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 #![deny(clippy::unwrap_used, clippy::indexing_slicing, clippy::cast_possible_truncation)]
 
+mod actor;
 mod compare;
 mod configure;
 mod internal;
@@ -19,11 +20,12 @@ use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub(crate) use self::actor::Actor;
 pub use self::compare::{Ballot, Compare, CompareStep, Scope};
 pub use self::configure::{Configure, Objection};
 pub use self::internal::{InternalOp, SlotBatch};
-pub(crate) use self::name::integer;
 pub use self::name::{Name, QueueId};
+pub(crate) use self::name::{integer, is_internal};
 pub use self::terms::{Condition, Terms};
 use self::work::{JobOp, JobReply};
 use crate::model::codec::{Malformed, Reader, Writer, varint_len, zigzag_len};
@@ -142,8 +144,9 @@ pub struct Operation {
 }
 
 /// What few operations have.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 struct Rare {
+    actor: Option<Box<Actor>>,
     unknown_at: u64,
     terms: Terms,
 }
@@ -323,8 +326,23 @@ impl Operation {
 
     /// The same with these terms.
     #[must_use]
-    pub fn with_terms(self, terms: Terms) -> Self {
-        Self { rare: Rare { unknown_at: self.unknown_at(), terms }.boxed(), ..self }
+    pub fn with_terms(mut self, terms: Terms) -> Self {
+        self.rare = Rare { terms, ..self.take_rare() }.boxed();
+        self
+    }
+
+    /// Who asked for it.
+    pub(crate) fn actor(&self) -> Option<&Actor> {
+        self.rare.as_ref()?.actor.as_deref()
+    }
+
+    /// An actor must [suit](Actor::suits) the command.
+    pub(crate) fn set_actor(&mut self, actor: Option<Actor>) {
+        self.rare = Rare { actor: actor.map(Box::new), ..self.take_rare() }.boxed();
+    }
+
+    fn take_rare(&mut self) -> Rare {
+        self.rare.take().map(|it| *it).unwrap_or_default()
     }
 
     /// For a client's first request: the sequence through which the called replica had executed when it found the client
@@ -341,18 +359,19 @@ impl Operation {
     }
 
     pub(crate) fn set_unknown_at(&mut self, sequence: u64) {
-        self.rare = Rare { unknown_at: sequence, terms: self.terms() }.boxed();
+        self.rare = Rare { unknown_at: sequence, ..self.take_rare() }.boxed();
     }
 
     /// The level that a replica must know to execute it.
     pub fn level(&self) -> Level {
-        match &self.command {
+        let level = match &self.command {
             Command::Integer(_) => Level::INTEGERS,
             Command::Job(work) if !self.terms().is_empty() => work.level().max(Level::RATES),
             Command::Job(work) => work.level(),
             Command::Internal(internal) => internal.level(),
             Command::Configure(_) | Command::InForce(_) => Level::WIDE,
-        }
+        };
+        if self.actor().is_some() { level.max(Level::SNOOZE) } else { level }
     }
 
     /// Appends its bytes.
@@ -368,6 +387,9 @@ impl Operation {
             Command::Configure(_) => Configure::TAG,
             Command::InForce(_) => IN_FORCE,
         };
+        if let Some(actor) = self.actor() {
+            actor.encode(&mut writer);
+        }
         self.terms().encode(&mut writer);
         writer.u8(if self.request.is_some() { tag | NAMED } else { tag });
         match &self.command {
@@ -390,6 +412,7 @@ impl Operation {
     /// limits.
     pub fn known_len(&self) -> Option<usize> {
         let fields = match &self.command {
+            _ if self.actor().is_some() => return None,
             Command::Integer(action) => {
                 let (_, first, second) = action.parts();
                 zigzag_len(first) + second.map_or(0, zigzag_len)
@@ -404,7 +427,11 @@ impl Operation {
     }
 
     fn decode(reader: &mut Reader<'_>, message: Option<&Bytes>) -> Result<Self, Malformed> {
-        let (terms, tag) = Terms::decode(reader)?;
+        let (actor, tag) = match reader.u8()? {
+            actor::TAG => (Some(Box::new(Actor::decode(reader)?)), reader.u8()?),
+            tag => (None, tag),
+        };
+        let (terms, tag) = Terms::decode(tag, reader)?;
         let command = match tag & !NAMED {
             Configure::TAG => Configure::decode(reader)?.into(),
             IN_FORCE => Command::InForce(reader.varint()?),
@@ -418,15 +445,22 @@ impl Operation {
         if !terms.is_empty() && !matches!(&command, Command::Job(it) if terms.suit(it, is_named)) {
             return Err(Malformed("an operation has terms that do not suit it"));
         }
+        if actor.is_some() && !Actor::suits(&command) {
+            return Err(Malformed("an operation has an actor, but manages no queue"));
+        }
         if !is_named {
             return Ok(Self {
                 command,
                 request: None,
-                rare: Rare { unknown_at: 0, terms }.boxed(),
+                rare: Rare { actor, unknown_at: 0, terms }.boxed(),
             });
         }
         let request = Some(RequestName::decode(reader)?);
-        Ok(Self { command, request, rare: Rare { unknown_at: reader.varint()?, terms }.boxed() })
+        Ok(Self {
+            command,
+            request,
+            rare: Rare { actor, unknown_at: reader.varint()?, terms }.boxed(),
+        })
     }
 }
 

@@ -30,6 +30,11 @@ impl fmt::Display for Name {
     }
 }
 
+/// Whether our libraries keep this queue for themselves, such as for results. Lists for people leave it out.
+pub(crate) fn is_internal(queue: &str) -> bool {
+    queue.starts_with("ftqueue.")
+}
+
 /// The integer whose canonical form is this text, if there is one.
 pub(crate) fn integer(text: &[u8]) -> Option<i64> {
     let text = str::from_utf8(text).ok()?;

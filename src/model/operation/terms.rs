@@ -60,9 +60,9 @@ impl Terms {
         }
     }
 
-    /// Reads the terms, and the tag of the operation that follows them.
-    pub(super) fn decode(reader: &mut Reader<'_>) -> Result<(Self, u8), Malformed> {
-        let (mut terms, mut tag) = (Self::default(), reader.u8()?);
+    /// Reads the terms from their first tag on, and the tag of the operation that follows them.
+    pub(super) fn decode(mut tag: u8, reader: &mut Reader<'_>) -> Result<(Self, u8), Malformed> {
+        let mut terms = Self::default();
         if let EXISTS | IS_NEW = tag {
             terms.condition =
                 Some(if tag == EXISTS { Condition::Exists } else { Condition::IsNew });

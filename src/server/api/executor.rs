@@ -1,5 +1,6 @@
 //! The only path from both services to the replica. It checks the caller's rights for each operation.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
@@ -14,8 +15,10 @@ use super::access::gate::{Gate, Pass, viewer};
 use super::deadline::{no_time, timeout_of};
 use super::errors::Failure;
 use super::no_space::Explainer;
+use super::queues::times::now;
+use super::transport::origin::Origin;
 use crate::model::operation::{
-    Command, Condition, Executed, IntegerOp, Operation, Rejection, Reply, RequestName, Terms,
+    Actor, Command, Condition, Executed, IntegerOp, Operation, Rejection, Reply, RequestName, Terms,
 };
 use crate::server::callers::{AccessCheck, Blocked, Caller, Decision, Missing, Right, needs};
 use crate::server::runtime::{Handle, Refusal, Stopped, Unavailable, Wait};
@@ -37,6 +40,7 @@ pub(super) struct Call {
     /// The method that a denial names, if that is not the operation's own.
     pub method: Option<&'static str>,
     pass: Option<Pass>,
+    address: Option<IpAddr>,
 }
 
 impl Call {
@@ -44,7 +48,8 @@ impl Call {
     pub(super) fn of<T>(request: &Request<T>) -> Self {
         let pass = request.extensions().get().cloned();
         let (timeout, terms) = (timeout_of(request), Terms::default());
-        Self { timeout, wait: None, request: None, terms, method: None, pass }
+        let address = request.extensions().get::<Arc<Origin>>().map(|it| it.address.ip());
+        Self { timeout, wait: None, request: None, terms, method: None, pass, address }
     }
 
     /// Requires that the call's queues exist, if that is asked for.
@@ -89,11 +94,17 @@ impl Executor {
     /// # Errors
     /// If the caller lacks a right, the replica refuses, or the queues have no memory for it.
     pub(super) async fn execute(&self, call: Call, command: Command) -> Result<Executed, Failure> {
-        let Call { timeout, wait, request, terms, method, pass } = call;
+        let Call { timeout, wait, request, terms, method, pass, address } = call;
         if timeout.is_zero() {
             return Err(Failure::Refused(no_time()));
         }
         let mut operation = Operation::new(command, request).with_terms(terms);
+        if let Some(address) = address.filter(|_| Actor::suits(&operation.command)) {
+            let caller = pass.as_ref().and_then(|pass| pass.caller.as_deref());
+            let (caller, address) =
+                (caller.map_or("", Caller::name).to_owned(), address.to_canonical().to_string());
+            operation.set_actor(Some(Actor { caller, address, time: now() }));
+        }
         let access_check = self.authorize(pass.as_ref(), method, &mut operation)?;
         let audited = pass.as_ref().filter(|_| audit::tells_result(&operation.command));
         let audited = audited.map(|pass| (pass, operation.command.clone()));

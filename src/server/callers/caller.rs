@@ -41,6 +41,11 @@ impl Caller {
         self.name.as_deref().unwrap_or(ANONYMOUS)
     }
 
+    /// Whether it is the caller with this name. Anybody can be the anonymous one, so that never counts.
+    pub(crate) fn is(&self, name: &str) -> bool {
+        self.name.as_deref() == Some(name)
+    }
+
     /// Whether it may use reflection.
     pub(crate) fn may_reflect(&self) -> bool {
         self.name.is_some() || self.admin || self.reflection

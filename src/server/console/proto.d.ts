@@ -41,7 +41,7 @@ declare namespace Queues {
 }
 
 declare namespace Monitor {
-  interface Responses { GetOverview: GetOverviewResponse; ListQueueStatuses: ListQueueStatusesResponse; GetQueueReport: GetQueueReportResponse; ListWorkers: ListWorkersResponse; ListTasks: ListTasksResponse; ListEvents: ListEventsResponse }
+  interface Responses { GetOverview: GetOverviewResponse; ListQueueStatuses: ListQueueStatusesResponse; GetQueueReport: GetQueueReportResponse; ListWorkers: ListWorkersResponse; ListTasks: ListTasksResponse; ListActions: ListActionsResponse; SearchQueues: SearchQueuesResponse; ListEvents: ListEventsResponse }
   interface GetOverviewResponse { time_ms: number; cluster: string; version: string; replica: number; serving: boolean; reason: string; why_not: string; serving_ms: number; majority: number; caller: CallerInfo; warnings: string[]; fullness: Fullness; replicas: ReplicaStatus[]; totals: Totals; history: History; queues: QueueStatus[]; more_queues: boolean; events: Event[]; findings: [Finding, ...Finding[]] }
   interface CallerInfo { name: string; admin: boolean; push: boolean }
   interface Fullness { memory_bytes: number; memory_limit_bytes: number; disk_size_bytes: number; disk_free_bytes: number; disk_reserve_bytes: number; full: string; seconds_until_full?: number }
@@ -66,6 +66,10 @@ declare namespace Monitor {
   interface TaskHistory { done: number[]; failed: number[]; wait_median_ms: number[]; wait_p99_ms: number[]; run_median_ms: number[]; run_p99_ms: number[] }
   interface TaskChange { kind: string; time_ms: number; before: TaskFigures; after: TaskFigures }
   interface TaskGap { start_time_ms: number; end_time_ms: number; late: boolean }
+  interface ListActionsResponse { actions: QueueAction[]; losses: QueueAction[]; more: boolean; enabled: boolean }
+  interface QueueAction { kind: string; queue: string; queue_id: number; count: number; detail: string; caller: string; address: string; time_ms: number; late: boolean; sequence: number; first_position: string; last_position: string; first_id: number; next_id: number; loss: boolean }
+  interface SearchQueuesResponse { hits: SearchHit[]; next_page_token: string; partial: boolean; history_time_ms: number; serving: boolean }
+  interface SearchHit { queue: string; field: string; stored: number; id: number; state: string; time_ms: number }
   interface ListEventsResponse { events: JobEvent[]; next_page_token: string; end_position: string; start_time_ms: number; gaps: JournalGap[]; enabled: boolean; has_bodies: boolean; serving: boolean; time_ms: number }
   interface JobEvent { position: string; sequence: number; time_ms: number; late: boolean; kind: string; queue: string; id: number; state: string; group: string; key: string; attempt: number; lease: number; worker: string; error: string; headers: Record<string, string>; body_start?: string; to_queue: string; to_id: number; task: string; waited_ms?: number; ran_ms?: number }
   interface JournalGap { start_position: string; end_position: string; start_time_ms: number; end_time_ms: number }

@@ -8,6 +8,8 @@
 //! frame    the checksummed unit of both files
 //! bloom    which items a segment can have
 //! search   a page of events
+//! sweep    a key, a group or a message in the events of all queues
+//! timeline what operators did, in a file of its own
 //! timings  how long jobs wait and run, for the metrics
 //! tasks    what the jobs of each task did in the last day
 //! summary  the file that keeps those figures
@@ -23,9 +25,11 @@ mod search;
 mod segment;
 mod store;
 mod summary;
+mod sweep;
 mod tasks;
 #[cfg(test)]
 mod tests;
+mod timeline;
 mod timings;
 
 use std::io;
@@ -40,8 +44,11 @@ pub(crate) use self::search::Search;
 use self::segment::{Block, Span};
 use self::store::Store;
 pub(crate) use self::store::{DiskSpace, Retention};
+pub(crate) use self::sweep::{Sought, Swept};
 use self::tasks::Tasks;
 pub(crate) use self::tasks::{TaskKey, TaskQuery, TaskReport, TaskTotals};
+pub(crate) use self::timeline::Line;
+use self::timeline::Timeline;
 use self::timings::Timings;
 pub(crate) use self::timings::{QueueTimes, Spread};
 use crate::model::operation::QueueId;
@@ -74,6 +81,7 @@ struct Parts {
     folder: PathBuf,
     has_bodies: bool,
     inbox: Inbox,
+    timeline: Timeline,
     /// Whoever holds it can wait for the disk.
     store: Mutex<Store>,
     tasks: Mutex<Tasks>,
@@ -88,6 +96,7 @@ impl Journal {
         Self(Arc::new(Parts {
             has_bodies: settings.has_bodies,
             inbox: Inbox::new(buffer_for(memory)),
+            timeline: Timeline::new(folder.clone(), &settings),
             store: Mutex::new(Store::new(
                 folder.clone(),
                 settings.retention,
@@ -110,6 +119,7 @@ impl Journal {
         let write = move || {
             loop {
                 journal.flush(clock());
+                journal.0.timeline.tend(clock());
                 journal.0.inbox.wait(Duration::from_secs(1));
             }
         };
@@ -123,6 +133,11 @@ impl Journal {
     /// Takes all events with these positions, or drops them if too many wait. It never waits for the disk.
     pub(crate) fn add(&self, covered: Range<Position>, stamp: Stamp, events: &[u8]) {
         self.0.inbox.add(covered, stamp, events);
+    }
+
+    /// What operators did.
+    pub(crate) fn timeline(&self) -> &Timeline {
+        &self.0.timeline
     }
 
     /// The replica needs so many bytes of its disk free.

@@ -96,12 +96,12 @@ impl Search {
     }
 
     fn may_be_in(&self, bloom: &Bloom) -> bool {
-        use EventKind::{Cancelled, Dead, Expired, Failed};
+        use EventKind::{Cancelled, Dead, Expired, Failed, Removed};
         let has = |term| bloom.may_have(self.queue.id, term);
         let fits = |kind: &EventKind| {
             self.kind.is_none_or(|wanted| wanted == *kind)
                 && (self.filter.error.is_none()
-                    || matches!(kind, Failed | Dead | Expired | Cancelled))
+                    || matches!(kind, Failed | Dead | Expired | Cancelled | Removed))
         };
         EventKind::NAMED.into_iter().map(|(kind, _)| kind).filter(fits).map(Term::Kind).any(has)
             && self.id.map(Term::Id).is_none_or(has)

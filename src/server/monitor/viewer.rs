@@ -13,7 +13,7 @@ pub(crate) struct Viewer(pub Option<Arc<Caller>>);
 
 impl Viewer {
     /// The caller, unless it has the right on all queues.
-    fn limited(&self, right: Right) -> Option<&Caller> {
+    pub(crate) fn limited(&self, right: Right) -> Option<&Caller> {
         self.0.as_deref().filter(|caller| !caller.has_on_all(right))
     }
 

@@ -13,8 +13,8 @@ use crate::model::operation::QueueId;
 use crate::model::operation::work::job_event::Stamp;
 use crate::net::proto::ListEventsResponse;
 use crate::server::journal::{
-    self, DiskSpace, Journal, QueueTimes, Search, Settings, TaskKey, TaskQuery, TaskReport,
-    TaskTotals,
+    self, DiskSpace, Journal, Line, QueueTimes, Search, Settings, Sought, Swept, TaskKey,
+    TaskQuery, TaskReport, TaskTotals,
 };
 
 /// How many searches run at a time. Each has a segment in memory.
@@ -48,20 +48,41 @@ impl Journaling {
 
     /// Takes the events that the replica has executed since the last call. `is_late`: whether it was catching up.
     pub(super) fn follow(&self, replica: &mut Replica, is_late: bool) {
+        let actions = replica.service_mut().take_actions();
         let Some((journal, recording)) = &self.0 else { return };
         let (delivered, service) = (replica.delivered_through(), replica.service_mut());
         journal.set_reserve(service.disk_reserve());
         service.drain_events(*recording, delivered, |covered, events| {
             journal.add(covered, Stamp { time: wall_clock(), is_late }, events);
         });
+        for action in actions {
+            journal.timeline().add(action, Stamp { time: wall_clock(), is_late });
+        }
     }
 
     /// The replica stops. With this, a restart leaves no gap.
     pub(super) async fn end(&self) {
         if let Some((journal, _)) = self.0.clone() {
-            let write = spawn_blocking(move || journal.flush(wall_clock()));
+            let write = spawn_blocking(move || {
+                journal.flush(wall_clock());
+                journal.timeline().save(wall_clock());
+            });
             drop(tokio::time::timeout(LAST_WRITE, write).await);
         }
+    }
+
+    /// The timeline's lines of the queues that are `wanted`, newest first. None without a journal.
+    pub(crate) async fn timeline(
+        &self,
+        wanted: impl Fn(&str) -> bool + Send + 'static,
+    ) -> Option<Vec<Line>> {
+        let (journal, _) = self.0.clone()?;
+        spawn_blocking(move || journal.timeline().list(wall_clock(), wanted)).await.ok()
+    }
+
+    /// See [`Journal::sweep`]. It counts as a search.
+    pub(crate) async fn sweep(&self, sought: Sought) -> Swept {
+        self.read(move |journal| journal.sweep(&sought, wall_clock())).await
     }
 
     /// A page of events.

@@ -8,7 +8,7 @@ mod connections;
 mod forgotten;
 mod holder;
 mod incidents;
-mod line;
+pub(crate) mod line;
 #[cfg(linux_calls)]
 mod mounts;
 mod moves;

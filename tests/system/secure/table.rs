@@ -113,6 +113,12 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
             ("any", By::Name, GetQueueReportRequest { name: queue }.encode_to_vec())
         }
         "Monitor/ListTasks" => row!("read", Name, ListTasksRequest { queue }),
+        "Monitor/ListActions" => row!("read", Name, ListActionsRequest { queue }),
+        // What it finds for whom is tested in `incidents::search`.
+        "Monitor/SearchQueues" => {
+            let text = key;
+            row!("known", Nothing, SearchQueuesRequest { text })
+        }
         "Monitor/ListWorkers" => row!("read", Name, ListWorkersRequest { queue }),
         "Monitor/ListEvents" => row!("read", Name, ListEventsRequest { queue }),
         "FTQueueAdmin/Status" => row!("known", Nothing, StatusRequest {}),

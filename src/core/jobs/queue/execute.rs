@@ -86,6 +86,7 @@ impl Queues {
 
     /// An `IntegerOp` is a call of the service `FTQueue`, for integers. `JobOp` is a call of `Queues`.
     fn execute(&mut self, operation: &Operation) -> Executed {
+        let action = self.action_of(operation);
         let result = match &operation.command {
             Command::Integer(action) => self.act(*action).map(Reply::Integer),
             Command::Job(work) => {
@@ -101,6 +102,9 @@ impl Queues {
                 unreachable!("it is no call")
             }
         };
+        if let (Some(action), Ok(reply)) = (action, &result) {
+            self.note_outcome(*action, reply);
+        }
         Executed { sequence: self.sequence, duplicate: false, result }
     }
 

@@ -27,6 +27,7 @@ use memory::overdraft::Overdraft;
 use memory::rankings::{Ranking, Rankings};
 use memory::size::Size;
 use memory::totals::Tally;
+pub(crate) use observe::actions::Action;
 use observe::activity::Noted;
 pub(crate) use observe::activity::{Activity, MOST_ACTIVE};
 pub(crate) use observe::facts::{Hindrance, Holding, QueueFacts};

@@ -6,7 +6,7 @@ use super::Service;
 use super::cluster::Cluster;
 use super::compare::report::ComparisonReport;
 use super::space::usage::Usage;
-use crate::core::jobs::queue::{Activity, Family, Holder, ItemEvents, Queues, Recording};
+use crate::core::jobs::queue::{Action, Activity, Family, Holder, ItemEvents, Queues, Recording};
 use crate::model::operation::work::job_event::Position;
 use crate::model::types::{Instant, Seq};
 
@@ -84,6 +84,11 @@ impl Service {
         take: impl FnOnce(Range<Position>, &[u8]),
     ) {
         self.state.queues.drain_events(recording, delivered_through.0, take);
+    }
+
+    /// See [`Queues::take_actions`].
+    pub(crate) fn take_actions(&mut self) -> Vec<Action> {
+        self.state.queues.take_actions()
     }
 
     /// How much of the disk must stay free, in bytes.

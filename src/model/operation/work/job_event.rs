@@ -21,6 +21,9 @@ const SUBJECT: u8 = 254;
 /// A bit beside the state. Release 0.4.0 never set it.
 const HAS_TASK: u8 = 128;
 
+/// The error of a removal by that setting. A purge has none.
+pub(crate) const KEEP_DEAD: &str = "keep_dead";
+
 /// An event's place among all events. It is the same at every replica.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub(crate) struct Position {
@@ -64,7 +67,7 @@ impl FromStr for Position {
 }
 
 /// A queue, as events name it. After an accepted loss, another queue can get its id. The check of its name tells them apart.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub(crate) struct QueueTag {
     pub id: QueueId,
     pub check: u32,

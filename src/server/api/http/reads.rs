@@ -16,9 +16,11 @@ use super::request::malformed;
 use crate::server::api::errors::Failure;
 
 /// Each path, and the method behind it. The query has the fields of its request.
-pub(super) const READS: [(&str, &str); 5] = [
+pub(super) const READS: [(&str, &str); 7] = [
     ("/status.json", "/ftqueue.v1.Monitor/GetOverview"),
     ("/queue.json", "/ftqueue.v1.Monitor/GetQueueReport"),
+    ("/actions.json", "/ftqueue.v1.Monitor/ListActions"),
+    ("/search.json", "/ftqueue.v1.Monitor/SearchQueues"),
     ("/workers.json", "/ftqueue.v1.Monitor/ListWorkers"),
     ("/tasks.json", "/ftqueue.v1.Monitor/ListTasks"),
     ("/events.json", "/ftqueue.v1.Monitor/ListEvents"),

@@ -1,5 +1,7 @@
 //! `Monitor.ListEvents`: checks a request, and searches the replica's journal.
 
+use super::actions;
+use crate::core::jobs::queue::Queues;
 use crate::model::operation::Name;
 use crate::model::operation::work::State;
 use crate::model::operation::work::filter::Filter;
@@ -8,9 +10,10 @@ use crate::net::proto::{ListEventsRequest, ListEventsResponse};
 use crate::server::api::errors::Failure;
 use crate::server::api::queues::Check;
 use crate::server::journal::Search;
+use crate::server::monitor::Viewer;
 use crate::server::runtime::{Handle, Readiness, Refusal};
 
-/// The search that a request asks for, with up to `most` events. It does not know its queue's tag yet.
+/// The search that a request asks for, with up to `most` events. Of its queue's tag, it knows at most the id.
 pub(super) fn search(request: ListEventsRequest, most: usize) -> Result<Search, Failure> {
     let mut check = Check::default();
     let states = State::ALL.map(|state| (state, state.name()));
@@ -36,7 +39,7 @@ pub(super) fn search(request: ListEventsRequest, most: usize) -> Result<Search, 
     check.finish().map_err(Failure::Invalid)?;
     let ListEventsRequest { queue: name, id, oldest_first, .. } = request;
     Ok(Search {
-        queue: QueueTag::default(),
+        queue: QueueTag { id: request.queue_id, check: 0 },
         name,
         id: given(id),
         kind,
@@ -47,14 +50,19 @@ pub(super) fn search(request: ListEventsRequest, most: usize) -> Result<Search, 
     })
 }
 
-/// None if the replica has no such queue.
+/// None if the replica has no such queue, or if that is deleted and not for this viewer.
 pub(super) async fn page(
     replica: &Handle,
+    viewer: Viewer,
     search: Search,
 ) -> Result<Option<ListEventsResponse>, Refusal> {
     let name = Name::from(&*search.name);
-    let Some(queue) = replica.read(move |queues| queues.tag_of(&name)).await? else {
-        return Ok(None);
+    let queue = match (replica.read(move |queues| queues.tag_of(&name)).await?, search.queue.id) {
+        (Some(queue), id) if id == 0 || id == queue.id => queue,
+        (_, id @ 1..) if actions::shows(replica, &viewer, &search.name, id).await? => {
+            Queues::tag_of_deleted(id, &Name::from(&*search.name))
+        }
+        _ => return Ok(None),
     };
     let page = replica.journal.search(Search { queue, ..search }).await;
     Ok(Some(ListEventsResponse {

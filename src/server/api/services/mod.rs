@@ -1,5 +1,6 @@
 //! The gRPC services besides `Queues`.
 
+mod actions;
 pub(super) mod admin;
 pub(super) mod backup;
 mod events;
@@ -9,4 +10,5 @@ pub(super) mod last_backup;
 pub(super) mod monitor;
 pub(super) mod reflection;
 mod replicas;
+mod search;
 mod spare;

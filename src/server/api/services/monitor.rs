@@ -5,13 +5,16 @@ use std::sync::Arc;
 use tokio::time::timeout;
 use tonic::{Request, Response, Status};
 
-use super::events;
+use super::search::Search;
+use super::{actions, events};
 use crate::model::operation::Name;
 use crate::model::operation::work::limits::{MAX_ANSWER, MAX_NAME};
 use crate::net::proto::{
     GetOverviewRequest, GetOverviewResponse, GetQueueReportRequest, GetQueueReportResponse,
-    ListEventsRequest, ListEventsResponse, ListQueueStatusesRequest, ListQueueStatusesResponse,
-    ListTasksRequest, ListTasksResponse, ListWorkersRequest, ListWorkersResponse, monitor_server,
+    ListActionsRequest, ListActionsResponse, ListEventsRequest, ListEventsResponse,
+    ListQueueStatusesRequest, ListQueueStatusesResponse, ListTasksRequest, ListTasksResponse,
+    ListWorkersRequest, ListWorkersResponse, SearchQueuesRequest, SearchQueuesResponse,
+    monitor_server,
 };
 use crate::server::api::access::denial::Denial;
 use crate::server::api::access::gate::{self, Pass};
@@ -181,6 +184,28 @@ impl monitor_server::Monitor for Service {
         Ok(Response::from_parts(metadata, list.ok_or(Failure::QueueNotHere)?, extensions))
     }
 
+    async fn list_actions(
+        &self,
+        request: Request<ListActionsRequest>,
+    ) -> Result<Response<ListActionsResponse>, Status> {
+        let ListActionsRequest { queue, limit } = request.get_ref();
+        if !queue.is_empty() {
+            self.allowed(&request, "ListActions", Right::Read, queue)?;
+        }
+        let (most, viewer) = (size("limit", *limit, 100)?, viewer(&request));
+        // It copies the whole timeline, whatever the limit.
+        self.answer(&request, MAX_ANSWER, actions::list(&self.replica, &viewer, queue, most)).await
+    }
+
+    async fn search_queues(
+        &self,
+        request: Request<SearchQueuesRequest>,
+    ) -> Result<Response<SearchQueuesResponse>, Status> {
+        let (search, from) =
+            Search::new(&self.replica, viewer(&request), request.get_ref(), timeout_of(&request))?;
+        self.answer(&request, MOST as usize * PER_QUEUE, search.page(from)).await
+    }
+
     async fn list_workers(
         &self,
         request: Request<ListWorkersRequest>,
@@ -200,7 +225,7 @@ impl monitor_server::Monitor for Service {
         self.allowed(&request, "ListEvents", Right::Read, &asked.queue)?;
         let search = events::search(asked.clone(), size("page_size", asked.page_size, 100)?)?;
         let bytes = MAX_ANSWER.min(search.most * PER_EVENT) + GAPS;
-        let answer = events::page(&self.replica, search);
+        let answer = events::page(&self.replica, viewer(&request), search);
         let (metadata, page, extensions) = self.answer(&request, bytes, answer).await?.into_parts();
         Ok(Response::from_parts(metadata, page.ok_or(Failure::QueueNotHere)?, extensions))
     }

@@ -45,6 +45,7 @@ use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 
 use self::fault::{Fault, Kind};
+pub(super) use self::ids::MessageId;
 use self::ids::Unique;
 use self::services::Services;
 use self::summaries::Summaries;

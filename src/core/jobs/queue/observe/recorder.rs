@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use super::actions::Action;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::items::details::Details;
 use crate::core::jobs::queue::items::error::Error;
@@ -30,7 +31,7 @@ pub(crate) struct Recording {
 
 #[derive(Debug, Default)]
 pub(in crate::core::jobs::queue) struct Recorder {
-    recording: Option<Recording>,
+    pub(super) recording: Option<Recording>,
     /// All events from the position `from` on.
     bytes: Vec<u8>,
     from: Position,
@@ -39,6 +40,10 @@ pub(in crate::core::jobs::queue) struct Recorder {
     /// The sequence and the queue of the next event, and whether `bytes` has said so.
     subject: (u64, QueueId),
     is_subject_written: bool,
+    /// What waits for the timeline.
+    pub(super) actions: Vec<Action>,
+    /// The error of the items that leave now.
+    pub(in crate::core::jobs::queue) cause: &'static str,
 }
 
 impl Recorder {
@@ -95,7 +100,8 @@ impl Recorder {
         queue: &StoredQueue,
         id: u64,
     ) {
-        self.write_named(queue, JobEvent::new(kind, id, None));
+        let error = self.cause.as_bytes();
+        self.write_named(queue, JobEvent { error, ..JobEvent::new(kind, id, None) });
     }
 
     /// An item is about to get this id in the queue with this name.
@@ -267,6 +273,11 @@ impl Queues {
             take(recorder.from..until, &recorder.bytes);
         }
         recorder.begin_at(until);
+    }
+
+    /// How events name the queue that had this id and this name.
+    pub(crate) fn tag_of_deleted(id: QueueId, name: &Name) -> QueueTag {
+        tag_of(id, name)
     }
 
     /// How events name the queue that now has this name.

@@ -12,7 +12,7 @@ use crate::core::jobs::queue::items::records::{Records, Wait};
 use crate::core::jobs::queue::memory::rankings::Ranking;
 use crate::core::jobs::queue::{Now, Queues, StoredQueue};
 use crate::core::planted::{planted, planted_panic};
-use crate::model::operation::work::job_event::EventKind;
+use crate::model::operation::work::job_event::{EventKind, KEEP_DEAD};
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::{Name, QueueId};
 use crate::model::types::Level;
@@ -190,11 +190,14 @@ impl Queues {
         while let Some((id, next)) = self.next_due(clock, &mut budget) {
             let Some(work) = self.queues.get(&id).and_then(StoredQueue::records) else { return };
             if let (_, End::Dead(item)) = next {
+                self.recorder.cause = KEEP_DEAD;
                 self.remove_items(id, &[item], EventKind::Removed);
+                self.recorder.cause = "";
             } else if matches!(next, (_, End::Idle))
                 && (work.lists.leased.is_empty() || planted!(in self.planted, IdleWhileLeased))
             {
                 let items = self.items;
+                self.note_idle(id);
                 self.delete(id);
                 self.events.expired += items - self.items;
             } else {

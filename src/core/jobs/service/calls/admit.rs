@@ -28,6 +28,12 @@ impl Service {
         now: Instant,
         mut call: Call,
     ) -> Result<Call, Refusal> {
+        // Queues must stay manageable during an upgrade, though the timeline then lacks the caller.
+        if call.operation.actor().is_some()
+            && self.awaits_upgrade(cluster, &call.operation).is_some()
+        {
+            call.operation.set_actor(None);
+        }
         self.strip_unknown_extras(cluster, &mut call);
         self.strip_unknown_defaults(cluster, &mut call.operation);
         self.strip_unknown_snooze(cluster, &mut call.operation);

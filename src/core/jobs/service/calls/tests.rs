@@ -8,7 +8,9 @@ use crate::core::jobs::service::{Cluster, Service};
 use crate::core::messages::event::{CallId, Effect, Refusal, Unavailable};
 use crate::model::operation::work::limits::{MAX_DELAY, MAX_IDS};
 use crate::model::operation::work::{Content, JobOp, ReceiveExtras, Released, Report};
-use crate::model::operation::{Command, IntegerOp, InternalOp, Operation, decode_operations};
+use crate::model::operation::{
+    Actor, Command, IntegerOp, InternalOp, Operation, decode_operations,
+};
 use crate::model::types::{
     Incarnation, Instant, Level, LocalSeq, Member, Quorum, ReplicaId, ReplicaSet,
 };
@@ -211,6 +213,25 @@ fn during_an_upgrade_a_snooze_goes_as_untried_and_a_long_delay_is_refused() {
         ] {
             assert_eq!(admitted(Level::RATES, operation(asked)), meanwhile.map(operation));
             assert_eq!(admitted(Level::SNOOZE, operation(asked)), Some(operation(asked)));
+        }
+    }
+}
+
+#[test]
+fn during_an_upgrade_a_call_goes_without_its_actor() {
+    let commands: [Command; 2] =
+        [JobOp::Delete { queue: "mail".into() }.into(), IntegerOp::Destroy { queue: 1 }.into()];
+    for plain in commands.map(|command| Operation::new(command, None)) {
+        let mut asked = plain.clone();
+        asked.set_actor(Some(Actor::default()));
+        for (level, expected) in [(Level::RATES, &plain), (Level::SNOOZE, &asked)] {
+            let call = Call {
+                id: CallId(1),
+                operation: asked.clone(),
+                deadline: Instant(9),
+                wait_until: None,
+            };
+            assert_eq!(service().admit(&Alone(level), START, call).unwrap().operation, *expected);
         }
     }
 }

@@ -1,0 +1,234 @@
+//! Notes what operators do to queues, for the timeline. No part of the state, and it takes no longer for a long queue.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::model::operation::work::job_event::Position;
+use crate::model::operation::work::{
+    ItemAction, JobOp, JobReply, QueueSummary, Settings, Texts, Which,
+};
+use crate::model::operation::{Actor, Command, IntegerOp, Operation, QueueId, Reply, is_internal};
+
+/// How many actions can wait at each step on their way.
+const WAITING: usize = 4_000;
+/// How many changed annotations an action names.
+const ANNOTATIONS: usize = 3;
+
+/// What one call did to a queue. `QueueAction` in the API explains the fields.
+#[derive(Debug, Default)]
+pub(crate) struct Action {
+    /// It has the sequence in place of the entry, so that it follows from the state alone.
+    pub position: Position,
+    pub kind: &'static str,
+    pub queue: String,
+    pub queue_id: QueueId,
+    pub count: u64,
+    pub detail: String,
+    pub ids: Range<u64>,
+    pub actor: Option<Actor>,
+}
+
+impl Action {
+    /// Whether somebody may want its jobs back. Removals with a detail are routine.
+    pub(crate) fn is_loss(&self) -> bool {
+        matches!(self.kind, "purged" | "deleted")
+            && self.count > 0
+            && self.detail.is_empty()
+            && !is_internal(&self.queue)
+    }
+
+    /// Once too many wait, keeps only the newest quarter, and the newest losses before it.
+    pub(crate) fn thin_out<T>(waiting: &mut Vec<T>, action: fn(&T) -> &Self) {
+        if waiting.len() >= WAITING {
+            let newest = waiting.split_off(waiting.len() - WAITING / 4);
+            waiting.retain(|it| action(it).is_loss());
+            waiting.drain(..waiting.len().saturating_sub(WAITING / 2));
+            waiting.extend(newest);
+        }
+    }
+}
+
+/// An action before its call is executed, and its queue at that time.
+type Begun = (Action, Option<QueueSummary>);
+
+impl StoredQueue {
+    /// The ids from that of its oldest item to the next one.
+    fn id_range(&self) -> Range<u64> {
+        let record = self.records().and_then(|work| work.records.states_from(0).next());
+        let firsts = record.map(|(id, _)| id).into_iter().chain(self.line().fresh().first_id());
+        let next = self.line().next_id();
+        firsts.min().unwrap_or(next)..next
+    }
+}
+
+impl Queues {
+    /// What an operation is about to do. None unless the timeline shows that.
+    pub(in crate::core::jobs::queue) fn action_of(
+        &self,
+        operation: &Operation,
+    ) -> Option<Box<Begun>> {
+        // A start reads the log before the recording begins. That gives back what a crash took, if an actor has its time.
+        let has_time = self.recorder.recording.is_some() || operation.actor().is_some();
+        if !has_time || !Actor::suits(&operation.command) {
+            return None;
+        }
+        let (id, kind, detail) = match &operation.command {
+            Command::Integer(IntegerOp::Destroy { queue }) => {
+                (Some(*queue), "deleted", String::new())
+            }
+            Command::Job(work) => {
+                let (queue, kind, detail) = described(work)?;
+                (self.find(queue), kind, detail)
+            }
+            _ => return None,
+        };
+        let before = id.and_then(|id| Some(self.queues.get(&id)?.report(id)));
+        let actor = operation.actor().cloned();
+        Some(Box::new((Action { detail, actor, ..self.action_on(id, kind) }, before)))
+    }
+
+    fn action_on(&self, id: Option<QueueId>, kind: &'static str) -> Action {
+        let mut action = Action { kind, ..Action::default() };
+        if let Some((id, queue)) = id.and_then(|id| self.queues.get_key_value(&id)) {
+            (action.queue_id, action.queue) = (*id, queue.name.to_string());
+            if kind == "deleted" {
+                (action.count, action.ids) = (queue.counts().iter().sum(), queue.id_range());
+            }
+        }
+        action
+    }
+
+    /// Notes an action, unless its call has changed nothing.
+    pub(in crate::core::jobs::queue) fn note_outcome(
+        &mut self,
+        (mut action, before): Begun,
+        reply: &Reply,
+    ) {
+        match reply {
+            Reply::Job(JobReply::Changed(0)) => return,
+            Reply::Job(JobReply::Changed(count)) => action.count = (*count).into(),
+            Reply::Job(JobReply::Settings(after)) => {
+                (action.queue_id, action.queue) = (after.id, after.name.to_string());
+                action.detail = differences(before.as_ref(), after);
+                if action.detail.is_empty() {
+                    return;
+                }
+            }
+            _ => {}
+        }
+        self.note_action(action, 0);
+    }
+
+    /// A queue is about to be deleted because of `max_idle`.
+    pub(in crate::core::jobs::queue) fn note_idle(&mut self, id: QueueId) {
+        if self.recorder.recording.is_some() {
+            let action =
+                Action { detail: "max-idle".to_owned(), ..self.action_on(Some(id), "deleted") };
+            // It has no sequence of its own. The count of all deletions sets it apart.
+            let deleted = self.last_id.cast_unsigned().saturating_sub(self.queues.len() as u64);
+            self.note_action(action, deleted + 1);
+        }
+    }
+
+    fn note_action(&mut self, action: Action, index: u64) {
+        let position = Position { round: self.round, entry: self.sequence, index };
+        self.recorder.actions.push(Action { position, ..action });
+        Action::thin_out(&mut self.recorder.actions, |it| it);
+    }
+
+    /// The actions since the last call.
+    pub(crate) fn take_actions(&mut self) -> Vec<Action> {
+        std::mem::take(&mut self.recorder.actions)
+    }
+}
+
+/// A call's queue, kind and detail.
+fn described(work: &JobOp) -> Option<(&str, &'static str, String)> {
+    let (queue, kind, detail) = match work {
+        JobOp::Set { queue, .. } => (queue, "set", ""),
+        JobOp::Delete { queue } => (queue, "deleted", ""),
+        JobOp::Remove { queue, which: Which::Key(_) } => (queue, "purged", "by key"),
+        JobOp::Remove { queue, which: Which::Ids(ids) } if ids.len() == 1 => {
+            (queue, "purged", "by id")
+        }
+        JobOp::Remove { queue, .. } | JobOp::Change { queue, action: ItemAction::Remove, .. } => {
+            (queue, "purged", "")
+        }
+        JobOp::Change { queue, action: ItemAction::Cancel, .. } => (queue, "cancelled", ""),
+        JobOp::Retry { queue, .. } | JobOp::Change { queue, .. } => (queue, "retried", ""),
+        JobOp::Move { queue, to: Some(to), .. } => {
+            return Some((queue, "moved", format!("to {to}")));
+        }
+        _ => return None,
+    };
+    Some((queue, kind, detail.to_owned()))
+}
+
+/// Such as `lease from 1m to 5m, paused`. Annotations can be long, so it has only their keys.
+fn differences(before: Option<&QueueSummary>, after: &QueueSummary) -> String {
+    let none = Texts::default();
+    let [old, new] =
+        [before, Some(after)].map(|it| it.and_then(|it| it.texts.as_deref()).unwrap_or(&none));
+    let settings = before.map(|it| it.settings).unwrap_or_default();
+    let mut all = Vec::new();
+    if settings.paused != after.settings.paused {
+        all.push(if settings.paused { "resumed" } else { "paused" }.to_owned());
+    }
+    let pairs = values(&settings, old).into_iter().zip(values(&after.settings, new));
+    let changed = pairs.filter(|(old, new)| old != new);
+    all.extend(changed.map(|((name, old), (_, new))| format!("{name} from {old} to {new}")));
+    let (old, new) = (&old.annotations, &new.annotations);
+    let keys = new.keys().filter(|key| old.get(*key) != new.get(*key));
+    let mut keys = keys.chain(old.keys().filter(|key| !new.contains_key(*key)));
+    all.extend(keys.by_ref().take(ANNOTATIONS).map(|key| format!("annotation {key}")));
+    all.extend(keys.next().map(|_| "more annotations".to_owned()));
+    all.join(", ")
+}
+
+/// The settings by the flags of `ftqueue set`. It names every field, so that a new one cannot be forgotten.
+fn values(settings: &Settings, texts: &Texts) -> [(&'static str, String); 16] {
+    let Settings {
+        paused: _,
+        lease,
+        max_attempts,
+        max_items,
+        max_bytes,
+        max_leased,
+        max_per_period,
+        max_leased_per_group,
+        retry_delay,
+        max_retry_delay,
+        retry_jitter,
+        keep_keys,
+        keep_dead,
+        rate_period,
+        max_age,
+        max_idle,
+        key_window,
+    } = *settings;
+    let time =
+        |seconds: u32| humantime::format_duration(Duration::from_secs(seconds.into())).to_string();
+    let rate = match max_per_period {
+        0 => "0".to_owned(),
+        count => format!("{count}/{}", time(rate_period)),
+    };
+    [
+        ("lease", time(lease)),
+        ("max-attempts", max_attempts.to_string()),
+        ("max-items", max_items.to_string()),
+        ("max-bytes", max_bytes.to_string()),
+        ("max-leased", max_leased.to_string()),
+        ("max-leased-per-group", max_leased_per_group.to_string()),
+        ("rate", rate),
+        ("retry-delay", time(retry_delay)),
+        ("max-retry-delay", time(max_retry_delay)),
+        ("retry-jitter", retry_jitter.to_string()),
+        ("keep-keys", time(keep_keys)),
+        ("keep-dead", time(keep_dead)),
+        ("max-age", time(max_age)),
+        ("max-idle", time(max_idle)),
+        ("key-window", time(key_window)),
+        ("dead-queue", texts.dead_queue.as_deref().unwrap_or("none").to_owned()),
+    ]
+}
