@@ -8,7 +8,7 @@ const GROUPS: [(&str, &str); 9] = [
     ("Send jobs to several queues", "publish subscribe unsubscribe subscriptions"),
     (
         "Manage queues",
-        "queues tasks workers peek events key set pause resume retry cancel move purge delete",
+        "queues tasks workers peek events timeline search key set pause resume retry cancel move purge delete",
     ),
     ("Run a cluster", "cluster serve status health replicas"),
     ("Back up and recover", "backup restore inspect check-bodies check-replicas recover"),

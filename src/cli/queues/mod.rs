@@ -18,12 +18,14 @@ mod rate;
 mod retry;
 mod schedule;
 mod schedule_body;
+mod search;
 mod send;
 mod settings;
 mod skips;
 mod subscriptions;
 mod tables;
 mod tasks;
+mod timeline;
 mod variables;
 mod work;
 mod workers;
@@ -78,6 +80,12 @@ pub(crate) enum QueuesCommand {
 
     /// Show what happened to a queue's items, also to finished ones
     Events(events::EventsArguments),
+
+    /// Show who purged, deleted or changed queues
+    Timeline(timeline::TimelineArguments),
+
+    /// Find a key, a group or an SQS message id in all queues
+    Search(search::SearchArguments),
 
     /// Show what holds a key, or free one that is kept
     Key(key::KeyArguments),
@@ -152,6 +160,8 @@ pub(crate) async fn run(command: QueuesCommand) -> io::Result<Exit> {
         QueuesCommand::Cancel(arguments) => retry::cancel(arguments).await,
         QueuesCommand::Move(arguments) => interruptible(moves::run(arguments)).await,
         QueuesCommand::Events(arguments) => events::run(arguments).await,
+        QueuesCommand::Timeline(arguments) => interruptible(timeline::run(arguments)).await,
+        QueuesCommand::Search(arguments) => search::run(arguments).await,
         QueuesCommand::Key(arguments) => interruptible(key::run(arguments)).await,
         QueuesCommand::Purge(arguments) => manage::purge(arguments).await,
         QueuesCommand::Delete(arguments) => manage::delete(arguments).await,

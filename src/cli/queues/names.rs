@@ -2,8 +2,9 @@
 
 use std::io;
 
-use super::{Caller, named, tell};
+use super::{Caller, named, tell, timeline};
 use crate::cli::exit::Exit;
+use crate::cli::output::paste::quoted_visibly;
 use crate::client::{CallError, Client, QueueInfo, QueueUpdate};
 
 /// The similarity, from 0 to 1, at which a name counts as a misspelling of another. clap uses the same for flags.
@@ -24,7 +25,7 @@ pub(super) async fn set(
     client.update_queue(queue, update).await.map(|set| set.answer)
 }
 
-/// Tells why a call about a queue failed, and which queue can have been meant; gives the exit code.
+/// Tells why a call about a queue failed, and who deleted it or which queue can have been meant; gives the exit code.
 pub(super) async fn failed(
     caller: &Caller,
     what: &str,
@@ -32,10 +33,16 @@ pub(super) async fn failed(
     error: &CallError,
 ) -> io::Result<Exit> {
     let exit = caller.failed(what, error)?;
-    if is_missing(error)
-        && !caller.json
-        && let Some(meant) = nearest(&caller.client, queue).await
-    {
+    if !is_missing(error) || caller.json {
+        return Ok(exit);
+    }
+    if let Ok([last, ..]) = timeline::deletions(&caller.client, queue).await.as_deref() {
+        tell(&format!("  before   {}", timeline::line(last)));
+        let name = quoted_visibly(queue);
+        tell(&format!(
+            "  hint     see `ftqueue timeline {name}` and `ftqueue events {name} --deleted`"
+        ));
+    } else if let Some(meant) = nearest(&caller.client, queue).await {
         tell(&format!("  hint     did you mean {}?", named(&meant)));
     }
     Ok(exit)

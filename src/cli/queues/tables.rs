@@ -17,6 +17,7 @@ use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::output::screen::fit;
 use crate::cli::stop::signals::Signals;
 use crate::client::Queue;
+use crate::model::operation::is_internal;
 use crate::net::proto::ListQueueStatusesRequest;
 
 /// How many queues a table has at most.
@@ -34,6 +35,8 @@ const CLEAR: &str = "\x1b[H\x1b[2J";
 
 `age` is that of the next ready item. `in/s` and `out/s` count the items that were pushed and done, over the last minute. `note` \
 says why ready items do not move.
+
+The table leaves out the internal queues of our libraries, unless PREFIX begins with `ftqueue`.
 
 Examples:
   ftqueue queues
@@ -89,6 +92,7 @@ struct QueueJson<'a> {
 
 async fn show_queues(caller: &Caller, arguments: &QueuesArguments) -> io::Result<Exit> {
     let (mut next, mut after) = (None, String::new());
+    let (mut queues, mut moving, mut internal) = (Vec::new(), BTreeMap::new(), 0);
     loop {
         let page = caller.client.describe_queues(&arguments.prefix, MOST, next.as_deref()).await;
         let page = match page {
@@ -98,7 +102,7 @@ async fn show_queues(caller: &Caller, arguments: &QueuesArguments) -> io::Result
         next = page.next;
         let request =
             ListQueueStatusesRequest { prefix: arguments.prefix.clone(), page_size: MOST, after };
-        let motions = motion::of_page(&caller.client, request).await;
+        let mut motions = motion::of_page(&caller.client, request).await;
         after = page.entries.last().map(|queue| queue.name.clone()).unwrap_or_default();
         if caller.json {
             for queue in &page.entries {
@@ -109,10 +113,25 @@ async fn show_queues(caller: &Caller, arguments: &QueuesArguments) -> io::Result
             }
             return Ok(Exit::Ok);
         }
+        for queue in page.entries {
+            if is_internal(&queue.name) && !arguments.prefix.starts_with("ftqueue") {
+                internal += 1;
+            } else {
+                moving.extend(motions.remove_entry(&queue.name));
+                queues.push(Queue::from(queue));
+            }
+        }
+        if next.is_some() && queues.len() < MOST as usize {
+            continue;
+        }
+        let has_more = next.is_some() || queues.len() > MOST as usize;
+        queues.truncate(MOST as usize);
         let clear = if arguments.watch && io::stdout().is_terminal() { CLEAR } else { "" };
-        let queues: Vec<_> = page.entries.into_iter().map(Queue::from).collect();
-        writeln!(io::stdout(), "{clear}{}", queues_table(&queues, &motions).trim_fmt())?;
-        if next.is_some() {
+        writeln!(io::stdout(), "{clear}{}", queues_table(&queues, &moving).trim_fmt())?;
+        if internal > 0 {
+            tell(&format!("and {internal} internal: see `ftqueue queues ftqueue.`"));
+        }
+        if has_more {
             tell(&format!("these are the first {MOST}: name a PREFIX, or use --json for all"));
         }
         return Ok(Exit::Ok);

@@ -13,7 +13,7 @@ const AMAZON_JSON: &str = "Content-Type: application/x-amz-json-1.0\r\n";
 const FORM: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
 
 /// One replica with the queue `mail`, its HTTP port and its SQS port.
-async fn start() -> (Cluster, Port, Port) {
+pub(crate) async fn start() -> (Cluster, Port, Port) {
     let mut cluster = Cluster::start_some(1, &[]);
     let [http, sqs] = ports(&mut cluster);
     assert!(cluster.all_serve().await, "another program has a port");

@@ -10,6 +10,8 @@ mod letters;
 mod metrics;
 mod moves;
 mod names;
+mod purges;
+mod search;
 mod stories;
 mod task_figures;
 

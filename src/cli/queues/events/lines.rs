@@ -8,6 +8,7 @@ use serde::Serialize;
 use crate::cli::output::utc::utc;
 use crate::cli::queues::motion::length;
 use crate::cli::queues::print;
+use crate::model::operation::work::job_event::KEEP_DEAD;
 use crate::model::text::{set_apart, shown, shown_apart};
 use crate::net::proto::JobEvent;
 
@@ -121,6 +122,7 @@ fn line(event: &JobEvent, took: Option<u64>) -> String {
         (event.kind == "pushed" && event.state == "delayed").then(|| "delayed".to_owned()),
         (event.kind == "expired" && event.state.is_empty())
             .then(|| "removed by max-age".to_owned()),
+        (event.kind == "removed" && event.error == KEEP_DEAD).then(|| "by keep-dead".to_owned()),
         (event.kind == "dropped").then(|| "published, but the queue had no room".to_owned()),
         named("to", &event.to_queue).map(|to| format!("{to} as item {}", event.to_id)),
         named("task", &event.task),
@@ -132,7 +134,7 @@ fn line(event: &JobEvent, took: Option<u64>) -> String {
     ];
     let last = [
         event.body_start.as_ref().map(|body| format!("body {}", set_apart(shown(body)))),
-        (!event.error.is_empty() && event.error != event.kind)
+        (!event.error.is_empty() && event.error != event.kind && event.kind != "removed")
             .then(|| format!("error: {}", shown(&event.error))),
     ];
     let details: Vec<_> =

@@ -15,7 +15,7 @@ use self::lines::Printer;
 use self::merge::{Merged, merge};
 use super::filter::FilterArguments;
 use super::manage::QueueArguments;
-use super::{Caller, named, names, tell};
+use super::{Caller, named, names, tell, timeline};
 use crate::cli::exit::Exit;
 use crate::cli::output::utc::utc;
 use crate::cli::stop::signals::Signals;
@@ -56,6 +56,10 @@ pub(crate) struct EventsArguments {
     #[arg(long, value_name = "KIND", value_parser = PossibleValuesParser::new(EventKind::NAMED.map(|(_, name)| name)))]
     kind: Option<String>,
 
+    /// Events of the last deleted queue that had this name
+    #[arg(long, conflicts_with = "follow")]
+    deleted: bool,
+
     /// The most events to list; with --follow, the most of those that have already happened
     #[arg(long, value_name = "N", default_value_t = 100)]
     limit: usize,
@@ -84,8 +88,16 @@ pub(super) async fn run(arguments: EventsArguments) -> io::Result<Exit> {
     let (caller, mut signals) = (arguments.queue.caller(), Signals::new()?);
     let mut reader =
         Reader { printer: Printer::new(caller.json), caller, request, told: BTreeSet::new() };
+    let read = async {
+        if arguments.deleted
+            && let Some(exit) = reader.find_deleted().await?
+        {
+            return Ok(exit);
+        }
+        reader.run(arguments.limit, arguments.follow).await
+    };
     tokio::select! {
-        exit = reader.run(arguments.limit, arguments.follow) => exit,
+        exit = read => exit,
         _ = signals.next() => Ok(Exit::Ok),
     }
 }
@@ -99,6 +111,22 @@ struct Reader {
 }
 
 impl Reader {
+    /// Turns to the last deleted queue with the name. Gives the exit code if there is none.
+    async fn find_deleted(&mut self) -> io::Result<Option<Exit>> {
+        match timeline::deletions(&self.caller.client, &self.request.queue).await.as_deref() {
+            Ok([last, ..]) => self.request.queue_id = last.queue_id,
+            Ok([]) => {
+                tell(&format!(
+                    "the timeline has no deletion of {} that you may see",
+                    named(&self.request.queue)
+                ));
+                return Ok(Some(Exit::Refused));
+            }
+            Err(error) => return self.failed(error).await.map(Some),
+        }
+        Ok(None)
+    }
+
     async fn run(&mut self, limit: usize, follows: bool) -> io::Result<Exit> {
         let past = match self.past(limit).await {
             Ok(past) => past,

@@ -1,0 +1,160 @@
+//! "Somebody purged the wrong queue": the timeline, and the past of deleted queues.
+
+use ftqueue::testing::proto::ListActionsRequest;
+use prost::Message as _;
+use serde_json::json;
+
+use super::*;
+use crate::http::sqs;
+use crate::secure::line::{Line, reason, tls};
+use crate::secure::site::{Site, client};
+use crate::tool::{wait_for, words};
+
+/// The lines of `timeline`, without their times.
+fn untimed(out: &str) -> Vec<&str> {
+    out.lines().map(|line| line.split_once(" UTC  ").unwrap().1).collect()
+}
+
+#[tokio::test]
+async fn who_purged_is_known_without_the_replica_that_took_the_call_and_after_restarts() {
+    let site = Site::new();
+    site.add_caller("dana", "manage = ['*']");
+    let mut cluster = site.start(3, &[]).await;
+    let admin = client(&cluster, site.options("admin"));
+    send(&admin, "mail", (0..2_100).map(|number| NewJob::new(number.to_string()))).await;
+    let dana = Client::new([cluster.replicas[0].grpc.into()], site.options("dana").timeout(LIMIT));
+    let ready = || ftqueue::Remove::State(ftqueue::ItemState::Ready);
+    while dana.remove_items("mail", ready()).await.unwrap().answer > 0 {}
+    cluster.replicas[0].kill().await;
+    let check = async |cluster: &Cluster| {
+        admin.list_queues("", 1, None).await.unwrap();
+        let seen = site.run(cluster, "admin", &["timeline"]);
+        assert_eq!(untimed(&seen.out), ["mail  2100 jobs purged by dana (127.0.0.1)"], "{seen:?}");
+        assert!(seen.err.contains("ftqueue export mail --backup FILE --purged"), "{seen:?}");
+        seen.out
+    };
+    let before = check(&cluster).await;
+    for replica in &mut cluster.replicas[1..] {
+        replica.kill().await;
+        // As if the crash had come before the file was written.
+        std::fs::write(replica.data.join("journal/timeline"), "").unwrap();
+    }
+    cluster.replicas[1..].iter_mut().for_each(|replica| replica.start_with(&site.settings(&[])));
+    assert_eq!(check(&cluster).await, before);
+}
+
+#[tokio::test]
+async fn each_action_is_a_line_by_whichever_port_it_came() {
+    let (cluster, http, port) = sqs::start().await;
+    send(&client_of(&cluster), "q", (0..1_100).map(|_| NewJob::new("x"))).await;
+    for line in [
+        "set q --lease 5m --max-attempts 3",
+        "set q --lease 5m",
+        "cancel q --waiting --yes",
+        "retry q",
+        "retry q",
+        "purge q --id 1",
+        "move q --to mail",
+        "set ftqueue.results.q --create --lease 5m",
+    ] {
+        said(&cluster, line);
+    }
+    sqs::call(&port, "PurgeQueue", json!({})).ok();
+    http.call("Queues/SetQueue", json!({ "queue": "q", "paused": true }));
+    sqs::call(&port, "DeleteQueue", json!({})).ok();
+    let id = ok(&cluster, &["create", "7"]);
+    ok(&cluster, &["push", id.trim(), "5"]);
+    said(&cluster, &format!("destroy {}", id.trim()));
+
+    let out = said(&cluster, "timeline").0.replace("by 127.0.0.1", "here");
+    let expected = [
+        "q  settings changed here: lease from 1m to 5m, max-attempts from 20 to 3",
+        "q  1100 jobs cancelled here",
+        "q  1100 jobs retried here",
+        "q  1 job purged here: by id",
+        "q  1099 jobs moved here: to mail",
+        "mail  1099 jobs purged here",
+        "q  settings changed here: paused",
+        "mail  deleted with 0 jobs here",
+        "7  deleted with 1 job here",
+    ];
+    assert_eq!(untimed(&out)[1..], expected, "the first line is the creation of mail");
+    let last = http.get("/actions.json?limit=1").ok();
+    assert_eq!(each(last["losses"].as_array().unwrap(), "queue"), json!(["7", "mail"]));
+    assert_eq!(json(&cluster, &["timeline", "ftqueue.results.q"]).len(), 1);
+}
+
+#[tokio::test]
+async fn what_a_setting_removes_is_no_purge() {
+    let cluster = Cluster::start_with(1, &[QUICK]).await;
+    for line in [
+        "send q a b c d",
+        "send idle a",
+        "set idle --max-idle 1s",
+        "set q --keep-dead 1s",
+        "purge q --id 3",
+        "cancel q 1",
+    ] {
+        ok(&cluster, &words(line));
+    }
+    let two = |line| {
+        wait_for(line, || Some(json(&cluster, &words(line))).filter(|it| it.len() == 2).ok_or(()))
+    };
+    assert_eq!(each(&two("events q --kind removed"), "error"), json!([null, "keep_dead"]));
+    two("timeline idle");
+    let (out, err) = said(&cluster, "timeline idle");
+    assert_eq!((untimed(&out)[1], &*err), ("idle  deleted with 1 job: max-idle", ""));
+
+    take(&client_of(&cluster), "q", "w", 1).await;
+    ok(&cluster, &words("delete q --yes"));
+    let mut monitor = MonitorClient::new(cluster.replicas[0].channel().await);
+    let list = monitor.list_actions(ListActionsRequest::default()).await.unwrap().into_inner();
+    assert_eq!(
+        Vec::from_iter(list.losses.iter().map(|it| (it.count, it.first_id..it.next_id))),
+        [(2, 2..5)]
+    );
+}
+
+#[tokio::test]
+async fn a_deleted_queue_stays_readable_but_not_for_the_owner_of_a_new_one() {
+    let site = Site::new();
+    for caller in ["old", "new"] {
+        site.add_caller(caller, "push = ['q']\nread = ['q']\nmanage = ['q']");
+    }
+    site.add_caller("blind", "manage = ['*']\nread = ['other']");
+    let cluster = site.start(1, &[QUICK]).await;
+    let run = |caller, line| site.run(&cluster, caller, &words(line));
+    let sees_old = |caller| {
+        [
+            run(caller, "timeline").out.contains("by old"),
+            run(caller, "events q --deleted").out.contains("secret"),
+        ]
+    };
+    let line = Line::open(cluster.replicas[0].grpc, &tls(&site)).await.unwrap();
+    let by_id = async |caller, queue: &str| {
+        let request = ListEventsRequest { queue: queue.into(), queue_id: 1, ..Default::default() };
+        let answer = line
+            .as_caller(&site, caller)
+            .call("ftqueue.v1.Monitor/ListEvents", &request.encode_to_vec())
+            .await;
+        answer
+            .map(|it| ListEventsResponse::decode(it).unwrap().events.len())
+            .map_err(|it| reason(&it))
+    };
+    run("old", "send q a --group secret");
+    run("old", "delete q --yes");
+    assert_eq!(["new", "blind"].map(sees_old), [[true; 2], [false; 2]]);
+    assert_eq!(by_id("blind", "other").await, Err("QUEUE_NOT_FOUND".into()));
+    let missing = run("new", "peek q").err;
+    assert!(
+        missing.contains("deleted with 1 job by old") && missing.contains("--deleted"),
+        "{missing}"
+    );
+
+    for step in ["send q b", "delete q --yes"] {
+        assert_eq!(run("new", step).exit, 0);
+        assert_eq!(sees_old("new"), [false; 2], "{step}");
+        assert_eq!(by_id("new", "q").await, Err("QUEUE_NOT_FOUND".into()), "{step}");
+        assert_eq!([by_id("old", "q").await, by_id("admin", "q").await], [Ok(1), Ok(1)], "{step}");
+    }
+}
