@@ -29,6 +29,8 @@ type Answers = Queues.Responses;
 /** The content of each file. */
 interface Files {
   "status.json": Status;
+  "actions.json": Monitor.ListActionsResponse;
+  "search.json": Monitor.SearchQueuesResponse;
   "queue.json": QueueFacts;
   "events.json": JournalPage;
   "tasks.json": TaskList;

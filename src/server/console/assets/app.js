@@ -9,6 +9,7 @@ import { openOverview } from "./overview.js";
 import { verdict } from "./parts.js";
 import { openQueue } from "./queue.js";
 import { currentRoute } from "./route.js";
+import { openSearch } from "./search-all.js";
 import { openTasks } from "./tasks.js";
 import { openWorkers } from "./workers.js";
 
@@ -45,6 +46,7 @@ function chooseView() {
   if (route.view === "tasks") return openTasks(route);
   if (route.view === "workers") return openWorkers(route);
   if (route.view === "queues" && route.name) return itemOf(route) ? openJob(route, redraw) : openQueue(route, redraw);
+  if (route.view === "search") return openSearch(route, redraw);
   if (route.view === "" || route.view === "queues") return openOverview(route);
   const unknown = verdict({ level: "note", headline: "There is no such page", advice: "Check the link, or go to the overview." });
   return { limit: "1", poll: async () => () => unknown };

@@ -38,6 +38,7 @@ export function header(route, status, signIn) {
       h("a", { href: link(""), "aria-current": route.view === "" && "page" }, "Overview"),
       h("a", { href: link("tasks"), "aria-current": route.view === "tasks" && "page" }, "Tasks"),
       h("a", { href: link("workers"), "aria-current": route.view === "workers" && "page" }, "Workers"),
+      h("a", { href: link("search"), "aria-current": route.view === "search" && "page" }, "Search"),
     ),
     h(
       "div.seen",
@@ -57,7 +58,12 @@ export function header(route, status, signIn) {
  */
 export function footer(route, status) {
   /** @type {Record<string, string[]>} */
-  const commands = { tasks: ["tasks"], workers: ["workers"], queues: route.name ? ["peek", route.name] : ["queues"] };
+  const commands = {
+    tasks: ["tasks"],
+    workers: ["workers"],
+    search: ["search", route.name || "TEXT"],
+    queues: route.name ? ["peek", route.name] : ["queues"],
+  };
   const words = Object.hasOwn(commands, route.view) ? commands[route.view] : undefined;
   return [
     h(

@@ -5,18 +5,18 @@ import { historyChart } from "./chart.js";
 import { clusterFindings } from "./cluster-findings.js";
 import { h } from "./dom.js";
 import { counted, span } from "./format.js";
-import { also, command, eventList, section, verdict } from "./parts.js";
+import { also, command, verdict } from "./parts.js";
 import { flow, gravestFirst, queueFindings } from "./queue-findings.js";
-import { queueSection } from "./queue-table.js";
+import { isFolded, isInternal, queueSection } from "./queue-table.js";
 import { replicaSection, roomSection } from "./replicas.js";
 import { link } from "./route.js";
 import { line } from "./text.js";
+import { lossFindings, readTimeline, timelineSection } from "./timeline.js";
 
 /** @typedef {import("./parts.js").Finding} Finding */
 
 const QUEUES = "50";
 const FURTHER_FINDINGS = 3;
-const EVENTS = 8;
 
 /** @param {import("./route.js").Route} route @returns {import("./app.js").View} */
 export function openOverview(route) {
@@ -25,11 +25,14 @@ export function openOverview(route) {
   return {
     limit: QUEUES,
     async poll(status) {
+      const timeline = await readTimeline("");
+      const losses = lossFindings(timeline, status.time_ms).filter(({ level }) => level === "warning");
+      const events = status.events.filter(({ queue }) => !isInternal(queue));
       // The findings are about all queues, whatever the table shows.
-      const [first = allWell(status), ...further] = findings(status);
+      const [first = allWell(status), ...further] = findings(status, losses);
       const [listed, troubled] = await Promise.all([
         prefix || limit !== QUEUES ? read("status.json", { prefix, limit }) : status,
-        first.queue ? factsOf(first.queue) : undefined,
+        first.queue && status.queues.some(({ name }) => name === first.queue) ? factsOf(first.queue) : undefined,
       ]);
       const kind = first.chart ?? "rates";
       return () => [
@@ -37,9 +40,9 @@ export function openOverview(route) {
         troubled
           ? historyChart(kind, [" in ", line(troubled.queue.name)], troubled, troubled.queue)
           : status.totals.queues > 0 && historyChart(kind, undefined, status, status.totals),
-        queueSection(listed, route),
+        queueSection(listed, route, losses),
         h("div.columns", {}, replicaSection(status), roomSection(status)),
-        section("events", "What happened", undefined, eventList(status.events.slice(0, EVENTS), status.time_ms, true)),
+        timelineSection(timeline, events, status.time_ms, ""),
       ];
     },
   };
@@ -53,11 +56,13 @@ function factsOf(name) {
   });
 }
 
-/** @param {Status} status @returns {Finding[]} */
-function findings(status) {
+/** @param {Status} status @param {Finding[]} losses @returns {Finding[]} */
+function findings(status, losses) {
   // A replica that does not serve has outdated figures of the queues.
-  const ofQueues = status.serving ? status.queues.flatMap((queue) => queueFindings(queue).slice(0, 1)) : [];
-  return gravestFirst([...clusterFindings(status).filter(({ level }) => level !== "ok"), ...ofQueues]);
+  const ofQueues = status.serving
+    ? status.queues.filter((queue) => !isFolded(queue)).flatMap((queue) => queueFindings(queue).slice(0, 1))
+    : [];
+  return gravestFirst([...clusterFindings(status).filter(({ level }) => level !== "ok"), ...losses, ...ofQueues]);
 }
 
 /** @param {Status} status @returns {Finding} */

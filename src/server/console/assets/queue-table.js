@@ -4,7 +4,7 @@ import { sparkline } from "./chart.js";
 import { h } from "./dom.js";
 import { count, counted, rate, span } from "./format.js";
 import { button, empty, figure, none, note, section, table } from "./parts.js";
-import { queueFindings } from "./queue-findings.js";
+import { gravestFirst, queueFindings } from "./queue-findings.js";
 import { link } from "./route.js";
 import { send } from "./send.js";
 import { line } from "./text.js";
@@ -27,13 +27,25 @@ const MEASURES = new Map([
   ["workers", "workers"],
 ]);
 
+/** Whether our libraries keep this queue for themselves, such as for results. @param {string} name */
+export function isInternal(name) {
+  return name.startsWith("ftqueue.");
+}
+
+/** An internal queue is only shown unasked if it refuses pushes. @param {QueueRow} queue */
+export function isFolded({ name, at_limit }) {
+  return isInternal(name) && !at_limit;
+}
+
 /**
  * @param {Status} status
  * @param {import("./route.js").Route} route
+ * @param {import("./queue-findings.js").QueueFinding[]} losses
  */
-export function queueSection(status, route) {
+export function queueSection(status, route, losses) {
   const query = Object.fromEntries(route.query);
   const { totals } = status;
+  const queues = status.queues.filter((queue) => query.prefix?.startsWith("ftqueue") || !isFolded(queue));
   /** @param {Event} event */
   const find = (event) =>
     location.replace(link("", "", { ...query, prefix: /** @type {HTMLInputElement} */ (event.target).value }));
@@ -63,12 +75,14 @@ export function queueSection(status, route) {
     "queues",
     ["Queues ", about],
     controls,
-    status.queues.length > 0 ? queueTable(status, query) : empty(nothing),
+    queues.length > 0 ? queueTable({ ...status, queues }, query, losses) : status.queues.length === 0 && empty(nothing),
+    queues.length < status.queues.length &&
+      h("p.pages", { key: "internal" }, h("a", { href: link("", "", { ...query, prefix: "ftqueue." }) }, "Show internal queues")),
     status.more_queues &&
       h(
         "p.pages",
         {},
-        `These are the ${count(status.queues.length)} queues that most need a look. Find others by their name.`,
+        `These are the ${count(queues.length)} queues that most need a look. Find others by their name.`,
         status.queues.length < MOST && h("a", { href: link("", "", { ...query, limit: String(MOST) }) }, `Show up to ${MOST}`),
       ),
   );
@@ -77,11 +91,13 @@ export function queueSection(status, route) {
 /**
  * @param {Status} status
  * @param {Record<string, string>} query
+ * @param {import("./queue-findings.js").QueueFinding[]} losses
  */
-function queueTable(status, query) {
-  const findings = new Map(
-    status.queues.map((queue) => [queue, status.serving ? queueFindings(queue).find(({ tag }) => tag) : undefined]),
-  );
+function queueTable(status, query, losses) {
+  /** @param {QueueRow} queue */
+  const tagged = (queue) =>
+    gravestFirst([...queueFindings(queue), ...losses.filter((loss) => loss.queue === queue.name)]).find(({ tag }) => tag);
+  const findings = new Map(status.queues.map((queue) => [queue, status.serving ? tagged(queue) : undefined]));
   /** @param {QueueRow} queue */
   const tone = (queue) => {
     const level = findings.get(queue)?.level;

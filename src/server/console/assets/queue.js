@@ -5,29 +5,34 @@ import { hasReason, read } from "./api.js";
 import { historyChart } from "./chart.js";
 import { notServing } from "./cluster-findings.js";
 import { deathSections } from "./deaths.js";
+import { deletedView } from "./deleted.js";
 import { h } from "./dom.js";
 import { filterOf, stateIn } from "./filter.js";
 import { bytes, count, rate, span } from "./format.js";
 import { itemSearch, itemSection, loadItems } from "./item-table.js";
 import { Loaded } from "./loaded.js";
-import { also, button, empty, eventList, facts, section, verdict } from "./parts.js";
-import { queueFindings, queueIsWell } from "./queue-findings.js";
+import { also, button, empty, facts, section, verdict } from "./parts.js";
+import { gravestFirst, queueFindings, queueIsWell } from "./queue-findings.js";
 import { link } from "./route.js";
 import { send } from "./send.js";
 import { loadSchedules, loadSettings, scheduleSection, settingSection } from "./settings.js";
 import { loadSubscriptions, subscribe, subscriptionSection } from "./subscriptions.js";
 import { line } from "./text.js";
+import { lossFindings, NO_TIMELINE, readTimeline, timelineSection } from "./timeline.js";
 
 /**
  * The facts of a queue, or the view that says why there are none.
  * @param {string} name
+ * @param {() => Promise<import("./app.js").Drawing | undefined>} [ifDeleted]
  * @returns {Promise<QueueFacts | import("./app.js").Drawing>}
  */
-export async function readQueue(name) {
+export async function readQueue(name, ifDeleted) {
   try {
     return await read("queue.json", { name });
   } catch (error) {
     if (hasReason(error, "QUEUE_NOT_FOUND")) {
+      const deleted = await ifDeleted?.();
+      if (deleted) return deleted;
       const advice = "It was deleted, or it has not had its first item yet.";
       return (status) =>
         verdict(status.serving ? { level: "note", headline: ["There is no queue ", line(name)], advice } : notServing(status));
@@ -53,20 +58,24 @@ export function openQueue(route, redraw) {
   const schedules = new Loaded(redraw);
   /** @type {Loaded<Answers["ListSubscriptions"]>} */
   const subscriptions = new Loaded(redraw);
+  /** @type {Loaded<import("./journal.js").Search>} */
+  const past = new Loaded(redraw);
   return {
     limit: "1",
     async poll(status) {
-      const known = await readQueue(route.name);
+      const known = await readQueue(route.name, () => deletedView(route.name, status, past));
       if (typeof known === "function") return known;
       const { queue } = known;
-      await Promise.all([
+      const [timeline] = await Promise.all([
+        queue.may.read ? readTimeline(queue.name) : NO_TIMELINE,
         settings.ensure(status, () => loadSettings(queue.name)),
         queue.may.read &&
           items.ensure(status, async () => loadItems(queue.name, filterOf(route, status.time_ms), route.query.get("page") ?? "")),
         queue.may.read && schedules.ensure(status, () => loadSchedules(queue.name)),
         queue.may.read && subscriptions.ensure(status, () => loadSubscriptions(queue.name)),
       ]);
-      const [first = queueIsWell(queue), ...further] = status.serving ? queueFindings(queue) : [notServing(status)];
+      const findings = gravestFirst([...lossFindings(timeline, known.time_ms), ...queueFindings(queue)]);
+      const [first = queueIsWell(queue), ...further] = status.serving ? findings : [notServing(status)];
       /** @type {("ready" | "rates")[]} */
       const charts = first.chart === "ready" ? ["ready", "rates"] : ["rates", "ready"];
       return () => [
@@ -93,7 +102,7 @@ export function openQueue(route, redraw) {
           "div.columns",
           {},
           settingSection(queue.name, settings),
-          section("events", "What happened", undefined, eventList(known.events.slice(0, 8), known.time_ms, false)),
+          timelineSection(timeline, known.events, known.time_ms, queue.name),
         ),
       ];
     },

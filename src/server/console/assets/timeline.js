@@ -1,0 +1,90 @@
+// Who purged, deleted or changed a queue, and the way back.
+
+import { Failure, read } from "./api.js";
+import { h } from "./dom.js";
+import { counted, moment, relative } from "./format.js";
+import { command, eventList, section } from "./parts.js";
+import { line, shellWord } from "./text.js";
+
+/** @typedef {Monitor.QueueAction} Action */
+/** @typedef {{ actions: Action[], losses: Action[], more?: boolean }} Timeline */
+
+/** How many actions are listed, and as many losses and other events. */
+const LINES = 8;
+/** A loss is a warning for this long. */
+const FRESH_MS = 3_600_000;
+
+/** @type {Timeline} */
+export const NO_TIMELINE = { actions: [], losses: [] };
+
+/** @param {string} queue empty for all @returns {Promise<Timeline>} */
+export function readTimeline(queue) {
+  return read("actions.json", { queue, limit: String(LINES) }).catch((error) => {
+    // The caller lacks the right `read`, or a proxy has chosen a replica of 0.4.0.
+    if (error instanceof Failure && [403, 404, 405].includes(error.status)) return NO_TIMELINE;
+    throw error;
+  });
+}
+
+/** @param {Action} action */
+function who({ caller, address }) {
+  return caller ? ` by ${caller} (${address})` : address && ` by ${address}`;
+}
+
+/** @param {Action} action @returns {Happening} */
+function happening(action) {
+  const { kind, late, detail } = action;
+  const jobs = counted(action.count, "job");
+  const what = kind === "set" ? "settings changed" : kind === "deleted" ? `deleted with ${jobs}` : `${jobs} ${kind}`;
+  return { ...action, text: `${what}${who(action)}${late ? " (happened earlier)" : ""}${detail && `: ${detail}`}` };
+}
+
+/**
+ * @param {Timeline} timeline
+ * @param {Happening[]} events what the replica has noticed by itself
+ * @param {number} now
+ * @param {string} queue empty for all
+ */
+export function timelineSection({ actions, losses, more }, events, now, queue) {
+  const once = new Map([...actions, ...losses.slice(0, LINES)].map((action) => [action.first_position, happening(action)]));
+  const all = [...once.values(), ...events.slice(0, LINES)].sort((one, other) => other.time_ms - one.time_ms);
+  const earlier = more && h("p.reach", {}, command("timeline", ...(queue ? [queue] : [])), " has earlier actions.");
+  return section("events", "What happened", undefined, eventList(all, now, !queue), earlier);
+}
+
+/**
+ * @param {Action} action a purge or a deletion
+ * @param {number} now
+ * @returns {import("./queue-findings.js").QueueFinding}
+ */
+export function removal(action, now) {
+  const { queue, kind, count, time_ms, late, loss } = action;
+  const when = late ? `before ${moment(time_ms, now)}` : `at ${moment(time_ms, now)}, ${relative(time_ms, now)}`;
+  const wayBack = count > 0 && [
+    " If that was a mistake, get the jobs back from a backup:",
+    h("br"),
+    h("code", {}, line(`ftqueue export ${shellWord(queue)} --backup FILE --purged > jobs.jsonl`, 500)),
+    h("br"),
+    command("import", queue, "jobs.jsonl"),
+    h("br"),
+  ];
+  const advice = [line(`It was ${kind}${who(action)} ${when}.`, 400), wayBack];
+  return {
+    tag: kind,
+    level: loss && !late && now - time_ms < FRESH_MS ? "warning" : "note",
+    headline: [line(queue), ` was ${kind}`, count > 0 && `: ${counted(count, "job")} removed`],
+    advice,
+    detail: advice,
+    chart: "ready",
+    queue,
+  };
+}
+
+/**
+ * The last loss of each queue.
+ * @param {Timeline} timeline
+ * @param {number} now
+ */
+export function lossFindings({ losses }, now) {
+  return losses.filter((loss) => loss === losses.find(({ queue }) => queue === loss.queue)).map((loss) => removal(loss, now));
+}
