@@ -41,7 +41,8 @@ def pack(message: dict[str, Any], what: str) -> NewItem:
         )
     priority = min(max(int(message["properties"].get("priority") or 0), 0), 9)
     eta = message["headers"].get("eta")
-    return NewItem(body, headers=_task_header(message, body), priority=priority, due_time=_due_time(eta) if eta else None)
+    headers = _task_header(message, body)
+    return NewItem(body, headers=headers, priority=priority, due_time=_due_time(eta) if eta else None)
 
 
 def unpack(body: bytes, lease: int, attempts: int, channel: object) -> Any:
