@@ -22,6 +22,7 @@ use crate::random::Random;
 use crate::topics::{PATTERNS, TOPICS, pattern};
 
 const ORIGIN: Member = Member { id: ReplicaId(0), incarnation: Incarnation(7) };
+const TASKS: [&str; 4] = ["a", "b", "c", "(other)"];
 const QUEUES: [&str; 3] = ["7", "mail", "audit"];
 const STATES: [State; 4] = [State::Ready, State::Leased, State::Delayed, State::Dead];
 
@@ -123,6 +124,9 @@ impl Run {
             body = format!("trace {}", self.long_bodies);
             headers.push(("trace", trace));
         }
+        let tasks =
+            if self.unbroken.level() >= Level::SNOOZE { &TASKS[..] } else { &["uncounted"] };
+        headers.extend(self.maybe(500, tasks).map(|task| ("task", task)));
         // Push times need not rise with the ids.
         let age = if self.has_topics() { self.random.pick(&[0, 500, 900]) } else { 0 };
         Content::with_options(now - age, &options, headers, body.as_bytes())
@@ -452,6 +456,7 @@ impl Run {
             |it: &Queues| (it.digest(), it.state_memory(), it.next_timer(), it.needs_clock());
         assert_eq!(state(&self.restored), state(&self.unbroken));
         self.check_bodies();
+        self.check_tasks();
     }
 
     /// Half of the untried items snooze, once the level allows it.
@@ -461,6 +466,17 @@ impl Run {
         match as_what {
             Released::Untried(delay) if snoozes => Released::Snoozed(delay),
             other => other,
+        }
+    }
+
+    fn check_tasks(&self) {
+        for queue in QUEUES.map(Name::from) {
+            let rows = self.unbroken.task_counts(&queue).unwrap_or_default();
+            for task in TASKS {
+                let counts =
+                    rows.iter().find(|row| row.task == task).map_or([0; 4], |row| row.counts);
+                assert_eq!(counts, self.model.counts_of_task(&queue, task), "{task} in {queue}");
+            }
         }
     }
 

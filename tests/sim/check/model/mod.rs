@@ -273,6 +273,19 @@ impl Model {
         all.filter(|item| item.is_long()).map(Known::body).collect()
     }
 
+    /// How many jobs with this header `task` are ready, leased, delayed and dead in a queue.
+    pub(crate) fn counts_of_task(&self, queue: &Name, task: &str) -> [u64; 4] {
+        let all =
+            self.queues.values().flat_map(|line| line.items.keys().map(|id| line.show(*id, 0)));
+        let mut counts = [0; 4];
+        for item in
+            all.filter(|it| it.queue == *queue && it.content.headers().contains(&("task", task)))
+        {
+            counts[item.state as usize] += 1;
+        }
+        counts
+    }
+
     /// The order decides whether a dead queue is still there and has room: first what is overdue, then one queue after the other.
     fn sweep(&mut self) {
         let clock = self.clock;

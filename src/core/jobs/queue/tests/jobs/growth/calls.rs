@@ -297,7 +297,13 @@ impl Driver {
             ..ItemOptions::default()
         };
         let header = if shape.has(8) { "h".repeat(5_000) } else { String::new() };
-        let headers = Vec::from_iter(shape.has(8).then_some(("trace", &*header)));
+        let mut headers = Vec::from_iter(shape.has(8).then_some(("trace", &*header)));
+        // A few names, or a new one for each job. Some of those are too long.
+        let task = match shape.has(33) {
+            true => format!("{:1$}", self.counter, 95 + self.counter as usize % 7),
+            false => (self.counter % 5).to_string(),
+        };
+        headers.extend((shape.has(33) || shape.has(34)).then_some(("task", &*task)));
         let body = if shape.has(9) { self.counter.to_string() } else { "x".repeat(shape.body) };
         Content::with_options(self.now(), &options, headers, body.as_bytes())
     }
