@@ -385,9 +385,17 @@ fn push(random: &mut Random, now: u64) -> JobOp {
             _ => random.below(40),
         };
         let body: Vec<u8> = (0..length).map(|_| random.below(256) as u8).collect();
-        Content::new(now, vec![("k", "v")], &body)
+        job(now, &body)
     };
     JobOp::Push { queue, items: (0..1 + random.below(3)).map(|_| item(random)).collect() }
+}
+
+/// Most jobs have a task. All have the same length as without one, so that recorded seeds keep their datagrams.
+fn job(now: u64, body: &[u8]) -> Content {
+    match ["a", "b", "c"].get(body.len() % 4).filter(|_| body.len() > 10) {
+        Some(task) => Content::new(now, vec![("task", *task)], &body[..body.len() - 3]),
+        None => Content::new(now, vec![("k", "v")], body),
+    }
 }
 
 /// Most of these bodies get stubs.
@@ -403,7 +411,7 @@ fn push_long(random: &mut Random, now: u64, backlog: Backlog) -> JobOp {
         let mut body = random.next().to_le_bytes().repeat(length as usize / 8 + 1);
         // No two parts of a body are the same, so that a fragment at the wrong offset shows.
         body.iter_mut().step_by(64).for_each(|byte| *byte = random.next() as u8);
-        Content::new(now, vec![("k", "v")], &body[..length as usize])
+        job(now, &body[..length as usize])
     };
     JobOp::Push { queue, items: (0..1 + random.below(3)).map(|_| item(random)).collect() }
 }
