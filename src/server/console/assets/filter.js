@@ -36,7 +36,7 @@ const FIELDS = {
   body: ["Body contains", ""],
   header: ["Header", "name=value"],
   since: ["Since", "2h, or a date"],
-  before: ["Before", "2027-03-01 08:00"],
+  before: ["Before", "2027-03-01"],
 };
 export const ALL_FIELDS = /** @type {Field[]} */ (Object.keys(FIELDS));
 

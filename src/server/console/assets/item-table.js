@@ -160,7 +160,11 @@ export function itemTable({ name: queue, may }, items, now) {
   return table(items, (item) => item.id, [
     { title: "id", style: "tight", cell: (item) => itemLink(queue, item.id) },
     { title: "state", style: "tight", cell: state },
-    items.some((item) => item.task) && { title: "task", style: "fills", cell: (item) => taskLink(queue, item.task) || none() },
+    items.some((item) => item.task) && {
+      title: "task",
+      style: "fills tail",
+      cell: (item) => taskLink(queue, item.task) || none(),
+    },
     {
       title: "body",
       style: "fills",
