@@ -10,7 +10,7 @@ use prost::Message as _;
 use super::bloom::{Bloom, Term};
 use super::durations::Durations;
 use super::hand_outs::waited;
-use super::segment::{Block, Segment, Span, blocks};
+use super::segment::{Block, FIRST, Segment, Span, blocks};
 use super::store::Catalog;
 use crate::model::operation::work::filter::Filter;
 use crate::model::operation::work::job_event::{
@@ -24,8 +24,6 @@ use crate::net::proto::{self, JournalGap, ListEventsResponse};
 const LONGEST: Duration = Duration::from_millis(500);
 /// How many gaps an answer has. The oldest ones become one.
 const GAPS: usize = 100;
-/// The position of a cluster's first event is no lower.
-pub(super) const FIRST: Position = Position { round: 0, entry: 1, index: 0 };
 
 type Found<'a> = (Stamp, Subject, JobEvent<'a>);
 

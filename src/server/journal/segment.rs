@@ -23,6 +23,8 @@ const INDEX: &str = "index-";
 const LONGEST: u64 = 32 << 20;
 /// The first frame of an index is shorter, in bytes.
 const SUMMARY: u64 = 128;
+/// The position of a cluster's first event is no lower.
+pub(super) const FIRST: Position = Position { round: 0, entry: 1, index: 0 };
 
 /// Which events something has.
 #[derive(Clone, Debug)]

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use twox_hash::XxHash3_64;
 
-use super::row::{read_text, write_bytes};
+use super::fields::{read_text, write_bytes};
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::work::filter::error_pattern;
 

@@ -6,12 +6,14 @@
 //! past     its day, in slices of time
 //! tally    the counts and histograms of a slice
 //! errors   examples of its errors
+//! fields   texts and bytes in the encoded figures
 //! changes  since when it is slower, or fails more often
 //! report   the rows, as the API has them
 //! ```
 
 mod changes;
 mod errors;
+mod fields;
 mod past;
 mod report;
 mod row;
@@ -27,8 +29,7 @@ use self::row::Row;
 pub(crate) use self::row::{TaskKey, TaskTotals};
 use self::table::Table;
 use super::hand_outs::HandOuts;
-use super::search::FIRST;
-use super::segment::{Block, Span};
+use super::segment::{Block, FIRST, Span};
 use super::timings::Timings;
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::work::job_event::{EventKind, Position, events_in};

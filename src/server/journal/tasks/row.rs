@@ -1,6 +1,7 @@
 //! All that is known of one task of one queue.
 
 use super::errors::Examples;
+use super::fields::{read_bytes, read_text, write_bytes};
 use super::past::Past;
 use super::tally::Tally;
 use crate::model::codec::{Malformed, Reader, Writer};
@@ -103,17 +104,4 @@ impl Row {
         let (second, past) = (reader.varint()?, Past(read_bytes(reader)?));
         Ok(Self { second, past, examples: Examples::decode(reader)?, ..Self::new(key) })
     }
-}
-
-pub(super) fn write_bytes(writer: &mut Writer<'_>, bytes: &[u8]) {
-    writer.count(bytes.len());
-    writer.bytes(bytes);
-}
-
-fn read_bytes(reader: &mut Reader<'_>) -> Result<Vec<u8>, Malformed> {
-    reader.count(usize::MAX).and_then(|length| reader.take(length)).map(Vec::from)
-}
-
-pub(super) fn read_text(reader: &mut Reader<'_>) -> Result<String, Malformed> {
-    String::from_utf8(read_bytes(reader)?).map_err(|_| Malformed("a text is not UTF-8"))
 }
