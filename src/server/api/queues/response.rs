@@ -60,6 +60,7 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
         due_time: due.map(timestamp),
         priority: options.priority.unwrap_or(0),
         key: text(options.key),
+        replace: options.replace.is_some(),
         expire_time: expires.map(timestamp),
         worker: text(worker),
         waits_for: 0,
