@@ -11,7 +11,10 @@ const GROUPS: [(&str, &str); 9] = [
         "queues tasks workers peek events timeline search key set pause resume retry cancel move purge delete",
     ),
     ("Run a cluster", "cluster serve status health replicas"),
-    ("Back up and recover", "backup restore inspect check-bodies check-replicas recover"),
+    (
+        "Back up and recover",
+        "backup restore export import inspect check-bodies check-replicas recover",
+    ),
     ("Secure a cluster", "certs token callers"),
     ("Measure and check", "bench check-history"),
     ("Queues of integers", "create destroy id push pop top size shell"),

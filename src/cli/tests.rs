@@ -39,6 +39,7 @@ fn every_flag_is_an_environment_variable() {
                 &["max_items", "max_bytes", "max_leased", "max_leased_per_group", "rate"],
                 &["retry_delay", "max_retry_delay", "retry_jitter", "no_retry_jitter"],
                 &["keep_keys", "keep_dead", "replace", "free"],
+                &["purged", "purged_since", "restart", "checkpoint", "no_checkpoint"],
                 &["max_age", "max_idle", "topic", "batch", "lossy"],
                 &["key_window", "dead_queue", "no_dead_queue", "to", "back"],
                 &["keep", "until_spare", "snooze", "from", "without_queue", "add_to"],

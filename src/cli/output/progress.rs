@@ -10,6 +10,7 @@ const TICK: Duration = Duration::from_millis(200);
 const WITH_TOTAL: &str = "{prefix} [{bar:20}] {percent}%  {bytes}, {bytes_per_sec}, {eta} left";
 const WITHOUT_TOTAL: &str = "{prefix} {spinner} {bytes}, {bytes_per_sec}";
 const OF_ITEMS: &str = "{prefix} [{bar:20}] {human_pos} of {human_len} items, {eta} left";
+const COUNTING: &str = "{prefix} {spinner} {human_pos} items";
 
 /// The bar. It leaves the screen when it is dropped, even if another thread still uses it.
 pub(crate) struct Progress(ProgressBar);
@@ -31,6 +32,13 @@ impl Progress {
         Self(bar.with_style(style(OF_ITEMS)).with_prefix(doing))
     }
 
+    /// The same for an unknown number of items.
+    pub(crate) fn counting(doing: &'static str, hidden: bool) -> Self {
+        let progress = Self::new(doing, hidden);
+        progress.0.set_style(style(COUNTING));
+        progress
+    }
+
     /// Says about how many bytes there are in all. Zero says nothing.
     pub(crate) fn expect(&self, total: u64) {
         if total > 0 {
@@ -40,7 +48,7 @@ impl Progress {
         }
     }
 
-    /// Counts bytes that are done.
+    /// Counts bytes or items that are done.
     pub(crate) fn advance(&self, bytes: usize) {
         self.0.inc(bytes as u64);
     }

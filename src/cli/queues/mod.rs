@@ -2,7 +2,9 @@
 
 mod bulk;
 mod events;
+mod export;
 mod filter;
+mod import;
 mod json;
 mod key;
 mod leases;
@@ -108,6 +110,12 @@ pub(crate) enum QueuesCommand {
     /// Move waiting items to another queue, or back from a dead-letter queue
     Move(moves::MoveArguments),
 
+    /// Print a queue's jobs as JSON lines, also from a backup
+    Export(export::ExportArguments),
+
+    /// Send jobs from JSON lines; continues after an interruption
+    Import(import::ImportArguments),
+
     /// Remove items of a queue: one, some or all
     Purge(manage::PurgeArguments),
 
@@ -163,6 +171,8 @@ pub(crate) async fn run(command: QueuesCommand) -> io::Result<Exit> {
         QueuesCommand::Timeline(arguments) => interruptible(timeline::run(arguments)).await,
         QueuesCommand::Search(arguments) => search::run(arguments).await,
         QueuesCommand::Key(arguments) => interruptible(key::run(arguments)).await,
+        QueuesCommand::Export(arguments) => export::run(arguments).await,
+        QueuesCommand::Import(arguments) => import::run(arguments).await,
         QueuesCommand::Purge(arguments) => manage::purge(arguments).await,
         QueuesCommand::Delete(arguments) => manage::delete(arguments).await,
         QueuesCommand::Schedule(arguments) => interruptible(schedule::run(arguments)).await,
@@ -262,6 +272,11 @@ fn queue_name(text: &str) -> Result<String, String> {
 /// A number of items, in words.
 fn items(count: u64) -> String {
     if count == 1 { "1 item".to_owned() } else { format!("{count} items") }
+}
+
+/// A number of jobs, in words.
+fn jobs(count: u64) -> String {
+    if count == 1 { "1 job".to_owned() } else { format!("{count} jobs") }
 }
 
 /// A queue's name in a sentence.

@@ -14,7 +14,7 @@ use crate::net::proto;
 
 /// An item to send with [`Client::send_jobs`](crate::Client::send_jobs). A body alone or a [`NewItem`] converts to one.
 #[derive(Clone, PartialEq, Default, Debug)]
-pub struct NewJob(pub(super) proto::NewItem);
+pub struct NewJob(pub(crate) proto::NewItem);
 
 impl NewJob {
     /// A job with this body: at most 1 MiB.

@@ -51,6 +51,7 @@ pub(crate) use access::gate::{Gate, Purpose};
 pub(crate) use access::security::Security;
 pub(crate) use calls::CallStats;
 pub(crate) use http::HttpPort;
+pub(crate) use queues::offline;
 pub(crate) use sqs::{SqsPort, SqsSettings};
 pub(crate) use transport::origin::Origin;
 

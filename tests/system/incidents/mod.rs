@@ -3,7 +3,9 @@
 mod changes;
 mod damage;
 mod events;
+mod exports;
 mod filters;
+mod imports;
 mod journal;
 mod keys;
 mod letters;

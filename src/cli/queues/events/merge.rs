@@ -8,20 +8,23 @@ use crate::net::proto::{JobEvent, JournalGap, ListEventsResponse};
 const FOR_EVER: &str = "~";
 
 /// What the replicas know together.
-pub(super) struct Merged {
+pub(in crate::cli::queues) struct Merged {
     /// In the order of the search.
-    pub(super) events: Vec<JobEvent>,
+    pub(in crate::cli::queues) events: Vec<JobEvent>,
     /// Where the search goes on, unless all have reached the end.
-    pub(super) next: Option<String>,
+    pub(in crate::cli::queues) next: Option<String>,
     /// Where the longest journal ends.
-    pub(super) end: String,
+    pub(in crate::cli::queues) end: String,
     /// What none of them has.
-    pub(super) gaps: Vec<JournalGap>,
-    pub(super) enabled: bool,
-    pub(super) has_bodies: bool,
+    pub(in crate::cli::queues) gaps: Vec<JournalGap>,
+    pub(in crate::cli::queues) enabled: bool,
+    pub(in crate::cli::queues) has_bodies: bool,
 }
 
-pub(super) fn merge(mut answers: Vec<ListEventsResponse>, oldest_first: bool) -> Merged {
+pub(in crate::cli::queues) fn merge(
+    mut answers: Vec<ListEventsResponse>,
+    oldest_first: bool,
+) -> Merged {
     answers.retain(|answer| answer.enabled);
     // Beyond the point where the first one stopped, it may have events that the others lack.
     let stops = answers.iter().map(|it| &it.next_page_token).filter(|token| !token.is_empty());

@@ -1,7 +1,7 @@
 //! `ftqueue events`: what happened to a queue's items, from the journals of all replicas.
 
 mod lines;
-mod merge;
+pub(super) mod merge;
 
 use std::collections::BTreeSet;
 use std::io;

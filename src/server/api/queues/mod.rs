@@ -7,6 +7,7 @@ mod find;
 mod memory;
 mod moves;
 mod new_items;
+pub(crate) mod offline;
 mod request;
 mod response;
 mod settings;

@@ -131,7 +131,7 @@ impl Check {
         JobOp::SetSchedule { queue, schedule }
     }
 
-    fn item(
+    pub(super) fn item(
         &mut self,
         item: &proto::NewItem,
         now: u64,

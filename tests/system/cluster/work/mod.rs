@@ -10,7 +10,7 @@ mod leases;
 mod library;
 mod options;
 mod processes;
-mod proxy;
+pub(crate) mod proxy;
 mod rates;
 mod releases;
 mod schedules;

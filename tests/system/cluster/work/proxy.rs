@@ -16,7 +16,7 @@ use tonic_types::{ErrorDetails, StatusExt as _};
 use crate::cluster::Cluster;
 
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Mode {
+pub(crate) enum Mode {
     Faithful,
     /// It lacks the later methods, and ignores the later fields.
     Older,
@@ -26,6 +26,8 @@ pub(super) enum Mode {
     LosesAnswer,
     /// It loses the first answer of one of the later methods.
     LosesFirst(&'static str),
+    /// It loses all answers of that method.
+    LosesAll(&'static str),
     /// It never answers a receive with acks, or passes it on.
     HoldsReceives,
     /// After the first retry in the queue `q`, 100 items die before the caller gets its answer.
@@ -35,10 +37,10 @@ pub(super) enum Mode {
 }
 
 #[derive(Clone)]
-pub(super) struct Proxy {
-    pub(super) address: SocketAddr,
+pub(crate) struct Proxy {
+    pub(crate) address: SocketAddr,
     /// Told before the answer to a receive without acks is passed on.
-    pub(super) answers: Arc<Notify>,
+    pub(crate) answers: Arc<Notify>,
     mode: Mode,
     replica: QueuesClient<Channel>,
     calls: Arc<Mutex<Vec<&'static str>>>,
@@ -46,7 +48,7 @@ pub(super) struct Proxy {
 
 impl Proxy {
     /// It serves until the test's runtime ends.
-    pub(super) async fn start(cluster: &Cluster, mode: Mode) -> Self {
+    pub(crate) async fn start(cluster: &Cluster, mode: Mode) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let replica = QueuesClient::new(cluster.replicas[0].channel().await);
@@ -57,7 +59,7 @@ impl Proxy {
     }
 
     /// How often a method was called. Receives with acks count as `riding`.
-    pub(super) fn count(&self, method: &str) -> usize {
+    pub(crate) fn count(&self, method: &str) -> usize {
         self.calls.lock().unwrap().iter().filter(|called| **called == method).count()
     }
 
@@ -104,7 +106,9 @@ macro_rules! service {
                     return Err(refusal(Code::Unimplemented, "METHOD_UNKNOWN", "no such method"));
                 }
                 let answer = replica.$later(request.into_inner()).await;
-                if self.mode == Mode::LosesFirst(stringify!($later)) && self.count(stringify!($later)) == 1 {
+                if self.mode == Mode::LosesAll(stringify!($later))
+                    || self.mode == Mode::LosesFirst(stringify!($later)) && self.count(stringify!($later)) == 1
+                {
                     return Err(Status::unavailable("the answer is lost"));
                 }
                 answer

@@ -1,0 +1,177 @@
+//! `ftqueue export`: a queue's jobs as lines of JSON, from a cluster or a backup.
+
+mod backup;
+mod output;
+mod purged;
+
+use std::io::{self, IsTerminal as _};
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+use clap::Args;
+
+use self::backup::Backup;
+use self::output::Output;
+use self::purged::Purged;
+use super::filter::{FilterArguments, Simple, past};
+use super::json::since_1970;
+use super::{Caller, named, names, queue_name, tell};
+use crate::cli::exit::Exit;
+use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
+use crate::cli::output::progress::Progress;
+use crate::cli::output::utc::utc;
+use crate::client::CallError;
+use crate::core::storage;
+use crate::net::proto::FindItemsRequest;
+use crate::server::api::offline;
+
+/// The arguments of `export`.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Prints one line for each job, by id, and changes nothing. `ftqueue import` reads such lines. Pause the queue first if its jobs \
+must not run here as well. The output is complete only if the exit code is 0.
+
+Examples:
+  ftqueue export mail > mail.jsonl
+  ftqueue export hooks --group customer-42 | ftqueue import hooks --endpoints other:7001
+  ftqueue export mail --backup nightly.backup --purged > lost.jsonl")]
+pub(crate) struct ExportArguments {
+    /// The queue's name
+    #[arg(value_name = "NAME", value_parser = queue_name)]
+    queue: String,
+
+    /// Read this backup file. That needs no cluster, except for --purged
+    #[arg(long, value_name = "FILE")]
+    backup: Option<PathBuf>,
+
+    /// Only jobs that the cluster's journal shows as purged, or as deleted with their queue
+    #[arg(long, requires = "backup")]
+    purged: bool,
+
+    /// Leave out what was purged before then: so long ago, such as 90m, or a date
+    #[arg(long, value_name = "TIME", value_parser = past, requires = "purged")]
+    purged_since: Option<SystemTime>,
+
+    #[command(flatten)]
+    connection: ConnectionArguments,
+    #[command(flatten)]
+    filter: FilterArguments,
+}
+
+/// Why an export is not complete.
+enum Stop {
+    Call(CallError),
+    Output(io::Error),
+    Because(Exit, String),
+}
+
+impl From<CallError> for Stop {
+    fn from(error: CallError) -> Self {
+        Self::Call(error)
+    }
+}
+
+impl From<storage::Error> for Stop {
+    fn from(error: storage::Error) -> Self {
+        let is_damaged = matches!(error, storage::Error::Damaged { .. });
+        Self::Because(if is_damaged { Exit::Damaged } else { Exit::Unreachable }, error.to_string())
+    }
+}
+
+/// Runs `export`.
+pub(super) async fn run(arguments: ExportArguments) -> io::Result<Exit> {
+    if let Some(why) = arguments.filter.contradiction() {
+        tell(why);
+        return Ok(Exit::Usage);
+    }
+    // Standard output has only jobs, so errors are never JSON.
+    let caller = Caller::new(&arguments.connection, OutputArguments { json: false });
+    let mut output = Output::default();
+    let ended = match &arguments.backup {
+        None => from_cluster(&caller, &arguments, &mut output).await,
+        Some(file) => from_backup(&caller, &arguments, file, &mut output).await,
+    };
+    let exit = match ended {
+        Ok(()) => Exit::Ok,
+        Err(Stop::Output(error)) => return Err(error),
+        Err(Stop::Call(error)) => {
+            names::failed(&caller, "export", &arguments.queue, &error).await?
+        }
+        Err(Stop::Because(exit, why)) => {
+            tell(&format!("export failed: {why}"));
+            exit
+        }
+    };
+    output.report(&arguments.queue, exit == Exit::Ok);
+    Ok(exit)
+}
+
+async fn from_cluster(
+    caller: &Caller,
+    arguments: &ExportArguments,
+    output: &mut Output,
+) -> Result<(), Stop> {
+    let queue = caller.client.get_queue(&arguments.queue).await?.answer;
+    output.note_dead_queue(queue.dead_queue());
+    let progress = arguments.progress(queue.ready + queue.leased + queue.delayed + queue.dead);
+    let mut request = FindItemsRequest {
+        queue: arguments.queue.clone(),
+        filter: Some(arguments.filter.for_items(&[]).0),
+        page_size: 1_000,
+        ..FindItemsRequest::default()
+    };
+    loop {
+        let page = caller.client.read(request.clone()).await?;
+        progress.advance(page.items.len());
+        output.write(page.items, since_1970(SystemTime::now())).map_err(Stop::Output)?;
+        request.page_token = page.next_page_token;
+        if request.page_token.is_empty() {
+            return Ok(());
+        }
+    }
+}
+
+async fn from_backup(
+    caller: &Caller,
+    arguments: &ExportArguments,
+    file: &Path,
+    output: &mut Output,
+) -> Result<(), Stop> {
+    let filter = offline::filter(arguments.filter.for_items(&[]).0)
+        .map_err(|why| Stop::Because(Exit::Usage, why))?;
+    let backup = Backup::read(file)?;
+    let made = backup.header.unix_milliseconds;
+    let queue = backup.queue(&arguments.queue).ok_or_else(|| {
+        let why = format!("the backup of {} has no queue {}", utc(made), named(&arguments.queue));
+        Stop::Because(Exit::Refused, why)
+    })?;
+    let mut purged = None;
+    if arguments.purged {
+        let since = arguments.purged_since.map_or(0, since_1970);
+        let found = Purged::read(&caller.client, &queue, &backup.header, since).await?;
+        output.notes.extend(found.notes(backup.count(&queue.name, |id| found.has(id))));
+        purged = Some(found);
+    } else {
+        output.notes.push(format!("the backup is of {}: jobs can have run since then", utc(made)));
+        output.note_dead_queue(queue.texts.as_ref().and_then(|it| it.dead_queue.as_deref()));
+    }
+    let progress = arguments.progress(queue.counts.iter().sum());
+    for page in backup.find(&queue.name, &filter, |id| purged.as_ref().is_none_or(|it| it.has(id)))
+    {
+        let page = page?;
+        progress.advance(page.len());
+        output.write(page, made).map_err(Stop::Output)?;
+    }
+    Ok(())
+}
+
+impl ExportArguments {
+    /// A bar for a queue with so many jobs. It would garble jobs that go to the terminal too.
+    fn progress(&self, jobs: u64) -> Progress {
+        let hidden = io::stdout().is_terminal();
+        match self.filter.simple() {
+            Some(Simple::All) if !self.purged => Progress::of_items("exporting", jobs, hidden),
+            _ => Progress::counting("exporting", hidden),
+        }
+    }
+}

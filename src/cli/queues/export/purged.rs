@@ -1,0 +1,134 @@
+//! Which jobs of a backup the journals show as purged, or as deleted with their queue.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use super::Stop;
+use crate::cli::exit::Exit;
+use crate::cli::output::progress::Progress;
+use crate::cli::output::utc::utc;
+use crate::cli::queues::events::merge::merge;
+use crate::cli::queues::jobs;
+use crate::cli::queues::timeline::deletions;
+use crate::client::Client;
+use crate::core::storage::BackupHeader;
+use crate::model::operation::work::QueueSummary;
+use crate::net::proto::{JobEvent, ListEventsRequest};
+
+/// A bit for each id, in words by id / 64. The ids of a queue follow each other.
+#[derive(Default)]
+struct Ids(BTreeMap<u64, u64>);
+
+impl Ids {
+    fn insert(&mut self, id: u64) {
+        *self.0.entry(id / 64).or_default() |= 1 << (id % 64);
+    }
+
+    fn contains(&self, id: u64) -> bool {
+        self.0.get(&(id / 64)).is_some_and(|word| word & (1 << (id % 64)) != 0)
+    }
+}
+
+/// What was removed from one queue.
+#[derive(Default)]
+pub(super) struct Purged {
+    purged: Ids,
+    /// A deletion has no event for each job. It took the jobs in this range that had not `left` before.
+    deleted: Range<u64>,
+    left: Ids,
+    /// How many jobs both took after the backup.
+    count: u64,
+    /// When the last purge before the backup was.
+    earlier: Option<u64>,
+    /// From when to when events after the backup can be missing.
+    gap: Option<(u64, u64)>,
+}
+
+impl Purged {
+    /// Asks all replicas about a queue of a backup. Purges before `since` do not count, in milliseconds since 1970.
+    pub(super) async fn read(
+        client: &Client,
+        queue: &QueueSummary,
+        backup: &BackupHeader,
+        since: u64,
+    ) -> Result<Self, Stop> {
+        let (name, mut found) = (queue.name.to_string(), Self::default());
+        // This brings one replica up to date, and its journal with it.
+        client.describe_queue(&name).await?;
+        let deletion =
+            deletions(client, &name).await?.into_iter().find(|it| it.queue_id == queue.id);
+        let mut request =
+            ListEventsRequest { queue: name, page_size: 1_000, ..ListEventsRequest::default() };
+        let mut kinds = vec!["removed"];
+        if let Some(deletion) = deletion.filter(|it| it.time_ms >= since) {
+            request.queue_id = queue.id;
+            (found.deleted, found.count) = (deletion.first_id..deletion.next_id, deletion.count);
+            if deletion.count < deletion.next_id.saturating_sub(deletion.first_id) {
+                kinds.extend(["done", "moved", "replaced", "expired"]);
+            }
+        }
+        let progress = Progress::counting("reading the journal", false);
+        for kind in kinds {
+            let mut next = Some(String::new());
+            while let Some(page_token) = next {
+                let request =
+                    ListEventsRequest { kind: kind.to_owned(), page_token, ..request.clone() };
+                let page = merge(client.read_everywhere(request).await?, false);
+                if !page.enabled {
+                    let why = "--purged needs a journal, and no replica that answered keeps one";
+                    return Err(Stop::Because(Exit::Refused, why.to_owned()));
+                }
+                for gap in page.gaps.iter().filter(|gap| gap.end_time_ms > backup.unix_milliseconds)
+                {
+                    let start = gap.start_time_ms.max(backup.unix_milliseconds);
+                    let (from, to) = found.gap.unwrap_or((start, 0));
+                    found.gap = Some((from.min(start), to.max(gap.end_time_ms)));
+                }
+                progress.advance(page.events.len());
+                page.events.iter().for_each(|event| found.add(event, backup.sequence, since));
+                next = page
+                    .next
+                    .filter(|_| page.events.last().is_none_or(|it| it.sequence >= backup.sequence));
+            }
+        }
+        Ok(found)
+    }
+
+    fn add(&mut self, event: &JobEvent, backup_sequence: u64, since: u64) {
+        // `keep_dead` removes jobs too, and says so as the error.
+        let is_purge = event.kind == "removed" && event.error.is_empty() && event.time_ms >= since;
+        if is_purge && event.sequence <= backup_sequence {
+            self.earlier.get_or_insert(event.time_ms);
+        } else if is_purge {
+            self.purged.insert(event.id);
+            self.count += 1;
+        } else if event.state.is_empty() && self.deleted.contains(&event.id) {
+            self.left.insert(event.id);
+        }
+    }
+
+    pub(super) fn has(&self, id: u64) -> bool {
+        self.purged.contains(id) || self.deleted.contains(&id) && !self.left.contains(id)
+    }
+
+    /// What a person must know, if the backup has so many of these jobs.
+    pub(super) fn notes(&self, present: u64) -> impl Iterator<Item = String> {
+        let shows =
+            format!("the journal shows {} as purged or deleted since the backup", jobs(self.count));
+        let count = match self.count.saturating_sub(present) {
+            0 if self.count == 0 => shows,
+            0 => format!("{shows}, and the backup has them all"),
+            lacking => {
+                format!("{shows}. The backup lacks {lacking} of them, which came after it was made")
+            }
+        };
+        let earlier = self.earlier.map(|time| {
+            format!("the purge of {} was before this backup: its jobs need an older one", utc(time))
+        });
+        let gap = self.gap.map(|(from, to)| {
+            let also = if self.deleted.is_empty() { "" } else { ", and have jobs that were done then" };
+            format!("warning: the journal lacks events from {} to {}. The export can lack jobs that were purged then{also}", utc(from), utc(to))
+        });
+        [count].into_iter().chain(earlier).chain(gap)
+    }
+}

@@ -1,0 +1,220 @@
+//! Finds where an import goes on, and sends the rest in batches, one at a time, so that the order stays.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, SystemTime};
+
+use prost::Message as _;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+use super::checkpoint::{Mark, Position, Store};
+use super::entry::{Entry, Skip};
+use super::input::Input;
+use super::report::Report;
+use super::{ImportArguments, Stop};
+use crate::cli::output::progress::Progress;
+use crate::cli::output::utc::utc;
+use crate::cli::queues::json::since_1970;
+use crate::cli::queues::{Caller, jobs};
+use crate::client::{CallError, Commit, NewJob};
+use crate::model::operation::work::limits::{MAX_BODY, MAX_ITEMS};
+
+/// The checkpoint is one item of each commit.
+const BATCH: usize = MAX_ITEMS - 1;
+/// How long a batch waits for its next job from a slow pipe.
+const LINGER: Duration = Duration::from_millis(100);
+
+pub(super) struct Importer<'a> {
+    caller: &'a Caller,
+    arguments: &'a ImportArguments,
+    progress: Progress,
+    input: Input,
+    /// A job that was read, and is not in a batch yet.
+    held: Option<Entry>,
+    store: Option<Store>,
+    begun: SystemTime,
+    /// All before it is done.
+    position: Position,
+    report: Report,
+}
+
+impl<'a> Importer<'a> {
+    pub(super) fn new(
+        caller: &'a Caller,
+        arguments: &'a ImportArguments,
+        input: Input,
+        progress: Progress,
+    ) -> Self {
+        let (begun, position, report) = (SystemTime::now(), Position::default(), Report::default());
+        Self {
+            caller,
+            arguments,
+            progress,
+            input,
+            held: None,
+            store: None,
+            begun,
+            position,
+            report,
+        }
+    }
+
+    /// Takes the bar off the screen.
+    pub(super) fn end(self) -> Report {
+        self.report
+    }
+
+    pub(super) async fn run(&mut self) -> Result<(), Stop> {
+        let Some(first) = self.next().await? else { return Ok(()) };
+        let first = self.held.insert(first).hash;
+        if let Some(queue) = self.arguments.checkpoint_queue() {
+            let store = Store::open(&self.caller.client, &queue, &self.arguments.queue).await?;
+            let mark = if self.arguments.dead { store.last.dead } else { store.last.live };
+            self.store = Some(store);
+            // Another input must not take the place of one that is unfinished.
+            if !self.arguments.restart && (mark.is_open || mark.position.first == first) {
+                self.pass_over(mark).await?;
+            }
+        }
+        loop {
+            let mut batch = Vec::new();
+            let filled = self.fill(&mut batch).await;
+            let is_open = !matches!(filled, Ok(false));
+            self.send_what_fits(&batch, is_open).await?;
+            if !filled? {
+                return Ok(());
+            }
+        }
+    }
+
+    /// The next job of the kind that this import takes.
+    async fn next(&mut self) -> Result<Option<Entry>, Stop> {
+        if let Some(entry) = self.held.take() {
+            return Ok(Some(entry));
+        }
+        while let Some(entry) = self.input.recv().await.transpose().map_err(Stop::Line)? {
+            if entry.is_dead == self.arguments.dead {
+                return Ok(Some(entry));
+            }
+            self.report.left_out += 1;
+        }
+        Ok(None)
+    }
+
+    /// Reads the jobs that an earlier run has done. They must be the same.
+    async fn pass_over(&mut self, mark: Mark) -> Result<(), Stop> {
+        while self.position.jobs < mark.position.jobs
+            && let Some(entry) = self.next().await?
+        {
+            self.position = self.position.after(&entry);
+        }
+        if self.position == mark.position {
+            self.report.earlier = mark.position.jobs;
+            return Ok(());
+        }
+        let (time, done) = (utc(mark.time_ms), jobs(mark.position.jobs));
+        let why = match mark.is_open {
+            true => format!(
+                "the import of {time} is unfinished after {done}, and this input begins with others. Give it the same input to continue"
+            ),
+            false => format!(
+                "this input begins like the {done} of the import of {time}, but then differs"
+            ),
+        };
+        Err(Stop::Refused(format!(
+            "{why}. With --restart, all of this input is imported, even jobs that were imported before"
+        )))
+    }
+
+    /// Says whether more can follow. After an error, the batch has the jobs before the bad line.
+    async fn fill(&mut self, batch: &mut Vec<Entry>) -> Result<bool, Stop> {
+        let mut bytes = 0;
+        while batch.len() < BATCH {
+            let entry = match timeout(LINGER, self.next()).await {
+                Ok(next) => next?,
+                Err(_) if batch.is_empty() => self.next().await?,
+                Err(_) => break,
+            };
+            let Some(entry) = entry else { return Ok(false) };
+            // A request has 8 KiB beyond this, which is enough for the jobs' times and the checkpoint.
+            bytes += entry.item.encoded_len();
+            if bytes > MAX_BODY && !batch.is_empty() {
+                self.held = Some(entry);
+                break;
+            }
+            batch.push(entry);
+        }
+        Ok(true)
+    }
+
+    /// Sends smaller parts if the queue is near its limit. A whole batch might never fit.
+    async fn send_what_fits(&mut self, mut batch: &[Entry], is_open: bool) -> Result<(), Stop> {
+        let mut most = batch.len();
+        loop {
+            let (part, rest) = batch.split_at(most.min(batch.len()));
+            match self.send(part, is_open || !rest.is_empty()).await {
+                Err(Stop::Call(error)) if error.reason() == "QUEUE_AT_LIMIT" && part.len() > 1 => {
+                    most = part.len() / 2
+                }
+                Ok(()) if !rest.is_empty() => batch = rest,
+                ended => return ended,
+            }
+        }
+    }
+
+    async fn send(&mut self, batch: &[Entry], is_open: bool) -> Result<(), Stop> {
+        let (taken, now) = (self.taken_keys(batch).await?, SystemTime::now());
+        let (mut items, mut skips) = (Vec::new(), Vec::new());
+        for entry in batch {
+            let item = match taken.contains(&entry.item.key) {
+                true => Err(Skip::KeyTaken),
+                false => entry.to_push(self.begun, now, self.arguments.dead),
+            };
+            skips.push(item.map(|item| items.push(NewJob(item))).err());
+        }
+        let position = batch.iter().fold(self.position, Position::after);
+        let mark = Mark { position, is_open, time_ms: since_1970(self.begun) };
+        let mut ids = self.commit(items, mark).await?.into_iter();
+        self.position = position;
+        for (entry, skip) in batch.iter().zip(skips) {
+            if let Some(skip) = skip.or_else(|| (ids.next() == Some(0)).then_some(Skip::KeyTaken)) {
+                self.progress.suspend(|| self.report.skip(entry, skip, self.caller.json));
+                continue;
+            }
+            self.report.imported += 1;
+            self.report.without_retry_delay += u64::from(entry.loses_delay(now));
+            self.report.without_topic += u64::from(entry.has_topic);
+        }
+        Ok(())
+    }
+
+    async fn commit(&mut self, items: Vec<NewJob>, mark: Mark) -> Result<Vec<u64>, Stop> {
+        let is_empty = items.is_empty();
+        let commit = Commit::default().send(&self.arguments.queue, items);
+        match &mut self.store {
+            Some(store) => {
+                let mut next = store.last;
+                *(if self.arguments.dead { &mut next.dead } else { &mut next.live }) = mark;
+                store.commit(&commit, next).await
+            }
+            None if is_empty => Ok(Vec::new()),
+            None => Ok(self.caller.client.commit(commit).await?.answer),
+        }
+    }
+
+    /// Of the exported jobs with `replace`, the keys that are taken. An old job must not replace one that was sent since.
+    async fn taken_keys(&self, batch: &[Entry]) -> Result<BTreeSet<String>, CallError> {
+        let mut asked = JoinSet::new();
+        for entry in batch.iter().filter(|entry| entry.is_exported && entry.item.replace) {
+            let (client, queue, key) =
+                (self.caller.client.clone(), self.arguments.queue.clone(), entry.item.key.clone());
+            asked.spawn(async move {
+                match client.get_key(&queue, &key).await {
+                    Err(error) if error.reason() == "QUEUE_NOT_FOUND" => Ok(None),
+                    told => told.map(|told| told.answer.is_taken.then_some(key)),
+                }
+            });
+        }
+        asked.join_all().await.into_iter().filter_map(Result::transpose).collect()
+    }
+}

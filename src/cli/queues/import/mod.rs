@@ -1,0 +1,204 @@
+//! `ftqueue import`: sends jobs from lines of JSON, each once, however often it is interrupted.
+//!
+//! Bytes pass through `encoding`, `objects` and `entry` on the thread of `input`. `importer` commits them with a `checkpoint`.
+
+mod checkpoint;
+mod encoding;
+mod entry;
+mod importer;
+mod input;
+mod objects;
+mod report;
+#[cfg(test)]
+mod tests;
+
+use std::fs::File;
+use std::io::{self, IsTerminal as _};
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use serde_json::json;
+
+use self::importer::Importer;
+use self::input::Input;
+use self::objects::BadLine;
+use super::json::FailedRecord;
+use super::{Caller, named, print, queue_name, tell};
+use crate::cli::call::explain;
+use crate::cli::exit::Exit;
+use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
+use crate::cli::output::progress::Progress;
+use crate::cli::stop::signals::Signals;
+use crate::client::CallError;
+
+/// The arguments of `import`.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Reads what `ftqueue export` prints, or objects that you write. Each needs body or body_base64. It can have headers, task, group, \
+key, replace, priority, delay or due_time, and ttl or expire_time. Dead jobs and dead letters are left out.
+
+If an import stops, run it again with the same input within 30 days. It continues where it stopped, and doubles no job.
+
+Examples:
+  ftqueue import mail mail.jsonl
+  jq 'select(.group == \"customer-42\")' hooks.jsonl | ftqueue import hooks
+  echo '{\"body\": \"hello\", \"delay\": \"5m\"}' | ftqueue import mail")]
+pub(crate) struct ImportArguments {
+    /// The queue that gets the jobs. It is created if needed
+    #[arg(value_name = "NAME", value_parser = queue_name)]
+    queue: String,
+
+    /// The file with the jobs [default: standard input]
+    #[arg(value_name = "FILE")]
+    file: Option<PathBuf>,
+
+    /// Import only the dead jobs and dead letters, as new jobs that run
+    #[arg(long)]
+    dead: bool,
+
+    /// Import all of the input, even if an earlier import has sent its jobs
+    #[arg(long)]
+    restart: bool,
+
+    /// The queue that records how far the import has come. It needs the permissions push, work, read and manage [default: ftqueue.imports.NAME]
+    #[arg(long, value_name = "QUEUE", value_parser = queue_name)]
+    checkpoint: Option<String>,
+
+    /// Keep no such record. An import that stops then cannot continue
+    #[arg(long, conflicts_with_all = ["checkpoint", "restart"])]
+    no_checkpoint: bool,
+
+    #[command(flatten)]
+    connection: ConnectionArguments,
+    #[command(flatten)]
+    output: OutputArguments,
+}
+
+/// Why an import ends before its input does.
+enum Stop {
+    Line(BadLine),
+    Call(CallError),
+    /// The checkpoint does not allow it.
+    Refused(String),
+    Interrupted,
+}
+
+impl From<CallError> for Stop {
+    fn from(error: CallError) -> Self {
+        Self::Call(error)
+    }
+}
+
+/// Runs `import`.
+pub(super) async fn run(arguments: ImportArguments) -> io::Result<Exit> {
+    let (caller, mut signals) =
+        (Caller::new(&arguments.connection, arguments.output), Signals::new()?);
+    let (input, progress) = match arguments.open() {
+        Ok(opened) => opened,
+        Err(why) => {
+            tell(&why);
+            return Ok(Exit::Usage);
+        }
+    };
+    let mut importer = Importer::new(&caller, &arguments, input, progress);
+    let ended = tokio::select! {
+        ended = importer.run() => ended,
+        _ = signals.next() => Err(Stop::Interrupted),
+    };
+    let printed = importer.end().print(&caller, &arguments.queue, arguments.dead);
+    match ended {
+        Ok(()) => printed.map(|()| Exit::Ok),
+        Err(stop) => Ok(arguments.stopped(&caller, stop)),
+    }
+}
+
+impl ImportArguments {
+    fn open(&self) -> Result<(Input, Progress), String> {
+        if self.checkpoint.as_ref() == Some(&self.queue) {
+            return Err("--checkpoint needs a queue of its own".into());
+        }
+        let progress = Progress::new("importing", self.output.json);
+        let input = match self.file.as_deref().filter(|path| *path != Path::new("-")) {
+            Some(path) if path.is_dir() => {
+                return Err(format!("{} is a directory", path.display()));
+            }
+            Some(path) => {
+                let file = File::open(path)
+                    .map_err(|error| format!("cannot open {}: {error}", path.display()))?;
+                progress.expect(file.metadata().map_or(0, |about| about.len()));
+                input::spawn(progress.reader(file))
+            }
+            None if io::stdin().is_terminal() => {
+                return Err("give a FILE, or pipe the jobs in".into());
+            }
+            None => input::spawn(progress.reader(io::stdin())),
+        };
+        Ok((input, progress))
+    }
+
+    fn checkpoint_queue(&self) -> Option<String> {
+        let usual = || checkpoint::queue_for(&self.queue);
+        (!self.no_checkpoint).then(|| self.checkpoint.clone().unwrap_or_else(usual))
+    }
+
+    /// Tells why, and what to do next. The exit code does not depend on whether that can be written.
+    fn stopped(&self, caller: &Caller, stop: Stop) -> Exit {
+        let again = match (self.no_checkpoint, self.restart) {
+            (true, _) => "remove the imported jobs from the input before you run it again",
+            (_, true) => {
+                "run the command again, without --restart once it has imported a job: it continues where it stopped"
+            }
+            _ => "run the same command again: it continues where it stopped",
+        };
+        let (exit, record, text) = match stop {
+            Stop::Line(BadLine { line, why }) => (
+                Exit::Usage,
+                json!({ "error": { "reason": "BAD_LINE", "line": line, "message": why } }),
+                format!("line {line}: {why}\n  next     correct or remove that job, and {again}"),
+            ),
+            Stop::Refused(why) => (
+                Exit::Refused,
+                json!({ "error": { "reason": "CHECKPOINT", "message": why } }),
+                format!("import failed: {why}"),
+            ),
+            Stop::Interrupted => (
+                Exit::Unknown,
+                json!({ "error": { "reason": "INTERRUPTED", "message": LAST_BATCH } }),
+                format!("interrupted: {LAST_BATCH}\n  next     {again}"),
+            ),
+            Stop::Call(error) => {
+                let (failure, unknown) = (error.failure(), format!("unknown: {LAST_BATCH}"));
+                let why = explain(
+                    "import",
+                    error.message(),
+                    &unknown,
+                    failure,
+                    error.location(),
+                    &caller.client,
+                );
+                let next = match self
+                    .checkpoint_queue()
+                    .filter(|_| error.code() == "PERMISSION_DENIED")
+                {
+                    Some(queue) => format!(
+                        "an import needs push on {}, and push, work, read and manage on {}. See also --checkpoint and --no-checkpoint",
+                        named(&self.queue),
+                        named(&queue)
+                    ),
+                    None => again.to_owned(),
+                };
+                (
+                    Exit::of_failure(failure),
+                    json!(FailedRecord::new(failure)),
+                    format!("{why}\n  next     {next}"),
+                )
+            }
+        };
+        if !caller.json || print(&record).is_err() {
+            tell(&text);
+        }
+        exit
+    }
+}
+
+const LAST_BATCH: &str = "one more batch may have been imported";

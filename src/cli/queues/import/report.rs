@@ -1,0 +1,69 @@
+//! What an import tells of its jobs.
+
+use std::io;
+
+use serde::Serialize;
+use serde_json::json;
+
+use super::entry::{Entry, Skip};
+use crate::cli::queues::{Caller, jobs, named, print, tell};
+use crate::model::text::shown_apart;
+
+/// Counts of jobs.
+#[derive(Default, Serialize)]
+pub(super) struct Report {
+    pub(super) imported: u64,
+    /// Those that an earlier run has imported or skipped.
+    pub(super) earlier: u64,
+    pub(super) skipped: u64,
+    /// The dead ones, or with `--dead` the others.
+    pub(super) left_out: u64,
+    pub(super) without_retry_delay: u64,
+    pub(super) without_topic: u64,
+}
+
+impl Report {
+    /// Names a job at once, because a later run cannot know why it was skipped.
+    pub(super) fn skip(&mut self, entry: &Entry, skip: Skip, json: bool) {
+        self.skipped += 1;
+        let (line, key) = (entry.line, &entry.item.key);
+        let (cause, why) = match skip {
+            Skip::KeyTaken => ("key_taken", format!("its key {} is taken", shown_apart(key))),
+            Skip::Expired => ("expired", "it expires before it could run".to_owned()),
+            Skip::BodyLost => ("body_lost", "its body was lost".to_owned()),
+        };
+        // A reader that has left must not end the import.
+        if !json || print(&json!({ "line": line, "cause": cause, "key": key })).is_err() {
+            tell(&format!("line {line}: skipped, because {why}"));
+        }
+    }
+
+    pub(super) fn print(&self, caller: &Caller, queue: &str, only_dead: bool) -> io::Result<()> {
+        let left_out = match only_dead {
+            true => "left out, because --dead takes only dead jobs",
+            false => "left out as dead: to run those, import the same input with --dead",
+        };
+        let mut text = format!("imported {} into {}", jobs(self.imported), named(queue));
+        for (count, what) in [
+            (
+                self.earlier,
+                "done by an earlier import of this input: --restart would import those again",
+            ),
+            (self.skipped, "skipped"),
+            (self.left_out, left_out),
+            (
+                self.without_retry_delay,
+                "ready before the end of a retry delay, so that groups keep their order",
+            ),
+            (
+                self.without_topic,
+                "imported without the name of the topic, which only publishing sets",
+            ),
+        ] {
+            if count > 0 {
+                text += &format!("\n{} {what}", jobs(count));
+            }
+        }
+        caller.done(&text, self).map(drop)
+    }
+}

@@ -1,0 +1,158 @@
+//! Imports that stop and continue, and jobs that they leave out.
+
+use std::io::{PipeWriter, Seek as _, Write as _};
+use std::ops::Range;
+
+use serde_json::json;
+
+use super::*;
+use crate::cluster::work::proxy::{Mode, Proxy};
+use crate::cluster::work::until;
+use crate::secure::site::Site;
+use crate::support::process::outcome;
+
+fn lines(numbers: Range<u32>) -> String {
+    Vec::from_iter(numbers.map(|n| format!("{{\"body\": {n}}}\n"))).concat()
+}
+
+/// Imports into `q`, and checks the exit code and a part of what it says.
+#[track_caller]
+fn import(cluster: &Cluster, flags: &[&str], input: &str, (exit, part): (i32, &str)) {
+    let mut file = tempfile::tempfile().unwrap();
+    file.write_all(input.as_bytes()).unwrap();
+    file.rewind().unwrap();
+    let (code, out, err) =
+        outcome(&command(cluster, &["import", "q"]).args(flags).stdin(file).output().unwrap());
+    assert!(code == exit && format!("{out}{err}").contains(part), "{code}: {out}{err}");
+}
+
+#[track_caller]
+fn holds(cluster: &Cluster, numbers: Range<u32>) {
+    assert_eq!(bodies(cluster, "q --limit 9999"), Value::from_iter(numbers.map(|n| n.to_string())));
+}
+
+/// An import that has sent the jobs 0 to 149, and waits for more.
+fn unfinished(cluster: &Cluster) -> (Running, PipeWriter) {
+    let ((reader, mut writer), mut import) =
+        (std::io::pipe().unwrap(), command(cluster, &["import", "q"]));
+    import.stdin(reader);
+    let running = Running::start(import);
+    writer.write_all(lines(0..150).as_bytes()).unwrap();
+    until("they are imported", || run(cluster, &["peek", "q", "--id", "150"]).0 == 0);
+    (running, writer)
+}
+
+#[tokio::test]
+async fn a_killed_import_continues_a_day_later_after_workers_took_its_jobs() {
+    let mut cluster = Cluster::start_with(1, &[("FTQ_CLOCK_BEHIND", "86400000")]).await;
+    let (running, _input) = unfinished(&cluster);
+    running.end(Signal::KILL);
+    let client = client_of(&cluster);
+    client.ack(&leases(&take(&client, "q", "w", 100).await)).await.unwrap();
+    cluster.replicas[0].kill().await;
+    start(&mut cluster, 0, &[("FTQ_CLOCK_BEHIND", "0")]).await;
+
+    import(&cluster, &[], &lines(100..400), (1, "is unfinished after 150 jobs"));
+    import(&cluster, &[], &lines(0..400), (0, "imported 250 jobs into q\n150 jobs done"));
+    import(&cluster, &[], &lines(0..400), (0, "imported 0 jobs"));
+    import(&cluster, &[], &lines(0..400).replace("77", "78"), (1, "but then differs"));
+    import(&cluster, &[], &lines(400..402), (0, "imported 2 jobs"));
+    holds(&cluster, 100..402);
+    import(&cluster, &["--restart"], &lines(400..402), (0, "imported 2 jobs"));
+    let checkpoints = json(&cluster, &["peek", "ftqueue.imports.q"]);
+    assert_eq!(each(&checkpoints, "state"), json!(["delayed"]), "it is no backlog");
+}
+
+#[tokio::test]
+async fn an_import_that_was_thought_dead_doubles_nothing() {
+    let cluster = Cluster::start_with(1, &[QUICK]).await;
+    let (running, mut input) = unfinished(&cluster);
+    import(&cluster, &[], &lines(0..200), (0, "imported 50 jobs"));
+    input.write_all(lines(150..200).as_bytes()).unwrap();
+    running.complains("another import");
+    holds(&cluster, 0..200);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lost_answers_double_nothing() {
+    let cluster = Cluster::start_with(1, &[QUICK]).await;
+    import(&cluster, &[], &lines(0..1), (0, "imported 1 job"));
+    let deaf = Proxy::start(&cluster, Mode::LosesAll("commit")).await.address.to_string();
+    import(
+        &cluster,
+        &["--endpoints", &deaf, "--timeout", "5s"],
+        &lines(0..300),
+        (5, "imported 0 jobs"),
+    );
+    let once = Proxy::start(&cluster, Mode::LosesFirst("commit")).await.address.to_string();
+    import(&cluster, &["--endpoints", &once], &lines(0..300), (0, "jobs done by an earlier"));
+    holds(&cluster, 0..300);
+}
+
+#[tokio::test]
+async fn an_import_continues_after_a_bad_line_and_a_full_queue() {
+    let cluster = Cluster::start_with(1, &[QUICK]).await;
+    said(&cluster, "set q --create --max-items 130");
+    let bad = lines(0..200).replace("120", "120, \"priority\": 12");
+    import(&cluster, &[], &bad, (2, "line 121: \"priority\" is 12"));
+    import(&cluster, &["--json"], &bad, (2, "\"line\":121"));
+    holds(&cluster, 0..120);
+    let from_an_editor = format!("\u{feff}{}", lines(0..200).replace('\n', "\r\n\r\n"));
+    import(&cluster, &[], &from_an_editor, (1, "QUEUE_AT_LIMIT"));
+    said(&cluster, "set q --max-items 0");
+    import(&cluster, &[], &from_an_editor, (0, "imported 70 jobs"));
+    holds(&cluster, 0..200);
+}
+
+#[tokio::test]
+async fn dead_jobs_run_only_if_asked_and_skipped_ones_are_named() {
+    let cluster = Cluster::start_with(1, &[QUICK]).await;
+    let client = client_of(&cluster);
+    for line in [
+        "set from --create",
+        "send first letter",
+        "set first --dead-queue from",
+        "send from cancelled",
+        "cancel from 1",
+        "send from old --key a --replace",
+        "send from double --key b",
+        "send from hurried --delay 1d",
+        "retry from 4 --now",
+        "send q new --key a --replace",
+        "send q holder --key b",
+    ] {
+        said(&cluster, line);
+    }
+    bury(&client, "first", 1, "no").await;
+    let input = said(&cluster, "export from").0 + r#"{"body": "stale", "expire_time_ms": 5}"#;
+    let skips = "line 2: skipped, because its key a is taken\nline 3: skipped, because its key b is taken\nline 6: skipped, because it expires";
+    import(&cluster, &[], &input, (0, skips));
+    assert_eq!(bodies(&cluster, "q --state ready"), json!(["new", "holder", "hurried"]));
+    import(&cluster, &["--dead"], &input, (0, "imported 2 jobs"));
+    import(&cluster, &[], &input, (0, "2 jobs left out as dead"));
+    assert_eq!(bodies(&cluster, "q"), json!(["new", "holder", "hurried", "cancelled", "letter"]));
+    import(&cluster, &["--checkpoint", "from"], &input, (1, "has another use"));
+}
+
+#[tokio::test]
+async fn an_import_names_the_permissions_that_it_needs() {
+    let site = Site::new();
+    site.add_caller(
+        "sender",
+        "push = ['q', 'own']\nwork = ['own']\nread = ['own']\nmanage = ['own']",
+    );
+    site.write("jobs", &lines(0..2));
+    let (cluster, file) = (site.start(1, &[]).await, site.path("jobs"));
+    for (flags, exit, part) in [
+        (&[][..], 1, "manage on ftqueue.imports.q"),
+        (&["--checkpoint", "own"], 0, "imported 2 jobs"),
+        (&["--checkpoint", "own"], 0, "imported 0 jobs"),
+        (&["--no-checkpoint"], 0, "imported 2 jobs"),
+    ] {
+        let ran = site.run(&cluster, "sender", &[&["import", "q", &file], flags].concat());
+        assert!(ran.exit == exit && (ran.out.contains(part) || ran.err.contains(part)), "{ran:?}");
+    }
+    let [refused, all] =
+        ["sender", "admin"].map(|caller| site.run(&cluster, caller, &["export", "q"]));
+    assert_eq!((refused.exit, refused.out.len(), all.out.lines().count()), (1, 0, 4));
+}
