@@ -6,7 +6,7 @@ declare namespace Queues {
   interface PublishResponse { stored?: number; sequence?: string; duplicate?: boolean; dropped?: number }
   interface CommitResponse { skipped?: number; duplicate?: boolean; sequence?: string; ids?: string[]; stored?: number; dropped?: number }
   interface ReceiveResponse { items?: Item[]; sequence?: string; lost?: string[]; acksDone?: boolean }
-  interface Item { id: string; lease?: string; queue?: string; body?: string; text?: string; headers?: Record<string, string>; attempts?: number; lastError?: string; timeLeft?: string; pushTime?: string; state: string; bodyLost?: boolean; group?: string; dueTime?: string; priority?: number; key?: string; expireTime?: string; worker?: string; waitsFor?: string; topic?: string; firstTime?: string; source?: Source; moveTime?: string; suspect?: boolean; maxAttempts?: number; task?: string }
+  interface Item { id: string; lease?: string; queue?: string; body?: string; text?: string; headers?: Record<string, string>; attempts?: number; lastError?: string; timeLeft?: string; pushTime?: string; state: string; bodyLost?: boolean; group?: string; dueTime?: string; priority?: number; key?: string; replace?: boolean; expireTime?: string; worker?: string; waitsFor?: string; topic?: string; firstTime?: string; source?: Source; moveTime?: string; suspect?: boolean; maxAttempts?: number; task?: string }
   interface Source { queue: string; id: string; attempts?: number }
   interface AckResponse { lost?: string[]; sequence?: string; duplicate?: boolean }
   interface RenewResponse { lost?: string[]; sequence?: string }

@@ -476,7 +476,7 @@ class NewItem(_message.Message):
     def __init__(self, body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., group: _Optional[str] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., replace: _Optional[bool] = ...) -> None: ...
 
 class Item(_message.Message):
-    __slots__ = ("id", "lease", "queue", "body", "text", "headers", "attempts", "last_error", "time_left", "push_time", "state", "body_lost", "group", "due_time", "priority", "key", "expire_time", "worker", "waits_for", "topic", "first_time", "source", "move_time", "suspect", "max_attempts", "task")
+    __slots__ = ("id", "lease", "queue", "body", "text", "headers", "attempts", "last_error", "time_left", "push_time", "state", "body_lost", "group", "due_time", "priority", "key", "replace", "expire_time", "worker", "waits_for", "topic", "first_time", "source", "move_time", "suspect", "max_attempts", "task")
     class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATE_UNSPECIFIED: _ClassVar[Item.State]
@@ -512,6 +512,7 @@ class Item(_message.Message):
     DUE_TIME_FIELD_NUMBER: _ClassVar[int]
     PRIORITY_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
+    REPLACE_FIELD_NUMBER: _ClassVar[int]
     EXPIRE_TIME_FIELD_NUMBER: _ClassVar[int]
     WORKER_FIELD_NUMBER: _ClassVar[int]
     WAITS_FOR_FIELD_NUMBER: _ClassVar[int]
@@ -538,6 +539,7 @@ class Item(_message.Message):
     due_time: _timestamp_pb2.Timestamp
     priority: int
     key: str
+    replace: bool
     expire_time: _timestamp_pb2.Timestamp
     worker: str
     waits_for: int
@@ -548,7 +550,7 @@ class Item(_message.Message):
     suspect: bool
     max_attempts: int
     task: str
-    def __init__(self, id: _Optional[int] = ..., lease: _Optional[int] = ..., queue: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., attempts: _Optional[int] = ..., last_error: _Optional[str] = ..., time_left: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., push_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., state: _Optional[_Union[Item.State, str]] = ..., body_lost: _Optional[bool] = ..., group: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., worker: _Optional[str] = ..., waits_for: _Optional[int] = ..., topic: _Optional[str] = ..., first_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[_Union[Source, _Mapping]] = ..., move_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., suspect: _Optional[bool] = ..., max_attempts: _Optional[int] = ..., task: _Optional[str] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., lease: _Optional[int] = ..., queue: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., attempts: _Optional[int] = ..., last_error: _Optional[str] = ..., time_left: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., push_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., state: _Optional[_Union[Item.State, str]] = ..., body_lost: _Optional[bool] = ..., group: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., replace: _Optional[bool] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., worker: _Optional[str] = ..., waits_for: _Optional[int] = ..., topic: _Optional[str] = ..., first_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[_Union[Source, _Mapping]] = ..., move_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., suspect: _Optional[bool] = ..., max_attempts: _Optional[int] = ..., task: _Optional[str] = ...) -> None: ...
 
 class Source(_message.Message):
     __slots__ = ("queue", "id", "attempts")
