@@ -99,7 +99,7 @@ pub(super) async fn run(
         };
         tell(&format!("{} stayed: {why}", items(stayed)));
         tell(
-            "an item also stays behind an earlier one of its group: pause the queue, let its jobs end, and move again",
+            "an item also stays behind an earlier one of its group: pause the queue, let its jobs end, and move the whole group",
         );
     }
     if filter.simple() == Some(Simple::All)

@@ -124,3 +124,19 @@ async fn a_retried_job_stays_last_in_its_group_through_a_move() {
     }
     assert_eq!(bodies(&cluster, "target"), json!(["a", "b", "c"]));
 }
+
+#[tokio::test]
+async fn a_filter_lets_no_job_overtake_its_group() {
+    let cluster = Cluster::start_with(1, &[QUICK]).await;
+    for line in [
+        "set target --create",
+        "send q a1 --group a",
+        "send q a2 --group a --header kind=x",
+        "send q b1 --group b --header kind=x",
+    ] {
+        ok(&cluster, &words(line));
+    }
+    assert!(said(&cluster, "move q --to target --header kind=x").1.starts_with("1 item stayed"));
+    assert_eq!(bodies(&cluster, "target"), json!(["b1"]));
+    assert_eq!(bodies(&cluster, "q"), json!(["a1", "a2"]));
+}

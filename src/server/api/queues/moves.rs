@@ -63,9 +63,15 @@ impl QueuesService {
     ) -> Result<MoveItemsByIdResponse, Status> {
         call.method = Some("MoveItemsById");
         let mut check = Check::default();
-        let ids = Vec::from_iter(check.id_set("ids", ids));
-        let (moved, sequence) =
-            Mover::begin(self, call, check, [queue, to_queue]).await?.finish(ids).await?;
+        let mut ids = Vec::from_iter(check.id_set("ids", ids));
+        let mover = Mover::begin(self, call, check, [queue, to_queue]).await?;
+        // A move back is a retry, and any dead job can be retried alone.
+        if mover.to.is_some() {
+            let name = Name::from(&*mover.queue);
+            let read = self.executor.replica().read(move |it| it.first_in_groups(&name, &ids));
+            ids = read.await.map_err(Failure::Refused)?;
+        }
+        let (moved, sequence) = mover.finish(ids).await?;
         Ok(MoveItemsByIdResponse { moved, sequence })
     }
 }

@@ -241,6 +241,11 @@ impl Queues {
         Some(MovePage { count: ids.len(), ids: queue.without_overtakers(&ids, to_one), next })
     }
 
+    /// Those of these rising ids that can move without passing an earlier item of their group.
+    pub(crate) fn first_in_groups(&self, name: &Name, ids: &[u64]) -> Vec<u64> {
+        self.named(name).map(|it| it.without_overtakers(ids, false)).unwrap_or_default()
+    }
+
     /// The dead letters among these items, by the names of their sources.
     pub(crate) fn by_source(&self, name: &Name, ids: &[u64]) -> BTreeMap<Box<str>, Vec<u64>> {
         let (queue, mut sources) = (self.named(name), BTreeMap::<Box<str>, Vec<u64>>::new());
