@@ -11,9 +11,12 @@ use tonic_health::pb::health_check_response::ServingStatus;
 
 use super::super::cluster::{Cluster, LIMIT, bare_command, ftqueue};
 use super::super::process::{Owned, memory};
+use super::super::tool::status;
 use super::calls::Calls;
 
 const POLL: Duration = Duration::from_millis(20);
+/// What a new cluster reports as its limit, in bytes.
+const NO_LIMIT_YET: u64 = 4 << 30;
 
 pub(crate) struct Site {
     pub(crate) cluster: Cluster,
@@ -66,12 +69,18 @@ impl Site {
         replica.spawn(serve);
     }
 
-    /// Starts all replicas, and waits until they serve.
+    /// Starts all replicas, and waits until they serve under a limit on memory. Bodies from before that never move to files.
     pub(crate) async fn start_all(&mut self) {
         self.cluster.all().into_iter().for_each(|id| self.start(id));
         for id in self.cluster.all() {
             self.until_serves(id).await;
         }
+        until("the replicas agree on a limit", async || {
+            let limit =
+                &status(&self.cluster).1["replicas"][0]["usage"]["items_memory_limit_bytes"];
+            limit.as_u64().filter(|it| *it != NO_LIMIT_YET).ok_or(())
+        })
+        .await;
     }
 
     /// Fails if the replica had died before.

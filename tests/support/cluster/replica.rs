@@ -200,6 +200,20 @@ impl Replica {
     pub(crate) fn log(&self) -> String {
         fs::read_to_string(&self.log_file).unwrap_or_default()
     }
+
+    /// Waits until its log has this text, and gives the log. Another thread writes that, so a line can come after its event.
+    #[track_caller]
+    pub(crate) fn until_logged(&self, text: &str) -> String {
+        let started = Instant::now();
+        loop {
+            let log = self.log();
+            if log.contains(text) {
+                return log;
+            }
+            assert!(started.elapsed() < LIMIT, "r{} did not log {text:?}", self.id);
+            std::thread::sleep(POLL);
+        }
+    }
 }
 
 impl Drop for Replica {

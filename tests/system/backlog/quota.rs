@@ -56,7 +56,7 @@ async fn workers_drain_a_backlog_that_is_larger_than_a_new_quota() {
     let (mut site, jobs) = Site::with_backlog(64 * MIB as usize / LONG).await;
     site.settings.push(("FTQUEUE_DISK_QUOTA", "48MiB"));
     site.restart().await;
-    assert!(site.cluster.replicas[0].log().contains("larger than --disk-quota"));
+    site.cluster.replicas[0].until_logged("larger than --disk-quota");
     jobs.fill("STORAGE_FULL", 48 * MIB as usize / LONG).await;
     jobs.drain(NONE_FAILS).await;
     jobs.pushes_return().await;

@@ -26,7 +26,7 @@ async fn dead_jobs_do_not_pin_their_files() {
     // So short that every file has a dead job.
     let jobs = Jobs::new(site.calls(), "backlog", 500);
     jobs.push(40_000).await.unwrap();
-    assert!(site.body_bytes(0) > 12 * MIB, "the bodies are not in files");
+    site.until_bodies_reach(0, 12 * MIB + 1).await;
     jobs.drain(FAILS).await;
     for id in site.cluster.all() {
         // Up to four segments of garbage can stay.

@@ -28,7 +28,7 @@ async fn a_stranger_is_not_heard() {
         // Replica 1 came after the stranger, and makes a view with replica 0 when the stranger still is not heard.
         for id in [0, 1] {
             cluster.replicas[id].until(ServingStatus::Serving).await;
-            assert!(cluster.replicas[id].log().contains("of r0 r1 from"), "the view of r{id}");
+            cluster.replicas[id].until_logged("of r0 r1 from");
         }
         assert_eq!(cluster.replicas[2].health("").await, Some(ServingStatus::NotServing));
         // Whoever looks for the cause finds it.

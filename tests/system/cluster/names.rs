@@ -17,7 +17,7 @@ async fn names_are_resolved() {
         // On the loopback and nowhere else.
         let ring = cluster.replicas[id].ring();
         let bound = format!("ring={ring}");
-        assert!(cluster.replicas[id].log().contains(&bound), "{bound}");
+        cluster.replicas[id].until_logged(&bound);
     }
 }
 

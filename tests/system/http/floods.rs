@@ -34,7 +34,7 @@ fn flood(port: &Port) {
 #[tokio::test]
 async fn long_json_and_listings_change_no_view() {
     let (cluster, ports) = start(3, &[("FTQUEUE_API_THREADS", "2")]).await;
-    assert!(cluster.replicas[0].log().contains("api_threads=2"));
+    cluster.replicas[0].until_logged("api_threads=2");
     let items = vec![json!({"text": "\"".repeat(2_000)}); 100];
     ports[0].call("Queues/Push", json!({"queue": "full", "items": items}));
     let flooded = [cluster.replicas[0].grpc.into()];

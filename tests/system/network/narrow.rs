@@ -59,7 +59,7 @@ async fn what_was_made_on_a_wide_path_is_fetched_and_copied_over_a_narrow_one() 
     fs::remove_dir_all(&cluster.replicas[1].data).unwrap();
     cluster.replicas[1].start();
     user.until_all_serve();
-    assert!(cluster.replicas[1].log().contains("installing the copy"));
+    cluster.replicas[1].until_logged("installing the copy");
     cluster.replicas[0].kill().await;
     LENGTHS.iter().for_each(|length| user.finish(1, *length));
 }

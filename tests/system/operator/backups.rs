@@ -278,7 +278,7 @@ async fn one_that_was_not_restored_copies_and_all_can_restart() {
     }
     new.replicas[2].start_with(&[NAMED]);
     new.replicas[2].until(ServingStatus::Serving).await;
-    assert!(new.replicas[2].log().contains("installing the copy"));
+    new.replicas[2].until_logged("installing the copy");
     assert_eq!(call(&new, 2, &["pop", "1"]).1["result"], json!({ "item": 17 }));
 
     new.kill_all().await;

@@ -124,10 +124,6 @@ fn until_refused(cluster: &Cluster, id: usize) {
     assert!([(1, Some("not_executed")), (5, Some("unknown"))].contains(&outcome), "{outcome:?}");
 }
 
-fn until_logged(replica: &Replica, line: &str) {
-    wait_for(line, || replica.log().contains(line).then_some(()).ok_or(()));
-}
-
 /// Pushes an item that one replica has to answer for.
 fn push(cluster: &Cluster, id: usize, item: i64) {
     let (exit, answer) = call(cluster, id, &["push", "1", &item.to_string()]);
@@ -163,13 +159,13 @@ async fn one_without_room_refuses_and_the_others_go_on() {
     let told = "The disk of replica 1 is full; calls go on. Free space on it";
     assert!(ran.out.starts_with(told), "{}", ran.out);
     // It can step aside before a write fails.
-    until_logged(&cluster.replicas[1], "the disk is nearly full");
+    cluster.replicas[1].until_logged("the disk is nearly full");
     (2..=5).for_each(|item| push(cluster, if item % 2 == 0 { 0 } else { 2 }, item));
 
     // With room it goes on in the same incarnation.
     disk.make_space();
     cluster.replicas[1].until(ServingStatus::Serving).await;
-    until_logged(&cluster.replicas[1], "the disk is no longer nearly full");
+    cluster.replicas[1].until_logged("the disk is no longer nearly full");
     push(cluster, 1, 6);
 
     // It starts without room, and waits for some.

@@ -49,10 +49,9 @@ async fn it_is_told_and_only_an_end_in_order_is_trusted() {
     cluster.replicas[1].start_with(&ASYNC);
     let (exit, _) = until_status(&cluster, "all serving", |all| serving(all) == 3);
     assert_eq!(exit, 0);
-    let log = cluster.replicas[1].log();
+    let log = cluster.replicas[1].until_logged("recovered from the other replicas");
     let line = log.lines().find(|line| line.contains("cannot be trusted")).expect("it is told");
     assert!(line.contains("--durability async and did not end in order"), "{line}");
-    assert!(log.contains("recovered from the other replicas"), "{log}");
     for id in [1, 0] {
         assert_eq!(call(&cluster, id, &["pop", "1"]).1["result"], json!({ "item": 5 }));
     }

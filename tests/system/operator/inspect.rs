@@ -188,7 +188,7 @@ async fn a_torn_tail_is_told_and_the_next_start_cuts_it_off() {
     assert_eq!(inspected(&data)["torn_bytes"], 50);
     cluster.replicas[0].start();
     cluster.replicas[0].until(ServingStatus::Serving).await;
-    assert!(cluster.replicas[0].log().contains("cut_bytes=50 "));
+    cluster.replicas[0].until_logged("cut_bytes=50 ");
     assert_eq!(call(&cluster, 0, &["size", "1"]).1["result"], json!({ "size": 7 }));
     assert_eq!(inspected(&data)["torn_bytes"], 0);
 }
@@ -203,7 +203,7 @@ async fn one_that_lost_what_it_acked_copies_it() {
     file.set_len(file.metadata().unwrap().len() - 100).unwrap();
     cluster.replicas[0].start();
     cluster.replicas[0].until(ServingStatus::Serving).await;
-    assert!(cluster.replicas[0].log().contains("installing the copy"));
+    cluster.replicas[0].until_logged("installing the copy");
     assert_eq!(call(&cluster, 1, &["push", "1", "5"]).0, 0);
     assert_eq!(call(&cluster, 2, &["size", "1"]).1["result"], json!({ "size": 8 }));
     assert_eq!(call(&cluster, 0, &["size", "1"]).1["result"], json!({ "size": 8 }));

@@ -26,7 +26,7 @@ async fn more_replicas_do_not_vote_until_they_are_added() {
     pool.cluster.replicas[0].kill().await;
     pool.start(&[0], &[0, 1, 2], false);
     pool.until_serving(&[0]).await;
-    assert!(pool.cluster.replicas[0].log().contains("ftqueue replicas set"));
+    pool.cluster.replicas[0].until_logged("ftqueue replicas set");
     pool.start(&[1, 2], &[0, 1, 2], true);
     pool.set(&[0], &[0, 1, 2]).await;
     assert_eq!(pool.run(&[2], &["id", "7"]).await.out, "1\n");

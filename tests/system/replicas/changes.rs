@@ -6,9 +6,18 @@ use super::REMOVED;
 use crate::load::Load;
 use crate::pool::Pool;
 use crate::scenarios;
-use crate::tool::run;
+use crate::tool::{run, wait_for};
 
 const FIVE: [usize; 5] = [0, 1, 2, 3, 4];
+
+/// On a busy machine, a replica can be outside the view for a moment.
+fn until_all_serve(pool: &Pool, machines: &[usize]) {
+    let headline = format!("All {} replicas serve.", machines.len());
+    wait_for(&headline, || {
+        let status = run(&["status", "--endpoints", &pool.endpoints(machines)]);
+        if status.out.starts_with(&headline) { Ok(()) } else { Err(status) }
+    });
+}
 
 #[tokio::test]
 async fn one_grows_to_three_to_five_and_back_under_load() {
@@ -20,8 +29,7 @@ async fn one_grows_to_three_to_five_and_back_under_load() {
         pool.set(&[0], &FIVE[..size]).await;
         load.goes_on(&FIVE[..size]).await;
     }
-    let status = pool.run(&FIVE, &["status"]).await;
-    assert!(status.out.starts_with("All 5 replicas serve."), "{status:?}");
+    until_all_serve(&pool, &FIVE);
 
     // Five outlast the loss of two, and each remembers the list, whatever its command line says.
     for machine in [0, 1] {
@@ -89,8 +97,7 @@ async fn a_replica_that_runs_moves_by_a_free_id_and_the_removed_one_ends() {
     assert!(list.out.starts_with("configuration 2 is in force\n"), "{list:?}");
     assert!(list.out.ends_with(&format!("--cluster {}\n", pool.list(&[1, 2, 3]))), "{list:?}");
     assert!(list.out.contains(&pool.endpoints(&[1])), "{list:?}");
-    let status = pool.run(&[1, 2, 3], &["status"]).await;
-    assert!(status.out.starts_with("All 3 replicas serve."), "{status:?}");
+    until_all_serve(&pool, &[1, 2, 3]);
     let backup = pool.cluster.replicas[3].data.with_file_name("backup");
     let made = pool.run(&[3], &["backup", backup.to_str().unwrap()]).await;
     assert_eq!((made.exit, run(&["inspect", backup.to_str().unwrap()]).exit), (0, 0), "{made:?}");

@@ -103,15 +103,16 @@ async fn a_copy_survives_the_kill_of_its_receiver_and_then_of_its_source() {
         begun.map(|line| source(line).expect("it says of whom")).collect()
     };
     for copies in 1..=2 {
+        let before = sources(&cluster).len();
         cluster.replicas[away].start_with(&SETTINGS);
-        until("a copy", || sources(&cluster).len() == copies).await;
+        until("a copy", || sources(&cluster).len() > before).await;
         if copies == 1 {
             cluster.replicas[away].kill().await;
             let ended = cluster.replicas[away].log().contains("installing the copy");
             assert!(!ended, "the copy had ended when its replica was killed");
         }
     }
-    let killed = sources(&cluster)[1];
+    let killed = sources(&cluster).pop().unwrap();
     cluster.replicas[killed].kill().await;
     cluster.replicas[away].until(ServingStatus::Serving).await;
     let other = present[1 - killed];
