@@ -158,3 +158,33 @@ async fn a_deleted_queue_stays_readable_but_not_for_the_owner_of_a_new_one() {
         assert_eq!([by_id("old", "q").await, by_id("admin", "q").await], [Ok(1), Ok(1)], "{step}");
     }
 }
+
+#[tokio::test]
+async fn purged_jobs_are_back_in_three_steps_with_a_replica_down() {
+    let site = Site::new();
+    site.add_caller("dana", "manage = ['*']");
+    let mut cluster = site.start(3, &[]).await;
+    let admin = client(&cluster, site.options("admin"));
+    let run = |cluster: &Cluster, caller, line: &str| {
+        let ran = site.run(cluster, caller, &words(line));
+        assert_eq!(ran.exit, 0, "{line}: {ran:?}");
+        ran.out
+    };
+    let [backup, file] = ["backup", "jobs.jsonl"].map(|name| site.path(name));
+    send(&admin, "mail", (0..1_200).map(|number| NewJob::new(format!("to {number}")))).await;
+    run(&cluster, "admin", &format!("backup {backup}"));
+    // The backup has these too, but they must not run again.
+    admin.ack(&leases(&take(&admin, "mail", "w", 100).await)).await.unwrap();
+    run(&cluster, "dana", "purge mail --yes");
+    cluster.replicas[0].kill().await;
+    admin.list_queues("", 1, None).await.unwrap();
+
+    let step = |line: &str| run(&cluster, "admin", line);
+    assert_eq!(untimed(&step("timeline")), ["mail  1100 jobs purged by dana (127.0.0.1)"]);
+    site.write("jobs.jsonl", &step(&format!("export mail --backup {backup} --purged")));
+    step(&format!("import mail {file}"));
+
+    let body = |line: &str| serde_json::from_str::<Value>(line).unwrap()["body"].clone();
+    let back = Vec::from_iter(step("peek mail --limit 2000 --json").lines().map(body));
+    assert_eq!(back, Vec::from_iter((100..1_200).map(|number| format!("to {number}"))));
+}
