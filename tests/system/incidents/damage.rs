@@ -24,9 +24,12 @@ const HARMS: [(&str, Harm); 6] = [
 
 fn change(folder: &Path, change: fn(&mut Vec<u8>)) {
     for file in files_in(folder) {
-        let mut bytes = fs::read(&file).unwrap();
-        change(&mut bytes);
-        fs::write(file, bytes).unwrap();
+        // The journal's thread may have just created or renamed it.
+        let mut bytes = fs::read(&file).unwrap_or_default();
+        if !bytes.is_empty() {
+            change(&mut bytes);
+            fs::write(file, bytes).unwrap();
+        }
     }
 }
 

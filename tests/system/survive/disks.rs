@@ -1,6 +1,7 @@
 //! Disks that are lost under a load: gone, damaged, put back to an old copy, and gone again in the midst of it. Their
 //! replicas come back by themselves, and nothing is lost.
 
+use std::cell::{Cell, RefCell};
 use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
@@ -173,17 +174,18 @@ async fn what_cannot_be_read_back_is_written_anew() {
             let data = cluster.replicas[hit].data.clone();
             let rewrites = |replica: &Replica| count(replica, "cannot be read back");
             let before = rewrites(&cluster.replicas[hit]);
-            let (mut last, mut changed) = (Instant::now() - LIMIT, Vec::new());
-            until("a rewritten log", || {
+            let (last, changed) = (Cell::new(Instant::now() - LIMIT), RefCell::new(Vec::new()));
+            load.works_until("a rewritten log", now(), |_| {
                 let written = rewrites(&cluster.replicas[hit]) > before;
                 // A snapshot may have been past that place.
-                if !written && last.elapsed() > Duration::from_secs(1) {
-                    changed.extend(change_last_whole_segment(&data));
-                    last = Instant::now();
+                if !written && last.get().elapsed() > Duration::from_secs(1) {
+                    changed.borrow_mut().extend(change_last_whole_segment(&data));
+                    last.set(Instant::now());
                 }
                 written
             })
             .await;
+            let changed = changed.into_inner();
             // The others answer meanwhile, whether it is durable or not.
             until("the changed files to go", || !changed.iter().any(|file| file.exists())).await;
             load.goes_on(&cluster.all()).await;
