@@ -69,11 +69,13 @@ impl Queues {
             + self.most_with(credit).saturating_sub(self.overdrawn())
     }
 
-    /// How many bytes new names of tasks can take, beside so many that their jobs need. They never add to the overdraft.
+    /// How many bytes new names of tasks can take, beside so many that their jobs need. They leave the last tenth to the jobs
+    /// of small queues.
     pub(in crate::core::jobs::queue) fn room_for_tasks(&self, needed: u64) -> u64 {
+        let (used, limit) = self.fill();
         match self.is_lean() {
             _ if self.level < Level::SNOOZE => 0,
-            true => self.room_with(Credit::None).saturating_sub(needed),
+            true => limit.saturating_sub(used).saturating_sub(needed),
             false => u64::MAX,
         }
     }

@@ -6,10 +6,11 @@ use super::lean::*;
 use super::moves::{move_items, redirect};
 use super::*;
 use crate::core::jobs::queue::Recording;
+use crate::model::operation::Terms;
 use crate::model::operation::work::filter::Filter;
 use crate::model::operation::work::job_event::events_in;
 use crate::model::operation::work::limits::MAX_TASKS;
-use crate::model::operation::work::task::TaskHash;
+use crate::model::operation::work::task::{SQS_TASK, TaskHash};
 use crate::model::types::Level;
 
 /// The lengths of a body that stays in memory, and of one that gets a stub.
@@ -148,6 +149,33 @@ fn jobs_of_release_0_4_are_not_counted_but_are_found() {
         remove(queues, "q", &[1]);
         assert_eq!(["", "mail"].map(|it| counts(queues, "q", it)[0]), [0, 1]);
     }
+}
+
+#[test]
+fn a_send_over_sqs_counts_once_whichever_release_takes_its_tries() {
+    let queues = &mut lean(1 << 40);
+    let push = |headers| {
+        let push = JobOp::Push { queue: "q".into(), items: vec![Content::new(NOW, headers, b"x")] };
+        Operation::new(push, None)
+            .with_terms(Terms { one_time_name: Some([7; 2]), condition: None })
+    };
+    let (old, new) = (push(vec![]), push(vec![(SQS_TASK, "mail")]));
+    assert_eq!([&old, &new].map(|it| queues.apply(it).duplicate), [false, true]);
+    internal(queues, InternalOp::Raise { level: Level::SNOOZE });
+    assert!(queues.apply(&new).duplicate);
+}
+
+#[test]
+fn names_leave_the_last_tenth_to_jobs() {
+    let queues = &mut lean_at(Level::HIGHEST, 8 << 20);
+    send(queues, "small", "early", 9);
+    while push_hundred(queues, "large", PLAIN, 200).is_ok() {}
+    while queues.fill().0 < queues.fill().1 {
+        send(queues, &format!("q{}", queues.fill().0), "", 200);
+    }
+    send(queues, "small", "early", 9);
+    send(queues, "small", "late", 9);
+    assert_eq!(["early", "late"].map(|it| counts(queues, "small", it)[0]), [2, 0]);
 }
 
 /// What a change allocates, how often, and what it counts for.
