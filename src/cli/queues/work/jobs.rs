@@ -18,6 +18,7 @@ use super::output::{self, Log};
 use super::stopping::Phase;
 use crate::cli::queues::{named, variables};
 use crate::client::{self, Commit, Endpoint, NewItem, NewJob, Release};
+use crate::model::operation::work::task::SQS_TASK;
 
 /// How long a permit stays taken after its job could not start.
 const RETRY: Duration = Duration::from_secs(1);
@@ -82,7 +83,10 @@ impl Jobs {
             grace: *grace_period,
             short_grace: (lease / 3).min(*grace_period),
         };
-        let follow_up = NewJob::from(NewItem { body: Vec::new(), headers: item.headers.clone() })
+        let mut headers = item.headers.clone();
+        // It describes the old body.
+        headers.remove(SQS_TASK);
+        let follow_up = NewJob::from(NewItem { body: Vec::new(), headers })
             .group(item.group().unwrap_or_default())
             .priority(item.priority());
         let (mut tell, ended) = oneshot::channel();
