@@ -29,6 +29,10 @@ async fn tasks_and_bodies_are_found_on_disk_and_beyond_the_bound() {
     ] {
         assert_eq!(client.select_jobs("q", &filter).await.unwrap().ids(), ids);
     }
+    let has_hint = || said(cluster, "events q --task t201").1.contains("--task '(other)'");
+    assert!(!has_hint());
+    said(cluster, "purge q --id 201");
+    crate::tool::until("an event without its task gives a hint", has_hint).await;
 }
 
 #[tokio::test]

@@ -60,14 +60,16 @@ pub(in crate::cli::queues) fn merge(
     }
 }
 
-/// The copy with the truest time, and with the body and the task if any has them.
+/// The copy with the truest time, and with the body, the task and the error if any has them.
 fn best_of(mut copies: Vec<JobEvent>) -> Option<JobEvent> {
     let (late, time_ms) = copies.iter().map(|copy| (copy.late, copy.time_ms)).min()?;
     let waited_ms = copies.iter().filter_map(|copy| copy.waited_ms).min();
     let ran_ms = copies.iter().filter_map(|copy| copy.ran_ms).max();
     copies.sort_by_key(|copy| copy.body_start.is_some());
     let task = copies.iter().map(|copy| &copy.task).max()?.clone();
-    Some(JobEvent { late, time_ms, task, waited_ms, ran_ms, ..copies.pop()? })
+    // Release 0.4.0 gives a removal by `keep_dead` no error, so it would pass for a purge.
+    let error = copies.iter().map(|copy| &copy.error).max()?.clone();
+    Some(JobEvent { late, time_ms, task, error, waited_ms, ran_ms, ..copies.pop()? })
 }
 
 /// A replica's gaps, and all after its end.
@@ -163,6 +165,14 @@ mod tests {
                 expected.reverse();
             }
             assert_eq!(seen, expected, "round {round}");
+        }
+    }
+
+    #[test]
+    fn an_error_counts_though_another_copy_lacks_it() {
+        for errors in [["keep_dead", ""], ["", "keep_dead"]] {
+            let copies = errors.map(|it| JobEvent { error: it.into(), ..Default::default() });
+            assert_eq!(best_of(copies.into()).unwrap().error, "keep_dead");
         }
     }
 

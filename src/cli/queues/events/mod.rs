@@ -20,6 +20,7 @@ use crate::cli::exit::Exit;
 use crate::cli::output::utc::utc;
 use crate::cli::stop::signals::Signals;
 use crate::client::CallError;
+use crate::model::operation::work::OTHER_TASKS;
 use crate::model::operation::work::job_event::EventKind;
 use crate::net::proto::{JournalGap, ListEventsRequest};
 
@@ -117,7 +118,7 @@ impl Reader {
             Ok([last, ..]) => self.request.queue_id = last.queue_id,
             Ok([]) => {
                 tell(&format!(
-                    "the timeline has no deletion of {} that you may see",
+                    "the timeline has no deletion of {} that you may see: only who deleted a queue, or can read all queues, sees its past",
                     named(&self.request.queue)
                 ));
                 return Ok(Some(Exit::Refused));
@@ -149,9 +150,29 @@ impl Reader {
         if !self.request.headers.is_empty() && !past.has_bodies {
             tell("the journal has no headers: replicas keep them only with --journal-bodies");
         }
+        if self.has_other_tasks().await {
+            tell(&format!(
+                "events of this task can be missing, because some have no name: see --task '{OTHER_TASKS}', or --id"
+            ));
+        }
         let from = oldest.or_else(|| (limit == 0).then(|| past.end.clone()));
         self.tell_gaps(&past.gaps, &from.unwrap_or_default());
         if follows { self.follow(past.end).await } else { Ok(Exit::Ok) }
+    }
+
+    /// Whether a task is asked for, and the rest of the filter finds events that lack their task's name. A hint is worth only
+    /// one page.
+    async fn has_other_tasks(&self) -> bool {
+        if matches!(&*self.request.task, "" | OTHER_TASKS) {
+            return false;
+        }
+        let request = ListEventsRequest {
+            task: OTHER_TASKS.to_owned(),
+            page_size: 1,
+            ..self.request.clone()
+        };
+        let answers = self.caller.client.read_everywhere(request).await;
+        answers.is_ok_and(|all| all.iter().any(|it| !it.events.is_empty()))
     }
 
     /// The last events, newest first, with the gaps and the end as the first page had them.
