@@ -20,7 +20,8 @@ export async function deletedView(queue, status, past) {
   const timeline = await readTimeline(queue);
   const [last] = timeline.actions;
   if (last?.kind !== "deleted") return undefined;
-  await past.ensure(status, () => searchJournal({ queue, queue_id: String(last.queue_id) }, EVENTS, () => true));
+  const queue_id = String(last.queue_id);
+  await past.ensure(status, () => searchJournal({ queue, queue_id }, EVENTS, () => true), queue_id);
   const now = status.time_ms;
   return () => [
     verdict(removal(last, now)),

@@ -13,6 +13,7 @@ export class Loaded {
   /** @type {{ value: Value, time: number } | { error: unknown } | undefined} */
   #outcome;
   #started = false;
+  #subject = "";
   #redraw;
 
   /** @param {() => void} redraw */
@@ -24,8 +25,14 @@ export class Loaded {
    * Starts to load, unless that was done. What failed for lack of a majority is loaded again when there is one.
    * @param {Status} status
    * @param {() => Promise<Value>} load
+   * @param {string} subject When this changes, it loads again.
    */
-  async ensure(status, load) {
+  async ensure(status, load, subject = "") {
+    if (subject !== this.#subject) {
+      this.#subject = subject;
+      this.#outcome = undefined;
+      this.#started = false;
+    }
     if (!status.serving && !(this.#outcome && "value" in this.#outcome)) {
       this.#outcome = { error: "this replica does not serve" };
       this.#started = false;
@@ -39,6 +46,7 @@ export class Loaded {
         (error) => ({ error }),
       )
       .then((outcome) => {
+        if (subject !== this.#subject) return;
         this.#outcome = outcome;
         this.#redraw();
       });
