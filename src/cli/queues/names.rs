@@ -36,8 +36,8 @@ pub(super) async fn failed(
     if !is_missing(error) || caller.json {
         return Ok(exit);
     }
-    if let Ok([last, ..]) = timeline::deletions(&caller.client, queue).await.as_deref() {
-        tell(&format!("  before   {}", timeline::line(last)));
+    if let Some(last) = timeline::last_deletion(&caller.client, queue).await {
+        tell(&format!("  before   {}", timeline::line(&last)));
         let name = quoted_visibly(queue);
         tell(&format!(
             "  hint     see `ftqueue timeline {name}` and `ftqueue events {name} --deleted`"

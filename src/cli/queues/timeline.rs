@@ -86,6 +86,12 @@ pub(super) async fn deletions(client: &Client, queue: &str) -> Result<Vec<QueueA
     }
 }
 
+/// The last deletion of a queue, for a hint. It asks about all queues, because that is denied to nobody.
+pub(super) async fn last_deletion(client: &Client, queue: &str) -> Option<QueueAction> {
+    let list = read(client, String::new(), MOST).await.ok()?;
+    list.actions.into_iter().find(|it| it.queue == queue && it.kind == "deleted")
+}
+
 /// What the replicas know together.
 async fn read(
     client: &Client,

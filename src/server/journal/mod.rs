@@ -47,8 +47,8 @@ pub(crate) use self::store::{DiskSpace, Retention};
 pub(crate) use self::sweep::{Sought, Swept};
 use self::tasks::Tasks;
 pub(crate) use self::tasks::{TaskKey, TaskQuery, TaskReport, TaskTotals};
-pub(crate) use self::timeline::Line;
 use self::timeline::Timeline;
+pub(crate) use self::timeline::{Line, Rank};
 use self::timings::Timings;
 pub(crate) use self::timings::{QueueTimes, Spread};
 use crate::model::operation::QueueId;
@@ -165,7 +165,7 @@ impl Journal {
             let span = Span { covered: batch.covered, times: batch.times };
             tasks.add(&Block { span, bytes: &batch.bytes }, Some(&mut timings));
         }
-        locked(&self.0.tasks).tidy_if_due(now);
+        locked(&self.0.tasks).tidy_if_due(now, |end| self.0.timeline.deleted(now, end));
         store.summarize(now, || frame::frame(0, |writer| locked(&self.0.tasks).encode(writer)));
         store
     }

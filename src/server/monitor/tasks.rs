@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::history::wall_clock;
 use super::viewer::Viewer;
 use crate::core::jobs::queue::{Lookup, Queues};
-use crate::model::operation::Name;
 use crate::model::operation::work::OTHER_TASKS;
 use crate::model::operation::work::job_event::QueueTag;
+use crate::model::operation::{Name, QueueId, is_internal};
 use crate::net::proto::{ListTasksResponse, TaskStatus};
 use crate::server::callers::Right;
 use crate::server::journal::{TaskKey, TaskQuery, TaskReport, TaskTotals};
@@ -49,9 +49,7 @@ impl Scope {
 
     /// All that the viewer may read, without the internal and the deleted ones.
     async fn all(replica: &Handle, viewer: &Viewer) -> Result<Self, Refusal> {
-        let wanted = |name: &Name| {
-            viewer.has(Right::Read, name) && !name.to_string().starts_with("ftqueue.")
-        };
+        let wanted = |name: &Name| viewer.has(Right::Read, name) && !is_internal(&name.to_string());
         let tags = Vec::from_iter(replica.journal.task_totals().into_iter().map(|it| it.0.queue));
         let read = move |queues: &Queues| {
             let named = |tag: QueueTag| match queues.look_up_id(tag.id) {
@@ -64,7 +62,9 @@ impl Scope {
         };
         let mut known = replica.read(read).await?;
         known.retain(|name, _| wanted(name));
-        let rest = viewer.reads_all().then(Default::default);
+        // The highest id stands for the viewer's queues that have no row, so it learns that figures can be missing.
+        let id = if viewer.reads_all() { 0 } else { QueueId::MAX };
+        let rest = [(QueueTag { id, check: 0 }, String::new())];
         let tagged = known.iter().map(|(name, tag)| (*tag, name.to_string())).chain(rest).collect();
         let (mut names, mut after) = (BTreeSet::from_iter(known.into_keys()), None::<String>);
         for _ in 0..QUEUES.1 / QUEUES.0 {

@@ -105,6 +105,12 @@ async fn what_a_setting_removes_is_no_purge() {
     let (out, err) = said(&cluster, "timeline idle");
     assert_eq!((untimed(&out)[1], &*err), ("idle  deleted with 1 job: max-idle", ""));
 
+    for line in ["set reply --create --max-idle 1h", "send reply a", "delete reply --yes"] {
+        ok(&cluster, &words(line));
+    }
+    two("timeline reply");
+    assert_eq!(said(&cluster, "timeline").0.matches("reply").count(), 1, "only the deletion");
+
     take(&client_of(&cluster), "q", "w", 1).await;
     ok(&cluster, &words("delete q --yes"));
     let mut monitor = MonitorClient::new(cluster.replicas[0].channel().await);
@@ -143,9 +149,10 @@ async fn a_deleted_queue_stays_readable_but_not_for_the_owner_of_a_new_one() {
     };
     run("old", "send q a --group secret");
     run("old", "delete q --yes");
-    assert_eq!(["new", "blind"].map(sees_old), [[true; 2], [false; 2]]);
+    assert_eq!(["old", "new", "blind"].map(sees_old), [[true; 2], [false; 2], [false; 2]]);
+    assert_eq!(by_id("new", "q").await, Err("QUEUE_NOT_FOUND".into()));
     assert_eq!(by_id("blind", "other").await, Err("QUEUE_NOT_FOUND".into()));
-    let missing = run("new", "peek q").err;
+    let missing = run("old", "peek q").err;
     assert!(
         missing.contains("deleted with 1 job by old") && missing.contains("--deleted"),
         "{missing}"

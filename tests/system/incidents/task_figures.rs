@@ -134,5 +134,5 @@ async fn the_metrics_count_each_job_under_a_bounded_number_of_tasks() {
         page.lines().filter(|it| it.starts_with("ftqueue_task_events") && it.contains("\"done\""));
     let done: Vec<u64> =
         done.map(|line| line.rsplit_once(' ').unwrap().1.parse().unwrap()).collect();
-    assert_eq!((done.len(), done.iter().sum::<u64>()), (301, 403));
+    assert_eq!((done.len(), done.iter().sum::<u64>()), (201, 403));
 }

@@ -1,6 +1,7 @@
 //! `Monitor.ListActions`: the timeline, as far as a caller may see it.
 //!
-//! Rights go by name. So once a deleted queue's name is used again, the right on that name no longer opens its past.
+//! Rights go by name. A replica cannot know whether a deleted queue's name has a new owner, so the right on that name does
+//! not open its past.
 
 use std::collections::BTreeSet;
 
@@ -8,6 +9,7 @@ use crate::core::jobs::queue::Queues;
 use crate::model::operation::{Name, QueueId, is_internal};
 use crate::net::proto::{ListActionsResponse, QueueAction};
 use crate::server::callers::Right;
+use crate::server::journal::Rank;
 use crate::server::monitor::Viewer;
 use crate::server::runtime::{Handle, Refusal};
 
@@ -53,12 +55,15 @@ async fn visible(
 ) -> Result<Option<Vec<QueueAction>>, Refusal> {
     // A turn answers its calls before it gives their actions to the journal. This waits for its end.
     replica.read(|_| ()).await?;
+    let is_of_all = queue.is_empty();
     let (reader, queue) = (viewer.clone(), queue.to_owned());
     let wanted = move |name: &str| {
         (name == queue || queue.is_empty() && !is_internal(name))
             && reader.has(Right::Read, &Name::from(name))
     };
     let Some(mut lines) = replica.journal.timeline(wanted).await else { return Ok(None) };
+    // Temporary queues come and go all the time.
+    lines.retain(|it| !(is_of_all && it.rank == Rank::Routine && it.action.count == 0));
     if let Some(caller) = viewer.limited(Right::Read) {
         let deletions = lines.iter().map(|it| &it.action).filter(|it| it.kind == "deleted");
         let own: BTreeSet<_> =
@@ -66,8 +71,7 @@ async fn visible(
         let keep = move |queues: &Queues| {
             lines.retain(|line| {
                 let QueueAction { queue, queue_id, .. } = &line.action;
-                own.contains(queue_id)
-                    || !line.is_superseded && queues.find(queue).is_none_or(|id| id == *queue_id)
+                own.contains(queue_id) || queues.find(queue) == Some(*queue_id)
             });
             lines
         };

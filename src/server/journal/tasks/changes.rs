@@ -47,7 +47,10 @@ impl Measure {
             let splits =
                 (from + 1..end).filter_map(|at| Some((at, self.score(of(from..at), of(at..end))?)));
             let Some((at, _)) = splits.max_by(|one, other| one.1.total_cmp(&other.1)) else {
-                return found;
+                return found.filter(|it| {
+                    matches!(self, Self::Failures)
+                        || !is_repair(&slices[it.clone()], &slices[it.end..])
+                });
             };
             // A deploy within a slice looks like two steps.
             let is_new = found.is_none() || at > from + 1;
@@ -60,18 +63,11 @@ impl Measure {
     }
 
     fn added(self, moments: Moments, slice: &Tally) -> Moments {
-        let add = |[number, sum, squares]: Moments, (value, count): (f64, f64)| {
-            [number + count, sum + count * value, squares + count * value * value]
-        };
         match self {
             Self::Failures => {
                 add(add(moments, (0.0, slice.done as f64)), (1.0, slice.failed as f64))
             }
-            Self::RunningTime => {
-                let values =
-                    slice.ran.buckets().map(|(time, count)| ((time as f64 + SLACK).ln(), count));
-                values.fold(moments, add)
-            }
+            Self::RunningTime => slice.ran.buckets().fold(moments, add_time),
         }
     }
 
@@ -100,6 +96,34 @@ impl Measure {
         };
         (score >= CLEAR).then_some(score)
     }
+}
+
+/// Whether a task may seem slower only because quick failures have stopped. Times do not say how their attempts ended, so
+/// the quickest ones count as those failures.
+fn is_repair(before: &[Tally], after: &[Tally]) -> bool {
+    use Measure::{Failures, RunningTime};
+    let of = |measure: Measure, part: &[Tally]| {
+        part.iter().fold([0.0; 3], |sum, it| measure.added(sum, it))
+    };
+    let share = (mean(of(Failures, before)) - mean(of(Failures, after))).max(0.0);
+    let mut stopped = share * of(RunningTime, before)[0];
+    let mut times: Vec<_> = before.iter().flat_map(|it| it.ran.buckets()).collect();
+    times.sort_by_key(|(time, _)| *time);
+    let mut rest = [0.0; 3];
+    for (time, count) in times {
+        rest = add_time(rest, (time, (count - stopped).max(0.0)));
+        stopped = (stopped - count).max(0.0);
+    }
+    // A time in which most attempts failed is no baseline at all.
+    share > 0.5 || !RunningTime.is_worse(rest, of(RunningTime, after))
+}
+
+fn add([number, sum, squares]: Moments, (value, count): (f64, f64)) -> Moments {
+    [number + count, sum + count * value, squares + count * value * value]
+}
+
+fn add_time(moments: Moments, (time, count): (u64, f64)) -> Moments {
+    add(moments, ((time as f64 + SLACK).ln(), count))
 }
 
 fn mean([number, sum, _]: Moments) -> f64 {

@@ -22,6 +22,7 @@ mod tally;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 pub(crate) use self::report::{TaskQuery, TaskReport};
@@ -32,7 +33,7 @@ use super::hand_outs::HandOuts;
 use super::segment::{Block, FIRST, Span};
 use super::timings::Timings;
 use crate::model::codec::{Malformed, Reader, Writer};
-use crate::model::operation::work::job_event::{EventKind, Position, events_in};
+use crate::model::operation::work::job_event::{EventKind, Position, QueueTag, events_in};
 use crate::net::proto::TaskGap;
 
 /// How long figures are kept at most, and how often they age, in seconds.
@@ -123,9 +124,14 @@ impl Tasks {
         }
     }
 
-    /// `now` is in milliseconds since 1970.
-    pub(super) fn tidy_if_due(&mut self, now: u64) {
+    /// `now` is in milliseconds since 1970. Nobody can ask for the figures of `deleted` queues, so they go.
+    pub(super) fn tidy_if_due(
+        &mut self,
+        now: u64,
+        deleted: impl FnOnce(Position) -> BTreeSet<QueueTag>,
+    ) {
         if self.tidied.abs_diff(now / 1_000) >= TIDY_EVERY {
+            self.table.forget(&deleted(self.end));
             self.tidy(now);
         }
     }
@@ -172,6 +178,7 @@ impl Tasks {
             writer.varint(gap.end_time_ms);
             writer.bool(gap.late);
         }
+        writer.zigzag(self.table.first_in_rest.unwrap_or(0));
         writer.count(self.table.rows.len());
         self.table.rows.iter().for_each(|row| row.clone().encode(writer));
     }
@@ -188,9 +195,10 @@ impl Tasks {
             Ok(TaskGap { start_time_ms, end_time_ms, late: reader.bool()? })
         });
         let gaps = gaps.collect::<Result<_, Malformed>>()?;
+        let first_in_rest = Some(reader.zigzag()?).filter(|id| *id > 0);
         let rows =
             (0..reader.count(table::MOST[0] + table::MOST[1] + 1)?).map(|_| Row::decode(reader));
-        let table = Table::new(rows.collect::<Result<Vec<_>, _>>()?);
+        let table = Table::new(rows.collect::<Result<Vec<_>, _>>()?, first_in_rest);
         *self = Self { table, hand_outs, gaps, end, seen, ..*self };
         Ok(())
     }

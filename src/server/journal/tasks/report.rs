@@ -59,7 +59,11 @@ impl Tasks {
             row.key.queue == rest
                 && (row.second >= start || row.past.slices().iter().any(is_recent))
         };
-        let partial = !query.queues.contains(&rest) && self.table.rows.iter().any(has_rest);
+        let can_be_in_rest =
+            |queue: &QueueTag| self.table.first_in_rest.is_some_and(|id| id <= queue.id);
+        let partial = !query.queues.contains(&rest)
+            && query.queues.iter().any(can_be_in_rest)
+            && self.table.rows.iter().any(has_rest);
         Excerpt { rows: rows.cloned().collect(), gaps, window, now, partial }
     }
 }

@@ -51,7 +51,7 @@ impl Rig {
 
     fn pass(&mut self, time: u64) {
         self.now += time;
-        self.tasks.tidy_if_due(self.now);
+        self.tasks.tidy_if_due(self.now, |_| BTreeSet::new());
     }
 
     fn report(&self, since: u64, before: u64) -> TaskReport {
@@ -160,10 +160,10 @@ fn the_most_common_error_is_that_of_the_window_whatever_its_ids_and_the_noise() 
 fn names_beyond_the_bound_count_as_other_until_idle_ones_give_way() {
     let mut rig = Rig::new();
     (0..1_000).for_each(|number| rig.job(&number.to_string(), 1, ""));
-    assert_eq!((rig.tasks.table.rows.len(), rig.figures(OTHER_TASKS).done), (301, 700));
+    assert_eq!((rig.tasks.table.rows.len(), rig.figures(OTHER_TASKS).done), (201, 800));
     rig.pass(11 * MINUTE);
     rig.job("new", 1, "");
-    assert_eq!([rig.figures("new").done, rig.figures(OTHER_TASKS).done], [1, 716]);
+    assert_eq!([rig.figures("new").done, rig.figures(OTHER_TASKS).done], [1, 816]);
     assert!(!rig.report(0, 0).answer.partial);
 
     for id in 2..1_001 {
@@ -173,7 +173,38 @@ fn names_beyond_the_bound_count_as_other_until_idle_ones_give_way() {
     rig.pass(MINUTE);
     let rows = &rig.tasks.table.rows;
     assert_eq!(rows.iter().map(|row| past::sum(&row.past.slices()).done).sum::<u64>(), 2_000);
-    assert!(rows.len() <= 401 && rig.report(0, 0).answer.partial);
+    assert!(rows.len() <= 401);
+    let is_partial = |queue| {
+        let query = TaskQuery { queues: vec![queue], since: 0, before: 0 };
+        rig.tasks.excerpt(&query, rig.now).report().answer.partial
+    };
+    assert_eq!([QUEUE, rig.queue].map(is_partial), [false, true]);
+}
+
+#[test]
+fn deleted_queues_leave_their_rows_to_others() {
+    let mut rig = Rig::new();
+    for id in 2..102 {
+        rig.queue.id = id;
+        rig.job("", 1, "");
+    }
+    rig.tasks.tidy_if_due(rig.now, |_| [rig.queue].into());
+    rig.queue = QUEUE;
+    rig.job("", 1, "");
+    assert_eq!(rig.figures("").done, 1);
+}
+
+#[test]
+fn the_end_of_quick_failures_makes_no_task_slower() {
+    for (failures, ran, changes) in [(10, 900, 0), (3, 900, 0), (3, 5_000, 1)] {
+        let mut rig = Rig::new();
+        for (failures, ran) in [(failures, 900), (0, ran)] {
+            (0..failures * 20).for_each(|_| rig.job("a", 1, "no"));
+            (failures * 20..200).for_each(|_| rig.job("a", ran, ""));
+            rig.pass(HOUR);
+        }
+        assert_eq!(rig.status("a").changes.len(), changes, "{failures}, {ran}");
+    }
 }
 
 #[test]
@@ -183,7 +214,8 @@ fn beyond_its_memory_the_oldest_figures_become_a_gap() {
     wide.waited = wide.ran.clone();
     let wide = wide.encoded();
     for number in 0..300 {
-        let row = rig.tasks.table.row(QUEUE, number.to_string().as_bytes());
+        let queue = QueueTag { id: 1 + number % 2, ..QUEUE };
+        let row = rig.tasks.table.row(queue, number.to_string().as_bytes());
         let ages = (0..20).chain((1..45).map(|slice| slice * 1_800));
         ages.for_each(|age| row.past.push((START / 1_000 - age, &wide)));
     }

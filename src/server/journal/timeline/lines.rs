@@ -6,16 +6,24 @@ use crate::net::proto::QueueAction;
 
 /// Calls of one command follow each other within so many milliseconds, also if a replica fails in between.
 const ONE_COMMAND: u64 = 30_000;
-/// How many losses are kept, in all and under one name. As many other lines are kept, so routine never pushes out a loss.
+/// How many lines of each rank are kept, in all and under one name.
 const MOST: usize = 1_000;
 const MOST_OF_NAME: usize = 100;
+
+/// A line pushes out only lines of its own rank. The file has these numbers.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Rank {
+    Routine = 0,
+    Change = 1,
+    /// Also the deletion of a queue after a loss, because it leads to that queue's events.
+    Loss = 2,
+}
 
 /// A line of the timeline.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Line {
     pub action: QueueAction,
-    /// Whether a later queue with its name has had a line. That stays known when the later line is gone.
-    pub is_superseded: bool,
+    pub rank: Rank,
 }
 
 #[derive(Default)]
@@ -28,20 +36,25 @@ pub(super) struct Lines {
 
 impl Lines {
     /// Adds a call, unless a start executes it again.
-    pub(super) fn add(&mut self, mut new: QueueAction) {
+    pub(super) fn add(&mut self, is_routine: bool, mut new: QueueAction) {
         if self.all.back().is_some_and(|it| it.action.last_position >= new.last_position) {
             return;
         }
+        let is_its_loss = |it: &Line| it.action.loss && it.action.queue_id == new.queue_id;
+        let rank = if new.loss || new.kind == "deleted" && self.all.iter().any(is_its_loss) {
+            Rank::Loss
+        } else if is_routine {
+            Rank::Routine
+        } else {
+            Rank::Change
+        };
         if let Some(Line { action, .. }) = self.begun(&new).and_then(|at| self.all.remove(at)) {
             (new.first_position, new.count) = (action.first_position, new.count + action.count);
         } else {
-            for line in self.all.iter_mut().filter(|it| it.action.queue == new.queue) {
-                line.is_superseded |= line.action.queue_id != new.queue_id;
-            }
-            self.make_room(MOST_OF_NAME, |it| it.loss == new.loss && it.queue == new.queue);
-            self.make_room(MOST, |it| it.loss == new.loss);
+            self.make_room(MOST_OF_NAME, |it| it.rank == rank && it.action.queue == new.queue);
+            self.make_room(MOST, |it| it.rank == rank);
         }
-        self.all.push_back(Line { action: new, is_superseded: false });
+        self.all.push_back(Line { action: new, rank });
         self.has_changed = true;
     }
 
@@ -61,8 +74,8 @@ impl Lines {
     }
 
     /// Removes the oldest of some lines, if there are `most` of them.
-    fn make_room(&mut self, most: usize, counts: impl Fn(&QueueAction) -> bool) {
-        let mut places = self.all.iter().enumerate().rev().filter(|(_, it)| counts(&it.action));
+    fn make_room(&mut self, most: usize, counts: impl Fn(&Line) -> bool) {
+        let mut places = self.all.iter().enumerate().rev().filter(|(_, it)| counts(it));
         if let Some((oldest, _)) = places.nth(most - 1) {
             self.all.remove(oldest);
         }

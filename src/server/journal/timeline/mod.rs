@@ -2,13 +2,14 @@
 //! large purge therefore cannot push out the line that says who did it.
 //!
 //! ```text
-//! timeline  a frame for each line:  is superseded | QueueAction, as protobuf
+//! timeline  a frame for each line:  rank | QueueAction, as protobuf
 //! ```
 
 mod lines;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, OnceLock};
@@ -17,13 +18,14 @@ use std::{fs, mem};
 
 use prost::Message as _;
 
-pub(crate) use self::lines::Line;
 use self::lines::Lines;
+pub(crate) use self::lines::{Line, Rank};
 use super::frame::{frame, frames};
 use super::segment::{create, read};
 use super::{Settings, locked};
-use crate::core::jobs::queue::Action;
-use crate::model::operation::work::job_event::Stamp;
+use crate::core::jobs::queue::{Action, Queues};
+use crate::model::operation::Name;
+use crate::model::operation::work::job_event::{Position, QueueTag, Stamp};
 use crate::net::proto::QueueAction;
 
 const FILE: &str = "timeline";
@@ -70,6 +72,17 @@ impl Timeline {
         self.current(now).all.iter().rev().filter(|it| wanted(&it.action.queue)).cloned().collect()
     }
 
+    /// The queues that were deleted in the round of `end`. An accepted loss can have undone earlier deletions. Can block.
+    pub(super) fn deleted(&self, now: u64, end: Position) -> BTreeSet<QueueTag> {
+        let (lines, mut deleted) = (self.current(now), BTreeSet::new());
+        let start = Position { entry: 0, index: 0, ..end }.to_string();
+        let actions = lines.all.iter().map(|it| &it.action);
+        for action in actions.filter(|it| it.kind == "deleted" && it.last_position >= start) {
+            deleted.insert(Queues::tag_of_deleted(action.queue_id, &Name::from(&*action.queue)));
+        }
+        deleted
+    }
+
     /// Takes in what waits, and writes the file if that is due. Blocks.
     pub(super) fn tend(&self, now: u64) {
         drop(self.current(now));
@@ -101,7 +114,9 @@ impl Timeline {
     fn current(&self, now: u64) -> MutexGuard<'_, Lines> {
         let mut lines = locked(self.lines.get_or_init(|| Mutex::new(self.load())));
         let waiting = mem::take(&mut *locked(&self.waiting));
-        waiting.into_iter().for_each(|(action, stamp)| lines.add(message(action, stamp)));
+        waiting
+            .into_iter()
+            .for_each(|(action, stamp)| lines.add(action.is_routine(), message(action, stamp)));
         lines.forget(now.saturating_sub(u64::try_from(self.keep.as_millis()).unwrap_or(u64::MAX)));
         lines
     }
@@ -117,19 +132,20 @@ impl Timeline {
 
 fn encoded(line: &Line) -> Vec<u8> {
     frame(line.action.encoded_len(), |writer| {
-        writer.bool(line.is_superseded);
+        writer.u8(line.rank as u8);
         writer.bytes(&line.action.encode_to_vec());
     })
 }
 
 fn decoded(content: &[u8]) -> Option<Line> {
-    let (flag, action) = content.split_first()?;
-    Some(Line { is_superseded: *flag != 0, action: QueueAction::decode(action).ok()? })
+    let (rank, action) = content.split_first()?;
+    let rank = *[Rank::Routine, Rank::Change, Rank::Loss].get(usize::from(*rank))?;
+    Some(Line { rank, action: QueueAction::decode(action).ok()? })
 }
 
 fn message(action: Action, stamp: Stamp) -> QueueAction {
     let loss = action.is_loss();
-    let Action { position, kind, queue, queue_id, count, detail, ids, actor } = action;
+    let Action { position, kind, queue, queue_id, count, detail, ids, actor, .. } = action;
     let (time_ms, late) = actor.as_ref().map_or((stamp.time, stamp.is_late), |it| (it.time, false));
     let (caller, address) = actor.map(|it| (it.caller, it.address)).unwrap_or_default();
     QueueAction {

@@ -2,7 +2,6 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::model::operation::Actor;
-use crate::model::operation::work::job_event::Position;
 use crate::server::journal::Retention;
 use crate::test_tools::Random;
 
@@ -59,7 +58,7 @@ fn a_command_is_one_line_wherever_a_crash_cuts_it() {
 }
 
 #[test]
-fn floods_push_out_no_loss_of_another_queue_and_a_reused_name_stays_known() {
+fn floods_push_out_no_loss_of_another_queue() {
     let folder = TempDir::new().unwrap();
     let timeline = open(&folder, false);
     call(&timeline, 1, "al", "deleted", ("q", 1));
@@ -72,10 +71,7 @@ fn floods_push_out_no_loss_of_another_queue_and_a_reused_name_stays_known() {
     let timeline = open(&folder, false);
     assert_eq!(told(&timeline, 0).len(), 1 + 1_000 + 100);
     let lines = timeline.list(0, |queue| queue == "q");
-    assert!(
-        matches!(&lines[..], [Line { is_superseded: true, action }] if action.loss),
-        "{lines:?}"
-    );
+    assert!(matches!(&lines[..], [Line { rank: Rank::Loss, action }] if action.loss), "{lines:?}");
 }
 
 #[test]
@@ -99,4 +95,28 @@ fn a_damaged_file_gives_only_true_lines() {
         fs::write(&path, random.mutated(&bytes)).unwrap();
         assert!(open(&folder, false).list(0, |_| true).iter().all(|line| whole.contains(line)));
     }
+}
+
+#[test]
+fn temporary_queues_push_out_no_change_and_nothing_but_losses_the_deletion_after_a_purge() {
+    let folder = TempDir::new().unwrap();
+    let timeline = open(&folder, false);
+    let add = |entry, kind, queue: &str, is_temporary| {
+        let (position, queue) = (Position { round: 1, entry, index: 0 }, queue.to_owned());
+        let action =
+            Action { position, kind, queue, queue_id: 1, is_temporary, ..Action::default() };
+        timeline.add(action, Stamp { time: 0, is_late: false });
+    };
+    let kinds =
+        || Vec::from_iter(timeline.list(0, |it| it == "q").into_iter().map(|it| it.action.kind));
+    add(1, "set", "q", false);
+    call(&timeline, 2, "al", "purged", ("q", 1));
+    add(3, "deleted", "q", false);
+    (4..4_100).for_each(|at| add(at, "set", &at.to_string(), true));
+    assert_eq!(kinds(), ["deleted", "purged", "set"]);
+    (5_000..6_000).for_each(|at| add(at, "set", &at.to_string(), false));
+    assert_eq!(kinds(), ["deleted", "purged"]);
+    let deleted = |round| timeline.deleted(0, Position { round, entry: 9, index: 0 });
+    assert!(deleted(2).is_empty());
+    assert_eq!(deleted(1), [Queues::tag_of_deleted(1, &"q".into())].into());
 }

@@ -27,22 +27,31 @@ pub(crate) struct Action {
     pub detail: String,
     pub ids: Range<u64>,
     pub actor: Option<Actor>,
+    /// Whether it creates or deletes a queue that has `max_idle`.
+    pub is_temporary: bool,
 }
 
 impl Action {
-    /// Whether somebody may want its jobs back. Removals with a detail are routine.
-    pub(crate) fn is_loss(&self) -> bool {
-        matches!(self.kind, "purged" | "deleted")
-            && self.count > 0
-            && self.detail.is_empty()
-            && !is_internal(&self.queue)
+    /// Whether programs do this all day. A purge has a detail if it is of a single id or key.
+    pub(crate) fn is_routine(&self) -> bool {
+        self.is_temporary
+            || is_internal(&self.queue)
+            || self.kind == "purged" && !self.detail.is_empty()
     }
 
-    /// Once too many wait, keeps only the newest quarter, and the newest losses before it.
+    /// Whether somebody may want its jobs back.
+    pub(crate) fn is_loss(&self) -> bool {
+        matches!(self.kind, "purged" | "deleted") && self.count > 0 && !self.is_routine()
+    }
+
+    /// Once too many wait, keeps only the newest quarter, and what matters most before it.
     pub(crate) fn thin_out<T>(waiting: &mut Vec<T>, action: fn(&T) -> &Self) {
         if waiting.len() >= WAITING {
             let newest = waiting.split_off(waiting.len() - WAITING / 4);
-            waiting.retain(|it| action(it).is_loss());
+            waiting.retain(|it| !action(it).is_routine());
+            if waiting.len() > WAITING / 2 {
+                waiting.retain(|it| action(it).is_loss());
+            }
             waiting.drain(..waiting.len().saturating_sub(WAITING / 2));
             waiting.extend(newest);
         }
@@ -94,6 +103,7 @@ impl Queues {
             (action.queue_id, action.queue) = (*id, queue.name.to_string());
             if kind == "deleted" {
                 (action.count, action.ids) = (queue.counts().iter().sum(), queue.id_range());
+                action.is_temporary = queue.report(*id).settings.max_idle > 0;
             }
         }
         action
@@ -110,6 +120,7 @@ impl Queues {
             Reply::Job(JobReply::Changed(count)) => action.count = (*count).into(),
             Reply::Job(JobReply::Settings(after)) => {
                 (action.queue_id, action.queue) = (after.id, after.name.to_string());
+                action.is_temporary = before.is_none() && after.settings.max_idle > 0;
                 action.detail = differences(before.as_ref(), after);
                 if action.detail.is_empty() {
                     return;
