@@ -21,7 +21,8 @@ declare namespace Queues {
   interface ListQueuesResponse { queues?: Queue[]; nextPageToken?: string; sequence?: string }
   interface ListItemsResponse { items?: Item[]; nextPageToken?: string; sequence?: string }
   interface GetItemResponse { item: Item; sequence?: string }
-  interface FindItemsResponse { items?: Item[]; nextPageToken?: string; sequence?: string; ids?: string[]; nextLease?: string }
+  interface FindItemsResponse { items?: Item[]; nextPageToken?: string; sequence?: string; ids?: string[]; nextLease?: string; places?: GroupPlace[] }
+  interface GroupPlace { behind?: string; turn?: string }
   interface ChangeItemsResponse { changed?: number; sequence?: string }
   interface GetKeyResponse { taken?: boolean; sequence?: string; holder?: string; keptFor?: string }
   interface FreeKeyResponse { freed?: boolean; sequence?: string; count?: number }

@@ -1,6 +1,8 @@
 //! Jobs leave a cluster or a backup, and arrive in another cluster.
 
 use std::fs;
+use std::io::{BufRead as _, BufReader};
+use std::process::Stdio;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -8,6 +10,8 @@ use ring::digest::{SHA256, digest};
 use serde_json::json;
 
 use super::*;
+use crate::cluster::work::until;
+use crate::secure::site::Site;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
@@ -122,7 +126,9 @@ fn the_backups_of_all_releases_are_read() {
         let ran =
             crate::tool::run(&["export", "--backup", &path(format, "all.backup"), "--", queue]);
         assert_eq!(ran.exit, 0, "{}", ran.err);
-        records(&ran.out)
+        let mut all = records(&ran.out);
+        all.sort_by_key(|it| it["id"].as_u64());
+        all
     };
     assert_eq!(each(&export(2, "7"), "body"), Value::from_iter((2..=3_000).map(|n| n.to_string())));
     let hash = |record: &Value| {
@@ -172,4 +178,104 @@ async fn only_purged_and_deleted_jobs_come_back_and_the_lost_ones_are_counted() 
     finds("", json!(["runs", "purged", "waits"]), "lacks 2 of them");
     send(&client, "q", [NewJob::new("in a new queue")]).await;
     finds("", json!(["runs", "purged", "waits"]), "lacks 2 of them");
+}
+
+#[tokio::test]
+async fn a_group_is_exported_in_the_order_in_which_it_runs() {
+    let (cluster, folder) = (Cluster::start_with(1, &[QUICK]).await, tempfile::tempdir().unwrap());
+    let (client, file) = (client_of(&cluster), folder.path().join("backup").display().to_string());
+    let job = || NewJob::new("").group("g");
+    // As JSON, these are more than twice what an export holds in memory.
+    for id in 1..=7 {
+        send(&client, "q", [NewJob::new(vec![1; 1 << 19]).group("g")]).await;
+        said(&cluster, &format!("cancel q {id}"));
+    }
+    send(
+        &client,
+        "q",
+        [job().delay(2 * HOUR), job().delay(HOUR), job().delay(Duration::from_millis(50)), job()],
+    )
+    .await;
+    until("it is due", || peek(&cluster, &["--state", "ready"]) == json!([10, 11]));
+    for id in [5, 2, 7, 1, 6, 3, 4] {
+        said(&cluster, &format!("retry q {id}"));
+    }
+    send(&client, "q", [job()]).await;
+    let options = ReceiveOptions::default().max_items(3).runs(true);
+    let run = client.receive_jobs(&["q"], options).await.unwrap().answer.jobs;
+    assert_eq!(Vec::from_iter(run.iter().map(|it| it.id)), [11, 10, 5]);
+    said(&cluster, &format!("backup {file}"));
+    for line in ["export q", &format!("export q --backup {file}")] {
+        let ids = each(&records(&said(&cluster, line).0), "id");
+        assert_eq!(ids, json!([11, 10, 5, 2, 7, 1, 6, 3, 4, 12, 9, 8]), "{line}");
+    }
+}
+
+#[tokio::test]
+async fn an_export_leaves_out_later_jobs_and_fails_if_its_reader_leaves() {
+    let cluster = Cluster::start_with(1, &[QUICK]).await;
+    let client = client_of(&cluster);
+    send(&client, "q", vec![NewJob::new("x".repeat(200)); 1_100]).await;
+    for (most, expected) in [(usize::MAX, (1_099, Some(0))), (0, (0, Some(3)))] {
+        let mut export =
+            command(&cluster, &["export", "q"]).stdout(Stdio::piped()).spawn().unwrap();
+        let mut lines = BufReader::new(export.stdout.take().unwrap()).lines();
+        // The pipe cannot hold the first page, so the second one is not read yet.
+        lines.next().unwrap().unwrap();
+        send(&client, "q", [NewJob::new("later")]).await;
+        assert_eq!((lines.take(most).count(), export.wait().unwrap().code()), expected);
+    }
+}
+
+#[tokio::test]
+async fn purged_jobs_stay_dead_and_a_journal_that_cannot_tell_is_refused() {
+    let (mut cluster, folder) = (Cluster::start(1).await, tempfile::tempdir().unwrap());
+    let (client, file) = (client_of(&cluster), folder.path().join("backup").display().to_string());
+    let export = ["export", "q", "--backup", &file, "--purged"];
+    let refuses = |cluster: &Cluster, why: &str| {
+        let (exit, out, err) = run(cluster, &export);
+        assert!(exit == 1 && out.is_empty() && err.contains(why), "{exit}: {out}{err}");
+    };
+    send(&client, "q", ["dies", "cancelled", "retried", "revived", "waits"].map(NewJob::new)).await;
+    said(&cluster, "cancel q 4");
+    said(&cluster, &format!("backup {file}"));
+    bury(&client, "q", 1, "no").await;
+    for line in [
+        "cancel q 2",
+        "cancel q 3",
+        "retry q 3",
+        "retry q 4",
+        "purge q --id 1",
+        "purge q --id 2",
+        "purge q --id 3",
+        "purge q --id 4",
+    ] {
+        said(&cluster, line);
+    }
+    let states = each(&records(&run(&cluster, &export).1), "state");
+    assert_eq!(states, json!(["dead", "dead", "ready", "ready"]));
+
+    let other = Cluster::start_with(1, &[QUICK, ("FTQUEUE_CLUSTER_NAME", "other")]).await;
+    said(&other, "send q job");
+    refuses(&other, "but this is other");
+    cluster.replicas[0].kill().await;
+    start(&mut cluster, 0, &[("FTQUEUE_JOURNAL_KEEP", "1s")]).await;
+    said(&cluster, "send q job");
+    until("the journal has a gap", || run(&cluster, &export).0 != 0);
+    refuses(&cluster, "the journal lacks events");
+    assert!(said(&cluster, &(export.join(" ") + " --inexact")).1.starts_with("warning"));
+}
+
+#[tokio::test]
+async fn a_caller_who_cannot_see_the_deletion_is_told_so() {
+    let site = Site::new();
+    site.add_caller("reader", "read = ['q']");
+    let (cluster, file) = (site.start(1, &[]).await, site.path("backup"));
+    for line in ["send q old", &format!("backup {file}"), "delete q --yes", "send q new"] {
+        assert_eq!(site.run(&cluster, "admin", &crate::tool::words(line)).exit, 0, "{line}");
+    }
+    let [reader, admin] = ["reader", "admin"]
+        .map(|it| site.run(&cluster, it, &["export", "q", "--backup", &file, "--purged"]));
+    assert!(reader.exit == 1 && reader.err.contains("shows no deletion"), "{reader:?}");
+    assert_eq!(each(&records(&admin.out), "body"), json!(["old"]));
 }

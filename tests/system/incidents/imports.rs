@@ -15,14 +15,17 @@ fn lines(numbers: Range<u32>) -> String {
     Vec::from_iter(numbers.map(|n| format!("{{\"body\": {n}}}\n"))).concat()
 }
 
-/// Imports into `q`, and checks the exit code and a part of what it says.
-#[track_caller]
-fn import(cluster: &Cluster, flags: &[&str], input: &str, (exit, part): (i32, &str)) {
+fn try_import(cluster: &Cluster, flags: &[&str], input: &str) -> (i32, String, String) {
     let mut file = tempfile::tempfile().unwrap();
     file.write_all(input.as_bytes()).unwrap();
     file.rewind().unwrap();
-    let (code, out, err) =
-        outcome(&command(cluster, &["import", "q"]).args(flags).stdin(file).output().unwrap());
+    outcome(&command(cluster, &["import", "q"]).args(flags).stdin(file).output().unwrap())
+}
+
+/// Imports into `q`, and checks the exit code and a part of what it says.
+#[track_caller]
+fn import(cluster: &Cluster, flags: &[&str], input: &str, (exit, part): (i32, &str)) {
+    let (code, out, err) = try_import(cluster, flags, input);
     assert!(code == exit && format!("{out}{err}").contains(part), "{code}: {out}{err}");
 }
 
@@ -77,13 +80,14 @@ async fn an_import_that_was_thought_dead_doubles_nothing() {
 async fn lost_answers_double_nothing() {
     let cluster = Cluster::start_with(1, &[QUICK]).await;
     import(&cluster, &[], &lines(0..1), (0, "imported 1 job"));
-    let deaf = Proxy::start(&cluster, Mode::LosesAll("commit")).await.address.to_string();
-    import(
-        &cluster,
-        &["--endpoints", &deaf, "--timeout", "5s"],
-        &lines(0..300),
-        (5, "imported 0 jobs"),
-    );
+    let deaf = Proxy::start(&cluster, Mode::LosesAll("commit")).await;
+    let flags = ["--endpoints", &deaf.address.to_string(), "--timeout", "2s"];
+    // On a busy machine, the time can end before the commit.
+    until("a commit is executed", || {
+        let (exit, out, err) = try_import(&cluster, &flags, &lines(0..300));
+        assert!(matches!(exit, 3 | 5) && out.contains("imported 0 jobs"), "{exit}: {out}{err}");
+        deaf.count("commit") > 0 && exit == 5 && run(&cluster, &["peek", "q", "--id", "2"]).0 == 0
+    });
     let once = Proxy::start(&cluster, Mode::LosesFirst("commit")).await.address.to_string();
     import(&cluster, &["--endpoints", &once], &lines(0..300), (0, "jobs done by an earlier"));
     holds(&cluster, 0..300);
@@ -155,4 +159,62 @@ async fn an_import_names_the_permissions_that_it_needs() {
     let [refused, all] =
         ["sender", "admin"].map(|caller| site.run(&cluster, caller, &["export", "q"]));
     assert_eq!((refused.exit, refused.out.len(), all.out.lines().count()), (1, 0, 4));
+}
+
+#[tokio::test]
+async fn another_input_with_the_same_jobs_is_refused() {
+    let cluster = Cluster::start_with(1, &[QUICK]).await;
+    send(&client_of(&cluster), "from", (0..200).map(|n| NewJob::new(n.to_string()))).await;
+    let all = said(&cluster, "export from").0;
+    let part = |range: Range<usize>| Vec::from_iter(all.lines())[range].join("\n");
+    import(&cluster, &[], &part(150..200), (0, "imported 50 jobs"));
+    import(&cluster, &[], r#"{"id": 160, "task": "mail", "body": "own"}"#, (0, "imported 1 job"));
+    assert_eq!(bodies(&cluster, "q --task mail"), json!(["own"]));
+    import(&cluster, &[], &all, (1, "line 151 may be imported already"));
+    import(&cluster, &[], &part(0..150), (0, "done by an earlier"));
+    import(&cluster, &[], &part(1..3), (1, "ids from 1 to 150"));
+    assert_eq!(peek(&cluster, &[]), Value::from_iter(1..=201));
+    import(&cluster, &["--allow-overlap"], &part(1..3), (0, "imported 2 jobs"));
+}
+
+#[tokio::test]
+async fn a_newer_version_replaces_only_the_older_one_of_its_input() {
+    let cluster = Cluster::start_with(1, &[QUICK]).await;
+    let client = client_of(&cluster);
+    let versions =
+        |body: &'static str| ["a", "b"].map(|key| NewJob::new(body).key(key).replace(true));
+    send(&client, "from", versions("v1")).await;
+    take(&client, "from", "w", 2).await;
+    send(&client, "from", (0..100).map(|_| NewJob::new("")).chain(versions("v2"))).await;
+    let all = said(&cluster, "export from").0;
+    import(&cluster, &[], &all.replace("\"v2\"", "?"), (2, "imported 102 jobs"));
+    said(&cluster, "send q v3 --key b --replace");
+    import(&cluster, &[], &all, (0, "its key b is taken"));
+    let held = || ["q --key a", "q --key b"].map(|it| bodies(&cluster, it));
+    assert_eq!(held(), [json!(["v2"]), json!(["v3"])]);
+    said(&cluster, "purge q --yes");
+    import(&cluster, &["--restart"], &all, (0, "imported 104 jobs"));
+    assert_eq!(held(), [json!(["v2"]), json!(["v2"])]);
+}
+
+#[tokio::test]
+async fn a_full_cluster_stops_an_import_and_not_its_workers() {
+    let cluster = Cluster::start_with(1, &[QUICK, ("FTQUEUE_MEMORY", "64MiB")]).await;
+    let client = client_of(&cluster);
+    let refusal = loop {
+        if let Err(error) = client.send_jobs("large", vec![NewJob::new([7; 200]); 100]).await {
+            break error;
+        }
+    };
+    assert_eq!(refusal.reason(), "ITEMS_FULL");
+    let all = Vec::from_iter((0..2_000).map(|n| format!("{n:0200}")));
+    let input = Value::from_iter(all.iter().map(|body| json!({ "body": body }))).to_string();
+    import(&cluster, &[], &input, (1, "ITEMS_FULL"));
+    import(&cluster, &[], &input, (1, "ITEMS_FULL"));
+    send(&client, "small", vec![NewJob::new([7; 200]); 100]).await;
+    let lease = take(&client, "large", "w", 100).await[0].lease;
+    client.commit(ftqueue::Commit::default().ack(lease).send("next", ["a", "b"])).await.unwrap();
+    said(&cluster, "delete large --yes");
+    until("the memory is free", || try_import(&cluster, &[], &input).0 == 0);
+    assert!(bodies(&cluster, "q --limit 9999") == json!(all));
 }

@@ -57,6 +57,11 @@ impl Backup {
         self.queues.summary(name)
     }
 
+    pub(super) fn place(&self, queue: &Name, id: u64) -> proto::GroupPlace {
+        let (behind, turn) = self.queues.place_in_group(queue, id);
+        proto::GroupPlace { behind, turn }
+    }
+
     /// How many jobs of a queue have an id that is wanted.
     pub(super) fn count(&self, queue: &Name, is_wanted: impl Fn(u64) -> bool) -> u64 {
         let all = Filter::default();

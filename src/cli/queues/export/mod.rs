@@ -1,6 +1,7 @@
 //! `ftqueue export`: a queue's jobs as lines of JSON, from a cluster or a backup.
 
 mod backup;
+mod order;
 mod output;
 mod purged;
 
@@ -28,7 +29,7 @@ use crate::server::api::offline;
 /// The arguments of `export`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Prints one line for each job, by id, and changes nothing. `ftqueue import` reads such lines. Pause the queue first if its jobs \
+Prints one line for each job, and changes nothing. Groups keep their order. `ftqueue import` reads such lines. Pause the queue first if its jobs \
 must not run here as well. The output is complete only if the exit code is 0.
 
 Examples:
@@ -51,6 +52,10 @@ pub(crate) struct ExportArguments {
     /// Leave out what was purged before then: so long ago, such as 90m, or a date
     #[arg(long, value_name = "TIME", value_parser = past, requires = "purged")]
     purged_since: Option<SystemTime>,
+
+    /// Go on even if the journal has a gap or does not fit the backup. Jobs can then be missing, or run twice
+    #[arg(long, requires = "purged")]
+    inexact: bool,
 
     #[command(flatten)]
     connection: ConnectionArguments,
@@ -91,9 +96,13 @@ pub(super) async fn run(arguments: ExportArguments) -> io::Result<Exit> {
         None => from_cluster(&caller, &arguments, &mut output).await,
         Some(file) => from_backup(&caller, &arguments, file, &mut output).await,
     };
-    let exit = match ended {
+    let exit = match ended.and_then(|()| output.finish().map_err(Stop::Output)) {
         Ok(()) => Exit::Ok,
-        Err(Stop::Output(error)) => return Err(error),
+        // Other commands end with 0 if their reader has left. Here, 0 promises all jobs.
+        Err(Stop::Output(error)) => {
+            tell(&format!("export failed: {error}"));
+            Exit::Unreachable
+        }
         Err(Stop::Call(error)) => {
             names::failed(&caller, "export", &arguments.queue, &error).await?
         }
@@ -114,19 +123,47 @@ async fn from_cluster(
     let queue = caller.client.get_queue(&arguments.queue).await?.answer;
     output.note_dead_queue(queue.dead_queue());
     let progress = arguments.progress(queue.ready + queue.leased + queue.delayed + queue.dead);
+    let last = last_id(caller, &arguments.queue).await?;
     let mut request = FindItemsRequest {
         queue: arguments.queue.clone(),
         filter: Some(arguments.filter.for_items(&[]).0),
         page_size: 1_000,
+        with_places: true,
         ..FindItemsRequest::default()
     };
     loop {
-        let page = caller.client.read(request.clone()).await?;
+        let mut page = match caller.client.read(request.clone()).await {
+            // Replicas of 0.4.0 tell no places. The output warns of that.
+            Err(error) if error.reason() == "METHOD_UNKNOWN" && request.with_places => {
+                request.with_places = false;
+                continue;
+            }
+            page => page?,
+        };
+        let is_last = page.items.last().is_some_and(|item| item.id >= last);
+        page.items.retain(|item| item.id <= last);
         progress.advance(page.items.len());
-        output.write(page.items, since_1970(SystemTime::now())).map_err(Stop::Output)?;
+        output
+            .write(page.items, &page.places, since_1970(SystemTime::now()))
+            .map_err(Stop::Output)?;
+        request.page_token = page.next_page_token;
+        if is_last || request.page_token.is_empty() {
+            return Ok(());
+        }
+    }
+}
+
+/// The highest id in a queue. Later jobs are left out, or an import into the same queue would feed the export for ever.
+async fn last_id(caller: &Caller, queue: &str) -> Result<u64, CallError> {
+    let mut request =
+        FindItemsRequest { queue: queue.to_owned(), ids_only: true, ..FindItemsRequest::default() };
+    let mut last = 0;
+    loop {
+        let page = caller.client.read(request.clone()).await?;
+        last = page.ids.last().copied().unwrap_or(last);
         request.page_token = page.next_page_token;
         if request.page_token.is_empty() {
-            return Ok(());
+            return Ok(last);
         }
     }
 }
@@ -149,7 +186,20 @@ async fn from_backup(
     if arguments.purged {
         let since = arguments.purged_since.map_or(0, since_1970);
         let found = Purged::read(&caller.client, &queue, &backup.header, since).await?;
-        output.notes.extend(found.notes(backup.count(&queue.name, |id| found.has(id))));
+        let present = backup.count(&queue.name, |id| found.has(id));
+        if let Some(doubt) = found.doubt(present) {
+            let doubt = format!(
+                "{doubt}. So the export can lack purged jobs, and have jobs that were done or cancelled"
+            );
+            if !arguments.inexact {
+                return Err(Stop::Because(
+                    Exit::Refused,
+                    format!("{doubt}. --inexact accepts that"),
+                ));
+            }
+            tell(&format!("warning: {doubt}"));
+        }
+        output.notes.extend(found.notes(present));
         purged = Some(found);
     } else {
         output.notes.push(format!("the backup is of {}: jobs can have run since then", utc(made)));
@@ -158,9 +208,13 @@ async fn from_backup(
     let progress = arguments.progress(queue.counts.iter().sum());
     for page in backup.find(&queue.name, &filter, |id| purged.as_ref().is_none_or(|it| it.has(id)))
     {
-        let page = page?;
+        let mut page = page?;
+        if let Some(purged) = &purged {
+            page.iter_mut().for_each(|item| purged.update(item));
+        }
+        let places = Vec::from_iter(page.iter().map(|item| backup.place(&queue.name, item.id)));
         progress.advance(page.len());
-        output.write(page, made).map_err(Stop::Output)?;
+        output.write(page, &places, made).map_err(Stop::Output)?;
     }
     Ok(())
 }

@@ -1,9 +1,10 @@
 //! The lines of an export, and what it tells a person at its end.
 
-use std::io::{self, Write as _};
+use std::io::{self, BufWriter, Write as _};
 
 use serde::Serialize;
 
+use super::order::Held;
 use crate::cli::queues::json::{ItemRecord, since_1970};
 use crate::cli::queues::{jobs, named, tell};
 use crate::client::Job;
@@ -28,15 +29,23 @@ pub(super) struct Output {
     written: u64,
     leased: u64,
     lost: u64,
+    held: Held,
+    /// Whether a replica did not tell the place of a job in a group.
+    lacks_places: bool,
     /// What is told after a complete export.
     pub(super) notes: Vec<String>,
 }
 
 impl Output {
-    /// Writes jobs that were in their states at `time`, in milliseconds since 1970.
-    pub(super) fn write(&mut self, page: Vec<proto::Item>, time: u64) -> io::Result<()> {
-        let mut text = String::new();
-        for mut item in page {
+    /// Takes jobs with rising ids that were in their states at `time`, in milliseconds since 1970.
+    pub(super) fn write(
+        &mut self,
+        page: Vec<proto::Item>,
+        places: &[proto::GroupPlace],
+        time: u64,
+    ) -> io::Result<()> {
+        let mut out = BufWriter::new(io::stdout().lock());
+        for (index, mut item) in page.into_iter().enumerate() {
             let (state, replace) = (item.state(), item.replace);
             // After `retry --now`, a job no longer waits for its due time.
             let is_waiting = matches!(state, State::Delayed | State::Dead) && item.lease == 0;
@@ -50,10 +59,26 @@ impl Output {
             let retry_time_ms =
                 retries.then(|| time.saturating_add(job.time_left.as_millis() as u64));
             let line = Line { item: ItemRecord::from(&job), retry_time_ms, replace };
-            text += &shown_json(serde_json::to_string(&line)?);
-            text.push('\n');
+            self.lacks_places |= job.group().is_some() && places.is_empty();
+            let key = match places.get(index) {
+                Some(place) if place.behind > 0 => [place.behind, place.turn, job.id],
+                // It will join the end of its group, which can be before the import.
+                _ if state == State::Delayed && !retries && job.group().is_some() => {
+                    [u64::MAX, job.due_time().map_or(0, since_1970), job.id]
+                }
+                _ => [job.id, 0, job.id],
+            };
+            self.held.add(key, shown_json(serde_json::to_string(&line)?) + "\n")?;
+            self.held.release(job.id, &mut out)?;
         }
-        io::stdout().write_all(text.as_bytes())
+        out.flush()
+    }
+
+    /// Writes the jobs that stand behind all others.
+    pub(super) fn finish(&mut self) -> io::Result<()> {
+        let mut out = BufWriter::new(io::stdout().lock());
+        self.held.release(u64::MAX, &mut out)?;
+        out.flush()
     }
 
     pub(super) fn note_dead_queue(&mut self, name: Option<&str>) {
@@ -65,7 +90,7 @@ impl Output {
     pub(super) fn report(&self, queue: &str, is_complete: bool) {
         if !is_complete {
             if self.written > 0 {
-                tell(&format!("the output is incomplete: it ends after {}", jobs(self.written)));
+                tell("the output is incomplete");
             }
             return;
         }
@@ -81,6 +106,11 @@ impl Output {
                 "no replica had the body of {} of them: those have \"body_lost\"",
                 self.lost
             ));
+        }
+        if self.lacks_places {
+            tell(
+                "warning: replicas of 0.4.0 do not tell where retried or delayed jobs stand in their groups. An export from a backup has that order",
+            );
         }
         self.notes.iter().for_each(|note| tell(note));
     }

@@ -7,13 +7,14 @@ use super::Stop;
 use crate::cli::exit::Exit;
 use crate::cli::output::progress::Progress;
 use crate::cli::output::utc::utc;
-use crate::cli::queues::events::merge::merge;
+use crate::cli::queues::events::merge::{Merged, merge};
 use crate::cli::queues::jobs;
 use crate::cli::queues::timeline::deletions;
 use crate::client::Client;
 use crate::core::storage::BackupHeader;
 use crate::model::operation::work::QueueSummary;
-use crate::net::proto::{JobEvent, ListEventsRequest};
+use crate::model::text::shown_apart;
+use crate::net::proto::{GetOverviewRequest, Item, JobEvent, ListEventsRequest, item::State};
 
 /// A bit for each id, in words by id / 64. The ids of a queue follow each other.
 #[derive(Default)]
@@ -42,6 +43,10 @@ pub(super) struct Purged {
     earlier: Option<u64>,
     /// From when to when events after the backup can be missing.
     gap: Option<(u64, u64)>,
+    /// The names of the backup's cluster and of the one that answered, if they differ.
+    clusters: Option<[String; 2]>,
+    /// For those that died or were retried after the backup: the sequence of the last such event, and whether it left them dead.
+    fates: BTreeMap<u64, (u64, bool)>,
 }
 
 impl Purged {
@@ -54,30 +59,39 @@ impl Purged {
     ) -> Result<Self, Stop> {
         let (name, mut found) = (queue.name.to_string(), Self::default());
         // This brings one replica up to date, and its journal with it.
-        client.describe_queue(&name).await?;
+        let present = client.describe_queue(&name).await?;
+        let cluster =
+            client.read(GetOverviewRequest { prefix: name.clone(), limit: 1 }).await?.cluster;
+        found.clusters = (cluster != backup.cluster).then(|| [backup.cluster.clone(), cluster]);
         let deletion =
             deletions(client, &name).await?.into_iter().find(|it| it.queue_id == queue.id);
-        let mut request =
-            ListEventsRequest { queue: name, page_size: 1_000, ..ListEventsRequest::default() };
+        if deletion.is_none() && present.is_none_or(|it| it.id != queue.id) {
+            let why = "this cluster does not have the backup's queue, and shows no deletion of it to this caller. \
+                Check --endpoints, ask as the caller that deleted it or as an admin, or leave out --purged";
+            return Err(Stop::Because(Exit::Refused, why.to_owned()));
+        }
+        let request = ListEventsRequest {
+            queue: name,
+            queue_id: queue.id,
+            page_size: 1_000,
+            ..ListEventsRequest::default()
+        };
         let mut kinds = vec!["removed"];
         if let Some(deletion) = deletion.filter(|it| it.time_ms >= since) {
-            request.queue_id = queue.id;
             (found.deleted, found.count) = (deletion.first_id..deletion.next_id, deletion.count);
             if deletion.count < deletion.next_id.saturating_sub(deletion.first_id) {
-                kinds.extend(["done", "moved", "replaced", "expired"]);
+                kinds.extend(["done", "moved", "replaced"]);
             }
         }
+        // These come last, when it is known which jobs matter.
+        kinds.extend(["dead", "cancelled", "expired", "retried"]);
         let progress = Progress::counting("reading the journal", false);
         for kind in kinds {
             let mut next = Some(String::new());
             while let Some(page_token) = next {
                 let request =
                     ListEventsRequest { kind: kind.to_owned(), page_token, ..request.clone() };
-                let page = merge(client.read_everywhere(request).await?, false);
-                if !page.enabled {
-                    let why = "--purged needs a journal, and no replica that answered keeps one";
-                    return Err(Stop::Because(Exit::Refused, why.to_owned()));
-                }
+                let page = events(client, request).await?;
                 for gap in page.gaps.iter().filter(|gap| gap.end_time_ms > backup.unix_milliseconds)
                 {
                     let start = gap.start_time_ms.max(backup.unix_milliseconds);
@@ -104,7 +118,41 @@ impl Purged {
             self.count += 1;
         } else if event.state.is_empty() && self.deleted.contains(&event.id) {
             self.left.insert(event.id);
+        } else if event.sequence >= backup_sequence && !event.state.is_empty() && self.has(event.id)
+        {
+            let fate = self.fates.entry(event.id).or_default();
+            *fate = (*fate).max((event.sequence, event.state == "dead"));
         }
+    }
+
+    /// Makes a job of the backup dead or alive, as it was when it was removed.
+    pub(super) fn update(&self, item: &mut Item) {
+        match self.fates.get(&item.id) {
+            Some((_, true)) => item.set_state(State::Dead),
+            Some((_, false)) if item.state() == State::Dead => {
+                item.set_state(State::Ready);
+                item.expire_time = None;
+            }
+            _ => {}
+        }
+    }
+
+    /// Why the choice of jobs can be wrong, if the backup has so many of them.
+    pub(super) fn doubt(&self, present: u64) -> Option<String> {
+        let clusters = self.clusters.as_ref().map(|[its, this]| {
+            format!(
+                "the backup is of the cluster {}, but this is {}",
+                shown_apart(its),
+                shown_apart(this)
+            )
+        });
+        let gap = self.gap.map(|(from, to)| {
+            format!("the journal lacks events from {} to {}", utc(from), utc(to))
+        });
+        let surplus = (present > self.count).then(|| {
+            format!("the journal does not show what became of {}", jobs(present - self.count))
+        });
+        clusters.or(gap).or(surplus)
     }
 
     pub(super) fn has(&self, id: u64) -> bool {
@@ -116,7 +164,7 @@ impl Purged {
         let shows =
             format!("the journal shows {} as purged or deleted since the backup", jobs(self.count));
         let count = match self.count.saturating_sub(present) {
-            0 if self.count == 0 => shows,
+            0 if self.count == 0 || self.doubt(present).is_some() => shows,
             0 => format!("{shows}, and the backup has them all"),
             lacking => {
                 format!("{shows}. The backup lacks {lacking} of them, which came after it was made")
@@ -125,10 +173,24 @@ impl Purged {
         let earlier = self.earlier.map(|time| {
             format!("the purge of {} was before this backup: its jobs need an older one", utc(time))
         });
-        let gap = self.gap.map(|(from, to)| {
-            let also = if self.deleted.is_empty() { "" } else { ", and have jobs that were done then" };
-            format!("warning: the journal lacks events from {} to {}. The export can lack jobs that were purged then{also}", utc(from), utc(to))
-        });
-        [count].into_iter().chain(earlier).chain(gap)
+        [count].into_iter().chain(earlier)
     }
+}
+
+/// One page of all journals. That of a replica which lags ends early, and shows no gap there.
+async fn events(client: &Client, request: ListEventsRequest) -> Result<Merged, Stop> {
+    let answers = client.read_everywhere(request).await?;
+    if answers.iter().any(|it| it.enabled && it.serving) {
+        return Ok(merge(answers, false));
+    }
+    let (exit, why) = match answers.iter().any(|it| it.enabled) {
+        true => (
+            Exit::Unreachable,
+            "only replicas that are not up to date gave their journals: try again",
+        ),
+        false => {
+            (Exit::Refused, "--purged needs a journal, and no replica that answered keeps one")
+        }
+    };
+    Err(Stop::Because(exit, why.to_owned()))
 }

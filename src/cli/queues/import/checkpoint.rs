@@ -11,6 +11,7 @@ use twox_hash::XxHash3_64;
 
 use super::Stop;
 use super::entry::Entry;
+use super::origins::Origins;
 use crate::cli::queues::named;
 use crate::client::{Change, Client, Commit, Filter, NewJob, QueueUpdate, ReceiveOptions, Release};
 use crate::model::operation::work::limits::MAX_NAME;
@@ -61,6 +62,7 @@ pub(super) struct Mark {
     pub(super) is_open: bool,
     /// When the run began that came so far, in milliseconds since 1970.
     pub(super) time_ms: u64,
+    pub(super) origins: Origins,
 }
 
 /// The usual queue for the checkpoint of imports into `target`.
@@ -118,7 +120,7 @@ impl Store {
     pub(super) async fn commit(
         &mut self,
         jobs: &Commit,
-        next: Checkpoint,
+        next: &Checkpoint,
     ) -> Result<Vec<u64>, Stop> {
         // That of a finished import is delayed, so that no alert takes it for a backlog.
         let mut delay =
@@ -131,11 +133,11 @@ impl Store {
             }
             match self
                 .client
-                .commit(jobs.clone().ack(lease).send(&self.queue, [job(&next).delay(delay)]))
+                .commit(jobs.clone().ack(lease).send(&self.queue, [job(next).delay(delay)]))
                 .await
             {
                 Ok(ids) => {
-                    self.last = next;
+                    self.last = *next;
                     return Ok(ids.answer);
                 }
                 Err(error) if error.reason() == "LEASE_LOST" => {}
@@ -143,7 +145,7 @@ impl Store {
                     delay = Duration::ZERO
                 }
                 Err(error) => {
-                    if error.reason() == "QUEUE_AT_LIMIT" {
+                    if ["QUEUE_AT_LIMIT", "ITEMS_FULL"].contains(&error.reason()) {
                         self.release(lease).await;
                     }
                     return Err(error.into());

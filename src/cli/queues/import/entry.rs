@@ -9,7 +9,9 @@ use prost::Message as _;
 use twox_hash::XxHash3_64;
 
 use super::objects::{members, string};
+use super::origins::Origin;
 use crate::cli::flags::arguments::{duration, positive_duration};
+use crate::cli::queues::json::since_1970;
 use crate::cli::queues::options::time;
 use crate::client::ItemState;
 use crate::model::operation::work::limits::{LATEST, MAX_AHEAD};
@@ -18,9 +20,7 @@ use crate::net::proto::NewItem;
 use crate::server::api::offline::check_item;
 
 /// What `export` and `peek --json` tell of a job's past. A new job has none.
-const IGNORED: [&str; 11] = [
-    "queue",
-    "attempts",
+const IGNORED: [&str; 9] = [
     "last_error",
     "lease",
     "time_left_ms",
@@ -42,7 +42,10 @@ pub(super) struct Entry {
     pub(super) item: NewItem,
     /// Whether it is dead, or a dead letter.
     pub(super) is_dead: bool,
-    pub(super) is_exported: bool,
+    /// Where it was, if it is from an export.
+    pub(super) origin: Option<Origin>,
+    /// Whether a worker has had it.
+    pub(super) has_begun: bool,
     pub(super) has_topic: bool,
     is_body_lost: bool,
     retry_time: Option<SystemTime>,
@@ -73,8 +76,16 @@ impl Entry {
             json.parse::<f64>()
                 .map_err(|_| "expected a number. For your own ids, use \"key\"".into())
         })?;
+        // It tells equal jobs of two queues apart.
+        let push_time = fields.take("push_time_ms", milliseconds)?;
+        let origin = fields.take("queue", text)?.zip(id).map(|(queue, id)| Origin {
+            queue: XxHash3_64::oneshot(queue.as_bytes()),
+            id: id as u64,
+            pushed: push_time.map(since_1970),
+        });
+        let attempts = fields.0.remove("attempts");
         // In an export, the task follows from the headers and the body.
-        if let Some(task) = fields.take("task", text)?.filter(|_| id.is_none())
+        if let Some(task) = fields.take("task", text)?.filter(|_| origin.and(attempts).is_none())
             && *headers.entry("task".to_owned()).or_insert_with(|| task.clone()) != task
         {
             return Err("\"task\" differs from the header \"task\"".into());
@@ -95,14 +106,13 @@ impl Entry {
             },
             is_dead: (fields.take("state", state)? == Some(ItemState::Dead))
                 | fields.take("source", |json| members(json).map(drop))?.is_some(),
-            is_exported: id.is_some(),
+            origin,
+            has_begun: attempts.is_some_and(|it| it != "0") || fields.0.contains_key("lease"),
             has_topic: fields.take("topic", text)?.is_some(),
             is_body_lost: fields.take("body_lost", flag)?.unwrap_or_default(),
             retry_time: fields.take("retry_time_ms", milliseconds)?,
             expire_time,
         };
-        // It tells equal jobs of two queues apart.
-        let push_time = fields.take("push_time_ms", milliseconds)?;
         fields.end()?;
         entry.item.body = body.ok_or("it has neither \"body\" nor \"body_base64\"")?.into();
         // The headers of a message have no fixed order, so they join it later.
@@ -155,7 +165,8 @@ impl Entry {
                 .filter(|ttl| expiry > now && ttl.as_millis() > 0)
                 .ok_or(Skip::Expired)?;
             // After `retry --now`, a job can have more time left than a push can give.
-            let longest = if self.is_exported { Duration::from_millis(MAX_AHEAD) } else { ttl };
+            let longest =
+                if self.origin.is_some() { Duration::from_millis(MAX_AHEAD) } else { ttl };
             item.ttl = ttl.min(longest).try_into().ok();
         }
         Ok(item)

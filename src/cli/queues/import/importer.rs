@@ -1,22 +1,22 @@
 //! Finds where an import goes on, and sends the rest in batches, one at a time, so that the order stays.
 
-use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
 use prost::Message as _;
-use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::checkpoint::{Mark, Position, Store};
 use super::entry::{Entry, Skip};
 use super::input::Input;
+use super::origins::Origins;
 use super::report::Report;
+use super::versions::Versions;
 use super::{ImportArguments, Stop};
 use crate::cli::output::progress::Progress;
 use crate::cli::output::utc::utc;
 use crate::cli::queues::json::since_1970;
 use crate::cli::queues::{Caller, jobs};
-use crate::client::{CallError, Commit, NewJob};
+use crate::client::{Commit, NewJob};
 use crate::model::operation::work::limits::{MAX_BODY, MAX_ITEMS};
 
 /// The checkpoint is one item of each commit.
@@ -35,6 +35,8 @@ pub(super) struct Importer<'a> {
     begun: SystemTime,
     /// All before it is done.
     position: Position,
+    origins: Origins,
+    versions: Versions,
     report: Report,
 }
 
@@ -55,6 +57,8 @@ impl<'a> Importer<'a> {
             store: None,
             begun,
             position,
+            origins: Origins::default(),
+            versions: Versions::default(),
             report,
         }
     }
@@ -71,19 +75,35 @@ impl<'a> Importer<'a> {
             let store = Store::open(&self.caller.client, &queue, &self.arguments.queue).await?;
             let mark = if self.arguments.dead { store.last.dead } else { store.last.live };
             self.store = Some(store);
-            // Another input must not take the place of one that is unfinished.
-            if !self.arguments.restart && (mark.is_open || mark.position.first == first) {
-                self.pass_over(mark).await?;
+            if !self.arguments.restart {
+                self.origins = mark.origins;
+                // Another input must not take the place of one that is unfinished.
+                match mark.is_open || mark.position.first == first {
+                    true => self.pass_over(&mark).await?,
+                    false => self.origins.close(),
+                }
             }
         }
         loop {
             let mut batch = Vec::new();
             let filled = self.fill(&mut batch).await;
             let is_open = !matches!(filled, Ok(false));
+            self.check_overlap(&batch)?;
             self.send_what_fits(&batch, is_open).await?;
             if !filled? {
                 return Ok(());
             }
+        }
+    }
+
+    fn check_overlap(&self, batch: &[Entry]) -> Result<(), Stop> {
+        let found = batch.iter().find_map(|it| Some((it.line, self.origins.overlap(it.origin?)?)));
+        match found.filter(|_| !self.arguments.allow_overlap) {
+            None => Ok(()),
+            Some((line, [first, last])) => Err(Stop::Refused(format!(
+                "line {line} may be imported already: an earlier import had jobs of the same queue with ids from {first} to {last}. \
+                Take the jobs of that import out of this input, if it has any. Then continue with --allow-overlap"
+            ))),
         }
     }
 
@@ -102,11 +122,12 @@ impl<'a> Importer<'a> {
     }
 
     /// Reads the jobs that an earlier run has done. They must be the same.
-    async fn pass_over(&mut self, mark: Mark) -> Result<(), Stop> {
+    async fn pass_over(&mut self, mark: &Mark) -> Result<(), Stop> {
         while self.position.jobs < mark.position.jobs
             && let Some(entry) = self.next().await?
         {
             self.position = self.position.after(&entry);
+            self.versions.note(&entry);
         }
         if self.position == mark.position {
             self.report.earlier = mark.position.jobs;
@@ -163,7 +184,9 @@ impl<'a> Importer<'a> {
     }
 
     async fn send(&mut self, batch: &[Entry], is_open: bool) -> Result<(), Stop> {
-        let (taken, now) = (self.taken_keys(batch).await?, SystemTime::now());
+        let taken =
+            self.versions.taken_keys(&self.caller.client, &self.arguments.queue, batch).await?;
+        let now = SystemTime::now();
         let (mut items, mut skips) = (Vec::new(), Vec::new());
         for entry in batch {
             let item = match taken.contains(&entry.item.key) {
@@ -173,10 +196,12 @@ impl<'a> Importer<'a> {
             skips.push(item.map(|item| items.push(NewJob(item))).err());
         }
         let position = batch.iter().fold(self.position, Position::after);
-        let mark = Mark { position, is_open, time_ms: since_1970(self.begun) };
-        let mut ids = self.commit(items, mark).await?.into_iter();
-        self.position = position;
+        let origins = batch.iter().filter_map(|it| it.origin).fold(self.origins, Origins::with);
+        let mark = Mark { position, is_open, time_ms: since_1970(self.begun), origins };
+        let mut ids = self.commit(items, &mark).await?.into_iter();
+        (self.position, self.origins) = (position, origins);
         for (entry, skip) in batch.iter().zip(skips) {
+            self.versions.note(entry);
             if let Some(skip) = skip.or_else(|| (ids.next() == Some(0)).then_some(Skip::KeyTaken)) {
                 self.progress.suspend(|| self.report.skip(entry, skip, self.caller.json));
                 continue;
@@ -188,33 +213,17 @@ impl<'a> Importer<'a> {
         Ok(())
     }
 
-    async fn commit(&mut self, items: Vec<NewJob>, mark: Mark) -> Result<Vec<u64>, Stop> {
+    async fn commit(&mut self, items: Vec<NewJob>, mark: &Mark) -> Result<Vec<u64>, Stop> {
         let is_empty = items.is_empty();
         let commit = Commit::default().send(&self.arguments.queue, items);
         match &mut self.store {
             Some(store) => {
                 let mut next = store.last;
-                *(if self.arguments.dead { &mut next.dead } else { &mut next.live }) = mark;
-                store.commit(&commit, next).await
+                *(if self.arguments.dead { &mut next.dead } else { &mut next.live }) = *mark;
+                store.commit(&commit, &next).await
             }
             None if is_empty => Ok(Vec::new()),
             None => Ok(self.caller.client.commit(commit).await?.answer),
         }
-    }
-
-    /// Of the exported jobs with `replace`, the keys that are taken. An old job must not replace one that was sent since.
-    async fn taken_keys(&self, batch: &[Entry]) -> Result<BTreeSet<String>, CallError> {
-        let mut asked = JoinSet::new();
-        for entry in batch.iter().filter(|entry| entry.is_exported && entry.item.replace) {
-            let (client, queue, key) =
-                (self.caller.client.clone(), self.arguments.queue.clone(), entry.item.key.clone());
-            asked.spawn(async move {
-                match client.get_key(&queue, &key).await {
-                    Err(error) if error.reason() == "QUEUE_NOT_FOUND" => Ok(None),
-                    told => told.map(|told| told.answer.is_taken.then_some(key)),
-                }
-            });
-        }
-        asked.join_all().await.into_iter().filter_map(Result::transpose).collect()
     }
 }

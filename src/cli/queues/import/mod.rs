@@ -8,9 +8,11 @@ mod entry;
 mod importer;
 mod input;
 mod objects;
+mod origins;
 mod report;
 #[cfg(test)]
 mod tests;
+mod versions;
 
 use std::fs::File;
 use std::io::{self, IsTerminal as _};
@@ -59,6 +61,10 @@ pub(crate) struct ImportArguments {
     /// Import all of the input, even if an earlier import has sent its jobs
     #[arg(long)]
     restart: bool,
+
+    /// Also import exported jobs whose ids lie among those of an earlier import
+    #[arg(long)]
+    allow_overlap: bool,
 
     /// The queue that records how far the import has come. It needs the permissions push, work, read and manage [default: ftqueue.imports.NAME]
     #[arg(long, value_name = "QUEUE", value_parser = queue_name)]
@@ -181,7 +187,7 @@ impl ImportArguments {
                     .filter(|_| error.code() == "PERMISSION_DENIED")
                 {
                     Some(queue) => format!(
-                        "an import needs push on {}, and push, work, read and manage on {}. See also --checkpoint and --no-checkpoint",
+                        "an import needs push on {}, and read to replace its own jobs there. It needs push, work, read and manage on {}. See also --checkpoint and --no-checkpoint",
                         named(&self.queue),
                         named(&queue)
                     ),

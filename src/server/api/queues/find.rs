@@ -109,6 +109,20 @@ pub(super) async fn add_blockers(replica: &Handle, items: &mut [proto::Item]) {
     }
 }
 
+/// Where items of one queue stand in their groups.
+pub(super) async fn places(
+    replica: &Handle,
+    items: &[proto::Item],
+) -> Result<Vec<proto::GroupPlace>, Failure> {
+    let Some(queue) = items.first().map(|it| Name::from(&*it.queue)) else { return Ok(Vec::new()) };
+    let ids = Vec::from_iter(items.iter().map(|it| it.id));
+    let read = move |it: &Queues| {
+        let places = ids.iter().map(|id| it.place_in_group(&queue, *id));
+        Vec::from_iter(places.map(|(behind, turn)| proto::GroupPlace { behind, turn }))
+    };
+    replica.read(read).await.map_err(Failure::Refused)
+}
+
 /// The leases whose items were cancelled, as far as the viewer works on their queues.
 ///
 /// # Errors

@@ -335,8 +335,15 @@ impl Queues for QueuesService {
         let mut call = Call::of(&request);
         let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
         let mut check = Check::default();
-        let FindItemsRequest { queue, filter, page_size, page_token, as_text, ids_only } =
-            request.into_inner();
+        let FindItemsRequest {
+            queue,
+            filter,
+            page_size,
+            page_token,
+            as_text,
+            ids_only,
+            with_places,
+        } = request.into_inner();
         let (queue, most) = (check.name("queue", queue), check.page_size(page_size));
         let search = Search {
             queue: Name::from(&*queue),
@@ -358,6 +365,7 @@ impl Queues for QueuesService {
         let ListItemsResponse { mut items, next_page_token, .. } =
             response::page(items, next, sequence, as_text);
         find::add_blockers(replica, &mut items).await;
+        let places = if with_places { find::places(replica, &items).await? } else { Vec::new() };
         let ids = if ids_only { ids } else { Vec::new() };
         Ok(reservation.respond(FindItemsResponse {
             items,
@@ -365,6 +373,7 @@ impl Queues for QueuesService {
             sequence,
             ids,
             next_lease,
+            places,
         }))
     }
 

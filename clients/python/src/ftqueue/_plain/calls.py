@@ -29,7 +29,7 @@ CALLS = {
     'ListQueues': Call('0.2.0', 'REPEAT_SAFE', [], {}),
     'ListItems': Call('0.2.0', 'REPEAT_SAFE', [], {}),
     'GetItem': Call('0.3.0', 'REPEAT_SAFE', [], {}),
-    'FindItems': Call('0.4.0', 'REPEAT_SAFE', [], {'filter': {'cause': '0.5.0', 'source_queue': '0.5.0', 'source_ids': '0.5.0', 'task': '0.5.0', 'body': '0.5.0'}}),
+    'FindItems': Call('0.4.0', 'REPEAT_SAFE', [], {'filter': {'cause': '0.5.0', 'source_queue': '0.5.0', 'source_ids': '0.5.0', 'task': '0.5.0', 'body': '0.5.0'}, 'with_places': '0.5.0'}),
     'ChangeItems': Call('0.4.0', 'REPEAT_UNSAFE', [('action', 3, 'REPEAT_SAFE'), ('action', 4, 'REPEAT_SAFE'), ('before_lease', None, 'REPEAT_SAFE')], {}),
     'GetKey': Call('0.4.0', 'REPEAT_SAFE', [], {}),
     'FreeKey': Call('0.4.0', 'REPEAT_UNSAFE', [], {}),

@@ -1016,34 +1016,46 @@ class ItemFilter(_message.Message):
     def __init__(self, states: _Optional[_Iterable[_Union[Item.State, str]]] = ..., group: _Optional[str] = ..., key: _Optional[str] = ..., error: _Optional[str] = ..., error_pattern: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., since_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., before_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., cause: _Optional[_Union[ItemFilter.Cause, str]] = ..., source_queue: _Optional[str] = ..., source_ids: _Optional[_Iterable[int]] = ..., task: _Optional[str] = ..., body: _Optional[str] = ...) -> None: ...
 
 class FindItemsRequest(_message.Message):
-    __slots__ = ("queue", "filter", "page_size", "page_token", "as_text", "ids_only")
+    __slots__ = ("queue", "filter", "page_size", "page_token", "as_text", "ids_only", "with_places")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     FILTER_FIELD_NUMBER: _ClassVar[int]
     PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     AS_TEXT_FIELD_NUMBER: _ClassVar[int]
     IDS_ONLY_FIELD_NUMBER: _ClassVar[int]
+    WITH_PLACES_FIELD_NUMBER: _ClassVar[int]
     queue: str
     filter: ItemFilter
     page_size: int
     page_token: str
     as_text: bool
     ids_only: bool
-    def __init__(self, queue: _Optional[str] = ..., filter: _Optional[_Union[ItemFilter, _Mapping]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., as_text: _Optional[bool] = ..., ids_only: _Optional[bool] = ...) -> None: ...
+    with_places: bool
+    def __init__(self, queue: _Optional[str] = ..., filter: _Optional[_Union[ItemFilter, _Mapping]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., as_text: _Optional[bool] = ..., ids_only: _Optional[bool] = ..., with_places: _Optional[bool] = ...) -> None: ...
 
 class FindItemsResponse(_message.Message):
-    __slots__ = ("items", "next_page_token", "sequence", "ids", "next_lease")
+    __slots__ = ("items", "next_page_token", "sequence", "ids", "next_lease", "places")
     ITEMS_FIELD_NUMBER: _ClassVar[int]
     NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
     IDS_FIELD_NUMBER: _ClassVar[int]
     NEXT_LEASE_FIELD_NUMBER: _ClassVar[int]
+    PLACES_FIELD_NUMBER: _ClassVar[int]
     items: _containers.RepeatedCompositeFieldContainer[Item]
     next_page_token: str
     sequence: int
     ids: _containers.RepeatedScalarFieldContainer[int]
     next_lease: int
-    def __init__(self, items: _Optional[_Iterable[_Union[Item, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., sequence: _Optional[int] = ..., ids: _Optional[_Iterable[int]] = ..., next_lease: _Optional[int] = ...) -> None: ...
+    places: _containers.RepeatedCompositeFieldContainer[GroupPlace]
+    def __init__(self, items: _Optional[_Iterable[_Union[Item, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., sequence: _Optional[int] = ..., ids: _Optional[_Iterable[int]] = ..., next_lease: _Optional[int] = ..., places: _Optional[_Iterable[_Union[GroupPlace, _Mapping]]] = ...) -> None: ...
+
+class GroupPlace(_message.Message):
+    __slots__ = ("behind", "turn")
+    BEHIND_FIELD_NUMBER: _ClassVar[int]
+    TURN_FIELD_NUMBER: _ClassVar[int]
+    behind: int
+    turn: int
+    def __init__(self, behind: _Optional[int] = ..., turn: _Optional[int] = ...) -> None: ...
 
 class ChangeItemsRequest(_message.Message):
     __slots__ = ("queue", "action", "ids", "states", "before_lease")

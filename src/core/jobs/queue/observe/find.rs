@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use crate::core::jobs::queue::items::error::Error;
+use crate::core::jobs::queue::items::line::NO_PLACE;
 use crate::core::jobs::queue::{Queues, StoredQueue};
 use crate::model::operation::Name;
-use crate::model::operation::work::Item;
 use crate::model::operation::work::filter::{Death, Filter};
 use crate::model::operation::work::limits::MAX_ANSWER;
+use crate::model::operation::work::{Item, State};
 
 /// How many blocked groups of a queue are compared.
 const BLOCKED: usize = 16;
@@ -91,6 +92,14 @@ impl Queues {
     pub(crate) fn blocker_of(&self, name: &Name, group: &Arc<str>) -> Option<u64> {
         let queue = self.named(name)?;
         queue.groups()?.blocker_of(group, queue.settings().max_leased_per_group)
+    }
+
+    /// An item's place in its group's line; zeros if it has none.
+    pub(crate) fn place_in_group(&self, name: &Name, id: u64) -> (u64, u64) {
+        let record = self.named(name).and_then(|queue| queue.record(id));
+        record
+            .filter(|it| it.group().is_some() && it.state() != State::Dead)
+            .map_or(NO_PLACE, |it| it.place)
     }
 
     /// The queue of the item that had this lease last, if that item was cancelled since.

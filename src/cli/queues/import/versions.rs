@@ -1,0 +1,68 @@
+//! An exported job with `replace` must not replace one that was sent since. But it must replace an older version from its own input.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tokio::task::JoinSet;
+use twox_hash::XxHash3_64;
+
+use super::entry::Entry;
+use crate::client::{CallError, Client};
+
+/// How many keys are remembered. Beyond that, a newer version is skipped and named.
+const MOST: usize = 1_000_000;
+
+/// The hash of the content by that of the key, for the jobs so far that can have a newer version beside them.
+#[derive(Default)]
+pub(super) struct Versions(BTreeMap<u64, u64>);
+
+impl Versions {
+    pub(super) fn note(&mut self, entry: &Entry) {
+        let item = &entry.item;
+        if item.replace && (entry.has_begun || entry.is_dead) && self.0.len() < MOST {
+            self.0
+                .insert(XxHash3_64::oneshot(item.key.as_bytes()), hash(&item.body, &item.headers));
+        }
+    }
+
+    /// Of the exported jobs with `replace`, the keys that jobs from elsewhere hold.
+    pub(super) async fn taken_keys(
+        &self,
+        client: &Client,
+        queue: &str,
+        batch: &[Entry],
+    ) -> Result<BTreeSet<String>, CallError> {
+        let mut asked = JoinSet::new();
+        for entry in batch.iter().filter(|entry| entry.origin.is_some() && entry.item.replace) {
+            let (client, queue, key) = (client.clone(), queue.to_owned(), entry.item.key.clone());
+            let older = self.0.get(&XxHash3_64::oneshot(key.as_bytes())).copied();
+            asked.spawn(async move {
+                match is_taken(&client, &queue, &key, older).await {
+                    Err(error)
+                        if ["QUEUE_NOT_FOUND", "ITEM_NOT_FOUND"].contains(&error.reason()) =>
+                    {
+                        Ok(None)
+                    }
+                    told => told.map(|is_taken| is_taken.then_some(key)),
+                }
+            });
+        }
+        asked.join_all().await.into_iter().filter_map(Result::transpose).collect()
+    }
+}
+
+async fn is_taken(
+    client: &Client,
+    queue: &str,
+    key: &str,
+    older: Option<u64>,
+) -> Result<bool, CallError> {
+    let told = client.get_key(queue, key).await?.answer;
+    let Some((id, older)) = told.holder.zip(older) else { return Ok(told.is_taken) };
+    let holder = client.get_job(queue, id).await?.answer;
+    Ok(hash(&holder.body, &holder.headers) != older)
+}
+
+fn hash<'a>(body: &[u8], headers: impl IntoIterator<Item = (&'a String, &'a String)>) -> u64 {
+    let headers = serde_json::to_vec(&BTreeMap::from_iter(headers)).unwrap_or_default();
+    XxHash3_64::oneshot_with_seed(XxHash3_64::oneshot(&headers), body)
+}
