@@ -56,7 +56,11 @@ async fn an_advertised_address_that_leads_to_another_cluster_is_not_used() {
     pool.set(&[0], &[1]).await;
     // The removed replica names the address, and the client has the whole timeout to try it.
     pool.until_listed(&[0], |list| list["places"][0]["endpoint"] == *stranger).await;
-    let error = client.create(7).await.unwrap_err();
+    let mut error = client.create(7).await.unwrap_err();
+    // The timeout can end in the middle of a try.
+    if error.reason() == "NO_ANSWER" {
+        error = client.create(7).await.unwrap_err();
+    }
     assert!(error.reason() == "REMOVED" && error.to_string().contains(&*stranger), "{error}");
     assert_eq!(other.run(&[0], &["id", "7"]).await.out, "-1\n");
 }
