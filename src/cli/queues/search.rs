@@ -79,7 +79,7 @@ pub(super) async fn run(arguments: SearchArguments) -> io::Result<Exit> {
     if hits.len() >= MOST {
         tell(&format!("the search has ended at {} hits: other queues can have it too", hits.len()));
     } else if hits.is_empty() {
-        caller.hint("no queue that you can read has this key, group or message id");
+        caller.hint("no queue that you can read has this as a whole key, group or message id");
         caller.hint(&match last.history_time_ms {
             0 => "the replica that answered has no history of finished jobs".to_owned(),
             since => format!("finished jobs are known since {}", utc(since)),

@@ -209,6 +209,11 @@ async fn a_group_is_exported_in_the_order_in_which_it_runs() {
         let ids = each(&records(&said(&cluster, line).0), "id");
         assert_eq!(ids, json!([11, 10, 5, 2, 7, 1, 6, 3, 4, 12, 9, 8]), "{line}");
     }
+    for line in ["cancel q 7", "retry q 7", "delete q --yes"] {
+        said(&cluster, line);
+    }
+    let purged = records(&said(&cluster, &format!("export q --backup {file} --purged")).0);
+    assert_eq!(each(&purged, "id"), json!([11, 10, 5, 2, 1, 6, 3, 4, 12, 7, 9, 8]));
 }
 
 #[tokio::test]

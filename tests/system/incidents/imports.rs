@@ -168,6 +168,8 @@ async fn another_input_with_the_same_jobs_is_refused() {
     let all = said(&cluster, "export from").0;
     let part = |range: Range<usize>| Vec::from_iter(all.lines())[range].join("\n");
     import(&cluster, &[], &part(150..200), (0, "imported 50 jobs"));
+    let appended = [part(150..200), part(150..200)].join("\n");
+    import(&cluster, &[], &appended, (1, "line 51 may be imported already"));
     import(&cluster, &[], r#"{"id": 160, "task": "mail", "body": "own"}"#, (0, "imported 1 job"));
     assert_eq!(bodies(&cluster, "q --task mail"), json!(["own"]));
     import(&cluster, &[], &all, (1, "line 151 may be imported already"));

@@ -209,10 +209,10 @@ async fn from_backup(
     for page in backup.find(&queue.name, &filter, |id| purged.as_ref().is_none_or(|it| it.has(id)))
     {
         let mut page = page?;
+        let mut places = Vec::from_iter(page.iter().map(|item| backup.place(&queue.name, item.id)));
         if let Some(purged) = &purged {
-            page.iter_mut().for_each(|item| purged.update(item));
+            page.iter_mut().zip(&mut places).for_each(|(item, place)| purged.update(item, place));
         }
-        let places = Vec::from_iter(page.iter().map(|item| backup.place(&queue.name, item.id)));
         progress.advance(page.len());
         output.write(page, &places, made).map_err(Stop::Output)?;
     }

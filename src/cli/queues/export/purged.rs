@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::time::{Duration, Instant};
 
 use super::Stop;
 use crate::cli::exit::Exit;
@@ -14,7 +15,9 @@ use crate::client::Client;
 use crate::core::storage::BackupHeader;
 use crate::model::operation::work::QueueSummary;
 use crate::model::text::shown_apart;
-use crate::net::proto::{GetOverviewRequest, Item, JobEvent, ListEventsRequest, item::State};
+use crate::net::proto::{
+    GetOverviewRequest, GroupPlace, Item, JobEvent, ListEventsRequest, item::State,
+};
 
 /// A bit for each id, in words by id / 64. The ids of a queue follow each other.
 #[derive(Default)]
@@ -47,6 +50,8 @@ pub(super) struct Purged {
     clusters: Option<[String; 2]>,
     /// For those that died or were retried after the backup: the sequence of the last such event, and whether it left them dead.
     fates: BTreeMap<u64, (u64, bool)>,
+    /// Those that died after the backup, and so lost their places in their groups.
+    died: Ids,
 }
 
 impl Purged {
@@ -122,16 +127,23 @@ impl Purged {
         {
             let fate = self.fates.entry(event.id).or_default();
             *fate = (*fate).max((event.sequence, event.state == "dead"));
+            if event.state == "dead" {
+                self.died.insert(event.id);
+            }
         }
     }
 
     /// Makes a job of the backup dead or alive, as it was when it was removed.
-    pub(super) fn update(&self, item: &mut Item) {
+    pub(super) fn update(&self, item: &mut Item, place: &mut GroupPlace) {
         match self.fates.get(&item.id) {
             Some((_, true)) => item.set_state(State::Dead),
-            Some((_, false)) if item.state() == State::Dead => {
+            Some((turn, false)) if item.state() == State::Dead || self.died.contains(item.id) => {
                 item.set_state(State::Ready);
                 item.expire_time = None;
+                if !item.group.is_empty() {
+                    // Its retry put it behind all jobs of the backup, except those that are not due.
+                    *place = GroupPlace { behind: u64::MAX - 1, turn: *turn };
+                }
             }
             _ => {}
         }
@@ -167,7 +179,9 @@ impl Purged {
             0 if self.count == 0 || self.doubt(present).is_some() => shows,
             0 => format!("{shows}, and the backup has them all"),
             lacking => {
-                format!("{shows}. The backup lacks {lacking} of them, which came after it was made")
+                format!(
+                    "{shows}. The backup lacks {lacking} of them, which came after it was made: `ftqueue events` shows their ids and keys"
+                )
             }
         };
         let earlier = self.earlier.map(|time| {
@@ -179,7 +193,13 @@ impl Purged {
 
 /// One page of all journals. That of a replica which lags ends early, and shows no gap there.
 async fn events(client: &Client, request: ListEventsRequest) -> Result<Merged, Stop> {
-    let answers = client.read_everywhere(request).await?;
+    let begun = Instant::now();
+    let mut answers = client.read_everywhere(request.clone()).await?;
+    // During a change of view, no replica serves.
+    while !answers.iter().any(|it| it.serving) && begun.elapsed() < client.timeout() {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        answers = client.read_everywhere(request.clone()).await?;
+    }
     if answers.iter().any(|it| it.enabled && it.serving) {
         return Ok(merge(answers, false));
     }

@@ -78,9 +78,12 @@ impl<'a> Importer<'a> {
             if !self.arguments.restart {
                 self.origins = mark.origins;
                 // Another input must not take the place of one that is unfinished.
-                match mark.is_open || mark.position.first == first {
-                    true => self.pass_over(&mark).await?,
-                    false => self.origins.close(),
+                if mark.is_open || mark.position.first == first {
+                    self.pass_over(&mark).await?;
+                }
+                // What was appended to a finished input counts as another one.
+                if !mark.is_open {
+                    self.origins.close();
                 }
             }
         }
