@@ -83,6 +83,16 @@ pub(crate) fn until_status(
     })
 }
 
+/// Waits until a new cluster has raised its level, and then agreed on a limit on memory. It serves a moment before that.
+pub(crate) fn until_settled(cluster: &Cluster) {
+    const NO_LIMIT_YET: u64 = 4 << 30;
+    until_status(cluster, "a limit on memory", |replicas| {
+        replicas[0]["usage"]["items_memory_limit_bytes"]
+            .as_u64()
+            .is_some_and(|it| it != NO_LIMIT_YET)
+    });
+}
+
 /// Waits for something that happens soon; says what there was instead when it does not.
 pub(crate) fn wait_for<T, E: std::fmt::Debug>(
     what: &str,

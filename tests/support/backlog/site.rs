@@ -11,12 +11,10 @@ use tonic_health::pb::health_check_response::ServingStatus;
 
 use super::super::cluster::{Cluster, LIMIT, bare_command, ftqueue};
 use super::super::process::{Owned, memory};
-use super::super::tool::status;
+use super::super::tool::until_settled;
 use super::calls::Calls;
 
 const POLL: Duration = Duration::from_millis(20);
-/// What a new cluster reports as its limit, in bytes.
-const NO_LIMIT_YET: u64 = 4 << 30;
 
 pub(crate) struct Site {
     pub(crate) cluster: Cluster,
@@ -75,12 +73,7 @@ impl Site {
         for id in self.cluster.all() {
             self.until_serves(id).await;
         }
-        until("the replicas agree on a limit", async || {
-            let limit =
-                &status(&self.cluster).1["replicas"][0]["usage"]["items_memory_limit_bytes"];
-            limit.as_u64().filter(|it| *it != NO_LIMIT_YET).ok_or(())
-        })
-        .await;
+        until_settled(&self.cluster);
     }
 
     /// Fails if the replica had died before.

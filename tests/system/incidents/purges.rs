@@ -15,6 +15,14 @@ fn untimed(out: &str) -> Vec<&str> {
     out.lines().map(|line| line.split_once(" UTC  ").unwrap().1).collect()
 }
 
+/// Makes a call at each replica but the first, which is down. They have then executed all earlier ones.
+async fn bring_up_to_date(site: &Site, cluster: &Cluster) {
+    for replica in &cluster.replicas[1..] {
+        let own = Client::new([replica.grpc.into()], site.options("admin").timeout(LIMIT));
+        own.list_queues("", 1, None).await.unwrap();
+    }
+}
+
 #[tokio::test]
 async fn who_purged_is_known_without_the_replica_that_took_the_call_and_after_restarts() {
     let site = Site::new();
@@ -27,7 +35,7 @@ async fn who_purged_is_known_without_the_replica_that_took_the_call_and_after_re
     while dana.remove_items("mail", ready()).await.unwrap().answer > 0 {}
     cluster.replicas[0].kill().await;
     let check = async |cluster: &Cluster| {
-        admin.list_queues("", 1, None).await.unwrap();
+        bring_up_to_date(&site, cluster).await;
         let seen = site.run(cluster, "admin", &["timeline"]);
         assert_eq!(untimed(&seen.out), ["mail  2100 jobs purged by dana (127.0.0.1)"], "{seen:?}");
         assert!(seen.err.contains("ftqueue export mail --backup FILE --purged"), "{seen:?}");
@@ -184,7 +192,7 @@ async fn purged_jobs_are_back_in_three_steps_with_a_replica_down() {
     admin.ack(&leases(&take(&admin, "mail", "w", 100).await)).await.unwrap();
     run(&cluster, "dana", "purge mail --yes");
     cluster.replicas[0].kill().await;
-    admin.list_queues("", 1, None).await.unwrap();
+    bring_up_to_date(&site, &cluster).await;
 
     let step = |line: &str| run(&cluster, "admin", line);
     assert_eq!(untimed(&step("timeline")), ["mail  1100 jobs purged by dana (127.0.0.1)"]);

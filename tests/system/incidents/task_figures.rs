@@ -6,6 +6,7 @@ use serde_json::json;
 
 use super::*;
 use crate::operator::metrics::{ask, start as start_with_metrics, value};
+use crate::tool::until_settled;
 
 /// Sends so many jobs of a task, and hands them to a worker.
 async fn begin(client: &Client, task: &str, count: u32) -> Vec<u64> {
@@ -26,6 +27,7 @@ fn tasks(cluster: &Cluster, arguments: &str) -> (Vec<Value>, String) {
 #[tokio::test]
 async fn one_command_says_which_task_is_slow_or_failing_since_the_deploy() {
     let mut cluster = Cluster::start(3).await;
+    until_settled(&cluster);
     cluster.replicas[2].kill().await;
     let client = client_of(&cluster);
     succeed(&client, "audit", 20).await;
@@ -47,6 +49,9 @@ async fn one_command_says_which_task_is_slow_or_failing_since_the_deploy() {
     let failure = Release::failed("KeyError: 'vat'").dead();
     client.release(&begin(&client, "charge", 15).await, failure).await.unwrap();
     succeed(&client, "audit", 4).await;
+    for id in 0..2 {
+        journal_of(&cluster, id).await;
+    }
 
     let (out, _) = said(&cluster, "tasks");
     println!("{out}");

@@ -229,8 +229,9 @@ impl EventLoop {
         }
         self.replica.send(now, &mut self.effects);
         self.carry_out();
-        // What is published still says how this turn began.
-        let is_late = self.stopped_by.is_none() && !keeps_pace(&self.readiness.borrow());
+        // What is published still says how this turn began. A replica that returns can execute all that it has missed
+        // while it joins the view.
+        let is_late = self.stopped_by.is_none() && *self.readiness.borrow() != Readiness::Ready;
         self.journal.follow(&mut self.replica, is_late);
         self.follow_difference();
         self.publish_readiness();
