@@ -94,6 +94,8 @@ pub(crate) struct Workers {
     /// None unless they act like clients of SQS.
     pub(crate) sqs: Option<Sqs>,
     snoozes: bool,
+    /// Only in some runs, because the memory of names shifts the seeds in `seeds.txt` and `planted.txt`.
+    has_tasks: bool,
     /// Whether the workers ask for no jobs for now.
     pub(crate) are_away: bool,
     /// Whether any of their calls was executed.
@@ -120,6 +122,7 @@ impl Workers {
             topics: None,
             sqs: None,
             snoozes: false,
+            has_tasks: seed % 7 < 2,
             are_away: false,
             began: false,
             calls: Vec::new(),
@@ -243,9 +246,9 @@ impl Workers {
                 (work, terms) = again.unwrap_or_else(|| {
                     self.left -= 1;
                     let work = match self.backlog {
-                        Some(backlog) => push_long(random, now, backlog),
+                        Some(backlog) => push_long(random, now, backlog, self.has_tasks),
                         None if self.has_options => jobs::produce(random, time_of_day),
-                        None => push(random, now),
+                        None => push(random, now, self.has_tasks),
                     };
                     let mut work = match &mut self.topics {
                         Some(topics) => topics.vary(work, time_of_day),
@@ -375,7 +378,7 @@ impl Workers {
     }
 }
 
-fn push(random: &mut Random, now: u64) -> JobOp {
+fn push(random: &mut Random, now: u64, has_tasks: bool) -> JobOp {
     let queue = random.pick(&QUEUES).into();
     let item = |random: &mut Random| {
         // Some are longer than a datagram, and a few than a window.
@@ -385,21 +388,21 @@ fn push(random: &mut Random, now: u64) -> JobOp {
             _ => random.below(40),
         };
         let body: Vec<u8> = (0..length).map(|_| random.below(256) as u8).collect();
-        job(now, &body)
+        job(now, &body, has_tasks)
     };
     JobOp::Push { queue, items: (0..1 + random.below(3)).map(|_| item(random)).collect() }
 }
 
-/// Most jobs have a task. All have the same length as without one, so that recorded seeds keep their datagrams.
-fn job(now: u64, body: &[u8]) -> Content {
-    match ["a", "b", "c"].get(body.len() % 4).filter(|_| body.len() > 10) {
+/// With `has_tasks`, most jobs have one. All have the same length as without one, so that recorded seeds keep their datagrams.
+fn job(now: u64, body: &[u8], has_tasks: bool) -> Content {
+    match ["a", "b", "c"].get(body.len() % 4).filter(|_| has_tasks && body.len() > 10) {
         Some(task) => Content::new(now, vec![("task", *task)], &body[..body.len() - 3]),
         None => Content::new(now, vec![("k", "v")], body),
     }
 }
 
 /// Most of these bodies get stubs.
-fn push_long(random: &mut Random, now: u64, backlog: Backlog) -> JobOp {
+fn push_long(random: &mut Random, now: u64, backlog: Backlog, has_tasks: bool) -> JobOp {
     let queue = random.pick(&QUEUES).into();
     let item = |random: &mut Random| {
         let length = match random.below(10) {
@@ -411,7 +414,7 @@ fn push_long(random: &mut Random, now: u64, backlog: Backlog) -> JobOp {
         let mut body = random.next().to_le_bytes().repeat(length as usize / 8 + 1);
         // No two parts of a body are the same, so that a fragment at the wrong offset shows.
         body.iter_mut().step_by(64).for_each(|byte| *byte = random.next() as u8);
-        job(now, &body[..length as usize])
+        job(now, &body[..length as usize], has_tasks)
     };
     JobOp::Push { queue, items: (0..1 + random.below(3)).map(|_| item(random)).collect() }
 }
