@@ -14,7 +14,7 @@ fn bash_completes_the_commands_that_the_help_has() {
     let ask = r#"source "$0"; COMP_WORDS=(ftqueue e) COMP_CWORD=1; _ftqueue ftqueue e ftqueue; echo "${COMPREPLY[@]}""#;
     let output = Command::new("bash").args(["-c", ask]).arg(file).output().unwrap();
     // Not the hidden `echo-server`.
-    assert_eq!(String::from_utf8_lossy(&output.stdout), "events\n", "{output:?}");
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "events export\n", "{output:?}");
 }
 
 #[test]
