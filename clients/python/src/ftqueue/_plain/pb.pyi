@@ -476,7 +476,7 @@ class NewItem(_message.Message):
     def __init__(self, body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., group: _Optional[str] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., replace: _Optional[bool] = ...) -> None: ...
 
 class Item(_message.Message):
-    __slots__ = ("id", "lease", "queue", "body", "text", "headers", "attempts", "last_error", "time_left", "push_time", "state", "body_lost", "group", "due_time", "priority", "key", "replace", "expire_time", "worker", "waits_for", "topic", "first_time", "source", "move_time", "suspect", "max_attempts", "task")
+    __slots__ = ("id", "lease", "queue", "body", "text", "headers", "attempts", "last_error", "time_left", "push_time", "state", "body_lost", "group", "due_time", "priority", "key", "replace", "expire_time", "worker", "waits_for", "topic", "first_time", "source", "move_time", "suspect", "max_attempts", "task", "saved", "child", "parent")
     class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATE_UNSPECIFIED: _ClassVar[Item.State]
@@ -523,6 +523,9 @@ class Item(_message.Message):
     SUSPECT_FIELD_NUMBER: _ClassVar[int]
     MAX_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     TASK_FIELD_NUMBER: _ClassVar[int]
+    SAVED_FIELD_NUMBER: _ClassVar[int]
+    CHILD_FIELD_NUMBER: _ClassVar[int]
+    PARENT_FIELD_NUMBER: _ClassVar[int]
     id: int
     lease: int
     queue: str
@@ -550,7 +553,54 @@ class Item(_message.Message):
     suspect: bool
     max_attempts: int
     task: str
-    def __init__(self, id: _Optional[int] = ..., lease: _Optional[int] = ..., queue: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., attempts: _Optional[int] = ..., last_error: _Optional[str] = ..., time_left: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., push_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., state: _Optional[_Union[Item.State, str]] = ..., body_lost: _Optional[bool] = ..., group: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., replace: _Optional[bool] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., worker: _Optional[str] = ..., waits_for: _Optional[int] = ..., topic: _Optional[str] = ..., first_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[_Union[Source, _Mapping]] = ..., move_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., suspect: _Optional[bool] = ..., max_attempts: _Optional[int] = ..., task: _Optional[str] = ...) -> None: ...
+    saved: Saved
+    child: bool
+    parent: JobId
+    def __init__(self, id: _Optional[int] = ..., lease: _Optional[int] = ..., queue: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., attempts: _Optional[int] = ..., last_error: _Optional[str] = ..., time_left: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., push_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., state: _Optional[_Union[Item.State, str]] = ..., body_lost: _Optional[bool] = ..., group: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., replace: _Optional[bool] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., worker: _Optional[str] = ..., waits_for: _Optional[int] = ..., topic: _Optional[str] = ..., first_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[_Union[Source, _Mapping]] = ..., move_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., suspect: _Optional[bool] = ..., max_attempts: _Optional[int] = ..., task: _Optional[str] = ..., saved: _Optional[_Union[Saved, _Mapping]] = ..., child: _Optional[bool] = ..., parent: _Optional[_Union[JobId, _Mapping]] = ...) -> None: ...
+
+class JobId(_message.Message):
+    __slots__ = ("queue", "id")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    id: int
+    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ...) -> None: ...
+
+class Saved(_message.Message):
+    __slots__ = ("version", "checkpoint", "progress", "children", "wait")
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    CHECKPOINT_FIELD_NUMBER: _ClassVar[int]
+    PROGRESS_FIELD_NUMBER: _ClassVar[int]
+    CHILDREN_FIELD_NUMBER: _ClassVar[int]
+    WAIT_FIELD_NUMBER: _ClassVar[int]
+    version: int
+    checkpoint: bytes
+    progress: Progress
+    children: Children
+    wait: int
+    def __init__(self, version: _Optional[int] = ..., checkpoint: _Optional[bytes] = ..., progress: _Optional[_Union[Progress, _Mapping]] = ..., children: _Optional[_Union[Children, _Mapping]] = ..., wait: _Optional[int] = ...) -> None: ...
+
+class Progress(_message.Message):
+    __slots__ = ("done", "total")
+    DONE_FIELD_NUMBER: _ClassVar[int]
+    TOTAL_FIELD_NUMBER: _ClassVar[int]
+    done: int
+    total: int
+    def __init__(self, done: _Optional[int] = ..., total: _Optional[int] = ...) -> None: ...
+
+class Children(_message.Message):
+    __slots__ = ("live", "done", "dead", "removed", "skipped")
+    LIVE_FIELD_NUMBER: _ClassVar[int]
+    DONE_FIELD_NUMBER: _ClassVar[int]
+    DEAD_FIELD_NUMBER: _ClassVar[int]
+    REMOVED_FIELD_NUMBER: _ClassVar[int]
+    SKIPPED_FIELD_NUMBER: _ClassVar[int]
+    live: int
+    done: int
+    dead: int
+    removed: int
+    skipped: int
+    def __init__(self, live: _Optional[int] = ..., done: _Optional[int] = ..., dead: _Optional[int] = ..., removed: _Optional[int] = ..., skipped: _Optional[int] = ...) -> None: ...
 
 class Source(_message.Message):
     __slots__ = ("queue", "id", "attempts")
@@ -609,26 +659,38 @@ class PublishResponse(_message.Message):
     def __init__(self, stored: _Optional[int] = ..., sequence: _Optional[int] = ..., duplicate: _Optional[bool] = ..., dropped: _Optional[int] = ...) -> None: ...
 
 class Batch(_message.Message):
-    __slots__ = ("queue", "items", "topic")
+    __slots__ = ("queue", "items", "topic", "siblings")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     ITEMS_FIELD_NUMBER: _ClassVar[int]
     TOPIC_FIELD_NUMBER: _ClassVar[int]
+    SIBLINGS_FIELD_NUMBER: _ClassVar[int]
     queue: str
     items: _containers.RepeatedCompositeFieldContainer[NewItem]
     topic: str
-    def __init__(self, queue: _Optional[str] = ..., items: _Optional[_Iterable[_Union[NewItem, _Mapping]]] = ..., topic: _Optional[str] = ...) -> None: ...
+    siblings: bool
+    def __init__(self, queue: _Optional[str] = ..., items: _Optional[_Iterable[_Union[NewItem, _Mapping]]] = ..., topic: _Optional[str] = ..., siblings: _Optional[bool] = ...) -> None: ...
 
 class CommitRequest(_message.Message):
-    __slots__ = ("acks", "pushes", "request", "must_exist")
+    __slots__ = ("acks", "pushes", "request", "must_exist", "results")
     ACKS_FIELD_NUMBER: _ClassVar[int]
     PUSHES_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FIELD_NUMBER: _ClassVar[int]
     MUST_EXIST_FIELD_NUMBER: _ClassVar[int]
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
     acks: _containers.RepeatedScalarFieldContainer[int]
     pushes: _containers.RepeatedCompositeFieldContainer[Batch]
     request: RequestName
     must_exist: bool
-    def __init__(self, acks: _Optional[_Iterable[int]] = ..., pushes: _Optional[_Iterable[_Union[Batch, _Mapping]]] = ..., request: _Optional[_Union[RequestName, _Mapping]] = ..., must_exist: _Optional[bool] = ...) -> None: ...
+    results: _containers.RepeatedCompositeFieldContainer[NewResult]
+    def __init__(self, acks: _Optional[_Iterable[int]] = ..., pushes: _Optional[_Iterable[_Union[Batch, _Mapping]]] = ..., request: _Optional[_Union[RequestName, _Mapping]] = ..., must_exist: _Optional[bool] = ..., results: _Optional[_Iterable[_Union[NewResult, _Mapping]]] = ...) -> None: ...
+
+class NewResult(_message.Message):
+    __slots__ = ("lease", "body")
+    LEASE_FIELD_NUMBER: _ClassVar[int]
+    BODY_FIELD_NUMBER: _ClassVar[int]
+    lease: int
+    body: bytes
+    def __init__(self, lease: _Optional[int] = ..., body: _Optional[bytes] = ...) -> None: ...
 
 class CommitResponse(_message.Message):
     __slots__ = ("skipped", "duplicate", "sequence", "ids", "stored", "dropped")
@@ -764,6 +826,68 @@ class ReleaseResponse(_message.Message):
     sequence: int
     def __init__(self, lost: _Optional[_Iterable[int]] = ..., sequence: _Optional[int] = ...) -> None: ...
 
+class SaveRequest(_message.Message):
+    __slots__ = ("lease", "version", "checkpoint", "progress", "children", "drop_results_through", "wait", "allow_siblings")
+    LEASE_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    CHECKPOINT_FIELD_NUMBER: _ClassVar[int]
+    PROGRESS_FIELD_NUMBER: _ClassVar[int]
+    CHILDREN_FIELD_NUMBER: _ClassVar[int]
+    DROP_RESULTS_THROUGH_FIELD_NUMBER: _ClassVar[int]
+    WAIT_FIELD_NUMBER: _ClassVar[int]
+    ALLOW_SIBLINGS_FIELD_NUMBER: _ClassVar[int]
+    lease: int
+    version: int
+    checkpoint: bytes
+    progress: Progress
+    children: _containers.RepeatedCompositeFieldContainer[Batch]
+    drop_results_through: int
+    wait: int
+    allow_siblings: bool
+    def __init__(self, lease: _Optional[int] = ..., version: _Optional[int] = ..., checkpoint: _Optional[bytes] = ..., progress: _Optional[_Union[Progress, _Mapping]] = ..., children: _Optional[_Iterable[_Union[Batch, _Mapping]]] = ..., drop_results_through: _Optional[int] = ..., wait: _Optional[int] = ..., allow_siblings: _Optional[bool] = ...) -> None: ...
+
+class SaveResponse(_message.Message):
+    __slots__ = ("children", "sequence", "duplicate")
+    CHILDREN_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    DUPLICATE_FIELD_NUMBER: _ClassVar[int]
+    children: Children
+    sequence: int
+    duplicate: bool
+    def __init__(self, children: _Optional[_Union[Children, _Mapping]] = ..., sequence: _Optional[int] = ..., duplicate: _Optional[bool] = ...) -> None: ...
+
+class ListResultsRequest(_message.Message):
+    __slots__ = ("lease", "job", "after", "page_size")
+    LEASE_FIELD_NUMBER: _ClassVar[int]
+    JOB_FIELD_NUMBER: _ClassVar[int]
+    AFTER_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    lease: int
+    job: JobId
+    after: int
+    page_size: int
+    def __init__(self, lease: _Optional[int] = ..., job: _Optional[_Union[JobId, _Mapping]] = ..., after: _Optional[int] = ..., page_size: _Optional[int] = ...) -> None: ...
+
+class ListResultsResponse(_message.Message):
+    __slots__ = ("results", "more", "children", "sequence")
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    MORE_FIELD_NUMBER: _ClassVar[int]
+    CHILDREN_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    results: _containers.RepeatedCompositeFieldContainer[ChildResult]
+    more: bool
+    children: Children
+    sequence: int
+    def __init__(self, results: _Optional[_Iterable[_Union[ChildResult, _Mapping]]] = ..., more: _Optional[bool] = ..., children: _Optional[_Union[Children, _Mapping]] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class ChildResult(_message.Message):
+    __slots__ = ("number", "body")
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    BODY_FIELD_NUMBER: _ClassVar[int]
+    number: int
+    body: bytes
+    def __init__(self, number: _Optional[int] = ..., body: _Optional[bytes] = ...) -> None: ...
+
 class SetQueueRequest(_message.Message):
     __slots__ = ("queue", "paused", "lease_duration", "max_attempts", "policy", "must_exist", "must_be_new", "annotations", "remove_annotations")
     class AnnotationsEntry(_message.Message):
@@ -844,7 +968,7 @@ class SetQueueResponse(_message.Message):
     def __init__(self, queue: _Optional[_Union[Queue, _Mapping]] = ..., sequence: _Optional[int] = ...) -> None: ...
 
 class Queue(_message.Message):
-    __slots__ = ("name", "queue_id", "paused", "lease_duration", "max_attempts", "ready", "leased", "delayed", "dead", "policy", "bytes", "annotations")
+    __slots__ = ("name", "queue_id", "paused", "lease_duration", "max_attempts", "ready", "leased", "delayed", "dead", "policy", "bytes", "annotations", "children", "waiting_parents")
     class AnnotationsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -864,6 +988,8 @@ class Queue(_message.Message):
     POLICY_FIELD_NUMBER: _ClassVar[int]
     BYTES_FIELD_NUMBER: _ClassVar[int]
     ANNOTATIONS_FIELD_NUMBER: _ClassVar[int]
+    CHILDREN_FIELD_NUMBER: _ClassVar[int]
+    WAITING_PARENTS_FIELD_NUMBER: _ClassVar[int]
     name: str
     queue_id: int
     paused: bool
@@ -876,7 +1002,9 @@ class Queue(_message.Message):
     policy: Policy
     bytes: int
     annotations: _containers.ScalarMap[str, str]
-    def __init__(self, name: _Optional[str] = ..., queue_id: _Optional[int] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., ready: _Optional[int] = ..., leased: _Optional[int] = ..., delayed: _Optional[int] = ..., dead: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., bytes: _Optional[int] = ..., annotations: _Optional[_Mapping[str, str]] = ...) -> None: ...
+    children: int
+    waiting_parents: int
+    def __init__(self, name: _Optional[str] = ..., queue_id: _Optional[int] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., ready: _Optional[int] = ..., leased: _Optional[int] = ..., delayed: _Optional[int] = ..., dead: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., bytes: _Optional[int] = ..., annotations: _Optional[_Mapping[str, str]] = ..., children: _Optional[int] = ..., waiting_parents: _Optional[int] = ...) -> None: ...
 
 class GetQueueRequest(_message.Message):
     __slots__ = ("queue",)
@@ -969,7 +1097,7 @@ class GetItemResponse(_message.Message):
     def __init__(self, item: _Optional[_Union[Item, _Mapping]] = ..., sequence: _Optional[int] = ...) -> None: ...
 
 class ItemFilter(_message.Message):
-    __slots__ = ("states", "group", "key", "error", "error_pattern", "headers", "since_time", "before_time", "cause", "source_queue", "source_ids", "task", "body")
+    __slots__ = ("states", "group", "key", "error", "error_pattern", "headers", "since_time", "before_time", "cause", "source_queue", "source_ids", "task", "body", "parent", "has_children")
     class Cause(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         CAUSE_UNSPECIFIED: _ClassVar[ItemFilter.Cause]
@@ -1000,6 +1128,8 @@ class ItemFilter(_message.Message):
     SOURCE_IDS_FIELD_NUMBER: _ClassVar[int]
     TASK_FIELD_NUMBER: _ClassVar[int]
     BODY_FIELD_NUMBER: _ClassVar[int]
+    PARENT_FIELD_NUMBER: _ClassVar[int]
+    HAS_CHILDREN_FIELD_NUMBER: _ClassVar[int]
     states: _containers.RepeatedScalarFieldContainer[Item.State]
     group: str
     key: str
@@ -1013,7 +1143,9 @@ class ItemFilter(_message.Message):
     source_ids: _containers.RepeatedScalarFieldContainer[int]
     task: str
     body: str
-    def __init__(self, states: _Optional[_Iterable[_Union[Item.State, str]]] = ..., group: _Optional[str] = ..., key: _Optional[str] = ..., error: _Optional[str] = ..., error_pattern: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., since_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., before_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., cause: _Optional[_Union[ItemFilter.Cause, str]] = ..., source_queue: _Optional[str] = ..., source_ids: _Optional[_Iterable[int]] = ..., task: _Optional[str] = ..., body: _Optional[str] = ...) -> None: ...
+    parent: JobId
+    has_children: bool
+    def __init__(self, states: _Optional[_Iterable[_Union[Item.State, str]]] = ..., group: _Optional[str] = ..., key: _Optional[str] = ..., error: _Optional[str] = ..., error_pattern: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., since_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., before_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., cause: _Optional[_Union[ItemFilter.Cause, str]] = ..., source_queue: _Optional[str] = ..., source_ids: _Optional[_Iterable[int]] = ..., task: _Optional[str] = ..., body: _Optional[str] = ..., parent: _Optional[_Union[JobId, _Mapping]] = ..., has_children: _Optional[bool] = ...) -> None: ...
 
 class FindItemsRequest(_message.Message):
     __slots__ = ("queue", "filter", "page_size", "page_token", "as_text", "ids_only", "with_places")
