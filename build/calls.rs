@@ -53,7 +53,6 @@ fn call(method: &MethodDescriptor) -> Result<String, String> {
             "request",
             "fn set_name(&mut self, it: RequestName) { self.request = Some(it) }",
         ),
-        (&request, "wait", "fn wait_for_items(&self) -> Option<Duration> { self.wait }"),
         (
             &response,
             "sequence",
@@ -62,6 +61,9 @@ fn call(method: &MethodDescriptor) -> Result<String, String> {
         (&response, "duplicate", "fn is_duplicate(it: &Self::Answer) -> bool { it.duplicate }"),
     ] {
         source.extend(message.get_field_by_name(field).map(|_| format!("{item}\n")));
+    }
+    if request.name() == "ReceiveRequest" {
+        source += "fn wait_for_items(&self) -> Option<Duration> { self.wait }\n";
     }
     Ok(source + "}\n")
 }
@@ -119,6 +121,11 @@ impl Fields {
                 && !field.is_map()
             {
                 self.add(&inner)?;
+                // A choice is no field of the struct. If its message gets a new field, the build fails.
+                let is_choice = field.containing_oneof().is_some_and(|it| it.fields().len() > 1);
+                if is_choice && !self.sources[inner.name()].contains(".max(") {
+                    continue;
+                }
                 body += &format!("\n.max(self.{name}.iter().filter_map(Fields::newest).max())");
             }
         }

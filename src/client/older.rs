@@ -84,7 +84,7 @@ impl Ask for Push {
         let Some(option) = items.iter().filter_map(Fields::newest).max() else {
             return self.0.send(link, name, timeout).await;
         };
-        let batch = Batch { queue: queue.clone(), items: items.clone(), topic: String::new() };
+        let batch = Batch { queue: queue.clone(), items: items.clone(), ..Batch::default() };
         let commit = CommitRequest { pushes: vec![batch], ..CommitRequest::default() };
         let committed = commit.send(link, name, timeout).await.map_err(|mut failure| {
             // The caller knows the fields of a push.

@@ -45,7 +45,12 @@ impl Commit {
         match self.0.pushes.last_mut() {
             Some(last) if last.queue == queue && last.topic == topic => last.items.extend(items),
             _ if items.is_empty() => {}
-            _ => self.0.pushes.push(Batch { queue: queue.into(), topic: topic.into(), items }),
+            _ => self.0.pushes.push(Batch {
+                queue: queue.into(),
+                topic: topic.into(),
+                items,
+                siblings: false,
+            }),
         }
         self
     }

@@ -26,7 +26,8 @@ async fn holds_all(cluster: &Cluster) {
 
     let mut client = QueuesClient::new(cluster.replicas[2].channel().await);
     let commit = |queue: &str, item, request| CommitRequest {
-        pushes: vec![Batch { queue: queue.into(), items: vec![item], topic: String::new() }],
+        results: Vec::new(),
+        pushes: vec![Batch { queue: queue.into(), items: vec![item], ..Batch::default() }],
         request,
         ..Default::default()
     };

@@ -57,7 +57,7 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
     let (wait, paused) = (Some(Default::default()), Some(true));
     let (action, key) = (change_items_request::Action::Cancel.into(), "k".to_owned());
     let pushes = ["1", &queue]
-        .map(|queue| Batch { queue: queue.to_owned(), items: items.clone(), topic: String::new() })
+        .map(|queue| Batch { queue: queue.to_owned(), items: items.clone(), ..Batch::default() })
         .into();
     let (by, name, cron) =
         (Some(get_item_request::By::Id(item)), "new year".to_owned(), "0 0 1 1 *".to_owned());
@@ -277,6 +277,7 @@ async fn acks_in_a_commit_or_a_receive_need_the_right_to_work() {
     let foreign = target(&admin, Whose::Foreign, 0).await.lease;
     let commit = async |caller, acks: &[u64], queue: &str| {
         let pushes = vec![Batch {
+            siblings: false,
             queue: queue.to_owned(),
             items: vec![NewItem::default()],
             topic: String::new(),

@@ -168,7 +168,7 @@ mod tests {
     fn commit_passes(acks: Vec<u64>, items: Vec<NewItem>) -> bool {
         let commit = CommitRequest {
             acks,
-            pushes: vec![Batch { queue: "q".into(), items, topic: String::new() }],
+            pushes: vec![Batch { queue: "q".into(), items, ..Batch::default() }],
             request: None,
             ..Default::default()
         };

@@ -32,6 +32,7 @@ impl Check {
             source_ids,
             task,
             body,
+            ..
         } = filter;
         Filter {
             states: self.states("filter.states", states),

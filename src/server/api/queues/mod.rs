@@ -134,7 +134,7 @@ impl Queues for QueuesService {
     ) -> Result<Response<CommitResponse>, Status> {
         let mut call = Call::of(&request);
         let mut check = Check::default();
-        let CommitRequest { acks, pushes, request, must_exist } = request.into_inner();
+        let CommitRequest { acks, pushes, request, must_exist, .. } = request.into_inner();
         call.request = check.request(request);
         let work = check.commit(acks, pushes);
         call.must_exist(must_exist && work.queues().next().is_some());
@@ -397,6 +397,20 @@ impl Queues for QueuesService {
         let Answered { done, sequence, .. } = self.execute(call, check, work).await?;
         let JobReply::Key(status) = done else { unanswerable(&done) };
         Ok(Response::new(response::key(status, sequence)))
+    }
+
+    async fn save(
+        &self,
+        _: Request<crate::net::proto::SaveRequest>,
+    ) -> Result<Response<crate::net::proto::SaveResponse>, Status> {
+        Err(Status::unimplemented("flows"))
+    }
+
+    async fn list_results(
+        &self,
+        _: Request<crate::net::proto::ListResultsRequest>,
+    ) -> Result<Response<crate::net::proto::ListResultsResponse>, Status> {
+        Err(Status::unimplemented("flows"))
     }
 
     async fn free_key(

@@ -44,6 +44,9 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
     let body_lost = content.stub().is_some();
     let (body, body_text) = body(&content, as_text && !body_lost);
     proto::Item {
+        saved: None,
+        child: false,
+        parent: None,
         id,
         lease,
         queue: queue.to_string(),

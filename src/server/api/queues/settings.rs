@@ -146,6 +146,8 @@ pub(in crate::server::api) fn queue(queue: &QueueSummary) -> proto::Queue {
     let dead_queue = queue.texts.as_ref().and_then(|texts| texts.dead_queue.as_deref());
     let seconds = |seconds: u32| Some(duration(Duration::from_secs(seconds.into())));
     proto::Queue {
+        children: 0,
+        waiting_parents: 0,
         name: queue.name.to_string(),
         queue_id: queue.id,
         paused: settings.paused,

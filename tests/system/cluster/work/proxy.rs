@@ -195,6 +195,8 @@ service! {
         get_queue GetQueueRequest GetQueueResponse,
         move_items MoveItemsRequest MoveItemsResponse,
         move_items_by_id MoveItemsByIdRequest MoveItemsByIdResponse,
+        save SaveRequest SaveResponse,
+        list_results ListResultsRequest ListResultsResponse,
         free_key FreeKeyRequest FreeKeyResponse,
         publish PublishRequest PublishResponse,
         subscribe SubscribeRequest SubscribeResponse,
