@@ -21,6 +21,7 @@ class Sample(NamedTuple):
     command: str  # for `sh`
     place: str  # a pattern for where the task `fail` fails
     stopping: str = "signal stops them"  # in the log after the first signal
+    parents: bool = True  # whether it has steps and children
 
 
 SAMPLES = {
@@ -35,6 +36,7 @@ SAMPLES = {
         ' ${MAX_BACKOFF:+--max-backoff ${MAX_BACKOFF}s} -- "$SAMPLES/job.sh"',
         r"job\.sh",
         "Ctrl-C again stops it",
+        parents=False,
     ),
 }
 

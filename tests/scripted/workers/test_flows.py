@@ -1,0 +1,161 @@
+"""Flows follow the task convention. The test is the parent of each job, and the worker of the queue `other`."""
+
+import json
+
+import ftqueue
+import pytest
+from bench import QUEUE
+
+LABEL = "ftqueue-child"
+
+
+class Flow:
+    """One job of the sample."""
+
+    def __init__(self, bench, task, arguments=None, headers=None):
+        self.bench, self.client = bench, bench.client
+        self.client.push("top", ["{}"])
+        [self.top] = self.client.receive("top")
+        job = ftqueue.NewItem(json.dumps(arguments or {}), headers={"task": task, LABEL: "5", **(headers or {})})
+        self.client.save(self.top, 1, children={QUEUE: [job]}, wait=0)
+        [self.id] = [job.id for job in bench.jobs()]
+        bench.start()
+
+    def job(self):
+        return self.client.get_item(QUEUE, id=self.id)
+
+    def value(self, **options):
+        assert self.bench.until_settled(**options) == []
+        [result] = self.client.list_results(ftqueue.JobId("top", self.top.id)).results
+        result = json.loads(result.body)
+        assert result["child"] == "5"
+        return result["value"]
+
+    def error(self):
+        [dead] = self.bench.until_settled()
+        assert (dead.id, dead.attempts) == (self.id, 1)
+        return dead.last_error
+
+    def children(self, count):
+        """Leases the ready children, once the parent waits with that many live ones."""
+
+        def waits():
+            job = self.job()
+            assert job.state != "dead", job.last_error
+            return job.state == "delayed" and job.saved.children.live == count
+
+        self.bench.until(f"it waits for {count} children", waits)
+        return self.client.receive("other", max_items=100, lease=600)
+
+    def finish(self, *children):
+        """Each returns its `n` plus 10."""
+        results = {
+            child.lease: json.dumps({"child": child.headers[LABEL], "value": json.loads(child.body)["n"] + 10})
+            for child in children
+        }
+        self.client.commit(children, results=results)
+
+
+@pytest.fixture
+def library(bench):
+    if not bench.sample.parents:
+        pytest.skip("it has no steps or children")
+    return bench
+
+
+def parent(bench, **arguments):
+    usual = {"task": "square", "queue": "other", "count": 2, "window": 100, "rounds": 1, "allow_failures": False}
+    return Flow(bench, "parent", usual | arguments)
+
+
+def test_the_latest_progress_shows_while_the_job_runs_and_no_value_is_null(bench):
+    flow = Flow(bench, "progress", headers={"seconds": "0"})
+    bench.until("it shows 2 of 3", lambda: (saved := flow.job().saved) and saved.progress == ftqueue.Progress(2, 3))
+    bench.open()
+    assert flow.value() is None
+
+
+def test_a_later_attempt_skips_a_step(library):
+    flow = Flow(library, "steps")
+    assert "busy" in library.until_released(flow.id).last_error
+    library.open()
+    assert flow.value() == 7
+    assert len(library.notes("step")) == 1
+
+
+def test_a_window_bounds_the_children_and_results_keep_their_order(library):
+    library.set(max_attempts=1)
+    flow = parent(library, count=7, window=4)
+    flow.finish(*reversed(flow.children(4)))
+    flow.finish(*reversed(flow.children(3)))
+    assert flow.value() == [list(range(10, 17))]
+    assert "failed" not in library.log()
+
+
+def test_each_child_is_sent_once_although_the_worker_is_killed(library):
+    library.set(lease=2, max_attempts=0)
+    flow = parent(library, queue=QUEUE, count=250, window=120)
+    library.until("a child is done", library.done)
+    library.close()
+    assert flow.value(restart=True) == [[n * n for n in range(250)]]
+    assert len(set(library.begun())) == 251
+
+
+def test_a_dead_child_fails_the_join_until_both_are_retried(library):
+    flow = parent(library)
+    first, second = flow.children(2)
+    flow.client.release([first], dead=True)
+    flow.finish(second)
+    assert "1 of its children failed" in flow.error()
+    flow.client.retry_items("other")
+    flow.client.retry_items(QUEUE)
+    flow.finish(*flow.children(1))
+    assert flow.value() == [[10, 11]]
+
+
+def test_a_join_keeps_its_outcome_if_a_child_is_retried_later(library):
+    flow = parent(library, rounds=2, allow_failures=True)
+    first, second = flow.children(2)
+    flow.client.release([first], dead=True)
+    flow.finish(second)
+    third, fourth = flow.children(2)
+    flow.client.retry_items("other")
+    flow.finish(*flow.children(3), fourth)
+    flow.client.release([third], dead=True)
+    assert flow.value() == [[None, 11], [None, 11]]
+
+
+def test_a_return_joins_first_and_a_missing_result_is_a_failure(library):
+    flow = Flow(library, "forget")
+    flow.client.ack(flow.children(1))
+    assert "1 of its children failed" in flow.error()
+
+
+def test_a_join_waits_for_siblings(library):
+    [values] = parent(library, task="grow", queue=QUEUE, count=3).value()
+    assert (values[:3], sorted(values[3:])) == ([0, 1, 2], [0, 0, 1])
+
+
+def test_a_fold_counts_each_result_once(library):
+    assert Flow(library, "fold", {"count": 50, "window": 8}).value() == sum(n * n for n in range(50))
+
+
+def test_a_batch_runs_its_jobs_and_then_its_task(library):
+    jobs = [{"queue": QUEUE, "headers": {"task": "square"}, "bodies": [{"n": 2}, {"n": 3}]}]
+    flow = Flow(library, "total", {"arguments": {"plus": 100}, "jobs": jobs}, {"ftqueue-batch": "1"})
+    assert flow.value() == 113
+    assert library.begun().count(flow.id) == 1
+
+
+@pytest.mark.parametrize(("kind", "text"), [("twice", "used twice"), ("caught", "caught the wait")])
+def test_a_mistake_in_one_run_is_loud(library, kind, text):
+    assert text in Flow(library, "mistake", {"kind": kind}).error()
+
+
+@pytest.mark.parametrize(("kind", "text"), [("input", "input differs"), ("code", "code changed")])
+def test_a_change_between_runs_is_loud(library, kind, text):
+    flow = Flow(library, "mistake", {"kind": kind})
+    children = flow.children(1)
+    library.open()
+    flow.finish(*children)
+    assert text in flow.error()
