@@ -5,7 +5,7 @@ import functools
 from collections.abc import Callable, Coroutine
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar, Unpack
 
-from ._plain import convert, find, integers, items, queues, topics
+from ._plain import convert, find, flows, integers, items, queues, topics
 from ._plain.session import Session, Shared
 from ._plain.settings import ClientOptions, Endpoints, Settings
 from ._plain.steps import Steps, run, run_async
@@ -117,6 +117,11 @@ class Client(BaseClient):
     free_key = _blocking(find.free_key)
     free_all_keys = _blocking(find.free_all_keys)
 
+    save = _blocking(flows.save)
+    list_results = _blocking(flows.list_results)
+    cancel_flow = _blocking(flows.cancel_flow)
+    retry_flow = _blocking(flows.retry_flow)
+
     qcreate = _blocking(integers.qcreate)
     qdestroy = _blocking(integers.qdestroy)
     qid = _blocking(integers.qid)
@@ -170,6 +175,11 @@ class AsyncClient(BaseClient):
     get_key = _awaited(find.get_key)
     free_key = _awaited(find.free_key)
     free_all_keys = _awaited(find.free_all_keys)
+
+    save = _awaited(flows.save)
+    list_results = _awaited(flows.list_results)
+    cancel_flow = _awaited(flows.cancel_flow)
+    retry_flow = _awaited(flows.retry_flow)
 
     qcreate = _awaited(integers.qcreate)
     qdestroy = _awaited(integers.qdestroy)

@@ -58,7 +58,7 @@ class NotFound(Error):
 
 
 class LeaseLost(Error):
-    """A lease of a `commit` no longer counts."""
+    """A lease of a `commit` or a `save` no longer counts."""
 
 
 class InvalidRequest(Error):

@@ -81,6 +81,82 @@ class Source:
     attempts: int
 
 
+@dataclass(frozen=True, slots=True)
+class JobId:
+    """Names one job: its queue, and its id there."""
+
+    queue: str
+    id: int
+
+
+@dataclass(frozen=True, slots=True)
+class Progress:
+    """How far a job is, in a unit of its choice. `total` is 0 if it is unknown."""
+
+    done: int
+    total: int = 0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Children:
+    """All children that a job has started. Each counts in exactly one field.
+
+    Attributes:
+        live: They are ready, leased or delayed.
+        removed: They were removed without an ack, for example by a purge.
+        skipped: They were never stored, because their keys were taken.
+    """
+
+    live: int = 0
+    done: int = 0
+    dead: int = 0
+    removed: int = 0
+    skipped: int = 0
+
+    @property
+    def failed(self) -> int:
+        """How many are dead, removed or skipped."""
+        return self.dead + self.removed + self.skipped
+
+    @property
+    def total(self) -> int:
+        return self.live + self.done + self.failed
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Saved:
+    """What a job has saved.
+
+    Attributes:
+        version: That of its last save, from 1.
+        checkpoint: Only from `receive` and `get_item`.
+        wait: It is not delivered while more children than this are live.
+    """
+
+    version: int
+    checkpoint: bytes = b""
+    progress: Progress | None = None
+    children: Children = Children()
+    wait: int | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ChildResult:
+    """What a child has returned. `number` rises with each result of one parent, from 1."""
+
+    number: int
+    body: bytes
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ResultPage:
+    """A page of `list_results`, whether more follow, and the job's children as they are now."""
+
+    results: Sequence[ChildResult]
+    more: bool
+    children: Children
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Item:
     """An item in a queue.
@@ -99,6 +175,9 @@ class Item:
         suspect: Its last two attempts both ended with their leases. It may be what crashes its workers.
         max_attempts: For a received item, its queue's limit; 0 for none. None from a replica before 0.5.0.
         task: Its header `task`, or for a listed job of Celery, Celery's name for it. Empty if it has neither.
+        saved: Its checkpoint, progress and children; None if it has never saved.
+        child: Another job has started it.
+        parent: For a listed child, that job, if the caller can read its queue.
     """
 
     id: int
@@ -125,6 +204,9 @@ class Item:
     suspect: bool = False
     max_attempts: int | None = None
     task: str = ""
+    saved: Saved | None = None
+    child: bool = False
+    parent: JobId | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -141,6 +223,8 @@ class Filter:
         source: It is a dead letter that died in this queue.
         task: Its task has this name: see `Item.task`.
         body: Its body contains this text, in the same case.
+        parent: It is a child of this job.
+        has_children: If true, it has started children.
     """
 
     state: State | Sequence[State] | None = None
@@ -154,6 +238,8 @@ class Filter:
     source: str | None = None
     task: str | None = None
     body: str | None = None
+    parent: JobId | None = None
+    has_children: Literal[True] | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -252,6 +338,10 @@ class Queue:
     dead: int
     bytes: int
     policy: Policy | None
+    children: int = 0
+    """How many of its jobs, in all states, are children."""
+    waiting_parents: int = 0
+    """How many of its delayed jobs wait for their children."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

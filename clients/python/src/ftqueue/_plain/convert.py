@@ -1,20 +1,24 @@
 """Between the package's values and the messages."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any, get_args
 
 from google.protobuf.duration_pb2 import Duration
 
 from ..values import (
+    Children,
     Filter,
     Item,
+    JobId,
     Key,
     NewItem,
     Policy,
+    Progress,
     Queue,
     QueueSettings,
     Rate,
+    Saved,
     Schedule,
     Seconds,
     Source,
@@ -90,6 +94,21 @@ def new_item(item: NewItem | bytes | str, topic: str = "") -> pb.NewItem:
     )
 
 
+def for_queues(
+    items: Mapping[str, Iterable[NewItem | bytes | str]] | None, *, siblings: bool = False
+) -> list[pb.Batch]:
+    made = (pb.Batch(queue=queue, items=new_items(some), siblings=siblings) for queue, some in (items or {}).items())
+    return [batch for batch in made if batch.items]
+
+
+def lease(of: Item | int) -> int:
+    return of.lease if isinstance(of, Item) else of
+
+
+def job_id(job: JobId) -> pb.JobId:
+    return pb.JobId(queue=job.queue, id=job.id)
+
+
 def has_options(item: pb.NewItem) -> bool:
     return any(field.name not in ("body", "headers") for field, _ in item.ListFields())
 
@@ -158,12 +177,29 @@ def item(message: pb.Item) -> Item:
         task=message.task or headers.get("task", ""),
         suspect=message.suspect,
         max_attempts=message.max_attempts if message.HasField("max_attempts") else None,
+        saved=saved(message.saved) if message.HasField("saved") else None,
+        child=message.child,
+        parent=JobId(message.parent.queue, message.parent.id) if message.HasField("parent") else None,
     )
+
+
+def saved(message: pb.Saved) -> Saved:
+    return Saved(
+        version=message.version,
+        checkpoint=message.checkpoint,
+        progress=Progress(message.progress.done, message.progress.total) if message.HasField("progress") else None,
+        children=children(message.children),
+        wait=message.wait if message.HasField("wait") else None,
+    )
+
+
+def children(message: pb.Children) -> Children:
+    return Children(**{name: getattr(message, name) for name in Children.__annotations__})
 
 
 def item_filter(filter: Filter) -> pb.ItemFilter:
     # To a replica, an empty field means any. A variable that is empty by mistake must not select every item.
-    for name in ("state", "group", "key", "error", "headers", "cause", "source", "task", "body"):
+    for name in ("state", "group", "key", "error", "headers", "cause", "source", "task", "body", "has_children"):
         if (value := getattr(filter, name)) is not None and not value:
             raise ValueError(f"the {name} of a filter cannot be empty: leave it out to match any")
     states = [filter.state] if isinstance(filter.state, str) else filter.state or ()
@@ -179,6 +215,8 @@ def item_filter(filter: Filter) -> pb.ItemFilter:
         source_queue=filter.source,
         task=filter.task,
         body=filter.body,
+        parent=filter.parent and job_id(filter.parent),
+        has_children=filter.has_children,
     )
 
 
@@ -203,6 +241,8 @@ def queue(message: pb.Queue) -> Queue:
         delayed=message.delayed,
         dead=message.dead,
         bytes=message.bytes,
+        children=message.children,
+        waiting_parents=message.waiting_parents,
         policy=Policy(**policy) if message.HasField("policy") else None,
     )
 

@@ -35,7 +35,7 @@ def change_items(session: Session, queue: str, change: Change, which: Filter | I
     request = pb.ChangeItemsRequest(queue=queue, action=f"ACTION_{change.upper()}")
     if isinstance(which, Filter):
         search = pb.FindItemsRequest(queue=queue, filter=convert.item_filter(which), ids_only=True)
-        ids, next_lease = yield from _select(session, search)
+        ids, next_lease = yield from select(session, search)
         request.states.extend(search.filter.states)
         request.before_lease = next_lease if is_retry else 0
     else:
@@ -58,7 +58,7 @@ def move_items_by_id(
         raise ValueError("to cannot be empty: leave it out to move the items back to their sources")
     if isinstance(which, Filter):
         search = pb.FindItemsRequest(queue=queue, filter=convert.item_filter(which), ids_only=True)
-        which, _ = yield from _select(session, search)
+        which, _ = yield from select(session, search)
     ids, moved = sorted(set(which)), 0
     for at in range(0, len(ids), MAX_TOUCHED):
         request = pb.MoveItemsByIdRequest(queue=queue, to_queue=to, ids=ids[at : at + MAX_TOUCHED])
@@ -66,7 +66,7 @@ def move_items_by_id(
     return Moved(moved=moved, stayed=len(ids) - moved)
 
 
-def _select(session: Session, search: pb.FindItemsRequest) -> Steps[tuple[list[int], int]]:
+def select(session: Session, search: pb.FindItemsRequest) -> Steps[tuple[list[int], int]]:
     """The ids of all matches, and the first lease after the search began."""
     ids: list[int] = []
     next_leases: list[int] = []

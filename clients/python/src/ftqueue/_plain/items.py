@@ -61,6 +61,8 @@ def commit(
     pushes: Mapping[str, Iterable[NewItem | bytes | str]] | None = None,
     *,
     publishes: Mapping[str, Iterable[NewItem | bytes | str]] | None = None,
+    siblings: Mapping[str, Iterable[NewItem | bytes | str]] | None = None,
+    results: Mapping[int, bytes | str] | None = None,
     request_id: str | None = None,
 ) -> Steps[list[int | None]]:
     """Acks up to 100 leases and adds up to 100 items and 1 MiB to up to 8 queues and topics, all or nothing.
@@ -68,19 +70,23 @@ def commit(
     Args:
         pushes: Items by queue.
         publishes: Items by topic, as for `publish`.
+        siblings: Items by queue, which get the parent of the one job that is acked. That parent must allow it.
+        results: By lease, what acked children return to their parents: up to 64 KiB each.
 
     Returns:
-        The ids of the items of `pushes`, as `push` does.
+        The ids of the items of `pushes` and then of `siblings`, as `push` does.
 
     Raises:
         LeaseLost: One of the leases no longer counts.
     """
-    batches = [pb.Batch(queue=queue, items=convert.new_items(items)) for queue, items in (pushes or {}).items()]
+    batches = convert.for_queues(pushes) + convert.for_queues(siblings, siblings=True)
     batches += [
         pb.Batch(topic=topic, items=convert.new_items(items, topic)) for topic, items in (publishes or {}).items()
     ]
     request = pb.CommitRequest(acks=_numbers(acks), pushes=[batch for batch in batches if batch.items])
-    if not request.acks and not request.pushes:
+    for lease, body in (results or {}).items():
+        request.results.add(lease=lease, body=body.encode() if isinstance(body, str) else body)
+    if not (request.acks or request.pushes or request.results):
         return []
     answer = yield from session.call_once("Commit", request, request_id)
     return [id or None for id in answer.ids]
@@ -195,4 +201,4 @@ def hundreds(numbers: list[int]) -> list[list[int]]:
 
 
 def _numbers(leases: Leases) -> list[int]:
-    return list(dict.fromkeys(lease.lease if isinstance(lease, Item) else lease for lease in leases))
+    return list(dict.fromkeys(map(convert.lease, leases)))
