@@ -19,6 +19,12 @@ pub(super) struct HttpArguments {
     #[arg(value_parser = host)]
     http_host: Vec<String>,
 
+    /// Take only gRPC calls at --listen, and refuse those of the Connect protocol (JSON over HTTP)
+    ///
+    /// The libraries for TypeScript and Go need that protocol. GET /health and the port of --http still work.
+    #[arg(long, env = "FTQUEUE_NO_CONNECT", hide_short_help = true)]
+    pub no_connect: bool,
+
     /// The time between two values of a history, in whole seconds: for tests
     #[arg(long, env = "FTQUEUE_HISTORY_STEP", hide = true, default_value = "10s", value_parser = seconds)]
     pub history_step: u32,

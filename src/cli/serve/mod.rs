@@ -91,6 +91,7 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
             runtime: pool.as_ref().unwrap_or(&tokio).handle().clone(),
             api_threads,
             grpc: bind("gRPC", &arguments.listen).await?,
+            has_connect: !arguments.http.no_connect,
             http: match &arguments.http.http {
                 Some(address) => Some((bind("HTTP", address).await?, arguments.http.hosts())),
                 None => None,

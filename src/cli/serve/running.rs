@@ -83,8 +83,12 @@ pub(super) async fn run_until_told(
     let sqs = sockets
         .sqs
         .map(|(it, settings)| listen(it).map(|listener| api::SqsPort { listener, settings }));
-    let ports =
-        api::Ports { grpc: listen(sockets.grpc)?, http: http.transpose()?, sqs: sqs.transpose()? };
+    let ports = api::Ports {
+        grpc: listen(sockets.grpc)?,
+        has_connect: sockets.has_connect,
+        http: http.transpose()?,
+        sqs: sqs.transpose()?,
+    };
     let metrics = sockets.metrics.map(listen).transpose()?;
     let mut ring = tokio::spawn(event_loop.run());
     let calls = api::CallStats::new();

@@ -22,6 +22,8 @@ pub(super) struct Sockets {
     pub(super) runtime: Handle,
     pub(super) api_threads: usize,
     pub(super) grpc: Socket,
+    /// Whether that socket also serves Connect's unary calls.
+    pub(super) has_connect: bool,
     /// With the names by which it is called.
     pub(super) http: Option<(Socket, Vec<String>)>,
     pub(super) sqs: Option<(Socket, SqsSettings)>,

@@ -15,7 +15,7 @@ use crate::net::watched::File;
 /// What is spoken inside TLS.
 #[derive(Clone, Copy)]
 pub(crate) enum Protocol {
-    /// HTTP/2.
+    /// HTTP/2, or HTTP/1.1 if the caller offers only that.
     Grpc,
     /// HTTP/1.1.
     Http,
@@ -49,12 +49,12 @@ impl Identity {
             false => builder.with_no_client_auth(),
         };
         let config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(pair)));
-        let speaking = |protocol: &str| {
+        let speaking = |protocols: &[&str]| {
             let mut config = config.clone();
-            config.alpn_protocols = vec![protocol.into()];
+            config.alpn_protocols = protocols.iter().map(|&protocol| protocol.into()).collect();
             Arc::new(config)
         };
-        let (grpc, http) = (speaking("h2"), speaking("http/1.1"));
+        let (grpc, http) = (speaking(&["h2", "http/1.1"]), speaking(&["http/1.1"]));
         Ok(Self { grpc, http, dates, flaw })
     }
 

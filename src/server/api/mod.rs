@@ -81,6 +81,8 @@ pub(crate) struct Settings {
 /// Where callers connect.
 pub(crate) struct Ports {
     pub grpc: TcpListener,
+    /// Whether the gRPC port also serves Connect's unary calls.
+    pub has_connect: bool,
     pub http: Option<HttpPort>,
     pub sqs: Option<SqsPort>,
 }
@@ -141,8 +143,11 @@ pub(crate) async fn serve(
         |port, protocol| connections::accept(port, protocol, gate.clone(), permits.clone());
     let (tell, stopping) = watch::channel(false);
     let (grpc, mut others) = (BoxCloneSyncService::new(service.clone()), Vec::new());
+    let bridge = Arc::new(http::Bridge::new(grpc.clone(), &capacity));
+    let connect = http::grpc_port::router(bridge.clone(), ports.has_connect, &capacity);
+    let (http_1, http_2) = connections::by_version(accept(ports.grpc, Protocol::Grpc));
+    others.push(tokio::spawn(http::serve(http_1, connect.clone(), http::IDLE, stopping.clone())));
     if let Some(HttpPort { listener, hosts }) = ports.http {
-        let bridge = http::Bridge::new(grpc.clone(), &capacity)?;
         let (incoming, router) = (accept(listener, Protocol::Http), http::router(bridge, hosts));
         others.push(tokio::spawn(http::serve(incoming, router, http::IDLE, stopping.clone())));
     }
@@ -155,7 +160,7 @@ pub(crate) async fn serve(
         stop.await;
         tell.send_replace(true);
     });
-    run(accept(ports.grpc, Protocol::Grpc), capacity, BoxCloneService::new(service), stop).await?;
+    run(http_2, capacity, http::grpc_port::beside(service, connect), stop).await?;
     for port in others {
         port.await?;
     }

@@ -126,7 +126,7 @@ async fn closed(address: SocketAddr, bytes: &[u8]) -> bool {
 async fn what_does_not_speak_grpc_is_turned_away() {
     let cluster = Cluster::start(1).await;
     let address = cluster.replicas[0].grpc;
-    assert!(closed(address, b"GET / HTTP/1.1\r\nHost: a\r\n\r\n").await);
+    assert!(closed(address, b"GET / HTTP/7\r\nHost: a\r\n\r\n").await);
     assert!(closed(address, &[0xff; 100]).await);
     // One that says nothing for now does not keep others out.
     let _silent = TcpStream::connect(address).await.unwrap();

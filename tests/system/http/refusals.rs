@@ -115,8 +115,9 @@ fn answered(port: &Port) -> Option<TcpStream> {
 
 #[tokio::test]
 async fn connections_are_bounded() {
-    let (_cluster, ports) = start(1, &[("FTQUEUE_MEMORY", "64MiB")]).await;
-    let open: Vec<_> = (0..200).map_while(|_| answered(&ports[0])).collect();
+    let (cluster, mut ports) = start(1, &[("FTQUEUE_MEMORY", "64MiB")]).await;
+    ports.push(Port { address: cluster.replicas[0].grpc.to_string(), ..ports[0].clone() });
+    let open: Vec<_> = ports.iter().cycle().take(200).map_while(answered).collect();
     assert!((120..=128).contains(&open.len()), "{}", open.len());
     drop(open);
     wait_for("room for a connection", || answered(&ports[0]).ok_or(()));

@@ -4,6 +4,7 @@ mod authorities;
 mod certificates;
 mod changes;
 mod commands;
+mod connect;
 mod connections;
 mod forgotten;
 mod holder;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
@@ -12,7 +12,7 @@ use hyper::body::Frame;
 use hyper::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderName, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method};
-use prost_reflect::{DescriptorError, DescriptorPool, MethodDescriptor, SerializeOptions};
+use prost_reflect::{DescriptorPool, MethodDescriptor, SerializeOptions};
 use tokio_stream::StreamExt as _;
 use tonic::body::Body;
 use tonic::{Code, Status};
@@ -41,8 +41,8 @@ pub(in crate::server::api) type Grpc =
 /// Leads requests to the gRPC services.
 pub(in crate::server::api) struct Bridge {
     grpc: Grpc,
-    /// The unary methods, by path.
-    methods: BTreeMap<String, MethodDescriptor>,
+    /// The unary methods, by path. A replica that gets only gRPC never needs their memory.
+    methods: LazyLock<BTreeMap<String, MethodDescriptor>>,
     budget: Budget,
 }
 
@@ -53,23 +53,8 @@ pub(super) enum Format {
 }
 
 impl Bridge {
-    /// # Errors
-    /// If the descriptors cannot be read.
-    pub(in crate::server::api) fn new(
-        grpc: Grpc,
-        capacity: &Capacity,
-    ) -> Result<Self, DescriptorError> {
-        let mut pool = DescriptorPool::decode(proto::DESCRIPTORS)?;
-        pool.decode_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)?;
-        let mut methods = BTreeMap::new();
-        for service in pool.services() {
-            let unary =
-                |it: &MethodDescriptor| !it.is_client_streaming() && !it.is_server_streaming();
-            for method in service.methods().filter(unary) {
-                methods.insert(format!("/{}/{}", service.full_name(), method.name()), method);
-            }
-        }
-        Ok(Self { grpc, methods, budget: Budget::new(capacity, LONGEST_PUSH) })
+    pub(in crate::server::api) fn new(grpc: Grpc, capacity: &Capacity) -> Self {
+        Self { grpc, methods: LazyLock::new(methods), budget: Budget::new(capacity, LONGEST_PUSH) }
     }
 
     /// The unary method at this path.
@@ -113,6 +98,21 @@ impl Bridge {
     }
 }
 
+fn methods() -> BTreeMap<String, MethodDescriptor> {
+    let mut pool = DescriptorPool::new();
+    for files in [proto::DESCRIPTORS, tonic_health::pb::FILE_DESCRIPTOR_SET] {
+        pool.decode_file_descriptor_set(files).expect("the build has made these descriptors");
+    }
+    let mut methods = BTreeMap::new();
+    for service in pool.services() {
+        let unary = |it: &MethodDescriptor| !it.is_client_streaming() && !it.is_server_streaming();
+        for method in service.methods().filter(unary) {
+            methods.insert(format!("/{}/{}", service.full_name(), method.name()), method);
+        }
+    }
+    methods
+}
+
 /// Answers `POST /SERVICE/METHOD`.
 pub(super) async fn call(
     State(bridge): State<Arc<Bridge>>,
@@ -128,7 +128,7 @@ pub(super) async fn call(
     if head.headers.get("connect-protocol-version").is_some_and(|version| version != "1") {
         return Err(malformed(&"Connect-Protocol-Version must be 1").into());
     }
-    let has_items = ["Push", "Publish", "Commit"].contains(&method.name());
+    let has_items = ["Push", "Publish", "Commit", "Save"].contains(&method.name());
     let limit = match method.parent_service().name() {
         // Anybody can call it without credentials, so it must not use the budget.
         "Health" => crate::server::api::MAX_REQUEST,

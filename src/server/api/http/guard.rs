@@ -64,6 +64,17 @@ pub(super) async fn own_pages(
     }
 }
 
+/// Refuses requests from any page. A browser sends `Origin` with every POST, also to a name that was rebound. So the host
+/// needs no check.
+pub(super) async fn no_pages(request: Request, next: Next) -> Response {
+    if !request.headers().contains_key(ORIGIN) {
+        return next.run(request).await;
+    }
+    let message =
+        "web pages cannot call the gRPC port: call it from a server, without the header Origin";
+    forbidden("ORIGIN_NOT_ALLOWED", message.to_owned()).into_response()
+}
+
 impl Hosts {
     /// Why a request is refused for its host or its origin, if it is.
     pub(in crate::server::api) fn objection(

@@ -11,11 +11,15 @@
 //! reads     /status.json and the other GET requests
 //! refusal   errors as JSON
 //! page      the page's files
+//! health    GET /health
+//! grpc_port the part of all this that the gRPC port serves too
 //! ```
 
 mod answer;
 mod connect;
+pub(super) mod grpc_port;
 mod guard;
+mod health;
 mod json;
 mod page;
 mod reads;
@@ -42,7 +46,7 @@ pub(crate) struct HttpPort {
     pub hosts: Vec<String>,
 }
 
-pub(super) fn router(bridge: Bridge, hosts: Vec<String>) -> Router {
+pub(super) fn router(bridge: Arc<Bridge>, hosts: Vec<String>) -> Router {
     let hosts = Arc::new(Hosts(hosts));
     let with_read = |router: Router<_>, (path, method)| {
         router.route(path, get(move |bridge, request| reads::read(method, bridge, request)))
@@ -56,6 +60,8 @@ pub(super) fn router(bridge: Bridge, hosts: Vec<String>) -> Router {
         .route("/", get(page::index))
         .route("/assets/{name}", get(page::asset))
         .method_not_allowed_fallback(async || Refusal::wrong_method("GET, HEAD"))
-        .with_state(Arc::new(bridge))
         .layer(middleware::from_fn_with_state(hosts, guard::known_hosts))
+        // A load balancer can send any host, or none.
+        .route(health::PATH, get(health::answer))
+        .with_state(bridge)
 }

@@ -38,7 +38,7 @@ impl Refusal {
 
     pub(super) fn unknown_path(path: &str) -> Self {
         let message = format!(
-            "this server has nothing at '{}': the page is at /, and a call has a path such as /ftqueue.v1.Queues/Push. \
+            "this server has nothing at '{}': the page is at / on the port of --http, and a call has a path such as /ftqueue.v1.Queues/Push. \
              A proxy must remove its own prefix from the path",
             beginning(path.as_bytes(), 100)
         );

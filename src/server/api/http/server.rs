@@ -1,4 +1,4 @@
-//! HTTP/1.1 on the connections of the HTTP port and the SQS port. A connection has one request at a time, which keeps its bounds simple.
+//! HTTP/1.1 on the ports for HTTP, SQS and gRPC. A connection has one request at a time, which keeps its bounds simple.
 
 use std::pin::pin;
 use std::sync::Arc;

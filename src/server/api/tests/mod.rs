@@ -67,7 +67,7 @@ impl Edge {
             let calls = super::CallStats::new();
             let monitor = Monitor::new(handle.clone(), calls.slowest.clone(), String::new(), 10);
             super::serve(
-                super::Ports { grpc: listener, http: None, sqs: None },
+                super::Ports { grpc: listener, has_connect: true, http: None, sqs: None },
                 super::Observers { calls, monitor, last_backup: Default::default() },
                 handle,
                 backups,

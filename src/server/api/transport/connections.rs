@@ -8,11 +8,12 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::coop;
 use tokio::time::{Instant, Sleep, sleep, sleep_until, timeout_at};
+use tokio_stream::StreamExt as _;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::transport::server::Connected;
 use tracing::{debug, warn};
@@ -65,6 +66,8 @@ struct Limits {
 /// A caller's connection. It holds a permit until it is dropped.
 pub(in crate::server::api) struct Connection {
     stream: Stream,
+    /// The first bytes, if they were read to tell the version of HTTP. The next read gives them again.
+    peeked: Vec<u8>,
     /// How many bytes of the preface and the first frame are still missing.
     missing: usize,
     origin: Arc<Origin>,
@@ -115,6 +118,29 @@ fn accept_within(
     incoming.into()
 }
 
+/// Sorts connections by their first bytes: those of HTTP/1, and those of HTTP/2. ALPN would tell that only with TLS.
+pub(in crate::server::api) fn by_version(mut incoming: Incoming) -> (Incoming, Incoming) {
+    let ((to_first, first), (to_second, second)) =
+        (mpsc::unbounded_channel(), mpsc::unbounded_channel());
+    tokio::spawn(async move {
+        loop {
+            let mut connection = tokio::select! {
+                () = to_second.closed() => return,
+                Some(Ok(connection)) = incoming.next() => connection,
+            };
+            let (to_first, to_second) = (to_first.clone(), to_second.clone());
+            tokio::spawn(async move {
+                match connection.is_http_1().await {
+                    Ok(true) => drop(to_first.send(Ok(connection))),
+                    Ok(false) => drop(to_second.send(Ok(connection))),
+                    Err(error) => debug!(%error, "a connection failed before it began"),
+                }
+            });
+        }
+    });
+    (first.into(), second.into())
+}
+
 /// The next connection for which there is a permit.
 async fn admit(
     listener: &TcpListener,
@@ -148,6 +174,7 @@ async fn begin(
     Ok(Connection {
         origin: Arc::new(Origin::of(&stream, peer)),
         stream,
+        peeked: Vec::new(),
         missing: BEGINNING,
         next_check: Box::pin(sleep_until(deadline)),
         read_within: limits.read_within,
@@ -199,6 +226,14 @@ impl Connected for Connection {
 }
 
 impl Connection {
+    /// HTTP/1 begins with a method, and HTTP/2 with the reserved one `PRI`.
+    async fn is_http_1(&mut self) -> io::Result<bool> {
+        let mut first = [0; 3];
+        self.read_exact(&mut first).await?;
+        self.peeked = first.into();
+        Ok(first != *b"PRI" && first.iter().all(u8::is_ascii_uppercase))
+    }
+
     /// Waits for the caller, and fails once its time is up.
     fn wait<T>(&mut self, context: &mut Context<'_>) -> Poll<io::Result<T>> {
         while self.next_check.as_mut().poll(context).is_ready() {
@@ -226,6 +261,11 @@ impl AsyncRead for Connection {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        if !self.peeked.is_empty() {
+            let length = self.peeked.len().min(buffer.remaining());
+            buffer.put_slice(self.peeked.drain(..length).as_slice());
+            return Poll::Ready(Ok(()));
+        }
         let before = buffer.filled().len();
         let polled = Pin::new(&mut self.stream).poll_read(context, buffer);
         let read = buffer.filled().len() - before;
@@ -282,8 +322,7 @@ impl AsyncWrite for Connection {
 mod tests {
     use std::pin::pin;
 
-    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-    use tokio_stream::StreamExt as _;
+    use tokio::io::AsyncWriteExt as _;
 
     use super::*;
 
@@ -344,6 +383,39 @@ mod tests {
         assert_eq!(slow.read(&mut bytes).await.unwrap(), 3);
         let error = slow.read(&mut bytes).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
+    }
+
+    #[tokio::test]
+    async fn connections_are_sorted_by_version_and_lose_no_byte() {
+        let (listener, address) = bind().await;
+        let all = accept(listener, Protocol::Grpc, Arc::default(), Permits::up_to(9));
+        let (mut first, mut second) = by_version(all);
+        let _silent = TcpStream::connect(address).await.unwrap();
+        for (bytes, is_first) in [(b"POST", true), (b"PRI ", false), (b"PROP", true)] {
+            let mut caller = TcpStream::connect(address).await.unwrap();
+            for byte in bytes {
+                caller.write_u8(*byte).await.unwrap();
+                tokio::task::yield_now().await;
+            }
+            let (connection, was_first) = tokio::select! {
+                connection = first.next() => (connection, true),
+                connection = second.next() => (connection, false),
+            };
+            assert_eq!(was_first, is_first);
+            let mut connection = connection.unwrap().unwrap();
+            for byte in bytes {
+                assert_eq!(connection.read_u8().await.unwrap(), *byte);
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn a_connection_that_shows_no_version_is_cut() {
+        let (listener, address) = bind().await;
+        let _sorted = by_version(accept_one(listener));
+        let mut caller = TcpStream::connect(address).await.unwrap();
+        caller.write_all(b"P").await.unwrap();
+        assert_eq!(caller.read(&mut [0]).await.unwrap_or(0), 0);
     }
 
     #[tokio::test]
