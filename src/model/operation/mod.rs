@@ -233,6 +233,18 @@ pub enum Rejection {
         /// The index of the first such lease in the commit, from 0.
         place: u8,
     },
+    /// A job cannot be acked, because one of its children is live.
+    ChildrenLive {
+        /// The index of its lease in the commit, from 0. For a pop it is 0.
+        place: u8,
+    },
+    /// A commit has siblings, but its job is no child, or the parent does not allow them.
+    SiblingsNotAllowed,
+    /// The version of a save is not the next one.
+    WrongVersion {
+        /// That of the job; 0 if it has never saved.
+        saved: u64,
+    },
     /// The queue has no such item.
     ItemNotFound,
     /// The limit of schedules is reached.
@@ -283,6 +295,18 @@ impl Executed {
             )) => items,
             _ => &mut [],
         }
+    }
+
+    /// All its contents that can be stubs: those of items with their checkpoints, or results.
+    pub fn contents_mut(&mut self) -> impl Iterator<Item = &mut work::Content> {
+        let (items, results): (&mut [work::Item], &mut [_]) = match self {
+            Self { result: Ok(Reply::Job(JobReply::Results(page))), .. } => {
+                (&mut [], &mut page.results)
+            }
+            other => (other.items_mut(), &mut []),
+        };
+        let results = results.iter_mut().map(|(_, result)| result);
+        items.iter_mut().flat_map(work::Item::contents_mut).chain(results)
     }
 
     /// Shortens the reported leases and delays by the time since the operation was sent: at most that much of them has

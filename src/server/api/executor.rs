@@ -141,6 +141,15 @@ impl Executor {
         Err(Box::pin(self.explainer.explain(failure, &self.replica, viewer, timeout)).await)
     }
 
+    /// Checks the permissions for a command that names its queues, without executing it.
+    ///
+    /// # Errors
+    /// If the caller lacks one.
+    pub(super) fn require(&self, call: &Call, command: Command) -> Result<(), Failure> {
+        self.authorize(call.pass.as_ref(), call.method, &mut Operation::new(command, None))
+            .map(drop)
+    }
+
     /// The replica, for what needs no rights.
     pub(super) fn replica(&self) -> &Handle {
         &self.replica

@@ -9,7 +9,7 @@ use super::caller::Caller;
 use super::needs::{Needs, Target, needs};
 use super::rights::{Digits, Missing, Right, text_of};
 use crate::core::jobs::queue::{Lookup, Queues};
-use crate::model::operation::work::{JobOp, JobReply, ReceiveExtras};
+use crate::model::operation::work::{JobOp, JobReply, ReceiveExtras, Save, Whose};
 use crate::model::operation::{Command, IntegerOp, QueueId};
 
 /// An id that no queue has.
@@ -125,14 +125,18 @@ fn without_queue(command: &Command) -> Command {
 fn without_leases(command: &Command, hidden: &[u64]) -> Command {
     let Command::Job(work) = command else { unreachable!("it has leases") };
     let mut work = JobOp::clone(work);
-    let (JobOp::Ack { leases }
-    | JobOp::Renew { leases, .. }
-    | JobOp::Release { leases, .. }
-    | JobOp::Commit { acks: leases, .. }
-    | JobOp::Publish { acks: leases, .. }
-    | JobOp::Receive { extras: ReceiveExtras { acks: leases, .. }, .. }) = &mut work
-    else {
-        unreachable!("it has leases")
+    let leases = match &mut work {
+        JobOp::Save(Save { lease, .. }) | JobOp::ListResults { whose: Whose::Lease(lease), .. } => {
+            std::slice::from_mut(lease)
+        }
+        JobOp::Ack { leases }
+        | JobOp::Renew { leases, .. }
+        | JobOp::Release { leases, .. }
+        | JobOp::Commit { acks: leases, .. }
+        | JobOp::Publish { acks: leases, .. }
+        | JobOp::Finish { acks: leases, .. }
+        | JobOp::Receive { extras: ReceiveExtras { acks: leases, .. }, .. } => leases,
+        _ => unreachable!("it has leases"),
     };
     leases.iter_mut().filter(|lease| hidden.contains(lease)).for_each(|lease| *lease = NO_LEASE);
     work.into()

@@ -5,7 +5,7 @@ use std::slice;
 use super::caller::Caller;
 use super::rights::{Digits, Missing, Right, text_of};
 use crate::model::operation::work::{
-    Batch, JobOp, Publication, ReceiveExtras, Report, TextChanges, TopicPattern,
+    Batch, JobOp, Publication, ReceiveExtras, Report, Save, TextChanges, TopicPattern, Whose,
 };
 use crate::model::operation::{Command, IntegerOp, Name, QueueId};
 
@@ -72,7 +72,9 @@ pub(crate) fn needs(command: &Command) -> Needs<'_> {
                 also[0] = Some((Push, Batches(pushes)));
                 ("Commit", Right::Work, Leases(acks))
             }
-            JobOp::Publish { acks, pushes, publications } => {
+            // A child's worker needs no permission on the parent's queue. The parent has asked for the result.
+            JobOp::Publish { acks, pushes, publications }
+            | JobOp::Finish { acks, pushes, publications, for_parents: _ } => {
                 also = [Some((Push, Batches(pushes))), Some((Publish, Topics(publications))), None];
                 match acks.is_empty() {
                     true => ("Commit", Publish, Topics(publications)),
@@ -88,6 +90,23 @@ pub(crate) fn needs(command: &Command) -> Needs<'_> {
                 also[0] = (!acks.is_empty()).then_some((Right::Work, Names(queues)));
                 ("Receive", Right::Work, if acks.is_empty() { Names(queues) } else { Leases(acks) })
             }
+            JobOp::Save(Save {
+                lease,
+                children,
+                version: _,
+                checkpoint: _,
+                progress: _,
+                drop_results_through: _,
+                wait: _,
+                allow_siblings: _,
+            }) => {
+                also[0] = Some((Push, Batches(children)));
+                ("Save", Right::Work, Leases(slice::from_ref(lease)))
+            }
+            JobOp::ListResults { whose, after: _, most: _ } => match whose {
+                Whose::Lease(lease) => ("ListResults", Right::Work, Leases(slice::from_ref(lease))),
+                Whose::Job(queue, _) => ("ListResults", Read, name(queue)),
+            },
             JobOp::Ack { leases } => ("Ack", Right::Work, Leases(leases)),
             JobOp::Renew { leases, lease: _ } => ("Renew", Right::Work, Leases(leases)),
             JobOp::Release { leases, as_what: _, error: _ } => {

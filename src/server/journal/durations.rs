@@ -8,6 +8,7 @@ use super::bloom::Term;
 use super::hand_outs::waited;
 use super::segment::{Segment, blocks};
 use crate::model::operation::QueueId;
+use crate::model::operation::work::State;
 use crate::model::operation::work::job_event::{EventKind, JobEvent, Position, Stamp, Subject};
 use crate::net::proto;
 
@@ -29,9 +30,10 @@ pub(super) struct Durations(BTreeMap<u64, Attempt>);
 impl Durations {
     /// An event gets this place on the page.
     pub(super) fn note(&mut self, place: usize, found: &(Stamp, Subject, JobEvent<'_>)) {
-        use EventKind::{Dead, Done, Failed, Released};
+        use EventKind::{Dead, Done, Failed, Released, Saved};
         let (stamp, Subject { queue, position, .. }, event) = found;
-        if matches!(event.kind, Done | Failed | Released | Dead)
+        if matches!(event.kind, Done | Failed | Released | Saved | Dead)
+            && event.state != Some(State::Leased)
             && event.lease > 0
             && !stamp.is_late
         {

@@ -27,6 +27,9 @@ pub(super) fn of_queues(
          dead`, then `ftqueue retry` or `ftqueue purge`",
         by_state(&stats.items).map(|(state, count)| ([("state", state)], count)),
     )?;
+    let help =
+        "Jobs that wait for their children. They are among the delayed ones of ftqueue_items";
+    families.gauge("waiting_parents", help, whole(stats.waiting_parents))?;
     families.gauge(
         "item_bytes",
         "The memory that all queues and their items take, without long bodies. At ftqueue_item_bytes_limit, pushes to large queues \

@@ -26,7 +26,12 @@ pub(super) fn holder(
     let states = ["ready", "leased", "delayed", "dead"].into_iter().zip(largest.items);
     let main = states.filter(|(_, count)| *count > 0).max_by_key(|(_, count)| *count);
     let is_visible = viewer.has(Right::Any, &largest.name);
+    let parent = largest.parent.filter(|(_, bytes)| *bytes >= largest.bytes / LARGE);
+    let (parent_id, parent_bytes) =
+        parent.filter(|_| viewer.has(Right::Read, &largest.name)).unwrap_or_default();
     proto::Holder {
+        parent_id,
+        parent_bytes,
         queue_bytes: largest.bytes,
         queue: if is_visible { largest.name.to_string() } else { String::new() },
         state: main.map(|(state, _)| state.to_owned()).unwrap_or_default(),
@@ -49,7 +54,7 @@ mod tests {
             ([0; 4], 100, ("mail", "", 100)),
             ([9, 0, 0, 0], 99, ("", "", 0)),
         ] {
-            let largest = Holder { name: "mail".into(), items, paused: false, bytes };
+            let largest = Holder { name: "mail".into(), items, paused: false, bytes, parent: None };
             let told = holder(Some(&largest), None, 1_000, true, &Viewer(None));
             assert_eq!((&*told.queue, &*told.state, told.queue_bytes), expected);
         }

@@ -124,6 +124,7 @@ impl Watch {
             delayed,
             dead,
             bytes: facts.summary.bytes,
+            waiting_parents: facts.summary.waiting_parents,
             paused: settings.paused,
             oldest_ms: age(facts).map(milliseconds),
             in_per_second,

@@ -20,9 +20,11 @@ impl Asked {
             acks: work.leases().to_vec(),
         };
         match work {
-            JobOp::Commit { .. } | JobOp::Publish { .. } => {
-                other(work.batches().map(|(queue, _)| queue).collect())
-            }
+            JobOp::Commit { .. }
+            | JobOp::Publish { .. }
+            | JobOp::Finish { .. }
+            | JobOp::Save(_) => other(work.batches().map(|(queue, _)| queue).collect()),
+            JobOp::ListResults { .. } => Self::Other { queues: Vec::new(), acks: Vec::new() },
             JobOp::GetItem { .. }
             | JobOp::GetKey { .. }
             | JobOp::GetQueue { .. }
@@ -134,7 +136,9 @@ impl Told {
                 | JobReply::Stored(_)
                 | JobReply::Schedules(..)
                 | JobReply::Subscriptions(..)
-                | JobReply::Key(_),
+                | JobReply::Key(_)
+                | JobReply::Saved(..)
+                | JobReply::Results(_),
             ) => Self::Refused,
         }
     }
@@ -149,6 +153,7 @@ fn item(item: &work::Item) -> Item {
         lasts: u64::try_from(item.time_left.as_nanos()).unwrap_or(u64::MAX),
         body: Body::of(item.content.body()),
         has_options: !item.content.is_plain()
+            || item.flow.is_some()
             || item.past.as_ref().is_some_and(|it| it.source.is_some() || it.move_time > 0),
     }
 }

@@ -101,7 +101,11 @@ impl Bodies {
 
     /// An item has left its queue. Its body lives on while another item has it.
     pub(super) fn leave(&mut self, value: &Value) {
-        let Some(stub) = value.stub() else { return };
+        value.stub().into_iter().for_each(|stub| self.free(stub));
+    }
+
+    /// The same for any stub, also that of a checkpoint or a result.
+    pub(super) fn free(&mut self, stub: Stub) {
         if let Some(others) = self.others_with(stub.number).checked_sub(1) {
             match others {
                 0 => self.sharers.remove(&stub.number),
@@ -125,7 +129,7 @@ impl Bodies {
     }
 
     /// One more item has this body. False if it was live before.
-    fn note_live(&mut self, stub: Stub) -> bool {
+    pub(super) fn note_live(&mut self, stub: Stub) -> bool {
         let is_new = set_bit(&mut self.live, stub.number);
         if is_new {
             self.bytes += u64::from(stub.length);
@@ -289,9 +293,9 @@ impl Bodies {
 
     /// Puts loose bodies in the place of an answer's stubs.
     pub(crate) fn complete(&self, answer: &mut Executed) {
-        for item in answer.items_mut() {
-            if let Some(content) = item.content.stub().and_then(|stub| self.loose(stub)) {
-                item.content = content.clone();
+        for kept in answer.contents_mut() {
+            if let Some(content) = kept.stub().and_then(|stub| self.loose(stub)) {
+                *kept = content.clone();
             }
         }
     }

@@ -55,6 +55,7 @@ fn add_reply(digest: &mut Digest, reply: &JobReply) {
             digest.add_bytes(&lost.to_le_bytes())
         }
         JobReply::Changed(count) => digest.add((*count).into()),
+        JobReply::Saved(children, _) => add(digest, &children.numbers()),
         // The others show parts of the state, which the hash of the whole state covers.
         _ => {}
     }

@@ -3,7 +3,7 @@
 use super::Queues;
 use super::digest::Digest;
 use super::requests::{Asked, Judgement};
-use crate::model::operation::work::{JobOp, JobReply};
+use crate::model::operation::work::{ForParents, JobOp, JobReply};
 use crate::model::operation::{
     Command, Condition, Executed, InternalOp, Operation, Rejection, Reply, decode_operations,
 };
@@ -20,6 +20,8 @@ impl Queues {
             Command::Integer(_) | Command::Job(_) => Some(self.apply(operation)),
             Command::Configure(_) | Command::InForce(_) => None,
         };
+        self.note_deleted_children();
+        self.tell_parents();
         self.close_overdraft();
         self.trim_notes();
         self.make_up_for(
@@ -102,6 +104,7 @@ impl Queues {
                 unreachable!("it is no call")
             }
         };
+        self.tell_parents();
         if let (Some(action), Ok(reply)) = (action, &result) {
             self.note_outcome(*action, reply);
         }
@@ -121,8 +124,13 @@ impl Queues {
         match work {
             JobOp::Push { .. } | JobOp::Commit { .. } => self.store(work.leases(), work.batches()),
             JobOp::Publish { acks, pushes, publications } => {
-                self.publish(acks, pushes, publications)
+                self.publish(acks, pushes, publications, &ForParents::default())
             }
+            JobOp::Finish { acks, pushes, publications, for_parents } => {
+                self.publish(acks, pushes, publications, for_parents)
+            }
+            JobOp::Save(save) => self.save(save),
+            JobOp::ListResults { whose, after, most } => self.list_results(whose, *after, *most),
             JobOp::Receive { queues, most, lease, extras } => {
                 self.receive(queues, (*most, *lease), extras)
             }

@@ -35,6 +35,7 @@ pub(crate) use observe::lookup::{Lookup, Pattern};
 use observe::recorder::Recorder;
 pub(crate) use observe::recorder::Recording;
 pub(crate) use operations::moves::MovePage;
+use operations::parents::Untold;
 use operations::schedules::Schedules;
 use operations::subscriptions::Subscriptions;
 pub(crate) use operations::uploads::check_of;
@@ -131,6 +132,7 @@ pub struct Queues {
     rankings: Rankings,
     schedules: Schedules,
     subscriptions: Subscriptions,
+    untold: Untold,
     /// The items of a new queue have ids from here on: no deleted queue had these. And those of any queue, from here on:
     /// the cluster that a backup is of may have given out all below since.
     first_id: u64,
@@ -197,6 +199,7 @@ impl Queues {
             rankings: Rankings::default(),
             schedules: Schedules::default(),
             subscriptions: Subscriptions::default(),
+            untold: Untold::default(),
             first_id: 1,
             least_id: 1,
             level: Level::INTEGERS,
@@ -236,6 +239,7 @@ impl Queues {
             rankings: self.rankings.clone(),
             schedules: self.schedules.clone(),
             subscriptions: self.subscriptions.clone(),
+            untold: self.untold.clone(),
             uploads: self.uploads.clone(),
             deleted: self.deleted.clone(),
             requests: self.requests.clone(),
@@ -333,6 +337,7 @@ impl Queues {
         self.room_numbers().into_iter().flatten().for_each(|word| digest.add(word));
         self.schedules.add_to(&mut digest);
         self.subscriptions.add_to(&mut digest);
+        self.untold.add_to(&mut digest);
         digest.finish()
     }
 
@@ -397,6 +402,7 @@ impl Queues {
         self.steps =
             steps + self.schedules.remove_all_of(id) + self.subscriptions.remove_all_of(id);
         self.first_id = self.first_id.max(queue.line().next_id());
+        self.untold.add_deleted(id, &queue);
         self.deleted.insert(id, queue);
         true
     }

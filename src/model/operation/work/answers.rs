@@ -4,7 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::limits::MAX_NAMES;
-use super::{Content, Copies, Past, Schedule, Settings, State, Subscription, Texts};
+use super::{
+    Children, Content, Copies, Flow, Past, ResultPage, Schedule, Settings, State, Subscription,
+    Texts,
+};
 use crate::model::operation::{Name, QueueId};
 
 /// The reply to a call of `Queues` that succeeded.
@@ -39,6 +42,10 @@ pub enum JobReply {
     Schedules(Vec<Schedule>, bool),
     /// List subscriptions: a page, and whether more follow.
     Subscriptions(Vec<Subscription>, bool),
+    /// Save: the job's children, and whether this version was saved before.
+    Saved(Box<Children>, bool),
+    /// List results.
+    Results(Box<ResultPage>),
 }
 
 /// Why a key is taken. It is free if both are none.
@@ -134,6 +141,30 @@ pub struct Item {
     pub worker: Option<Arc<str>>,
     /// What it remembers, if anything.
     pub past: Option<Box<Past>>,
+    /// None unless it is a child, or has saved.
+    pub flow: Option<Box<Flow>>,
+}
+
+impl Item {
+    /// Its content, and then its checkpoint if it has one. Each can be a stub.
+    pub fn contents(&self) -> impl Iterator<Item = &Content> {
+        std::iter::once(&self.content).chain(self.flow.as_deref().and_then(Flow::checkpoint))
+    }
+
+    /// The same, to replace the stubs.
+    pub fn contents_mut(&mut self) -> impl Iterator<Item = &mut Content> {
+        let checkpoint = self.flow.as_mut().and_then(|it| it.saved.as_mut()?.checkpoint.as_mut());
+        std::iter::once(&mut self.content).chain(checkpoint)
+    }
+
+    /// The item as a list has it. Only a receive and a look at one item give a checkpoint.
+    #[must_use]
+    pub fn without_checkpoint(mut self) -> Self {
+        if let Some(saved) = self.flow.as_mut().and_then(|flow| flow.saved.as_mut()) {
+            saved.checkpoint = None;
+        }
+        self
+    }
 }
 
 /// A queue as callers see it.
@@ -149,8 +180,12 @@ pub struct QueueSummary {
     pub texts: Option<Arc<Texts>>,
     /// How many items are ready, leased, delayed and dead.
     pub counts: [u64; 4],
-    /// The bytes of their bodies and headers.
+    /// The bytes of their bodies, headers, checkpoints and results.
     pub bytes: u64,
+    /// How many of them are children.
+    pub children: u64,
+    /// How many of the delayed ones wait for their children.
+    pub waiting_parents: u64,
 }
 
 impl QueueSummary {

@@ -60,6 +60,14 @@ impl Content {
         Self::with_options(push_time, &ItemOptions::default(), headers, body)
     }
 
+    /// A checkpoint or a result: it has no time and no headers.
+    ///
+    /// # Panics
+    /// As [`Self::new`].
+    pub fn of_body(body: &[u8]) -> Self {
+        Self::new(0, Vec::new(), body)
+    }
+
     /// As [`Self::new`], with options.
     ///
     /// # Panics

@@ -6,9 +6,9 @@ use super::limits::{
     LEASE, MAX_ERROR, MAX_IDS, MAX_ITEMS, MAX_NAME, MAX_NAMES, MAX_RELEASE_DELAY, MAX_TOUCHED,
 };
 use super::{
-    Batch, By, Content, ItemAction, JobOp, MAX_CONTENT, Publication, ReceiveExtras, Released,
-    Report, Schedule, Selection, SettingChanges, State, StateSet, TextChanges, TopicPattern, Which,
-    is_topic, time,
+    Batch, By, Content, ForParents, ItemAction, JobOp, MAX_CONTENT, Publication, ReceiveExtras,
+    Released, Report, Save, Schedule, Selection, SettingChanges, State, StateSet, TextChanges,
+    TopicPattern, Which, Whose, is_topic, time,
 };
 use crate::model::codec::{Malformed, Reader, Writer, varint_len};
 use crate::model::operation::options::Options as _;
@@ -46,6 +46,10 @@ const MOVE: u8 = 71;
 /// The tags between are those of terms.
 const RECEIVE_WITH_LATER_EXTRAS: u8 = 75;
 const FREE_OLDEST_KEYS: u8 = 76;
+/// The tag between is that of an actor.
+const SAVE: u8 = 78;
+const FINISH: u8 = 79;
+const LIST_RESULTS: u8 = 80;
 
 /// Replaces a state's byte, to select items by key.
 const BY_KEY: u8 = 5;
@@ -61,7 +65,7 @@ const ACTIONS: [ItemAction; 4] =
 
 /// Whether an operation with this tag is one of these.
 pub(crate) fn is_work(tag: u8) -> bool {
-    matches!(tag, PUSH..=FREE_KEY | PUBLISH..=MOVE | RECEIVE_WITH_LATER_EXTRAS..=FREE_OLDEST_KEYS)
+    matches!(tag, PUSH..=FREE_KEY | PUBLISH..=MOVE | RECEIVE_WITH_LATER_EXTRAS..=FREE_OLDEST_KEYS | SAVE..=LIST_RESULTS)
 }
 
 impl JobOp {
@@ -98,6 +102,9 @@ impl JobOp {
             Self::DeleteSchedule { .. } => DELETE_SCHEDULE,
             Self::ListSchedules { .. } => LIST_SCHEDULES,
             Self::Publish { .. } => PUBLISH,
+            Self::Save(_) => SAVE,
+            Self::Finish { .. } => FINISH,
+            Self::ListResults { .. } => LIST_RESULTS,
             Self::Subscribe { .. } => SUBSCRIBE,
             Self::Unsubscribe { .. } => UNSUBSCRIBE,
             Self::ListSubscriptions { .. } => LIST_SUBSCRIPTIONS,
@@ -144,8 +151,21 @@ impl JobOp {
             Self::Commit { acks, pushes } => write_commit(acks, pushes, writer),
             Self::Publish { acks, pushes, publications } => {
                 write_commit(acks, pushes, writer);
-                writer.count(publications.len());
-                publications.iter().for_each(|it| write_batch(&it.topic, &it.items, writer));
+                write_publications(publications, writer);
+            }
+            Self::Finish { acks, pushes, publications, for_parents } => {
+                write_commit(acks, pushes, writer);
+                write_publications(publications, writer);
+                for_parents.encode(writer);
+            }
+            Self::Save(save) => save.encode(writer),
+            Self::ListResults { whose, after, most } => {
+                let (queue, number) = match whose {
+                    Whose::Lease(lease) => ("", *lease),
+                    Whose::Job(queue, id) => (&**queue, *id),
+                };
+                text(queue, writer);
+                [number, *after, (*most).into()].into_iter().for_each(|it| writer.varint(it));
             }
             Self::Receive { queues, most, lease, extras } => {
                 writer.count(queues.len());
@@ -294,7 +314,18 @@ impl JobOp {
                 Self::Push { queue, items }
             }
             COMMIT => commit(reader, message)?,
-            PUBLISH => publish(reader, message)?,
+            PUBLISH | FINISH => publish(tag, reader, message)?,
+            SAVE => Self::Save(Save::decode(reader)?),
+            LIST_RESULTS => {
+                let (queue, number) = (read_text(reader, MAX_NAME)?, reader.varint()?);
+                let whose =
+                    if queue.is_empty() { Whose::Lease(number) } else { Whose::Job(queue, number) };
+                Self::ListResults {
+                    whose,
+                    after: reader.varint()?,
+                    most: page(reader, MAX_TOUCHED)?,
+                }
+            }
             RECEIVE | RECEIVE_WITH_EXTRAS | RECEIVE_WITH_LATER_EXTRAS => {
                 let count = at_least_one(reader.count(MAX_NAMES)?)?;
                 let queues = (0..count).map(|_| name(reader)).collect::<Result<_, _>>()?;
@@ -391,12 +422,21 @@ fn batch(
 
 fn write_commit(acks: &[u64], pushes: &[Batch], writer: &mut Writer<'_>) {
     number_list(acks, writer);
+    write_batches(pushes, writer);
+}
+
+fn write_publications(publications: &[Publication], writer: &mut Writer<'_>) {
+    writer.count(publications.len());
+    publications.iter().for_each(|it| write_batch(&it.topic, &it.items, writer));
+}
+
+pub(super) fn write_batches(pushes: &[Batch], writer: &mut Writer<'_>) {
     writer.count(pushes.len());
     pushes.iter().for_each(|batch| write_batch(&batch.queue, &batch.items, writer));
 }
 
 /// As many batches as can follow those of the same call that were read before.
-fn batches(
+pub(super) fn batches(
     reader: &mut Reader<'_>,
     before: &[Batch],
     message: Option<&Bytes>,
@@ -413,15 +453,19 @@ fn commit(reader: &mut Reader<'_>, message: Option<&Bytes>) -> Result<JobOp, Mal
     Ok(JobOp::Commit { acks, pushes })
 }
 
-fn publish(reader: &mut Reader<'_>, message: Option<&Bytes>) -> Result<JobOp, Malformed> {
+fn publish(tag: u8, reader: &mut Reader<'_>, message: Option<&Bytes>) -> Result<JobOp, Malformed> {
     let (acks, pushes) = (list_of_numbers(reader, MAX_IDS)?, batches(reader, &[], message)?);
     let publication = |Batch { queue: topic, items }| match is_topic(&topic) {
         true => Ok(Publication { topic, items }),
         false => Err(Malformed("a topic's name has *")),
     };
     let published = batches(reader, &pushes, message)?;
-    at_least_one(published.len())?;
-    let publications = published.into_iter().map(publication).collect::<Result<_, _>>()?;
+    let publications: Vec<_> = published.into_iter().map(publication).collect::<Result<_, _>>()?;
+    if tag == FINISH {
+        let for_parents = ForParents::decode(reader, acks.len(), pushes.len())?;
+        return Ok(JobOp::Finish { acks, pushes, publications, for_parents });
+    }
+    at_least_one(publications.len())?;
     Ok(JobOp::Publish { acks, pushes, publications })
 }
 

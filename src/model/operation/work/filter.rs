@@ -29,6 +29,9 @@ pub(crate) struct Filter {
     pub since: Option<u64>,
     pub before: Option<u64>,
     pub death: Death,
+    /// The name of its parent's queue, and the id there.
+    pub parent: Option<(Box<str>, u64)>,
+    pub has_children: bool,
 }
 
 /// Why and where an item must have died. The default matches all, living items too.
@@ -59,14 +62,16 @@ impl Death {
 }
 
 impl Filter {
-    /// Whether an item matches in all but its death and its content, which can be on disk. Its time is that of its push.
+    /// Whether an item matches in all but its death, its parent and its content, which can be on disk. Its time is that of its push.
     pub(crate) fn allows_item(&self, item: &Item) -> bool {
         let has_names = || {
             let options = item.content.options();
             let [group, key] = [&options.group, &options.key].map(|it| it.as_deref().unwrap_or(""));
             self.allows_names(group.as_bytes(), key.as_bytes())
         };
+        let children = || item.flow.as_ref()?.saved.as_ref()?.children;
         self.states.allows(item.state)
+            && (!self.has_children || children().is_some())
             && self.allows_time(item.content.push_time())
             && self.allows_error(item.last_error.as_deref().unwrap_or_default())
             && (self.group.is_none() && self.key.is_none() || has_names())

@@ -90,11 +90,13 @@ pub(crate) enum EventKind {
     Removed,
     Dropped,
     Moved,
+    Saved,
+    Woken,
 }
 
 impl EventKind {
     /// All kinds in their order, with their words in the API.
-    pub(crate) const NAMED: [(Self, &'static str); 14] = [
+    pub(crate) const NAMED: [(Self, &'static str); 16] = [
         (Self::Pushed, "pushed"),
         (Self::Skipped, "skipped"),
         (Self::HandedOut, "handed_out"),
@@ -109,6 +111,8 @@ impl EventKind {
         (Self::Removed, "removed"),
         (Self::Dropped, "dropped"),
         (Self::Moved, "moved"),
+        (Self::Saved, "saved"),
+        (Self::Woken, "woken"),
     ];
 
     pub(crate) fn name(self) -> &'static str {

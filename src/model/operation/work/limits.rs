@@ -12,6 +12,8 @@ pub const MAX_NAMES: usize = 8;
 pub const MAX_BODY: usize = 1 << 20;
 /// The longest request of a push, in bytes: the longest body, with room for its headers and the names.
 pub const MAX_PUSH: usize = MAX_BODY + (8 << 10);
+/// The longest checkpoint of a job, and the longest result of a child, in bytes.
+pub const MAX_SAVED: usize = 64 << 10;
 /// The most headers of an item.
 pub const MAX_HEADERS: usize = 16;
 /// The most bytes that the lengths of their keys and values take.

@@ -5,6 +5,7 @@ mod answers;
 mod content;
 mod encoding;
 pub(crate) mod filter;
+mod flow;
 pub(crate) mod job_event;
 pub mod limits;
 mod past;
@@ -22,6 +23,7 @@ pub use self::answers::{Item, JobReply, KeyStatus, NewIds, QueueSummary};
 pub use self::content::Content;
 pub(crate) use self::content::MAX_CONTENT;
 pub(super) use self::encoding::{is_work, list_of_numbers, number_list};
+pub use self::flow::{Children, Flow, ForParents, Link, Progress, ResultPage, Save, Saved, Whose};
 pub use self::past::{Past, Source};
 pub(super) use self::schedule::time;
 pub use self::schedule::{Occurrence, Schedule, Skips};
@@ -60,6 +62,28 @@ pub enum JobOp {
         pushes: Vec<Batch>,
         /// At least one.
         publications: Vec<Publication>,
+    },
+    /// A commit with results or siblings. It can publish too.
+    Finish {
+        /// 1 to [`limits::MAX_IDS`].
+        acks: Vec<u64>,
+        /// They are stored first.
+        pushes: Vec<Batch>,
+        /// There can be none.
+        publications: Vec<Publication>,
+        /// The results, and which pushes are siblings.
+        for_parents: ForParents,
+    },
+    /// See [`Save`].
+    Save(Save),
+    /// List the results that a job has got from its children.
+    ListResults {
+        /// Which job.
+        whose: Whose,
+        /// The last number that is known; 0 for the first page.
+        after: u64,
+        /// 1 to [`limits::MAX_TOUCHED`].
+        most: u32,
     },
     /// Lease the first ready items of the first queues that have any.
     Receive {
@@ -311,6 +335,7 @@ impl JobOp {
             Self::Push { .. } => of_items.fold(Level::WORK, Level::max),
             Self::Commit { .. } => of_items.fold(Level::WIDE, Level::max),
             Self::SetSchedule { schedule, .. } => schedule.item.level().max(Level::WIDE),
+            Self::Finish { .. } | Self::Save(_) | Self::ListResults { .. } => Level::SNOOZE,
             Self::Release { as_what, .. } => as_what.level(),
             Self::ById { report: Report::Release(as_what, _), .. } => {
                 as_what.level().max(Level::RATES)
@@ -349,7 +374,10 @@ impl JobOp {
     pub fn batches(&self) -> impl Iterator<Item = (&str, &[Content])> + Clone {
         let (one, several) = match self {
             Self::Push { queue, items } => (Some((&**queue, &**items)), &[][..]),
-            Self::Commit { pushes, .. } | Self::Publish { pushes, .. } => (None, &**pushes),
+            Self::Commit { pushes, .. }
+            | Self::Publish { pushes, .. }
+            | Self::Finish { pushes, .. }
+            | Self::Save(Save { children: pushes, .. }) => (None, &**pushes),
             _ => (None, &[][..]),
         };
         one.into_iter().chain(several.iter().map(|batch| (&*batch.queue, &*batch.items)))
@@ -368,7 +396,10 @@ impl JobOp {
 
     /// The items that it publishes, and their topics.
     pub fn publications(&self) -> &[Publication] {
-        if let Self::Publish { publications, .. } = self { publications } else { &[] }
+        match self {
+            Self::Publish { publications, .. } | Self::Finish { publications, .. } => publications,
+            _ => &[],
+        }
     }
 
     /// All items that it pushes or publishes.
@@ -377,13 +408,26 @@ impl JobOp {
         self.batches().flat_map(|(_, items)| items).chain(published)
     }
 
+    /// All that it can store: its items, its checkpoint and its results.
+    pub fn contents(&self) -> impl Iterator<Item = &Content> {
+        let (checkpoint, results) = match self {
+            Self::Save(save) => (save.checkpoint.as_ref(), &[][..]),
+            Self::Finish { for_parents, .. } => (None, &*for_parents.results),
+            _ => (None, &[][..]),
+        };
+        self.items().chain(checkpoint).chain(results.iter().map(|(_, result)| result))
+    }
+
     /// The leases that it is about.
     pub fn leases(&self) -> &[u64] {
         match self {
             Self::Ack { leases } | Self::Renew { leases, .. } | Self::Release { leases, .. } => {
                 leases
             }
+            Self::Save(Save { lease, .. })
+            | Self::ListResults { whose: Whose::Lease(lease), .. } => std::slice::from_ref(lease),
             Self::Commit { acks, .. }
+            | Self::Finish { acks, .. }
             | Self::Publish { acks, .. }
             | Self::Receive { extras: ReceiveExtras { acks, .. }, .. } => acks,
             _ => &[],

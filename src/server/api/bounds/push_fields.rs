@@ -1,4 +1,4 @@
-//! Counts the fields of a long push or commit while it arrives.
+//! Counts the fields of a long push, commit or save while it arrives.
 //!
 //! Its length does not bound what decoding costs: 1 MiB holds half a million empty items, which become 38 MB before anybody
 //! looks at their number or at the caller's rights. prost has no such limit, so this follows the tags and lengths itself.
@@ -13,11 +13,14 @@ const MAX_FIELDS: usize = 2 * MAX_ITEMS * (9 + MAX_HEADERS);
 const ITEMS: u64 = 2 << 3 | 2;
 /// The tag of `CommitRequest.acks`, packed.
 const ACKS: u64 = 1 << 3 | 2;
+/// The tag of `SaveRequest.children`.
+const CHILDREN: u64 = 5 << 3 | 2;
 
 /// How far a push was read.
 #[derive(Default)]
 pub(in crate::server::api) struct PushFields {
-    is_commit: bool,
+    /// The tag and the name of the field with its batches, if it has one.
+    batches: Option<(u64, &'static str)>,
     fields: usize,
     /// Positions in the message: of the next frame, of the next byte that matters, and of the ends of the last batch and item.
     arrived: u64,
@@ -33,7 +36,11 @@ pub(in crate::server::api) struct PushFields {
 impl PushFields {
     /// The default is for a push.
     pub(in crate::server::api) fn of_commit() -> Self {
-        Self { is_commit: true, ..Self::default() }
+        Self { batches: Some((ITEMS, "pushes")), ..Self::default() }
+    }
+
+    pub(in crate::server::api) fn of_save() -> Self {
+        Self { batches: Some((CHILDREN, "children")), ..Self::default() }
     }
 
     /// Takes the next bytes of the message. Bodies are skipped, not read.
@@ -59,7 +66,7 @@ impl PushFields {
 
     fn take(&mut self, varint: u64) -> Result<(), Failure> {
         let end = self.next.saturating_add(varint);
-        let is_outside_batches = self.is_commit && self.next > self.batch_ends;
+        let is_outside_batches = self.batches.is_some() && self.next > self.batch_ends;
         match self.tag.take() {
             // Each byte can be a lease.
             Some(ACKS) if is_outside_batches => {
@@ -67,8 +74,12 @@ impl PushFields {
                 return self.count(usize::try_from(varint).unwrap_or(usize::MAX));
             }
             // The fields inside a batch or an item count too.
-            Some(ITEMS) if is_outside_batches => self.batch_ends = end,
-            Some(ITEMS) if self.next > self.item_ends => self.item_ends = end,
+            tag if is_outside_batches && tag == self.batches.map(|it| it.0) => {
+                self.batch_ends = end
+            }
+            Some(ITEMS) if !is_outside_batches && self.next > self.item_ends => {
+                self.item_ends = end
+            }
             Some(tag) if tag & 7 == 2 => self.next = end,
             Some(_) => {}
             None => return self.begin_field(varint),
@@ -82,7 +93,7 @@ impl PushFields {
             let allowed =
                 format!("may have 1 to {MAX_ITEMS} items, with up to {MAX_HEADERS} headers each");
             return Err(Failure::Invalid(vec![Violation::OutOfRange {
-                field: if self.is_commit { "pushes" } else { "items" }.into(),
+                field: self.batches.map_or("items", |(_, name)| name).into(),
                 allowed,
             }]));
         }
@@ -160,6 +171,10 @@ mod tests {
                 vec![NewItem { body: vec![1].into(), headers, ..NewItem::default() }; items];
             let push = PushRequest { items, ..PushRequest::default() };
             assert_eq!(counted(&push.encode_to_vec(), 1_000).is_some(), passes);
+            let children = vec![Batch { items: push.items.clone(), ..Batch::default() }];
+            let save =
+                crate::net::proto::SaveRequest { version: 1, children, ..Default::default() };
+            assert_eq!(PushFields::of_save().read(&save.encode_to_vec()).is_ok(), passes);
             assert_eq!(commit_passes(vec![u64::MAX; 100], push.items), passes);
         }
         assert!(!commit_passes(vec![1; 9_000], Vec::new()));

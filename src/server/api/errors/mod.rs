@@ -391,6 +391,19 @@ fn rejected(rejection: Rejection, sequence: u64, duplicate: bool) -> Row {
             let message = "the lease no longer counts, so nothing was acked or pushed".to_owned();
             (Code::Aborted, "LEASE_LOST", message)
         }
+        Rejection::ChildrenLive { .. } => {
+            let message = "the job has live children, so it cannot finish: wait for them with Save";
+            (Code::FailedPrecondition, "CHILDREN_LIVE", message.to_owned())
+        }
+        Rejection::SiblingsNotAllowed => {
+            let message = "the job is no child, or its parent has not set allow_siblings";
+            (Code::FailedPrecondition, "SIBLINGS_NOT_ALLOWED", message.to_owned())
+        }
+        Rejection::WrongVersion { saved } => {
+            metadata.push(("version", saved.to_string()));
+            let message = format!("the job has version {saved}, and a Save must have the next one");
+            (Code::FailedPrecondition, "WRONG_VERSION", message)
+        }
         Rejection::ItemNotFound => {
             (Code::NotFound, "ITEM_NOT_FOUND", "the queue has no such item".to_owned())
         }

@@ -54,7 +54,7 @@ pub(super) fn subject(work: &JobOp, rejection: Rejection) -> Option<(&'static st
             let mut all = work.batches().map(|(queue, _)| ("queue", queue)).chain(topics);
             all.nth(batch.into()).map(|(what, name)| (what, name.to_owned()))
         }
-        Rejection::LeaseLost { place } => {
+        Rejection::LeaseLost { place } | Rejection::ChildrenLive { place } => {
             Some(("lease", work.leases().get(usize::from(place))?.to_string()))
         }
         _ => None,

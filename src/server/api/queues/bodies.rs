@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::model::operation::Operation;
-use crate::model::operation::work::{Item, JobOp, Released};
+use crate::model::operation::work::{Content, Item, JobOp, Released};
 use crate::server::api::errors::Failure;
 use crate::server::runtime::{BodyStatus, Handle};
 
@@ -17,24 +17,45 @@ const BODY_LOST: &str = "body lost";
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Replaces stubs with the bodies that arrive within the time `left`. Returns the status of each remaining stub, in order.
-pub(super) async fn complete(
+pub(super) async fn fill(
     replica: &Handle,
-    items: &mut [Item],
+    mut contents: Vec<&mut Content>,
     left: Duration,
 ) -> Vec<BodyStatus> {
-    let stubs: Vec<_> = items.iter().filter_map(|item| item.content.stub()).collect();
+    contents.retain(|content| content.stub().is_some());
+    let stubs: Vec<_> = contents.iter().filter_map(|content| content.stub()).collect();
     let mut remaining = Vec::new();
     if stubs.is_empty() {
         return remaining;
     }
     let found = replica.find_bodies(&stubs, left.min(TIMEOUT)).await;
-    for (item, found) in items.iter_mut().filter(|item| item.content.stub().is_some()).zip(found) {
+    for (kept, found) in contents.into_iter().zip(found) {
         match found {
-            BodyStatus::Here(content) => item.content = content,
+            BodyStatus::Here(content) => *kept = content,
             other => remaining.push(other),
         }
     }
     remaining
+}
+
+/// The same for the bodies and checkpoints of items. Returns one status for each item that still has a stub.
+pub(super) async fn complete(
+    replica: &Handle,
+    items: &mut [Item],
+    left: Duration,
+) -> Vec<BodyStatus> {
+    if items.iter().all(|item| stubs_of(item) == 0) {
+        return Vec::new();
+    }
+    let contents = items.iter_mut().flat_map(Item::contents_mut).collect();
+    let mut remaining = fill(replica, contents, left).await.into_iter();
+    let worst =
+        |item| remaining.by_ref().take(stubs_of(item)).max_by_key(|it| *it == BodyStatus::Lost);
+    items.iter().filter_map(worst).collect()
+}
+
+pub(super) fn stubs_of(item: &Item) -> usize {
+    item.contents().filter_map(Content::stub).count()
 }
 
 /// Completes a page of items. Only an item whose body is lost keeps its stub.
@@ -51,8 +72,7 @@ pub(super) async fn complete_page(
         return Err(Failure::BodyUnavailable { is_late: true });
     }
     let mut remaining = remaining.into_iter();
-    items
-        .retain(|item| item.content.stub().is_none() || remaining.next() == Some(BodyStatus::Lost));
+    items.retain(|item| stubs_of(item) == 0 || remaining.next() == Some(BodyStatus::Lost));
     Ok(())
 }
 
@@ -97,7 +117,7 @@ fn take_incomplete(
     items.retain(|item| {
         let group =
             item.content.options().group.filter(|_| are_runs).map(|it| (item.queue.clone(), it));
-        match item.content.stub().and_then(|_| remaining.next()) {
+        match (stubs_of(item) > 0).then(|| remaining.next()).flatten() {
             Some(BodyStatus::Lost) => lost.push(item.lease),
             None if group.as_ref().is_none_or(|group| !late_groups.contains(group)) => return true,
             _ => {
@@ -113,7 +133,7 @@ fn take_incomplete(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::operation::work::{Content, ItemOptions, State};
+    use crate::model::operation::work::{ItemOptions, State};
     use crate::model::types::Stub;
 
     #[test]
@@ -139,6 +159,7 @@ mod tests {
                 expires: None,
                 worker: None,
                 past: None,
+                flow: None,
             }
         };
         let handed_out = [("a", true), ("a", false), ("a", true), ("b", false), ("b", true)];

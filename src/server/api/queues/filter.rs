@@ -32,7 +32,8 @@ impl Check {
             source_ids,
             task,
             body,
-            ..
+            parent,
+            has_children,
         } = filter;
         Filter {
             states: self.states("filter.states", states),
@@ -46,6 +47,8 @@ impl Check {
             headers: self.headers("filter.headers", headers),
             since: self.time("filter.since_time", since_time),
             before: self.time("filter.before_time", before_time),
+            parent: parent.map(|it| (self.name("filter.parent.queue", it.queue), it.id)),
+            has_children,
             death: Death {
                 cause: self.cause(cause),
                 queue: source_queue

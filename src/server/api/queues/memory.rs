@@ -13,8 +13,10 @@ use tonic::{Request, Response};
 use tower::Service;
 
 use super::{QueuesService, bodies};
-use crate::model::operation::work::limits::{MAX_ERROR, MAX_NAME, MAX_PUSH, MAX_SCHEDULED};
-use crate::model::operation::work::{Item, QueueSummary};
+use crate::model::operation::work::limits::{
+    MAX_ERROR, MAX_NAME, MAX_PUSH, MAX_SAVED, MAX_SCHEDULED,
+};
+use crate::model::operation::work::{Content, Item, QueueSummary};
 use crate::net::proto::queues_server::{QueuesServer, SERVICE_NAME};
 use crate::server::api::bounds::capacity::Capacity;
 use crate::server::api::bounds::long_answers::{self, Budget, LongAnswers};
@@ -64,6 +66,7 @@ impl Service<http::Request<Body>> for Bounded {
         let (limit, fields) = match head.uri.path().rsplit('/').next() {
             Some("Push" | "Publish") => (MAX_PUSH, PushFields::default()),
             Some("Commit") => (MAX_PUSH, PushFields::of_commit()),
+            Some("Save") => (MAX_PUSH, PushFields::of_save()),
             _ => (MAX_OTHER, PushFields::default()),
         };
         let (body, taken) = self.requests.watch(body, limit, fields);
@@ -104,11 +107,17 @@ impl<'a> Reservation<'a> {
 
     /// As [`Self::for_queues`], for a page of items.
     pub(super) async fn for_items(&mut self, most: u32) -> Result<Duration, Failure> {
-        let longest = MAX_PUSH + most as usize * (PER_ROW + MAX_ERROR);
+        let longest = MAX_PUSH + MAX_SAVED + most as usize * (PER_ROW + MAX_ERROR);
         self.take(longest, false).await.map(|()| self.left())
     }
 
-    /// The same for a page of ids.
+    /// Reserves memory for results, once the call is executed. Most pages are short, and need not wait.
+    pub(super) async fn for_results(&mut self, results: &[(u64, Content)]) -> Result<(), Failure> {
+        self.take(results.iter().map(|(_, it)| size_of::<[u64; 2]>() + it.full_len()).sum(), true)
+            .await
+    }
+
+    /// As [`Self::for_queues`], for a page of ids.
     pub(super) async fn for_ids(&mut self, most: usize) -> Result<Duration, Failure> {
         self.take(most * size_of::<u64>(), false).await.map(|()| self.left())
     }
@@ -128,7 +137,8 @@ impl<'a> Reservation<'a> {
         executor: &Executor,
     ) -> Result<(), Failure> {
         let error = |item: &Item| item.last_error.as_deref().map_or(0, str::len);
-        let bytes = items.iter().map(|item| PER_ROW + item.content.full_len() + error(item)).sum();
+        let contents = |item: &Item| item.contents().map(Content::full_len).sum::<usize>();
+        let bytes = items.iter().map(|item| PER_ROW + contents(item) + error(item)).sum();
         let begun = Instant::now();
         let shortest = items.iter().map(|item| item.time_left).min().unwrap_or_default();
         // A lease of 1 s that took long to commit must still leave time to read.

@@ -4,6 +4,7 @@ mod answered;
 mod bodies;
 mod filter;
 mod find;
+mod flows;
 mod memory;
 mod moves;
 mod new_items;
@@ -21,6 +22,7 @@ use tonic::{Request, Response, Status};
 
 use self::answered::{Answered, subject, unanswerable};
 use self::find::{Found, MOST_IDS, Search};
+use self::flows::Parents;
 use self::memory::Reservation;
 pub(super) use self::memory::bounded;
 pub(super) use self::request::Check;
@@ -39,12 +41,13 @@ use crate::net::proto::{
     DeleteScheduleRequest, DeleteScheduleResponse, FindItemsRequest, FindItemsResponse,
     FreeKeyRequest, FreeKeyResponse, GetItemRequest, GetItemResponse, GetKeyRequest,
     GetKeyResponse, GetQueueRequest, GetQueueResponse, ListItemsRequest, ListItemsResponse,
-    ListQueuesRequest, ListQueuesResponse, ListSchedulesRequest, ListSchedulesResponse,
-    ListSubscriptionsRequest, ListSubscriptionsResponse, MoveItemsByIdRequest,
-    MoveItemsByIdResponse, MoveItemsRequest, MoveItemsResponse, PublishRequest, PublishResponse,
-    PushRequest, PushResponse, Queue, ReceiveRequest, ReceiveResponse, ReleaseRequest,
-    ReleaseResponse, RemoveItemsRequest, RemoveItemsResponse, RenewRequest, RenewResponse,
-    RetryItemsRequest, RetryItemsResponse, SetQueueRequest, SetQueueResponse, SetScheduleRequest,
+    ListQueuesRequest, ListQueuesResponse, ListResultsRequest, ListResultsResponse,
+    ListSchedulesRequest, ListSchedulesResponse, ListSubscriptionsRequest,
+    ListSubscriptionsResponse, MoveItemsByIdRequest, MoveItemsByIdResponse, MoveItemsRequest,
+    MoveItemsResponse, PublishRequest, PublishResponse, PushRequest, PushResponse, Queue,
+    ReceiveRequest, ReceiveResponse, ReleaseRequest, ReleaseResponse, RemoveItemsRequest,
+    RemoveItemsResponse, RenewRequest, RenewResponse, RetryItemsRequest, RetryItemsResponse,
+    SaveRequest, SaveResponse, SetQueueRequest, SetQueueResponse, SetScheduleRequest,
     SetScheduleResponse, SubscribeRequest, SubscribeResponse, UnsubscribeRequest,
     UnsubscribeResponse,
 };
@@ -134,9 +137,9 @@ impl Queues for QueuesService {
     ) -> Result<Response<CommitResponse>, Status> {
         let mut call = Call::of(&request);
         let mut check = Check::default();
-        let CommitRequest { acks, pushes, request, must_exist, .. } = request.into_inner();
+        let CommitRequest { acks, pushes, request, must_exist, results } = request.into_inner();
         call.request = check.request(request);
-        let work = check.commit(acks, pushes);
+        let work = check.commit(acks, pushes, results);
         call.must_exist(must_exist && work.queues().next().is_some());
         let answered = self.execute(call, check, work).await?;
         let Copies { stored, dropped } = answered.copies();
@@ -307,6 +310,7 @@ impl Queues for QueuesService {
         &self,
         request: Request<ListItemsRequest>,
     ) -> Result<Response<ListItemsResponse>, Status> {
+        let viewer = viewer(request.extensions().get());
         let mut call = Call::of(&request);
         let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
         let mut check = Check::default();
@@ -323,7 +327,9 @@ impl Queues for QueuesService {
             unanswerable(&answered.done)
         };
         bodies::complete_page(self.executor.replica(), &mut items, reservation.left()).await?;
+        let parents = Parents::of(&items, self.executor.replica(), viewer).await?;
         let mut page = response::page(items, next, sequence, as_text);
+        parents.add_to(&mut page.items);
         find::add_blockers(self.executor.replica(), &mut page.items).await;
         Ok(reservation.respond(page))
     }
@@ -332,6 +338,7 @@ impl Queues for QueuesService {
         &self,
         request: Request<FindItemsRequest>,
     ) -> Result<Response<FindItemsResponse>, Status> {
+        let viewer = viewer(request.extensions().get());
         let mut call = Call::of(&request);
         let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
         let mut check = Check::default();
@@ -357,13 +364,19 @@ impl Queues for QueuesService {
         };
         // An empty page goes through the order first. That checks the right, and brings this replica up to date.
         call.method = Some("FindItems");
-        let nothing = JobOp::ListItems { queue, state: None, after: u64::MAX, most: 1 };
-        let Answered { sequence, .. } = self.execute(call, check, nothing).await?;
+        let nothing = |queue| JobOp::ListItems { queue, state: None, after: u64::MAX, most: 1 };
+        if let Some((queue, _)) = &search.filter.parent {
+            std::mem::take(&mut check).finish().map_err(Failure::Invalid)?;
+            self.executor.require(&call, nothing(queue.clone()).into())?;
+        }
+        let Answered { sequence, .. } = self.execute(call, check, nothing(queue)).await?;
         let replica = self.executor.replica();
         let Found { items, ids, next, next_lease } =
             search.run(replica, reservation.left()).await?;
+        let parents = Parents::of(&items, replica, viewer).await?;
         let ListItemsResponse { mut items, next_page_token, .. } =
             response::page(items, next, sequence, as_text);
+        parents.add_to(&mut items);
         find::add_blockers(replica, &mut items).await;
         let places = if with_places { find::places(replica, &items).await? } else { Vec::new() };
         let ids = if ids_only { ids } else { Vec::new() };
@@ -399,18 +412,34 @@ impl Queues for QueuesService {
         Ok(Response::new(response::key(status, sequence)))
     }
 
-    async fn save(
-        &self,
-        _: Request<crate::net::proto::SaveRequest>,
-    ) -> Result<Response<crate::net::proto::SaveResponse>, Status> {
-        Err(Status::unimplemented("flows"))
+    async fn save(&self, request: Request<SaveRequest>) -> Result<Response<SaveResponse>, Status> {
+        let (call, mut check) = (Call::of(&request), Check::default());
+        let work = check.save(request.into_inner());
+        let Answered { done, sequence, .. } = self.execute(call, check, work).await?;
+        let JobReply::Saved(children, duplicate) = done else { unanswerable(&done) };
+        Ok(Response::new(SaveResponse {
+            children: Some(flows::children(*children)),
+            sequence,
+            duplicate,
+        }))
     }
 
     async fn list_results(
         &self,
-        _: Request<crate::net::proto::ListResultsRequest>,
-    ) -> Result<Response<crate::net::proto::ListResultsResponse>, Status> {
-        Err(Status::unimplemented("flows"))
+        request: Request<ListResultsRequest>,
+    ) -> Result<Response<ListResultsResponse>, Status> {
+        let (call, mut check) = (Call::of(&request), Check::default());
+        let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
+        let work = check.list_results(request.into_inner());
+        let Answered { done, sequence, .. } = self.execute(call, check, work).await?;
+        let JobReply::Results(mut page) = done else { unanswerable(&done) };
+        reservation.for_results(&page.results).await?;
+        let contents = page.results.iter_mut().map(|(_, result)| result).collect();
+        // A page with a gap would give the parent a wrong sum.
+        if !bodies::fill(self.executor.replica(), contents, reservation.left()).await.is_empty() {
+            return Err(Failure::BodyUnavailable { is_late: true }.into());
+        }
+        Ok(reservation.respond(flows::page(*page, sequence)))
     }
 
     async fn free_key(
@@ -427,6 +456,7 @@ impl Queues for QueuesService {
         &self,
         request: Request<GetItemRequest>,
     ) -> Result<Response<GetItemResponse>, Status> {
+        let viewer = viewer(request.extensions().get());
         let mut call = Call::of(&request);
         let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
         let mut check = Check::default();
@@ -441,7 +471,9 @@ impl Queues for QueuesService {
         bodies::complete_page(self.executor.replica(), &mut items, reservation.left()).await?;
         // The item can have been removed while its body was read.
         let gone = Failure::Rejected { rejection: Rejection::ItemNotFound, sequence, duplicate };
+        let parents = Parents::of(&items, self.executor.replica(), viewer).await?;
         let mut item = Some(response::listed(items.pop().ok_or(gone)?, as_text));
+        parents.add_to(item.as_mut_slice());
         find::add_blockers(self.executor.replica(), item.as_mut_slice()).await;
         Ok(reservation.respond(GetItemResponse { item, sequence }))
     }

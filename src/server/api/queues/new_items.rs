@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use super::request::Check;
 use super::times::{self, now};
+use crate::model::codec::Writer;
 use crate::model::operation::work::limits::{
     MAX_AHEAD, MAX_BODY, MAX_HEADERS, MAX_ITEMS, MAX_NAMES, MAX_PAYLOAD, MAX_PUSH, MAX_SCHEDULED,
 };
 use crate::model::operation::work::{
-    Batch, Content, ItemOptions, JobOp, Occurrence, Publication, Schedule,
+    Batch, Content, ForParents, ItemOptions, JobOp, Occurrence, Publication, Schedule,
 };
 use crate::net::proto;
 
@@ -31,26 +32,39 @@ impl Check {
             .collect()
     }
 
-    pub(super) fn commit(&mut self, acks: Vec<u64>, pushes: Vec<proto::Batch>) -> JobOp {
+    /// The batches of a commit or a save, together.
+    pub(super) fn count_batches(&mut self, field: &str, batches: &[proto::Batch]) {
+        let (count, items) =
+            (batches.len(), batches.iter().map(|batch| batch.items.len()).sum::<usize>());
+        if count > MAX_NAMES {
+            self.wrong(field, format!("has {count} batches, but may have up to {MAX_NAMES}"));
+        } else if items > MAX_ITEMS {
+            self.wrong(field, format!("has {items} items in all, but may have up to {MAX_ITEMS}"));
+        }
+    }
+
+    pub(super) fn commit(
+        &mut self,
+        acks: Vec<u64>,
+        pushes: Vec<proto::Batch>,
+        results: Vec<proto::NewResult>,
+    ) -> JobOp {
         self.any_ids("acks", &acks);
-        let items: usize = pushes.iter().map(|batch| batch.items.len()).sum();
         if acks.is_empty() && pushes.is_empty() {
             self.wrong("pushes", "is empty, and so is acks: a commit needs one of them");
-        } else if pushes.len() > MAX_NAMES {
-            self.wrong(
-                "pushes",
-                format!("has {} batches, but may have up to {MAX_NAMES}", pushes.len()),
-            );
-        } else if items > MAX_ITEMS {
-            self.wrong(
-                "pushes",
-                format!("has {items} items in all, but may have up to {MAX_ITEMS}"),
-            );
         }
+        self.count_batches("pushes", &pushes);
+        let mut for_parents = ForParents { results: self.results(&acks, results), siblings: 0 };
         let (mut batches, mut publications) = (Vec::new(), Vec::new());
         for (place, batch) in pushes.into_iter().enumerate().take(MAX_NAMES) {
             let field = |name: &str| format!("pushes[{place}].{name}");
-            if batch.topic.is_empty() {
+            if batch.siblings && (acks.len() != 1 || !batch.topic.is_empty()) {
+                self.wrong(
+                    field("siblings"),
+                    "is set, but needs a queue, and a commit with exactly one ack",
+                );
+            } else if batch.topic.is_empty() {
+                for_parents.siblings |= u8::from(batch.siblings) << batches.len();
                 let queue = self.name(&field("queue"), batch.queue);
                 batches
                     .push(Batch { queue, items: self.items(&field("items"), &batch.items, None) });
@@ -61,6 +75,10 @@ impl Check {
             }
         }
         match publications.is_empty() {
+            _ if for_parents != ForParents::default() => self.within_size(
+                "pushes",
+                JobOp::Finish { acks, pushes: batches, publications, for_parents },
+            ),
             true => JobOp::Commit { acks, pushes: batches },
             false => {
                 self.within_size("pushes", JobOp::Publish { acks, pushes: batches, publications })
@@ -90,7 +108,14 @@ impl Check {
 
     /// Each published item has its topic, so the operation can be longer than any that the replicas take.
     fn within_size(&mut self, field: &str, work: JobOp) -> JobOp {
-        if let Some(bytes) = work.known_len().filter(|bytes| *bytes > MAX_PUSH) {
+        let encoded_len = || {
+            let mut bytes = Vec::new();
+            work.publications().first()?;
+            work.encode(&mut Writer::new(&mut bytes));
+            Some(bytes.len())
+        };
+        if let Some(bytes) = work.known_len().or_else(encoded_len).filter(|bytes| *bytes > MAX_PUSH)
+        {
             let allowed = format!(
                 "has {bytes} bytes with the topic of each item, but may have up to {MAX_PUSH}"
             );

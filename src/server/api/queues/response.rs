@@ -8,12 +8,15 @@ use bytes::Bytes;
 use prost::Message as _;
 
 use super::times::{duration, now, timestamp};
-use crate::model::operation::work::limits::MAX_ANSWER;
-use crate::model::operation::work::{Content, Item, KeyStatus, Past, Schedule, Source, State};
+use crate::model::operation::work::limits::{MAX_ANSWER, MAX_NAME};
+use crate::model::operation::work::{
+    Content, Flow, Item, KeyStatus, Past, Saved, Schedule, Source, State,
+};
 use crate::net::proto;
 
 /// An item.
 pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
+    let body_lost = super::bodies::stubs_of(&item) > 0;
     let Item {
         queue,
         id,
@@ -28,12 +31,15 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
         expires,
         worker,
         past,
+        flow,
     } = item;
+    let Flow { parent, saved } = flow.map(|flow| *flow).unwrap_or_default();
     let Past { first_time, move_time, source } = past.map(|past| *past).unwrap_or_default();
     let time = |time: u64| (time > 0).then(|| timestamp(time));
     let (options, push_time) = (content.options(), content.push_time());
     let due = options.due(push_time);
     let time_left = match (state, due) {
+        (State::Delayed, _) if saved.as_deref().is_some_and(Saved::must_wait) => None,
         // The state machine does not know wall-clock time.
         (State::Delayed, Some(due)) if lease == 0 => {
             Some(Duration::from_millis(due.saturating_sub(now())))
@@ -41,12 +47,9 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
         (State::Leased | State::Delayed, _) => Some(time_left),
         (State::Ready | State::Dead, _) => None,
     };
-    let body_lost = content.stub().is_some();
+
     let (body, body_text) = body(&content, as_text && !body_lost);
     proto::Item {
-        saved: None,
-        child: false,
-        parent: None,
         id,
         lease,
         queue: queue.to_string(),
@@ -78,6 +81,9 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
         suspect,
         max_attempts,
         task: String::new(),
+        saved: saved.as_deref().map(super::flows::saved),
+        child: parent.is_some(),
+        parent: None,
     }
 }
 
@@ -159,8 +165,10 @@ pub(super) fn page(
     let mut page = proto::ListItemsResponse { items: Vec::new(), next_page_token, sequence };
     let mut bytes = page.encoded_len();
     for item in items.into_iter().map(|it| listed(it, as_text)) {
-        // With its tag and its length, and with space for `waits_for`.
-        let length = item.encoded_len() + if item.group.is_empty() { 0 } else { 12 };
+        // With its tag and its length, and with space for `waits_for` and `parent`.
+        let length = item.encoded_len()
+            + if item.group.is_empty() { 0 } else { 12 }
+            + if item.child { MAX_NAME + 16 } else { 0 };
         bytes += 1 + prost::length_delimiter_len(length) + length;
         if let Some(last) = page.items.last().filter(|_| bytes > MAX_ANSWER) {
             next = Some(last.id);

@@ -146,8 +146,6 @@ pub(in crate::server::api) fn queue(queue: &QueueSummary) -> proto::Queue {
     let dead_queue = queue.texts.as_ref().and_then(|texts| texts.dead_queue.as_deref());
     let seconds = |seconds: u32| Some(duration(Duration::from_secs(seconds.into())));
     proto::Queue {
-        children: 0,
-        waiting_parents: 0,
         name: queue.name.to_string(),
         queue_id: queue.id,
         paused: settings.paused,
@@ -158,6 +156,8 @@ pub(in crate::server::api) fn queue(queue: &QueueSummary) -> proto::Queue {
         delayed: queue.count(State::Delayed),
         dead: queue.count(State::Dead),
         bytes: queue.bytes,
+        children: queue.children,
+        waiting_parents: queue.waiting_parents,
         annotations: HashMap::new(),
         policy: Some(proto::Policy {
             max_items: Some(settings.max_items),

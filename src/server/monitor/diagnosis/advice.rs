@@ -76,6 +76,13 @@ fn looks_like_command(name: &str) -> bool {
 fn remedy(holder: &Holder) -> String {
     let name = argument(&holder.queue);
     let purge = |state: &str| format!("'ftqueue purge {name} --state {state}'");
+    if let id @ 1.. = holder.parent_id {
+        return format!(
+            "Its job {id} holds {} of its children's results until it drops them or finishes. To give up that flow, run \
+             'ftqueue purge {name} --id {id}'.",
+            ByteSize(holder.parent_bytes)
+        );
+    }
     match &*holder.state {
         "ready" if holder.paused => format!(
             "Its items are mostly ready, but it is paused: resume it with 'ftqueue resume {name}'."
@@ -88,7 +95,7 @@ fn remedy(holder: &Holder) -> String {
             "Its items are mostly leased: workers hold them. 'ftqueue workers {name}' shows which, and for how long."
         ),
         "delayed" => format!(
-            "Its items are mostly delayed: they wait for their due time or for a retry. If they fail, fix the cause \
+            "Its items are mostly delayed: they wait for their due time, a retry or their children. If they fail, fix the cause \
              (see 'ftqueue peek {name} --state delayed'), or remove them with {}.",
             purge("delayed")
         ),

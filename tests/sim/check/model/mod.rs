@@ -88,6 +88,9 @@ impl Model {
         }
         let clock = self.clock;
         Ok(match work {
+            JobOp::Finish { .. } | JobOp::Save(_) | JobOp::ListResults { .. } => {
+                unreachable!("no seed draws flows")
+            }
             JobOp::Push { .. } | JobOp::Commit { .. } => {
                 answer_of(&self.store(work.leases(), &batches_of(work))?, &[])
             }

@@ -1,6 +1,7 @@
 //! What an operator does to one item: retries it, runs it now, or cancels it. Each says whether it changed the item.
 
 use super::fresh::Value;
+use super::record::ItemState;
 use crate::core::jobs::queue::StoredQueue;
 use crate::model::operation::work::State;
 
@@ -26,9 +27,10 @@ impl StoredQueue {
         is_dead
     }
 
-    /// A delayed item gets ready, as if its time had come.
+    /// A delayed item gets ready, as if its time had come. A parent that waits for its children has no such time.
     pub(in crate::core::jobs::queue) fn end_delay(&mut self, id: u64) -> bool {
-        matches!(self.state_of(id), Some((State::Delayed, _)))
+        self.record(id)
+            .is_some_and(|it| it.state() == State::Delayed && it.state != ItemState::Waiting)
             && self.with_records(|work, line| work.end_delay(line, id)).is_some()
     }
 

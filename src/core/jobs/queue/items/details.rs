@@ -1,4 +1,4 @@
-//! What only some records have: the options of their items, read once, the names of their workers, and their past.
+//! What only some records have: the options of their items, read once, the names of their workers, their past and their flow.
 
 use std::sync::Arc;
 
@@ -6,13 +6,15 @@ use super::line::Rank;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::memory::size::Size;
 use crate::model::codec::Writer;
-use crate::model::operation::work::{Content, Past};
+use crate::model::operation::work::{Content, Flow, Past};
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Details {
     pub(in crate::core::jobs::queue) worker: Option<Arc<str>>,
     /// Never the default.
     pub(in crate::core::jobs::queue) past: Option<Box<Past>>,
+    /// Likewise.
+    pub(in crate::core::jobs::queue) flow: Option<Box<Flow>>,
     /// Without options, the fields below have their defaults.
     pub(in crate::core::jobs::queue) has_options: bool,
     pub(in crate::core::jobs::queue) group: Option<Arc<str>>,
@@ -69,6 +71,11 @@ impl Details {
         if let Some(past) = &self.past {
             let mut bytes = Vec::new();
             past.encode(&mut Writer::new(&mut bytes));
+            digest.add_bytes(&bytes);
+        }
+        if let Some(flow) = &self.flow {
+            let mut bytes = Vec::new();
+            flow.encode(&mut Writer::new(&mut bytes));
             digest.add_bytes(&bytes);
         }
     }

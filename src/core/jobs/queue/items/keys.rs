@@ -2,30 +2,33 @@
 
 use std::sync::Arc;
 
-use super::record::ItemState;
+use super::record::{ItemState, Record};
 use crate::core::jobs::packed::Table;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::memory::size::Size;
 
 /// How an item holds its key.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-enum Hold {
+pub(super) enum Hold {
     /// No worker has begun it. So it will see whatever a skipped push was about.
     Waits,
-    /// It has a lease that counts.
+    /// It has a lease that counts, or it has started children.
     Runs,
     /// Not at all: the item can only be found by it.
     Dead,
 }
 
 impl Hold {
-    fn of(state: ItemState) -> Self {
-        match state {
-            ItemState::Leased { .. } | ItemState::Ready { claimed: true } => Self::Runs,
+    pub(super) fn of(record: &Record) -> Self {
+        match record.state {
+            ItemState::Dead { .. } => Self::Dead,
+            ItemState::Leased { .. } | ItemState::Ready { claimed: true } | ItemState::Waiting => {
+                Self::Runs
+            }
+            _ if record.children().is_some() => Self::Runs,
             ItemState::Ready { claimed: false }
             | ItemState::Delayed { .. }
             | ItemState::NotDue { .. } => Self::Waits,
-            ItemState::Dead { .. } => Self::Dead,
         }
     }
 }
@@ -84,13 +87,7 @@ impl Keys {
     }
 
     /// An item moves; None is outside the queue.
-    pub(in crate::core::jobs::queue) fn shift(
-        &mut self,
-        key: &Arc<str>,
-        id: u64,
-        states: [Option<ItemState>; 2],
-    ) {
-        let [before, after] = states.map(|state| state.map(Hold::of));
+    pub(super) fn shift(&mut self, key: &Arc<str>, id: u64, [before, after]: [Option<Hold>; 2]) {
         if before == after {
             return;
         }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::dead::Dead;
 use super::groups::{Groups, Role};
-use super::keys::Keys;
+use super::keys::{Hold, Keys};
 use super::line::{Place, ReadyList};
 use super::record::{ItemState, Record};
 use crate::core::jobs::packed::{Pack, Table};
@@ -43,6 +43,7 @@ pub(in crate::core::jobs::queue) struct Position {
     expires: Option<u64>,
     /// Its last lease, if it has notes.
     noted: Option<u64>,
+    hold: Hold,
 }
 
 impl Position {
@@ -50,7 +51,7 @@ impl Position {
         let is_over = record.has_expired() || matches!(record.state, ItemState::Dead { .. });
         let expires = record.details.as_ref().and_then(|it| it.expires).filter(|_| !is_over);
         let noted = record.has_notes().then_some(record.lease);
-        Self { state: record.state, place: record.place, expires, noted }
+        Self { state: record.state, place: record.place, expires, noted, hold: Hold::of(record) }
     }
 
     /// What the item is to its group.
@@ -59,7 +60,7 @@ impl Position {
             ItemState::Ready { .. } => Role::Ready(self.place),
             ItemState::Leased { .. } => Role::Leased,
             ItemState::Delayed { .. } => Role::Retry,
-            ItemState::NotDue { .. } | ItemState::Dead { .. } => Role::Idle,
+            ItemState::NotDue { .. } | ItemState::Waiting | ItemState::Dead { .. } => Role::Idle,
         }
     }
 
@@ -149,7 +150,7 @@ impl Indexes {
             );
         }
         if let Some(key) = record.key() {
-            self.keys.shift(key, id, positions.map(|it| Some(it?.state)));
+            self.keys.shift(key, id, positions.map(|it| Some(it?.hold)));
         }
         shift_entry(&mut self.due_times, positions.map(|it| Some((it?.due()?, id))), &());
         shift_entry(&mut self.expiries, positions.map(|it| Some((it?.expires?, id))), &());
@@ -157,7 +158,7 @@ impl Indexes {
 }
 
 /// Moves an entry to another key; None is outside the table.
-fn shift_entry<K: Pack + PartialEq, V: Pack>(
+pub(super) fn shift_entry<K: Pack + PartialEq, V: Pack>(
     table: &mut Table<K, V>,
     [before, after]: [Option<K>; 2],
     value: &V,

@@ -7,6 +7,7 @@ mod actions;
 pub(super) mod dead;
 pub(super) mod details;
 pub(super) mod error;
+pub(super) mod flows;
 pub(super) mod fresh;
 pub(super) mod groups;
 mod key_holders;
@@ -18,6 +19,7 @@ pub(super) mod order;
 pub(super) mod rate;
 pub(super) mod record;
 pub(super) mod records;
+mod results;
 pub(super) mod rows;
 pub(super) mod search;
 pub(super) mod slots;
@@ -28,6 +30,7 @@ use std::sync::Arc;
 
 use self::details::Details;
 use self::error::Error;
+use self::flows::Fate;
 use self::fresh::Value;
 use self::groups::{Groups, Role};
 use self::leases::Leases;
@@ -196,7 +199,9 @@ impl StoredQueue {
         {
             return Size::default();
         }
-        let is_plain = *settings == Settings::DEFAULT && self.texts().is_none();
+        let is_plain = *settings == Settings::DEFAULT
+            && self.texts().is_none()
+            && self.flows().is_none_or(|it| it.results.is_empty());
         let parts = [(is_plain, Size::IN_USE), (lists.indexes.is_some(), Size::INDEXES)];
         parts.into_iter().filter(|(goes, _)| *goes).map(|(_, size)| size).sum()
     }
@@ -207,6 +212,7 @@ impl StoredQueue {
             .into_iter()
             .flat_map(|work| work.records.stubs())
             .chain(self.line.fresh().stubs())
+            .chain(self.flows().into_iter().flat_map(|flows| flows.results.stubs()))
     }
 
     pub(in crate::core::jobs::queue) fn settings(&self) -> &Settings {
@@ -234,12 +240,13 @@ impl StoredQueue {
     /// How many items are ready, leased, delayed and dead.
     pub(in crate::core::jobs::queue) fn counts(&self) -> [u64; 4] {
         let ready = self.line.len();
-        self.records().map_or([ready, 0, 0, 0], |Records { lists, .. }| {
+        self.records().map_or([ready, 0, 0, 0], |Records { lists, flows, .. }| {
+            let waiting = flows.as_ref().map_or(0, |flows| flows.waiting.len());
             let indexes = lists.indexes.as_ref();
             let (grouped, not_due) =
                 indexes.map_or((0, 0), |it| (it.groups.ready(), it.due_times.len()));
             let [leased, delayed] = [lists.leased.len() as u64, lists.delayed.len() + not_due];
-            [ready + grouped, leased, delayed, lists.dead.len()]
+            [ready + grouped, leased, delayed + waiting, lists.dead.len()]
         })
     }
 
@@ -255,7 +262,7 @@ impl StoredQueue {
         if has_record { Size::default() } else { Record::overhead(value) }
     }
 
-    /// Frees any item or kept key of a deleted queue. False if none is left.
+    /// Frees any item, result or kept key of a deleted queue. False if none is left.
     pub(in crate::core::jobs::queue) fn free_any(
         &mut self,
         leases: &mut Leases,
@@ -265,8 +272,15 @@ impl StoredQueue {
         let id = with_record.or_else(|| self.line.fresh().first_id());
         match id.and_then(|id| self.remove(id, leases)) {
             Some(value) => bodies.leave(&value),
+            None if self
+                .work
+                .as_mut()
+                .and_then(|it| it.flows.as_mut())
+                .is_some_and(|it| it.sweep()) => {}
             None => return self.work.as_mut().is_some_and(|work| work.lists.forget_key()),
         }
+        // The deletion has told the parents.
+        self.settle_flows(bodies, |_, _| {});
         true
     }
 
@@ -338,18 +352,18 @@ impl StoredQueue {
         record.pushed_size() + group.map(|name| Size::of_group(name)).unwrap_or_default()
     }
 
-    /// An item is done. Gives its record, unless the lease does not count any more.
+    /// An item is done. Gives its record, unless the lease does not count any more, or a child is live.
     pub(in crate::core::jobs::queue) fn ack(
         &mut self,
         (id, lease): (u64, u64),
         clock: u64,
         shared: &mut Shared<'_>,
     ) -> Option<Record> {
-        if !self.claimed(id, lease) {
+        if !self.claimed(id, lease) || self.has_live_children(id) {
             return None;
         }
         self.keep_key(id, clock);
-        let record = self.remove_record(id, shared.leases)?;
+        let record = self.remove_record(id, Fate::Done, shared.leases)?;
         // The name of a task leaves with its last job, so the event comes first.
         shared.recorder.done(self, id, &record);
         self.line.tasks.shift(id, &record.value, [Some(record.state()), None]);
@@ -365,7 +379,7 @@ impl StoredQueue {
     ) -> Option<Value> {
         self.work.iter_mut().for_each(|work| work.serve(id, now));
         self.keep_key(id, now.clock);
-        self.remove(id, leases)
+        self.remove_as(id, Fate::Done, leases)
     }
 
     fn keep_key(&mut self, id: u64, clock: u64) {
@@ -435,7 +449,11 @@ impl StoredQueue {
         id: u64,
         leases: &mut Leases,
     ) -> Option<Value> {
-        if let Some(record) = self.remove_record(id, leases) {
+        self.remove_as(id, Fate::Removed, leases)
+    }
+
+    fn remove_as(&mut self, id: u64, ending: Fate, leases: &mut Leases) -> Option<Value> {
+        if let Some(record) = self.remove_record(id, ending, leases) {
             self.line.tasks.shift(id, &record.value, [Some(record.state()), None]);
             return Some(record.value);
         }
@@ -445,8 +463,8 @@ impl StoredQueue {
         Some(value)
     }
 
-    fn remove_record(&mut self, id: u64, leases: &mut Leases) -> Option<Record> {
-        let record = self.work.as_mut()?.take(&mut self.line, id)?;
+    fn remove_record(&mut self, id: u64, ending: Fate, leases: &mut Leases) -> Option<Record> {
+        let record = self.work.as_mut()?.take(&mut self.line, id, ending)?;
         leases.remove(record.lease);
         self.tidy();
         Some(record)

@@ -11,7 +11,7 @@ use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::memory::size::Size;
 use crate::model::operation::Name;
 use crate::model::operation::work::filter::Cause;
-use crate::model::operation::work::{Item, Past, Source, State};
+use crate::model::operation::work::{Children, Flow, Item, Link, Past, Saved, Source, State};
 
 /// An item that was handed out, or has options.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -27,7 +27,7 @@ pub(in crate::core::jobs::queue) struct Record {
     pub(in crate::core::jobs::queue) place: Place,
     pub(in crate::core::jobs::queue) state: ItemState,
     pub(in crate::core::jobs::queue) error: Error,
-    /// None if it has no options, no name of a worker and no past.
+    /// None if it has no options, no name of a worker, no past and no flow.
     pub(in crate::core::jobs::queue) details: Option<Box<Details>>,
 }
 
@@ -45,6 +45,8 @@ pub(in crate::core::jobs::queue) enum ItemState {
     Delayed { until: u64 },
     /// It joins the line when the calendar shows this.
     NotDue { due: u64 },
+    /// It joins the line once enough of its children have ended.
+    Waiting,
     /// It stays until it is retried or removed. `since` is the tick at which it died, or 0 if its queue then kept dead items
     /// for ever. If it `waits`, it moves to the dead queue once there is memory, and its group allows that.
     Dead { since: u64, waits: bool },
@@ -55,7 +57,7 @@ impl ItemState {
         match self {
             Self::Ready { .. } => State::Ready,
             Self::Leased { .. } => State::Leased,
-            Self::Delayed { .. } | Self::NotDue { .. } => State::Delayed,
+            Self::Delayed { .. } | Self::NotDue { .. } | Self::Waiting => State::Delayed,
             Self::Dead { .. } => State::Dead,
         }
     }
@@ -84,19 +86,31 @@ impl Record {
         self.value.size()
             + details.options_size()
             + self.past().map(Size::of_move).unwrap_or_default()
+            + self.parent().map(Size::of_link).unwrap_or_default()
     }
 
-    /// The part of its size that can change: its notes, and what a lease adds.
+    /// The part of its size that can change: its notes, what a lease adds, and what it has saved.
     pub(in crate::core::jobs::queue) fn changing_size(&self) -> Size {
         let (error, worker) = (self.error.told_text(), self.worker().map(|name| &**name));
-        match self.state {
+        let size = match self.state {
             ItemState::Leased { .. } => {
                 Size::of_lease(error, worker, [self.group(), self.key()])
                     + self.past().map(Size::of_leased_past).unwrap_or_default()
             }
             _ if self.first_time() > 0 => Size::of_notes_with_time(error, worker),
             _ => Size::of_notes(error, worker),
+        };
+        match (self.flow(), self.state) {
+            (None, _) => size,
+            (Some(flow), ItemState::Leased { .. }) => {
+                size + self.saved_size() + Size::of_leased_flow(flow)
+            }
+            (Some(_), _) => size + self.saved_size(),
         }
+    }
+
+    pub(in crate::core::jobs::queue) fn saved_size(&self) -> Size {
+        self.saved().map(Size::of_saved).unwrap_or_default()
     }
 
     /// Whether it has notes, which can be dropped for lack of memory: an error's text, a worker's name or a first time.
@@ -141,6 +155,37 @@ impl Record {
         self.details.as_ref()?.past.as_deref()
     }
 
+    pub(in crate::core::jobs::queue) fn flow(&self) -> Option<&Flow> {
+        self.details.as_ref()?.flow.as_deref()
+    }
+
+    /// The caller must not leave it empty.
+    pub(in crate::core::jobs::queue) fn flow_mut(&mut self) -> &mut Flow {
+        self.details.get_or_insert_default().flow.get_or_insert_default()
+    }
+
+    pub(in crate::core::jobs::queue) fn parent(&self) -> Option<Link> {
+        self.flow()?.parent
+    }
+
+    pub(in crate::core::jobs::queue) fn saved(&self) -> Option<&Saved> {
+        self.flow()?.saved.as_deref()
+    }
+
+    /// None unless it is a parent.
+    pub(in crate::core::jobs::queue) fn children(&self) -> Option<Children> {
+        self.saved()?.children
+    }
+
+    /// Whether it is a child or a parent. Those never go to another queue.
+    pub(in crate::core::jobs::queue) fn is_tied(&self) -> bool {
+        self.parent().is_some() || self.children().is_some()
+    }
+
+    pub(in crate::core::jobs::queue) fn must_wait(&self) -> bool {
+        self.saved().is_some_and(Saved::must_wait)
+    }
+
     /// Where it died, if it is a dead letter.
     pub(in crate::core::jobs::queue) fn source(&self) -> Option<&Source> {
         self.past()?.source.as_ref()
@@ -183,7 +228,9 @@ impl Record {
 
     fn change_details(&mut self, change: impl FnOnce(&mut Details)) {
         change(self.details.get_or_insert_default());
-        self.details.take_if(|it| !it.has_options && it.worker.is_none() && it.past.is_none());
+        self.details.take_if(|it| {
+            !it.has_options && it.worker.is_none() && it.past.is_none() && it.flow.is_none()
+        });
     }
 
     /// What a record adds to the size of this value.
@@ -207,6 +254,7 @@ impl Record {
             ItemState::Delayed { until } => (3, *until),
             ItemState::Dead { since, waits } => (if *waits { 6 } else { 4 }, *since),
             ItemState::NotDue { due } => (5, *due),
+            ItemState::Waiting => (8, 0),
         };
         let words = [*lease, (*seconds).into(), (*attempts).into(), place.0, place.1, kind, until];
         words.into_iter().for_each(|word| digest.add(word));
@@ -234,7 +282,10 @@ impl Record {
     pub(in crate::core::jobs::queue) fn item(&self, queue: Name, id: u64, clock: u64) -> Item {
         let until = match self.state {
             ItemState::Leased { until, .. } | ItemState::Delayed { until } => until,
-            ItemState::Ready { .. } | ItemState::NotDue { .. } | ItemState::Dead { .. } => 0,
+            ItemState::Ready { .. }
+            | ItemState::NotDue { .. }
+            | ItemState::Waiting
+            | ItemState::Dead { .. } => 0,
         };
         Item {
             queue,
@@ -250,6 +301,7 @@ impl Record {
             expires: self.details.as_ref().and_then(|details| details.expires),
             worker: self.worker().cloned(),
             past: self.details.as_ref().and_then(|details| details.past.clone()),
+            flow: self.details.as_ref().and_then(|details| details.flow.clone()),
         }
     }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::error::Error;
+use super::flows::{Fate, Flows, Shift, Standing};
 use super::groups::Turns;
 use super::line::{NO_PLACE, ReadyList};
 use super::lists::{Lists, Position};
@@ -25,6 +26,8 @@ pub(in crate::core::jobs::queue) struct Records {
     /// By id. Change one only through [`Self::change`].
     pub(in crate::core::jobs::queue) records: Rows,
     pub(in crate::core::jobs::queue) lists: Lists,
+    /// Only while it has jobs in flows, or results.
+    pub(in crate::core::jobs::queue) flows: Option<Box<Flows>>,
     pub(in crate::core::jobs::queue) debt: Debt,
     pub(in crate::core::jobs::queue) slots: Slots,
     /// The tick at which `keep_dead` was switched on; 0 while it is off.
@@ -87,6 +90,9 @@ impl Records {
     pub(in crate::core::jobs::queue) fn size(&self) -> Size {
         let mut size =
             self.size + Size::of_stores(!self.records.is_empty(), !self.lists.leased.is_empty());
+        if let Some(flows) = &self.flows {
+            size += flows.size();
+        }
         if let Some(indexes) = &self.lists.indexes {
             size += Size::INDEXES + indexes.keys.kept_size() + indexes.groups.size();
         }
@@ -107,18 +113,21 @@ impl Records {
         record: Record,
     ) -> bool {
         self.size += record.size();
+        shift_flows(&mut self.flows, id, [None, Standing::of(&record)], Fate::Removed);
         let has_place = self.lists.shift(line, (id, &record), [None, Some(Position::of(&record))]);
         self.records.put(id, record) && has_place
     }
 
-    /// Takes an item away.
+    /// Takes an item away. A child meets this `ending`.
     pub(in crate::core::jobs::queue) fn take(
         &mut self,
         line: &mut ReadyList,
         id: u64,
+        ending: Fate,
     ) -> Option<Record> {
         let record = self.records.take(id)?;
         self.size -= record.size();
+        shift_flows(&mut self.flows, id, [Standing::of(&record), None], ending);
         self.lists.shift(line, (id, &record), [Some(Position::of(&record)), None]);
         Some(record)
     }
@@ -132,8 +141,13 @@ impl Records {
     ) {
         self.records.change(id, |record| {
             let (before, size) = (Position::of(record), record.changing_size());
-            let state = record.state();
+            let (state, standing) = (record.state(), Standing::of(record));
             change(record);
+            // Each way into the line passes here, so none lets a parent run early.
+            if matches!(record.state, ItemState::Ready { .. }) && record.must_wait() {
+                (record.state, record.place) = (ItemState::Waiting, NO_PLACE);
+            }
+            shift_flows(&mut self.flows, id, [standing, Standing::of(record)], Fate::Removed);
             line.tasks.shift(id, &record.value, [Some(state), Some(record.state())]);
             self.size = self.size - size + record.changing_size();
             self.lists.shift(line, (id, record), [Some(before), Some(Position::of(record))]);
@@ -202,6 +216,35 @@ impl Records {
         if let Some(indexes) = self.lists.indexes.as_mut().filter(|it| !it.groups.is_empty()) {
             indexes.groups.serve(self.records.group_of(id).as_ref());
         }
+    }
+
+    /// A job's attempt ends with a save. It runs again once enough of its children have ended.
+    pub(in crate::core::jobs::queue) fn wait(&mut self, line: &mut ReadyList, id: u64, now: Now) {
+        self.change(line, id, |record| record.error = Error::None);
+        match self.records.get(id).is_some_and(|record| record.has_expired()) {
+            true => self.bury_expired(line, id, now),
+            false => self.join(line, id, false),
+        }
+    }
+
+    /// Changes the counts of a parent, if it is still there. Gives whether that wakes it.
+    pub(in crate::core::jobs::queue) fn count_children(
+        &mut self,
+        line: &mut ReadyList,
+        id: u64,
+        shift: Shift,
+    ) -> bool {
+        let mut wakes = false;
+        self.change(line, id, |record| {
+            let Some(mut children) = record.children() else { return };
+            shift.apply(&mut children);
+            record.flow_mut().saved.get_or_insert_default().children = Some(children);
+            wakes = record.state == ItemState::Waiting && !record.must_wait();
+        });
+        if wakes {
+            self.join(line, id, false);
+        }
+        wakes
     }
 
     /// A worker gives an item back.
@@ -298,6 +341,7 @@ impl Records {
             && self.lists.indexes.is_none()
             && self.settings == Settings::DEFAULT
             && self.texts.is_none()
+            && self.flows.is_none()
     }
 
     /// Adds all but the settings.
@@ -317,11 +361,24 @@ impl Records {
             indexes.groups.add_to(digest);
             indexes.keys.add_to(digest);
         }
+        self.flows.iter().for_each(|flows| flows.results.add_to(digest));
         if let Some(texts) = &self.texts {
             let mut bytes = Vec::new();
             texts.changes().encode(&mut Writer::new(&mut bytes));
             digest.add_bytes(&bytes);
         }
+    }
+}
+
+#[inline]
+fn shift_flows(
+    flows: &mut Option<Box<Flows>>,
+    id: u64,
+    standings @ [before, after]: [Option<Standing>; 2],
+    ending: Fate,
+) {
+    if before != after {
+        flows.get_or_insert_default().shift(id, standings, ending);
     }
 }
 

@@ -4,6 +4,7 @@
 //! ```text
 //! row  flags | lease | seconds | attempts | place | time | error | worker | value, to the end
 //!      7 | past | the same, if the item has a past
+//!      15 | flow | either of those, if it is in a flow
 //! ```
 //!
 //! The flags say which of these a row has. Like the keys of tables, rows never leave the memory.
@@ -19,7 +20,7 @@ use super::record::{ItemState, Record};
 use crate::core::jobs::packed::{Pages, packed, unpacked};
 use crate::core::jobs::tree::Tree;
 use crate::model::codec::{Malformed, Reader, Writer};
-use crate::model::operation::work::{Content, Past, State};
+use crate::model::operation::work::{Content, Flow, Past, State};
 use crate::model::types::Stub;
 
 /// The first byte has the state, and then these bits.
@@ -31,6 +32,7 @@ const HAS_ERROR: u8 = 64;
 const HAS_WORKER: u8 = 128;
 /// No state has these bits.
 const PAST_FOLLOWS: u8 = STATE;
+const FLOW_FOLLOWS: u8 = STATE | 8;
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Rows {
@@ -165,9 +167,13 @@ impl Rows {
         self.merged(from, Record::state, |row| row.state.for_callers())
     }
 
-    /// The stubs of the long bodies.
+    /// The stubs of the long bodies and checkpoints.
     pub(in crate::core::jobs::queue) fn stubs(&self) -> impl Iterator<Item = Stub> {
-        self.merged(0, |record| record.value.stub(), |row| row.stub()).filter_map(|(_, stub)| stub)
+        let of_flow = |flow: Option<&Flow>| flow?.checkpoint()?.stub();
+        let of_record = move |record: &Record| [record.value.stub(), of_flow(record.flow())];
+        self.merged(0, of_record, move |row| [row.stub(), of_flow(row.flow.as_ref())])
+            .flat_map(|(_, stubs)| stubs)
+            .flatten()
     }
 
     fn merged<'a, T>(
@@ -202,6 +208,7 @@ fn encode(record: &Record) -> Vec<u8> {
         ItemState::Delayed { until } => (2, Some(until)),
         ItemState::NotDue { due } => (3, Some(due)),
         ItemState::Dead { since, waits } => (4 + u8::from(waits), Some(since)),
+        ItemState::Waiting => (6, None),
         ItemState::Leased { .. } => unreachable!("a leased record is not packed"),
     };
     let bits = [
@@ -213,6 +220,10 @@ fn encode(record: &Record) -> Vec<u8> {
     ];
     let mut row = Vec::with_capacity(128);
     let mut writer = Writer::new(&mut row);
+    if let Some(flow) = record.flow() {
+        writer.u8(FLOW_FOLLOWS);
+        flow.encode(&mut writer);
+    }
     if let Some(past) = record.past() {
         writer.u8(PAST_FOLLOWS);
         past.encode(&mut writer);
@@ -239,6 +250,7 @@ fn encode(record: &Record) -> Vec<u8> {
 
 /// A row whose texts and value are still bytes.
 struct Row<'a> {
+    flow: Option<Flow>,
     past: Option<Past>,
     flags: u8,
     numbers: [u64; 5],
@@ -257,7 +269,11 @@ impl<'a> Row<'a> {
 
     fn read(row: &'a [u8]) -> Result<Self, Malformed> {
         let mut reader = Reader::new(row);
-        let (past, flags) = match reader.u8()? {
+        let (flow, first) = match reader.u8()? {
+            FLOW_FOLLOWS => (Some(Flow::decode(&mut reader)?), reader.u8()?),
+            first => (None, first),
+        };
+        let (past, flags) = match first {
             PAST_FOLLOWS => (Some(Past::decode(&mut reader)?), reader.u8()?),
             flags => (None, flags),
         };
@@ -269,6 +285,7 @@ impl<'a> Row<'a> {
             2 => ItemState::Delayed { until: reader.varint()? },
             3 => ItemState::NotDue { due: reader.varint()? },
             kind @ (4 | 5) => ItemState::Dead { since: reader.varint()?, waits: kind == 5 },
+            6 => ItemState::Waiting,
             claimed => ItemState::Ready { claimed: claimed == 1 },
         };
         let (_, mut error) = row.split_at(row.len() - reader.remaining());
@@ -279,6 +296,7 @@ impl<'a> Row<'a> {
         let length = if flags & HAS_WORKER == 0 { 0 } else { reader.count(usize::MAX)? };
         let worker = reader.take(length)?;
         Ok(Self {
+            flow,
             past,
             flags,
             numbers,
@@ -322,6 +340,9 @@ impl<'a> Row<'a> {
         }
         if let Some(past) = self.past {
             record.set_past(past);
+        }
+        if let Some(flow) = self.flow {
+            *record.flow_mut() = flow;
         }
         record
     }

@@ -9,7 +9,8 @@ use crate::model::types::Level;
 
 impl StoredQueue {
     /// The ids of the first items in a state: of ready ones those that stand first in the line, of leased and delayed ones
-    /// those that are due first, of dead ones the lowest. Items with a group or a due time come after the others.
+    /// those that are due first, of dead ones the lowest. Items with a group or a due time come after the others, and
+    /// waiting parents last.
     pub(in crate::core::jobs::queue) fn first_in(&self, state: State, level: Level) -> Vec<u64> {
         let lists = self.records().map(|work| &work.lists);
         let indexes = lists.and_then(|lists| lists.indexes.as_deref());
@@ -25,7 +26,8 @@ impl StoredQueue {
             State::Delayed => {
                 let not_due = indexes.into_iter().flat_map(|indexes| indexes.due_times.keys());
                 let delayed = lists.into_iter().flat_map(|lists| lists.delayed.keys());
-                first(&mut delayed.chain(not_due).map(|(_, id)| id))
+                let waiting = self.flows().into_iter().flat_map(|flows| flows.waiting.keys());
+                first(&mut delayed.chain(not_due).map(|(_, id)| id).chain(waiting))
             }
             State::Dead => first(&mut lists.into_iter().flat_map(|lists| lists.dead.ids_from(0))),
         }
@@ -97,6 +99,7 @@ impl StoredQueue {
                 expires: None,
                 worker: None,
                 past: None,
+                flow: None,
             });
         };
         Some(record.item(queue, id, clock))

@@ -12,7 +12,7 @@ use crate::model::types::Level;
 /// The part of M that queues and items can take. A copy needs a second state.
 pub(super) const FOR_ITEMS: u64 = 3;
 /// The last tenth of that is only for small queues: those that hold at most a hundredth of it.
-const LAST: u64 = 10;
+pub(super) const LAST: u64 = 10;
 const SMALL: u64 = 100;
 /// The part of M that leases always have, so that workers can drain full queues. A large queue that has
 /// leases can add to them only within half of it.

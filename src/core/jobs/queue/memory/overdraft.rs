@@ -4,9 +4,10 @@
 //! The **overdraft** is what the state has grown while it was beyond its limit, without leases and notes. It is measured after
 //! each operation, so no kind of growth escapes it. A lower limit adds nothing to it, so a state far beyond its limit drains too.
 
-use super::budget::{FOR_ITEMS, FOR_LEASES};
+use super::budget::{FOR_ITEMS, FOR_LEASES, LAST};
+use super::size::Size;
 use crate::core::jobs::queue::Queues;
-use crate::model::operation::QueueId;
+use crate::model::operation::{QueueId, Rejection};
 use crate::model::types::Level;
 
 /// The overdraft can have this part of M, and at least so many bytes.
@@ -78,6 +79,20 @@ impl Queues {
             true => limit.saturating_sub(used).saturating_sub(needed),
             false => u64::MAX,
         }
+    }
+
+    /// Refuses more saved state in a queue if it does not fit. A job with steps must save before it can finish, so even a large queue
+    /// has half of the last tenth for that. Otherwise a full one could never drain.
+    pub(in crate::core::jobs::queue) fn admit_saved(
+        &self,
+        more: Size,
+        queue: QueueId,
+    ) -> Result<(), Rejection> {
+        let most = self.fill().1 + self.budget() / FOR_ITEMS / LAST / 2;
+        let drains = self.is_bounded()
+            && more.lean <= self.room_with(Credit::Lasting)
+            && (self.total_size().lean + more.lean <= most || !self.is_large(queue));
+        if drains { Ok(()) } else { self.admit(more, [queue]) }
     }
 
     fn most_with(&self, credit: Credit) -> u64 {

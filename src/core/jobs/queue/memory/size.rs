@@ -6,8 +6,11 @@ use std::ops::{Add, AddAssign, Sub, SubAssign};
 use std::sync::Arc;
 
 use crate::core::jobs::packed::memory_for;
+use crate::model::codec::{varint_len, zigzag_len};
 use crate::model::operation::Name;
-use crate::model::operation::work::{Content, Past, Schedule, Texts, TopicPattern};
+use crate::model::operation::work::{
+    Content, Flow, Link, Past, Saved, Schedule, Texts, TopicPattern,
+};
 
 /// An item without its content: its row after any failure, its place in one list, and its last lease.
 const ITEM: u64 = 58;
@@ -25,6 +28,17 @@ const NOTES: usize = 15;
 const KEPT_ID: usize = 5;
 const MOVE: usize = 18;
 const FIRST_TIME: usize = 9;
+/// A link besides its two ids; a result besides its content; the entries that count one parent's children or results. Likewise.
+const LINK: usize = 3;
+const RESULT: usize = 16;
+const PARENT: usize = 40;
+/// What a job has saved besides its checkpoint, with the longest numbers. So counting and waking need no memory. Likewise.
+const SAVED: usize = 120;
+/// What a flow takes more in a leased record than in a row, and what its saved state adds to that.
+const LEASED_FLOW: u64 = 48;
+const LEASED_SAVED: u64 = 96;
+/// The tables of a queue whose jobs are in flows, with their first pages.
+const FLOWS: u64 = 1_400;
 /// What a leased record takes more than a row, without its texts.
 const LEASE: u64 = 380;
 /// The first leased record of a queue begins two trees.
@@ -122,6 +136,42 @@ impl Size {
     /// A queue before its name is known.
     pub(in crate::core::jobs::queue) const QUEUE: Self =
         Self { memory: released::QUEUE, lean: QUEUE, ..Self::ZERO };
+
+    /// A queue pays this for its first job in a flow.
+    pub(in crate::core::jobs::queue) const FLOWS: Self = Self::same(FLOWS);
+
+    /// So many bytes in each measure.
+    const fn same(bytes: u64) -> Self {
+        Self { prepaid: bytes, memory: bytes, lean: bytes, ..Self::ZERO }
+    }
+
+    /// What a job takes more as a child.
+    pub(in crate::core::jobs::queue) fn of_link(parent: Link) -> Self {
+        Self::same(memory_for(LINK + zigzag_len(parent.queue) + varint_len(parent.id)))
+    }
+
+    /// What a queue takes to count the children, or the results, of so many parents.
+    pub(in crate::core::jobs::queue) fn of_parents(count: u64) -> Self {
+        Self::same(count * memory_for(PARENT))
+    }
+
+    pub(in crate::core::jobs::queue) fn of_saved(saved: &Saved) -> Self {
+        let (length, payload) =
+            saved.checkpoint.as_ref().map_or((0, 0), |it| (it.len(), it.payload_len() as u64));
+        Self { payload, ..Self::same(memory_for(SAVED + length)) }
+    }
+
+    /// Of a result that holds this, or a stub for it.
+    pub(in crate::core::jobs::queue) fn of_result(result: &Content) -> Self {
+        Self {
+            payload: result.payload_len() as u64,
+            ..Self::same(memory_for(RESULT + result.len()))
+        }
+    }
+
+    pub(in crate::core::jobs::queue) fn of_leased_flow(flow: &Flow) -> Self {
+        Self { leases: LEASED_FLOW + u64::from(flow.saved.is_some()) * LEASED_SAVED, ..Self::ZERO }
+    }
 
     /// Of a queue with so many further runs, without its items.
     pub(in crate::core::jobs::queue) fn of_queue(name: &Name, runs: u64) -> Self {

@@ -8,7 +8,7 @@ use crate::core::jobs::queue::{Queues, StoredQueue};
 use crate::model::operation::Name;
 use crate::model::operation::work::filter::{Death, Filter};
 use crate::model::operation::work::limits::MAX_ANSWER;
-use crate::model::operation::work::{Item, State};
+use crate::model::operation::work::{Item, Link, State};
 
 /// How many blocked groups of a queue are compared.
 const BLOCKED: usize = 16;
@@ -34,7 +34,7 @@ impl StoredQueue {
     pub(in crate::core::jobs::queue) fn blocked_group(&self) -> Option<BlockedGroup> {
         let limit = self.settings().max_leased_per_group;
         let (groups, work) = (self.groups().filter(|_| limit == 1)?, self.records()?);
-        let since = |id| Some((work.records.value(id)?.content().waits_since(), id));
+        let since = |id| Some((self.waits_since(id, &work.records.value(id)?)?, id));
         let (waits_since, id) = groups.behind_retries().take(BLOCKED).filter_map(since).min()?;
         let name = work.records.group_of(id)?;
         Some(BlockedGroup {
@@ -57,6 +57,16 @@ impl Queues {
     ) -> Option<(Vec<Item>, Option<u64>)> {
         let queue = self.named(name)?;
         let (ids, looked_through) = queue.ids_after(after, filter.states.single());
+        let parent = filter
+            .parent
+            .as_ref()
+            .and_then(|(name, id)| Some(Link { queue: self.find(name)?, id: *id }));
+        // So the search for a flow takes no time in the queues that have none of it.
+        if filter.parent.is_some() && parent.is_none_or(|it| !queue.has_child_of(it))
+            || filter.has_children && queue.flows().is_none_or(|flows| flows.saved == 0)
+        {
+            return Some((Vec::new(), None));
+        }
         let (mut found, mut bytes, mut last) = (Vec::new(), 0, None);
         let has_died_so = |id: &u64| {
             filter.death == Death::default()
@@ -65,7 +75,10 @@ impl Queues {
         for item in ids.into_iter().filter(has_died_so).filter_map(|id| queue.item(id, self.clock))
         {
             let may_have_task = queue.has_task(&item, filter) != Some(false);
-            let (id, is_allowed) = (item.id, may_have_task && filter.allows_item(&item));
+            let has_parent =
+                parent.is_none() || parent == item.flow.as_ref().and_then(|it| it.parent);
+            let (id, is_allowed) =
+                (item.id, may_have_task && has_parent && filter.allows_item(&item));
             bytes += if with_bodies && is_allowed {
                 item.content.full_len()
             } else {
@@ -74,7 +87,7 @@ impl Queues {
             if let Some(last) = last.replace(id).filter(|_| bytes > MAX_ANSWER) {
                 return Some((found, Some(last)));
             }
-            found.extend(is_allowed.then_some(item));
+            found.extend(is_allowed.then(|| item.without_checkpoint()));
         }
         Some((found, looked_through))
     }

@@ -25,13 +25,17 @@ pub struct Holder {
     pub paused: bool,
     /// How much it holds, in bytes.
     pub bytes: u64,
+    /// The id of its job whose results take the most memory, and those bytes. None in a holder of the disk.
+    pub parent: Option<(u64, u64)>,
 }
 
 impl Queues {
     /// The queue that takes the most memory. None if each takes less than 64 KiB.
     pub(crate) fn holder_of_memory(&self) -> Option<Holder> {
         let id = self.rankings.most_memory()?;
-        self.holder(id, self.measure().of(self.queues.get(&id)?.size()))
+        let queue = self.queues.get(&id)?;
+        let parent = queue.flows().and_then(|flows| flows.results.largest());
+        Some(Holder { parent, ..self.holder(id, self.measure().of(queue.size()))? })
     }
 
     /// The queue whose bodies and headers are the longest together. None if each has less than 64 KiB.
@@ -103,6 +107,7 @@ impl Queues {
             items: queue.counts(),
             paused: queue.settings().paused,
             bytes,
+            parent: None,
         })
     }
 }

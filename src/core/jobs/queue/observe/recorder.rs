@@ -162,15 +162,16 @@ impl Recorder {
     }
 
     fn of_record(&mut self, kind: EventKind, queue: &StoredQueue, id: u64, record: &Record) {
-        use EventKind::{Cancelled, Dead, Expired, Failed, HandedOut, Released};
+        use EventKind::{Cancelled, Dead, Expired, Failed, HandedOut, Released, Saved};
         let mut event = named_by(JobEvent::new(kind, id, Some(record.state())), queue, record);
-        if matches!(kind, HandedOut | Failed | Released | Dead | Cancelled) {
+        if matches!(kind, HandedOut | Failed | Released | Saved | Dead | Cancelled) {
             event = with_attempt(event, record);
             // An attempt that is released as untried has already been taken from the count.
             event.attempt += u64::from(kind == Released);
         }
         if let (HandedOut, 1, Error::None, Value::Content(content)) =
             (kind, record.attempts, &record.error, &record.value)
+            && record.saved().is_none()
         {
             event.waits_since =
                 content.waits_since().max(record.past().map_or(0, |it| it.move_time));

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use super::held::HeldSearch;
 use crate::core::jobs::queue::items::fresh::Value;
+use crate::core::jobs::queue::items::record::Record;
 use crate::core::jobs::queue::{Queues, StoredQueue};
 use crate::model::operation::{Name, QueueId};
 
@@ -13,6 +14,8 @@ use crate::model::operation::{Name, QueueId};
 pub const LONGEST: usize = 100;
 /// How many queues and leases one step looks at: calls wait for that.
 const STEP: usize = 500;
+/// How many woken parents at the head of a line are passed, to find an item whose waiting time is known.
+const WOKEN: usize = 16;
 
 /// In milliseconds since 1970: the year 2020. A clock that shows an earlier time was never set.
 const FIRST_TIME: u64 = 1_577_836_800_000;
@@ -81,6 +84,8 @@ pub struct QueueStats {
     pub queues: u64,
     /// How many items of all queues are ready, leased, delayed and dead.
     pub items: [u64; 4],
+    /// How many of the delayed ones wait for their children.
+    pub waiting_parents: u64,
     /// How much memory queues and items count for, and from where on pushes are refused, in bytes.
     pub bytes: u64,
     /// See `bytes`.
@@ -132,6 +137,7 @@ impl QueueStats {
         let (items, pushed_at) = (queue.counts(), queue.next_pushed_at());
         self.last = id;
         self.queues += 1;
+        self.waiting_parents += queue.flows().map_or(0, |flows| flows.waiting.len());
         self.items.iter_mut().zip(items).for_each(|(sum, count)| *sum += count);
         self.pushed_at = self.pushed_at.into_iter().chain(pushed_at).min();
         self.held = self.held.max(held);
@@ -165,11 +171,21 @@ impl QueueStats {
 impl StoredQueue {
     /// See [`QueueLength::pushed_at`].
     pub(in crate::core::jobs::queue) fn next_pushed_at(&self) -> Option<u64> {
-        let since = |value: Value| match value {
+        let value = |id| self.line().fresh().get(id).or_else(|| self.records()?.records.value(id));
+        let behind =
+            || self.line().ids().take(WOKEN).find_map(|(_, id)| self.waits_since(id, &value(id)?));
+        let (id, first) = self.first()?;
+        self.waits_since(id, &first).or_else(behind).filter(|time| *time >= FIRST_TIME)
+    }
+
+    /// Since when a ready item waits, in milliseconds since 1970; 0 for an integer. None for a parent: since its push, it has waited
+    /// for its children, not for a worker. If no job runs, it counts all the same, so that missing workers raise an alert.
+    pub(super) fn waits_since(&self, id: u64, value: &Value) -> Option<u64> {
+        let [_, leased, ..] = self.counts();
+        (leased == 0 || self.if_saved(id, Record::children).is_none()).then(|| match value {
             Value::Integer(_) => 0,
             Value::Content(it) => it.waits_since(),
-        };
-        self.first().map(|(_, value)| since(value)).filter(|time| *time >= FIRST_TIME)
+        })
     }
 }
 

@@ -29,12 +29,13 @@ impl Queues {
         // A push can have been skipped since, in the trust that this item will run once more.
         let must_run = is_released && record.key().is_some() && queue.settings().key_time() == 0;
         match (report, state) {
-            (_, ItemState::Dead { .. } | ItemState::NotDue { .. })
+            (_, ItemState::Dead { .. } | ItemState::NotDue { .. } | ItemState::Waiting)
             | (Report::Renew(_), ItemState::Delayed { .. }) => false,
             (Report::Release(as_what, error), _) => {
                 is_released || self.release(&[lease], *as_what, error) == 0
             }
             _ if must_run => false,
+            (Report::Ack, _) if queue.has_live_children(item) => false,
             (Report::Ack, _) => {
                 if is_released {
                     self.set_claimed(id, item, true);

@@ -54,6 +54,9 @@ impl Queues {
             return Ok(Answer::Item(None));
         };
         let item = integer(id, &value)?;
+        if queue.has_live_children(first) {
+            return Err(Rejection::ChildrenLive { place: 0 });
+        }
         let now = self.now();
         self.serve(id, |queue, shared| {
             // The seven calls leave events only for what `Push` made.

@@ -94,6 +94,7 @@ impl Queues {
     ) -> Result<JobReply, Rejection> {
         self.note_ask(names, worker.as_ref());
         let lost = self.ack(acks);
+        self.tell_parents();
         let room = self.memory_for_notes();
         let worker = worker
             .as_ref()
@@ -153,6 +154,9 @@ impl Queues {
                     (first, value) = other;
                 }
                 batch.bytes += value.content().full_len();
+                batch.bytes += queue
+                    .if_saved(first, |it| Some(it.flow()?.checkpoint()?.full_len()))
+                    .unwrap_or(0);
                 if batch.bytes > MAX_ANSWER && !batch.items.is_empty() {
                     break;
                 }

@@ -111,8 +111,9 @@ impl Queues {
     fn dead_letter(&self, id: QueueId, item: u64) -> Option<(QueueId, Moving)> {
         let queue = self.queues.get(&id)?;
         let to = self.find(queue.texts()?.dead_queue.as_deref()?).filter(|to| *to != id)?;
-        let record =
-            queue.record(item).filter(|it| it.state() == State::Dead && !it.has_expired())?;
+        let record = queue
+            .record(item)
+            .filter(|it| it.state() == State::Dead && !it.has_expired() && !it.is_tied())?;
         let mut past = record.past().cloned().unwrap_or_default();
         let here = || Source { queue: queue.name.to_string().into(), id: item, attempts: 0 };
         let source = past.source.get_or_insert_with(here);

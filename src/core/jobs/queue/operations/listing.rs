@@ -10,7 +10,10 @@ impl StoredQueue {
     pub(in crate::core::jobs::queue) fn report(&self, id: QueueId) -> work::QueueSummary {
         let (name, settings, counts) = (self.name.clone(), *self.settings(), self.counts());
         let texts = self.texts().cloned();
-        work::QueueSummary { name, id, settings, texts, counts, bytes: self.size().payload }
+        let (children, waiting_parents) =
+            self.flows().map_or((0, 0), |it| (it.children, it.waiting.len()));
+        let bytes = self.size().payload;
+        work::QueueSummary { name, id, settings, texts, counts, bytes, children, waiting_parents }
     }
 }
 
@@ -30,7 +33,7 @@ impl Queues {
         let all = match work {
             JobOp::ListQueues { .. } => self.queues.len() as u64,
             JobOp::ListItems { .. } => self.items,
-            JobOp::ListSchedules { most, .. } => u64::from(*most),
+            JobOp::ListSchedules { most, .. } | JobOp::ListResults { most, .. } => u64::from(*most),
             JobOp::ListSubscriptions { .. } => self.subscriptions.len() as u64,
             _ => 0,
         };
@@ -115,7 +118,7 @@ impl Queues {
                 let next = items.last().map(|last: &work::Item| last.id);
                 return Ok(JobReply::Items(items, next));
             }
-            items.push(item);
+            items.push(item.without_checkpoint());
         }
         Ok(JobReply::Items(items, looked_through))
     }

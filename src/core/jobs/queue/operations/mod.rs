@@ -8,6 +8,9 @@
 //! subscriptions  which queues subscribe to which topics
 //! leases         receives, acks and releases
 //! by_id          acks, renewals and releases of items that are named by their ids
+//! save           a job saves its place, starts children and waits
+//! results        what children give to their parents
+//! parents        how parents count their children, and wake
 //! moves          items that go to another queue
 //! letters        when dead items go to their dead-letter queue
 //! manage         settings, retries, cancellations and removals
@@ -27,8 +30,11 @@ pub(super) mod listing;
 pub(super) mod manage;
 pub(super) mod moves;
 mod new_items;
+pub(super) mod parents;
 mod publish;
 pub(super) mod refills;
+mod results;
+mod save;
 pub(super) mod schedules;
 pub(super) mod store;
 pub(super) mod subscriptions;

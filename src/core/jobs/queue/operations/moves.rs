@@ -49,8 +49,14 @@ impl Moving {
         };
         let mut arriving = Record::unleased(record.value.clone(), NO_PLACE, state, details);
         arriving.set_past(past);
+        record.flow().into_iter().for_each(|flow| arriving.flow_mut().clone_from(flow));
         let task = TaskName::new(queue.line().tasks.name_of(id, &record.value));
-        Some(Self { id, task, freed: queue.freed_by_removal(record), arriving })
+        Some(Self {
+            id,
+            task,
+            freed: queue.freed_by_removal(record) + record.saved_size(),
+            arriving,
+        })
     }
 }
 
@@ -94,6 +100,9 @@ impl StoredQueue {
     /// Unless all go `to_one` queue, only those of the same source count: an item that cannot go back must not hold up the others.
     fn without_overtakers(&self, ids: &[u64], to_one: bool) -> Vec<u64> {
         let Some(groups) = self.ordered_groups() else { return ids.to_vec() };
+        let can_move =
+            |id: &u64| self.flows().and_then(|_| self.record(*id)).is_none_or(|it| !it.is_tied());
+        let ids = &Vec::from_iter(ids.iter().copied().filter(can_move));
         let (mut lines, mut kept) = (BTreeMap::<_, usize>::new(), Vec::new());
         for id in ids {
             let ready = self.record(*id).filter(|it| it.state() == State::Ready);
@@ -132,6 +141,9 @@ impl StoredQueue {
         let mut size: Size =
             records().map(Record::size).chain(new_groups.map(|name| Size::of_group(name))).sum();
         size += self.size_of_first(records().any(Record::has_options));
+        if records().any(|record| record.flow().is_some()) {
+            size += self.size_of_first_flow();
+        }
         Load { items: moving.len() as u64, size }
     }
 }
@@ -151,7 +163,8 @@ impl Queues {
         let keeps_order = self.level >= Level::SNOOZE;
         let can_move = |state| state == State::Ready || state == State::Delayed && keeps_order;
         let records = items.iter().filter_map(|item| Some((*item, queue.any_record(*item)?)));
-        let leaving: Vec<_> = records.filter(|(_, it)| can_move(it.state())).collect();
+        let leaving: Vec<_> =
+            records.filter(|(_, it)| can_move(it.state()) && !it.is_tied()).collect();
         let leaving = if keeps_order { queue.in_order(leaving) } else { leaving };
         let moving = leaving.iter().filter_map(|(item, record)| {
             let mut moving = Moving::of(queue, *item, record, past())?;
@@ -197,7 +210,11 @@ impl Queues {
         let (first, name) = (target.line().next_id().max(self.least_id), target.name.to_string());
         let saves_runs = self.is_lean();
         self.change(from, |queue, shared| {
-            for (Moving { id, .. }, new_id) in moving.iter().zip(first..) {
+            for (Moving { id, arriving, .. }, new_id) in moving.iter().zip(first..) {
+                // The record that leaves frees its checkpoint, so the new one must hold that before.
+                if let Some(stub) = arriving.flow().and_then(|flow| flow.checkpoint()?.stub()) {
+                    shared.bodies.note_live(stub);
+                }
                 shared.recorder.moving(queue, *id, (new_id, &name));
                 queue.remove(*id, shared.leases);
             }

@@ -7,7 +7,7 @@ use super::versions::Version;
 use crate::core::jobs::queue::Queues;
 use crate::core::jobs::queue::items::details::Details;
 use crate::model::operation::QueueId;
-use crate::model::operation::work::Content;
+use crate::model::operation::work::{Content, Link};
 use crate::model::types::Level;
 
 /// The items that a call brings for one queue.
@@ -21,12 +21,14 @@ pub(super) struct Target<'a> {
     pub(super) shared: Option<&'a [Content]>,
     /// Whether the call goes on if they do not fit.
     pub(super) is_lossy: bool,
+    /// Whose children they become.
+    pub(super) parent: Option<Link>,
 }
 
 impl<'a> Target<'a> {
     /// Those of a push.
     pub(super) fn of(place: u8, name: &'a str, pushed: &'a [Content]) -> Self {
-        Self { place, name, pushed, shared: None, is_lossy: false }
+        Self { place, name, pushed, shared: None, is_lossy: false, parent: None }
     }
 }
 

@@ -10,7 +10,7 @@ use super::store::Outcome;
 use crate::core::jobs::queue::Queues;
 use crate::core::planted::planted;
 use crate::model::operation::work::limits::MAX_COPIES;
-use crate::model::operation::work::{Batch, Content, Copies, JobReply, Publication};
+use crate::model::operation::work::{Batch, Content, Copies, ForParents, JobReply, Publication};
 use crate::model::operation::{QueueId, Rejection};
 
 /// The items of one publication, on their way to one queue.
@@ -22,11 +22,13 @@ struct Route {
 }
 
 impl Queues {
+    /// A commit in its widest form.
     pub(in crate::core::jobs::queue) fn publish(
         &mut self,
         acks: &[u64],
         pushes: &[Batch],
         publications: &[Publication],
+        ForParents { results, siblings }: &ForParents,
     ) -> Result<JobReply, Rejection> {
         let (strict, lossy) = self.routes(publications);
         let length = |route: &Route| publications.get(route.index).map_or(0, |it| it.items.len());
@@ -41,9 +43,16 @@ impl Queues {
         let shared: Vec<_> = (first_place..).zip(publications.iter().zip(&kept)).collect();
         let target = |route| target_of(route, &shared);
 
-        let own = (0..).zip(pushes).map(|(place, it)| Target::of(place, &it.queue, &it.items));
-        let Outcome { mut ids, stored } =
-            self.store_all(acks, own.chain(strict.iter().filter_map(target)), last_body)?;
+        let parent = (*siblings != 0).then(|| self.parent_of_siblings(acks)).transpose()?;
+        let (results, beside) = self.plan_results(acks, results, &mut last_body);
+        let own = (0_u8..).zip(pushes).map(|(place, it)| Target {
+            parent: parent.filter(|_| siblings >> place & 1 == 1),
+            ..Target::of(place, &it.queue, &it.items)
+        });
+        let plan =
+            self.plan(acks, own.chain(strict.iter().filter_map(target)), last_body, &beside)?;
+        self.store_results(results);
+        let Outcome { mut ids, stored } = self.carry_out(acks, plan);
         let mut copies: Vec<_> =
             stored.into_iter().map(|stored| Copies { stored, dropped: 0 }).collect();
         for (route, target) in lossy.iter().filter_map(|route| Some((route, target(route)?))) {
@@ -100,5 +109,6 @@ fn target_of<'a>(route: &'a Route, shared: &[Shared<'a>]) -> Option<Target<'a>> 
         pushed: &publication.items,
         shared: Some(kept),
         is_lossy: false,
+        parent: None,
     })
 }

@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use super::new_items::{NewBatch, Target};
 use crate::core::jobs::queue::bodies::Bodies;
+use crate::core::jobs::queue::items::flows::{Fate, Shift};
 use crate::core::jobs::queue::memory::overdraft::Credit;
 use crate::core::jobs::queue::memory::size::Size;
 use crate::core::jobs::queue::{Queues, StoredQueue};
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::MAX_NAMES;
-use crate::model::operation::work::{Content, JobReply, NewIds, State};
+use crate::model::operation::work::{Content, JobReply, Link, NewIds, State};
 use crate::model::operation::{Name, QueueId, Rejection};
 
 /// A number of items, and what they count for.
@@ -33,6 +34,23 @@ struct Planned<'a> {
     /// What the state keeps of each item that is not skipped.
     kept: Vec<Content>,
     load: Load,
+}
+
+/// A call that has passed all checks.
+pub(super) struct Plan<'a> {
+    batches: Vec<Planned<'a>>,
+    replaced: Vec<(QueueId, u64)>,
+    /// The bytes that the batches need.
+    needed: u64,
+}
+
+/// How a call changes saved state and results, beside its items. Only the memory bounds those, not a queue's limits.
+#[derive(Default)]
+pub(super) struct Beside {
+    pub(super) more: Size,
+    /// The queues that get results.
+    pub(super) queues: Vec<QueueId>,
+    pub(super) less: Option<(QueueId, Size)>,
 }
 
 /// What a call has stored.
@@ -65,6 +83,18 @@ impl Queues {
         targets: impl Iterator<Item = Target<'a>>,
         last_body: u64,
     ) -> Result<Outcome, Rejection> {
+        let plan = self.plan(acks, targets, last_body, &Beside::default())?;
+        Ok(self.carry_out(acks, plan))
+    }
+
+    /// Checks such a call. It changes nothing of the state.
+    pub(super) fn plan<'a>(
+        &mut self,
+        acks: &[u64],
+        targets: impl Iterator<Item = Target<'a>>,
+        last_body: u64,
+        beside: &Beside,
+    ) -> Result<Plan<'a>, Rejection> {
         let mut leaving = self.plan_acks(acks)?;
         let batches = self.judge_keys(targets);
         // A pushed item and a published one can replace the same one.
@@ -77,9 +107,14 @@ impl Queues {
         }));
         let plan = self.plan_batches(batches, !leaving.is_empty(), last_body);
         self.check_queues(&plan, &leaving)?;
-        self.check_cluster(&plan, &leaving, !acks.is_empty())?;
-        let needed = self.check_growth(&plan, &leaving, !acks.is_empty())?;
+        leaving.extend(beside.less.map(|(queue, size)| (queue, Load { items: 0, size })));
+        self.check_cluster(&plan, &leaving, beside, !acks.is_empty())?;
+        let needed = self.check_growth(&plan, &leaving, beside, !acks.is_empty())?;
+        Ok(Plan { batches: plan, replaced, needed })
+    }
 
+    pub(super) fn carry_out(&mut self, acks: &[u64], plan: Plan<'_>) -> Outcome {
+        let Plan { batches: plan, replaced, needed } = plan;
         self.ack(acks);
         for (queue, item) in replaced {
             self.remove_items(queue, &[item], EventKind::Replaced);
@@ -94,6 +129,9 @@ impl Queues {
             if target.shared.is_none() {
                 outcome.ids.skipped |= 1 << index;
             }
+            if let Some(parent) = target.parent {
+                self.untold.add(parent, Shift::of(1, None, Fate::Skipped));
+            }
             skipped.push((target.name, item.pushed));
         }
         let mut for_tasks = self.room_for_tasks(needed);
@@ -107,7 +145,7 @@ impl Queues {
             }
         }
         skipped.into_iter().for_each(|(name, pushed)| self.note_skipped(name, pushed));
-        Ok(outcome)
+        outcome
     }
 
     /// What the state keeps of a new item. A long one takes the number after `last_body`.
@@ -133,15 +171,18 @@ impl Queues {
     }
 
     /// What leaves its queue with each ack.
-    fn plan_acks(&self, acks: &[u64]) -> Result<Vec<(QueueId, Load)>, Rejection> {
+    pub(super) fn plan_acks(&self, acks: &[u64]) -> Result<Vec<(QueueId, Load)>, Rejection> {
         let mut seen = BTreeSet::new();
         let plan = |(place, lease): (u8, &u64)| {
             let item = self.leases.get(*lease).filter(|_| seen.insert(*lease));
-            let freed = item.and_then(|(queue, id)| {
-                let size = self.queues.get(&queue)?.freed_by_ack(id, *lease)?;
-                Some((queue, Load { items: 1, size }))
+            let freed = item.and_then(|(id, item)| {
+                let queue = self.queues.get(&id)?;
+                Some((id, queue.freed_by_ack(item, *lease)?, queue.has_live_children(item)))
             });
-            freed.ok_or(Rejection::LeaseLost { place })
+            match freed.ok_or(Rejection::LeaseLost { place })? {
+                (.., true) => Err(Rejection::ChildrenLive { place }),
+                (id, size, false) => Ok((id, Load { items: 1, size })),
+            }
         };
         (0..).zip(acks).map(plan).collect()
     }
@@ -175,6 +216,9 @@ impl Queues {
                 && load.items > 0
             {
                 load.size += queue.size_of_first(true);
+            }
+            if let Some(parent) = new.target.parent.filter(|_| load.items > 0) {
+                load.size += size_of_links(queue, parent, load.items);
             }
             Planned { new, kept: all, load }
         };
@@ -229,14 +273,17 @@ impl Queues {
         &self,
         plan: &[Planned<'_>],
         leaving: &[(QueueId, Load)],
+        beside: &Beside,
         finishes: bool,
     ) -> Result<(), Rejection> {
-        let comes = sum(plan.iter().map(|batch| batch.load));
+        let mut comes = sum(plan.iter().map(|batch| batch.load));
+        comes.size += beside.more;
         let goes = sum(leaving.iter().map(|(_, load)| *load));
         if grows_beyond(self.items, comes.items, goes.items, self.limits.items) {
             return Err(Rejection::ItemsFull { limit: self.limits.items });
         }
-        let targets = || plan.iter().filter_map(|batch| batch.new.queue);
+        let targets =
+            || plan.iter().filter_map(|batch| batch.new.queue).chain(beside.queues.iter().copied());
         // Otherwise commits could move the last tenth from small queues into a large one.
         let fills_large = targets().any(|queue| self.is_large(queue));
         let freed = leaving.iter().filter(|(queue, _)| !fills_large || self.is_large(*queue));
@@ -255,6 +302,7 @@ impl Queues {
         &self,
         plan: &[Planned<'_>],
         leaving: &[(QueueId, Load)],
+        beside: &Beside,
         finishes: bool,
     ) -> Result<u64, Rejection> {
         if !self.is_bounded() {
@@ -271,9 +319,11 @@ impl Queues {
                 }
             }
         };
-        let comes: u64 = plan.iter().map(|batch| batch.load.size.lean + of_queue(batch).lean).sum();
+        let needed: u64 =
+            plan.iter().map(|batch| batch.load.size.lean + of_queue(batch).lean).sum();
+        let comes = needed + beside.more.lean;
         if comes <= self.room_with(Credit::None) {
-            return Ok(comes);
+            return Ok(needed);
         }
         let mut sources = BTreeMap::<QueueId, Load>::new();
         leaving.iter().for_each(|(id, load)| sources.entry(*id).or_default().add(*load));
@@ -290,7 +340,7 @@ impl Queues {
             Some(false) => Credit::Full,
         };
         let more = comes.saturating_sub(sources.iter().map(freed).sum());
-        if more <= self.room_with(credit) { Ok(comes) } else { Err(self.full()) }
+        if more <= self.room_with(credit) { Ok(needed) } else { Err(self.full()) }
     }
 
     /// Gives the id of the first item; 0 if there is none.
@@ -305,7 +355,7 @@ impl Queues {
         let (how, clock) = ((self.least_id, self.is_lean()), self.clock);
         let first = self.change(id, |queue, shared| {
             let items = new.items.into_iter().filter(|item| !item.is_skipped());
-            let ids = items.zip(kept).map(|(item, mut kept)| {
+            let ids = items.zip(kept).map(|(mut item, mut kept)| {
                 if let Some(stub) = kept.stub() {
                     shared.bodies.add(stub, item.pushed.clone());
                 }
@@ -319,6 +369,10 @@ impl Queues {
                 shared.recorder.pushed(&queue.name, (id, state), (item.pushed, task), details);
                 if let Some((key, _)) = item.key().filter(|_| queue.settings().key_window > 0) {
                     queue.open_window(key, id, clock);
+                }
+                if let Some(parent) = new.target.parent {
+                    let (details, _) = item.options.get_or_insert_default();
+                    details.flow.get_or_insert_default().parent = Some(parent);
                 }
                 queue.push_content(kept, item.options, how)
             });
@@ -347,6 +401,14 @@ impl StoredQueue {
         }
         Ok(())
     }
+}
+
+/// What so many new items of a queue take more as children.
+fn size_of_links(queue: Option<&StoredQueue>, parent: Link, count: u64) -> Size {
+    let is_first = queue.is_none_or(|queue| !queue.has_child_of(parent));
+    (0..count).map(|_| Size::of_link(parent)).sum::<Size>()
+        + Size::of_parents(is_first.into())
+        + queue.map_or(Size::FLOWS, StoredQueue::size_of_first_flow)
 }
 
 fn grows_beyond(total: u64, comes: u64, goes: u64, limit: u64) -> bool {

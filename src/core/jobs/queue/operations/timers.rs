@@ -3,7 +3,7 @@
 //! The replicated clock counts ticks. It ends leases, retry delays, debts, slots, kept keys, dead items and idle queues. The
 //! calendar ends due times, times to live and `max_age`. One operation ends at most [`MAX_TOUCHED`] things.
 //!
-//! The removal of kept keys, dead items and idle queues is *cleaning*. One changed setting can make millions of those overdue.
+//! The removal of results, kept keys, dead items and idle queues is *cleaning*. One changed setting can make millions of those overdue.
 //! So from [`Level::SNOOZE`] on, cleaning has a budget of its own, and the clock does not wait for it.
 
 use crate::core::jobs::queue::items::line::ReadyList;
@@ -24,6 +24,8 @@ pub(in crate::core::jobs::queue) enum End {
     Delay(u64),
     Debt,
     Slots,
+    /// A result whose parent has left.
+    Result,
     KeptKey,
     Dead(u64),
     Idle,
@@ -64,6 +66,10 @@ impl Records {
         let dead = if settings.keep_dead > 0 { lists.dead.oldest() } else { None };
         let removal = |died: u64| end_of(died.max(self.keeps_dead_since), settings.keep_dead);
         let ends = [
+            self.flows
+                .as_ref()
+                .and_then(|it| it.results.first_abandoned())
+                .map(|_| (0, End::Result)),
             key.map(|tick| (end_of(tick, settings.key_time()), End::KeptKey)),
             dead.map(|(died, id)| (removal(died), End::Dead(id))),
             self.idle_end().filter(|_| lists.leased.is_empty()),
@@ -91,6 +97,7 @@ impl Records {
             End::Delay(id) => self.end_delay(line, id),
             End::Debt => self.debt.pay(self.settings.max_per_period, tick),
             End::Slots => self.slots.end(tick),
+            End::Result => drop(self.flows.as_mut().is_some_and(|flows| flows.sweep())),
             End::KeptKey => drop(self.lists.forget_key()),
             End::Dead(_) => {}
             End::Idle => self.used_at = now.clock,
@@ -256,12 +263,16 @@ impl Queues {
 
     /// Whether anything waits for a tick: only then does the clock go on.
     pub fn needs_clock(&self) -> bool {
-        !self.due.is_empty() || !self.letters.is_empty() || !self.cleanings.is_empty()
+        !self.due.is_empty()
+            || !self.letters.is_empty()
+            || !self.cleanings.is_empty()
+            || self.untold.has_deleted()
     }
 
     /// Whether the tick of something has come that no operation has ended yet.
     pub(crate) fn is_overdue(&self) -> bool {
         [&self.due, &self.cleanings].into_iter().any(|it| first_until(it, self.clock).is_some())
+            || self.untold.has_deleted()
     }
 
     /// Whether the next tick has to wait for some of that.

@@ -19,14 +19,15 @@ pub(super) struct Version {
 }
 
 impl StoredQueue {
-    /// The earlier versions that run, or else those that wait, the newest first.
+    /// The earlier versions that run, or else those that wait, the newest first. A parent is none.
     ///
     /// A publisher has no right on the queue. So it reaches only the items of the topic to which it publishes.
     pub(super) fn versions_before(&self, new: &Version, runs: bool) -> impl Iterator<Item = u64> {
         let keys = self.records().and_then(|work| work.lists.keys());
         let ids = keys.into_iter().flat_map(move |keys| keys.newest_first(&new.key, runs));
         ids.take(MOST_VERSIONS).filter(move |id| {
-            self.record(*id).map(|record| record.value.content().options()).is_some_and(|old| {
+            let record = self.record(*id).filter(|record| record.children().is_none());
+            record.map(|record| record.value.content().options()).is_some_and(|old| {
                 old.replace.is_some() && (new.topic.is_none() || new.topic == old.topic)
             })
         })

@@ -75,10 +75,13 @@ fn encode_result(result: Result<CachedReply, Rejection>, writer: &mut Writer<'_>
         Err(Rejection::LeaseLost { place }) => return writer.bytes(&[18, place]),
         Err(Rejection::TooManyCopies) => return writer.u8(19),
         Err(Rejection::NameNotFound) => return writer.u8(20),
+        Err(Rejection::ChildrenLive { place }) => return writer.bytes(&[21, place]),
+        Err(Rejection::SiblingsNotAllowed) => return writer.u8(22),
         Err(
             Rejection::RequestForgotten { .. }
             | Rejection::RequestReused
             | Rejection::NameTaken
+            | Rejection::WrongVersion { .. }
             | Rejection::AnnotationsFull
             | Rejection::ItemNotFound
             | Rejection::SchedulesFull
@@ -128,6 +131,8 @@ fn decode_result(reader: &mut Reader<'_>) -> Result<Result<CachedReply, Rejectio
         18 => return Ok(Err(Rejection::LeaseLost { place: reader.u8()? })),
         19 => return Ok(Err(Rejection::TooManyCopies)),
         20 => return Ok(Err(Rejection::NameNotFound)),
+        21 => return Ok(Err(Rejection::ChildrenLive { place: reader.u8()? })),
+        22 => return Ok(Err(Rejection::SiblingsNotAllowed)),
         _ => return Err(Malformed("a result's tag is unknown")),
     })))
 }

@@ -18,11 +18,14 @@
 //! record    8 | id | lease | …                                                              likewise
 //!             | worker, expires, has expired, turn of its group; if it has options, a worker or a past
 //!             | its past, if it has one
+//!               A job in a flow begins with 0 | flow, before its id.
 //! records  14 | records, each with its length, to the end of the part; from level 3 on       likewise
+//! results  21 | parent's id, number and content of each, to the end of the part              likewise, after its records
 //! texts    16 | dead queue and annotations, as changes                                      likewise
 //! key      11 | tick from which it is kept | key | its item's id, if a window keeps it      likewise
 //! schedule 12 | version | next try | schedule | skips, if any                               likewise
 //! topics   15 | pattern | is lossy: a subscription                                          likewise
+//! deleted  22 | deleted queue, parent, live and dead children of each, to the end of the part
 //! one-time 17 | sequence, key, first id and skipped items of each push, to the end of the part
 //! upload    9 | origin | upload | bytes, to the end of the part
 //! tally    19 | see `service/compare/part.rs`; no backup has it
@@ -36,6 +39,7 @@
 //! ```
 
 mod clients;
+mod flows;
 mod jobs;
 mod queues;
 
@@ -50,7 +54,7 @@ use super::items::leases::Leases;
 use super::memory::totals::Tally;
 use super::{Queues, StoredQueue};
 use crate::model::codec::{MAX_VARINT_LEN, Malformed, Reader, Writer};
-use crate::model::operation::work::limits::{MAX_ERROR, MAX_NAME};
+use crate::model::operation::work::limits::{MAX_ERROR, MAX_NAME, MAX_SAVED};
 use crate::model::operation::work::{Content, MAX_CONTENT};
 use crate::model::operation::{Name, QueueId};
 use crate::model::types::{Level, Stub};
@@ -74,6 +78,8 @@ const TEXTS: u8 = 16;
 const ONE_TIME: u8 = 17;
 const ROOM: u8 = 18;
 const TASK: u8 = 20;
+const RESULTS: u8 = 21;
+const DELETED_CHILDREN: u8 = 22;
 
 /// No sequence or id is as great: the next one is counted in 64 bits.
 const MOST: u64 = 1 << 62;
@@ -87,7 +93,7 @@ const FULL: usize = 64 << 10;
 /// The longest part, in bytes.
 pub(crate) const MAX_STATE_PART: usize = {
     let integers = 1 + (INTEGERS_OF_PART + 2) * MAX_VARINT_LEN;
-    let contents = FULL + MAX_CONTENT + MAX_ERROR + 2 * MAX_NAME + 25 * MAX_VARINT_LEN;
+    let contents = FULL + MAX_CONTENT + MAX_SAVED + MAX_ERROR + 2 * MAX_NAME + 40 * MAX_VARINT_LEN;
     if integers > contents { integers } else { contents }
 };
 
@@ -164,8 +170,10 @@ impl Queues {
                 encode_run(run, &mut part, each)?;
             }
             encode_records(queue, self.level, &mut part, each)?;
+            flows::encode_results(queue, each)?;
             self.encode_besides_items((*id, queue), &mut part, each)?;
         }
+        self.encode_deleted_children(each)?;
         for client in self.requests.records() {
             part.clear();
             part.push(CLIENT);
@@ -219,6 +227,10 @@ impl Queues {
             RECORD => self.take_records(reader, |reader| Ok(reader.remaining()))?,
             RECORDS => self.take_records(reader, |reader| reader.count(usize::MAX))?,
             TASK if self.level >= Level::SNOOZE => self.take_task(reader)?,
+            RESULTS if self.level >= Level::SNOOZE => self.take_results(reader)?,
+            DELETED_CHILDREN if self.level >= Level::SNOOZE => {
+                self.take_deleted_children(reader)?
+            }
             TEXTS => self.take_texts(reader)?,
             ONE_TIME => self.requests.one_time.take_part(reader, self.sequence)?,
             KEPT_KEY => self.take_kept_key(reader)?,
@@ -337,6 +349,7 @@ impl Queues {
         let last = self.queues.last_key_value().map(|(id, _)| *id);
         let filled =
             last.and_then(|id| self.change(id, |queue, shared| fill(id, queue, shared.leases)));
+        self.untold.forget_shifts();
         filled.ok_or(Malformed("items are of no queue"))?
     }
 
@@ -385,7 +398,10 @@ impl Queues {
                 let (line, lease) = (queue.line(), record.lease);
                 let known = line.fresh().get(id).is_some()
                     || queue.records().is_some_and(|it| it.records.contains(id));
-                let can_be_new = record.has_options() || record.past().is_some() || is_lean;
+                let can_be_new = record.has_options()
+                    || record.past().is_some()
+                    || record.flow().is_some()
+                    || is_lean;
                 let leases_given = u64::from(!can_be_new || record.has_notes())..=last_lease;
                 if known || !(1..line.next_id()).contains(&id) || !leases_given.contains(&lease) {
                     return Err(Malformed("an item that was handed out has impossible numbers"));

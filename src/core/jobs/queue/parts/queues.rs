@@ -15,13 +15,15 @@ use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::Name;
 use crate::model::operation::options::Options as _;
 use crate::model::operation::work::limits::MAX_NAME;
-use crate::model::operation::work::{Content, MAX_CONTENT, Past, SettingChanges, Settings};
+use crate::model::operation::work::{Content, Flow, MAX_CONTENT, Past, SettingChanges, Settings};
 use crate::model::types::Level;
 
 /// How a queue's settings are written: not at all if no worker uses it, by position, or as changes to the defaults.
 const NO_SETTINGS: u8 = 0;
 const UNTAGGED: u8 = 1;
 const TAGGED: u8 = 2;
+/// No item has this id.
+const FLOW_FOLLOWS: u64 = 0;
 
 fn encode_name(name: &Name, writer: &mut Writer<'_>) {
     match name {
@@ -107,7 +109,7 @@ pub(super) fn counted(reader: &mut Reader<'_>) -> Result<u64, Malformed> {
     Some(reader.varint()?).filter(|number| *number < MOST).ok_or(Malformed("a number is too great"))
 }
 
-fn small(reader: &mut Reader<'_>) -> Result<u32, Malformed> {
+pub(super) fn small(reader: &mut Reader<'_>) -> Result<u32, Malformed> {
     u32::try_from(reader.varint()?).map_err(|_| Malformed("a number is too great"))
 }
 
@@ -150,7 +152,7 @@ pub(super) fn encode_run<E>(run: &Run, part: &mut Vec<u8>, each: Each<'_, E>) ->
     if count > 0 { each(part) } else { Ok(()) }
 }
 
-fn encode_content(content: &Content, writer: &mut Writer<'_>) {
+pub(super) fn encode_content(content: &Content, writer: &mut Writer<'_>) {
     writer.count(content.len());
     writer.bytes(content.bytes());
 }
@@ -192,6 +194,10 @@ pub(super) fn encode_records<E>(
 /// `turn` is that of the item's group; 0 if it stands in none.
 fn encode_record(id: u64, record: &Record, turn: u64, writer: &mut Writer<'_>) {
     let Record { value, lease, seconds, attempts, place, state, error, details } = record;
+    if let Some(flow) = record.flow() {
+        writer.varint(FLOW_FOLLOWS);
+        flow.encode(writer);
+    }
     for number in [id, *lease, (*seconds).into(), (*attempts).into(), place.0, place.1] {
         writer.varint(number);
     }
@@ -204,6 +210,7 @@ fn encode_record(id: u64, record: &Record, turn: u64, writer: &mut Writer<'_>) {
         ItemState::Dead { since: 0, .. } => writer.u8(4),
         ItemState::Dead { since, .. } => unsigned(5, *since, writer),
         ItemState::NotDue { due } => unsigned(6, *due, writer),
+        ItemState::Waiting => writer.u8(8),
     }
     error.encode(writer);
     match value {
@@ -253,7 +260,11 @@ pub(super) fn decode_record(
     reader: &mut Reader<'_>,
     clock: u64,
 ) -> Result<(u64, Record, u64), Malformed> {
-    let (id, lease) = (reader.varint()?, reader.varint()?);
+    let (flow, id) = match reader.varint()? {
+        FLOW_FOLLOWS => (Some(Flow::decode(reader)?), reader.varint()?),
+        id => (None, id),
+    };
+    let lease = reader.varint()?;
     let (seconds, attempts) = (small(reader)?, small(reader)?);
     let place = (reader.varint()?, reader.varint()?);
     let state = match reader.u8()? {
@@ -268,6 +279,7 @@ pub(super) fn decode_record(
         4 => ItemState::Dead { since: 0, waits: false },
         kind @ (5 | 7) => ItemState::Dead { since: counted(reader)?, waits: kind == 7 },
         6 => ItemState::NotDue { due: reader.varint()? },
+        8 => ItemState::Waiting,
         _ => return Err(Malformed("an item's state is unknown")),
     };
     let error = Error::decode(reader)?;
@@ -278,5 +290,11 @@ pub(super) fn decode_record(
     };
     let mut record = Record { value, lease, seconds, attempts, place, state, error, details: None };
     let turn = decode_details(&mut record, reader)?;
+    flow.into_iter().for_each(|flow| *record.flow_mut() = flow);
+    if state == ItemState::Waiting && !record.must_wait()
+        || record.saved().is_some_and(|it| it.last_result >= MOST)
+    {
+        return Err(Malformed("a job contradicts what it has saved"));
+    }
     Ok((id, record, turn))
 }

@@ -30,7 +30,9 @@ impl Asked {
                     items.iter().for_each(|item| digest.add_long(item.without_time(), level));
                     return Some(Self::Push(digest.finish()));
                 }
-                JobOp::Commit { acks, pushes } | JobOp::Publish { acks, pushes, .. } => {
+                JobOp::Commit { acks, pushes }
+                | JobOp::Publish { acks, pushes, .. }
+                | JobOp::Finish { acks, pushes, .. } => {
                     // No push begins with this: it would be the length of its queue's name.
                     digest.add(!(acks.len() as u64));
                     acks.iter().for_each(|lease| digest.add(*lease));
@@ -42,6 +44,13 @@ impl Asked {
                         digest.add_bytes(name.as_bytes());
                         digest.add(items.len() as u64);
                         items.iter().for_each(|it| digest.add_long(it.without_time(), Level::WIDE));
+                    }
+                    if let JobOp::Finish { for_parents, .. } = &**work {
+                        digest.add(!u64::from(for_parents.siblings));
+                        for (place, result) in &for_parents.results {
+                            digest.add((*place).into());
+                            digest.add_long(result.bytes(), Level::WIDE);
+                        }
                     }
                     return Some(Self::Push(digest.finish()));
                 }
@@ -155,6 +164,8 @@ enum Outcome {
     LeaseLost,
     TooManyCopies,
     NameNotFound,
+    ChildrenLive,
+    SiblingsNotAllowed,
 }
 
 impl Kept {
@@ -194,6 +205,13 @@ impl Kept {
             (Kind::PushItems, Err(Rejection::ItemsFull { .. })) => (Outcome::ItemsFull, 0),
             (Kind::PushItems, Err(Rejection::BytesFull { .. })) => (Outcome::BytesFull, 0),
             (Kind::PushItems, Err(Rejection::TooManyCopies)) => (Outcome::TooManyCopies, 0),
+            (Kind::PushItems, Err(Rejection::ChildrenLive { place }))
+            | (Kind::Pop, Err(Rejection::ChildrenLive { place: place @ 0 })) => {
+                (Outcome::ChildrenLive, place.into())
+            }
+            (Kind::PushItems, Err(Rejection::SiblingsNotAllowed)) => {
+                (Outcome::SiblingsNotAllowed, 0)
+            }
             (Kind::PushItems | Kind::Ack, Err(Rejection::NameNotFound)) => {
                 (Outcome::NameNotFound, 0)
             }
@@ -255,6 +273,8 @@ impl Kept {
             }
             Outcome::Stored => return Ok(CachedReply::Stored(ids.copied().unwrap_or_default())),
             Outcome::LeaseLost => return Err(Rejection::LeaseLost { place }),
+            Outcome::ChildrenLive => return Err(Rejection::ChildrenLive { place }),
+            Outcome::SiblingsNotAllowed => return Err(Rejection::SiblingsNotAllowed),
             Outcome::TooManyCopies => return Err(Rejection::TooManyCopies),
             Outcome::NameNotFound => return Err(Rejection::NameNotFound),
             Outcome::AtMaxItems | Outcome::AtMaxBytes => {
@@ -365,6 +385,9 @@ mod tests {
             not_found,
             Err(Rejection::QueueAtLimit { batch: 0, of_bytes: true, limit: (1 << 48) - 1 }),
             Err(Rejection::LeaseLost { place: 99 }),
+            Err(Rejection::ChildrenLive { place: 0 }),
+            Err(Rejection::ChildrenLive { place: 99 }),
+            Err(Rejection::SiblingsNotAllowed),
             Err(Rejection::TooManyCopies),
             Err(Rejection::NameNotFound),
             Err(Rejection::NotInteger { queue }),
@@ -385,8 +408,8 @@ mod tests {
                 assert_eq!((kept.asked(), kept.result(limits, None)), (this, result));
             }
         }
-        // Each call's answers: 1 + 1 + 2 + 1 + 2 + 2 + 1 + 1 + 1; its rejections: 1 + 1 + 0 + 4 + 2 + 2 + 1 + 7 + 1.
-        assert_eq!(fitting, 12 + 19);
+        // Each call's answers: 1 + 1 + 2 + 1 + 2 + 2 + 1 + 1 + 1; its rejections: 1 + 1 + 0 + 4 + 3 + 2 + 1 + 10 + 1.
+        assert_eq!(fitting, 12 + 23);
         let other = Err(Rejection::QueueNotFound { queue: 8 });
         assert!(Kept::new(1, 1, Asked::Integer(IntegerOp::Pop { queue }), other).is_none());
     }

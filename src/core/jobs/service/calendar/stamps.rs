@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::core::jobs::cron::{NEVER, Timetable};
 use crate::core::jobs::service::{Cluster, Service};
 use crate::core::messages::event::{Refusal, Unavailable};
-use crate::model::operation::work::{Content, JobOp};
+use crate::model::operation::work::{Content, JobOp, Save};
 use crate::model::operation::{Command, Operation};
 use crate::model::types::Instant;
 
@@ -74,8 +74,11 @@ fn set_push_times(work: &mut JobOp, time: u64, is_meant: impl Fn(&Content) -> bo
     };
     match work {
         JobOp::Push { items, .. } => set(items),
-        JobOp::Commit { pushes, .. } => pushes.iter_mut().for_each(|it| set(&mut it.items)),
-        JobOp::Publish { pushes, publications, .. } => {
+        JobOp::Commit { pushes, .. } | JobOp::Save(Save { children: pushes, .. }) => {
+            pushes.iter_mut().for_each(|it| set(&mut it.items))
+        }
+        JobOp::Publish { pushes, publications, .. }
+        | JobOp::Finish { pushes, publications, .. } => {
             pushes.iter_mut().for_each(|it| set(&mut it.items));
             publications.iter_mut().for_each(|it| set(&mut it.items));
         }

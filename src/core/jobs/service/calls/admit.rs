@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::core::jobs::service::{Cluster, Service};
 use crate::core::messages::event::{CallId, Reason, Refusal};
-use crate::model::operation::work::{JobOp, Released, Report};
+use crate::model::operation::work::{Content, JobOp, Released, Report};
 use crate::model::operation::{Command, IntegerOp, Operation};
 use crate::model::types::Instant;
 
@@ -137,9 +137,9 @@ impl Service {
             Command::Integer(IntegerOp::Push { queue, item }) => {
                 self.is_small_on_disk(Some(*queue), size_of_val(item) as u64)
             }
-            Command::Job(work) if !work.leases().is_empty() => true,
+            Command::Job(work) if drains(work) => true,
             Command::Job(work) if work.items().next().is_some() => {
-                let more = work.items().map(|item| item.payload_len() as u64).sum();
+                let more = work.contents().map(|item| item.payload_len() as u64).sum();
                 let queues = &self.state.queues;
                 let subscribers =
                     work.publications().iter().flat_map(|it| queues.subscribers(&it.topic));
@@ -158,17 +158,27 @@ impl Service {
     }
 }
 
+/// Whether a call brings a leased job to its end, or nearer to that. New children only add to the backlog.
+fn drains(work: &JobOp) -> bool {
+    match work {
+        JobOp::Save(save) => save.children.is_empty(),
+        _ => !work.leases().is_empty(),
+    }
+}
+
 /// Whether an operation may take more than a message and much memory: others are not refused because of those that do.
 fn may_be_long(operation: &Operation) -> bool {
     let Command::Job(work) = &operation.command else { return false };
     match &**work {
         JobOp::SetSchedule { .. } => true,
         JobOp::Set { texts, .. } => texts.bytes() > SHORT_TEXTS,
-        _ => work.items().next().is_some(),
+        _ => work.contents().next().is_some(),
     }
 }
 
 /// The length of a push. None for other operations.
 pub(super) fn push_bytes(operation: &Operation) -> Option<usize> {
-    may_be_long(operation).then(|| operation.known_len().unwrap_or(0))
+    let Command::Job(work) = &operation.command else { return None };
+    let contents = || work.contents().map(Content::len).sum();
+    may_be_long(operation).then(|| operation.known_len().unwrap_or_else(contents))
 }

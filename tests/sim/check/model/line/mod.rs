@@ -480,6 +480,8 @@ impl Line {
         let counts = states.map(|state| self.ids_in(state).len() as u64);
         let bytes = self.items.values().map(|item| item.bytes).sum();
         QueueSummary {
+            children: 0,
+            waiting_parents: 0,
             name: self.name.clone(),
             id,
             settings: self.settings,
@@ -494,6 +496,7 @@ impl Line {
         let item = &self.items[&id];
         let has_time = item.state == State::Leased || item.awaits_retry();
         Item {
+            flow: None,
             queue: self.name.clone(),
             id,
             lease: item.lease,

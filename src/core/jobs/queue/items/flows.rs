@@ -1,0 +1,200 @@
+//! What a queue has only while its jobs take part in flows. [`Flows::shift`] is told of every change of such a job's record, so
+//! no ending of a child escapes its parent.
+
+use super::record::{ItemState, Record};
+use super::results::Results;
+use crate::core::jobs::packed::{Buffer, Pack, Table};
+use crate::core::jobs::queue::StoredQueue;
+use crate::core::jobs::queue::bodies::Bodies;
+use crate::core::jobs::queue::memory::size::Size;
+use crate::model::operation::work::{Children, Content, Link, State};
+use crate::model::types::Stub;
+
+/// In which field of [`Children`] a child counts.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(in crate::core::jobs::queue) enum Fate {
+    Live,
+    Done,
+    Dead,
+    Removed,
+    Skipped,
+}
+
+/// By how much the counts of a parent change, by [`Fate`].
+#[derive(Clone, Copy, Debug, Default)]
+pub(in crate::core::jobs::queue) struct Shift([i64; 5]);
+
+impl Shift {
+    /// So many children get another fate. New ones had none.
+    pub(in crate::core::jobs::queue) fn of(count: u32, before: Option<Fate>, after: Fate) -> Self {
+        let is = |fate: Option<Fate>, index| i64::from(fate.is_some_and(|it| it as usize == index));
+        Self(std::array::from_fn(|at| i64::from(count) * (is(Some(after), at) - is(before, at))))
+    }
+
+    pub(in crate::core::jobs::queue) fn add(&mut self, other: Self) {
+        self.0.iter_mut().zip(other.0).for_each(|(sum, more)| *sum += more);
+    }
+
+    /// It saturates, because a snapshot does not prove that counts and links agree.
+    pub(in crate::core::jobs::queue) fn apply(self, children: &mut Children) {
+        let mut counts = children.numbers();
+        counts.iter_mut().zip(self.0).for_each(|(it, by)| *it = it.saturating_add_signed(by));
+        *children = Children::of_numbers(counts);
+    }
+}
+
+/// How many live and how many dead children each parent has in one queue.
+pub(in crate::core::jobs::queue) type ChildCounts = Table<Link, (u32, u32)>;
+
+impl Pack for Link {
+    fn pack(&self, buffer: &mut Buffer) {
+        (self.queue.cast_unsigned(), self.id).pack(buffer);
+    }
+
+    fn unpack(bytes: &mut &[u8]) -> Self {
+        let (queue, id): (u64, u64) = Pack::unpack(bytes);
+        Self { queue: queue.cast_signed(), id }
+    }
+}
+
+/// All of a record that [`Flows`] depends on. The default is that of a job outside flows, or outside the queue.
+#[derive(Clone, Copy, PartialEq, Eq, Default)]
+pub(super) struct Standing {
+    child: Option<(Link, Fate)>,
+    has_saved: bool,
+    waits: bool,
+    checkpoint: Option<Stub>,
+}
+
+impl Standing {
+    /// None for a job outside flows.
+    #[inline]
+    pub(super) fn of(record: &Record) -> Option<Self> {
+        let flow = record.flow()?;
+        let fate = if record.state() == State::Dead { Fate::Dead } else { Fate::Live };
+        Some(Self {
+            child: flow.parent.map(|parent| (parent, fate)),
+            has_saved: flow.saved.is_some(),
+            waits: record.state == ItemState::Waiting,
+            checkpoint: flow.checkpoint().and_then(Content::stub),
+        })
+    }
+}
+
+/// All but the results follows from the records.
+#[derive(Clone, Debug, Default)]
+pub(in crate::core::jobs::queue) struct Flows {
+    /// How many jobs are children, and how many have saved.
+    pub(in crate::core::jobs::queue) children: u64,
+    pub(in crate::core::jobs::queue) saved: u64,
+    pub(in crate::core::jobs::queue) by_parent: ChildCounts,
+    /// The ids of the jobs that wait for their children.
+    pub(in crate::core::jobs::queue) waiting: Table<u64>,
+    pub(in crate::core::jobs::queue) results: Results,
+    /// What a change of the queue means outside of it: for parents, and for long bodies. Both are empty between changes.
+    shifts: Vec<(Link, Shift)>,
+    freed: Vec<Stub>,
+}
+
+impl Flows {
+    /// A job's record changes. If it leaves the queue, a child meets this `ending`.
+    pub(super) fn shift(&mut self, id: u64, standings: [Option<Standing>; 2], ending: Fate) {
+        let [before, after] = standings.map(Option::unwrap_or_default);
+        self.children =
+            self.children + u64::from(after.child.is_some()) - u64::from(before.child.is_some());
+        self.saved = self.saved + u64::from(after.has_saved) - u64::from(before.has_saved);
+        if before.child != after.child
+            && let Some((parent, _)) = before.child.or(after.child)
+        {
+            let [from, to] = [before, after].map(|it| it.child.map(|(_, fate)| fate));
+            let shift = Shift::of(1, from, to.unwrap_or(ending));
+            match self.shifts.last_mut() {
+                Some((last, sum)) if *last == parent => sum.add(shift),
+                _ => self.shifts.push((parent, shift)),
+            }
+        }
+        match (before.waits, after.waits) {
+            (false, true) => drop(self.waiting.insert(&id, &())),
+            (true, false) => drop(self.waiting.remove(&id)),
+            _ => {}
+        }
+        self.freed.extend(before.checkpoint.filter(|stub| after.checkpoint != Some(*stub)));
+        if before.has_saved && !after.has_saved {
+            self.results.abandon(id);
+        }
+    }
+
+    /// Removes so many of a job's first results.
+    pub(in crate::core::jobs::queue) fn drop_results(&mut self, id: u64, count: usize) {
+        self.results.remove_first(id, count, &mut self.freed);
+    }
+
+    /// Removes one result of a job that has left. False if there is none.
+    pub(in crate::core::jobs::queue) fn sweep(&mut self) -> bool {
+        self.results.first_abandoned().map(|id| self.drop_results(id, 1)).is_some()
+    }
+
+    /// What it counts for, besides the records.
+    pub(super) fn size(&self) -> Size {
+        Size::FLOWS + Size::of_parents(self.by_parent.len()) + self.results.size()
+    }
+
+    fn count(&mut self, parent: Link, Shift([live, _, dead, ..]): Shift) {
+        let before = self.by_parent.get(&parent).unwrap_or_default();
+        let add = |count: u32, by| u32::try_from(i64::from(count) + by).expect("it counts records");
+        match (add(before.0, live), add(before.1, dead)) {
+            (0, 0) => self.by_parent.remove(&parent),
+            after => self.by_parent.insert(&parent, &after),
+        };
+    }
+}
+
+impl StoredQueue {
+    pub(in crate::core::jobs::queue) fn flows(&self) -> Option<&Flows> {
+        self.records()?.flows.as_deref()
+    }
+
+    /// Ends a change of the queue. Frees the long checkpoints and results that are gone, and tells what parents must learn.
+    #[inline]
+    pub(in crate::core::jobs::queue) fn settle_flows(
+        &mut self,
+        bodies: &mut Bodies,
+        mut tell: impl FnMut(Link, Shift),
+    ) {
+        let Some(work) = &mut self.work else { return };
+        let Some(flows) = &mut work.flows else { return };
+        std::mem::take(&mut flows.freed).into_iter().for_each(|stub| bodies.free(stub));
+        for (parent, shift) in std::mem::take(&mut flows.shifts) {
+            flows.count(parent, shift);
+            tell(parent, shift);
+        }
+        if flows.children + flows.saved == 0 && flows.results.is_empty() {
+            work.flows = None;
+            self.tidy();
+        }
+    }
+
+    /// Whether a job of this queue is a child of this parent.
+    pub(in crate::core::jobs::queue) fn has_child_of(&self, parent: Link) -> bool {
+        self.flows().is_some_and(|flows| flows.by_parent.get(&parent).is_some())
+    }
+
+    /// What it takes more for its first job in a flow.
+    pub(in crate::core::jobs::queue) fn size_of_first_flow(&self) -> Size {
+        if self.flows().is_some() { Size::default() } else { Size::FLOWS }
+    }
+
+    /// Reads a job's record if it can have saved. So other queues unpack no row for this.
+    pub(in crate::core::jobs::queue) fn if_saved<T>(
+        &self,
+        id: u64,
+        read: impl FnOnce(&Record) -> Option<T>,
+    ) -> Option<T> {
+        self.flows().filter(|flows| flows.saved > 0)?;
+        read(&*self.record(id)?)
+    }
+
+    pub(in crate::core::jobs::queue) fn has_live_children(&self, id: u64) -> bool {
+        self.if_saved(id, Record::children).is_some_and(|children| children.live > 0)
+    }
+}

@@ -1,0 +1,118 @@
+//! Children give results and siblings to their parents, and parents read the results.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use super::store::Beside;
+use crate::core::jobs::queue::items::record::Record;
+use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::model::operation::Rejection;
+use crate::model::operation::work::limits::MAX_ANSWER;
+use crate::model::operation::work::{Content, JobReply, Link, ResultPage, Whose};
+
+/// The results of a commit by parent: each as it was sent, and what the state keeps of it.
+pub(super) type NewResults<'a> = BTreeMap<Link, Vec<(&'a Content, Content)>>;
+
+impl Queues {
+    pub(super) fn record_of(&self, job: Link) -> Option<Cow<'_, Record>> {
+        self.queues.get(&job.queue)?.record(job.id)
+    }
+
+    /// The job whose last lease this is, whether that still counts or not.
+    pub(super) fn last_leased(&self, lease: u64) -> Option<(Link, &StoredQueue, Cow<'_, Record>)> {
+        let (queue, id) = self.leases.get(lease)?;
+        let its = self.queues.get(&queue)?;
+        Some((Link { queue, id }, its, its.record(id)?))
+    }
+
+    fn parent_by(&self, lease: Option<&u64>) -> Option<Link> {
+        self.last_leased(*lease?)?.2.parent()
+    }
+
+    /// The parent of the one job that a commit acks. One that is gone does not object: its children go on.
+    pub(super) fn parent_of_siblings(&self, acks: &[u64]) -> Result<Link, Rejection> {
+        self.plan_acks(acks)?;
+        let allows = |parent: Cow<'_, Record>| parent.saved().is_some_and(|it| it.allows_siblings);
+        let parent =
+            self.parent_by(acks.first()).filter(|it| self.record_of(*it).is_none_or(allows));
+        parent.ok_or(Rejection::SiblingsNotAllowed)
+    }
+
+    /// The results that have a parent, and what they need. Long ones take the numbers after `last_body`.
+    pub(super) fn plan_results<'a>(
+        &self,
+        acks: &[u64],
+        results: &'a [(u8, Content)],
+        last_body: &mut u64,
+    ) -> (NewResults<'a>, Beside) {
+        let (mut new, mut beside) = (NewResults::new(), Beside::default());
+        for (place, result) in results {
+            let Some(parent) = self.parent_by(acks.get(usize::from(*place))) else { continue };
+            if !new.contains_key(&parent) {
+                let queue = self.queues.get(&parent.queue);
+                let queue = queue.filter(|it| it.if_saved(parent.id, Record::children).is_some());
+                let Some(flows) = queue.and_then(StoredQueue::flows) else { continue };
+                beside.more += Size::of_parents((!flows.results.has(parent.id)).into());
+                beside.queues.push(parent.queue);
+            }
+            let kept = self.reduce(result, last_body);
+            beside.more += Size::of_result(&kept);
+            new.entry(parent).or_default().push((result, kept));
+        }
+        (new, beside)
+    }
+
+    pub(super) fn store_results(&mut self, new: NewResults<'_>) {
+        for (Link { queue, id }, results) in new {
+            self.steps += results.len() as u64;
+            self.change(queue, |queue, shared| {
+                for (stub, sent) in
+                    results.iter().filter_map(|(sent, kept)| Some((kept.stub()?, *sent)))
+                {
+                    shared.bodies.add(stub, sent.clone());
+                }
+                queue.with_records(|work, line| {
+                    let mut first = 0;
+                    work.change(line, id, |record| {
+                        let saved = record.flow_mut().saved.get_or_insert_default();
+                        first = saved.last_result + 1;
+                        saved.last_result += results.len() as u64;
+                    });
+                    let numbered = (first..).zip(results.iter().map(|(_, kept)| kept));
+                    work.flows.get_or_insert_default().results.add(id, numbered);
+                });
+            });
+        }
+    }
+
+    /// See `JobOp::ListResults`.
+    pub(in crate::core::jobs::queue) fn list_results(
+        &self,
+        whose: &Whose,
+        after: u64,
+        most: u32,
+    ) -> Result<JobReply, Rejection> {
+        let (queue, id) = match whose {
+            Whose::Lease(lease) => {
+                let found = self.last_leased(*lease).filter(|(.., it)| it.is_claimed_by(*lease));
+                found
+                    .map(|(job, queue, _)| (queue, job.id))
+                    .ok_or(Rejection::LeaseLost { place: 0 })?
+            }
+            Whose::Job(name, id) => (self.named_queue(name)?.1, *id),
+        };
+        queue.state_of(id).ok_or(Rejection::ItemNotFound)?;
+        let children = queue.if_saved(id, Record::children).unwrap_or_default();
+        let (mut page, mut bytes) = (ResultPage { children, ..ResultPage::default() }, 0);
+        for (number, result) in queue.flows().into_iter().flat_map(|it| it.results.of(id, after)) {
+            bytes += result.full_len();
+            page.more = page.results.len() == most as usize || bytes > MAX_ANSWER;
+            if page.more {
+                break;
+            }
+            page.results.push((number, result));
+        }
+        Ok(JobReply::Results(Box::new(page)))
+    }
+}

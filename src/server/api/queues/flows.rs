@@ -1,0 +1,166 @@
+//! The requests and responses of flows.
+
+use std::collections::BTreeMap;
+
+use super::request::Check;
+use crate::core::jobs::queue::{Lookup, Queues};
+use crate::model::operation::work::limits::{MAX_IDS, MAX_NAMES, MAX_SAVED};
+use crate::model::operation::work::{
+    Batch, Children, Content, Item, JobOp, Progress, ResultPage, Save, Saved, Whose,
+};
+use crate::net::proto::{self, list_results_request::By};
+use crate::server::api::errors::Failure;
+use crate::server::callers::Right;
+use crate::server::monitor::Viewer;
+use crate::server::runtime::Handle;
+
+impl Check {
+    pub(super) fn save(&mut self, request: proto::SaveRequest) -> JobOp {
+        let proto::SaveRequest {
+            lease,
+            version,
+            checkpoint,
+            progress,
+            children,
+            drop_results_through,
+            wait,
+            allow_siblings,
+        } = request;
+        if version == 0 {
+            self.wrong("version", "is 0, but versions rise from 1");
+        }
+        self.count_batches("children", &children);
+        let children = children.into_iter().enumerate().take(MAX_NAMES);
+        JobOp::Save(Save {
+            lease,
+            version,
+            checkpoint: checkpoint.and_then(|body| self.saved_body(&body, || "checkpoint".into())),
+            progress: progress.map(|proto::Progress { done, total }| Progress { done, total }),
+            children: children.map(|(place, batch)| self.children(place, batch)).collect(),
+            drop_results_through,
+            wait,
+            allow_siblings,
+        })
+    }
+
+    fn children(&mut self, place: usize, batch: proto::Batch) -> Batch {
+        let proto::Batch { queue, items, topic, siblings } = batch;
+        let field = |name: &str| format!("children[{place}].{name}");
+        for (name, is_set) in [("topic", !topic.is_empty()), ("siblings", siblings)] {
+            if is_set {
+                self.wrong(field(name), "is set, but only a Commit can have it");
+            }
+        }
+        Batch {
+            queue: self.name(&field("queue"), queue),
+            items: self.items(&field("items"), &items, None),
+        }
+    }
+
+    /// The results of a commit, by the indexes of their acks.
+    pub(super) fn results(
+        &mut self,
+        acks: &[u64],
+        results: Vec<proto::NewResult>,
+    ) -> Vec<(u8, Content)> {
+        let mut all = BTreeMap::new();
+        for (index, proto::NewResult { lease, body }) in results.into_iter().enumerate() {
+            let place = acks.iter().take(MAX_IDS).zip(0..).find(|(ack, _)| **ack == lease);
+            let Some((_, place)) = place.filter(|(_, place)| !all.contains_key(place)) else {
+                self.wrong(
+                    format!("results[{index}].lease"),
+                    "must be one of the acks, and have only one result",
+                );
+                break;
+            };
+            all.extend(
+                self.saved_body(&body, || format!("results[{index}].body")).map(|it| (place, it)),
+            );
+        }
+        all.into_iter().collect()
+    }
+
+    /// A checkpoint or a result.
+    fn saved_body(&mut self, body: &[u8], field: impl FnOnce() -> String) -> Option<Content> {
+        if body.len() > MAX_SAVED {
+            self.wrong(
+                field(),
+                format!("has {} bytes, but may have up to {MAX_SAVED}", body.len()),
+            );
+            return None;
+        }
+        Some(Content::of_body(body))
+    }
+
+    pub(super) fn list_results(&mut self, request: proto::ListResultsRequest) -> JobOp {
+        let proto::ListResultsRequest { by, after, page_size } = request;
+        let whose = match by {
+            Some(By::Lease(lease)) => Whose::Lease(lease),
+            Some(By::Job(job)) => Whose::Job(self.name("job.queue", job.queue), job.id),
+            None => {
+                self.wrong("lease", "is not set, and neither is job: give one of them");
+                Whose::Lease(0)
+            }
+        };
+        JobOp::ListResults { whose, after, most: self.page_size(page_size) }
+    }
+}
+
+pub(super) fn saved(saved: &Saved) -> proto::Saved {
+    proto::Saved {
+        version: saved.version,
+        checkpoint: saved.checkpoint.as_ref().map(|it| it.body().to_vec()).unwrap_or_default(),
+        progress: saved.progress.map(|Progress { done, total }| proto::Progress { done, total }),
+        children: saved.children.map(children),
+        wait: saved.wait,
+    }
+}
+
+pub(super) fn children(
+    Children { live, done, dead, removed, skipped }: Children,
+) -> proto::Children {
+    proto::Children { live, done, dead, removed, skipped }
+}
+
+pub(super) fn page(page: ResultPage, sequence: u64) -> proto::ListResultsResponse {
+    let result =
+        |(number, it): (u64, Content)| proto::ChildResult { number, body: it.body().to_vec() };
+    let results = page.results.into_iter().map(result).collect();
+    proto::ListResultsResponse {
+        results,
+        more: page.more,
+        children: Some(children(page.children)),
+        sequence,
+    }
+}
+
+/// The parents of some items, in their order.
+pub(super) struct Parents(Vec<Option<proto::JobId>>);
+
+impl Parents {
+    /// Names them, as far as the viewer can read their queues.
+    pub(super) async fn of(
+        items: &[Item],
+        replica: &Handle,
+        viewer: Viewer,
+    ) -> Result<Self, Failure> {
+        let links = Vec::from_iter(items.iter().map(|item| item.flow.as_ref()?.parent));
+        if links.iter().all(Option::is_none) {
+            return Ok(Self(Vec::new()));
+        }
+        let read = move |queues: &Queues| {
+            let named = links.into_iter().map(|link| match queues.look_up_id(link?.queue) {
+                Lookup::Queue(name) if viewer.has(Right::Read, name) => {
+                    Some(proto::JobId { queue: name.to_string(), id: link?.id })
+                }
+                _ => None,
+            });
+            Self(named.collect())
+        };
+        replica.read(read).await.map_err(Failure::Refused)
+    }
+
+    pub(super) fn add_to(self, items: &mut [proto::Item]) {
+        items.iter_mut().zip(self.0).for_each(|(item, parent)| item.parent = parent);
+    }
+}
