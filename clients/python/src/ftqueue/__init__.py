@@ -6,10 +6,12 @@
 import sys
 
 from . import _generated
+from ._flows.status import JobStatus
+from ._flows.values import Joined, SpawnOptions, Waiting
 from ._plain.settings import ClientOptions
 from ._tasks.app import App
 from ._tasks.hooks import Hook, Send, add_hook, remove_hook
-from ._tasks.job import Job, JobStopped, Reject, Retry, Snooze
+from ._tasks.job import FlowError, Job, JobStopped, Reject, Retry, Snooze
 from ._tasks.result_task import ResultTask
 from ._tasks.results import JobFailed, NoResult
 from ._tasks.task import Task, TaskOptions
@@ -69,6 +71,7 @@ __all__ = [
     "Denied",
     "Error",
     "Filter",
+    "FlowError",
     "ForkError",
     "Full",
     "Hook",
@@ -78,7 +81,9 @@ __all__ = [
     "Job",
     "JobFailed",
     "JobId",
+    "JobStatus",
     "JobStopped",
+    "Joined",
     "Key",
     "LeaseKeeper",
     "LeaseLost",
@@ -105,12 +110,14 @@ __all__ = [
     "Send",
     "Snooze",
     "Source",
+    "SpawnOptions",
     "State",
     "Subscription",
     "Task",
     "TaskOptions",
     "Unavailable",
     "Unsupported",
+    "Waiting",
     "WorkOptions",
     "add_hook",
     "remove_hook",

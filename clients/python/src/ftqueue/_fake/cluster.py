@@ -7,11 +7,12 @@ import sys
 from collections.abc import Collection
 from typing import Any, Self, TypedDict, Unpack
 
-from .._plain import convert
-from .._tasks import results
+from .._flows.values import Ending
+from .._plain import convert, pb
+from .._tasks import outcome, results
 from .._tasks.app import App, redirect_apps
 from .._tasks.events import matches
-from .._tasks.job import Job
+from .._tasks.job import FlowError, Job
 from .._tasks.local import Local
 from .._tasks.runner import task_of
 from .._tasks.settle import _MOST_AT_ONCE
@@ -141,9 +142,14 @@ class FakeCluster:
             back = await local.run(job, asyncio.get_running_loop().create_future())
         await self._caller.run(self._caller.flush)
         with self._replica.lock:
+            # A worker saves only once a second, which a test must not depend on.
+            if job._progress:
+                entry.item.saved.progress.CopyFrom(pb.Progress(done=job._progress.done, total=job._progress.total))
+            if back is None and job._siblings and entry.parent and not entry.parent.allows_siblings:
+                errors.append(FlowError("its parent does not allow siblings: spawn with siblings=True"))
+                back = outcome.raised(job, errors[0])
             if back is None:
-                self._store.ack(entry)
-                self._client.commit((), job.follow_ups, publishes=job.events)
+                self._succeeded(entry, job)
             else:
                 is_at_once = retry_at_once and (back.snooze or not back.untried) and entry.deliveries < _MOST_AT_ONCE
                 self._store.release(entry, dataclasses.replace(back, delay=0) if is_at_once else back)
@@ -151,3 +157,14 @@ class FakeCluster:
             raise errors[0]
         if entry.status == "dead" and self._store.queues[item.queue].policy.dead_queue in app._queues():
             raise unsupported(f"move a job of {item.queue!r} to a dead-letter queue for this app to run")
+
+    def _succeeded(self, entry: Entry, job: Job) -> None:
+        ending = job._ending or Ending()
+        if ending.wait is not None:
+            self._client.save(job.item, ending.version + 1, wait=ending.wait)
+            return
+        self._store.ack(entry)
+        self._client.commit((), job.follow_ups, publishes=job.events)
+        self._replica.push(convert.for_queues(job._siblings), entry.parent)
+        if entry.parent and ending.result:
+            entry.parent.results.append(ending.result)

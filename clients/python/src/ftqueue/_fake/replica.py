@@ -10,6 +10,7 @@ from .._plain import convert, pb
 from .._tasks import events, limits
 from ..errors import InvalidRequest, NotFound
 from ..values import NewItem
+from . import flows
 from .store import Entry, Store, unsupported
 
 # `ResultTask.result` looks this often within about a second.
@@ -26,9 +27,11 @@ class Replica:
         self._answers: dict[tuple[str, int], tuple[Any, Any]] = {}
         self._looks: tuple[object, int] = (None, 0)
         self._calls: dict[str, Callable[[Any], Any]] = {
-            "Push": lambda it: {"ids": self._push([pb.Batch(queue=it.queue, items=it.items)])["ids"]},
-            "Publish": lambda it: {"stored": self._push([pb.Batch(topic=it.topic, items=it.items)])["stored"]},
+            "Push": lambda it: {"ids": self.push([pb.Batch(queue=it.queue, items=it.items)])["ids"]},
+            "Publish": lambda it: {"stored": self.push([pb.Batch(topic=it.topic, items=it.items)])["stored"]},
             "Commit": self._commit,
+            "Save": lambda it: flows.save(self.store, it, self.push),
+            "ListResults": lambda it: flows.list_results(self.store, it),
             "GetItem": self._get_item,
             "GetQueue": self._get_queue,
             "SetQueue": self._set_queue,
@@ -51,6 +54,8 @@ class Replica:
         state = convert.state(self.store.state(entry))  # type: ignore[arg-type]
         item = pb.Item(state=state)
         item.MergeFrom(entry.item)
+        if entry.children:
+            item.saved.children.CopyFrom(self.store.children(entry))
         return item
 
     def _once(self, method: str, request: Any) -> Any:
@@ -65,13 +70,16 @@ class Replica:
     def _commit(self, request: pb.CommitRequest) -> dict[str, Any]:
         if request.acks:
             raise unsupported("ack a lease")
-        return self._push(request.pushes)
+        return self.push(request.pushes)
 
-    def _push(self, batches: Iterable[pb.Batch]) -> dict[str, Any]:
+    def push(self, batches: Iterable[pb.Batch], parent: Entry | None = None) -> dict[str, Any]:
         checked = [(batch, _checked(batch, new)) for batch in batches for new in batch.items]
         ids, stored = [], 0
         for batch, new in checked:
             entry = self.store.new_entry(new, batch.topic)
+            if parent:
+                entry.parent, entry.item.child = parent, True
+                parent.children.append(entry)
             if batch.topic:
                 self.events[entry] = set()
                 stored += self._deliver(entry)
@@ -106,7 +114,7 @@ class Replica:
     def _count_look(self, entry: Entry) -> None:
         """Otherwise a test that has forgotten to run its jobs would hang."""
         is_idle = entry.status == "waiting" and all(each.status != "leased" for each in self.store.entries)
-        seen = (entry, entry.item.lease)
+        seen = (entry, max(each.item.lease for each in self.store.entries))
         self._looks = (seen, self._looks[1] + 1 if is_idle and self._looks[0] == seen else 0)
         if self._looks[1] > _MOST_LOOKS:
             raise RuntimeError("the fake cluster runs no job by itself: call its run() before you wait for a result")

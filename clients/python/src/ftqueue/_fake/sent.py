@@ -7,9 +7,12 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any
 
+from .._flows.values import BATCH
 from .._plain import convert
 from .._tasks.events import matches
-from .._tasks.task import HEADER, Task
+from .._tasks.arguments import HEADER
+from .._tasks.task import Task
+from ..values import Progress
 from .store import Entry
 
 
@@ -22,6 +25,7 @@ class Sent:
         arguments: By name, as the function gets them. They are plain JSON if the test has not said which task it means.
         state: `ready`, `delayed`, `leased`, `dead` or `done`. An event of `published` is done, and has no queue or id.
         delay: Seconds from the send to its due time; 0 if it has none.
+        progress: The last that it has reported.
     """
 
     task: str
@@ -41,6 +45,7 @@ class Sent:
     due_time: datetime | None
     ttl: float | None
     body: bytes = dataclasses.field(repr=False)
+    progress: Progress | None = None
 
 
 def is_for(task: Any, entry: Entry) -> bool:
@@ -61,6 +66,7 @@ def view(entry: Entry, state: str, task: Any = None) -> Sent:
         headers=dict(item.headers),
         replace=new.replace,
         delay=entry.delay,
+        progress=convert.saved(item.saved).progress,
         due_time=new.due_time.ToDatetime(UTC) if new.HasField("due_time") else convert._time(item, "due_time"),
         ttl=convert._length(new.ttl) or None,
         **{name: getattr(item, name) for name in same},
@@ -74,6 +80,8 @@ def _arguments(entry: Entry, task: Any) -> dict[str, Any]:
         return {}
     if not isinstance(plain, dict):
         return {}
+    if BATCH in entry.item.headers:
+        plain = dict(plain.get("arguments", {}))
     if isinstance(task, Task):
         return task._codec.decode(task._taken(plain) if entry.item.topic else plain, dict(entry.item.headers))
     if task is None:

@@ -28,6 +28,10 @@ class Entry:
     status: str = "waiting"
     deliveries: int = 0
     is_outdated: bool = False
+    parent: "Entry | None" = None
+    children: "list[Entry]" = dataclasses.field(default_factory=list)
+    results: list[bytes] = dataclasses.field(default_factory=list)
+    allows_siblings: bool = False
 
 
 class Store:
@@ -66,6 +70,7 @@ class Store:
         """Returns its id, or 0 if its key is taken."""
         policy = self.queue(queue).policy
         if entry.new.key and not self._take_key(queue, entry.new, entry.item.topic):
+            entry.status = "skipped"
             return 0
         if policy.max_items or policy.max_bytes:
             sizes = [len(each.new.body) for each in [*self.of_queue(queue), entry]]
@@ -81,10 +86,27 @@ class Store:
         if entry.status == "waiting" and expiry <= self.now:
             entry.status, last = "dead", entry.item.last_error
             entry.item.last_error = f"expired; last error: {last}" if last else "expired"
-        return entry.status if entry.status != "waiting" else "delayed" if entry.due > self.now else "ready"
+        if entry.status != "waiting":
+            return entry.status
+        return "delayed" if entry.due > self.now or self._waits_for_children(entry) else "ready"
+
+    def children(self, entry: Entry) -> pb.Children:
+        states = map(self.state, entry.children)
+        return pb.Children(
+            **collections.Counter("live" if it in ("ready", "leased", "delayed") else it for it in states)
+        )
+
+    def wait(self, entry: Entry, live: int) -> None:
+        entry.status, entry.item.saved.wait, entry.item.attempts = "waiting", live, 0
+        entry.due, entry.place, entry.deliveries = self.now, (self.now, next(self._places)), 0
+
+    def _waits_for_children(self, entry: Entry) -> bool:
+        saved = entry.item.saved
+        return bool(entry.children) and saved.HasField("wait") and self.children(entry).live > saved.wait
 
     def waiting(self, queues: Collection[str]) -> list[Entry]:
         found = [each for each in self.entries if each.status == "waiting" and each.item.queue in queues]
+        found = [each for each in found if not self._waits_for_children(each)]
         return [each for each in found if self.state(each) != "dead" and not self.queues[each.item.queue].paused]
 
     def next_ready(self, queues: Collection[str]) -> Entry | None:
@@ -121,8 +143,8 @@ class Store:
         entry.due = self.now + (usual if back.delay is None else back.delay)
         if not item.group:
             entry.place = (entry.due, next(self._places))
-        if entry.is_outdated:
-            entry.status = "done"
+        if entry.is_outdated and not entry.children:
+            entry.status = "removed" if entry.parent else "done"
             self.entries.remove(entry)
 
     def _take_key(self, queue: str, new: pb.NewItem, topic: str) -> bool:
@@ -130,13 +152,17 @@ class Store:
         window = convert._length(policy.key_window)
         holding = ("ready", "delayed", "leased") if convert._length(policy.keep_keys) else ("ready", "delayed")
         holders = [each for each in self.of_queue(queue) if each.item.key == new.key and self.state(each) in holding]
-        replaces = holders and new.replace and holders[-1].new.replace and holders[-1].status == "waiting"
+        # A parent holds its key as a running job does.
+        holders = [each for each in holders if "leased" in holding or not each.children]
+        last = holders[-1] if holders and not holders[-1].children else None
+        replaces = last and new.replace and last.new.replace and last.status == "waiting"
         if not replaces and (self._kept.get((queue, new.key), 0) > self.now or (holders and not window)):
             return False
         for old in self.of_queue(queue) if new.replace else ():
-            if old.new.replace and old.item.key == new.key and topic in ("", old.item.topic):
+            if old.new.replace and old.item.key == new.key and topic in ("", old.item.topic) and not old.children:
                 old.is_outdated = True
                 if old.status == "waiting":
+                    old.status = "removed"
                     self.entries.remove(old)
         self._kept[queue, new.key] = self.now + window
         return True

@@ -136,7 +136,7 @@ def names_of_function(function: Callable[..., object]) -> dict[str, Any]:
 
 
 def _names_of_module(member: object) -> dict[str, Any]:
-    return getattr(sys.modules.get(member.__module__), "__dict__", {})
+    return getattr(sys.modules.get(getattr(member, "__module__", "")), "__dict__", {})
 
 
 def resolve(annotation: Any, names: dict[str, Any]) -> Any:

@@ -215,7 +215,7 @@ def item_filter(filter: Filter) -> pb.ItemFilter:
         source_queue=filter.source,
         task=filter.task,
         body=filter.body,
-        parent=filter.parent and job_id(filter.parent),
+        parent=job_id(filter.parent) if filter.parent else None,
         has_children=filter.has_children,
     )
 

@@ -43,7 +43,7 @@ def save(
         lease=convert.lease(lease),
         version=version,
         checkpoint=checkpoint.encode() if isinstance(checkpoint, str) else checkpoint,
-        progress=progress and pb.Progress(done=progress.done, total=progress.total),
+        progress=pb.Progress(done=progress.done, total=progress.total) if progress else None,
         children=convert.for_queues(children),
         drop_results_through=drop_results_through,
         wait=wait,

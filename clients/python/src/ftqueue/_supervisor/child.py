@@ -146,9 +146,9 @@ class _Child:
 
         try:
             back = await self._host.run(job, stop, may_begin)
-            follow_ups, events = ({}, {}) if back else (job.follow_ups, job.events)
+            sends = ({}, {}, {}) if back else (job.follow_ups, job.events, job._siblings)
             memory = _peak_memory() if self._measures else 0
-            self._channel.send(Ended(job.item.lease, back, follow_ups, events, job._keep_result, memory))
+            self._channel.send(Ended(job.item.lease, back, *sends, job._ending, job._keep_result, memory))
             del self._jobs[job.item.lease]
         except BaseException:  # noqa: BLE001 - the supervisor would hold the job for ever, but it can deal with a crash
             traceback.print_exc()

@@ -4,6 +4,7 @@ import signal
 from dataclasses import dataclass
 from typing import Any
 
+from .._flows.values import Ending
 from .._plain.settings import Settings
 from .._tasks.declared import Declared
 from .._tasks.outcome import GiveBack
@@ -84,6 +85,8 @@ class Ended:
     back: GiveBack | None
     follow_ups: dict[str, list[NewItem]]
     events: dict[str, list[NewItem]]
+    siblings: dict[str, list[NewItem]]
+    ending: Ending | None
     keep_result: float
     memory: int
 

@@ -199,6 +199,7 @@ class Process:
                     return
                 job = attempt.job
                 job.follow_ups, job.events, job._keep_result = message.follow_ups, message.events, message.keep_result
+                job._siblings, job._ending = message.siblings, message.ending
                 self.attempts.pop(lease).end(back)
             case Ready():
                 self.ready = message

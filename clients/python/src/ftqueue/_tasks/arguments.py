@@ -20,6 +20,7 @@ import math
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from .._flows.values import BATCH, LABEL
 from .._json.hints import ATOMS, exceeds_json, names_of_function, resolve
 from .._json.load import MISFITS, expect, load_argument
 from .._json.notes import parse, to_text
@@ -28,6 +29,8 @@ from .._json.trial import Written, write_by_class, write_checked
 from .._plain.convert import MAX_BYTES
 
 log = logging.getLogger("ftqueue")
+# The header that names an item's task.
+HEADER = "task"
 TYPED = "ftqueue-typed"
 # A return value travels like one argument with this name.
 RETURNED = "value"
@@ -123,7 +126,11 @@ class Codec:
 
     @functools.cached_property
     def _annotations(self) -> dict[str, Any]:
-        signature = inspect.signature(self._function)
+        try:
+            signature = inspect.signature(self._function)
+        except ValueError:
+            # A step can be a built-in function.
+            return {}
         if self._is_result:
             return {RETURNED: signature.return_annotation}
         named = [each for each in signature.parameters.values() if each.kind is not each.POSITIONAL_ONLY]
@@ -134,6 +141,11 @@ class ReturnCodec(Codec):
     """Converts the return value of one function, under the name `RETURNED`."""
 
     _is_result = True
+
+
+def passed_on(headers: Mapping[str, str]) -> dict[str, str]:
+    """A job can send the headers of its own item. This leaves out those that are about that item alone."""
+    return {name: value for name, value in headers.items() if name not in (TYPED, LABEL, BATCH)}
 
 
 def encode_by_class(arguments: Mapping[str, Any]) -> tuple[bytes, dict[str, str]]:

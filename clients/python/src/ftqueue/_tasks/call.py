@@ -9,8 +9,13 @@ import json
 import time
 import traceback
 from collections.abc import Awaitable, Callable, Iterator
-from typing import Any
+from typing import Any, cast
 
+from .._flows import batch
+from .._flows.attempt import conclude, gather, is_in_flow, leave
+from .._flows.parent import Parent
+from .._flows.values import BATCH
+from .._plain.steps import Steps, run, run_async
 from .causes import leaves, longest_retry, only_retries
 from .hooks import around_job, follow_up_event
 from .job import Job, JobStopped, Reject, Retry, Snooze
@@ -54,13 +59,27 @@ class Call:
             hooks.enter_context(around_job(task._app._hooks, job))
             hooks.enter_context(_plain_to_hooks(job))
             hooks.enter_context(self.offshoots.collecting())
-            result = task.function(job, **hooks.enter_context(_arguments(task, job)))
+            job._new_flow = functools.partial(Parent, task, job)
+            hooks.push(functools.partial(leave, job))
+            arguments, jobs = hooks.enter_context(_arguments(task, job))
+            if jobs and inspect.iscoroutinefunction(task.function):
+                return self._call_after(gather(job, jobs, arguments), arguments), hooks.pop_all()
+            if jobs:
+                run(gather(job, jobs, arguments))
+            result = task.function(job, **arguments)
             if inspect.isawaitable(result):
                 return result, hooks.pop_all()
             if self.limit:
                 self.limit.check(time.thread_time() - began)
-            task._returned(job, result)
+            if is_in_flow(job):
+                run(conclude(task, job, result))
+            else:
+                task._returned(job, result)
         return None
+
+    async def _call_after(self, first: Steps[None], arguments: dict[str, Any]) -> object:
+        await run_async(first)
+        return await cast(Awaitable[object], self.task.function(self.job, **arguments))
 
     async def _finish(self, work: Awaitable[object], hooks: contextlib.ExitStack) -> BaseException | None:
         try:
@@ -68,26 +87,35 @@ class Call:
                 result = await (self.limit.watch(work) if self.limit else work)
                 if self.limit:
                     self.limit.check()
-                self.task._returned(self.job, result)
+                if is_in_flow(self.job):
+                    await run_async(conclude(self.task, self.job, result))
+                else:
+                    self.task._returned(self.job, result)
         except BaseException as error:  # noqa: BLE001 - SystemExit would leave an asyncio task and end the event loop
             return error
         return None
 
 
 @contextlib.contextmanager
-def _arguments(task: Task[Any], job: Job) -> Iterator[dict[str, Any]]:
+def _arguments(task: Task[Any], job: Job) -> Iterator[tuple[dict[str, Any], batch.Batch | None]]:
     try:
         plain = json.loads(job.item.body or "{}")
     except (ValueError, RecursionError):
         plain = None
     if not isinstance(plain, dict):
         raise Reject("the body is not a JSON object")
+    jobs = None
+    # The worker pushes a batch's jobs with its own permissions. So only a task that expects a batch gets one.
+    if BATCH in job.item.headers and not job.item.topic:
+        if batch.RESULTS not in task._signature.parameters:
+            raise misfit(job.item, TypeError(f"{task.name} has no parameter {batch.RESULTS!r}, so it ends no batch"))
+        jobs, plain = batch.read(plain)
     try:
         arguments = task._codec.decode(task._taken(plain) if job.item.topic else plain, job.item.headers)
     except ValueError as error:
         raise misfit(job.item, error) from error.__cause__
     try:
-        yield arguments
+        yield arguments, jobs
     except TypeError as raised:
         # Only now, because a decorator can take other arguments than the signature shows. If the function has begun,
         # the attempt counts.

@@ -5,7 +5,7 @@ from typing import Any
 
 from ..values import ItemOptions, NewItem, key_within
 from . import keys, limits
-from .arguments import TYPED, encode_by_class
+from .arguments import encode_by_class, passed_on
 
 
 def new_event(topic: str, arguments: Mapping[str, Any] | None, options: ItemOptions) -> NewItem:
@@ -14,8 +14,7 @@ def new_event(topic: str, arguments: Mapping[str, Any] | None, options: ItemOpti
         body, typed = encode_by_class(arguments or {})
     except (TypeError, ValueError) as error:
         raise TypeError(f"cannot publish to {topic!r}: {error}") from None
-    # A job may pass on the headers of its own item.
-    headers = {name: value for name, value in options.get("headers", {}).items() if name != TYPED}
+    headers = passed_on(options.get("headers", {}))
     key, group = map(limits.shortened, (key_within(topic, options.get("key", "")), options.get("group", "")))
     keys.note_event(topic, key)
     return NewItem(body, **(options | ItemOptions(headers=headers | typed, key=key, group=group)))

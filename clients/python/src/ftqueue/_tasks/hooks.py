@@ -22,7 +22,7 @@ class Send:
         queue: The queue that gets the items; empty for an event.
         topic: The topic of an event; otherwise empty.
         items: The items, without what hooks add. Do not change them.
-        follow_up: True for `Job.then` and `Job.publish`. They only note the item, which is stored with the job's ack.
+        follow_up: True for `Job.then`, `Job.publish`, siblings and children. They are stored after the hook has ended.
         headers: A hook adds headers for all items here, before it yields. An item's own headers win. A header is left
             out if the item would exceed a limit, or if it would take the item's headers past 4,096 bytes, which
             replicas before 0.4.0 refuse. All are left out of a send with a `request_id`, because its repeat must be
@@ -64,6 +64,8 @@ class Hook:
         Each job has its own copy of the context variables. `job.task` names the task, and `job.item.headers` has what
         the sender's hooks added. The hook sees what the job raises, including `Retry` and `Reject`. A job that the
         worker stops raises `JobStopped` with the reason, also an `async def` one. The ack follows after all hooks.
+
+        A parent that waits for its children leaves the hook without an exception, and with `job.waiting` set.
 
         If a plain function returns an awaitable, the hook is entered on its thread and left on the event loop, with the
         same context variables.

@@ -1,16 +1,25 @@
 """What a task's function gets, and what it can raise."""
 
+import dataclasses
 import logging
-from collections.abc import Callable, Mapping, Sequence
+import operator
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from datetime import timedelta
-from typing import Any, ParamSpec, Protocol, Unpack
+from typing import TYPE_CHECKING, Any, ParamSpec, Protocol, TypeVar, Unpack, cast, overload
 
+from .._flows.values import LABEL, Ending, Inputs, Joined, SpawnOptions, sibling_label
 from .._plain import convert
-from ..values import Item, ItemOptions, NewItem, Seconds
+from .._plain.steps import run, run_async
+from ..values import Item, ItemOptions, NewItem, Progress, Seconds
 from . import events, limits
+
+if TYPE_CHECKING:
+    from .._flows.parent import Parent
+    from .task import Task
 
 log = logging.getLogger("ftqueue")
 P = ParamSpec("P")
+T = TypeVar("T")
 _MAX_QUEUES = 8
 _LONGEST_DELAY = 366 * 86_400
 
@@ -56,6 +65,13 @@ class Refused(ValueError):
     """The cluster would refuse a follow-up or a delay at every attempt. Unless the job catches this, it is dead at once."""
 
 
+class FlowError(Refused):
+    """A child has failed, or a flow's code has a mistake. The job is dead at once, even if it catches this.
+
+    It keeps its checkpoint, so `Client.retry_flow` resumes it.
+    """
+
+
 class JobStopped(BaseException):
     """Raised in a job's thread at its time limit, if it is cancelled or loses its lease, or if the worker must end."""
 
@@ -83,6 +99,12 @@ class Job:
         endpoints: `HOST:PORT` of the replicas, as the app lists them.
     """
 
+    # Most jobs are in no flow, and never set these.
+    _flow: "Parent | None" = None
+    _new_flow: "Callable[[], Parent] | None" = None
+    _ending: Ending | None = None
+    _progress: Progress | None = None
+
     def __init__(self, item: Item, *, task: str = "") -> None:
         self.item = item
         self.task = task
@@ -96,6 +118,9 @@ class Job:
         # The task's own limit; 0 for none.
         self._max_attempts = 0
         self._follow_up_bytes = 0
+        self._siblings: dict[str, list[NewItem]] = {}
+        # Whether the calling thread has an open transaction. `ftqueue.django` sets it.
+        self._in_transaction: Callable[[], bool] = bool
         # For how many seconds its result is kept, once that is among the follow-ups.
         self._keep_result = 0.0
         # Adds the hooks' headers to an event. The worker sets it.
@@ -111,6 +136,11 @@ class Job:
         """1 at the first attempt."""
         return self.item.attempts
 
+    @property
+    def waiting(self) -> bool:
+        """For a hook, after the function: the run has ended only to wait for children, so the job is not done."""
+        return self._ending is not None and self._ending.wait is not None
+
     def then(self, task: Sendable[P], /, *args: P.args, **kwargs: P.kwargs) -> None:
         """Sends a task if this job succeeds, in one step with its ack. So it is neither lost nor sent twice.
 
@@ -119,12 +149,19 @@ class Job:
             ValueError: An option is out of its range, or the job has too many follow-ups: it can have 100 with 1 MiB in
                 all, to 8 queues and topics. If the job does not catch this, its item is dead at once.
         """
-        item = task._follow_up(task.item(*args, **kwargs))
-        try:
-            limits.check_name("queue", task.queue)
-            self._note(self.follow_ups, task.queue, item)
-        except (TypeError, ValueError) as error:
-            raise Refused(f"cannot send {task.name}: {error}") from None
+        self._follow(self.follow_ups, task, task.item(*args, **kwargs))
+
+    def sibling(self, task: Sendable[P], /, *args: P.args, **kwargs: P.kwargs) -> None:
+        """`then`, but the new job is a child of this job's parent, which waits for it too.
+
+        This job is dead unless its parent has spawned with `siblings=True`. It raises as `then`.
+        """
+        if not self.item.child:
+            raise Refused(f"cannot send {task.name} as a sibling: this job is not a child")
+        item = task.item(*args, **kwargs)
+        if self._label:
+            item = dataclasses.replace(item, headers={**item.headers, LABEL: sibling_label(self._label)})
+        self._follow(self._siblings, task, item)
 
     def publish(self, topic: str, arguments: Mapping[str, Any] | None = None, **options: Unpack[ItemOptions]) -> None:
         """`App.publish` as a follow-up: it happens if this job succeeds, in one step with its ack. It raises as `then`."""
@@ -135,9 +172,123 @@ class Job:
         except (TypeError, ValueError) as error:
             raise Refused(f"cannot publish to {topic!r}: {error}") from None
 
+    def progress(self, done: int, total: int = 0) -> None:
+        """Reports how far the job is, for `Task.status` and the web console. `total` is 0 if it is unknown.
+
+        It returns at once, so call it as often as you like, also in asyncio. The latest numbers are saved once a second.
+
+        Raises:
+            TypeError: A number is not an integer.
+            ValueError: A number is negative, or has over 64 bits.
+        """
+        done, total = operator.index(done), operator.index(total)
+        if not (0 <= done < 1 << 64 and 0 <= total < 1 << 64):
+            raise ValueError(f"progress cannot be {done} of {total}")
+        if self._new_flow:
+            self._parent().progress(Progress(done, total))
+
+    def step(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+        """Calls the function and saves its value. Later runs of this job get that value without the call.
+
+        The value travels as a task's result does. All values of a job can have about 64 KiB together. If the worker
+        dies before the save, the step runs again.
+        """
+        return cast(T, self._parent().step(name, function, lambda: function(*args, **kwargs)))
+
+    @overload
+    async def step_async(
+        self, name: str, function: Callable[P, Awaitable[T]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> T: ...
+
+    @overload
+    async def step_async(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T: ...
+
+    async def step_async(self, name: str, function: Callable[..., object], /, *args: Any, **kwargs: Any) -> Any:
+        """`step` for asyncio. The function can be async or plain."""
+        return await self._parent().step_async(name, function, lambda: function(*args, **kwargs))
+
+    def spawn(self, name: str, task: "Task[Any]", inputs: Inputs, **options: Unpack[SpawnOptions]) -> None:
+        """Starts a child for each mapping of keyword arguments. Each is sent once, however often this job runs.
+
+        Args:
+            inputs: They must be the same in each run. For many windows of them, give a sequence, or a function that
+                gives them from a position on. Any other iterable is read from its start in each run.
+
+        Raises:
+            Waiting: The window is full.
+        """
+        run(self._parent().spawn(name, task, inputs, options))
+
+    async def spawn_async(self, name: str, task: "Task[Any]", inputs: Inputs, **options: Unpack[SpawnOptions]) -> None:
+        """`spawn` for asyncio."""
+        await run_async(self._parent().spawn(name, task, inputs, options))
+
+    def join(self, *, allow_failures: bool = False) -> Joined:
+        """Returns the results of the children since the previous join, once all have ended.
+
+        Raises:
+            Waiting: Some are live. That frees the worker, and the function runs again from the top when they have ended.
+            FlowError: A child is dead, was removed or skipped, or returned no result; unless `allow_failures`.
+        """
+        return run(self._parent().join(allow_failures))
+
+    async def join_async(self, *, allow_failures: bool = False) -> Joined:
+        """`join` for asyncio."""
+        return await run_async(self._parent().join(allow_failures))
+
+    def fold(
+        self,
+        name: str,
+        task: "Task[Any]",
+        inputs: Inputs,
+        initial: T,
+        function: Callable[[T, Any], T],
+        *,
+        allow_failures: bool = False,
+        **options: Unpack[SpawnOptions],
+    ) -> T:
+        """`spawn` and `join` for any number of children: it keeps one value in place of their results.
+
+        `function` gets the value so far and a result, by arrival, and returns the next value. That is saved like a step's.
+        """
+        return cast(T, run(self._parent().fold(name, task, inputs, initial, function, allow_failures, options)))
+
+    async def fold_async(
+        self,
+        name: str,
+        task: "Task[Any]",
+        inputs: Inputs,
+        initial: T,
+        function: Callable[[T, Any], T],
+        *,
+        allow_failures: bool = False,
+        **options: Unpack[SpawnOptions],
+    ) -> T:
+        """`fold` for asyncio. The function is plain."""
+        folding = self._parent().fold(name, task, inputs, initial, function, allow_failures, options)
+        return cast(T, await run_async(folding))
+
+    @property
+    def _label(self) -> str:
+        return self.item.headers.get(LABEL, "") if self.item.child else ""
+
+    def _parent(self) -> "Parent":
+        if not self._new_flow:
+            raise RuntimeError("only a task's function can save, while a worker or ftqueue.testing.FakeCluster runs it")
+        # Several threads of the job can report their first progress at once.
+        return self._flow or cast("Parent", vars(self).setdefault("_flow", self._new_flow()))
+
+    def _follow(self, among: dict[str, list[NewItem]], task: Sendable[P], item: NewItem) -> None:
+        item = task._follow_up(item)
+        try:
+            limits.check_name("queue", task.queue)
+            self._note(among, task.queue, item)
+        except (TypeError, ValueError) as error:
+            raise Refused(f"cannot send {task.name}: {error}") from None
+
     def _note(self, among: dict[str, list[NewItem]], target: str, item: NewItem, more_bytes: int = 0) -> None:
         size = self._follow_up_bytes + limits.check_item(item) + more_bytes
-        batches = [*self.follow_ups.values(), *self.events.values()]
+        batches = [*self.follow_ups.values(), *self.events.values(), *self._siblings.values()]
         if sum(map(len, batches)) == convert.MAX_ITEMS or size > limits.MAX_REQUEST:
             raise ValueError(f"a job can have at most {convert.MAX_ITEMS} follow-ups, with 1 MiB in all")
         if target not in among and len(batches) == _MAX_QUEUES:

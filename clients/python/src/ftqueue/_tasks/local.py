@@ -113,6 +113,9 @@ class Local:
         if is_stopped:
             job._stopped = stop.result() if stop.done() else reached(call.task.time_limit or 0)
             return await self._stopped(call, running)
+        if job._stopped:
+            # A save has found that the lease is lost.
+            return await self._stopped(call, running)
         if (error := running.result()) is not None:
             return await self._failed(call, self._raised(job, error), stop)
         return None if job._has_begun else outcome.NOT_BEGUN

@@ -6,8 +6,8 @@ During a deploy or a rollback, a worker of another release can run them. So they
 from datetime import UTC, datetime
 
 from ..values import Item
+from .arguments import HEADER
 from .job import Retry
-from .task import HEADER
 
 # In seconds: how long after it was due an item waits like that, and the range of the delay between two offers.
 _PATIENCE = 86_400

@@ -9,10 +9,11 @@ from .._plain import convert
 from .._plain.steps import Steps, run, run_async
 from ..values import Seconds, key_within
 from . import results
-from .arguments import RETURNED, ReturnCodec
+from .arguments import RETURNED
 from .job import Job, Refused
 from .limits import shortened
-from .task import HEADER, Owner, Task, TaskOptions
+from .arguments import HEADER
+from .task import Owner, Task, TaskOptions
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -26,7 +27,6 @@ class ResultTask(Task[P], Generic[P, R]):
         if isinstance(keep_result, bool) or not 1 <= convert.seconds(keep_result) <= results.LONGEST_KEPT:
             raise ValueError(f"keep_result must be a time of 1 s to 366 days, not {keep_result!r}")
         self.keep_result = convert.seconds(keep_result)
-        self._return_codec = ReturnCodec(function, self.name, strict=self._strict)
 
     def result(self, id: int | None = None, *, key: str | None = None, timeout: Seconds | None = 60) -> R:
         """Waits until a job has ended, and returns what it returned. Any number of callers can ask, in any process.

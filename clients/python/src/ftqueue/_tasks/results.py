@@ -61,7 +61,7 @@ def find(session: Session, queue: str, id: int | None, key: str | None) -> Steps
     """The job's item if it is still in the queue or a dead letter, or else its result. It looks by id first."""
     # The job comes first. In another order, its ack or its death could fall between two calls.
     if id and (
-        found := (yield from _get(session, queue, id=id))
+        found := (yield from get(session, queue, id=id))
         or (yield from _result(session, queue, id))
         or (yield from letters.find(session, queue, id=id))
     ):
@@ -73,7 +73,7 @@ def find(session: Session, queue: str, id: int | None, key: str | None) -> Steps
 
 
 def _by_key(session: Session, queue: str, id: int | None, key: str) -> Steps[Item | None]:
-    job = yield from _get(session, queue, key=key)
+    job = yield from get(session, queue, key=key)
     # A later job can have replaced the one with this id. An earlier one had other arguments.
     least = id or 1
     job = job if job and job.id >= least else None
@@ -82,7 +82,7 @@ def _by_key(session: Session, queue: str, id: int | None, key: str) -> Steps[Ite
     letter = yield from letters.find(session, queue, key=key)
     if letter and letter.id >= (job.id if job else least):
         job = letter
-    link = yield from _get(session, queue_of(queue), key=shortened(f"key/{key}"))
+    link = yield from get(session, queue_of(queue), key=shortened(f"key/{key}"))
     done = int(link.body) if link and link.body.isdigit() and len(link.body) <= 20 else 0
     return (yield from _result(session, queue, done)) if done >= (job.id + 1 if job else least) else job
 
@@ -154,10 +154,10 @@ class Bounds:
 
 
 def _result(session: Session, queue: str, id: int) -> Steps[Item | None]:
-    return _get(session, queue_of(queue), key=f"id/{id}")
+    return get(session, queue_of(queue), key=f"id/{id}")
 
 
-def _get(session: Session, queue: str, *, id: int | None = None, key: str | None = None) -> Steps[Item | None]:
+def get(session: Session, queue: str, *, id: int | None = None, key: str | None = None) -> Steps[Item | None]:
     try:
         return (yield from queues.get_item(session, queue, id=id, key=key))
     except NotFound:

@@ -15,7 +15,7 @@ from .misfit import unknown_task
 from .outcome import GiveBack
 from .pace import Pace
 from .settle import Settler
-from .task import HEADER
+from .arguments import HEADER
 
 log = logging.getLogger("ftqueue")
 # Seconds until a job that cannot start here now is offered again.

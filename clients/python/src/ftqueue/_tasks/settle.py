@@ -1,7 +1,9 @@
 """Reports how jobs ended. It retries for as long as the cluster is down, so that a finished job does not run again."""
 
 import asyncio
+import contextlib
 import dataclasses
+import functools
 import logging
 import math
 import time
@@ -9,6 +11,8 @@ from collections import Counter
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
+from .._flows import values
+from .._flows.values import Ending
 from .._plain.steps import run_async
 from ..client import AsyncClient
 from ..errors import Denied, Error, Full, InvalidRequest, LeaseLost, Unavailable, Unsupported
@@ -17,6 +21,7 @@ from .declared import Declared
 from .job import Job
 from .outcome import GiveBack
 from .results import Bounds
+from .together import Together
 
 log = logging.getLogger("ftqueue")
 T = TypeVar("T")
@@ -26,6 +31,7 @@ _WARN_EVERY = 10
 _LONGEST_OLD_DELAY = 12 * 3600
 # So that a test ends even if its queue allows any number of attempts.
 _MOST_AT_ONCE = 100
+_FINAL = ("TOO_MANY_COPIES", "SIBLINGS_NOT_ALLOWED")
 
 
 class Settler:
@@ -39,8 +45,8 @@ class Settler:
         self.bounds = Bounds(client._session)
         self._draining = draining
         self._warned = -math.inf
-        self._acking = asyncio.Lock()
-        self._next_acks: tuple[list[int], asyncio.Task[list[int]]] | None = None
+        self._acks = Together[int, list[int]](lambda leases: self.persist(lambda: client.ack(leases)))
+        self._results = Together(self._commit_results)
         # Set once the worker has no Receive in flight, and makes no more.
         self.receives_ended = asyncio.Event()
         # Whether the last call got no answer.
@@ -48,8 +54,11 @@ class Settler:
         # By lease, the jobs that wait for space: the item's queue, and the queues whose jobs can free some.
         self.waiting: dict[int, tuple[str, list[str]]] = {}
 
-    async def persist(self, call: Callable[[], Awaitable[T]]) -> T:
-        """Repeats a call while its error is temporary."""
+    async def persist(
+        self, call: Callable[[], Awaitable[T]], *, for_space: float = math.inf, even_in_queue: bool = False
+    ) -> T:
+        """Repeats a call while its error is temporary, but waits only `for_space` seconds for space."""
+        give_up = math.inf
         while True:
             try:
                 result = await call()
@@ -57,8 +66,14 @@ class Settler:
                 return result
             except Error as error:
                 self.is_cut_off = isinstance(error, Unavailable)
-                if not error.temporary or (isinstance(error, Full) and self._draining.is_set()):
+                if not error.temporary:
                     raise
+                if isinstance(error, Full):
+                    # A queue at its own limit is ordinary backpressure, which its workers end.
+                    if error.reason != "QUEUE_AT_LIMIT" or even_in_queue:
+                        give_up = min(give_up, time.monotonic() + for_space)
+                    if self._draining.is_set() or time.monotonic() >= give_up:
+                        raise
                 if time.monotonic() > self._warned + _WARN_EVERY:
                     self._warned = time.monotonic()
                     log.warning("%s; trying again", error)
@@ -66,24 +81,29 @@ class Settler:
 
     async def succeeded(self, job: Job) -> Error | None:
         """Returns the cluster's refusal, if any."""
-        has_follow_ups = job.follow_ups or job.events
+        has_follow_ups = job.follow_ups or job.events or job._siblings
         try:
+            if job._ending:
+                await self._end_in_flow(job, job._ending, can_share=not has_follow_ups)
+                return None
             if has_follow_ups:
                 await self._commit(job)
                 return None
-            if job.item.lease not in await self._ack(job.item.lease):
+            if job.item.lease not in await self._acks.add(job.item.lease):
                 return None
         except LeaseLost:
             pass
         except Error as error:
-            why = f"its {'result or ' if job._keep_result else ''}follow-ups were refused: {error}"
-            if not has_follow_ups:
+            why = f"its {'result or ' if job._keep_result or job._ending else ''}follow-ups were refused: {error}"
+            if job.waiting:
+                await self.release(job, outcome.failed(job, f"it cannot wait for its children: {error}"))
+            elif not has_follow_ups and not job._ending:
                 log.error("%r is done, but the cluster refuses its ack: %s", job, error)
-            elif isinstance(error, Full):
+            elif isinstance(error, Full) and self._draining.is_set():
                 await self.release(job, outcome.excused(job, why))
             else:
                 # Another attempt would only repeat the job's work and get the same answer.
-                is_final = isinstance(error, InvalidRequest | Denied | Unsupported) or error.reason == "TOO_MANY_COPIES"
+                is_final = isinstance(error, InvalidRequest | Denied | Unsupported | Full) or error.reason in _FINAL
                 await self.release(job, outcome.failed(job, why, is_final=is_final))
             return error
         log.warning("%r is done, but its lease no longer counts: it may run again", job)
@@ -114,19 +134,55 @@ class Settler:
             log.warning("%r waits for only 12 h: a longer delay needs 0.5.0 on all replicas", job)
             await self._release(job, back, _LONGEST_OLD_DELAY)
 
-    async def _commit(self, job: Job) -> None:
+    async def _end_in_flow(self, job: Job, ending: Ending, *, can_share: bool) -> None:
+        if ending.wait is None:
+            if (
+                ending.result
+                and can_share
+                and await self._results.add((job.item.lease, ending.result), len(ending.result))
+            ):
+                return
+            try:
+                await self._commit(job, ending.result)
+                return
+            except Error as error:
+                if error.reason != "CHILDREN_LIVE":
+                    raise
+            # A dead child was retried since the join.
+            ending.wait = 0
+        log.debug("%r waits for its children", job)
+        save = functools.partial(self._client.save, job.item, ending.version + 1, wait=ending.wait)
+        # A repeat gets this if the job has woken meanwhile. In any case its next run goes on from the checkpoint.
+        with contextlib.suppress(LeaseLost):
+            await self.persist(save, for_space=values.SPACE_PATIENCE)
+
+    async def _commit_results(self, parts: list[tuple[int, bytes]]) -> bool:
+        """After a refusal, each job must find out by itself whether it was the cause."""
+        results = dict(parts)
+        try:
+            await self.persist(lambda: self._client.commit(results.keys(), results=results), for_space=0)
+        except Error:
+            return False
+        return True
+
+    async def _commit(self, job: Job, result: bytes | None = None) -> None:
+        results = {job.item.lease: result} if result else {}
+
         async def commit() -> None:
             if job._keep_result:
                 await run_async(self.bounds.check(job.item.queue, job._keep_result))
             try:
-                await self._client.commit([job.item], job.follow_ups, publishes=job.events)
+                await self._client.commit(
+                    [job.item], job.follow_ups, publishes=job.events, siblings=job._siblings, results=results
+                )
             except Full as error:
                 self.waiting[job.item.lease] = (job.item.queue, self._full_queues(job, error))
                 raise
 
         try:
             # After a try that was executed the lease is gone, so a repeated call cannot push again.
-            await self.persist(commit)
+            patience = values.SPACE_PATIENCE if result or job._siblings else math.inf
+            await self.persist(commit, for_space=patience, even_in_queue=bool(job._siblings))
         finally:
             self.waiting.pop(job.item.lease, None)
 
@@ -137,18 +193,3 @@ class Settler:
             return self._declared.subscribers(error.metadata["topic"])
         # The cluster is full. Jobs of the next stages can free space.
         return [*job.follow_ups, *(queue for topic in job.events for queue in self._declared.subscribers(topic))]
-
-    async def _ack(self, lease: int) -> list[int]:
-        """Jobs that end while an Ack is in flight share the next one."""
-        if not self._next_acks:
-            leases: list[int] = []
-            self._next_acks = (leases, asyncio.create_task(self._send_acks(leases)))
-        leases, sending = self._next_acks
-        leases.append(lease)
-        # No shield is needed: only the worker's shutdown cancels this, and it cancels all jobs that share the call.
-        return await sending
-
-    async def _send_acks(self, leases: list[int]) -> list[int]:
-        async with self._acking:
-            self._next_acks = None
-            return await self.persist(lambda: self._client.ack(leases))

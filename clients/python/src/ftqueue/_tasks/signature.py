@@ -10,7 +10,7 @@ from .job import Job, Reject
 
 log = logging.getLogger("ftqueue")
 _NAMES_OF_A_JOB = re.compile(r".*job.*|_.*|j|t|self|task|ctx|context|attempt|unused", re.IGNORECASE)
-_ONLY_OF_A_JOB = {"then", "attempts", "item", "cancelled", "follow_ups"}
+_ONLY_OF_A_JOB = {"then", "attempts", "item", "cancelled", "follow_ups", "step", "spawn", "progress"}
 _TYPES_OF_ARGUMENTS = re.compile(r"(str|int|float|bool|bytes|list|dict|tuple|set|UUID|Decimal|date|datetime)\b")
 
 

@@ -9,11 +9,16 @@ import string
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, Self, Unpack
 
+from .._flows import batch
+from .._flows.inputs import Child
+from .._flows.status import JobStatus, status
+from .._flows.values import BATCH
 from .._plain import convert
+from .._plain.steps import run, run_async
 from ..client import AsyncClient, Client
 from ..values import ItemOptions, NewItem, Scoped, Seconds, key_within
 from . import limits
-from .arguments import TYPED, Codec
+from .arguments import HEADER, Codec, ReturnCodec, passed_on
 from .declared import Declared
 from .hooks import Hook, Send, around_send
 from .job import Job
@@ -21,8 +26,6 @@ from .signature import check_ran, signature_without_job
 
 log = logging.getLogger("ftqueue")
 P = ParamSpec("P")
-# The header that names an item's task.
-HEADER = "task"
 
 
 class TaskOptions(ItemOptions, total=False):
@@ -55,6 +58,7 @@ class Owner(Protocol):
     """What a task needs of its `App`. It looks the clients up at each send, because tests can redirect them."""
 
     default_queue: str
+    tasks: "dict[str, Task[Any]]"
     _strict: bool
     _declared: Declared
     _hooks: list[Hook]
@@ -95,6 +99,8 @@ class Task(Generic[P]):
         self._signature = signature_without_job(function, self.name)
         self._strict = options.get("strict", app._strict)
         self._codec = Codec(function, self.name, strict=self._strict)
+        self._return_codec = ReturnCodec(function, self.name, strict=self._strict)
+        self._batch: batch.Batch | None = None
         self._options: dict[str, Any] = {key: value for key, value in options.items() if key in _ITEM_OPTIONS}
         self._templates: dict[str, str] = {key: self._options.pop(key) for key in ("key", "group") if key in options}
         self._check_templates()
@@ -113,6 +119,36 @@ class Task(Generic[P]):
         other.queue = queue or self.queue
         other._request_id = self._request_id if request_id is None else request_id
         return other
+
+    def after(
+        self, task: "Task[Any]", arguments: Iterable[Mapping[str, Any]], *, allow_failures: bool = False
+    ) -> "Task[...]":
+        """This task as the end of a batch, as in `report.after(render, pages).send(book="atlas")`.
+
+        The send stores one job. That runs `task` for each mapping of keyword arguments, and then this function, whose
+        parameter `results` gets what `Job.join` returns. Call `after` again to add jobs of another task. The send
+        raises `ValueError` if all arguments together have over 1 MiB.
+
+        Raises:
+            TypeError: This function has no parameter `results`, or the arguments do not fit `task`.
+        """
+        parameters = self._signature.parameters
+        if not self._batch and batch.RESULTS not in parameters:
+            raise TypeError(f"the task {self.name} needs a parameter {batch.RESULTS!r} to end a batch")
+        before = self._batch or batch.Batch([], allow_failures=False)
+        children = [Child(task.queue, task.name, task._item((), each)) for each in arguments]
+        other = copy.copy(self)
+        other._signature = inspect.Signature([each for name, each in parameters.items() if name != batch.RESULTS])
+        other._batch = batch.Batch(before.children + children, before.allow_failures or allow_failures)
+        return other
+
+    def status(self, id: int) -> JobStatus:
+        """The state and the progress of the job with this id. It does not wait, and needs the permission `read`."""
+        return run(status(self._app.client._session, self.queue, id, keeps_result=bool(self.keep_result)))
+
+    async def status_async(self, id: int) -> JobStatus:
+        """`status` for asyncio."""
+        return await run_async(status(self._app.client._session, self.queue, id, keeps_result=bool(self.keep_result)))
 
     def send(self, /, *args: P.args, **kwargs: P.kwargs) -> int | None:
         """Stores an item for a worker. Returns its id, or None if it was skipped because of its key.
@@ -203,8 +239,9 @@ class Task(Generic[P]):
             options["key"] = Scoped(options["key"])
         options |= self._options
         options["key"] = key_within(self.name, options.get("key", ""))
-        # A job may pass on the headers of its own item.
-        given = {name: value for name, value in options.get("headers", {}).items() if name != TYPED}
+        if self._batch:
+            body, typed = batch.write(self._batch, body), typed | {BATCH: "1"}
+        given = passed_on(options.get("headers", {}))
         options["headers"] = {**given, **typed, HEADER: self.name}
         options |= {name: limits.shortened(options[name]) for name in ("key", "group") if options.get(name)}
         return NewItem(body, **options)

@@ -70,6 +70,11 @@ def after_commit(send: Callable[[], object]) -> None:
         send()
 
 
+def in_own_atomic() -> bool:
+    """Whether this thread is inside `atomic`, other than that of a `TestCase`."""
+    return any(not block._from_testcase for connection in _in_atomic() for block in connection.atomic_blocks)
+
+
 def _in_atomic() -> list[Any]:
     return [each for each in connections.all(initialized_only=True) if each.in_atomic_block]
 

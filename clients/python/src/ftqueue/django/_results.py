@@ -22,7 +22,7 @@ from .. import Item, Reject
 from .._plain.steps import run
 from .._tasks import results
 from .._tasks.arguments import RETURNED
-from .._tasks.task import HEADER
+from .._tasks.arguments import HEADER
 from . import _using
 from ._project import get_app
 

@@ -47,6 +47,8 @@ class Tracing(Hook):
             with self._span("process", SpanKind.CONSUMER, job, job.item.queue, job.item.topic, links) as span:
                 span.set_attributes({"messaging.message.id": str(job.id), "ftqueue.attempt": job.attempts})
                 yield
+                if job.waiting:
+                    span.add_event("wait")
         finally:
             context.detach(token)
 

@@ -1,0 +1,1 @@
+"""Steps, progress, children and joins. docs/task-convention.md has the algorithm."""

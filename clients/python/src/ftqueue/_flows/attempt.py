@@ -1,0 +1,58 @@
+"""What flows add before and after a task's function."""
+
+from typing import Any
+
+from .._plain.steps import Steps
+from .._tasks.job import FlowError, Job
+from .._tasks.task import Task
+from .batch import RESULTS, Batch
+from .checkpoint import pack, to_bytes
+from .values import BATCH, MAX_SAVED, Ending
+
+
+def leave(job: Job, _: object, error: BaseException | None, __: object) -> bool:
+    """The `__exit__` around the function. A wait ends here, so hooks see no exception."""
+    # Both refer to the job. Without them, it is freed at once.
+    flow, job._flow, job._new_flow = job._flow, None, None
+    if not flow:
+        return False
+    flow.saver.quiet()
+    job._progress = flow.saver.progress
+    if error is None or (wait := flow.wait_after(error)) is None:
+        return False
+    job.follow_ups, job.events, job._siblings = {}, {}, {}
+    job._ending = Ending(flow.saver.version, wait)
+    return True
+
+
+def gather(job: Job, batch: Batch, arguments: dict[str, Any]) -> Steps[None]:
+    """Runs the jobs of a batch, and adds their results to the arguments."""
+    yield from job._parent().spawn_children(BATCH, batch.children, {"siblings": True})
+    arguments[RESULTS] = yield from job._parent().join(batch.allow_failures)
+
+
+def is_in_flow(job: Job) -> bool:
+    return bool(job._flow or job.item.saved or job.item.child)
+
+
+def conclude(task: Task[Any], job: Job, value: object) -> Steps[None]:
+    """The function has returned this value."""
+    version = 0
+    if job._flow or job.item.saved:
+        flow = job._parent()
+        yield from flow.finish()
+        version = flow.saver.version if flow.saver.children.total else 0
+    task._returned(job, value)
+    result = _result(task, job, value) if job._label else None
+    job._ending = Ending(version, result=result) if version or result or job._siblings else None
+
+
+def _result(task: Task[Any], job: Job, value: object) -> bytes:
+    fields: dict[str, Any] = {"child": job._label} | pack(task._return_codec, value, f"the child {task.name}")
+    if job._siblings:
+        fields["siblings"] = sum(map(len, job._siblings.values()))
+    if job._label.endswith("+"):
+        fields["task"] = task.name
+    if len(result := to_bytes(fields)) > MAX_SAVED:
+        raise FlowError(f"the result of the child {task.name} has {len(result):,} bytes, but can have 64 KiB")
+    return result

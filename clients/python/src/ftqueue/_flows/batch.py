@@ -1,0 +1,70 @@
+"""The body of a batch: one job that carries its children."""
+
+import itertools
+import json
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+from .._plain import convert
+from .._tasks import limits
+from .._tasks.job import Reject
+from ..values import NewItem
+from .checkpoint import to_bytes
+from .inputs import Child
+from .values import LABEL
+
+# The parameter of the last task.
+RESULTS = "results"
+
+
+class Batch(NamedTuple):
+    children: list[Child]
+    allow_failures: bool
+
+
+def write(batch: Batch, arguments: bytes) -> bytes:
+    """Raises `ValueError` if it is too long, or a child has an option that it cannot carry."""
+    jobs = []
+    for shared, alike in itertools.groupby(batch.children, _shared):
+        items = [child.item for child in alike]
+        limits.check_name("queue", shared["queue"])
+        limits.check_item(items[0])
+        own = {"keys": [item.key for item in items], "groups": [item.group for item in items]}
+        bodies = [json.loads(item.body) for item in items]
+        jobs.append(shared | {name: texts for name, texts in own.items() if any(texts)} | {"bodies": bodies})
+    body = to_bytes({"arguments": json.loads(arguments), "allow_failures": batch.allow_failures, "jobs": jobs})
+    if len(body) > convert.MAX_BYTES:
+        raise ValueError(f"a batch can have 1 MiB, not {len(body):,} bytes: send a task that calls job.spawn instead")
+    return body
+
+
+def read(body: dict[str, Any]) -> tuple[Batch, dict[str, Any]]:
+    """The batch, and the arguments of its last task."""
+    try:
+        children = [child for jobs in body["jobs"] for child in _children(jobs)]
+        return Batch(children, body.get("allow_failures") is True), {**body.get("arguments", {})}
+    except (TypeError, ValueError, LookupError, AttributeError, OverflowError) as error:
+        raise Reject(f"the body is not a batch: {error!r}") from None
+
+
+def _shared(child: Child) -> dict[str, Any]:
+    item = child.item
+    if item.due_time or item.replace:
+        raise ValueError("the jobs of a batch cannot have due_time or replace: use job.spawn")
+    times = {name: convert.seconds(time) for name, time in (("delay", item.delay), ("ttl", item.ttl)) if time}
+    return (
+        {"queue": child.queue, "headers": item.headers} | times | ({"priority": item.priority} if item.priority else {})
+    )
+
+
+def _children(jobs: dict[str, Any]) -> Iterator[Child]:
+    headers = {name: value for name, value in jobs.get("headers", {}).items() if name != LABEL}
+    options = {name: jobs[name] for name in ("priority", "delay", "ttl") if jobs.get(name)}
+    limits.check_name("queue", jobs["queue"])
+    limits.check_item(NewItem(b"", headers=headers, **options))
+    none = [""] * len(jobs["bodies"])
+    for body, key, group in zip(jobs["bodies"], jobs.get("keys") or none, jobs.get("groups") or none, strict=True):
+        item = NewItem(
+            to_bytes(body), headers=headers, key=limits.shortened(key), group=limits.shortened(group), **options
+        )
+        yield Child(jobs["queue"], headers.get("task", ""), item)

@@ -1,0 +1,103 @@
+"""The input of a spawn: where a run resumes in it, and whether it is still the same."""
+
+import hashlib
+import itertools
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Sized
+from typing import Any, NamedTuple
+
+from .._plain import convert
+from .._tasks import limits
+from .._tasks.job import FlowError
+from ..values import NewItem
+from .checkpoint import Entry, title
+
+_LEAST_CHECKED = 1000
+# The rest of a request is for the checkpoint and the headers of hooks.
+_MAX_BYTES = convert.MAX_BYTES // 2
+
+
+class Child(NamedTuple):
+    queue: str
+    task: str
+    item: NewItem
+
+
+class Input:
+    """Checks what `entry` has sent, and then gives the rest. `make` turns an element of `given` into a child.
+
+    Attributes:
+        next: The first child that is not sent; None at the end.
+    """
+
+    def __init__(
+        self,
+        entry: Entry,
+        given: Iterable[Any] | Callable[[int], Iterable[Any]],
+        make: Callable[[Any], Child],
+        window: int,
+    ) -> None:
+        if isinstance(given, Mapping | str):
+            raise FlowError(f"{title(entry)} needs a mapping of arguments for each child, as in [{{'page': 1}}]")
+        self._entry, self._given, self._make = entry, given, make
+        self._rest = iter(given if isinstance(given, Iterable) else given(0))
+        if "sent" not in entry:
+            entry.update(sent=0, checked=max(window, _LEAST_CHECKED), head="", last="", ended=False)
+        self._check()
+        self.next = self._read()
+        if isinstance(given, Sized) and entry.setdefault("total", len(given)) != len(given):
+            raise self._differs(f"it has {len(given)} elements, but had {entry['total']}")
+        if self.next and entry["ended"]:
+            raise self._differs(f"it had only {entry['sent']} elements")
+
+    def take(self, most: int) -> list[Child]:
+        """The children of one save, all of one task and queue. The entry counts them as sent."""
+        entry, size = self._entry, 0
+        taken: list[Child] = []
+        while (child := self.next) and len(taken) < min(most, convert.MAX_ITEMS):
+            size += len(child.item.body) + limits.header_bytes(child.item.headers)
+            if taken and (size > _MAX_BYTES or (child.queue, child.task) != (taken[0].queue, taken[0].task)):
+                break
+            if entry["sent"] + len(taken) < entry["checked"]:
+                entry["head"] = _hash(child, entry["head"])
+            taken.append(child)
+            self.next = self._read()
+        entry["last"] = _hash(taken[-1]) if taken else entry["last"]
+        entry.update(sent=entry["sent"] + len(taken), ended=not self.next)
+        return taken
+
+    def _check(self) -> None:
+        sent, head = self._entry["sent"], ""
+        checked = min(sent, self._entry["checked"])
+        for _ in range(checked):
+            head = _hash(self._read_sent(), head)
+        if head != self._entry["head"]:
+            raise self._differs(f"one of its first {checked} elements has changed")
+        if sent > checked:
+            self._rest = self._from(sent - 1, at=checked)
+            if _hash(self._read_sent()) != self._entry["last"]:
+                raise self._differs(f"its element {sent - 1} has changed")
+
+    def _from(self, start: int, at: int) -> Iterator[Any]:
+        given = self._given
+        if isinstance(given, Sequence):
+            return map(given.__getitem__, range(start, len(given)))
+        return itertools.islice(self._rest, start - at, None) if isinstance(given, Iterable) else iter(given(start))
+
+    def _read(self) -> Child | None:
+        return next(map(self._make, self._rest), None)
+
+    def _read_sent(self) -> Child:
+        if not (child := self._read()):
+            raise self._differs(f"it had at least {self._entry['sent']} elements")
+        return child
+
+    def _differs(self, how: str) -> FlowError:
+        advice = "Build it from the job's arguments and the values of steps, in a fixed order"
+        return FlowError(f"{title(self._entry)}: the input differs from that of an earlier run: {how}. {advice}")
+
+
+def _hash(child: Child, before: str = "") -> str:
+    # Not the options: a due time or a trace id differs in each run.
+    body = child.item.body
+    data = f"{before} {child.task} ".encode() + (body.encode() if isinstance(body, str) else body)
+    return hashlib.blake2b(data, digest_size=8).hexdigest()

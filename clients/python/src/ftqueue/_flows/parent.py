@@ -1,0 +1,216 @@
+"""A run's children: how they are sent, and how their results come back."""
+
+import bisect
+import dataclasses
+import logging
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any
+
+from .._plain.steps import Steps
+from .._tasks.arguments import ReturnCodec
+from .._tasks.hooks import Send, around_send
+from .._tasks.job import FlowError, Job
+from .._tasks.task import Task
+from ..values import Children, ChildResult, NewItem
+from .checkpoint import Entry, pack, title, to_object, unpack
+from .flow import Flow
+from .inputs import Child, Input
+from .values import LABEL, Inputs, Joined, SpawnOptions
+
+log = logging.getLogger("ftqueue")
+_WINDOW = 10_000
+_LABELS = re.compile(r"([0-9]{1,19})(\+?)")
+
+
+class Parent(Flow):
+    def __init__(self, task: Task[Any], job: Job) -> None:
+        super().__init__(task, job)
+        # The labels that the next join covers, and whether it covers a spawn at all.
+        self._labels = range(0)
+        self._must_join = False
+        # From which label on each codec reads the results.
+        self._codecs: list[tuple[int, ReturnCodec | None]] = []
+        self._previous: Entry = {"through": 0, "bad": 0}
+        self._needs_results = False
+
+    def spawn(self, name: str, task: Task[Any], inputs: Inputs, options: SpawnOptions) -> Steps[None]:
+        with self._calling("spawn", name) as entry:
+            self._codecs.append((self._labels.stop, task._return_codec))
+            yield from self._send(entry, self._input(entry, inputs, _maker(task), options), options)
+
+    def spawn_children(self, name: str, children: list[Child], options: SpawnOptions) -> Steps[None]:
+        """`spawn` for jobs of any tasks."""
+        with self._calling("spawn", name) as entry:
+            self._codecs += enumerate((self._codec_of(child.task) for child in children), self._labels.stop)
+            yield from self._send(entry, self._input(entry, children, lambda child: child, options), options)
+
+    def join(self, allow_failures: bool) -> Steps[Joined]:
+        with self._calling("join", "") as entry:
+            is_new, labels = "failed" not in entry, self._labels
+            if is_new and self.saver.children.live:
+                yield from self._wait(0)
+            through, got = self._previous["through"], 0
+            found: dict[int, Any] = {}
+            of_siblings: list[Any] = []
+            while is_new or through < entry["through"]:
+                page = yield from self._judged(self.saver.results(through))
+                results = [each for each in page.results if is_new or each.number <= entry["through"]]
+                for label, value, siblings in self._read(results, labels):
+                    got += 1 - siblings
+                    if label is None:
+                        of_siblings.append(value)
+                    else:
+                        found[label] = value
+                through = page.results[-1].number if page.results else through
+                if not page.more:
+                    break
+            if is_new:
+                entry["through"] = through
+                yield from self._judge(entry, page.children, len(labels) - got, allow_failures)
+            self._needs_results |= bool(labels)
+            self._joined(entry)
+            missing = [at for at, label in enumerate(labels) if label not in found]
+            return Joined([*map(found.get, labels), *of_siblings], failed=entry["failed"], missing=missing)
+
+    def fold(
+        self,
+        name: str,
+        task: Task[Any],
+        inputs: Inputs,
+        initial: Any,
+        function: Callable[[Any, Any], Any],
+        allow_failures: bool,
+        options: SpawnOptions,
+    ) -> Steps[Any]:
+        with self._calling("fold", name) as entry:
+            if self._must_join or not options.get("results", True):
+                raise FlowError(f"{title(entry)} needs results, and a join of all earlier spawns")
+            codec = self._codec(function)
+            self._codecs.append((self._labels.stop, task._return_codec))
+            if "through" not in entry:
+                entry.update(pack(codec, initial, title(entry)), through=self._previous["through"], got=0)
+                if self._needs_results:
+                    log.warning("%r keeps all results of %s, because it follows a join", self._job, title(entry))
+            source = self._input(entry, inputs, _maker(task), options)
+            counts = None if "failed" in entry else (yield from self._absorb(entry, codec, function))
+            sent = entry["sent"]
+            yield from self._send(entry, source, options)
+            if entry["sent"] > sent:
+                yield from self._wait(0)
+            if counts:
+                yield from self._judge(entry, counts, sent - entry["got"], allow_failures)
+            self._joined(entry)
+            return unpack(codec, entry, title(entry))
+
+    def finish(self) -> Steps[None]:
+        """The function has returned."""
+        self._check_verdict()
+        if self._current:
+            raise FlowError(f"the function returned during {title(self._current)}: an await is missing")
+        if self._failed and self._failed["call"] != "step":
+            raise self._went_on(self._failed)
+        if self._must_join:
+            yield from self.join(allow_failures=False)
+        if self._log.is_behind:
+            raise self._log.changed("returns")
+        if self.saver.children.total:
+            yield from self._hand_over()
+
+    def _input(self, entry: Entry, given: Any, make: Callable[[Any], Child], options: SpawnOptions) -> Input:
+        if unknown := options.keys() - SpawnOptions.__annotations__.keys():
+            raise FlowError(f"{title(entry)} has no option {min(unknown)!r}")
+        window, results = options.get("window", _WINDOW), options.get("results", True)
+        if not isinstance(window, int) or window < 1:
+            raise FlowError(f"the window of {title(entry)} must be at least 1, not {window!r}")
+        if entry.setdefault("results", results) != results:
+            raise FlowError(f"the code changed: an earlier run called {title(entry)} with results={not results}")
+        return Input(entry, given, make, window)
+
+    def _send(self, entry: Entry, source: Input, options: SpawnOptions) -> Steps[None]:
+        window, first = options.get("window", _WINDOW), self._labels.stop
+        # Children that end meanwhile make no more room, so that each run is short.
+        most = entry["sent"] + window - self.saver.children.live
+        while not entry["ended"]:
+            if source.next and entry["sent"] >= most:
+                yield from self._wait(window // 2)
+            label = first + entry["sent"] if entry["results"] else None
+            children = self._prepare(source.take(most - entry["sent"]), label)
+            yield from self._save(entry, children=children, allow_siblings=options.get("siblings", False))
+        self._labels = range(self._labels.start, first + (entry["sent"] if entry["results"] else 0))
+        self._must_join = True
+
+    def _prepare(self, children: list[Child], label: int | None) -> dict[str, list[NewItem]]:
+        """Adds labels, and the headers of hooks."""
+        if not children:
+            return {}
+        items = [child.item for child in children]
+        if label is not None:
+            items = [
+                dataclasses.replace(it, headers={**it.headers, LABEL: str(n)}) for n, it in enumerate(items, label)
+            ]
+        queue, task, _ = children[0]
+        send = Send(task=task, queue=queue, items=items, follow_up=True, endpoints=self._job.endpoints)
+        with around_send(self._task._app._hooks, send) as whole:
+            return {queue: whole}
+
+    def _absorb(self, entry: Entry, codec: ReturnCodec, function: Callable[[Any, Any], Any]) -> Steps[Children]:
+        """Folds the results that have arrived. Returns the counts at the moment when there were no more."""
+        labels = range(self._labels.stop, self._labels.stop + entry["sent"])
+        while True:
+            page = yield from self._judged(self.saver.results(entry["through"]))
+            if page.results:
+                total = unpack(codec, entry, title(entry))
+                with self._without_follow_ups(entry):
+                    for _, value, siblings in self._read(page.results, labels):
+                        total = function(total, value)
+                        entry["got"] += 1 - siblings
+                entry.pop("typed", None)
+                entry.update(pack(codec, total, title(entry)), through=page.results[-1].number)
+                yield from self._save(entry, drop_results_through=0 if self._needs_results else entry["through"])
+            if not page.more:
+                counts: Children = page.children
+                return counts
+
+    def _read(self, results: Iterable[ChildResult], labels: range) -> Iterator[tuple[int | None, Any, int]]:
+        """For each result of these children: its label or None for a sibling, its value, and its count of siblings."""
+        for result in results:
+            fields = to_object(result.body)
+            match, siblings = _LABELS.fullmatch(str(fields.get("child"))), fields.get("siblings", 0)
+            if not match or (label := int(match[1])) not in labels or type(siblings) is not int or siblings < 0:
+                continue
+            if match[2]:
+                yield None, unpack(self._codec_of(str(fields.get("task"))), fields, f"child {match[0]}"), siblings
+            else:
+                _, codec = self._codecs[bisect.bisect_right(self._codecs, label, key=lambda it: it[0]) - 1]
+                yield label, unpack(codec, fields, f"child {label}"), siblings
+
+    def _codec_of(self, name: str) -> ReturnCodec | None:
+        return task._return_codec if (task := self._task._app.tasks.get(name)) else None
+
+    def _judge(self, entry: Entry, counts: Children, missing: int, allow_failures: bool) -> Steps[None]:
+        if counts.live:
+            yield from self._wait(0)
+        ended_badly = counts.failed - self._previous["bad"]
+        if (failed := max(missing, ended_badly, 0)) and not allow_failures:
+            why = f"{counts.dead} dead, {counts.removed} removed, {counts.skipped} skipped because of their keys"
+            if missing > ended_badly:
+                why += f"; {missing} without a result. If their workers only ack, spawn with results=False"
+            raise FlowError(f"{failed} of its children failed: {why}")
+        entry.update(bad=counts.failed, failed=failed)
+        yield from self._save(entry)
+
+    def _joined(self, entry: Entry) -> None:
+        self._previous, self._must_join = entry, False
+        self._labels = range(self._labels.stop, self._labels.stop)
+        self._codecs.clear()
+
+
+def _maker(task: Task[Any]) -> Callable[[Mapping[str, Any]], Child]:
+    def make(arguments: Mapping[str, Any]) -> Child:
+        try:
+            return Child(task.queue, task.name, task._item((), arguments))
+        except TypeError as error:
+            raise FlowError(str(error)) from None
+
+    return make

@@ -1,0 +1,72 @@
+"""What a sender sees of a job."""
+
+from dataclasses import dataclass, field
+from typing import Literal
+
+from .._plain.session import Session
+from .._plain.steps import Steps
+from .._tasks import letters, results
+from ..values import Children, Item, Progress, Saved
+from .checkpoint import parse
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class JobStatus:
+    """How far a job is.
+
+    Attributes:
+        state: `waiting` is for its children, and `delayed` for a time. `done` needs `keep_result`. Without a kept
+            result, a job that has succeeded is `gone`, like one that was removed or never sent.
+        done: Its own progress. But it counts the children that have ended while it waits for them, or reports none.
+        total: 0 if it is unknown. Both numbers are 0 once the job is done or gone.
+        progress: Only its own.
+        error: Why its last attempt failed.
+    """
+
+    state: Literal["ready", "running", "delayed", "waiting", "dead", "done", "gone"]
+    done: int = 0
+    total: int = 0
+    progress: Progress | None = None
+    children: Children = field(default_factory=Children)
+    error: str = ""
+
+    @property
+    def fraction(self) -> float:
+        """From 0 to 1, for a progress bar. It is 1 for a job that is done or gone."""
+        if self.state in ("done", "gone"):
+            return 1.0
+        return min(self.done / self.total, 1.0) if self.total else 0.0
+
+
+def status(session: Session, queue: str, id: int, *, keeps_result: bool) -> Steps[JobStatus]:
+    if not id:
+        raise TypeError("give an id: a send that was skipped has none")
+    if keeps_result:
+        item = yield from results.find(session, queue, id, None)
+    else:
+        item = (yield from results.get(session, queue, id=id)) or (yield from letters.find(session, queue, id=id))
+    return _of(item) if item and item.queue == queue else JobStatus(state="done" if item else "gone")
+
+
+def _of(item: Item) -> JobStatus:
+    saved = item.saved or Saved(version=0)
+    children, shown = saved.children, saved.progress
+    if not shown or children.live or saved.wait is not None:
+        shown = Progress(children.total - children.live, children.total + _unsent(saved))
+    waits = item.state == "delayed" and saved.wait is not None and children.live > saved.wait
+    return JobStatus(
+        state="waiting" if waits else "running" if item.state == "leased" else item.state,
+        done=shown.done,
+        total=shown.total,
+        progress=saved.progress,
+        children=children,
+        error=item.last_error,
+    )
+
+
+def _unsent(saved: Saved) -> int:
+    """The children outside the window, if their input has a length."""
+    match parse(saved.checkpoint):
+        case [*_, {"total": int(total), "sent": int(sent)}]:
+            return max(total - sent, 0)
+    return 0
