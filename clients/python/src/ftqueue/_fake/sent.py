@@ -9,8 +9,8 @@ from typing import Any
 
 from .._flows.values import BATCH
 from .._plain import convert
-from .._tasks.events import matches
 from .._tasks.arguments import HEADER
+from .._tasks.events import matches
 from .._tasks.task import Task
 from ..values import Progress
 from .store import Entry

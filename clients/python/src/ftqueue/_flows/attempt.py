@@ -1,19 +1,20 @@
 """What flows add before and after a task's function."""
 
-from typing import Any
+from typing import Any, cast
 
 from .._plain.steps import Steps
 from .._tasks.job import FlowError, Job
 from .._tasks.task import Task
 from .batch import RESULTS, Batch
 from .checkpoint import pack, to_bytes
+from .parent import Parent
 from .values import BATCH, MAX_SAVED, Ending
 
 
 def leave(job: Job, _: object, error: BaseException | None, __: object) -> bool:
     """The `__exit__` around the function. A wait ends here, so hooks see no exception."""
     # Both refer to the job. Without them, it is freed at once.
-    flow, job._flow, job._new_flow = job._flow, None, None
+    flow, job._flow, job._new_flow = cast(Parent | None, job._flow), None, None
     if not flow:
         return False
     flow.saver.quiet()
@@ -27,8 +28,8 @@ def leave(job: Job, _: object, error: BaseException | None, __: object) -> bool:
 
 def gather(job: Job, batch: Batch, arguments: dict[str, Any]) -> Steps[None]:
     """Runs the jobs of a batch, and adds their results to the arguments."""
-    yield from job._parent().spawn_children(BATCH, batch.children, {"siblings": True})
-    arguments[RESULTS] = yield from job._parent().join(batch.allow_failures)
+    yield from _flow_of(job).spawn_children(BATCH, batch.children, {"siblings": True})
+    arguments[RESULTS] = yield from _flow_of(job).join(batch.allow_failures)
 
 
 def is_in_flow(job: Job) -> bool:
@@ -39,12 +40,16 @@ def conclude(task: Task[Any], job: Job, value: object) -> Steps[None]:
     """The function has returned this value."""
     version = 0
     if job._flow or job.item.saved:
-        flow = job._parent()
+        flow = _flow_of(job)
         yield from flow.finish()
         version = flow.saver.version if flow.saver.children.total else 0
     task._returned(job, value)
     result = _result(task, job, value) if job._label else None
     job._ending = Ending(version, result=result) if version or result or job._siblings else None
+
+
+def _flow_of(job: Job) -> Parent:
+    return cast(Parent, job._calls())
 
 
 def _result(task: Task[Any], job: Job, value: object) -> bytes:

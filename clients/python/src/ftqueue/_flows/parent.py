@@ -16,6 +16,7 @@ from ..values import Children, ChildResult, NewItem
 from .checkpoint import Entry, pack, title, to_object, unpack
 from .flow import Flow
 from .inputs import Child, Input
+from .protocols import Spawnable
 from .values import LABEL, Inputs, Joined, SpawnOptions
 
 log = logging.getLogger("ftqueue")
@@ -34,7 +35,7 @@ class Parent(Flow):
         self._previous: Entry = {"through": 0, "bad": 0}
         self._needs_results = False
 
-    def spawn(self, name: str, task: Task[Any], inputs: Inputs, options: SpawnOptions) -> Steps[None]:
+    def spawn(self, name: str, task: Spawnable, inputs: Inputs, options: SpawnOptions) -> Steps[None]:
         with self._calling("spawn", name) as entry:
             self._codecs.append((self._labels.stop, task._return_codec))
             yield from self._send(entry, self._input(entry, inputs, _maker(task), options), options)
@@ -76,7 +77,7 @@ class Parent(Flow):
     def fold(
         self,
         name: str,
-        task: Task[Any],
+        task: Spawnable,
         inputs: Inputs,
         initial: Any,
         function: Callable[[Any, Any], Any],
@@ -206,7 +207,7 @@ class Parent(Flow):
         self._codecs.clear()
 
 
-def _maker(task: Task[Any]) -> Callable[[Mapping[str, Any]], Child]:
+def _maker(task: Spawnable) -> Callable[[Mapping[str, Any]], Child]:
     def make(arguments: Mapping[str, Any]) -> Child:
         try:
             return Child(task.queue, task.name, task._item((), arguments))

@@ -5,17 +5,14 @@ import logging
 import operator
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, ParamSpec, Protocol, TypeVar, Unpack, cast, overload
+from typing import Any, ParamSpec, Protocol, TypeVar, Unpack, cast, overload
 
+from .._flows.protocols import FlowCalls, Spawnable
 from .._flows.values import LABEL, Ending, Inputs, Joined, SpawnOptions, sibling_label
 from .._plain import convert
 from .._plain.steps import run, run_async
 from ..values import Item, ItemOptions, NewItem, Progress, Seconds
 from . import events, limits
-
-if TYPE_CHECKING:
-    from .._flows.parent import Parent
-    from .task import Task
 
 log = logging.getLogger("ftqueue")
 P = ParamSpec("P")
@@ -100,8 +97,8 @@ class Job:
     """
 
     # Most jobs are in no flow, and never set these.
-    _flow: "Parent | None" = None
-    _new_flow: "Callable[[], Parent] | None" = None
+    _flow: FlowCalls | None = None
+    _new_flow: Callable[[], FlowCalls] | None = None
     _ending: Ending | None = None
     _progress: Progress | None = None
 
@@ -185,7 +182,7 @@ class Job:
         if not (0 <= done < 1 << 64 and 0 <= total < 1 << 64):
             raise ValueError(f"progress cannot be {done} of {total}")
         if self._new_flow:
-            self._parent().progress(Progress(done, total))
+            self._calls().progress(Progress(done, total))
 
     def step(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Calls the function and saves its value. Later runs of this job get that value without the call.
@@ -193,7 +190,7 @@ class Job:
         The value travels as a task's result does. All values of a job can have about 64 KiB together. If the worker
         dies before the save, the step runs again.
         """
-        return cast(T, self._parent().step(name, function, lambda: function(*args, **kwargs)))
+        return cast(T, self._calls().step(name, function, lambda: function(*args, **kwargs)))
 
     @overload
     async def step_async(
@@ -205,9 +202,9 @@ class Job:
 
     async def step_async(self, name: str, function: Callable[..., object], /, *args: Any, **kwargs: Any) -> Any:
         """`step` for asyncio. The function can be async or plain."""
-        return await self._parent().step_async(name, function, lambda: function(*args, **kwargs))
+        return await self._calls().step_async(name, function, lambda: function(*args, **kwargs))
 
-    def spawn(self, name: str, task: "Task[Any]", inputs: Inputs, **options: Unpack[SpawnOptions]) -> None:
+    def spawn(self, name: str, task: Spawnable, inputs: Inputs, **options: Unpack[SpawnOptions]) -> None:
         """Starts a child for each mapping of keyword arguments. Each is sent once, however often this job runs.
 
         Args:
@@ -217,11 +214,11 @@ class Job:
         Raises:
             Waiting: The window is full.
         """
-        run(self._parent().spawn(name, task, inputs, options))
+        run(self._calls().spawn(name, task, inputs, options))
 
-    async def spawn_async(self, name: str, task: "Task[Any]", inputs: Inputs, **options: Unpack[SpawnOptions]) -> None:
+    async def spawn_async(self, name: str, task: Spawnable, inputs: Inputs, **options: Unpack[SpawnOptions]) -> None:
         """`spawn` for asyncio."""
-        await run_async(self._parent().spawn(name, task, inputs, options))
+        await run_async(self._calls().spawn(name, task, inputs, options))
 
     def join(self, *, allow_failures: bool = False) -> Joined:
         """Returns the results of the children since the previous join, once all have ended.
@@ -230,16 +227,16 @@ class Job:
             Waiting: Some are live. That frees the worker, and the function runs again from the top when they have ended.
             FlowError: A child is dead, was removed or skipped, or returned no result; unless `allow_failures`.
         """
-        return run(self._parent().join(allow_failures))
+        return run(self._calls().join(allow_failures))
 
     async def join_async(self, *, allow_failures: bool = False) -> Joined:
         """`join` for asyncio."""
-        return await run_async(self._parent().join(allow_failures))
+        return await run_async(self._calls().join(allow_failures))
 
     def fold(
         self,
         name: str,
-        task: "Task[Any]",
+        task: Spawnable,
         inputs: Inputs,
         initial: T,
         function: Callable[[T, Any], T],
@@ -251,12 +248,12 @@ class Job:
 
         `function` gets the value so far and a result, by arrival, and returns the next value. That is saved like a step's.
         """
-        return cast(T, run(self._parent().fold(name, task, inputs, initial, function, allow_failures, options)))
+        return cast(T, run(self._calls().fold(name, task, inputs, initial, function, allow_failures, options)))
 
     async def fold_async(
         self,
         name: str,
-        task: "Task[Any]",
+        task: Spawnable,
         inputs: Inputs,
         initial: T,
         function: Callable[[T, Any], T],
@@ -265,18 +262,18 @@ class Job:
         **options: Unpack[SpawnOptions],
     ) -> T:
         """`fold` for asyncio. The function is plain."""
-        folding = self._parent().fold(name, task, inputs, initial, function, allow_failures, options)
+        folding = self._calls().fold(name, task, inputs, initial, function, allow_failures, options)
         return cast(T, await run_async(folding))
 
     @property
     def _label(self) -> str:
         return self.item.headers.get(LABEL, "") if self.item.child else ""
 
-    def _parent(self) -> "Parent":
+    def _calls(self) -> FlowCalls:
         if not self._new_flow:
             raise RuntimeError("only a task's function can save, while a worker or ftqueue.testing.FakeCluster runs it")
         # Several threads of the job can report their first progress at once.
-        return self._flow or cast("Parent", vars(self).setdefault("_flow", self._new_flow()))
+        return self._flow or cast(FlowCalls, vars(self).setdefault("_flow", self._new_flow()))
 
     def _follow(self, among: dict[str, list[NewItem]], task: Sendable[P], item: NewItem) -> None:
         item = task._follow_up(item)

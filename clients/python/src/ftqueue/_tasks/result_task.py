@@ -9,10 +9,9 @@ from .._plain import convert
 from .._plain.steps import Steps, run, run_async
 from ..values import Seconds, key_within
 from . import results
-from .arguments import RETURNED
+from .arguments import HEADER, RETURNED
 from .job import Job, Refused
 from .limits import shortened
-from .arguments import HEADER
 from .task import Owner, Task, TaskOptions
 
 P = ParamSpec("P")

@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping
 from .._renewer import Keeper
 from ..values import Item
 from . import outcome
+from .arguments import HEADER
 from .events import matches
 from .host import Host, TaskFacts
 from .job import Job, Reject
@@ -15,7 +16,6 @@ from .misfit import unknown_task
 from .outcome import GiveBack
 from .pace import Pace
 from .settle import Settler
-from .arguments import HEADER
 
 log = logging.getLogger("ftqueue")
 # Seconds until a job that cannot start here now is offered again.

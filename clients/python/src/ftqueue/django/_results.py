@@ -21,8 +21,7 @@ from django.utils.json import normalize_json
 from .. import Item, Reject
 from .._plain.steps import run
 from .._tasks import results
-from .._tasks.arguments import RETURNED
-from .._tasks.arguments import HEADER
+from .._tasks.arguments import HEADER, RETURNED
 from . import _using
 from ._project import get_app
 
