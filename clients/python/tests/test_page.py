@@ -25,6 +25,11 @@ def test_the_example_of_results_runs(cluster, capsys):
 
 
 @pytest.mark.ftqueue(replicas=1)
+def test_the_examples_of_flows_run(cluster, capsys):
+    assert "export" in run_examples("flows.md", capsys)
+
+
+@pytest.mark.ftqueue(replicas=1)
 def test_the_examples_of_arguments_run(cluster, capsys):
     assert "refund" in run_examples("python-arguments.md", capsys)
 

@@ -29,6 +29,9 @@ async def main(job: ftqueue.Job, client: ftqueue.Client, other: ftqueue.AsyncCli
     spell.send(count.result(count.send(await spell.result_async(1))))
     count.send(count.using(queue="q").result(1))  # wrong
     mail.result(1)  # wrong
+    spell.send(job.step("a", len, "text") + await job.step_async("b", count.result_async, 1))
+    count.send(job.step("c", len, "text"))  # wrong
+    job.spawn("d", spell, [{"number": 1}], windw=5)  # wrong
     client.ack(client.receive("q", wait=1))
     return (await other.receive(["q"]))[0].body
 """

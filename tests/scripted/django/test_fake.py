@@ -4,6 +4,7 @@ import contextlib
 import re
 import unittest
 
+import ftqueue
 import pytest
 from django.db import transaction
 from django.tasks import task
@@ -70,5 +71,27 @@ def test_an_async_test_shares_its_transaction_with_jobs_and_gets_results(postgre
             await fake.work()
             await result.arefresh()
             assert result.return_value == 1
+
+    run_case(Case)
+
+
+def test_a_step_can_have_a_transaction_but_cannot_be_inside_one(postgres):
+    app = ftqueue.App()
+    child = app.task(lambda job, order: Order.objects.filter(id=order).count(), name="child")
+
+    def flow(job):
+        order = job.step("order", transaction.atomic(lambda: Order.objects.create().id))
+        job.spawn("parts", child, [{"order": order}])
+        assert job.join() == [1]
+
+    class Case(TestCase):
+        def test(self):
+            fake = self.enterContext(FakeCluster())
+            app.task(flow).send()
+            fake.run(app)
+            app.task(transaction.atomic(flow), name="wrong").send()
+            with pytest.raises(ftqueue.FlowError, match="inside a transaction"):
+                fake.run(app)
+            assert Order.objects.count() == 1
 
     run_case(Case)

@@ -129,3 +129,14 @@ def test_failures_are_errors_and_retries_are_not(traces, client):
         (StatusCode.UNSET, None, "retry"),
         (StatusCode.ERROR, "JobStopped", "exception"),
     ]
+
+
+def test_children_continue_the_trace_and_a_wait_is_no_error(traces, ftqueue_fake):
+    app = ftqueue.App()
+    child = app.task(lambda job: None, name="child")
+    app.task(lambda job: job.spawn("parts", child, [{}]), name="parent").send()
+    ftqueue_fake.run_one(app)
+    ftqueue_fake.run_one(app)
+    assert traces.path("process child") == ["send parent", "process parent", "create child", "process child"]
+    waited = traces["process parent"]
+    assert (waited.status.status_code, [event.name for event in waited.events]) == (StatusCode.UNSET, ["wait"])

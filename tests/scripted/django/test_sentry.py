@@ -147,3 +147,22 @@ def test_it_is_off_if_a_later_init_leaves_it_out(events, client):
     app.run(until_empty=True)
     assert waiting(client)[0].headers == {"task": "broken"}
     assert [event.get("logger") for event in events] == ["ftqueue"]
+
+
+def test_a_wait_is_no_event_but_a_swallowed_one_is(events):
+    app = ftqueue.App()
+    child = app.task(lambda job: None, name="child")
+
+    @app.task
+    def parent(job, swallows):
+        job.spawn("parts", child, [{}])
+        try:
+            job.join()
+        except ftqueue.Waiting:
+            if not swallows:
+                raise
+
+    parent.send(swallows=False)
+    parent.send(swallows=True)
+    app.run(until_empty=True)
+    assert [event["exception"]["values"][-1]["type"] for event in events] == ["FlowError"]

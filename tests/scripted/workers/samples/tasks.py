@@ -1,6 +1,9 @@
 """The Python sample, for both `python -m ftqueue tasks` and `python tasks.py`."""
 
+import contextlib
+import functools
 import logging
+import operator
 import os
 import signal
 import time
@@ -25,6 +28,8 @@ def task(function):
         note("begin", job)
         function(job, float(job.item.headers["seconds"]))
         note("end", job)
+
+    return function
 
 
 @task
@@ -59,6 +64,78 @@ def snooze(job, seconds):
 @task
 def retry(job, seconds):
     raise ftqueue.Retry("busy", delay=seconds)
+
+
+def flow_task(function):
+    @functools.wraps(function)
+    def noted(job, **arguments):
+        note("begin", job)
+        value = function(job, **arguments)
+        note("end", job)
+        return value
+
+    return app.task(noted)
+
+
+@flow_task
+def progress(job):
+    job.progress(1, 3)
+    job.progress(2, 3)
+    hold(job, 0)
+
+
+@flow_task
+def steps(job):
+    value = job.step("first", lambda: note("step", job) or 7)
+    if not os.path.exists("open"):
+        raise RuntimeError("busy")
+    return value
+
+
+@flow_task
+def square(job, n):
+    return n * n
+
+
+@flow_task
+def grow(job, n):
+    if n > 0:
+        job.sibling(grow, n - 1)
+    return n
+
+
+@flow_task
+def parent(job, task, queue, count, window, rounds, allow_failures):
+    child, joins = app.tasks[task].using(queue=queue), []
+    for number in range(rounds):
+        job.spawn(f"round-{number}", child, ({"n": n} for n in range(count)), window=window, siblings=True)
+        joins.append(job.join(allow_failures=allow_failures))
+    return joins
+
+
+@flow_task
+def fold(job, count, window):
+    return job.fold("sum", square, ({"n": n} for n in range(count)), 0, operator.add, window=window)
+
+
+@flow_task
+def forget(job):
+    job.spawn("parts", square.using(queue="other"), [{"n": 0}])
+
+
+@flow_task
+def total(job, results, plus):
+    return sum(results) + plus
+
+
+@flow_task
+def mistake(job, kind):
+    is_open = os.path.exists("open")
+    for name in {"twice": ["a", "a"], "code": ["new" if is_open else "old"]}.get(kind, []):
+        job.step(name, int)
+    job.spawn("parts", square.using(queue="other"), [{"n": int(kind == "input" and is_open)}])
+    with contextlib.suppress(BaseException) if kind == "caught" else contextlib.nullcontext():
+        job.join()
 
 
 if __name__ == "__main__":

@@ -1,0 +1,313 @@
+"""The code of flows. Most tests use the fake; those with `either` show that a real replica does the same."""
+
+import asyncio
+import contextlib
+import json
+import operator
+import random
+import time
+from dataclasses import dataclass
+from decimal import Decimal
+
+import pytest
+
+import ftqueue
+from ftqueue._flows import batch
+
+pytestmark = pytest.mark.ftqueue(replicas=1)
+
+
+@dataclass
+class Price:
+    amount: Decimal
+
+
+@pytest.fixture(params=["ftqueue_fake", "ftqueue_cluster"])
+def either(request):
+    return request.getfixturevalue(request.param)
+
+
+@pytest.fixture
+def app():
+    return ftqueue.App()
+
+
+@pytest.fixture
+def echo(app):
+    @app.task
+    def echo(job, n):
+        if n < 0:
+            raise ftqueue.Reject("negative")
+        return n
+
+    return echo
+
+
+def numbers(*values):
+    return [{"n": n} for n in values]
+
+
+def test_values_keep_their_classes_through_nested_flows(either, app, echo):
+    calls = []
+
+    async def base() -> Price:
+        calls.append("base")
+        return Price(Decimal("0.10"))
+
+    def add(total, each) -> Price:
+        return Price(total.amount + each.amount)
+
+    @app.task(keep_result=60)
+    def price(job, start: Price, more=False) -> Price:
+        if more:
+            job.sibling(price, start)
+        job.spawn("parts", echo, numbers(1, 2))
+        return Price(start.amount + sum(job.join()))
+
+    @app.task(keep_result=60)
+    async def top(job) -> list[Price]:
+        job.then(last)
+        start = await job.step_async("base", base)
+        total = await job.fold_async("sum", price, [{"start": start}] * 3, start, add, window=2)
+        await job.spawn_async("prices", price, [{"start": total, "more": True}], siblings=True)
+        return list(await job.join_async())
+
+    last = app.task(lambda job: calls.append("last"), name="last")
+    id = top.send()
+    either.run(app, **({} if hasattr(either, "sent") else {"concurrency": 1}))
+    assert top.result(id) == [Price(Decimal("12.40"))] * 2
+    assert calls == ["base", "last"]
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_batch_gives_its_task_the_results_and_the_failures(either, app, echo, is_async):
+    seen = []
+
+    @app.task(key="{n}", queue="other", priority=2)
+    def half(job, n: Decimal) -> Decimal:
+        assert job.item.priority == 2
+        return n / 2
+
+    def plain(job, results, tag: Decimal):
+        seen.append((results, results.failed, results.missing, tag))
+
+    async def awaited(job, results, tag: Decimal):
+        plain(job, results, tag)
+
+    end = app.task(awaited if is_async else plain)
+    end.after(echo, []).send(Decimal(0))
+    either.run(app)
+    end.after(echo, numbers(1, -1), allow_failures=True).after(half, numbers(Decimal(1), Decimal(1))).send(Decimal(7))
+    either.run(app, raise_errors=False)
+    assert seen == [([], 0, [], 0), ([1, None, Decimal("0.5"), None], 2, [1, 3], 7)]
+
+
+def test_a_sender_follows_a_flow_to_its_end(either, app, echo):
+    @app.task(keep_result=60, queue="parents")
+    def parent(job):
+        job.progress(1, 2)
+        assert parent.status(job.id).state == "running"
+        job.spawn("parts", echo, numbers(*range(8)), window=4)
+
+    def after(queue):
+        either.run(app, queues=[queue])
+        status = asyncio.run(parent.status_async(id))
+        return status.state, status.fraction, status.progress
+
+    id, own = parent.send(), ftqueue.Progress(1, 2)
+    assert after("parents") == ("waiting", 0, own)
+    assert after("default") == ("ready", 0.5, own)
+    assert after("parents") == ("waiting", 0.5, own)
+    assert after("default") == ("ready", 1, own)
+    assert after("parents") == ("done", 1, None)
+    assert (parent.status(id + 1).state, echo.status(1).state) == ("gone", "gone")
+
+
+def test_children_without_results_still_fail_a_join(either, app, echo):
+    odd = app.task(lambda job: object(), name="odd")
+
+    @app.task
+    def parent(job):
+        job.spawn("odd", odd, [{}], results=False)
+        assert job.join() == []
+        job.spawn("bad", echo, numbers(-1), results=False)
+
+    id = parent.send()
+    either.run(app, raise_errors=False)
+    assert "1 of its children failed: 1 dead" in parent.status(id).error
+
+
+def test_a_child_that_cannot_return_is_dead_at_once_and_alone(either, app):
+    runs = []
+
+    @app.task
+    def child(job, n):
+        runs.append(n)
+        if n == 2:
+            job.sibling(child, 3)
+        return [object(), "x" * 70_000, 2, 3][n]
+
+    @app.task(keep_result=60)
+    def parent(job):
+        job.spawn("parts", child, numbers(0, 1, 2, 3))
+        return job.join(allow_failures=True)
+
+    id = parent.send()
+    either.run(app, raise_errors=False)
+    assert (parent.result(id), sorted(runs)) == ([None, None, None, 3], [0, 1, 2, 3])
+
+
+def test_a_fold_leaves_the_results_of_an_earlier_join(either, app, echo):
+    @app.task(keep_result=60)
+    def parent(job):
+        job.spawn("first", echo, numbers(1, 2, 3))
+        return job.fold("second", echo, numbers(*job.join()), 0, operator.add, window=1)
+
+    id = parent.send()
+    either.run(app)
+    assert parent.result(id) == 6
+
+
+def test_a_wait_passes_handlers_task_groups_and_hooks(ftqueue_fake, app, echo, caplog):
+    seen = []
+
+    class Watch(ftqueue.Hook):
+        @contextlib.contextmanager
+        def around_send(self, send):
+            send.headers["trace"] = str(len(seen))
+            yield
+
+        @contextlib.contextmanager
+        def around_job(self, job):
+            yield
+            seen.append((job.task, job.waiting, "trace" in job.item.headers))
+
+    @app.task(max_attempts=1, time_limit=600)
+    async def parent(job):
+        await job.spawn_async("parts", echo, numbers(1))
+        with contextlib.suppress(Exception):
+            async with asyncio.TaskGroup() as group:
+                group.create_task(job.join_async())
+
+    parent.send()
+    app.add_hook(Watch())
+    ftqueue_fake.run(app)
+    assert seen == [("parent", True, False), ("echo", False, True), ("parent", False, False)]
+    assert not caplog.records
+
+
+def test_a_step_can_be_tried_again_and_its_value_cannot_be_changed(ftqueue_fake, app):
+    divisors, seen = iter([0, 1]), []
+
+    @app.task
+    def task(job):
+        for _ in range(2):
+            with contextlib.suppress(ZeroDivisionError):
+                value = job.step("a", lambda: [1 // next(divisors)])
+                break
+        value.append(job.step("b", time.time))
+        seen.append([*value, job.step("c", str.upper, "c")])
+        job.progress(job.attempts, 2)
+        if job.attempts == 1:
+            raise ftqueue.Retry
+
+    task.send()
+    ftqueue_fake.run(app)
+    assert seen[0] == seen[1]
+    assert ftqueue_fake.sent(task)[0].progress == ftqueue.Progress(2, 2)
+
+
+def swallow(call, *arguments):
+    with contextlib.suppress(BaseException):
+        call(*arguments)
+
+
+MISTAKES = [
+    ("'a' is used twice", lambda job, echo: (job.step("a", int), swallow(job.spawn, "a", echo, []))),
+    ("caught the wait", lambda job, echo: (job.spawn("a", echo, numbers(1)), swallow(job.join))),
+    ("caught the wait", lambda job, echo: (job.spawn("a", echo, numbers(1)), swallow(job.join), 1 / 0)),
+    ("caught the wait", lambda job, echo: (job.spawn("a", echo, numbers(1)), swallow(job.join), job.step("b", int))),
+    ("code changed: this run returns", lambda job, echo: job.item.saved or job.spawn("a", echo, numbers(1))),
+    ("code changed", lambda job, echo: job.spawn("a", echo, numbers(1), results=not job.item.saved)),
+    ("input differs", lambda job, echo: job.spawn("a", echo, iter(numbers(1) * (2 if job.item.saved else 1)))),
+    ("input differs", lambda job, echo: job.spawn("a", echo, iter(numbers(1) * (1 if job.item.saved else 2)))),
+    ("one at a time", lambda job, echo: job.step("a", job.step, "b", int)),
+    ("inside the step", lambda job, echo: (swallow(job.step, "a", int, "x"), job.step("b", int))),
+    ("went on", lambda job, echo: swallow(job.spawn, "a", echo, ({"n": 1 // n} for n in (1, 0)))),
+    ("outside the step", lambda job, echo: job.step("a", job.then, echo, 1)),
+    ("64 KiB", lambda job, echo: job.step("a", str, "x" * 70_000)),
+    ("value of step 'a'", lambda job, echo: job.step("a", object)),
+    ("await is missing", lambda job, echo: job.step("a", asyncio.sleep, 0)),
+    ("cannot send echo", lambda job, echo: job.spawn("a", echo, [1])),
+    ("a mapping of arguments for each", lambda job, echo: job.spawn("a", echo, {"n": 1})),
+    ("at least 1", lambda job, echo: job.spawn("a", echo, [], window=0)),
+    ("earlier spawns", lambda job, echo: (job.spawn("a", echo, []), job.fold("b", echo, [], 0, max))),
+    ("not a child", lambda job, echo: job.sibling(echo, 1)),
+]
+
+
+@pytest.mark.parametrize(("text", "mistake"), MISTAKES)
+def test_a_mistake_makes_the_job_dead_at_once(ftqueue_fake, app, echo, text, mistake):
+    parent = app.task(lambda job: mistake(job, echo), name="parent")
+    parent.send()
+    ftqueue_fake.run(app, raise_errors=False)
+    [job] = ftqueue_fake.sent(parent)
+    assert (job.state, job.attempts) == ("dead", 1)
+    assert text in job.last_error
+
+
+@pytest.mark.parametrize("shift", [0, 1])
+@pytest.mark.parametrize("kind", ["function", "sequence", "iterator"])
+def test_a_long_input_resumes_and_a_shift_in_it_is_noticed(ftqueue_fake, app, echo, kind, shift):
+    read = []
+
+    @app.task
+    def parent(job):
+        def start_at(start):
+            for n in range(start, 2005):
+                read.append(n)
+                yield {"n": n + (shift if n > 1500 and job.item.saved.children.total == 2000 else 0)}
+
+        inputs = start_at if kind == "function" else start_at(0) if kind == "iterator" else list(start_at(0))
+        job.spawn("parts", echo, inputs, window=1000, results=False)
+
+    parent.send()
+    store = ftqueue_fake._store
+    store.entries[0].item.saved.SetInParent()
+    for _ in range(3):
+        read.clear()
+        job = ftqueue_fake.run_one(app, parent, raise_errors=False)
+        for child in store.entries[1:]:
+            store.ack(child)
+    assert ("its element 1999 has changed" in job.last_error) == bool(shift)
+    assert [json.loads(each.item.body) for each in store.entries[1:]] == numbers(*range(2000 if shift else 2005))
+    assert (1500 in read) == (kind != "function")
+
+
+def test_a_batch_of_10_000_is_one_job_and_a_longer_one_is_refused(ftqueue_fake, app, echo):
+    end = app.task(lambda job, results, tag=0: None, name="end")
+    end.after(echo, numbers("x" * 92) * 10_000).send(tag=1)
+    with pytest.raises(ValueError, match=r"job\.spawn"):
+        end.after(echo, numbers("x" * 600_000) * 2).send()
+    assert [job.arguments for job in ftqueue_fake.sent()] == [{"tag": 1}]
+
+
+def test_only_a_task_that_takes_results_ends_a_batch(ftqueue_fake, app, echo):
+    with pytest.raises(TypeError, match="needs a parameter 'results'"):
+        echo.after(echo, [])
+    body = json.dumps({"arguments": {"n": 1}, "jobs": [{"queue": "other", "bodies": [{}]}]})
+    app.client.send("default", body, headers={"task": "echo", "ftqueue-batch": "1"})
+    assert "ends no batch" in ftqueue_fake.run_one(app, raise_errors=False).last_error
+    assert len(ftqueue_fake.sent()) == 1
+
+
+def test_any_damaged_batch_is_read_or_rejected(app, echo):
+    end = app.task(lambda job, results: None, name="end")
+    good = end.after(echo.using(key="k", group="g", delay=1, ttl=2, priority=3), numbers(1, 2)).item().body
+    assert batch.write(batch.read(json.loads(good))[0], b"{}") == good
+    for seed in range(1000):
+        draw, body = random.Random(seed), json.loads(good)
+        part = draw.choice([body, body["jobs"][0], body["jobs"][0]["headers"]])
+        part[draw.choice(list(part))] = draw.choice([None, -1, 1e999, "", "\ud800", [], [1, 2], [{}], {"a": 1}])
+        with contextlib.suppress(ftqueue.Reject):
+            assert all(type(child.queue) is type(child.item.key) is str for child in batch.read(body)[0].children)
