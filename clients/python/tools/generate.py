@@ -12,6 +12,7 @@ from typing import Any
 
 import api
 import console
+import golang
 from google.protobuf import descriptor_pb2
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -29,8 +30,11 @@ def generate() -> dict[str, str]:
         subprocess.run([*protoc, *outputs, *OF_PACKAGE, "ftqueue/v1/monitor.proto"], check=True)
         descriptors = Path(folder, "set").read_bytes()
         stubs = "".join(Path(folder, name.replace(".proto", "_pb2.pyi")).read_text() for name in OF_PACKAGE)
+        subprocess.run([*protoc, "--include_source_info", outputs[1], *OF_PACKAGE], check=True)
+        commented = Path(folder, "set").read_bytes()
     calls = api.calls(descriptors)
     return {
+        "clients/go/api/generated.go": golang.package(calls, commented),
         f"{PLAIN}/descriptors.py": f"# {HEADER}{_descriptors(descriptors)}",
         f"{PLAIN}/pb.pyi": f"# {HEADER}# mypy: ignore-errors\n{_stubs(stubs)}",
         f"{PLAIN}/calls.py": f"# {HEADER}{_table(calls)}",

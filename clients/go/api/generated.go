@@ -1,0 +1,1591 @@
+// Code generated from proto/ by clients/python/tools/generate.py. DO NOT EDIT.
+
+package api
+
+import (
+	"context"
+	"time"
+)
+
+// Returns the state of this replica, and what it knows of the others. A replica that cannot serve answers this too.
+func (c Client) Status(ctx context.Context, request StatusRequest) (*StatusResponse, error) {
+	call := Call{Path: "/ftqueue.v1.FTQueueAdmin/Status", Request: &request, Repeatable: true}
+	return invoke[StatusResponse](ctx, c, call)
+}
+
+// Adds items to a queue, all or none. Creates the queue if there is none.
+//
+// A replica of release 0.2.0 ignores the options of an item, such as delay and key. While one can be called, use Commit
+// for items with options: that release refuses it.
+//
+// Errors: RESOURCE_EXHAUSTED (reasons QUEUE_AT_LIMIT, QUEUES_FULL, ITEMS_FULL, STORAGE_FULL), UNAVAILABLE (reason
+// CLOCKS_DIFFER), NOT_FOUND (reason QUEUE_NOT_FOUND) with must_exist, and those of every call.
+func (c Client) Push(ctx context.Context, request PushRequest) (*PushResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/Push", Request: &request, Repeatable: true, Name: &request.Request}
+	return invoke[PushResponse](ctx, c, call)
+}
+
+// Adds items to every queue that subscribes to a topic, all or none. Only a lossy subscription can go without them. If no
+// queue subscribes, the call succeeds and stores nothing.
+//
+// Errors: FAILED_PRECONDITION (reason TOO_MANY_COPIES), and those of Push.
+func (c Client) Publish(ctx context.Context, request PublishRequest) (*PublishResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/Publish", Request: &request, Repeatable: true, Name: &request.Request}
+	return invoke[PublishResponse](ctx, c, call)
+}
+
+// Acks leases and pushes items to any queues or topics, all or nothing. So a pipeline neither loses nor doubles a stage.
+//
+// Errors: ABORTED (reason LEASE_LOST), FAILED_PRECONDITION (reasons CHILDREN_LIVE, SIBLINGS_NOT_ALLOWED), and those of Push
+// and Publish. After a refusal the other leases still count.
+func (c Client) Commit(ctx context.Context, request CommitRequest) (*CommitResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/Commit", Request: &request, Repeatable: true, Name: &request.Request}
+	return invoke[CommitResponse](ctx, c, call)
+}
+
+// Leases ready items to the caller. Waits if there are none, also for queues that do not exist yet. If the answer has no
+// items, the wait is over: call again.
+//
+// If the caller is gone when its answer is ready, the items go to other workers at once, and the attempt does not count.
+func (c Client) Receive(ctx context.Context, request ReceiveRequest) (*ReceiveResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/Receive", Request: &request, Repeatable: true}
+	return invoke[ReceiveResponse](ctx, c, call)
+}
+
+// Removes items that are done.
+func (c Client) Ack(ctx context.Context, request AckRequest) (*AckResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/Ack", Request: &request, Repeatable: true, Name: &request.Request}
+	return invoke[AckResponse](ctx, c, call)
+}
+
+// Starts leases again, for workers that need longer.
+func (c Client) Renew(ctx context.Context, request RenewRequest) (*RenewResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/Renew", Request: &request, Repeatable: true}
+	return invoke[RenewResponse](ctx, c, call)
+}
+
+// Tells which of some leases belong to items that were cancelled. A worker can ask each second while its jobs run: the
+// replica answers from its own state, and writes nothing.
+func (c Client) CheckLeases(ctx context.Context, request CheckLeasesRequest) (*CheckLeasesResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/CheckLeases", Request: &request, Repeatable: true}
+	return invoke[CheckLeasesResponse](ctx, c, call)
+}
+
+// Gives leased items back, for another attempt or as dead.
+func (c Client) Release(ctx context.Context, request ReleaseRequest) (*ReleaseResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/Release", Request: &request, Repeatable: true}
+	if isSet(request.IDs) {
+		call.Repeatable = false
+	}
+	return invoke[ReleaseResponse](ctx, c, call)
+}
+
+// Stores a running job's checkpoint and progress, and starts its children, all or nothing. With `wait`, it also ends the
+// lease: the job is delivered again once enough children have ended.
+//
+// Errors: ABORTED (reason LEASE_LOST), FAILED_PRECONDITION (reason WRONG_VERSION), and those of Push.
+func (c Client) Save(ctx context.Context, request SaveRequest) (*SaveResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/Save", Request: &request, Repeatable: true}
+	return invoke[SaveResponse](ctx, c, call)
+}
+
+// Lists the results that a job's children have returned, by arrival. Changes nothing.
+//
+// Errors: ABORTED (reason LEASE_LOST), NOT_FOUND (reasons QUEUE_NOT_FOUND, ITEM_NOT_FOUND), and those of every call.
+func (c Client) ListResults(ctx context.Context, request ListResultsRequest) (*ListResultsResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/ListResults", Request: &request, Repeatable: true}
+	return invoke[ListResultsResponse](ctx, c, call)
+}
+
+// Changes the settings that are given. Creates the queue if there is none.
+//
+// Errors: RESOURCE_EXHAUSTED (reasons QUEUES_FULL, ITEMS_FULL, ANNOTATIONS_FULL), NOT_FOUND (reason QUEUE_NOT_FOUND) with
+// must_exist, ALREADY_EXISTS (reason QUEUE_EXISTS) with must_be_new, and those of every call.
+func (c Client) SetQueue(ctx context.Context, request SetQueueRequest) (*SetQueueResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/SetQueue", Request: &request, Repeatable: true}
+	if isSet(request.MustBeNew) {
+		call.Repeatable = false
+	}
+	return invoke[SetQueueResponse](ctx, c, call)
+}
+
+// Gives one queue, with its annotations. Changes nothing.
+//
+// Errors: NOT_FOUND (reason QUEUE_NOT_FOUND), and those of every call.
+func (c Client) GetQueue(ctx context.Context, request GetQueueRequest) (*GetQueueResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/GetQueue", Request: &request, Repeatable: true}
+	return invoke[GetQueueResponse](ctx, c, call)
+}
+
+// Deletes a queue with its schedules, its subscriptions and all its items, leased ones too.
+//
+// Errors: NOT_FOUND (reason QUEUE_NOT_FOUND), and those of every call.
+func (c Client) DeleteQueue(ctx context.Context, request DeleteQueueRequest) (*DeleteQueueResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/DeleteQueue", Request: &request, Repeatable: false}
+	return invoke[DeleteQueueResponse](ctx, c, call)
+}
+
+// Lists queues by name, with their counts.
+func (c Client) ListQueues(ctx context.Context, request ListQueuesRequest) (*ListQueuesResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/ListQueues", Request: &request, Repeatable: true}
+	return invoke[ListQueuesResponse](ctx, c, call)
+}
+
+// Lists items by id, in any state. Changes nothing.
+//
+// Errors: NOT_FOUND (reason QUEUE_NOT_FOUND), and those of every call.
+func (c Client) ListItems(ctx context.Context, request ListItemsRequest) (*ListItemsResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/ListItems", Request: &request, Repeatable: true}
+	return invoke[ListItemsResponse](ctx, c, call)
+}
+
+// Finds one item by its id or its key. Changes nothing.
+//
+// Errors: NOT_FOUND (reasons QUEUE_NOT_FOUND, ITEM_NOT_FOUND), and those of every call.
+func (c Client) GetItem(ctx context.Context, request GetItemRequest) (*GetItemResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/GetItem", Request: &request, Repeatable: true}
+	return invoke[GetItemResponse](ctx, c, call)
+}
+
+// Lists the items that match a filter, by id. Changes nothing. The called replica searches its own state, while other calls
+// go on. It sees all that was answered before the call.
+//
+// Errors: NOT_FOUND (reason QUEUE_NOT_FOUND), and those of every call.
+func (c Client) FindItems(ctx context.Context, request FindItemsRequest) (*FindItemsResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/FindItems", Request: &request, Repeatable: true}
+	return invoke[FindItemsResponse](ctx, c, call)
+}
+
+// Retries, cancels or removes up to 1,000 items, such as those that FindItems gave.
+//
+// Errors: NOT_FOUND (reason QUEUE_NOT_FOUND), and those of every call.
+func (c Client) ChangeItems(ctx context.Context, request ChangeItemsRequest) (*ChangeItemsResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/ChangeItems", Request: &request, Repeatable: false}
+	if isSet(request.BeforeLease) {
+		call.Repeatable = true
+	}
+	if request.Action == 4 {
+		call.Repeatable = true
+	}
+	if request.Action == 3 {
+		call.Repeatable = true
+	}
+	return invoke[ChangeItemsResponse](ctx, c, call)
+}
+
+// Tells whether a key is taken, and by what. Changes nothing.
+//
+// Errors: NOT_FOUND (reason QUEUE_NOT_FOUND), and those of every call.
+func (c Client) GetKey(ctx context.Context, request GetKeyRequest) (*GetKeyResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/GetKey", Request: &request, Repeatable: true}
+	return invoke[GetKeyResponse](ctx, c, call)
+}
+
+// Frees a key that is kept by Policy.keep_keys or Policy.key_window. Without key_window, an item that still has the key
+// goes on holding it.
+//
+// Errors: NOT_FOUND (reason QUEUE_NOT_FOUND), and those of every call.
+func (c Client) FreeKey(ctx context.Context, request FreeKeyRequest) (*FreeKeyResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/FreeKey", Request: &request, Repeatable: false}
+	return invoke[FreeKeyResponse](ctx, c, call)
+}
+
+// Removes items, leased ones too.
+//
+// Errors: NOT_FOUND (reason QUEUE_NOT_FOUND), and those of every call.
+func (c Client) RemoveItems(ctx context.Context, request RemoveItemsRequest) (*RemoveItemsResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/RemoveItems", Request: &request, Repeatable: false}
+	return invoke[RemoveItemsResponse](ctx, c, call)
+}
+
+// Makes dead items ready again. Their attempts count from 0, and they no longer expire.
+//
+// Errors: NOT_FOUND (reason QUEUE_NOT_FOUND), and those of every call.
+func (c Client) RetryItems(ctx context.Context, request RetryItemsRequest) (*RetryItemsResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/RetryItems", Request: &request, Repeatable: false}
+	return invoke[RetryItemsResponse](ctx, c, call)
+}
+
+// Moves a page of ready items to another queue, or back to the queues in which they died. They become new items there,
+// with new ids and no attempts. No key skips them. Integers of QPush stay. A group that runs in order keeps its order: its
+// items stay while one of them is leased, or waits for its retry and does not move.
+//
+// All items for one target move, or none. After an error, those for other targets can have moved.
+//
+// Errors: NOT_FOUND (reason QUEUE_NOT_FOUND), RESOURCE_EXHAUSTED (reasons QUEUE_AT_LIMIT, ITEMS_FULL), and those of every
+// call.
+func (c Client) MoveItems(ctx context.Context, request MoveItemsRequest) (*MoveItemsResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/MoveItems", Request: &request, Repeatable: false}
+	return invoke[MoveItemsResponse](ctx, c, call)
+}
+
+// The same for up to 1,000 ready or delayed items, such as those that FindItems gave. This retries chosen dead letters.
+//
+// Errors: those of MoveItems.
+func (c Client) MoveItemsByID(ctx context.Context, request MoveItemsByIDRequest) (*MoveItemsByIDResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/MoveItemsById", Request: &request, Repeatable: true}
+	return invoke[MoveItemsByIDResponse](ctx, c, call)
+}
+
+// Creates or replaces a schedule. Creates the queue if there is none. With the same cron and time zone as before, the
+// next time stays, so every deployment can repeat this call.
+//
+// Errors: RESOURCE_EXHAUSTED (reasons SCHEDULES_FULL, QUEUES_FULL, ITEMS_FULL), UNAVAILABLE (reason CLOCKS_DIFFER), and
+// those of every call.
+func (c Client) SetSchedule(ctx context.Context, request SetScheduleRequest) (*SetScheduleResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/SetSchedule", Request: &request, Repeatable: true}
+	return invoke[SetScheduleResponse](ctx, c, call)
+}
+
+// Deletes a schedule. Succeeds if there is none.
+func (c Client) DeleteSchedule(ctx context.Context, request DeleteScheduleRequest) (*DeleteScheduleResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/DeleteSchedule", Request: &request, Repeatable: true}
+	return invoke[DeleteScheduleResponse](ctx, c, call)
+}
+
+// Lists the schedules of a queue by name.
+//
+// Errors: NOT_FOUND (reason QUEUE_NOT_FOUND), and those of every call.
+func (c Client) ListSchedules(ctx context.Context, request ListSchedulesRequest) (*ListSchedulesResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/ListSchedules", Request: &request, Repeatable: true}
+	return invoke[ListSchedulesResponse](ctx, c, call)
+}
+
+// Creates or changes a subscription. Creates the queue if there is none. The queue gets what is published from then on.
+//
+// Errors: RESOURCE_EXHAUSTED (reasons SUBSCRIPTIONS_FULL, QUEUES_FULL, ITEMS_FULL), and those of every call.
+func (c Client) Subscribe(ctx context.Context, request SubscribeRequest) (*SubscribeResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/Subscribe", Request: &request, Repeatable: true}
+	return invoke[SubscribeResponse](ctx, c, call)
+}
+
+// Deletes a subscription. The queue keeps its items. Succeeds if there is none.
+func (c Client) Unsubscribe(ctx context.Context, request UnsubscribeRequest) (*UnsubscribeResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/Unsubscribe", Request: &request, Repeatable: true}
+	return invoke[UnsubscribeResponse](ctx, c, call)
+}
+
+// Lists the subscriptions of one queue, or of all.
+//
+// Errors: NOT_FOUND (reason QUEUE_NOT_FOUND), and those of every call.
+func (c Client) ListSubscriptions(ctx context.Context, request ListSubscriptionsRequest) (*ListSubscriptionsResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/ListSubscriptions", Request: &request, Repeatable: true}
+	return invoke[ListSubscriptionsResponse](ctx, c, call)
+}
+
+// The request of Status.
+type StatusRequest struct {
+}
+
+// The state of a replica.
+type StatusResponse struct {
+	// The replica's id.
+	Replica uint32 `wire:"1"`
+	// Its incarnation: the number of this run. It rises with every start.
+	Incarnation uint64 `wire:"2"`
+	// Its state: `new`, `recovering`, `outside`, `catching up`, `changing view`, `installing`, `member`, `leaving`,
+	// `left`, `joining` or `removed`.
+	Status string `wire:"3"`
+	// How long it has been in this state, in milliseconds.
+	StatusMs uint64 `wire:"4"`
+	// The view that it is a member of, if any.
+	View *View `wire:"5"`
+	// The highest view number that it promised, as ROUND.PROPOSER; empty for none.
+	Promised string `wire:"6"`
+	// Whether it can answer calls.
+	Serving bool `wire:"7"`
+	// If it cannot, why, for people: lower case, no full stop.
+	WhyNot string `wire:"8"`
+	// How long `serving` has had this value, in milliseconds.
+	ServingMs uint64 `wire:"9"`
+	// The number of the last log entry that it has applied to its queues. 0 for none, as in the next three fields.
+	Delivered uint64 `wire:"10"`
+	// The last log entry that a majority has made durable in this view, as far as this replica knows.
+	Committed uint64 `wire:"11"`
+	// The last log entry that is durable at this replica.
+	Durable uint64 `wire:"12"`
+	// The last entry of its log.
+	Ordered uint64 `wire:"13"`
+	// The `sequence` of the last call that it executed.
+	Sequence uint64 `wire:"14"`
+	// How many calls wait for their answers.
+	OpenCalls uint64 `wire:"15"`
+	// When a write counts as durable: `fsync` or `async`.
+	Durability string `wire:"16"`
+	// What it knows about the other replicas, in the order of their ids.
+	Peers []Peer `wire:"17"`
+	// If it cannot answer calls, why, in a word that programs can rely on: `STARTING`, `SHUTTING_DOWN`, `STORAGE_FULL`,
+	// `DISK_STALLED`, `FIRST_START`, `RECOVERING`, `NO_MAJORITY`, `CHANGING_VIEW`, `CATCHING_UP`, `NO_VIEW`,
+	// `DIVERGED`, `STATE_DIFFERS`, `ID_IN_USE`, `MEMORY_FULL`, `JOINING` or `REMOVED`.
+	Reason string `wire:"18"`
+	// Why it recently dropped datagrams, if the cause may be a replica with other settings: `unknown_version`,
+	// `foreign_cluster`, `unknown_key`, `bad_tag` (another key), `unknown_sender` (not in its --cluster list) or `own_sender`
+	// (two replicas have one id). Empty if it dropped none.
+	Rejects string `wire:"19"`
+	// How it is protected. Replicas without support for TLS do not set it.
+	Security *Security `wire:"20"`
+	// How full it is. Replicas that keep all bodies in memory do not set it.
+	Usage *Usage `wire:"21"`
+	// The list of replicas, as far as it knows. Replicas before 0.3.0 do not set it, nor does one that waits to be added.
+	Configuration *Configuration `wire:"22"`
+	// Whether the replicas have the same state, as far as it knows.
+	Comparison *Comparison `wire:"23"`
+}
+
+// A view: the replicas that take part.
+type View struct {
+	// Its number, as ROUND.PROPOSER.
+	Number string `wire:"1"`
+	// Its members, in the order of their ids.
+	Members []Member `wire:"2"`
+	// The number of its first log entry.
+	Start uint64 `wire:"3"`
+}
+
+// A replica of a view.
+type Member struct {
+	// The replica's id.
+	Replica uint32 `wire:"1"`
+	// The incarnation in which it takes part.
+	Incarnation uint64 `wire:"2"`
+}
+
+// What a replica knows about another one.
+type Peer struct {
+	// The other replica's id.
+	Replica uint32 `wire:"1"`
+	// Its incarnation; 0 if it was never heard.
+	Incarnation uint64 `wire:"2"`
+	// How long ago it was heard, in milliseconds; not set if it never was.
+	UnheardMs *uint64 `wire:"3"`
+	// The replicas that it says it hears.
+	Hears []uint32 `wire:"4"`
+	// Why it is suspected; empty if it is not.
+	Suspected string `wire:"5"`
+	// The number of the last log entry that it has applied to its queues, as it says.
+	Delivered uint64 `wire:"6"`
+	// How long a datagram to it and back takes, in microseconds.
+	RoundTripUs uint64 `wire:"7"`
+	// How far its wall clock is ahead of this replica's, in milliseconds; negative if it is behind. Not set while it is not
+	// heard, or if one of the two runs a version before 0.3.0.
+	ClockOffsetMs *int64 `wire:"8,zigzag"`
+	// The largest datagram that this replica sends to it, in bytes. Set only while the network drops datagrams of
+	// --max-datagram on that path.
+	DatagramLimitBytes *uint32 `wire:"9"`
+	// Whether UDP segmentation offload loses datagrams to it, so that this replica sends them one by one.
+	OffloadFails bool `wire:"10"`
+	// Whether it said last that its disk is short.
+	DiskIsShort bool `wire:"11"`
+}
+
+// How a replica is protected.
+type Security struct {
+	// Whether callers use TLS: `off`, `optional` or `required`.
+	TLS string `wire:"1"`
+	// When its certificate expires, in seconds since 1970; 0 without TLS.
+	CertificateExpires uint64 `wire:"2"`
+	// The first 16 hexadecimal digits of the SHA-256 of the callers file in force; empty without one.
+	CallersHash string `wire:"3"`
+	// A fingerprint of each cluster key; the first key seals. Empty for the well-known key.
+	ClusterKeys []string `wire:"4"`
+	// What is left open or expires soon, for people.
+	Warnings []string `wire:"5"`
+	// Why changes of its certificates, callers or cluster key are not in force, for people.
+	FileErrors []string `wire:"6"`
+}
+
+// How full a replica's memory and disk are, and how far its long tasks are.
+type Usage struct {
+	// The memory that it may use: its --memory, or the default.
+	MemoryBytes uint64 `wire:"1"`
+	// The memory that all queues and their items take, without long bodies.
+	ItemsMemoryBytes uint64 `wire:"2"`
+	// When `items_memory_bytes` reaches this, pushes to large queues are refused with ITEMS_FULL. Small queues can raise it
+	// by another ninth.
+	ItemsMemoryLimitBytes uint64 `wire:"3"`
+	// The size of its data directory's file system, or its --disk-quota if that has less room left. 0 until it is known, as in
+	// the next two fields.
+	DiskSizeBytes uint64 `wire:"4"`
+	// The space that is free there.
+	DiskFreeBytes uint64 `wire:"5"`
+	// When `disk_free_bytes` falls below this, the disk is short.
+	DiskReserveBytes uint64 `wire:"6"`
+	// Whether the disk is short, or takes no more writes. The replica then leaves the view, or pushes are refused with
+	// STORAGE_FULL.
+	DiskIsShort bool `wire:"7"`
+	// The size of all long bodies: those that are kept in files.
+	BodyBytes uint64 `wire:"8"`
+	// The part of `body_bytes` that is in memory and in no such file yet.
+	LooseBytes uint64 `wire:"9"`
+	// How many bodies it lacks, after a copy or damage. It fetches them from the other replicas.
+	MissingBodies uint64 `wire:"10"`
+	// The size of the missing bodies.
+	MissingBytes uint64 `wire:"11"`
+	// How many of the missing bodies no replica has.
+	LostBodies uint64 `wire:"12"`
+	// How far it has copied the queues, and then the missing bodies, from 0 to 100. Not set unless that is in progress, as
+	// the next two fields.
+	CopyPercent *uint32 `wire:"13"`
+	// How far the snapshot is that it writes.
+	SnapshotPercent *uint32 `wire:"14"`
+	// How far the backup is that it sends.
+	BackupPercent *uint32 `wire:"15"`
+	// How far a check of all its bodies is, from 0 to 100. Not set unless one is in progress.
+	CheckPercent *uint32 `wire:"16"`
+	// How many bodies it has found damaged since it started.
+	DamagedBodies uint64 `wire:"17"`
+	// Whether it refuses pushes, at least to large queues, because no majority has room on its disks. Replicas before 0.4.0 do
+	// not set it, nor the next two fields.
+	DisksRefusePushes *bool `wire:"18"`
+	// Which queue takes the most of `items_memory_bytes`.
+	MemoryHolder *Holder `wire:"19"`
+	// Which queue takes the most of the disk, by the length of its bodies and headers.
+	DiskHolder *Holder `wire:"20"`
+	// Whether `items_memory_limit_bytes` follows from the disks, which have no room for the snapshots of larger queues.
+	DisksLowerLimit bool `wire:"21"`
+}
+
+// Which queue holds the most of the memory, or of the disk.
+type Holder struct {
+	// What all queues hold together.
+	TotalBytes uint64 `wire:"1"`
+	// What that queue holds. 0 if no queue holds a tenth of `total_bytes` and 64 KiB; the next three fields are then not set.
+	QueueBytes uint64 `wire:"2"`
+	// Its name. Empty if the caller has no right on it.
+	Queue string `wire:"3"`
+	// The state that has the most of its items: `ready`, `leased`, `delayed` or `dead`. Empty if it has no items.
+	State string `wire:"4"`
+	// Whether it is paused.
+	Paused bool `wire:"5"`
+	// Whether there is space for pushes to small queues, even if those to large ones are refused.
+	SmallQueuesFit bool `wire:"6"`
+	// The common prefix of queues that together hold a tenth of `total_bytes`, and twice `queue_bytes`. Empty if there is none, if
+	// less than half of the space is taken, or if the caller has no right on some queues.
+	Prefix string `wire:"7"`
+	// What those queues hold. Among more than 1,000 queues it is an estimate.
+	PrefixBytes uint64 `wire:"8"`
+}
+
+// A cluster's list of replicas.
+type Configuration struct {
+	// 1 after the first start. It rises with each change.
+	Number uint64 `wire:"1"`
+	// Whether the change is complete. The machines of removed replicas can then be destroyed.
+	InForce bool `wire:"2"`
+	// The replicas, in the order of their ids. Those that are removed stay until the change is complete.
+	Places []Place `wire:"3"`
+}
+
+// A replica of the list.
+type Place struct {
+	// Its id.
+	Replica uint32 `wire:"1"`
+	// Its UDP address, as HOST:PORT.
+	Address string `wire:"2"`
+	// Where it serves gRPC, as HOST:PORT; empty until it was heard. From where a client is, this address may lead to another
+	// cluster: before using it, check that Status there has this `replica` and `incarnation`.
+	Endpoint string `wire:"3"`
+	// `voter`; `joining` if it does not vote yet; `leaving` if it is being removed.
+	Role string `wire:"4"`
+	// Its incarnation; 0 if it was never heard.
+	Incarnation uint64 `wire:"5"`
+	// How far it is: `unheard`, `unable` (such as for lack of room), `recovering`, `catching_up`, `fetching_bodies`, `ready`
+	// (it waits for a view) or `member`.
+	State string `wire:"6"`
+	// How much it has copied in this state, from 0 to 100. Not set unless it copies.
+	Percent *uint32 `wire:"7"`
+}
+
+// What a replica knows of the comparisons of all replicas' states.
+type Comparison struct {
+	// Why it does not compare, for people: lower case, no full stop. Empty if it does.
+	WhyNot string `wire:"1"`
+	// How many comparisons of the whole state have begun.
+	Begun uint64 `wire:"2"`
+	// How many of them have ended.
+	Ended uint64 `wire:"3"`
+	// Whether replicas differ, and no majority agrees. Nothing is repaired then.
+	NoMajority bool `wire:"4"`
+	// The voters, in the order of their ids.
+	Standings []Standing `wire:"5"`
+}
+
+// How a replica has fared in comparisons.
+type Standing struct {
+	// Its id.
+	Replica uint32 `wire:"1"`
+	// The last comparison of the whole state in which it agreed with a majority, counted from 1; 0 for none.
+	AgreedIn uint64 `wire:"2"`
+	// In how many comparisons it has ever differed from a majority.
+	Differences uint64 `wire:"3"`
+	// Whether it has differed since its last start.
+	DifferedSinceStart bool `wire:"4"`
+}
+
+// The request of Push.
+type PushRequest struct {
+	// The queue's name: 1 to 100 bytes.
+	Queue string `wire:"1"`
+	// 1 to 100 items.
+	Items []NewItem `wire:"2"`
+	// The request's name, for retries; optional.
+	Request *RequestName `wire:"3"`
+	// Whether the push is refused if the queue does not exist.
+	MustExist bool `wire:"4"`
+	// Instead of request, for a caller that cannot number its requests: up to 64 bytes, such as a UUID. A push with the same
+	// name, queue and bodies counts once. The replicas keep only the latest of these names, and a push whose name is forgotten
+	// is executed again.
+	OneTimeName string `wire:"5"`
+}
+
+// An item to push.
+type NewItem struct {
+	// What the worker gets: at most 1 MiB. In JSON it is base64, so use text for plain text.
+	Body []byte `wire:"1"`
+	// The body as text, instead of body. Its UTF-8 is stored as the body.
+	//
+	// A replica of release 0.3.0 ignores it in protobuf, and stores an empty body. Use body while one can be called.
+	Text string `wire:"9"`
+	// For the worker, such as a content type or a trace id: at most 16. Headers and body can have 1 MiB and 4 KiB together.
+	// Until all replicas run 0.4.0, the headers can have 4,096 bytes in all.
+	Headers map[string]string `wire:"2"`
+	// Up to 100 bytes, such as a customer. Groups take turns. By default a group runs one item at a time, in order.
+	Group string `wire:"3"`
+	// It is handed out no sooner than this after the push: up to 366 days. Not together with due_time.
+	Delay *time.Duration `wire:"4"`
+	// It is handed out no sooner than this: up to 366 days ahead. A past time means now.
+	DueTime time.Time `wire:"5"`
+	// -9 to 9. Higher priorities are handed out first.
+	Priority int32 `wire:"6,zigzag"`
+	// Up to 100 bytes. The item is skipped if another one with this key waits in the queue. See also Policy.keep_keys.
+	Key string `wire:"7"`
+	// It is dead if no worker has it this long after it is due: 1 ms to 366 days.
+	TTL *time.Duration `wire:"8"`
+	// Debounce: if the item that waits with this key was pushed with `replace` too, that one is removed, and this one is
+	// stored. One that runs can finish, but gets no further attempt. A published item replaces only those of its topic. It
+	// needs a key.
+	Replace bool `wire:"10"`
+}
+
+// Names a request that changes something, so that retries count once. Requests with the same name are executed once, at
+// whichever replica they arrive. Each retry gets the first answer, with `duplicate` set. If the first answer was an error,
+// the retry gets the same error, with the metadata key `duplicate`.
+//
+// Wait for the answer to request 1 before you send another one. After that, the numbers of requests in flight may span at
+// most 32. The replicas keep the last 32 answers of each client, and 1,000,000 in all. Beyond that, they forget the client
+// that has been idle for longest.
+//
+// Errors:
+// - FAILED_PRECONDITION (reason REQUEST_FORGOTTEN): the replicas no longer know whether the request was executed, and did
+// not execute it now. Continue with another client name.
+// - INVALID_ARGUMENT (reason REQUEST_REUSED): another request was executed with this name.
+type RequestName struct {
+	// The client: 1 to 64 bytes that no other client ever uses, such as 128 random bits.
+	Client string `wire:"1"`
+	// The number of the request: 1 for the client's first, then rising. A retry has the same number.
+	Number uint64 `wire:"2"`
+}
+
+// The answer of Push.
+type PushResponse struct {
+	// The items' ids, in the order of the request; 0 for an item that was skipped because of its key. GetKey tells what
+	// holds that key.
+	IDs []uint64 `wire:"1"`
+	// The call's place in the order of all calls, from 1. A duplicate has the place of the first execution.
+	Sequence uint64 `wire:"2"`
+	// True if the request was executed before: this is the answer to its first execution.
+	Duplicate bool `wire:"3"`
+}
+
+// The request of Publish.
+type PublishRequest struct {
+	// The topic's name: 1 to 100 bytes, without "*".
+	Topic string `wire:"1"`
+	// 1 to 100 items. Their options hold in each queue. The topic counts towards the request's size once for each item.
+	Items []NewItem `wire:"2"`
+	// The request's name, for retries; optional.
+	Request *RequestName `wire:"3"`
+}
+
+// The answer of Publish. An item counts once for each queue. One that a queue skipped because of its key does not count.
+type PublishResponse struct {
+	// How many items the queues have stored.
+	Stored uint32 `wire:"1"`
+	// The call's place in the order of all calls, from 1. A duplicate has the place of the first execution.
+	Sequence uint64 `wire:"2"`
+	// True if the request was executed before: this is the answer to its first execution.
+	Duplicate bool `wire:"3"`
+	// How many items lossy subscriptions have lost.
+	Dropped uint32 `wire:"4"`
+}
+
+// The request of Commit. It must have a lease or an item.
+type CommitRequest struct {
+	// Up to 100 leases of items that are done.
+	Acks []uint64 `wire:"1"`
+	// Up to 8 batches. Together they can have as much as one Push: 100 items and 1 MiB.
+	Pushes []Batch `wire:"2"`
+	// The request's name, for retries; optional. Without one, a retry with acks gets LEASE_LOST and pushes nothing.
+	Request *RequestName `wire:"3"`
+	// Whether the commit is refused if the queue of a batch does not exist.
+	MustExist bool `wire:"4"`
+	// What acked children return to their parents: at most one for each ack. They count towards the 1 MiB. The result of a
+	// job that has no parent, or no longer has one, is discarded.
+	Results []NewResult `wire:"5"`
+}
+
+// Items for one queue, or for one topic.
+type Batch struct {
+	// The queue's name: 1 to 100 bytes. Empty if topic is set.
+	Queue string `wire:"1"`
+	// At least one item.
+	Items []NewItem `wire:"2"`
+	// Publishes the items instead, as PublishRequest says. Batches for topics are stored after those for queues.
+	Topic string `wire:"3"`
+	// Only in a Commit that acks one job, a child: the items become children of the same parent. They count before the ack
+	// does. The parent must allow it: see SaveRequest.allow_siblings. Not with a topic.
+	Siblings bool `wire:"4"`
+}
+
+// What a child returns to its parent.
+type NewResult struct {
+	// The child's lease: one of the acks.
+	Lease uint64 `wire:"1"`
+	// Up to 64 KiB.
+	Body []byte `wire:"2"`
+}
+
+// The answer of Commit.
+type CommitResponse struct {
+	// How many items of the batches for queues were skipped because of their keys.
+	Skipped uint32 `wire:"1"`
+	// True if the request was executed before: this is the answer to its first execution.
+	Duplicate bool `wire:"2"`
+	// The call's place in the order of all calls, from 1. A duplicate has the place of the first execution.
+	Sequence uint64 `wire:"3"`
+	// The ids of the items of all batches for queues, in the order of the request; 0 for an item that was skipped.
+	IDs []uint64 `wire:"4"`
+	// For the batches for topics together: see PublishResponse.stored.
+	Stored uint32 `wire:"5"`
+	// Likewise, see PublishResponse.dropped.
+	Dropped uint32 `wire:"6"`
+}
+
+// The request of Receive.
+type ReceiveRequest struct {
+	// 1 to 8 names of queues. Items of earlier ones are taken first.
+	Queues []string `wire:"1"`
+	// The most items: 1 to 100; 1 if not set. All get leases of the same length, which begin now. So ask only for as many as
+	// the caller can finish, or renew, in that time.
+	MaxItems uint32 `wire:"2"`
+	// How long the caller has the items: 1 s to 12 h, rounded up to seconds. If not set, the queue's setting.
+	LeaseDuration *time.Duration `wire:"3"`
+	// How long to wait for the first item. If not set, as long as the deadline allows; 0 for not at all.
+	Wait *time.Duration `wire:"4"`
+	// Up to 100 leases that are acked first, which saves a call. If one of them is lost, the call does not wait.
+	Acks []uint64 `wire:"5"`
+	// The worker's name, for operators: up to 100 bytes. It is not verified.
+	Worker string `wire:"6"`
+	// Whether bodies that are UTF-8 come in the field text, instead of body.
+	AsText bool `wire:"7"`
+	// Whether the call is refused, with QUEUE_NOT_FOUND, if one of the queues does not exist.
+	MustExist bool `wire:"8"`
+	// Whether a group that has no lease gives a run: as many of its first items as fit, in their order. They all count
+	// towards Policy.max_leased_per_group afterwards. So by default the group waits until all their leases are over.
+	Runs bool `wire:"9"`
+	// Whether the items keep the time of their first hand-out, as Item.first_time.
+	KeepFirstTime bool `wire:"10"`
+}
+
+// The answer of Receive.
+type ReceiveResponse struct {
+	// The items; none if the wait is over.
+	Items []Item `wire:"1"`
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"2"`
+	// The leases among the acks that no longer count. If this call is a retry, its first try may have acked them.
+	Lost []uint64 `wire:"3"`
+	// Whether the acks were executed. If not, call Ack: some replica is still of release 0.2.0.
+	AcksDone bool `wire:"4"`
+}
+
+// An item in a queue.
+type Item struct {
+	// Its id: unique in its queue, and higher than those of all items before it.
+	ID uint64 `wire:"1"`
+	// For Ack, Renew and Release. It rises with every hand-out, so a store can refuse writes of an older one.
+	Lease uint64 `wire:"2"`
+	// The name of its queue.
+	Queue string `wire:"3"`
+	// What was pushed; empty if text is set.
+	Body []byte `wire:"4"`
+	// The body as text. It is set if the request has as_text and the body is UTF-8, however it was pushed.
+	Text *string `wire:"18"`
+	// What was pushed with it.
+	Headers map[string]string `wire:"5"`
+	// How often it was handed out, including this time. Hand-outs that were released as untried do not count.
+	Attempts uint32 `wire:"6"`
+	// Why the last attempt failed: what the worker said, "lease ended", "cancelled" or "expired". An item that expired
+	// after a failed attempt has both: "expired; last error: ...".
+	LastError string `wire:"7"`
+	// How long its lease or delay lasts at least, from when the replica answered. The time that the call took is subtracted.
+	TimeLeft *time.Duration `wire:"8"`
+	// When it was pushed, by the clock of the replica that was called; not set for items of FTQueue's QPush.
+	PushTime time.Time `wire:"9"`
+	// Its state.
+	State State `wire:"10"`
+	// Only in ListItems, FindItems and GetItem: body and headers are empty, because they are damaged at all replicas.
+	BodyLost bool `wire:"17"`
+	// Its group, if it has one.
+	Group string `wire:"11"`
+	// When it is or was due; not set if it was pushed without a delay or a due time.
+	DueTime time.Time `wire:"12"`
+	// Its priority.
+	Priority int32 `wire:"13,zigzag"`
+	// Its key, if it has one.
+	Key string `wire:"14"`
+	// Whether it was pushed with NewItem.replace.
+	Replace bool `wire:"27"`
+	// When it expires; not set if never.
+	ExpireTime time.Time `wire:"15"`
+	// The name of the worker that got it last, as that worker gave it.
+	Worker string `wire:"16"`
+	// Only in ListItems, FindItems and GetItem, for a ready item whose group has no capacity: the id of the item that it
+	// waits for. That one is leased, or waits for its retry.
+	WaitsFor uint64 `wire:"19"`
+	// The topic to which it was published; empty if it was pushed.
+	Topic string `wire:"20"`
+	// When a Receive with keep_first_time first handed it out. Like an error, it is dropped if the memory is short. The next
+	// such Receive then sets it again.
+	FirstTime time.Time `wire:"21"`
+	// Where it died, if Policy.dead_queue has brought it here.
+	Source *Source `wire:"22"`
+	// When MoveItems last moved it; not set if never. Policy.max_age then counts from this time.
+	MoveTime time.Time `wire:"23"`
+	// Whether its last two attempts both ended with their leases. It may be what crashes its workers, so run it alone.
+	Suspect bool `wire:"24"`
+	// Only in Receive: its queue's max_attempts; 0 for no limit.
+	MaxAttempts *uint32 `wire:"25"`
+	// Only in ListItems, FindItems and GetItem: its header `task`, or else Celery's name for it. Empty if it has neither.
+	Task string `wire:"26"`
+	// What Save has stored; not set if the job has never saved.
+	Saved *Saved `wire:"28"`
+	// Whether another job has started it as a child.
+	Child bool `wire:"29"`
+	// Only in ListItems, FindItems and GetItem: that job. Not set if its queue is gone, or if the caller cannot read that queue.
+	Parent *JobID `wire:"30"`
+}
+
+// The state of an item.
+type State int32
+
+const (
+	// No state is given.
+	StateUnspecified State = 0
+	// It waits for a worker.
+	StateReady State = 1
+	// A worker has it.
+	StateLeased State = 2
+	// It waits for its due time, for the time of its next attempt, or for its children.
+	StateDelayed State = 3
+	// Its last attempt failed, it expired, or it was cancelled. It stays until it is retried or removed.
+	StateDead State = 4
+)
+
+// The queue in which an item died. If it has died in several, this is the first one.
+type Source struct {
+	// That queue's name.
+	Queue string `wire:"1"`
+	// The id that the item had there.
+	ID uint64 `wire:"2"`
+	// How often it was handed out before it came to its present queue.
+	Attempts uint32 `wire:"3"`
+}
+
+// What a job has saved.
+type Saved struct {
+	// The version of its last Save, from 1.
+	Version uint64 `wire:"1"`
+	// Only in Receive and GetItem: its checkpoint.
+	Checkpoint []byte `wire:"2"`
+	// Its progress; not set if it has reported none.
+	Progress *Progress `wire:"3"`
+	// Its children; not set if it has never started any.
+	Children *Children `wire:"4"`
+	// The `wait` of its last Save. It is not delivered while more children than this are live.
+	Wait *uint64 `wire:"5"`
+}
+
+// How far a job is, in a unit of its choice.
+type Progress struct {
+	// How much is done.
+	Done uint64 `wire:"1"`
+	// How much there is; 0 if that is unknown.
+	Total uint64 `wire:"2"`
+}
+
+// All children that a job has ever started. Each counts in exactly one field.
+type Children struct {
+	// They are ready, leased or delayed.
+	Live uint64 `wire:"1"`
+	// They were acked.
+	Done uint64 `wire:"2"`
+	// They are dead. A retry makes them live again.
+	Dead uint64 `wire:"3"`
+	// They were removed without an ack, for example by a purge.
+	Removed uint64 `wire:"4"`
+	// They were never stored, because their keys were taken.
+	Skipped uint64 `wire:"5"`
+}
+
+// Names one job.
+type JobID struct {
+	// The name of its queue.
+	Queue string `wire:"1"`
+	// Its id there.
+	ID uint64 `wire:"2"`
+}
+
+// The request of Ack.
+type AckRequest struct {
+	// 1 to 100 leases.
+	Leases []uint64 `wire:"1"`
+	// The request's name, for retries; optional.
+	Request *RequestName `wire:"2"`
+	// With ids: their queue.
+	Queue string `wire:"3"`
+	// Instead of leases: 1 to 100 ids of items that have an attempt that counts, and are not dead. They are removed, whoever
+	// has them now, also after a release. But a released item with a key stays, unless its queue has keep_keys or key_window:
+	// a push can have been skipped for it. The answer then has ids as lost.
+	IDs []uint64 `wire:"4"`
+}
+
+// The answer of Ack.
+type AckResponse struct {
+	// The leases that no longer count: the item was handed out again, released or removed, or is dead. A lease that has
+	// merely ended still counts.
+	Lost []uint64 `wire:"1"`
+	// The call's place in the order of all calls, from 1. A duplicate has the place of the first execution.
+	Sequence uint64 `wire:"2"`
+	// True if the request was executed before: this is the answer to its first execution.
+	Duplicate bool `wire:"3"`
+}
+
+// The request of Renew.
+type RenewRequest struct {
+	// 1 to 100 leases.
+	Leases []uint64 `wire:"1"`
+	// How long they last from now on: 1 s to 12 h, rounded up to seconds. If not set, as long as when they were handed out.
+	LeaseDuration *time.Duration `wire:"2"`
+	// With ids: their queue.
+	Queue string `wire:"3"`
+	// Instead of leases: 1 to 100 ids of items, as in AckRequest. Their latest leases start again, whoever
+	// has them, also after a release without a delay. The answer then has ids as lost.
+	IDs []uint64 `wire:"4"`
+}
+
+// The answer of Renew.
+type RenewResponse struct {
+	// The leases that no longer count: stop these jobs.
+	Lost []uint64 `wire:"1"`
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"2"`
+}
+
+// The request of CheckLeases.
+type CheckLeasesRequest struct {
+	// 1 to 100 leases.
+	Leases []uint64 `wire:"1"`
+}
+
+// The answer of CheckLeases.
+type CheckLeasesResponse struct {
+	// The leases whose items were cancelled: stop these jobs.
+	Cancelled []uint64 `wire:"1"`
+}
+
+// The request of Release.
+type ReleaseRequest struct {
+	// 1 to 100 leases.
+	Leases []uint64 `wire:"1"`
+	// What went wrong. It is kept as the items' last_error, its first 1,000 bytes.
+	Error string `wire:"2"`
+	// When the next attempt may begin: up to 366 days from now, rounded up to seconds. If not set, as the queue's Policy
+	// says; for untried items at once. Until all replicas run 0.5.0, the limit is 12 h.
+	Delay *time.Duration `wire:"3"`
+	// The job was not begun: this does not count as an attempt, and the items get their old place in the queue.
+	Untried bool `wire:"4"`
+	// Another attempt would not help: the items are dead at once.
+	Dead bool `wire:"5"`
+	// With ids: their queue.
+	Queue string `wire:"6"`
+	// Instead of leases: 1 to 100 ids of items, as in AckRequest. Their latest leases end, whoever has them.
+	// One that was released before stays as it is, and is not lost. The answer then has ids as lost.
+	IDs []uint64 `wire:"7"`
+	// With untried: the job itself asks to run later. After the delay it joins the end of the queue, so it holds up no
+	// other job. In a group it keeps its place. Until all replicas run 0.5.0, every job keeps its place.
+	Snooze bool `wire:"8"`
+}
+
+// The answer of Release.
+type ReleaseResponse struct {
+	// The leases that no longer count.
+	Lost []uint64 `wire:"1"`
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"2"`
+}
+
+// The request of Save.
+type SaveRequest struct {
+	// The job's lease.
+	Lease uint64 `wire:"1"`
+	// One more than Saved.version; 1 for the first time. A repeat of the last version on the same lease changes nothing and
+	// succeeds, even if it has ended the lease. After a try with an unknown outcome, send no different request on this lease.
+	Version uint64 `wire:"2"`
+	// What the next attempt gets: up to 64 KiB. If not set, the checkpoint stays.
+	Checkpoint *[]byte `wire:"3"`
+	// If not set, the progress stays.
+	Progress *Progress `wire:"4"`
+	// Up to 8 batches for queues, with 100 items in all. With the checkpoint they can have 1 MiB.
+	Children []Batch `wire:"5"`
+	// Removes the results whose numbers are at most this, the first 1,000 of them.
+	DropResultsThrough uint64 `wire:"6"`
+	// Ends the lease, and resets the attempts. Until its next Save, the job is not delivered while more children than this are
+	// live. 0 waits for all.
+	Wait *uint64 `wire:"7"`
+	// From now on, its children can add children to this job: see Batch.siblings.
+	AllowSiblings bool `wire:"8"`
+}
+
+// The response of Save.
+type SaveResponse struct {
+	// The job's children, as they are now.
+	Children *Children `wire:"1"`
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"2"`
+	// True if this version was saved before.
+	Duplicate bool `wire:"3"`
+}
+
+// The request of ListResults.
+type ListResultsRequest struct {
+	// The job with this lease. That needs the permission `work`.
+	Lease *uint64 `wire:"1"`
+	// This job. That needs the permission `read`.
+	Job *JobID `wire:"2"`
+	// Only results with higher numbers; 0 for the first page.
+	After uint64 `wire:"3"`
+	// The most results: up to 1,000; 100 if not set.
+	PageSize int32 `wire:"4"`
+}
+
+// The response of ListResults.
+type ListResultsResponse struct {
+	// The results by number. Long ones make a page shorter.
+	Results []ChildResult `wire:"1"`
+	// Whether more follow.
+	More bool `wire:"2"`
+	// The job's children, as they are now.
+	Children *Children `wire:"3"`
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"4"`
+}
+
+// What a child has returned.
+type ChildResult struct {
+	// It rises with each result of one parent, from 1.
+	Number uint64 `wire:"1"`
+	// See NewResult.body.
+	Body []byte `wire:"2"`
+}
+
+// The request of SetQueue.
+type SetQueueRequest struct {
+	// The queue's name: 1 to 100 bytes.
+	Queue string `wire:"1"`
+	// Whether the queue hands out nothing.
+	Paused *bool `wire:"2"`
+	// The lease of a Receive that names none: 1 s to 12 h, rounded up to seconds; 60 s in a new queue.
+	LeaseDuration *time.Duration `wire:"3"`
+	// After how many failed attempts an item is dead; 0 for never; 20 in a new queue.
+	MaxAttempts *uint32 `wire:"4"`
+	// Limits, retry delays, and how long things are kept.
+	Policy *Policy `wire:"5"`
+	// Whether the call is refused if the queue does not exist.
+	MustExist bool `wire:"6"`
+	// Whether the call is refused if the queue exists.
+	MustBeNew bool `wire:"7"`
+	// Annotations to add or replace. The others stay. See Queue.annotations.
+	Annotations map[string]string `wire:"8"`
+	// The keys of annotations to remove.
+	RemoveAnnotations []string `wire:"9"`
+}
+
+// A queue's limits, retry delays, and how long it keeps things. In a request, a field that is not set stays as it is.
+// Unless a field says otherwise, 0 turns it off and is the default. Durations are rounded up to seconds.
+type Policy struct {
+	// The most items, in all states. Pushes beyond it are refused with QUEUE_AT_LIMIT. Lowering it removes nothing.
+	MaxItems *uint64 `wire:"1"`
+	// The same for Queue.bytes.
+	MaxBytes *uint64 `wire:"2"`
+	// The most items that are leased at once.
+	MaxLeased *uint32 `wire:"3"`
+	// The most hand-outs in an hour. They are spread evenly: with 36,000, no second has more than 10. Setting it replaces
+	// `rate`. In an answer that has `rate`, it is that rate for an hour, rounded up.
+	MaxPerHour *uint32 `wire:"4"`
+	// The most items of one group that are leased at once. The default is 1, which keeps each group in order.
+	MaxLeasedPerGroup *uint32 `wire:"5"`
+	// The delay after the first failed attempt: 1 s to 12 h; 1 s by default. It doubles with each further attempt.
+	RetryDelay *time.Duration `wire:"6"`
+	// Where the doubling stops: 1 s to 12 h; 10 min by default.
+	MaxRetryDelay *time.Duration `wire:"7"`
+	// Whether each retry delay grows by a random part, up to half.
+	RetryJitter *bool `wire:"8"`
+	// A key is also taken while its item runs, and for this long after its ack: up to 366 days.
+	KeepKeys *time.Duration `wire:"9"`
+	// Dead items are removed after this time: up to 366 days. With 0 they stay.
+	KeepDead *time.Duration `wire:"10"`
+	// The same limit as max_per_hour, for any period. A request can have both only if they agree. An answer has it only if
+	// there is a limit, and its period is not an hour.
+	Rate *Rate `wire:"25"`
+	// Items are removed this long after their push, in any state: up to 366 days. It also applies to items that already
+	// wait. It is exact to about a second while the replicas' clocks agree.
+	MaxAge *time.Duration `wire:"11"`
+	// The queue is deleted once no worker has used it for this long, and no item is leased: up to 366 days. A Receive uses
+	// it, also while it waits. So does an ack, a renewal or a release that counts. SetQueue starts the time again.
+	MaxIdle *time.Duration `wire:"12"`
+	// A key is taken for this long after its push, whatever becomes of the item, and no longer: up to 366 days. Acks keep
+	// no keys meanwhile, and those that keep_keys has kept last as long as the window.
+	KeyWindow *time.Duration `wire:"13"`
+	// An item that dies of its attempts, or of a Release, moves to this queue in the same step, and is ready there. It keeps
+	// its content, push time, group and last error. It stays dead if it has expired, or if that queue is missing or full.
+	// Empty turns it off.
+	DeadQueue *string `wire:"14"`
+}
+
+// A limit on hand-outs, such as 500 a day. They are spread evenly, and no span of the period's length has more.
+type Rate struct {
+	// The most hand-outs; 0 for no limit.
+	Count uint32 `wire:"1"`
+	// Whole seconds, from 1 s to 366 days.
+	Period *time.Duration `wire:"2"`
+}
+
+// The answer of SetQueue.
+type SetQueueResponse struct {
+	// The queue as it is now.
+	Queue Queue `wire:"1"`
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"2"`
+}
+
+// A queue's settings and counts.
+type Queue struct {
+	// Its name.
+	Name string `wire:"1"`
+	// Its id, for the calls of FTQueue.
+	QueueID int64 `wire:"2"`
+	// Whether it hands out nothing.
+	Paused bool `wire:"3"`
+	// The lease of a Receive that names none.
+	LeaseDuration *time.Duration `wire:"4"`
+	// After how many failed attempts an item is dead; 0 for never.
+	MaxAttempts uint32 `wire:"5"`
+	// How many items wait for a worker, also behind others of their group.
+	Ready uint64 `wire:"6"`
+	// How many items a worker has.
+	Leased uint64 `wire:"7"`
+	// How many items wait for their due time, or for the time of their next attempt.
+	Delayed uint64 `wire:"8"`
+	// How many items failed their last attempt, expired, or were cancelled.
+	Dead uint64 `wire:"9"`
+	// Its policy, with every field set, except perhaps `rate`.
+	Policy *Policy `wire:"10"`
+	// The bytes of the bodies and headers of its items, in all states. A header counts 2 to 6 more, and an integer 8.
+	Bytes uint64 `wire:"11"`
+	// Only in GetQueue and SetQueue: texts for people and programs, such as an owner. They change nothing that the queue does.
+	// At most 200, with keys of 1 to 1,000 bytes, and 64 KiB in all. Any caller with a right on the queue can read them.
+	Annotations map[string]string `wire:"12"`
+	// How many of its jobs, in all states, are children of other jobs.
+	Children uint64 `wire:"13"`
+	// How many of its delayed jobs wait for their children.
+	WaitingParents uint64 `wire:"14"`
+}
+
+// The request of GetQueue.
+type GetQueueRequest struct {
+	// The queue's name.
+	Queue string `wire:"1"`
+}
+
+// The answer of GetQueue.
+type GetQueueResponse struct {
+	// The queue.
+	Queue Queue `wire:"1"`
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"2"`
+}
+
+// The request of DeleteQueue.
+type DeleteQueueRequest struct {
+	// The queue's name.
+	Queue string `wire:"1"`
+}
+
+// The answer of DeleteQueue.
+type DeleteQueueResponse struct {
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"1"`
+}
+
+// The request of ListQueues.
+type ListQueuesRequest struct {
+	// What the names begin with.
+	Prefix string `wire:"1"`
+	// The most queues: up to 1,000; 100 if not set.
+	PageSize int32 `wire:"2"`
+	// The next_page_token of the page before; empty for the first page.
+	PageToken string `wire:"3"`
+}
+
+// The answer of ListQueues.
+type ListQueuesResponse struct {
+	// The queues by name; those whose names are integers come last, by value.
+	Queues []Queue `wire:"1"`
+	// For the next page; empty on the last one.
+	NextPageToken string `wire:"2"`
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"3"`
+}
+
+// The request of ListItems.
+type ListItemsRequest struct {
+	// The queue's name.
+	Queue string `wire:"1"`
+	// Only items in this state; if not set, in any.
+	State State `wire:"2"`
+	// The most items: up to 1,000; 100 if not set.
+	PageSize int32 `wire:"3"`
+	// The next_page_token of the page before; empty for the first page.
+	PageToken string `wire:"4"`
+	// Whether bodies that are UTF-8 come in the field text, instead of body.
+	AsText bool `wire:"5"`
+}
+
+// The answer of ListItems.
+type ListItemsResponse struct {
+	// The items by id. There may be fewer than asked for, or none, though more pages follow.
+	Items []Item `wire:"1"`
+	// For the next page; empty on the last one.
+	NextPageToken string `wire:"2"`
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"3"`
+}
+
+// The request of GetItem.
+type GetItemRequest struct {
+	// The queue's name.
+	Queue string `wire:"1"`
+	// The item with this id.
+	ID *uint64 `wire:"2"`
+	// The newest item with this key.
+	Key *string `wire:"3"`
+	// Whether bodies that are UTF-8 come in the field text, instead of body.
+	AsText bool `wire:"4"`
+}
+
+// The answer of GetItem.
+type GetItemResponse struct {
+	// The item.
+	Item Item `wire:"1"`
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"2"`
+}
+
+// The request of FindItems.
+type FindItemsRequest struct {
+	// The queue's name.
+	Queue string `wire:"1"`
+	// Which items; all if not set.
+	Filter *ItemFilter `wire:"2"`
+	// The most items: up to 1,000; 100 if not set. With ids_only, a page has up to 10,000, whatever this says.
+	PageSize int32 `wire:"3"`
+	// The next_page_token of the page before; empty for the first page.
+	PageToken string `wire:"4"`
+	// Whether bodies that are UTF-8 come in the field text, instead of body.
+	AsText bool `wire:"5"`
+	// Whether the answer has only ids, to count items or to change them.
+	IDsOnly bool `wire:"6"`
+	// Whether the answer has `places`. They can make it 25 KiB longer.
+	WithPlaces bool `wire:"7"`
+}
+
+// Which items are meant. An item must match all fields that are set.
+type ItemFilter struct {
+	// It is in one of these states.
+	States []State `wire:"1"`
+	// It has this group.
+	Group string `wire:"2"`
+	// It has this key.
+	Key string `wire:"3"`
+	// Its last error contains this text, in the same case.
+	Error string `wire:"4"`
+	// Its last error has this pattern: see ErrorGroup in monitor.proto. If it is set and empty, it has no error.
+	ErrorPattern *string `wire:"5"`
+	// It has these headers. Long items keep theirs on disk, so this makes a search slower.
+	Headers map[string]string `wire:"6"`
+	// It was pushed at this time or later.
+	SinceTime time.Time `wire:"7"`
+	// It was pushed before this time.
+	BeforeTime time.Time `wire:"8"`
+	// It died of this: it is dead, or has a source.
+	Cause Cause `wire:"9"`
+	// It is a dead letter whose Item.source names this queue. If it is set and empty, any queue.
+	SourceQueue *string `wire:"10"`
+	// It is a dead letter that had one of these ids in its source: up to 1,000.
+	SourceIDs []uint64 `wire:"11"`
+	// It has this task: see Item.task. `(other)` finds the jobs that their queue counts under that name.
+	Task string `wire:"12"`
+	// Its body contains this text, in the same case: up to 1,000 bytes. Long bodies are read from disk.
+	Body string `wire:"13"`
+	// It is a child of this job. That needs the permission `read` on the parent's queue too.
+	Parent *JobID `wire:"14"`
+	// It has started children.
+	HasChildren bool `wire:"15"`
+}
+
+// Why an item died.
+type Cause int32
+
+const (
+	// No cause is given.
+	CauseUnspecified Cause = 0
+	// Its last attempt failed, or its worker gave it up.
+	CauseFailed Cause = 1
+	// Its time to live ended.
+	CauseExpired Cause = 2
+	// It was cancelled.
+	CauseCancelled Cause = 3
+)
+
+// The answer of FindItems. A search ends after about half a second, so a page can be short or empty though more follow.
+type FindItemsResponse struct {
+	// The items by id; none with ids_only.
+	Items []Item `wire:"1"`
+	// For the next page; empty on the last one.
+	NextPageToken string `wire:"2"`
+	// The place in the order of all calls after which the search began, from 1.
+	Sequence uint64 `wire:"3"`
+	// The ids of the items, with ids_only.
+	IDs []uint64 `wire:"4"`
+	// For ChangeItemsRequest.before_lease: every later hand-out has this lease or a higher one.
+	NextLease uint64 `wire:"5"`
+	// With with_places, one for each of `items`.
+	Places []GroupPlace `wire:"6"`
+}
+
+// Where an item stands among those of its group and priority. Both numbers are 0 if it has no group, is not due yet, or is dead.
+type GroupPlace struct {
+	// The queue's highest id when the item joined the line. The lowest one is first.
+	Behind uint64 `wire:"1"`
+	// Among equals in that, the lowest one is first.
+	Turn uint64 `wire:"2"`
+}
+
+// The request of ChangeItems. An item that is gone, or that does not meet the conditions, is left out.
+type ChangeItemsRequest struct {
+	// The queue's name.
+	Queue string `wire:"1"`
+	// What is done.
+	Action Action `wire:"2"`
+	// 1 to 1,000 ids.
+	IDs []uint64 `wire:"3"`
+	// Only items that are in one of these states when the call is executed; in any if there are none.
+	States []State `wire:"4"`
+	// Only items whose last lease is lower; all if not set. With the next_lease of FindItems, an item that has run since the
+	// search is left alone. So a retry can be repeated safely.
+	BeforeLease uint64 `wire:"5"`
+}
+
+// What is done to the items.
+type Action int32
+
+const (
+	// No action is given.
+	ActionUnspecified Action = 0
+	// Dead items become ready, as by RetryItems.
+	ActionRetry Action = 1
+	// The same, and delayed items become ready at once. Those keep their count of attempts.
+	ActionRetryNow Action = 2
+	// Items become dead, with the error "cancelled". Their leases no longer count. An integer of QPush can be cancelled only
+	// once it was handed out.
+	ActionCancel Action = 3
+	// Items are removed.
+	ActionRemove Action = 4
+)
+
+// The answer of ChangeItems.
+type ChangeItemsResponse struct {
+	// How many items were changed.
+	Changed uint32 `wire:"1"`
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"2"`
+}
+
+// The request of GetKey.
+type GetKeyRequest struct {
+	// The queue's name.
+	Queue string `wire:"1"`
+	// The key: 1 to 100 bytes.
+	Key string `wire:"2"`
+}
+
+// The answer of GetKey.
+type GetKeyResponse struct {
+	// Whether a push with this key is skipped, unless it replaces the holder.
+	Taken bool `wire:"1"`
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"2"`
+	// The id of the item that holds the key; 0 if none does. With Policy.key_window, that item can be gone.
+	Holder uint64 `wire:"3"`
+	// For how much longer the key is kept, at least; not set if it is not kept. See Policy.keep_keys and Policy.key_window.
+	KeptFor *time.Duration `wire:"4"`
+}
+
+// The request of FreeKey.
+type FreeKeyRequest struct {
+	// The queue's name.
+	Queue string `wire:"1"`
+	// The key: 1 to 100 bytes.
+	Key string `wire:"2"`
+	// Instead of key: the 1,000 keys that were kept longest.
+	Oldest bool `wire:"3"`
+}
+
+// The answer of FreeKey.
+type FreeKeyResponse struct {
+	// Whether the key was kept.
+	Freed bool `wire:"1"`
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"2"`
+	// How many keys were freed. If it is 1,000, there may be more: call again.
+	Count uint32 `wire:"3"`
+}
+
+// The request of RemoveItems.
+type RemoveItemsRequest struct {
+	// The queue's name.
+	Queue string `wire:"1"`
+	// Up to 100 ids. Exactly one of ids, state and key is set.
+	IDs []uint64 `wire:"2"`
+	// The first 1,000 items in this state.
+	State State `wire:"3"`
+	// The first 1,000 items with this key.
+	Key string `wire:"4"`
+}
+
+// The answer of RemoveItems.
+type RemoveItemsResponse struct {
+	// How many were removed. If a state or a key was given and 1,000 were removed, there may be more: call again.
+	Removed uint32 `wire:"1"`
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"2"`
+}
+
+// The request of RetryItems.
+type RetryItemsRequest struct {
+	// The queue's name.
+	Queue string `wire:"1"`
+	// Up to 100 ids; none for the first 1,000 dead items.
+	IDs []uint64 `wire:"2"`
+}
+
+// The answer of RetryItems.
+type RetryItemsResponse struct {
+	// How many were retried.
+	Retried uint32 `wire:"1"`
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"2"`
+}
+
+// The request of MoveItems.
+type MoveItemsRequest struct {
+	// The name of the queue that has the items.
+	Queue string `wire:"1"`
+	// The name of the queue that gets them. It must exist. If empty, each item goes back to the queue of its Item.source.
+	ToQueue string `wire:"2"`
+	// The most items, by rising id: up to 1,000; 100 if not set.
+	PageSize int32 `wire:"3"`
+	// The next_page_token of the page before; empty for the first page.
+	PageToken string `wire:"4"`
+	// Whether delayed items move too. They keep the time until which they wait. Until all replicas run 0.5.0, they stay.
+	WithDelayed bool `wire:"5"`
+}
+
+// The answer of MoveItems. A page can be short or empty, though more follow.
+type MoveItemsResponse struct {
+	// How many items have moved.
+	Moved uint32 `wire:"1"`
+	// The place of its last step in the order of all calls, from 1.
+	Sequence uint64 `wire:"2"`
+	// How many items of the page have not: they have no source, that queue is gone, a worker has just got them, or their
+	// group holds them back.
+	Stayed uint32 `wire:"3"`
+	// For the next page; empty on the last one.
+	NextPageToken string `wire:"4"`
+}
+
+// The request of MoveItemsById.
+type MoveItemsByIDRequest struct {
+	// The name of the queue that has the items.
+	Queue string `wire:"1"`
+	// As in MoveItemsRequest.
+	ToQueue string `wire:"2"`
+	// Up to 1,000 ids. An item that is gone, leased or dead is left out.
+	IDs []uint64 `wire:"3"`
+}
+
+// The answer of MoveItemsById.
+type MoveItemsByIDResponse struct {
+	// How many items have moved.
+	Moved uint32 `wire:"1"`
+	// The place of its last step in the order of all calls, from 1.
+	Sequence uint64 `wire:"2"`
+}
+
+// The request of SetSchedule.
+type SetScheduleRequest struct {
+	// The schedule.
+	Schedule *Schedule `wire:"1"`
+}
+
+// An item that the cluster pushes at fixed times, once each time.
+type Schedule struct {
+	// The queue that gets the item.
+	Queue string `wire:"1"`
+	// Its name in that queue: 1 to 100 bytes.
+	Name string `wire:"2"`
+	// Minute, hour, day of month, month and day of week, such as "30 2 * * MON-FRI": up to 200 bytes. Other spellings, such
+	// as "@daily" or a leading "CRON_TZ=", are rewritten: answers have five fields and time_zone. docs/jobs.md has the rules.
+	Cron string `wire:"3"`
+	// A name of the IANA database, such as "Europe/Berlin"; UTC if empty.
+	TimeZone string `wire:"4"`
+	// What is pushed: up to 32 KiB, without delay or due_time.
+	Item *NewItem `wire:"5"`
+	// Output only: when it fires next.
+	NextTime time.Time `wire:"6"`
+	// Output only: the time for which it last pushed its item; not set if never.
+	LastTime time.Time `wire:"7"`
+	// Output only: how many firings pushed nothing, because the item's key was taken.
+	Skipped uint64 `wire:"25"`
+	// Output only: the time of the last of those; not set if there was none.
+	LastSkippedTime time.Time `wire:"26"`
+}
+
+// The answer of SetSchedule.
+type SetScheduleResponse struct {
+	// The schedule as it is now. Its item has text if that of the request has.
+	Schedule *Schedule `wire:"1"`
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"2"`
+}
+
+// The request of DeleteSchedule.
+type DeleteScheduleRequest struct {
+	// The queue's name.
+	Queue string `wire:"1"`
+	// The schedule's name.
+	Name string `wire:"2"`
+}
+
+// The answer of DeleteSchedule.
+type DeleteScheduleResponse struct {
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"1"`
+}
+
+// The request of ListSchedules.
+type ListSchedulesRequest struct {
+	// The queue's name.
+	Queue string `wire:"1"`
+	// The most schedules: up to 1,000; 100 if not set.
+	PageSize int32 `wire:"2"`
+	// The next_page_token of the page before; empty for the first page.
+	PageToken string `wire:"3"`
+	// Whether bodies that are UTF-8 come in the field text, instead of body.
+	AsText bool `wire:"4"`
+}
+
+// The answer of ListSchedules.
+type ListSchedulesResponse struct {
+	// The schedules by name. There may be fewer than asked for, though more pages follow.
+	Schedules []Schedule `wire:"1"`
+	// For the next page; empty on the last one.
+	NextPageToken string `wire:"2"`
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"3"`
+}
+
+// The request of Subscribe.
+type SubscribeRequest struct {
+	// The subscription.
+	Subscription *Subscription `wire:"1"`
+}
+
+// A queue gets the items of the topics that match a pattern. It gets each item once, however many of its patterns match.
+type Subscription struct {
+	// The queue's name: 1 to 100 bytes.
+	Queue string `wire:"1"`
+	// A topic's name, or what names begin with followed by "*", such as "order.*": 1 to 100 bytes.
+	Pattern string `wire:"2"`
+	// Whether the queue loses items that do not fit into it. Otherwise their publisher is refused, and no queue gets them.
+	Lossy bool `wire:"3"`
+}
+
+// The answer of Subscribe.
+type SubscribeResponse struct {
+	// Whether the queue did not have this pattern before.
+	Created bool `wire:"1"`
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"2"`
+	// For people: why the pattern is probably a mistake, such as "order.#"; empty if it looks right.
+	Warning string `wire:"3"`
+}
+
+// The request of Unsubscribe.
+type UnsubscribeRequest struct {
+	// The queue's name.
+	Queue string `wire:"1"`
+	// The pattern, as it was given to Subscribe.
+	Pattern string `wire:"2"`
+}
+
+// The answer of Unsubscribe.
+type UnsubscribeResponse struct {
+	// Whether there was such a subscription.
+	Removed bool `wire:"1"`
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"2"`
+}
+
+// The request of ListSubscriptions.
+type ListSubscriptionsRequest struct {
+	// Only those of this queue; if empty, those of all queues.
+	Queue string `wire:"1"`
+	// Only those that match this topic; if empty, any.
+	Topic string `wire:"2"`
+	// The most subscriptions: up to 1,000; 100 if not set.
+	PageSize int32 `wire:"3"`
+	// The next_page_token of the page before; empty for the first page.
+	PageToken string `wire:"4"`
+}
+
+// The answer of ListSubscriptions.
+type ListSubscriptionsResponse struct {
+	// The subscriptions: those of the oldest queue first, and then by pattern.
+	Subscriptions []Subscription `wire:"1"`
+	// For the next page; empty on the last one.
+	NextPageToken string `wire:"2"`
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"3"`
+}

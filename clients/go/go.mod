@@ -1,0 +1,3 @@
+module ftqueue
+
+go 1.26
