@@ -34,3 +34,13 @@ venv_install() {
         echo "$wanted" >"$1/installed"
     fi
 }
+
+# go_install: puts a current Go and its linter into PATH. All steps share them, and Go's own build cache.
+# Without micromamba, they must be in PATH already.
+go_install() {
+    local tools
+    tools=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}/go/tools")
+    if command -v micromamba >/dev/null; then conda_install "$tools" go-nocgo=1.26 golangci-lint=2.12; fi
+    # The race detector needs cgo. All builds have it, so that they share the compiled standard library.
+    export PATH=$tools/bin:$PATH CGO_ENABLED=1 CC=cc GOTOOLCHAIN=local GOPROXY=off GOFLAGS=-buildvcs=false
+}

@@ -16,6 +16,11 @@ shift 2
 export FTQUEUE_BINARY RUST_SAMPLE PYTHONDONTWRITEBYTECODE=1
 cd "$root/tests/scripted/workers"
 
+source "$root/tests/scripted/harness/install.sh"
+go_install
+export GO_SAMPLE=$work/go-sample
+go build -C "$root/clients/go" -o "$GO_SAMPLE" ./internal/sample
+
 wanted() { echo "$package" && cat "$package/requirements.txt" "$package/pyproject.toml"; }
 if ! wanted | cmp --silent - "$work/venv/installed"; then
     python3 -m venv --clear "$work/venv"

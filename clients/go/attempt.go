@@ -1,0 +1,158 @@
+package ftqueue
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"time"
+
+	"ftqueue/api"
+)
+
+// How long a function has to return after its context has ended.
+const grace = 5 * time.Second
+
+// newJob holds the item's lease from now on, and returns the job's context.
+func (w *Worker) newJob(item api.Item) (context.Context, *Job) {
+	job := &Job{Item: item, worker: w, handler: w.handlerOf(&item)}
+	job.Task = cmp.Or(job.handler.defaults.Task, shortened(item.Headers[taskHeader]))
+	job.saver.version, job.saver.children = value(item.Saved).Version, value(value(item.Saved).Children)
+	ctx, stop := context.WithCancelCause(w.working)
+	job.stop = stop
+	w.keeper.hold(job)
+	return ctx, job
+}
+
+func (w *Worker) handlerOf(item *api.Item) *handler {
+	// The permission to publish must not let a caller choose among the subscriber's tasks.
+	if name, ok := item.Headers[taskHeader]; ok && item.Topic == "" {
+		return cmp.Or(w.handlers[name], &unknownTask)
+	}
+	var found []*handler
+	for _, h := range w.handlers {
+		if h.defaults.Queue == item.Queue && (item.Topic == "" || h.matches(item.Topic)) {
+			found = append(found, h)
+		}
+	}
+	if len(found) != 1 {
+		return &unknownTask
+	}
+	return found[0]
+}
+
+var unknownTask = handler{run: func(_ context.Context, job *Job) (any, error) {
+	if job.Topic != "" {
+		return nil, job.misfit(fmt.Errorf("this worker has no task for the topic %q", job.Topic))
+	}
+	return nil, job.misfit(fmt.Errorf("this worker has no task %q", job.Task))
+}}
+
+// start takes a slot, runs the job, and reports how it ended.
+func (w *Worker) start(ctx context.Context, job *Job) {
+	w.update(func() { w.running++; w.held++ })
+	go func() {
+		defer w.update(func() { w.held--; w.settled++ })
+		defer w.keeper.drop(job)
+		defer job.stop(nil)
+		err := job.supervise(ctx)
+		w.update(func() { job.hasEnded = true })
+		w.settle(ctx, job, err)
+	}()
+}
+
+// supervise waits for the function, but not for ever once its context has ended. A function that goes on keeps its slot.
+func (j *Job) supervise(ctx context.Context) (err error) {
+	w := j.worker
+	if limit := cmp.Or(j.handler.timeLimit, w.config.TimeLimit); limit > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w of %v", ErrTimeLimit, limit))
+		defer cancel()
+	}
+	ended := make(chan error, 1)
+	go func() {
+		err := errors.New("its function called runtime.Goexit")
+		defer func() {
+			// The slot is free before the report is confirmed, so the next jobs do not wait for that.
+			w.update(func() { w.running--; w.pace(j, err) })
+			ended <- err
+		}()
+		err = recovering(func() error {
+			err := j.runMiddleware(ctx)
+			// The methods of an error are the job's code too. Those of a nil pointer often panic.
+			IsFailure(err)
+			return err
+		})
+	}()
+	select {
+	case err = <-ended:
+	case <-ctx.Done():
+		select {
+		case err = <-ended:
+		case <-time.After(grace):
+			err = errors.New("its function ignores its context, and still runs")
+			j.log(slog.LevelError, err.Error(), "cause", context.Cause(ctx))
+		}
+	}
+	cause := context.Cause(ctx)
+	if cause == nil || !IsFailure(err) {
+		return err
+	}
+	if err = fmt.Errorf("%w: %w", cause, err); errors.Is(cause, ErrStopped) {
+		return j.excused(err)
+	}
+	return err
+}
+
+func (j *Job) runMiddleware(ctx context.Context) error {
+	next := j.run
+	for _, middleware := range slices.Backward(j.worker.config.Middleware) {
+		inner := next
+		next = func(ctx context.Context) error {
+			return recovering(func() error { return middleware(ctx, j, inner) })
+		}
+	}
+	return j.conclude(next(ctx))
+}
+
+func (j *Job) run(ctx context.Context) error {
+	return j.conclude(recovering(func() error {
+		result, err := j.handler.run(ctx, j)
+		if err = j.conclude(err); err == nil {
+			err = j.endFlow(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		return j.returned(result)
+	}))
+}
+
+// conclude puts the verdict in the place of what a function has returned.
+func (j *Job) conclude(err error) error {
+	verdict := j.decide(nil)
+	if errors.Is(verdict, ErrWaiting) && !errors.Is(err, ErrWaiting) {
+		return j.mistake("its code caught the wait for children and returned %v: return that error, or wrap it with %%w", err)
+	}
+	return cmp.Or(verdict, err)
+}
+
+func recovering(function func() error) (err error) {
+	defer func() {
+		if value := recover(); value != nil {
+			callers := make([]uintptr, 16)
+			frames := runtime.CallersFrames(callers[:runtime.Callers(2, callers)])
+			frame, more := frames.Next()
+			for more && (strings.HasPrefix(frame.Function, "runtime.") || strings.HasPrefix(frame.Function, "internal/")) {
+				frame, more = frames.Next()
+			}
+			err = &PanicError{value, string(debug.Stack()), fmt.Sprintf("%s:%d", frame.File, frame.Line)}
+		}
+	}()
+	return function()
+}

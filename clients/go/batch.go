@@ -1,0 +1,151 @@
+package ftqueue
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+)
+
+// After returns a batch: one job that runs the children, and then this task. A must have a slice "results" for what they return.
+// All arguments can have 1 MiB together: use [Spawn] for more. The only option is [AllowFailures].
+func (t Task[A]) After(children iter.Seq[NewJob], args A, options ...FlowOption) NewJob {
+	return t.spec.defaults.with(newBatch{args, slices.Collect(children), optionsOf(options)}, nil)
+}
+
+var errNoBatch = errors.New(`only a task whose arguments have the field "results" can be a batch`)
+
+// takesResults is how a task opts in. The worker sends the jobs of a batch with its own permissions.
+func takesResults(args reflect.Type) bool {
+	has := func(field string) bool {
+		decoder := json.NewDecoder(strings.NewReader(`{"` + field + `": null}`))
+		decoder.DisallowUnknownFields()
+		return decoder.Decode(reflect.New(args).Interface()) == nil
+	}
+	// A map takes any field.
+	return args != nil && has("results") && !has("")
+}
+
+type newBatch struct {
+	args     any
+	children []NewJob
+	options  flowOptions
+}
+
+// batchBody is explained in docs/task-convention.md.
+type batchBody struct {
+	Arguments     map[string]json.RawMessage `json:"arguments"`
+	AllowFailures bool                       `json:"allow_failures"`
+	Jobs          []batchPart                `json:"jobs"`
+}
+
+type batchPart struct {
+	batchShared
+	Bodies []json.RawMessage `json:"bodies"`
+	Keys   []string          `json:"keys,omitzero"`
+	Groups []string          `json:"groups,omitzero"`
+}
+
+type batchShared struct {
+	Queue    string            `json:"queue"`
+	Headers  map[string]string `json:"headers"`
+	Priority int32             `json:"priority,omitzero"`
+	Delay    float64           `json:"delay,omitzero"`
+	TTL      float64           `json:"ttl,omitzero"`
+}
+
+func (b newBatch) MarshalJSON() ([]byte, error) {
+	if b.options.noResults || b.options.window != optionsOf(nil).window {
+		return nil, errors.New("a batch cannot have NoResults or Window: use Spawn")
+	}
+	if !takesResults(reflect.TypeOf(b.args)) {
+		return nil, errNoBatch
+	}
+	body, last := batchBody{AllowFailures: b.options.allowFailures, Jobs: []batchPart{}}, NewJob{Task: "a batch", Args: b.args}
+	if err := last.encode(); err != nil {
+		return nil, err
+	}
+	_ = json.Unmarshal(last.Body, &body.Arguments)
+	maps.DeleteFunc(body.Arguments, func(name string, _ json.RawMessage) bool { return strings.EqualFold(name, "results") })
+	hasNames := slices.ContainsFunc(b.children, func(child NewJob) bool { return child.Key+child.Group != "" })
+	for _, child := range b.children {
+		if err := child.encode(); err != nil {
+			return nil, err
+		}
+		if child.Topic != "" || child.Replace || !child.DueTime.IsZero() {
+			return nil, errors.New("a job of a batch cannot be an event, or have Replace or DueTime")
+		}
+		shared := batchShared{child.Queue, child.Headers, child.Priority, value(child.Delay).Seconds(), value(child.TTL).Seconds()}
+		if len(body.Jobs) == 0 || !reflect.DeepEqual(body.Jobs[len(body.Jobs)-1].batchShared, shared) {
+			body.Jobs = append(body.Jobs, batchPart{batchShared: shared})
+		}
+		part := &body.Jobs[len(body.Jobs)-1]
+		if part.Bodies = append(part.Bodies, child.Body); hasNames {
+			part.Keys, part.Groups = append(part.Keys, child.Key), append(part.Groups, child.Group)
+		}
+	}
+	encoded, err := json.Marshal(body)
+	if len(encoded) > maxBytes {
+		return nil, fmt.Errorf("the batch has %d bytes, but can have only 1 MiB: use Spawn in a task", len(encoded))
+	}
+	return encoded, err
+}
+
+func (b batchBody) children(yield func(NewJob) bool) {
+	for _, part := range b.Jobs {
+		for i, body := range part.Bodies {
+			child := NewJob{Task: part.Headers[taskHeader], Queue: part.Queue, Args: body, isForwarded: true}
+			child.Headers, child.Priority = part.Headers, part.Priority
+			if part.Delay > 0 {
+				child.Delay = new(time.Duration(part.Delay * float64(time.Second)))
+			}
+			if part.TTL > 0 {
+				child.TTL = new(time.Duration(part.TTL * float64(time.Second)))
+			}
+			if i < len(part.Keys) {
+				child.Key = part.Keys[i]
+			}
+			if i < len(part.Groups) {
+				child.Group = part.Groups[i]
+			}
+			if !yield(child) {
+				return
+			}
+		}
+	}
+}
+
+// runBatch runs the children of a batch, and fills the arguments of its task.
+func (j *Job) runBatch(ctx context.Context, args any) error {
+	if !takesResults(reflect.TypeOf(args)) {
+		return j.misfit(errNoBatch)
+	}
+	var body batchBody
+	if err := json.Unmarshal(j.Body, &body); err != nil || body.Jobs == nil {
+		return Reject(errors.Join(errors.New("its body is not a batch"), err))
+	}
+	if len(body.Arguments) > 0 {
+		arguments, _ := json.Marshal(body.Arguments)
+		if err := j.decode(arguments, args); err != nil {
+			return err
+		}
+	}
+	if err := Spawn(ctx, j, batchHeader, body.children, AllowSiblings()); err != nil {
+		return err
+	}
+	results, err := Join[json.RawMessage](ctx, j, func(o *flowOptions) { o.allowFailures = body.AllowFailures })
+	if err != nil {
+		return err
+	}
+	encoded, _ := json.Marshal(map[string]any{"results": results})
+	if err := json.Unmarshal(encoded, args); err != nil {
+		return Reject(fmt.Errorf("the results of its children do not fit: %w", err))
+	}
+	return nil
+}

@@ -1,0 +1,274 @@
+package ftqueue
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"iter"
+	"log/slog"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ftqueue/api"
+)
+
+// A FlowOption is an option of [Spawn], [Join] or [Fold].
+type FlowOption func(*flowOptions)
+
+type flowOptions struct {
+	window                             int
+	noResults, siblings, allowFailures bool
+}
+
+// Window is how many children a spawn or a fold keeps live: at least 1. The default is 10,000.
+func Window(children int) FlowOption { return func(o *flowOptions) { o.window = max(children, 1) } }
+
+// NoResults lets a spawn ask for no results. Use it for children whose workers only ack, such as those of SQS.
+func NoResults() FlowOption { return func(o *flowOptions) { o.noResults = true } }
+
+// AllowSiblings lets the children of a spawn or a fold add further children: see [Job.Sibling].
+func AllowSiblings() FlowOption { return func(o *flowOptions) { o.siblings = true } }
+
+// AllowFailures lets a join, a fold or a batch go on although children failed: see [Job.FailedChildren].
+func AllowFailures() FlowOption { return func(o *flowOptions) { o.allowFailures = true } }
+
+func optionsOf(options []FlowOption) flowOptions {
+	o := flowOptions{window: 10_000}
+	for _, option := range options {
+		option(&o)
+	}
+	return o
+}
+
+type childResult struct {
+	Child    string          `json:"child"`
+	Value    json.RawMessage `json:"value"`
+	Siblings int             `json:"siblings,omitzero"`
+}
+
+// Spawn sends jobs as children, each exactly once. They must be the same in every run, so do not range over a map.
+// It returns [ErrWaiting] while the window is full.
+func Spawn(ctx context.Context, job *Job, name string, children iter.Seq[NewJob], options ...FlowOption) error {
+	o := optionsOf(options)
+	if o.allowFailures {
+		return job.mistake("spawn %q has AllowFailures: give that to Join", name)
+	}
+	return job.logged("spawn", name, func(e *entry) error { return job.decide(job.spawn(ctx, e, children, o)) })
+}
+
+func (j *Job) spawn(ctx context.Context, e *entry, children iter.Seq[NewJob], o flowOptions) error {
+	if e.Checked == 0 {
+		e.Checked = max(o.window, 1000)
+	}
+	differs := func() error { return j.mistake("%s %q: its input differs from that of an earlier run", e.Call, e.Name) }
+	part := bundle{bytes: maxSaved}
+	flush := func() error {
+		request := api.SaveRequest{Children: part.batches, AllowSiblings: o.siblings}
+		part = bundle{bytes: maxSaved}
+		return j.record(ctx, e, request)
+	}
+	var head []byte
+	seen, limit := 0, e.Sent+o.window-int(j.saver.counts().Live)
+	for child := range children {
+		if seen++; seen > e.Checked && seen < e.Sent {
+			continue
+		}
+		// The hash comes before OnSend, whose changes can differ between runs.
+		if err := child.encode(); err != nil {
+			return Reject(err)
+		}
+		last := digest([]byte(child.Task), child.Body)
+		if seen <= e.Checked {
+			head = digest(head, last)
+		}
+		switch {
+		case seen == e.Sent && (!bytes.Equal(head, e.Head) || !bytes.Equal(last, e.Last)), seen > e.Sent && e.Ended:
+			return differs()
+		case seen <= e.Sent:
+			continue
+		case seen > limit:
+			if err := flush(); err != nil {
+				return err
+			}
+			return waiting(o.window / 2)
+		}
+		if err := j.Client().prepare(ctx, &child); err != nil {
+			return refused(err)
+		}
+		if !o.noResults {
+			child.Headers[childHeader] = strconv.Itoa(j.flow.label + e.Sent)
+		}
+		for !part.add(child, false) {
+			if err := flush(); err != nil {
+				return err
+			}
+		}
+		e.Sent, e.Head, e.Last = seen, head, last
+	}
+	// An iterator that watches the context ends early, and has no way to say so.
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if seen < e.Sent {
+		return differs()
+	}
+	if j.flow.unjoined = true; !o.noResults {
+		j.flow.label += e.Sent
+	}
+	if e.Ended {
+		return nil
+	}
+	e.Ended = true
+	return flush()
+}
+
+func digest(first, second []byte) []byte {
+	hash := sha256.Sum256(slices.Concat(first, second))
+	return hash[:12]
+}
+
+// Join returns the results of the children since the previous join, in the order of their spawns. Those of siblings follow.
+// It returns [ErrWaiting] while a child is live.
+//
+// If a child has failed, this job is dead. With [AllowFailures], that child's result is the zero R instead.
+func Join[R any](ctx context.Context, job *Job, options ...FlowOption) (results []R, err error) {
+	f := &job.flow
+	err = job.logged("join", "", func(e *entry) error {
+		if e.Failed == nil && job.saver.counts().Live > 0 {
+			return job.decide(waiting(0))
+		}
+		labels := f.label - f.firstLabel
+		values := make([]R, labels)
+		reading := entry{Through: f.joined.Through}
+		counts, err := readResults(ctx, job, &reading, e, labels, func() error { return nil }, func(index int, result R) {
+			if index < 0 {
+				values = append(values, result)
+			} else {
+				values[index] = result
+			}
+		})
+		if err == nil && e.Failed == nil {
+			e.Through = reading.Through
+			err = job.judgeChildren(ctx, e, counts, labels-reading.Got, optionsOf(options))
+		}
+		if err == nil {
+			results, f.keepsResults = values, f.keepsResults || labels > 0
+			f.joined, f.firstLabel, f.unjoined = *e, f.label, false
+		}
+		return job.decide(err)
+	})
+	return results, err
+}
+
+// Fold is a [Spawn] and its [Join] for more results than fit into memory. It saves one value in their place.
+// The function gets each result once, by arrival. Earlier spawns must be joined first.
+func Fold[T, R any](ctx context.Context, job *Job, name string, children iter.Seq[NewJob], initial T, function func(T, R) T, options ...FlowOption) (total T, err error) {
+	f, o := &job.flow, optionsOf(options)
+	fold := func(e *entry) (err error) {
+		if f.unjoined || o.noResults {
+			return job.mistake("fold %q needs results, and earlier spawns must be joined first", name)
+		}
+		if e.Value == nil {
+			if e.Through = f.joined.Through; f.keepsResults {
+				job.log(slog.LevelWarn, "a fold after a join cannot free its results", "fold", name)
+			}
+			if err = job.setValue(e, initial); err != nil {
+				return err
+			}
+		}
+		savePage := func() error {
+			if err := job.setValue(e, total); err != nil {
+				return err
+			}
+			if f.keepsResults {
+				return job.record(ctx, e, api.SaveRequest{})
+			}
+			return job.record(ctx, e, api.SaveRequest{DropResultsThrough: e.Through})
+		}
+		var counts api.Children
+		sent := e.Sent
+		if total, err = readValue[T](job, e); err == nil && e.Failed == nil {
+			counts, err = readResults(ctx, job, e, e, sent, savePage, func(_ int, result R) { total = function(total, result) })
+		}
+		if err == nil {
+			err = job.spawn(ctx, e, children, o)
+		}
+		if err == nil && e.Failed == nil {
+			counts.Live += uint64(e.Sent - sent)
+			err = job.judgeChildren(ctx, e, counts, e.Sent-e.Got, o)
+		}
+		if err == nil {
+			f.joined, f.firstLabel, f.unjoined = *e, f.label, false
+			total, err = readValue[T](job, e)
+		}
+		return err
+	}
+	err = job.logged("fold", name, func(e *entry) error { return job.decide(fold(e)) })
+	return total, err
+}
+
+// FailedChildren returns how many children of the latest [Join], [Fold] or batch have failed.
+func (j *Job) FailedChildren() int { return value(j.flow.joined.Failed) }
+
+// readResults passes the results of the unjoined labels to take, and advances Through and Got of reading.
+// A sibling has the index -1. If saved was judged in an earlier run, it stops where that run did.
+func readResults[R any](ctx context.Context, job *Job, reading, saved *entry, labels int, afterPage func() error, take func(int, R)) (api.Children, error) {
+	for {
+		page, err := call(ctx, job.worker, job.Client().API.ListResults, api.ListResultsRequest{Lease: &job.Lease, After: reading.Through, PageSize: 1000})
+		if err != nil {
+			return api.Children{}, job.failed("list the results of its children", err)
+		}
+		job.saver.setCounts(page.Children)
+		counts := value(page.Children)
+		for _, row := range page.Results {
+			if saved.Failed != nil && row.Number > saved.Through {
+				return counts, nil
+			}
+			reading.Through = row.Number
+			result, index, ok := parseResult(row.Body, job.flow.firstLabel, labels)
+			if !ok {
+				continue
+			}
+			var typed R
+			if err := json.Unmarshal(result.Value, &typed); err != nil {
+				return counts, job.mistake("the result of child %s does not fit: %w", result.Child, err)
+			}
+			take(index, typed)
+			reading.Got += 1 - result.Siblings
+		}
+		if len(page.Results) > 0 {
+			err = afterPage()
+		}
+		if err != nil || !page.More {
+			return counts, err
+		}
+	}
+}
+
+// parseResult refuses a result that is malformed, or whose child belongs to another join.
+func parseResult(body []byte, firstLabel, labels int) (result childResult, index int, ok bool) {
+	ok = json.Unmarshal(body, &result) == nil && result.Value != nil && 0 <= result.Siblings && result.Siblings <= maxItems
+	text, isSibling := strings.CutSuffix(result.Child, "+")
+	label, err := strconv.Atoi(text)
+	if index = label - firstLabel; isSibling {
+		index = -1
+	}
+	return result, index, ok && err == nil && firstLabel <= label && label < firstLabel+labels
+}
+
+// judgeChildren saves nothing if the join fails, so that a retry judges again.
+func (j *Job) judgeChildren(ctx context.Context, e *entry, counts api.Children, missing int, o flowOptions) error {
+	if counts.Live > 0 {
+		return waiting(0)
+	}
+	e.Bad = int(counts.Dead + counts.Removed + counts.Skipped)
+	e.Failed = new(max(missing, e.Bad-j.flow.joined.Bad, 0))
+	if *e.Failed > 0 && !o.allowFailures {
+		return Reject(fmt.Errorf("%d of its children failed: %d dead, %d removed, %d skipped; %d without a result",
+			*e.Failed, counts.Dead, counts.Removed, counts.Skipped, max(missing, 0)))
+	}
+	return j.record(ctx, e, api.SaveRequest{})
+}

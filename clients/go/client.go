@@ -1,0 +1,109 @@
+// Package ftqueue sends and runs the jobs of an FTQueue cluster of release 0.5.0 or later.
+//
+// A [Task] names a function and the type of its arguments. A [Client] sends jobs, and a [Worker] runs each at least once.
+// README.md is the guide.
+package ftqueue
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"ftqueue/api"
+)
+
+// A Client calls a cluster. It fails over between replicas, and its retries count once. Goroutines can share it.
+type Client struct {
+	// API has every call of the cluster, with the same failover and retries.
+	API    api.Client
+	config Config
+	close  func()
+}
+
+// NewClient checks the settings and their files. It connects at the first call.
+func NewClient(config Config) (*Client, error) {
+	c := &Client{API: api.Client{Caller: config.Caller}, config: config, close: func() {}}
+	if config.Caller == nil {
+		if err := c.config.complete(); err != nil {
+			return nil, fmt.Errorf("ftqueue: %w", err)
+		}
+		session := newSession(&c.config)
+		c.API.Caller, c.close = session, session.close
+	}
+	return c, nil
+}
+
+// Close ends the client's connection. Later calls fail.
+func (c *Client) Close() { c.close() }
+
+// Send stores jobs in order, and returns their ids. An id is 0 for an event, or if the job's deduplication key was taken.
+//
+// Up to 100 jobs in a row for one queue, with 1 MiB, are stored together or not at all.
+// With an error, it returns the ids of the jobs that were stored before.
+func (c *Client) Send(ctx context.Context, jobs ...NewJob) (ids []uint64, err error) {
+	jobs = slices.Clone(jobs)
+	for i := range jobs {
+		if err := c.prepare(ctx, &jobs[i]); err != nil {
+			return nil, err
+		}
+	}
+	parts := map[string]int{}
+	for len(jobs) > 0 {
+		var part bundle
+		first := jobs[0]
+		for len(jobs) > 0 && jobs[0].Queue == first.Queue && jobs[0].Topic == first.Topic && jobs[0].once == first.once && part.add(jobs[0], false) {
+			jobs = jobs[1:]
+		}
+		var name *api.RequestName
+		if first.once != "" {
+			hash := sha256.Sum256(fmt.Appendf(nil, "%d:%s", parts[first.once], first.once))
+			name = &api.RequestName{Client: fmt.Sprintf("%x", hash[:16]), Number: 1}
+			parts[first.once]++
+		}
+		stored, err := c.store(ctx, part.batches[0], name)
+		if err != nil {
+			return ids, err
+		}
+		ids = append(ids, stored...)
+	}
+	return ids, nil
+}
+
+func (c *Client) store(ctx context.Context, batch api.Batch, name *api.RequestName) ([]uint64, error) {
+	ids := make([]uint64, len(batch.Items))
+	if batch.Topic != "" {
+		_, err := c.API.Publish(ctx, api.PublishRequest{Topic: batch.Topic, Items: batch.Items, Request: name})
+		return ids, err
+	}
+	pushed, err := c.API.Push(ctx, api.PushRequest{Queue: batch.Queue, Items: batch.Items, Request: name})
+	copy(ids, value(pushed).IDs)
+	return ids, err
+}
+
+// Publish sends an event to every queue that subscribes to the topic, if any does.
+func (c *Client) Publish(ctx context.Context, topic string, args any, options ...Option) error {
+	_, err := c.Send(ctx, Event(topic, args, options...))
+	return err
+}
+
+// Schedule creates or replaces the schedule with this name in the job's queue. Every deploy can repeat the call.
+// The cluster then sends the job at each time of cron, such as "@daily" or "CRON_TZ=Europe/Berlin 30 2 * * MON-FRI".
+func (c *Client) Schedule(ctx context.Context, name, cron string, job NewJob) error {
+	if err := job.encode(); err != nil {
+		return err
+	}
+	schedule := api.Schedule{Queue: job.Queue, Name: name, Cron: cron, Item: &job.NewItem}
+	_, err := c.API.SetSchedule(ctx, api.SetScheduleRequest{Schedule: &schedule})
+	return err
+}
+
+func (c *Client) prepare(ctx context.Context, job *NewJob) error {
+	if c.config.OnSend != nil {
+		Headers(nil)(job)
+		if err := c.config.OnSend(ctx, job); err != nil {
+			return err
+		}
+	}
+	return job.encode()
+}

@@ -1,0 +1,204 @@
+package ftqueue_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"ftqueue"
+	"ftqueue/api"
+	"ftqueue/internal/wire"
+)
+
+func http2() *http.Protocols {
+	protocols := new(http.Protocols)
+	protocols.SetUnencryptedHTTP2(true)
+	return protocols
+}
+
+// mock is a replica with these methods. It gives all others an empty response.
+func mock(t *testing.T, methods map[string]http.HandlerFunc) string {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/proto")
+		if method := methods[path.Base(r.URL.Path)]; method != nil {
+			method(w, r)
+		}
+	}))
+	server.Config.Protocols = http2()
+	server.Start()
+	t.Cleanup(server.Close)
+	return server.Listener.Addr().String()
+}
+
+func respond(message any) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(wire.Marshal(message)) }
+}
+
+func refuse(code, reason string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusBadRequest)
+		_, _ = fmt.Fprintf(w, `{"code": %q, "reason": %q, "metadata": {"outcome": "not_executed"}}`, code, reason)
+	}
+}
+
+func hangUp(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
+
+// inTurn repeats its last handler.
+func inTurn(handlers ...http.HandlerFunc) http.HandlerFunc {
+	var calls atomic.Int32
+	return func(w http.ResponseWriter, r *http.Request) { handlers[min(int(calls.Add(1)), len(handlers))-1](w, r) }
+}
+
+func outcome(err error) ftqueue.Outcome {
+	if refusal, ok := errors.AsType[*ftqueue.Error](err); ok {
+		return refusal.Outcome
+	}
+	return ""
+}
+
+func TestConcurrentSendsCountOnceAlthoughResponsesAreLost(t *testing.T) {
+	s := onCluster(t)
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: endpoint(t)})
+	proxy.Transport = &http.Transport{Protocols: http2(), MaxConnsPerHost: 1}
+	var calls atomic.Int32
+	s.client = connect(t, mock(t, map[string]http.HandlerFunc{"Push": func(w http.ResponseWriter, r *http.Request) {
+		if calls.Add(1)%5 == 0 {
+			proxy.ServeHTTP(httptest.NewRecorder(), r)
+			hangUp(w, r)
+		}
+		w.Header().Del("Content-Type")
+		proxy.ServeHTTP(w, r)
+	}}))
+	task, ids := s.task("square", square), make([]uint64, 200)
+	var senders sync.WaitGroup
+	for n := range ids {
+		senders.Go(func() { ids[n] = s.send(task, n) })
+	}
+	senders.Wait()
+	slices.Sort(ids)
+	s.equal(ids[199], uint64(200))
+	s.equal(len(slices.Compact(ids)), 200)
+}
+
+func TestOnlyASafeCallIsRepeatedAfterAnUnknownOutcome(t *testing.T) {
+	s := newSite(t, nil)
+	for action, want := range map[api.Action]ftqueue.Outcome{api.ActionRetry: ftqueue.OutcomeUnknown, api.ActionCancel: ""} {
+		client := connect(t, mock(t, map[string]http.HandlerFunc{"ChangeItems": inTurn(hangUp, respond(&api.ChangeItemsResponse{}))}))
+		s.equal(outcome(failure(client.API.ChangeItems(s.ctx, api.ChangeItemsRequest{Action: action}))), want)
+	}
+}
+
+func TestAForgottenNameIsReplacedOnlyIfNoTryCanHaveCounted(t *testing.T) {
+	var names []api.RequestName
+	forgotten := refuse("failed_precondition", "REQUEST_FORGOTTEN")
+	note := func(_ http.ResponseWriter, r *http.Request) {
+		var request api.PushRequest
+		_ = wire.Unmarshal(must(io.ReadAll(r.Body)), &request)
+		names = append(names, *request.Request)
+	}
+	s := newSite(t, connect(t, mock(t, map[string]http.HandlerFunc{"Push": inTurn(note, note, forgotten, note, hangUp, forgotten, note)})))
+	for _, want := range []ftqueue.Outcome{"", "", "", ftqueue.OutcomeUnknown} {
+		s.equal(outcome(failure(s.client.API.Push(s.ctx, api.PushRequest{}))), want)
+	}
+	s.equal(names[1], api.RequestName{Client: names[0].Client, Number: 2})
+	s.equal(names[2].Number == 1 && names[2].Client != names[0].Client, true)
+}
+
+func TestAnOlderReplicaIsNamedOrPassed(t *testing.T) {
+	grpc := func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/grpc")
+		w.Header().Set("Grpc-Status", "12")
+	}
+	old := mock(t, map[string]http.HandlerFunc{"health": grpc, "Publish": grpc})
+	s := newSite(t, connect(t, old))
+	err := s.client.Publish(s.ctx, "news", nil)
+	s.is(err, ftqueue.ErrUnsupported)
+	s.equal(strings.Contains(err.Error(), "0.5.0"), true)
+	s.is(connect(t, old, mock(t, nil)).Publish(s.ctx, "news", nil), nil)
+}
+
+func TestItLearnsOnlyEndpointsThatLeadToTheExpectedReplica(t *testing.T) {
+	replica := func(incarnation uint64) api.Place {
+		return api.Place{Incarnation: 7, Endpoint: mock(t, map[string]http.HandlerFunc{
+			"Status": respond(&api.StatusResponse{Incarnation: incarnation}), "Push": respond(&api.PushResponse{Sequence: incarnation}),
+		})}
+	}
+	status := api.StatusResponse{Configuration: &api.Configuration{Number: 2, Places: []api.Place{replica(8), replica(7)}}}
+	s := newSite(t, connect(t, mock(t, map[string]http.HandlerFunc{"Status": respond(&status), "Push": refuse("unavailable", "REMOVED")})))
+	s.equal(must(s.client.API.Push(s.ctx, api.PushRequest{})).Sequence, uint64(7))
+}
+
+func TestATokenFileIsCheckedAndReadAgainAfterARefusal(t *testing.T) {
+	s, file := newSite(t, nil), filepath.Join(t.TempDir(), "token")
+	write := func(token string) { s.is(os.WriteFile(file, []byte(token), 0o600), nil) }
+	config := ftqueue.Config{TokenFile: file, Endpoints: []string{mock(t, map[string]http.HandlerFunc{"Publish": func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "Bearer ftq_new" {
+			write("ftq_new\n")
+			refuse("unauthenticated", "TOKEN_INVALID")(w, r)
+		}
+	}})}}
+	write("another secret")
+	for _, wrong := range []ftqueue.Config{config, {TLSName: "ftqueue"}, {TLSCA: file}, {Endpoints: []string{"localhost"}}, {Timeout: 10}} {
+		s.equal(failure(ftqueue.NewClient(wrong)) != nil, true)
+	}
+	write("ftq_old")
+	client := must(ftqueue.NewClient(config))
+	defer client.Close()
+	s.is(client.Publish(s.ctx, "news", nil), nil)
+}
+
+func TestACallEndsWithItsContextOrItsClient(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	s := newSite(t, connect(t, mock(t, map[string]http.HandlerFunc{"Publish": func(_ http.ResponseWriter, r *http.Request) {
+		cancel()
+		<-r.Context().Done()
+	}})))
+	err := s.client.Publish(ctx, "news", nil)
+	s.is(err, context.Canceled)
+	s.equal(outcome(err), ftqueue.OutcomeUnknown)
+	s.client.Close()
+	s.equal(outcome(s.client.Publish(s.ctx, "news", nil)), ftqueue.OutcomeNotExecuted)
+}
+
+func TestOptionsArrive(t *testing.T) {
+	onBoth(t, func(s *site) {
+		task, due := s.task("square", square, ftqueue.Priority(-3)), time.Unix(time.Now().Unix()+3600, 0)
+		job := s.job(s.send(task, 1, ftqueue.DueTime(due), ftqueue.TTL(time.Hour), ftqueue.Group("ada"), ftqueue.Headers(map[string]string{"a": "b", "task": "other"})))
+		s.equal([]any{job.State, job.Priority, job.DueTime, job.ExpireTime, job.Group}, []any{api.StateDelayed, int32(-3), due, due.Add(time.Hour), "ada"})
+		s.equal(job.Headers, map[string]string{"a": "b", "task": "square"})
+
+		long := ftqueue.Key(strings.Repeat("é", 60))
+		first := s.send(task, 1, long, ftqueue.Replace())
+		s.equal(s.send(task, 2, long), uint64(0))
+		s.send(task, 3, long, ftqueue.Replace())
+		s.equal(must(task.Status(s.ctx, s.client, first)).State, "gone")
+		s.is(failure(ftqueue.NewTask[int]("number").Send(s.ctx, s.client, 7)), ftqueue.ErrInvalidRequest)
+	})
+}
+
+func TestManyJobsAreSplitByCountAndSizeAndCanBeRepeated(t *testing.T) {
+	onBoth(t, func(s *site) {
+		args := make([]struct{ Text string }, 250)
+		args[1].Text = strings.Repeat("x", 600_000)
+		args[2] = args[1]
+		task := ftqueue.NewTask[struct{ Text string }]("note", ftqueue.Queue(s.queue))
+		for range 2 {
+			ids := must(task.SendMany(s.ctx, s.client, args, ftqueue.IdempotencyKey(s.queue)))
+			s.equal(ids[248:], []uint64{249, 250})
+		}
+	})
+}

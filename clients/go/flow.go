@@ -1,0 +1,185 @@
+package ftqueue
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"ftqueue/api"
+)
+
+// ErrWaiting is what [Spawn], [Join] and [Fold] return if the job must wait for children. Return it like any other error.
+// The worker then frees the slot, and the function runs again from the top later.
+var ErrWaiting = errors.New("the job waits for its children")
+
+// waiting is how many children can still be live when the job runs again.
+type waiting uint64
+
+func (waiting) Error() string { return ErrWaiting.Error() }
+func (waiting) Unwrap() error { return ErrWaiting }
+
+// A checkpoint has an entry for each call of a flow. docs/task-convention.md explains the fields and the rules.
+type checkpoint struct {
+	Flow int     `json:"flow"`
+	Log  []entry `json:"log"`
+}
+
+type entry struct {
+	Call    string          `json:"call"`
+	Name    string          `json:"name"`
+	Value   json.RawMessage `json:"value,omitzero"`
+	Sent    int             `json:"sent,omitzero"`
+	Checked int             `json:"checked,omitzero"`
+	Head    []byte          `json:"head,omitzero"`
+	Last    []byte          `json:"last,omitzero"`
+	Ended   bool            `json:"ended,omitzero"`
+	Through uint64          `json:"through,omitzero"`
+	Got     int             `json:"got,omitzero"`
+	Bad     int             `json:"bad,omitzero"`
+	Failed  *int            `json:"failed,omitzero"`
+}
+
+// flow is one run's way through the checkpoint. Only the call that has set busy uses the fields below it.
+type flow struct {
+	load      sync.Once
+	replaying atomic.Bool
+	busy      atomic.Bool
+
+	checkpoint
+	cursor     int
+	failedStep string
+	// The next label, and the first one that no join covers.
+	label, firstLabel int
+	// The latest join or fold.
+	joined entry
+	// Whether a spawn has followed it, and whether later runs need the results of a join.
+	unjoined, keepsResults bool
+}
+
+// isReplaying reports whether the checkpoint has calls that this run has not reached yet.
+func (j *Job) isReplaying() bool {
+	f := &j.flow
+	f.load.Do(func() {
+		if saved := value(j.Saved).Checkpoint; len(saved) > 0 && (json.Unmarshal(saved, &f.checkpoint) != nil || f.Flow != 1) {
+			_ = j.mistake("code changed: the checkpoint has another format")
+		}
+		f.Flow = 1
+		f.replaying.Store(len(f.Log) > 0)
+	})
+	return f.replaying.Load()
+}
+
+// mistake makes the job dead, also if it has begun to wait.
+func (j *Job) mistake(format string, args ...any) error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.verdict == nil || errors.Is(j.verdict, ErrWaiting) {
+		j.verdict = Reject(fmt.Errorf(format, args...))
+	}
+	return j.verdict
+}
+
+// logged runs one call of a flow, with its entry. If that succeeds, the cursor moves on.
+func (j *Job) logged(call, name string, body func(*entry) error) error {
+	f, this := &j.flow, fmt.Sprintf("%s %q", call, name)
+	if !f.busy.CompareAndSwap(false, true) {
+		return j.mistake("%s began during another call: make the calls of a flow one at a time", this)
+	}
+	defer f.busy.Store(false)
+	e := entry{Call: call, Name: name}
+	if j.isReplaying() {
+		e = f.Log[f.cursor]
+	}
+	switch verdict := j.decide(nil); {
+	case errors.Is(verdict, ErrWaiting):
+		return j.mistake("its code caught the wait for children, and went on to %s", this)
+	case verdict != nil:
+		return verdict
+	case f.failedStep != "" && f.failedStep != this:
+		return j.mistake("%s follows %s, which failed: handle that error inside the step", this, f.failedStep)
+	case call != "join" && slices.ContainsFunc(f.Log[:f.cursor], func(e entry) bool { return e.Name == name && e.Call != "join" }):
+		return j.mistake("the name %q is used twice", name)
+	case e.Call != call || e.Name != name:
+		return j.mistake("code changed: this run has %s where an earlier one had %s %q", this, e.Call, e.Name)
+	}
+	f.replaying.Store(f.cursor+1 < len(f.Log))
+	f.failedStep = this
+	if err := body(&e); err != nil {
+		return err
+	}
+	f.cursor, f.failedStep = f.cursor+1, ""
+	return nil
+}
+
+// record saves the entry of the current call, together with the rest of the request.
+func (j *Job) record(ctx context.Context, e *entry, request api.SaveRequest) error {
+	// After a mistake inside a step, a retry must run the step again.
+	if verdict := j.decide(nil); verdict != nil {
+		return verdict
+	}
+	f := &j.flow
+	f.Log = append(f.Log[:f.cursor], *e)
+	encoded, _ := json.Marshal(f.checkpoint)
+	if len(encoded) > maxSaved {
+		return j.mistake("with %s %q, the checkpoint has %d bytes, but can have only 64 KiB", e.Call, e.Name, len(encoded))
+	}
+	request.Checkpoint = &encoded
+	return j.decide(j.save(ctx, request))
+}
+
+func (j *Job) setValue(e *entry, value any) (err error) {
+	if e.Value, err = json.Marshal(value); err != nil {
+		return j.mistake("the value of %s %q is not JSON: %w", e.Call, e.Name, err)
+	}
+	return nil
+}
+
+func readValue[T any](job *Job, e *entry) (value T, err error) {
+	if err := json.Unmarshal(e.Value, &value); err != nil {
+		return value, job.mistake("code changed: the saved value of %s %q does not fit: %w", e.Call, e.Name, err)
+	}
+	return value, nil
+}
+
+// Step calls the function and saves its value. Later runs of the job skip the function. All get the value as read from JSON.
+// The function runs again if it fails, or if the worker dies before the save. All values of a job can have 64 KiB together.
+func Step[T any](ctx context.Context, job *Job, name string, function func() (T, error)) (result T, err error) {
+	err = job.logged("step", name, func(e *entry) error {
+		if e.Value == nil {
+			fresh, err := function()
+			if err != nil {
+				return err
+			}
+			if err := job.setValue(e, fresh); err != nil {
+				return err
+			}
+			if err := job.record(ctx, e, api.SaveRequest{}); err != nil {
+				return err
+			}
+		}
+		result, err = readValue[T](job, e)
+		return err
+	})
+	return result, err
+}
+
+// endFlow follows a function that has succeeded.
+func (j *Job) endFlow(ctx context.Context) error {
+	f := &j.flow
+	if f.busy.Load() {
+		return j.mistake("its function returned during a call: make the calls of a flow one at a time")
+	}
+	if f.unjoined {
+		if _, err := Join[json.RawMessage](ctx, j); err != nil {
+			return err
+		}
+	}
+	if j.isReplaying() {
+		return j.mistake("code changed: this run returned where an earlier one had %s %q", f.Log[f.cursor].Call, f.Log[f.cursor].Name)
+	}
+	return j.decide(nil)
+}

@@ -1,0 +1,85 @@
+package ftqueue_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"ftqueue"
+	"ftqueue/api"
+	"ftqueue/ftqueuetest"
+)
+
+func TestFlowFoldsBeyondTheCheckedInputsAndThenJoins(t *testing.T) {
+	onBoth(t, func(s *site) {
+		s.configure(ftqueue.WorkerConfig{Concurrency: 100})
+		child := s.task("square", square)
+		parent := s.task("parent", func(ctx context.Context, job *ftqueue.Job, n int) (int, error) {
+			add := func(sum, square int) int {
+				job.Progress(sum, 0)
+				return sum + square
+			}
+			sum, err := ftqueue.Fold(ctx, job, "many", child.Each(numbers(n)), 0, add, ftqueue.Window(300))
+			if err == nil {
+				err = ftqueue.Spawn(ctx, job, "two", child.Each([]number{{-1}, {3}}))
+			}
+			if err != nil {
+				return 0, err
+			}
+			results, err := ftqueue.Join[*int](ctx, job, ftqueue.AllowFailures())
+			if err == nil {
+				s.equal([]any{results, job.FailedChildren()}, []any{[]*int{nil, new(9)}, 1})
+			}
+			return sum, err
+		}, keep)
+		id := s.send(parent, 1100)
+		s.drain()
+		s.equal(must(parent.Result(s.ctx, s.client, id)), 1099*1100*2199/6)
+	})
+}
+
+func TestFlowOfABatchShowsItsProgressAndKeepsOptions(t *testing.T) {
+	onBoth(t, func(s *site) {
+		type sum struct{ Results []int }
+		child, last := s.task("square", square), ftqueue.NewTask[sum]("sum", ftqueue.Queue(s.queue))
+		last.Handle(s.worker, func(context.Context, *ftqueue.Job, sum) error { return nil })
+		children := func(yield func(ftqueue.NewJob) bool) {
+			_ = yield(child.With(number{1})) && yield(child.With(number{2}, ftqueue.Delay(time.Hour), ftqueue.Key("k"), ftqueue.Group("g")))
+		}
+		id := must(s.client.Send(s.ctx, last.After(children, sum{})))[0]
+		s.drain()
+		s.equal(must(last.Status(s.ctx, s.client, id)), ftqueue.Status{State: "waiting", Done: 1, Total: 2, Children: api.Children{Live: 1, Done: 1}})
+		s.equal(s.job(id+2).Key+s.job(id+2).Group, "kg")
+		s.is(failure(s.client.Send(s.ctx, child.After(children, number{}))), ftqueue.ErrInvalidRequest)
+	})
+}
+
+// The workers' suite has the other mistakes.
+func TestFlowMistakesAreLoudEvenIfTheirErrorsAreIgnored(t *testing.T) {
+	s := newSite(t, ftqueuetest.New(t).Client)
+	step := func(job *ftqueue.Job, name string, function func() (any, error)) {
+		_, _ = ftqueue.Step(s.ctx, job, name, function)
+	}
+	nothing := func() (any, error) { return nil, nil }
+	for text, first := range map[string]func(*ftqueue.Job) (any, error){
+		"one at a time":   func(job *ftqueue.Job) (any, error) { return ftqueue.Step(s.ctx, job, "inner", nothing) },
+		"inside the step": func(*ftqueue.Job) (any, error) { return nil, errors.New("busy") },
+		"is not JSON":     func(*ftqueue.Job) (any, error) { return nothing, nil },
+		"only 64 KiB":     func(*ftqueue.Job) (any, error) { return strings.Repeat("x", 64<<10), nil },
+		"outside the step": func(job *ftqueue.Job) (any, error) {
+			job.Then(s.ctx, ftqueue.Event("news", nil))
+			return nil, nil
+		},
+	} {
+		id := s.send(s.task(text, func(_ context.Context, job *ftqueue.Job, _ int) (int, error) {
+			step(job, "first", func() (any, error) { return first(job) })
+			step(job, "second", nothing)
+			return 0, nil
+		}), 0)
+		s.drain()
+		s.isDead(id, text)
+		s.equal(s.job(id).Saved, (*api.Saved)(nil))
+	}
+}

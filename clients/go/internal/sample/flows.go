@@ -1,0 +1,108 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	"ftqueue"
+)
+
+type number struct {
+	N int `json:"n"`
+}
+
+type family struct {
+	Task, Queue           string
+	Count, Window, Rounds int
+	AllowFailures         bool `json:"allow_failures"`
+}
+
+type sum struct {
+	Results []int
+	Plus    int
+}
+
+func numbers(task, queue string, first, count int) iter.Seq[ftqueue.NewJob] {
+	args := make([]number, count)
+	for i := range args {
+		args[i].N = first + i
+	}
+	return ftqueue.NewTask[number](task, ftqueue.Queue(queue)).Each(args)
+}
+
+func handleFlows() {
+	task("steps", func(ctx context.Context, job *ftqueue.Job, _ struct{}) (any, error) {
+		value, err := ftqueue.Step(ctx, job, "first", func() (int, error) {
+			note("step", job)
+			return 7, nil
+		})
+		if err == nil && !isOpen() {
+			err = errors.New("busy")
+		}
+		return value, err
+	})
+	task("square", func(_ context.Context, _ *ftqueue.Job, args number) (any, error) { return args.N * args.N, nil })
+	task("grow", func(ctx context.Context, job *ftqueue.Job, args number) (any, error) {
+		for sibling := range numbers("grow", "jobs", args.N-1, min(args.N, 1)) {
+			job.Sibling(ctx, sibling)
+		}
+		return args.N, nil
+	})
+	task("parent", parent)
+	task("fold", func(ctx context.Context, job *ftqueue.Job, args family) (any, error) {
+		add := func(sum, square int) int { return sum + square }
+		return ftqueue.Fold(ctx, job, "squares", numbers("square", "jobs", 0, args.Count), 0, add, ftqueue.Window(args.Window))
+	})
+	task("forget", func(ctx context.Context, job *ftqueue.Job, _ struct{}) (any, error) {
+		return nil, ftqueue.Spawn(ctx, job, "parts", numbers("square", "other", 0, 1))
+	})
+	task("total", func(_ context.Context, _ *ftqueue.Job, args sum) (any, error) {
+		for _, result := range args.Results {
+			args.Plus += result
+		}
+		return args.Plus, nil
+	})
+	task("mistake", mistake)
+}
+
+func parent(ctx context.Context, job *ftqueue.Job, args family) (_ any, err error) {
+	var options []ftqueue.FlowOption
+	if args.AllowFailures {
+		options = append(options, ftqueue.AllowFailures())
+	}
+	rounds := make([][]*int, args.Rounds)
+	for round := range rounds {
+		children := numbers(args.Task, args.Queue, 0, args.Count)
+		if err = ftqueue.Spawn(ctx, job, fmt.Sprint("round-", round), children, ftqueue.Window(args.Window), ftqueue.AllowSiblings()); err != nil {
+			return nil, err
+		}
+		if rounds[round], err = ftqueue.Join[*int](ctx, job, options...); err != nil {
+			return nil, err
+		}
+	}
+	return rounds, nil
+}
+
+// mistake ignores most errors, which must not hide the mistake.
+func mistake(ctx context.Context, job *ftqueue.Job, args struct{ Kind string }) (any, error) {
+	step := func(name string) { _, _ = ftqueue.Step(ctx, job, name, func() (int, error) { return 0, nil }) }
+	n := 0
+	switch {
+	case args.Kind == "twice":
+		step("a")
+		step("a")
+	case args.Kind == "input" && isOpen():
+		n = 1
+	case args.Kind == "code" && isOpen():
+		step("new")
+	case args.Kind == "code":
+		step("old")
+	}
+	_ = ftqueue.Spawn(ctx, job, "parts", numbers("square", "other", n, 1))
+	if _, err := ftqueue.Join[int](ctx, job); args.Kind != "caught" {
+		return nil, err
+	}
+	return nil, nil
+}

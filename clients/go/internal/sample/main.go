@@ -1,0 +1,109 @@
+// The sample of the workers' suite: see tests/scripted/workers/README.md.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"ftqueue"
+)
+
+var worker *ftqueue.Worker
+
+func main() {
+	client, err := ftqueue.NewClient(ftqueue.Config{})
+	must(err)
+	concurrency, _ := strconv.Atoi(os.Getenv("CONCURRENCY"))
+	worker = ftqueue.NewWorker(client, ftqueue.WorkerConfig{
+		Concurrency: concurrency, TimeLimit: seconds(os.Getenv("TIME_LIMIT")), MaxBackoff: seconds(os.Getenv("MAX_BACKOFF")),
+	})
+	plain("sleep", func(ctx context.Context, _ *ftqueue.Job, duration time.Duration) error { return sleep(ctx, duration) })
+	plain("hold", hold)
+	plain("fail", func(context.Context, *ftqueue.Job, time.Duration) error {
+		return fmt.Errorf("cannot deliver %s: %w", strings.Repeat("x", 2000), errors.New("HTTP 503"))
+	})
+	plain("crash", func(_ context.Context, _ *ftqueue.Job, duration time.Duration) error {
+		time.Sleep(duration)
+		self, _ := os.FindProcess(os.Getpid())
+		must(self.Kill())
+		select {}
+	})
+	plain("snooze", func(_ context.Context, _ *ftqueue.Job, duration time.Duration) error {
+		if isOpen() {
+			return nil
+		}
+		return ftqueue.Snooze(duration, "rate limited")
+	})
+	plain("retry", func(_ context.Context, _ *ftqueue.Job, duration time.Duration) error {
+		return ftqueue.Retry(duration, errors.New("busy"))
+	})
+	plain("progress", func(ctx context.Context, job *ftqueue.Job, _ time.Duration) error {
+		job.Progress(1, 3)
+		job.Progress(2, 3)
+		return hold(ctx, job, 0)
+	})
+	handleFlows()
+	must(worker.RunUntilSignal(context.Background()))
+}
+
+func task[A any](name string, function func(context.Context, *ftqueue.Job, A) (any, error)) {
+	ftqueue.NewResultTask[A, any](name, ftqueue.Queue("jobs")).Handle(worker, func(ctx context.Context, job *ftqueue.Job, args A) (any, error) {
+		note("begin", job)
+		result, err := function(ctx, job, args)
+		if err == nil {
+			note("end", job)
+		}
+		return result, err
+	})
+}
+
+func plain(name string, function func(context.Context, *ftqueue.Job, time.Duration) error) {
+	task(name, func(ctx context.Context, job *ftqueue.Job, _ struct{}) (any, error) {
+		return nil, function(ctx, job, seconds(job.Headers["seconds"]))
+	})
+}
+
+func hold(ctx context.Context, job *ftqueue.Job, _ time.Duration) (err error) {
+	for err == nil && !isOpen() {
+		note("tick", job)
+		err = sleep(ctx, 100*time.Millisecond)
+	}
+	return err
+}
+
+func sleep(ctx context.Context, duration time.Duration) error {
+	select {
+	case <-time.After(duration):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+func note(what string, job *ftqueue.Job) {
+	notes, err := os.OpenFile("notes", os.O_APPEND|os.O_WRONLY|os.O_CREATE, 0o644)
+	must(err)
+	_, err = fmt.Fprintln(notes, what, job.ID, job.Attempts)
+	must(errors.Join(err, notes.Close()))
+}
+
+func isOpen() bool {
+	_, err := os.Stat("open")
+	return err == nil
+}
+
+func seconds(text string) time.Duration {
+	duration, _ := time.ParseDuration(text + "s")
+	return duration
+}
+
+func must(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}

@@ -1,0 +1,121 @@
+package ftqueue
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+
+	"ftqueue/api"
+)
+
+// A Job is one attempt of a stored job. Do not change its fields, or use it after the function has returned.
+type Job struct {
+	// Item has the job's ID, Queue, Task, Attempts, Headers and more.
+	api.Item
+
+	worker  *Worker
+	handler *handler
+	stop    context.CancelCauseFunc
+	flow    flow
+	saver   saver
+	// Whether the function has returned or was given up. The worker's mutex guards it.
+	hasEnded bool
+
+	mu sync.Mutex
+	// How the run ends, whatever the function returns.
+	verdict   error
+	followUps bundle
+	siblings  int
+	// What the parent gets.
+	result []byte
+}
+
+// Client returns the worker's client. What it sends is sent at every attempt: see [Job.Then].
+func (j *Job) Client() *Client { return j.worker.client }
+
+// Logger returns the worker's logger, with the job's task, queue, id and attempt.
+func (j *Job) Logger() *slog.Logger {
+	return j.worker.config.Logger.With("task", j.Task, "queue", j.Queue, "id", j.ID, "attempt", j.Attempts)
+}
+
+// IsLastAttempt reports whether the job is dead if this attempt fails.
+func (j *Job) IsLastAttempt() bool {
+	return j.reaches(j.handler.maxAttempts) || j.reaches(value(j.MaxAttempts))
+}
+
+func (j *Job) reaches(limit uint32) bool { return limit > 0 && j.Attempts >= limit }
+
+// Then adds follow-ups. They are stored together with this job's ack: exactly once, and only if it succeeds.
+// There can be 100, with 1 MiB, for 8 queues and topics. If one cannot be added, this job fails.
+func (j *Job) Then(ctx context.Context, jobs ...NewJob) { j.follow(ctx, jobs, false) }
+
+// Sibling adds follow-ups that become children of this job's parent. The parent must have spawned with [AllowSiblings].
+func (j *Job) Sibling(ctx context.Context, jobs ...NewJob) { j.follow(ctx, jobs, true) }
+
+func (j *Job) follow(ctx context.Context, jobs []NewJob, sibling bool) {
+	if j.flow.busy.Load() {
+		_ = j.mistake("a later run would skip the step and lose its follow-up: add that outside the step")
+	}
+	for _, job := range jobs {
+		if err := j.Client().prepare(ctx, &job); err != nil {
+			_ = j.decide(refused(err))
+			return
+		}
+		if label := j.label(); sibling && label != "" {
+			job.Headers[childHeader] = strings.TrimSuffix(label, "+") + "+"
+		}
+		j.add(job, sibling)
+	}
+}
+
+func (j *Job) add(job NewJob, sibling bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if !j.followUps.add(job, sibling) && j.verdict == nil {
+		j.verdict = Reject(errors.New("its follow-ups and kept result exceed 100 jobs, 8 queues or 1 MiB: use Spawn for more"))
+	}
+	if sibling {
+		j.siblings++
+	}
+}
+
+// label is empty unless a parent wants this job's result.
+func (j *Job) label() string {
+	if !j.Child {
+		return ""
+	}
+	return j.Headers[childHeader]
+}
+
+// decide makes err the verdict, unless there is one already. It returns the verdict.
+func (j *Job) decide(err error) error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.verdict = cmp.Or(j.verdict, err)
+	return j.verdict
+}
+
+// returned prepares the results that are stored with the ack.
+func (j *Job) returned(result any) error {
+	if j.label() == "" && j.handler.keepResult == 0 {
+		return nil
+	}
+	encoded, err := json.Marshal(result)
+	if err != nil {
+		return Reject(fmt.Errorf("its result is not JSON: %w", err))
+	}
+	if j.label() != "" {
+		if j.result, _ = json.Marshal(childResult{j.label(), encoded, j.siblings}); len(j.result) > maxSaved {
+			return Reject(fmt.Errorf("its result has %d bytes, but a child can return only 64 KiB", len(j.result)))
+		}
+	}
+	if j.handler.keepResult > 0 {
+		j.keep(encoded)
+	}
+	return j.decide(nil)
+}

@@ -1,0 +1,88 @@
+package ftqueue
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"ftqueue/api"
+)
+
+// keeper has the leases that a worker renews.
+type keeper struct {
+	mu     sync.Mutex
+	leases map[uint64]*lease
+}
+
+type lease struct {
+	job            *Job
+	length         time.Duration
+	began, renewed time.Time
+}
+
+func (k *keeper) hold(job *Job) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	now := time.Now()
+	k.leases[job.Lease] = &lease{job, max(value(job.TimeLeft), time.Second), now, now}
+}
+
+func (k *keeper) drop(job *Job) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	delete(k.leases, job.Lease)
+}
+
+func (k *keeper) find(wanted func(*lease) bool) (numbers []uint64) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for number, l := range k.leases {
+		if wanted(l) {
+			numbers = append(numbers, number)
+		}
+	}
+	return numbers
+}
+
+// each visits those of the leases that are still held.
+func (k *keeper) each(numbers []uint64, visit func(*lease)) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, number := range numbers {
+		if l := k.leases[number]; l != nil {
+			visit(l)
+		}
+	}
+}
+
+func (w *Worker) renewLeases() {
+	for sleep(w.reporting, 100*time.Millisecond) {
+		for due := range slices.Chunk(w.keeper.find(func(l *lease) bool { return time.Since(l.renewed) > l.length/3 }), maxItems) {
+			asked := time.Now()
+			response, err := w.client.API.Renew(w.reporting, api.RenewRequest{Leases: due})
+			if err != nil {
+				// Leases do not run out while the cluster is down.
+				w.pause(w.reporting, err)
+				continue
+			}
+			w.keeper.each(due, func(l *lease) { l.renewed = asked })
+			w.stopCancelled(response.Lost)
+			w.keeper.each(response.Lost, func(l *lease) { l.job.stop(ErrLeaseLost) })
+		}
+	}
+}
+
+// watchCancels is quicker than a renewal, which comes after a third of a lease. Short jobs cost no call.
+func (w *Worker) watchCancels() {
+	for sleep(w.reporting, time.Second) {
+		w.stopCancelled(w.keeper.find(func(l *lease) bool { return time.Since(l.began) > poll }))
+	}
+}
+
+func (w *Worker) stopCancelled(leases []uint64) {
+	for part := range slices.Chunk(leases, maxItems) {
+		// Renewals report a cluster that cannot be reached.
+		response, _ := w.client.API.CheckLeases(w.reporting, api.CheckLeasesRequest{Leases: part})
+		w.keeper.each(value(response).Cancelled, func(l *lease) { l.job.stop(ErrCancelled) })
+	}
+}

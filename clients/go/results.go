@@ -1,0 +1,241 @@
+package ftqueue
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync"
+	"time"
+
+	"ftqueue/api"
+)
+
+// ErrNoResult means that there is neither the job nor its result. One was removed, or the job's worker kept no result.
+var ErrNoResult = errors.New("ftqueue: there is neither the job nor its result")
+
+// JobFailedError means that the job is dead. Item.LastError says why.
+type JobFailedError struct{ Item api.Item }
+
+func (e *JobFailedError) Error() string {
+	return fmt.Sprintf("ftqueue: job %d of queue %q is dead: %s", e.Item.ID, e.Item.Queue, e.Item.LastError)
+}
+
+// Status says how far a job is.
+type Status struct {
+	// State is "ready", "running", "delayed", "waiting" for children, or "dead".
+	// Afterwards it is "done" if the job has a kept result. Otherwise it is "gone": the job has succeeded or was removed.
+	State string
+	// Done and Total are from [Job.Progress]. While the job waits, they count its children.
+	Done, Total uint64
+	Children    api.Children
+	// Error is that of the last attempt.
+	Error string
+}
+
+// Status reads the state and the progress of a job in the task's queue.
+func (t Task[A]) Status(ctx context.Context, client *Client, id uint64) (Status, error) {
+	if id == 0 {
+		return Status{}, invalid("no job has the id 0: its send was skipped")
+	}
+	f := finder{ctx: ctx, client: client, spec: t.spec}
+	item := f.byID(id)
+	switch {
+	case f.err != nil:
+		return Status{}, f.err
+	case item == nil:
+		return Status{State: "gone"}, nil
+	case item.Queue != f.defaults.Queue:
+		return Status{State: "done"}, nil
+	}
+	states := map[api.State]string{api.StateReady: "ready", api.StateLeased: "running", api.StateDelayed: "delayed", api.StateDead: "dead"}
+	saved := value(item.Saved)
+	status := Status{states[item.State], value(saved.Progress).Done, value(saved.Progress).Total, value(saved.Children), item.LastError}
+	c := status.Children
+	if item.State == api.StateDelayed && saved.Wait != nil && c.Live > *saved.Wait {
+		status.State = "waiting"
+	}
+	if status.State == "waiting" || saved.Progress == nil {
+		status.Done = c.Done + c.Dead + c.Removed + c.Skipped
+		status.Total = status.Done + c.Live
+	}
+	return status, nil
+}
+
+// Result waits for a job in the task's queue, also through an outage, until ctx ends. The task needs [KeepResult].
+// It returns the job's value, a [JobFailedError] or [ErrNoResult]. Any number of callers can wait for one job.
+func (t ResultTask[A, R]) Result(ctx context.Context, client *Client, id uint64) (R, error) {
+	return t.wait(ctx, client, id, "")
+}
+
+// ResultByKey is [ResultTask.Result] for the newest job with this deduplication key. Use it if a send can be skipped or replaced.
+func (t ResultTask[A, R]) ResultByKey(ctx context.Context, client *Client, key string) (R, error) {
+	return t.wait(ctx, client, 0, shortened(key))
+}
+
+func (t ResultTask[A, R]) wait(ctx context.Context, client *Client, id uint64, key string) (none R, _ error) {
+	if t.spec.keepResult == 0 || (id == 0 && key == "") {
+		return none, invalid("a result of %s needs the option KeepResult, and an id other than 0 or a key", t.Name())
+	}
+	for began := time.Now(); ; {
+		f := finder{ctx: ctx, client: client, spec: t.spec}
+		item := f.byID(id)
+		// A dead letter that is retried between two calls is missed in both queues.
+		for looks := 0; item == nil && key != "" && looks < 2; looks++ {
+			item = f.byKey(key, max(id, 1))
+		}
+		switch {
+		case errors.Is(f.err, ErrUnavailable):
+		case f.err != nil:
+			return none, f.err
+		case item == nil || item.BodyLost || (item.Topic == "" && cmp.Or(item.Headers[taskHeader], t.Name()) != t.Name()):
+			return none, ErrNoResult
+		case item.Queue != f.defaults.Queue:
+			var result struct{ Value R }
+			err := json.Unmarshal(item.Body, &result)
+			return result.Value, err
+		case item.State == api.StateDead:
+			return none, &JobFailedError{*item}
+		default:
+			// Otherwise it would never end for a key that is sent again and again.
+			id = item.ID
+		}
+		if !sleep(ctx, min(max(time.Since(began)/5, 10*time.Millisecond), time.Second)) {
+			return none, errors.Join(ctx.Err(), f.err)
+		}
+	}
+}
+
+// A finder looks for a job or its result, as docs/results.md describes. After an error it finds nothing.
+type finder struct {
+	spec
+	ctx    context.Context
+	client *Client
+	err    error
+}
+
+func (f *finder) get(request api.GetItemRequest) *api.Item {
+	if f.err != nil {
+		return nil
+	}
+	response, err := f.client.API.GetItem(f.ctx, request)
+	if err == nil {
+		return &response.Item
+	}
+	if !errors.Is(err, ErrNotFound) {
+		f.err = err
+	}
+	return nil
+}
+
+func (f *finder) kept(kind string, name any) *api.Item {
+	return f.get(api.GetItemRequest{Queue: resultsOf(f.defaults.Queue), Key: new(resultKey(kind, name))})
+}
+
+// byID asks for the job first. In another order, its ack or its death could fall between two calls.
+func (f *finder) byID(id uint64) *api.Item {
+	if id == 0 {
+		return nil
+	}
+	item := f.get(api.GetItemRequest{Queue: f.defaults.Queue, ID: &id})
+	if item == nil && f.keepResult > 0 {
+		item = f.kept("id", id)
+	}
+	if item == nil {
+		item = f.letter(api.ItemFilter{SourceIDs: []uint64{id}})
+	}
+	return item
+}
+
+// byKey ignores ids below least, because those jobs had other arguments.
+func (f *finder) byKey(key string, least uint64) (newest *api.Item) {
+	if job := f.get(api.GetItemRequest{Queue: f.defaults.Queue, Key: &key}); job != nil && job.ID >= least {
+		if newest, least = job, job.ID+1; job.State != api.StateDead {
+			return job
+		}
+	}
+	if letter := f.letter(api.ItemFilter{Key: key}); letter != nil && letter.ID >= least {
+		newest, least = letter, letter.ID+1
+	}
+	if done, err := strconv.ParseUint(string(value(f.kept("key", key)).Body), 10, 64); err == nil && done >= least {
+		return f.kept("id", done)
+	}
+	return newest
+}
+
+// letter searches up to four dead-letter queues in a row, and returns the job as a dead one of its own queue.
+func (f *finder) letter(filter api.ItemFilter) (found *api.Item) {
+	filter.SourceQueue = &f.defaults.Queue
+	request := api.FindItemsRequest{Queue: f.defaults.Queue, Filter: &filter}
+	for depth := 0; depth < 4 && found == nil && f.err == nil && request.Queue != ""; depth++ {
+		queue, err := f.client.API.GetQueue(f.ctx, api.GetQueueRequest{Queue: request.Queue})
+		request.Queue = value(value(value(queue).Queue.Policy).DeadQueue)
+		for more := request.Queue != ""; more; more = request.PageToken != "" {
+			var page *api.FindItemsResponse
+			page, err = f.client.API.FindItems(f.ctx, request)
+			for _, item := range value(page).Items {
+				item.Queue, item.ID, item.Attempts, item.State = f.defaults.Queue, value(item.Source).ID, value(item.Source).Attempts, api.StateDead
+				found = &item
+			}
+			request.PageToken = value(page).NextPageToken
+		}
+		if !errors.Is(err, ErrNotFound) && !errors.Is(err, ErrDenied) {
+			f.err = err
+		}
+	}
+	return found
+}
+
+func resultsOf(queue string) string { return shortened("ftqueue.results." + queue) }
+
+func resultKey(kind string, name any) string { return shortened(fmt.Sprintf("%s/%v", kind, name)) }
+
+// keep adds the job's result to its follow-ups. The delay keeps alerts from taking results for a backlog.
+func (j *Job) keep(encoded []byte) {
+	add := func(item api.NewItem) {
+		item.Delay = new(longestDelay)
+		j.add(NewJob{Queue: resultsOf(j.Queue), NewItem: item}, false)
+	}
+	add(api.NewItem{Key: resultKey("id", j.ID), Body: fmt.Appendf(nil, `{"value":%s}`, encoded), Headers: map[string]string{taskHeader: j.Task}})
+	if j.Key != "" {
+		add(api.NewItem{Key: resultKey("key", j.Key), Body: fmt.Append(nil, j.ID), Replace: true})
+	}
+}
+
+// bounds makes sure that no result goes to a queue without max_age. It never lowers one, so releases cannot fight over it.
+type bounds struct {
+	mu      sync.Mutex
+	checked map[string]bound
+}
+
+type bound struct {
+	age time.Duration
+	at  time.Time
+}
+
+// check asks again after a minute, because the queue of results can be deleted.
+func (b *bounds) check(ctx context.Context, client *Client, queue string, age time.Duration) error {
+	if age == 0 {
+		return nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	last := b.checked[queue]
+	if age = max(age, last.age); age == last.age && time.Since(last.at) < time.Minute {
+		return nil
+	}
+	response, err := client.API.GetQueue(ctx, api.GetQueueRequest{Queue: resultsOf(queue)})
+	if err != nil && !errors.Is(err, ErrNotFound) {
+		return err
+	}
+	if present := value(value(value(response).Queue.Policy).MaxAge); present < age {
+		_, err := client.API.SetQueue(ctx, api.SetQueueRequest{Queue: resultsOf(queue), Policy: &api.Policy{MaxAge: &age}})
+		if err != nil && (present == 0 || !errors.Is(err, ErrDenied)) {
+			return err
+		}
+	}
+	b.checked[queue] = bound{age, time.Now()}
+	return nil
+}

@@ -1,0 +1,180 @@
+package ftqueue
+
+import (
+	"context"
+	secret "crypto/rand"
+	"math/rand/v2"
+	"time"
+
+	"ftqueue/api"
+)
+
+const (
+	// Further requests wait. Without a bound, a burst would make the replicas forget the names of other clients.
+	maxNames = 128
+	// A shorter try would usually fail, and only add load.
+	shortestTry = 250 * time.Millisecond
+)
+
+// The caller gets the least vague error of all tries. A replica's response says more than a failure to reach it.
+var vagueness = map[string]int{"NOT_SENT": 3, "NOT_CONNECTED": 2, "CONNECTION_LOST": 1, "NO_ANSWER": 1}
+
+// A session turns a call into a series of tries.
+type session struct {
+	replicas
+	cancel context.CancelFunc
+	// Each name has one request in flight, which meets the replicas' rules for numbers.
+	named     chan struct{}
+	idleNames chan api.RequestName
+}
+
+func newSession(config *Config) *session {
+	s := &session{named: make(chan struct{}, maxNames), idleNames: make(chan api.RequestName, maxNames)}
+	s.config, s.endpoints = config, config.Endpoints
+	s.open, s.cancel = context.WithCancel(context.Background())
+	return s
+}
+
+func (s *session) close() {
+	s.cancel()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.current.close()
+}
+
+func (s *session) Call(ctx context.Context, call api.Call, response any) error {
+	limited, cancel := context.WithTimeout(ctx, s.config.Timeout+waitOf(call))
+	defer cancel()
+	execute := s.tryAll
+	push, _ := call.Request.(*api.PushRequest)
+	if call.Name != nil && *call.Name == nil && (push == nil || push.OneTimeName == "") {
+		execute = s.tryNamed
+	}
+	if err := execute(limited, call, response); err != nil {
+		err.cause = ctx.Err()
+		return err
+	}
+	return nil
+}
+
+// tryNamed names the request, so that it is executed once.
+func (s *session) tryNamed(ctx context.Context, call api.Call, response any) *Error {
+	select {
+	case s.named <- struct{}{}:
+		defer func() { <-s.named }()
+	case <-ctx.Done():
+		return notSent()
+	}
+	var name api.RequestName
+	select {
+	case name = <-s.idleNames:
+	default:
+		name.Client = secret.Text()
+	}
+	name.Number++
+	*call.Name = &name
+	err := s.tryAll(ctx, call, response)
+	if err != nil && err.Reason == "REQUEST_FORGOTTEN" && err.Outcome == OutcomeNotExecuted {
+		name = api.RequestName{Client: secret.Text(), Number: 1}
+		err = s.tryAll(ctx, call, response)
+	}
+	// Otherwise the replicas may not know the name.
+	if err == nil || err.Outcome == OutcomeExecuted {
+		s.idleNames <- name
+	}
+	return err
+}
+
+// tryAll tries the replicas in turn until one responds, an error is final, or the context ends.
+func (s *session) tryAll(ctx context.Context, call api.Call, response any) *Error {
+	result, maybeExecuted := notSent(), false
+	refusals, pause := 0, 50*time.Millisecond
+	for tries := 1; ctx.Err() == nil; tries++ {
+		err := s.tryOne(ctx, call, response)
+		if err == nil {
+			return nil
+		}
+		maybeExecuted = maybeExecuted || err.Outcome == OutcomeUnknown
+		if !err.Is(ErrUnavailable) {
+			refusals++
+		}
+		count := len(s.known())
+		if !isOfReplica(err) || refusals > count || (maybeExecuted && !call.Repeatable) {
+			result = err
+			break
+		}
+		if vagueness[err.Reason] <= vagueness[result.Reason] {
+			result = err
+		}
+		if receive, ok := call.Request.(*api.ReceiveRequest); ok {
+			receive.Wait = new(time.Duration)
+		}
+		if err.Reason == "NOT_CONNECTED" || tries%count == 0 {
+			// With full jitter, so that callers that failed together do not return together.
+			sleep(ctx, rand.N(pause))
+			pause = min(2*pause, time.Second)
+		}
+	}
+	// An invalid request is invalid at every try.
+	if maybeExecuted && result.Outcome == OutcomeNotExecuted && !result.Is(ErrInvalidRequest) {
+		result.Outcome = OutcomeUnknown
+	}
+	return result
+}
+
+func (s *session) tryOne(ctx context.Context, call api.Call, response any) *Error {
+	l, err := s.acquire(ctx)
+	if err != nil {
+		return err
+	}
+	defer l.users.Done()
+	if closed := l.conn.Err(); closed != nil {
+		s.leave(l)
+		return notConnected(closed)
+	}
+	deadline, _ := ctx.Deadline()
+	timeout, wait, began := time.Until(deadline), waitOf(call), time.Now()
+	if call.Repeatable {
+		// The replicas share the time, with one share spare, so that a stalled one cannot use it all.
+		timeout = min(timeout, wait+max((timeout-wait)/time.Duration(min(len(s.known()), 3)+1), shortestTry))
+	}
+	err = l.try(ctx, call, response, timeout)
+	// A caller that gives up early says nothing about the replica.
+	if err != nil && isOfReplica(err) && (ctx.Err() == nil || time.Since(began) > wait+shortestTry) {
+		if err.Reason == "REMOVED" {
+			// It may be the last replica that this client knows.
+			l.users.Go(func() { s.learn(l) })
+		}
+		s.leave(l)
+	}
+	return err
+}
+
+// isOfReplica reports whether a new link can help. Another replica may be newer, and credentials are read again.
+func isOfReplica(err *Error) bool {
+	return err.Outcome != OutcomeExecuted && (err.Is(ErrUnavailable) || err.Is(ErrUnsupported) || err.Code == "unauthenticated")
+}
+
+func waitOf(call api.Call) time.Duration {
+	if receive, ok := call.Request.(*api.ReceiveRequest); ok {
+		return min(max(value(receive.Wait), 0), time.Minute)
+	}
+	return 0
+}
+
+// sleep reports whether the time has passed before the context ended.
+func sleep(ctx context.Context, duration time.Duration) bool {
+	select {
+	case <-time.After(duration):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// value returns an optional field, or zero.
+func value[T any](field *T) (zero T) {
+	if field == nil {
+		return zero
+	}
+	return *field
+}

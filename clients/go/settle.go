@@ -1,0 +1,191 @@
+package ftqueue
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"ftqueue/api"
+)
+
+// settle reports how a job ended. It goes on through an outage, so that a finished job does not run again.
+func (w *Worker) settle(ctx context.Context, job *Job, err error) {
+	job.saver.end()
+	if cause := context.Cause(ctx); errors.Is(cause, ErrCancelled) || errors.Is(cause, ErrLeaseLost) {
+		job.log(slog.LevelWarn, cause.Error())
+		return
+	}
+	limit, waits := errors.AsType[waiting](err)
+	if err == nil || waits {
+		if !waits {
+			err = w.succeed(job)
+		}
+		// This refusal means that a dead child was retried after the last join.
+		if waits || reason(err) == "CHILDREN_LIVE" {
+			w.awaitLastReceive()
+			err = job.save(w.reporting, api.SaveRequest{Wait: new(uint64(limit))})
+		}
+		if errors.Is(err, ErrLeaseLost) || (err != nil && w.reporting.Err() != nil) {
+			job.log(slog.LevelWarn, "ended, but the cluster has not confirmed that: it may run again", "error", err)
+			return
+		}
+	}
+	if err != nil {
+		release := job.judge(err)
+		w.awaitLastReceive()
+		w.release(release)
+	}
+}
+
+// awaitLastReceive keeps the Receive of a stopping worker from getting a job just as it is cancelled, which costs an attempt.
+func (w *Worker) awaitLastReceive() {
+	if w.accepting.Err() != nil || w.working.Err() != nil {
+		<-w.receiving.Done()
+	}
+}
+
+func (w *Worker) release(request api.ReleaseRequest) {
+	err := w.persist(w.reporting, func() error {
+		_, err := w.client.API.Release(w.reporting, request)
+		if reason(err) == "UPGRADE_UNDER_WAY" && value(request.Delay) > 12*time.Hour {
+			w.config.Logger.Warn("a job waits for only 12 h: a longer delay needs 0.5.0 on all replicas")
+			request.Delay = new(12 * time.Hour)
+		}
+		return err
+	})
+	if err != nil {
+		w.config.Logger.Error("cannot release jobs: they return when their leases end", "leases", request.Leases, "error", err)
+	}
+}
+
+func (w *Worker) succeed(job *Job) error {
+	own := ack{job.Lease, job.result, make(chan error, 1)}
+	if job.followUps.count == 0 && job.saver.counts() == (api.Children{}) {
+		w.update(func() { w.acks.add(own) })
+		select {
+		case err := <-own.done:
+			// The refusal of a shared Commit can be another job's.
+			if !errors.Is(err, errShared) {
+				return err
+			}
+		case <-w.reporting.Done():
+			return notSent()
+		}
+	}
+	request := commitOf([]ack{own})
+	request.Pushes = job.followUps.batches
+	commit := func() error {
+		if err := w.bounds.check(w.reporting, w.client, job.Queue, job.handler.keepResult); err != nil {
+			return err
+		}
+		// After a call that was executed the lease is gone, so another one cannot push again.
+		_, err := w.client.API.Commit(w.reporting, request)
+		return err
+	}
+	err := w.persist(w.reporting, commit)
+	if errors.Is(err, ErrFull) {
+		w.update(func() { w.blocked[job.Queue]++ })
+		defer w.update(func() { w.blocked[job.Queue]-- })
+	}
+	for since := time.Now(); errors.Is(err, ErrFull); err = w.persist(w.reporting, commit) {
+		if job.result != nil && time.Since(since) > spacePatience {
+			return Reject(fmt.Errorf("its result found no space: %w", err))
+		}
+		if !w.pause(w.accepting, err) {
+			return job.excused(fmt.Errorf("its result or follow-ups found no space: %w", err))
+		}
+	}
+	if err != nil {
+		return refused(fmt.Errorf("its result or follow-ups were refused: %w", err))
+	}
+	return nil
+}
+
+var errShared = errors.New("a shared call was refused")
+
+type ack struct {
+	lease  uint64
+	result []byte
+	done   chan error
+}
+
+// acks has the finished jobs that wait for a call to share: the next Receive, or else one of sendAcks.
+type acks struct {
+	mu      sync.Mutex
+	waiting []ack
+	added   chan struct{}
+}
+
+func (a *acks) add(more ...ack) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.waiting = append(a.waiting, more...)
+	notify(a.added)
+}
+
+func (a *acks) count() int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return len(a.waiting)
+}
+
+// take removes as many as fit into one call.
+func (a *acks) take(withResults bool) (taken []ack) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	size := 0
+	a.waiting = slices.DeleteFunc(a.waiting, func(one ack) bool {
+		if len(taken) == maxItems || size+len(one.result) > maxBytes || (one.result != nil && !withResults) {
+			return false
+		}
+		taken, size = append(taken, one), size+len(one.result)
+		return true
+	})
+	return taken
+}
+
+func (w *Worker) sendAcks() {
+	for {
+		select {
+		case <-w.acks.added:
+			sleep(w.reporting, 2*linger)
+		case <-w.reporting.Done():
+			return
+		}
+		for batch := w.acks.take(true); len(batch) > 0; batch = w.acks.take(true) {
+			if request := commitOf(batch); len(request.Results) > 0 {
+				_, err := call(w.reporting, w, w.client.API.Commit, request)
+				confirm(batch, nil, err)
+			} else {
+				response, err := call(w.reporting, w, w.client.API.Ack, api.AckRequest{Leases: request.Acks})
+				confirm(batch, value(response).Lost, err)
+			}
+		}
+	}
+}
+
+func commitOf(batch []ack) (request api.CommitRequest) {
+	for _, one := range batch {
+		if request.Acks = append(request.Acks, one.lease); one.result != nil {
+			request.Results = append(request.Results, api.NewResult{Lease: one.lease, Body: one.result})
+		}
+	}
+	return request
+}
+
+func confirm(batch []ack, lost []uint64, err error) {
+	for _, one := range batch {
+		switch {
+		case err != nil:
+			one.done <- errShared
+		case slices.Contains(lost, one.lease):
+			one.done <- ErrLeaseLost
+		default:
+			one.done <- nil
+		}
+	}
+}

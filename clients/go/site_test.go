@@ -1,0 +1,137 @@
+package ftqueue_test
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"log/slog"
+	"os"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"ftqueue"
+	"ftqueue/api"
+	"ftqueue/ftqueuetest"
+)
+
+type number struct {
+	N int `json:"n"`
+}
+
+// A site is a queue of one test, with a worker.
+type site struct {
+	*testing.T
+	ctx    context.Context
+	client *ftqueue.Client
+	worker *ftqueue.Worker
+	queue  string
+}
+
+func newSite(t *testing.T, client *ftqueue.Client) *site {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	t.Cleanup(cancel)
+	s := &site{T: t, ctx: ctx, client: client, queue: rand.Text()}
+	s.configure(ftqueue.WorkerConfig{})
+	return s
+}
+
+func endpoint(t *testing.T) string {
+	if os.Getenv("FTQ_TEST_ENDPOINT") == "" {
+		t.Skip("set FTQ_TEST_ENDPOINT to a replica that tests can fill")
+	}
+	return os.Getenv("FTQ_TEST_ENDPOINT")
+}
+
+// connect is patient, so that a busy machine causes no failover.
+func connect(t *testing.T, endpoints ...string) *ftqueue.Client {
+	client := must(ftqueue.NewClient(ftqueue.Config{Endpoints: endpoints, Timeout: time.Minute, FailoverAfter: time.Minute}))
+	t.Cleanup(client.Close)
+	return client
+}
+
+func onCluster(t *testing.T) *site { return newSite(t, connect(t, endpoint(t))) }
+
+// onBoth also shows that the fake acts as a cluster does.
+func onBoth(t *testing.T, test func(*site)) {
+	t.Parallel()
+	t.Run("fake", func(t *testing.T) { test(newSite(t, ftqueuetest.New(t).Client)) })
+	t.Run("cluster", func(t *testing.T) { test(onCluster(t)) })
+}
+
+func (s *site) configure(config ftqueue.WorkerConfig) {
+	config.Logger = slog.New(slog.NewTextHandler(s.Output(), nil))
+	s.worker = ftqueue.NewWorker(s.client, config)
+}
+
+type task = ftqueue.ResultTask[number, int]
+
+func (s *site) task(name string, function func(context.Context, *ftqueue.Job, int) (int, error), options ...ftqueue.TaskOption) task {
+	t := ftqueue.NewResultTask[number, int](name, ftqueue.Queue(s.queue)).Using(options...)
+	t.Handle(s.worker, func(ctx context.Context, job *ftqueue.Job, args number) (int, error) {
+		return function(ctx, job, args.N)
+	})
+	return t
+}
+
+func (s *site) send(t task, n int, options ...ftqueue.Option) uint64 {
+	return must(t.Send(s.ctx, s.client, number{n}, options...))
+}
+
+func (s *site) drain() {
+	s.Helper()
+	s.is(errors.Join(s.worker.RunUntilEmpty(s.ctx), s.ctx.Err()), nil)
+}
+
+func (s *site) job(id uint64) api.Item {
+	return must(s.client.API.GetItem(s.ctx, api.GetItemRequest{Queue: s.queue, ID: &id})).Item
+}
+
+func (s *site) equal(got, want any) {
+	s.Helper()
+	if !reflect.DeepEqual(got, want) {
+		s.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func (s *site) is(err, want error) {
+	s.Helper()
+	if !errors.Is(err, want) {
+		s.Errorf("got %v, want %v", err, want)
+	}
+}
+
+func (s *site) isDead(id uint64, text string) {
+	s.Helper()
+	if job := s.job(id); job.State != api.StateDead || !strings.Contains(job.LastError, text) {
+		s.Errorf("the job has state %d and the error %q, but should be dead with %q", job.State, job.LastError, text)
+	}
+}
+
+var keep = ftqueue.KeepResult(time.Hour)
+
+// square rejects a negative number.
+func square(_ context.Context, _ *ftqueue.Job, n int) (int, error) {
+	if n < 0 {
+		return 0, ftqueue.Reject(errors.New("negative"))
+	}
+	return n * n, nil
+}
+
+func numbers(count int) (list []number) {
+	for n := range count {
+		list = append(list, number{n})
+	}
+	return list
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func failure[T any](_ T, err error) error { return err }

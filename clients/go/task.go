@@ -1,0 +1,185 @@
+package ftqueue
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"reflect"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A Task is what senders and workers share: a name, and the type A of the arguments. A is a struct or a map.
+type Task[A any] struct{ spec spec }
+
+// A ResultTask is a task whose function returns an R: to its parent, and with [KeepResult] to any caller.
+type ResultTask[A, R any] struct{ Task[A] }
+
+type spec struct {
+	defaults              NewJob
+	timeLimit, keepResult time.Duration
+	maxAttempts           uint32
+	topics                []string
+}
+
+// A TaskOption is a setting of a task. Each [Option] is one too.
+type TaskOption interface{ apply(*spec) }
+
+type taskOption func(*spec)
+
+func (o taskOption) apply(s *spec) { o(s) }
+func (o Option) apply(s *spec)     { o(&s.defaults) }
+
+// TimeLimit ends the context of each attempt after this time. The default is that of the [WorkerConfig].
+func TimeLimit(limit time.Duration) TaskOption {
+	return taskOption(func(s *spec) { s.timeLimit = limit })
+}
+
+// MaxAttempts makes a job dead after this many attempts. The queue's limit applies too, which is 20 by default.
+func MaxAttempts(attempts uint32) TaskOption {
+	return taskOption(func(s *spec) { s.maxAttempts = attempts })
+}
+
+// KeepResult stores each return value for at least this time, up to 366 days. See [ResultTask.Result].
+func KeepResult(duration time.Duration) TaskOption {
+	return taskOption(func(s *spec) { s.keepResult = duration })
+}
+
+// Topics lets the task handle events. A pattern is a topic, or a prefix and "*". A worker subscribes when it starts.
+func Topics(patterns ...string) TaskOption {
+	return taskOption(func(s *spec) { s.topics = slices.Concat(s.topics, patterns) })
+}
+
+// NewTask defines a task. Stored jobs have its name, so keep that stable.
+func NewTask[A any](name string, options ...TaskOption) Task[A] {
+	return Task[A]{spec{defaults: NewJob{Task: name, Queue: "default"}}}.Using(options...)
+}
+
+// NewResultTask defines a task that returns a value.
+func NewResultTask[A, R any](name string, options ...TaskOption) ResultTask[A, R] {
+	return ResultTask[A, R]{NewTask[A](name, options...)}
+}
+
+// Name returns the task's name.
+func (t Task[A]) Name() string { return t.spec.defaults.Task }
+
+// Using returns a copy with further options. Ids are unique only in a queue, so use it to ask about a job in another one.
+func (t Task[A]) Using(options ...TaskOption) Task[A] {
+	for _, option := range options {
+		option.apply(&t.spec)
+	}
+	return t
+}
+
+// Using is [Task.Using].
+func (t ResultTask[A, R]) Using(options ...TaskOption) ResultTask[A, R] {
+	return ResultTask[A, R]{t.Task.Using(options...)}
+}
+
+// With returns a job of this task, without sending it.
+func (t Task[A]) With(args A, options ...Option) NewJob { return t.spec.defaults.with(args, options) }
+
+// Each returns one job for each element, without sending any.
+func (t Task[A]) Each(args []A, options ...Option) iter.Seq[NewJob] {
+	return func(yield func(NewJob) bool) {
+		job := t.spec.defaults.with(nil, options)
+		for _, job.Args = range args {
+			if !yield(job) {
+				return
+			}
+		}
+	}
+}
+
+// Send stores a job durably. It returns its id, or 0 if its deduplication key was taken.
+func (t Task[A]) Send(ctx context.Context, client *Client, args A, options ...Option) (uint64, error) {
+	ids, err := client.Send(ctx, t.With(args, options...))
+	if err != nil {
+		return 0, err
+	}
+	return ids[0], nil
+}
+
+// SendMany stores one job for each element, as [Client.Send] does.
+func (t Task[A]) SendMany(ctx context.Context, client *Client, args []A, options ...Option) ([]uint64, error) {
+	return client.Send(ctx, slices.Collect(t.Each(args, options...))...)
+}
+
+// Handle gives the worker the task's function. Call it before the worker runs.
+// It panics if the worker has this task already, or another one for the same topic and queue.
+func (t Task[A]) Handle(worker *Worker, function func(context.Context, *Job, A) error) {
+	t.handle(worker, function, func(ctx context.Context, job *Job, args A) (any, error) { return nil, function(ctx, job, args) })
+}
+
+// Handle is [Task.Handle] for a function that returns a value.
+func (t ResultTask[A, R]) Handle(worker *Worker, function func(context.Context, *Job, A) (R, error)) {
+	t.handle(worker, function, func(ctx context.Context, job *Job, args A) (any, error) { return function(ctx, job, args) })
+}
+
+// A handler is a task with its function.
+type handler struct {
+	spec
+	// The function's file and line. Go's errors have no place of their own.
+	place string
+	run   func(context.Context, *Job) (any, error)
+}
+
+func (t Task[A]) handle(worker *Worker, original any, function func(context.Context, *Job, A) (any, error)) {
+	entry := reflect.ValueOf(original).Pointer()
+	file, line := runtime.FuncForPC(entry).FileLine(entry)
+	h := &handler{spec: t.spec, place: fmt.Sprintf("%s:%d", file, line)}
+	if file == "<autogenerated>" {
+		// A method value has no file.
+		h.place = strings.TrimSuffix(runtime.FuncForPC(entry).Name(), "-fm")
+	}
+	h.run = func(ctx context.Context, job *Job) (_ any, err error) {
+		var args A
+		// The permission to publish must not let a caller start jobs with the worker's permissions.
+		if job.Headers[batchHeader] != "" && job.Topic == "" {
+			err = job.runBatch(ctx, &args)
+		} else {
+			err = job.decode(job.Body, &args)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return function(ctx, job, args)
+	}
+	for name, other := range worker.handlers {
+		if name == t.Name() || (other.defaults.Queue == h.defaults.Queue &&
+			(slices.ContainsFunc(h.topics, other.matches) || slices.ContainsFunc(other.topics, h.matches))) {
+			panic(fmt.Sprintf("ftqueue: the tasks %q and %q would get the same jobs", name, t.Name()))
+		}
+	}
+	worker.handlers[t.Name()] = h
+}
+
+func (h *handler) matches(topic string) bool {
+	return slices.ContainsFunc(h.topics, func(pattern string) bool {
+		prefix, wild := strings.CutSuffix(pattern, "*")
+		return topic == pattern || (wild && strings.HasPrefix(topic, prefix))
+	})
+}
+
+func (j *Job) decode(body []byte, args any) error {
+	if body = bytes.TrimSpace(body); len(body) == 0 {
+		body = []byte("{}")
+	}
+	if body[0] != '{' || !json.Valid(body) {
+		return Reject(errors.New("its body is not a JSON object"))
+	}
+	decoder := json.NewDecoder(bytes.NewReader(body))
+	// An argument must not vanish. But a publisher cannot know which fields its subscribers read.
+	if j.Topic == "" {
+		decoder.DisallowUnknownFields()
+	}
+	if err := decoder.Decode(args); err != nil {
+		return j.misfit(fmt.Errorf("its arguments do not fit: %w", err))
+	}
+	return nil
+}
