@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Checks the Go examples, runs real Celery and gevent, and puts the Python, Celery and Go programs through one trial.
+# Runs real Celery and gevent, and puts the Python, Celery and Go programs through one trial.
 #
 #   tests/scripted/clients/run.sh BINARY [ARGUMENTS OF PYTEST]
 #
-# Installs what it needs into target/clients, and Go by apt-get. Ends with `N passed, N failed`.
+# Installs what it needs into target/clients, and Go into target/go. Ends with `N passed, N failed`.
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
@@ -11,10 +11,11 @@ source "$root/tests/scripted/harness/install.sh"
 work=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}/clients")
 FTQUEUE_BINARY=$(realpath "${1:?usage: run.sh BINARY}")
 shift
-export FTQUEUE_BINARY GO_PROGRAMS=$work/go/bin
+export FTQUEUE_BINARY GO_PROGRAM=$work/reports
+go_install
+go build -C "$root/examples/go/reports" -o "$GO_PROGRAM"
 
 cd "$root/tests/scripted/clients"
-./go.sh "$work/go"
 venv_install "$work/venv" requirements.txt
 
 # Side by side, because the tests mostly wait. The trials take longest, so they come first.

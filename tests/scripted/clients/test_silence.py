@@ -77,7 +77,6 @@ def test_running_and_new_programs_pass_silent_machines(site, language):
     since = time.monotonic()
     send(producer, "running")
     print(f"{language}: the send took {(took := time.monotonic() - since):.1f} s")
-    # Go needs the most: 2 s to leave its replica, and 1 s for each other silent machine.
     assert took < 18
     send(start("producer", of_producer), "new")
     wait_for("all jobs", lambda: {"running", "new"} <= set(worker.said("finished")))

@@ -29,7 +29,7 @@ def command(language, role, endpoints, queue=QUEUE):
         verb, *rest = ["work", "--", *job] if role == "worker" else ["send", "--lines"]
         return [os.environ["FTQUEUE_BINARY"], verb, queue, "--endpoints", endpoints, "--timeout", "20s", *rest]
     if language == "go":
-        return [f"{os.environ['GO_PROGRAMS']}/{role}", queue, endpoints]
+        return ["env", f"FTQUEUE_ENDPOINTS={endpoints}", os.environ["GO_PROGRAM"], role, queue]
     return [sys.executable, PROGRAMS / f"with_{language}.py", role, queue, endpoints, str(LEASE)]
 
 

@@ -83,5 +83,5 @@ def example(checks: Checks, terminal: Terminal, language: str, program: list[str
 
 
 def build_go(work: Path) -> Path:
-    subprocess.run([ROOT / "tests/scripted/clients/go.sh", work], check=True)
+    subprocess.run([ROOT / "tests/scripted/outside/go.sh", work], check=True)
     return work / "bin/secure"

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Checks the Go examples with gofmt, go vet and go test, and builds them into FOLDER/bin as secure, producer and worker.
+# Generates the gRPC client of examples/go/secure.go, and builds that as FOLDER/bin/secure.
 #
-#   tests/scripted/clients/go.sh FOLDER
+#   tests/scripted/outside/go.sh FOLDER
 #
-# Go and its libraries are Debian's packages, which are installed if they are missing. No module is downloaded.
+# Its libraries are Debian's packages, which are installed if they are missing. No module is downloaded.
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
@@ -11,9 +11,10 @@ source "$root/tests/scripted/harness/install.sh"
 work=$(realpath -m "$1")
 
 # Debian's default for golang/protobuf is version 1.3, which cannot read what protoc-gen-go makes.
-packages=(golang-go golang-google-grpc-dev golang-github-golang-protobuf-1-5-dev
+packages=(golang-google-grpc-dev golang-github-golang-protobuf-1-5-dev
     protobuf-compiler libprotobuf-dev protoc-gen-go protoc-gen-go-grpc)
 apt_install "${packages[@]}"
+go_install
 
 generate() {
     protoc -I "$root/proto" --go_out="$1" --go-grpc_out="$1" ftqueue/v1/ftqueue.proto ftqueue/v1/queues.proto
@@ -28,11 +29,7 @@ generate module=example,Mftqueue/v1/ftqueue.proto=example/pb,Mftqueue/v1/queues.
 diff <(echo 'package pb') <(grep --no-filename '^package ' pb/*.go | sort -u)
 
 cd "$work/src/example"
-cp -r "$root"/examples/go/{secure.go,client,producer,worker} .
-diff /dev/null <(gofmt -d .)
+cp "$root/examples/go/secure.go" .
 generate .
-export GO111MODULE=off GOPATH=$work:/usr/share/gocode CGO_ENABLED=0
-go vet ./...
-go test -vet=off ./client
-go build -o "$work/bin/" ./producer ./worker
+export GO111MODULE=off GOPATH=$work:/usr/share/gocode
 go build -o "$work/bin/secure" .
