@@ -1,0 +1,36 @@
+// The Go worker of test_languages.py.
+package main
+
+import (
+	"context"
+	"log"
+	"strings"
+	"time"
+
+	"ftqueue"
+)
+
+type word struct {
+	Text string `json:"text"`
+}
+
+type sentence struct {
+	Results []string `json:"results"`
+	End     string   `json:"end"`
+}
+
+func main() {
+	client, err := ftqueue.NewClient(ftqueue.Config{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	worker := ftqueue.NewWorker(client, ftqueue.WorkerConfig{})
+	ftqueue.NewResultTask[word, string]("upper", ftqueue.Queue("go")).Handle(worker, func(_ context.Context, _ *ftqueue.Job, args word) (string, error) {
+		return strings.ToUpper(args.Text), nil
+	})
+	join := ftqueue.NewResultTask[sentence, string]("sentence", ftqueue.Queue("go"), ftqueue.KeepResult(time.Hour))
+	join.Handle(worker, func(_ context.Context, _ *ftqueue.Job, args sentence) (string, error) {
+		return strings.Join(args.Results, " ") + args.End, nil
+	})
+	log.Fatal(worker.Run(context.Background()))
+}

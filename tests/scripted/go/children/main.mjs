@@ -1,0 +1,6 @@
+// The TypeScript library's worker of test_languages.py.
+import { App } from "../../../../clients/typescript/dist/index.js";
+
+const app = new App();
+app.task("reverse", { queue: "node" }, async ({ text }) => [...text].reverse().join(""));
+await app.run();

@@ -1,0 +1,66 @@
+"""Flows cross languages: see docs/task-convention.md."""
+
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import ftqueue
+import pytest
+from ftqueue.testing import Cluster, redirect_apps
+from processes import Program, wait_for
+from test_library import LIBRARY
+
+CHILDREN = Path(__file__).parent / "children"
+WORDS = [f"<é🙂{number}>" for number in range(120)]
+app = ftqueue.App(queue="python")
+
+
+@app.task(name="upper", queue="go")
+def upper(job, text: str) -> str:
+    raise NotImplementedError
+
+
+@app.task(name="reverse", queue="node")
+def reverse(job, text: str) -> str:
+    raise NotImplementedError
+
+
+@app.task(name="sentence", queue="go", keep_result=3600)
+def sentence(job, results: list[str], end: str) -> str:
+    raise NotImplementedError
+
+
+@app.task(keep_result=3600)
+def parent(job) -> list[str]:
+    job.spawn("in Go", upper, [{"text": word} for word in WORDS])
+    job.spawn("in TypeScript", reverse, [{"text": word} for word in WORDS])
+    return list(job.join())
+
+
+@pytest.fixture(scope="module", autouse=True)
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    go = tmp_path_factory.mktemp("go") / "worker"
+    subprocess.run(["go", "build", "-o", go, CHILDREN / "main.go"], cwd=LIBRARY, check=True)
+    with (
+        Cluster(1) as cluster,
+        redirect_apps(cluster.client(timeout=30)),
+        Program([go], **cluster.environment),
+        Program(["node", CHILDREN / "main.mjs"], **cluster.environment),
+    ):
+        yield cluster
+
+
+def test_a_python_parent_gets_the_results_of_children_in_go_and_typescript(cluster: Cluster) -> None:
+    id = parent.send()
+
+    def has_ended() -> bool:
+        cluster.run(app, queues=["python"])
+        return parent.status(id).state in ("done", "dead")
+
+    wait_for("the parent", has_ended)
+    assert parent.result(id) == [word.upper() for word in WORDS] + [word[::-1] for word in WORDS]
+
+
+def test_python_sends_a_batch_that_go_runs_with_children_in_typescript() -> None:
+    id = sentence.after(reverse, [{"text": "olleh"}, {"text": "dlrow"}]).send(end="!")
+    assert sentence.result(id, timeout=90) == "hello world!"
