@@ -90,7 +90,7 @@ func (b newBatch) MarshalJSON() ([]byte, error) {
 			part.Keys, part.Groups = append(part.Keys, child.Key), append(part.Groups, child.Group)
 		}
 	}
-	encoded, err := json.Marshal(body)
+	encoded, err := marshal(body)
 	if len(encoded) > maxBytes {
 		return nil, fmt.Errorf("the batch has %d bytes, but can have only 1 MiB: use Spawn in a task", len(encoded))
 	}
@@ -131,7 +131,7 @@ func (j *Job) runBatch(ctx context.Context, args any) error {
 		return Reject(errors.Join(errors.New("its body is not a batch"), err))
 	}
 	if len(body.Arguments) > 0 {
-		arguments, _ := json.Marshal(body.Arguments)
+		arguments, _ := marshal(body.Arguments)
 		if err := j.decode(arguments, args); err != nil {
 			return err
 		}
@@ -143,7 +143,7 @@ func (j *Job) runBatch(ctx context.Context, args any) error {
 	if err != nil {
 		return err
 	}
-	encoded, _ := json.Marshal(map[string]any{"results": results})
+	encoded, _ := marshal(map[string]any{"results": results})
 	if err := json.Unmarshal(encoded, args); err != nil {
 		return Reject(fmt.Errorf("the results of its children do not fit: %w", err))
 	}

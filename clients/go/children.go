@@ -50,7 +50,7 @@ type childResult struct {
 }
 
 // Spawn sends jobs as children, each exactly once. They must be the same in every run, so do not range over a map.
-// It returns [ErrWaiting] while the window is full.
+// It returns [ErrWaiting] while the window is full. An iterator that fails must panic: a return ends the input for good.
 func Spawn(ctx context.Context, job *Job, name string, children iter.Seq[NewJob], options ...FlowOption) error {
 	o := optionsOf(options)
 	if o.allowFailures {

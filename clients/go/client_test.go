@@ -193,7 +193,7 @@ func TestOptionsArrive(t *testing.T) {
 func TestManyJobsAreSplitByCountAndSizeAndCanBeRepeated(t *testing.T) {
 	onBoth(t, func(s *site) {
 		args := make([]struct{ Text string }, 250)
-		args[1].Text = strings.Repeat("x", 600_000)
+		args[1].Text = strings.Repeat("<", 600_000)
 		args[2] = args[1]
 		task := ftqueue.NewTask[struct{ Text string }]("note", ftqueue.Queue(s.queue))
 		for range 2 {

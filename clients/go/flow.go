@@ -123,7 +123,7 @@ func (j *Job) record(ctx context.Context, e *entry, request api.SaveRequest) err
 	}
 	f := &j.flow
 	f.Log = append(f.Log[:f.cursor], *e)
-	encoded, _ := json.Marshal(f.checkpoint)
+	encoded, _ := marshal(f.checkpoint)
 	if len(encoded) > maxSaved {
 		return j.mistake("with %s %q, the checkpoint has %d bytes, but can have only 64 KiB", e.Call, e.Name, len(encoded))
 	}
@@ -132,7 +132,7 @@ func (j *Job) record(ctx context.Context, e *entry, request api.SaveRequest) err
 }
 
 func (j *Job) setValue(e *entry, value any) (err error) {
-	if e.Value, err = json.Marshal(value); err != nil {
+	if e.Value, err = marshal(value); err != nil {
 		return j.mistake("the value of %s %q is not JSON: %w", e.Call, e.Name, err)
 	}
 	return nil

@@ -3,7 +3,6 @@ package ftqueue
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -105,12 +104,12 @@ func (j *Job) returned(result any) error {
 	if j.label() == "" && j.handler.keepResult == 0 {
 		return nil
 	}
-	encoded, err := json.Marshal(result)
+	encoded, err := marshal(result)
 	if err != nil {
 		return Reject(fmt.Errorf("its result is not JSON: %w", err))
 	}
 	if j.label() != "" {
-		if j.result, _ = json.Marshal(childResult{j.label(), encoded, j.siblings}); len(j.result) > maxSaved {
+		if j.result, _ = marshal(childResult{j.label(), encoded, j.siblings}); len(j.result) > maxSaved {
 			return Reject(fmt.Errorf("its result has %d bytes, but a child can return only 64 KiB", len(j.result)))
 		}
 	}

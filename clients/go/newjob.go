@@ -1,6 +1,7 @@
 package ftqueue
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/json"
@@ -53,7 +54,7 @@ func (j NewJob) with(args any, options []Option) NewJob {
 }
 
 func (j *NewJob) encode() (err error) {
-	if j.Body, err = json.Marshal(j.Args); err != nil {
+	if j.Body, err = marshal(j.Args); err != nil {
 		return invalid("cannot encode a job of %s: %v", cmp.Or(j.Task, j.Topic), err)
 	}
 	if string(j.Body) == "null" {
@@ -75,6 +76,15 @@ func (j *NewJob) encode() (err error) {
 	}
 	j.Key, j.Group = shortened(j.Key), shortened(j.Group)
 	return nil
+}
+
+// marshal leaves <, > and & as they are. Escapes would hide them from a search, and take six bytes each.
+func marshal(value any) ([]byte, error) {
+	var buffer bytes.Buffer
+	encoder := json.NewEncoder(&buffer)
+	encoder.SetEscapeHTML(false)
+	err := encoder.Encode(value)
+	return bytes.TrimSpace(buffer.Bytes()), err
 }
 
 // shortened fits a name into 100 bytes, in the same way as the other libraries.

@@ -464,6 +464,11 @@ type Holder struct {
 	Prefix string `wire:"7"`
 	// What those queues hold. Among more than 1,000 queues it is an estimate.
 	PrefixBytes uint64 `wire:"8"`
+	// The id of a job in that queue whose children's results take a tenth of its memory or more. 0 if there is none, or if the
+	// caller cannot read the queue.
+	ParentID uint64 `wire:"9"`
+	// What those results take.
+	ParentBytes uint64 `wire:"10"`
 }
 
 // A cluster's list of replicas.
@@ -940,7 +945,8 @@ type SaveRequest struct {
 	// The job's lease.
 	Lease uint64 `wire:"1"`
 	// One more than Saved.version; 1 for the first time. A repeat of the last version on the same lease changes nothing and
-	// succeeds, even if it has ended the lease. After a try with an unknown outcome, send no different request on this lease.
+	// succeeds, even if it has ended the lease. Once the job is delivered again, the repeat gets LEASE_LOST.
+	// After a try with an unknown outcome, send no different request on this lease.
 	Version uint64 `wire:"2"`
 	// What the next attempt gets: up to 64 KiB. If not set, the checkpoint stays.
 	Checkpoint *[]byte `wire:"3"`
