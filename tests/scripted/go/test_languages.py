@@ -13,19 +13,21 @@ from test_library import LIBRARY
 CHILDREN = Path(__file__).parent / "children"
 WORDS = [f"<é🙂{number}>" for number in range(120)]
 app = ftqueue.App(queue="python")
+# It only has signatures, and never runs.
+foreign = ftqueue.App()
 
 
-@app.task(name="upper", queue="go")
+@foreign.task(name="upper", queue="go")
 def upper(job, text: str) -> str:
     raise NotImplementedError
 
 
-@app.task(name="reverse", queue="node")
+@foreign.task(name="reverse", queue="node")
 def reverse(job, text: str) -> str:
     raise NotImplementedError
 
 
-@app.task(name="sentence", queue="go", keep_result=3600)
+@foreign.task(name="sentence", queue="go", keep_result=3600)
 def sentence(job, results: list[str], end: str) -> str:
     raise NotImplementedError
 
