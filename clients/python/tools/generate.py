@@ -13,6 +13,7 @@ from typing import Any
 import api
 import console
 import golang
+import typescript
 from google.protobuf import descriptor_pb2
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -38,6 +39,7 @@ def generate() -> dict[str, str]:
         f"{PLAIN}/descriptors.py": f"# {HEADER}{_descriptors(descriptors)}",
         f"{PLAIN}/pb.pyi": f"# {HEADER}# mypy: ignore-errors\n{_stubs(stubs)}",
         f"{PLAIN}/calls.py": f"# {HEADER}{_table(calls)}",
+        **typescript.files(calls, HEADER),
         "src/server/console/proto.d.ts": f"// {HEADER}{console.types(calls)}",
         SERVICE_CONFIG: _service_config(calls),
     }

@@ -1,0 +1,48 @@
+#!/usr/bin/env bash
+# Checks the TypeScript package: lint, types, tests, and its README with the installed archive.
+#
+#   clients/typescript/check.sh BINARY [TEST FILE…]    BINARY is the program ftqueue
+#
+# Installs its tools into target/typescript. Ends with `N passed, N failed`. The step `python` checks src/generated.
+set -euo pipefail
+
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+FTQUEUE_BINARY=$(realpath "${1:?usage: check.sh BINARY [TEST FILE…]}")
+export FTQUEUE_BINARY
+shift
+if ! command -v micromamba >/dev/null; then
+    echo "SKIPPED: it needs micromamba"
+    exit 0
+fi
+source "$root/clients/typescript/install.sh"
+cd "$root/clients/typescript"
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+
+# Debian's own build of Node has @types/node. It is only unpacked, because another Node may be installed.
+if [ ! -d node_modules/@types/node ]; then
+    apt-get update -qq
+    version=$(apt-cache madison nodejs | awk '/dfsg/ && !found++ { print $3 }')
+    (cd "$scratch" && apt-get download -qq "nodejs=$version" && dpkg-deb --extract ./*.deb nodejs)
+    mkdir -p node_modules
+    cp -r "$scratch/nodejs/usr/share/nodejs/@types" node_modules
+fi
+
+passed=0
+failed=0
+check() {
+    if "$@"; then passed=$((passed + 1)); else failed=$((failed + 1)) && echo "FAILED: $*"; fi
+}
+
+run_tests() {
+    node --test --test-reporter=spec --test-concurrency=3 --test-timeout=300000 --test-force-exit "${@:-tests/*.test.ts}" |
+        tee "$scratch/output"
+}
+
+check biome ci --colors=off --error-on-warnings
+check tsc --noEmit
+check tsc --project tests
+check run_tests "$@"
+
+echo "$((passed + $(grep -c '^✔' "$scratch/output" || true))) passed, $failed failed"
+[ "$failed" = 0 ]

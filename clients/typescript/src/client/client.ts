@@ -1,0 +1,138 @@
+import type { Calls } from "../generated/api.js";
+import { CALLS } from "../generated/tables.js";
+import { clamp, type Duration, MINUTE, millis, sleep } from "../time.js";
+import { type Call, encode, type Fields } from "./codec.js";
+import { CallError, is, isOutage } from "./errors.js";
+import type { Link } from "./link.js";
+import { Names, newName } from "./names.js";
+import { Replicas } from "./replicas.js";
+import { type ClientOptions, type Settings, settingsOf } from "./settings.js";
+
+// A shorter try would usually fail, and only add load.
+const SHORTEST_TRY = 250;
+const LONGEST_PAUSE = 1000;
+
+export interface CallOptions {
+  /** Replaces the client's timeout. The `wait` of a `Receive` comes on top. */
+  timeout?: Duration;
+  /** Ends the call with the signal's reason. It may have been executed. */
+  signal?: AbortSignal;
+}
+
+/** A `Client`, or the fake of tests. */
+export interface Caller {
+  /** Makes a call of queues.proto, with retries and failover. Throws `CallError`. */
+  call<M extends keyof Calls>(method: M, request: Calls[M][0], options?: CallOptions): Promise<Calls[M][1]>;
+  /** Closes the connection for good. A program can also end without this. */
+  close(): void;
+}
+
+/** Every call of the cluster's queues. It connects at the first call. Make one and share it. */
+export class Client implements Caller {
+  readonly #replicas: Replicas;
+  readonly #names = new Names();
+
+  constructor(options: ClientOptions = {}) {
+    this.#replicas = new Replicas(settingsOf(options));
+  }
+
+  /** @internal */
+  get settings(): Settings {
+    return this.#replicas.settings;
+  }
+
+  async call<M extends keyof Calls>(method: M, request: Calls[M][0], options: CallOptions = {}): Promise<Calls[M][1]> {
+    const call = CALLS[method];
+    if (!call) throw new TypeError(`there is no call '${method}'`);
+    const timeout = millis(options.timeout ?? this.settings.timeout);
+    const fields = request as Fields;
+    const send = call.named && !fields.request ? this.#named : this.#tries;
+    return (await send.call(this, call, fields, timeout, options.signal)) as Calls[M][1];
+  }
+
+  close(): void {
+    this.#replicas.close();
+  }
+
+  async #named(call: Call, request: Fields, timeout: number, signal?: AbortSignal): Promise<unknown> {
+    const began = performance.now();
+    let name = await this.#names.take(timeout, signal);
+    // The caller's own code can have blocked the event loop meanwhile.
+    const left = Math.max(timeout - (performance.now() - began), timeout / 4);
+    let isExecuted = false;
+    try {
+      for (; ; name = newName()) {
+        try {
+          const response = await this.#tries(call, { ...request, request: name }, left, signal);
+          isExecuted = true;
+          return response;
+        } catch (error) {
+          const outcome = error instanceof CallError && error.outcome;
+          isExecuted = outcome === "executed";
+          if (!is(error, "REQUEST_FORGOTTEN") || outcome !== "not_executed" || name.number === 1) throw error;
+        }
+      }
+    } finally {
+      // Unless the request was executed, the replicas may not know the name.
+      this.#names.give(isExecuted ? { ...name, number: name.number + 1 } : newName());
+    }
+  }
+
+  /** Tries the replicas in turn until one responds, an error is final, or no time is left. */
+  async #tries(call: Call, request: Fields, left: number, signal?: AbortSignal): Promise<unknown> {
+    const replicas = this.#replicas;
+    const override = call.overrides.find(([field, value]) => (value ? request[field] === value : isSet(request[field])));
+    const isRepeatable = (override?.[2] ?? call.repeat) !== "REPEAT_UNSAFE";
+    const message = encode(call.input, request) as Fields;
+    let wait = call === CALLS.Receive ? millis((request.wait as Duration) ?? 0) : 0;
+    let best: CallError | undefined;
+    let maybeExecuted = false;
+
+    for (let tries = 1, refusals = 0; ; tries++) {
+      // One share is spare, so that stalled replicas cannot use all the time.
+      const share = isRepeatable ? clamp(left / (Math.min(replicas.count, 3) + 1), SHORTEST_TRY, left) : left;
+      const began = performance.now();
+      let link: Link | undefined;
+      try {
+        link = replicas.link();
+        const response = await link.call(call, JSON.stringify(message), Math.min(wait + share, MINUTE), signal);
+        replicas.learn(link);
+        return response;
+      } catch (error) {
+        const spent = performance.now() - began - wait;
+        if (!(error instanceof CallError) || signal?.aborted) {
+          // Otherwise an impatient caller would call a silent replica again and again.
+          if (link && spent > SHORTEST_TRY) replicas.leave(link);
+          throw error;
+        }
+        maybeExecuted ||= error.outcome === "unknown";
+        // Another replica may be newer, and a new link reads the credentials again.
+        const isRefusal = is(error, "UNIMPLEMENTED", "UNAUTHENTICATED");
+        const isFinal = error.outcome === "executed" || !(isRefusal || isOutage(error));
+        if (link && is(error, "REMOVED")) replicas.learn(link, true);
+        if (link && !isFinal) replicas.leave(link);
+        if (!best || isFinal || vagueness(error) < Math.max(vagueness(best), 1)) best = error;
+
+        const pause = tries % replicas.count ? 0 : Math.random() * Math.min(25 * 2 ** (tries / replicas.count), LONGEST_PAUSE);
+        // A try costs at most its share, however long the event loop was blocked.
+        left -= clamp(spent, 0, share) + pause;
+        if (isFinal || left < 1 || (isRefusal && ++refusals > replicas.count) || (maybeExecuted && !isRepeatable)) {
+          // An invalid request was invalid at every try.
+          if (maybeExecuted && best.outcome === "not_executed" && !is(best, "INVALID_ARGUMENT")) best.outcome = "unknown";
+          throw best;
+        }
+        if (wait) [wait, message.wait] = [0, "0s"];
+        if (pause) await sleep(pause, signal);
+      }
+    }
+  }
+}
+
+function isSet(value: unknown): boolean {
+  return Boolean(Array.isArray(value) ? value.length : value);
+}
+
+/** A replica's own error says more than a failure to reach another one. */
+function vagueness(error: CallError): number {
+  return ["CONNECTION_LOST", "NOT_CONNECTED", "NO_ANSWER"].indexOf(error.reason) + 1;
+}

@@ -1,0 +1,58 @@
+/** Over all tries of a call. Unless it is `unknown`, the failed call has changed nothing. */
+export type Outcome = "executed" | "not_executed" | "unknown";
+
+/** A call has failed. Decide by `code` and `reason`, which docs/errors.md lists. */
+export class CallError extends Error {
+  override name = "CallError";
+  /** After `sendMany`: the ids of the first jobs, which were stored before the failure. */
+  declare ids?: (bigint | null)[];
+
+  constructor(
+    message: string,
+    /** Such as `UNAVAILABLE` or `RESOURCE_EXHAUSTED`. */
+    readonly code: string,
+    /** Such as `NO_MAJORITY` or `QUEUE_AT_LIMIT`. */
+    readonly reason: string,
+    public outcome: Outcome = "not_executed",
+    readonly metadata: Record<string, string> = {},
+  ) {
+    super(message);
+  }
+}
+
+const NEVER_EXECUTED = ["INVALID_ARGUMENT", "UNIMPLEMENTED", "UNAUTHENTICATED", "PERMISSION_DENIED"];
+const CODES: Record<number, string> = { 401: "UNAUTHENTICATED", 403: "PERMISSION_DENIED", 404: "UNIMPLEMENTED" };
+
+/** Whether the error has one of these codes or reasons. */
+export function is(error: unknown, ...names: string[]): boolean {
+  return error instanceof CallError && (names.includes(error.code) || names.includes(error.reason));
+}
+
+/** For `catch`: turns these codes or reasons into `undefined`. */
+export function ignore(...names: string[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!is(error, ...names)) throw error;
+  };
+}
+
+/** Whether another replica, or the same one later, may answer. */
+export function isOutage(error: unknown): boolean {
+  if (is(error, "STORAGE_FULL")) return !(error as CallError).metadata.replicas;
+  return is(error, "UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELED", "OVERLOADED");
+}
+
+export function ofResponse(endpoint: string, status: number, body: unknown): CallError {
+  const sent: Partial<CallError> = Object(body);
+  const { reason, metadata = {} } = sent;
+  // Without a reason it comes from a proxy, or from a replica that is too busy to explain.
+  if (typeof reason !== "string") {
+    const outcome = CODES[status] ? "not_executed" : "unknown";
+    return new CallError(`${endpoint}: unexpected HTTP ${status}`, CODES[status] ?? "UNAVAILABLE", "BAD_RESPONSE", outcome);
+  }
+  const code = String(sent.code).toUpperCase();
+  const isRefused = metadata.outcome === "not_executed" || NEVER_EXECUTED.includes(code);
+  // That reason is about earlier tries, which the client knows of.
+  if (reason === "REQUEST_FORGOTTEN") return new CallError(String(sent.message), code, reason, "not_executed", metadata);
+  const outcome = metadata.sequence ? "executed" : isRefused ? "not_executed" : "unknown";
+  return new CallError(String(sent.message), code, reason, outcome, metadata);
+}

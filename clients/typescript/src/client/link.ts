@@ -1,0 +1,170 @@
+import dns from "node:dns";
+import http2 from "node:http2";
+import { checkServerIdentity } from "node:tls";
+import { onAbort, within } from "../time.js";
+import { type Call, decode } from "./codec.js";
+import { CallError, ofResponse } from "./errors.js";
+import { authorization, pem, type Settings } from "./settings.js";
+
+// A replica has failed once it is silent for this many beats, which make up `failoverAfter`.
+const BEATS = 4;
+const LONGEST_RESPONSE = 64 << 20;
+
+/** One HTTP/2 connection to one replica. It keeps the process alive only during calls. */
+export class Link {
+  readonly #session: http2.ClientHttp2Session;
+  readonly #authorization: string | undefined;
+  readonly #ready = Promise.withResolvers<void>();
+  readonly #beat: number;
+  #state: "resolving" | "connecting" | "ready" = "connecting";
+  #failure = "";
+  #calls = 0;
+  #silentBeats = 0;
+  #watch?: NodeJS.Timeout;
+  #isRetired = false;
+
+  /** A name can stand for several replicas: `turn` chooses the first address. Throws if a file cannot be used. */
+  constructor(
+    readonly endpoint: string,
+    settings: Settings,
+    turn = 0,
+  ) {
+    this.#beat = settings.failoverAfter / BEATS;
+    this.#authorization = authorization(settings);
+    const lookup = (host: string, _: unknown, found: (error: Error | null, addresses: dns.LookupAddress[]) => void) => {
+      this.#state = "resolving";
+      dns.lookup(host, { all: true }, (error, all = []) => {
+        this.#state = "connecting";
+        all.sort((one, other) => one.address.localeCompare(other.address));
+        found(error, [...all.splice(turn % all.length), ...all]);
+      });
+    };
+    this.#session = http2.connect(`${settings.tlsCa ? "https" : "http"}://${endpoint}`, {
+      ...({ lookup, autoSelectFamily: true } as object),
+      ca: pem(settings.tlsCa),
+      cert: pem(settings.tlsCert),
+      key: pem(settings.tlsKey),
+      rejectUnauthorized: true,
+      checkServerIdentity: (host, certificate) => checkServerIdentity(settings.tlsName || host, certificate),
+      // In MB. With the default of 10, a burst of long jobs breaks the connection.
+      maxSessionMemory: 1000,
+      settings: { enablePush: false, initialWindowSize: 2 << 20 },
+    });
+    this.#session.unref();
+    this.#session.on("error", (error) => this.close(error.message || error.code));
+    this.#session.on("close", () => this.close());
+    // A paused replica's kernel still accepts connections. Nothing is sent before the replica itself has spoken.
+    this.#session.once("remoteSettings", () => {
+      this.#session.setLocalWindowSize(4 << 20);
+      this.#state = "ready";
+      this.#silentBeats = 0;
+      this.#ready.resolve();
+    });
+  }
+
+  get isOpen(): boolean {
+    return !this.#session.closed && !this.#session.destroyed;
+  }
+
+  /** One try. Throws a `CallError`, or the signal's reason. */
+  async call(call: Call, body: string, timeout: number, signal?: AbortSignal): Promise<unknown> {
+    this.#calls++;
+    this.#watch ??= this.#startWatch();
+    try {
+      const end = performance.now() + timeout;
+      if (this.#state !== "ready") await within(timeout, this.#ready.promise, signal);
+      signal?.throwIfAborted();
+      const left = end - performance.now();
+      if (this.#state === "ready" && this.isOpen && left > 0) return await this.#exchange(call, body, left, signal);
+      throw new CallError(`${this.endpoint}: ${this.#failure || "no connection in time"}`, "UNAVAILABLE", "NOT_CONNECTED");
+    } finally {
+      if (--this.#calls === 0 && this.#isRetired) this.close();
+    }
+  }
+
+  /** Closes the link once its calls have ended. */
+  retire(): void {
+    this.#isRetired = true;
+    if (this.#calls === 0) this.close();
+  }
+
+  close(why = "the connection was closed"): void {
+    this.#failure ||= why;
+    this.#ready.resolve();
+    this.#session.destroy();
+  }
+
+  async #exchange(call: Call, body: string, timeout: number, signal?: AbortSignal): Promise<unknown> {
+    const stream = this.#session.request({
+      ":method": "POST",
+      ":path": call.path,
+      "content-type": "application/json",
+      "connect-timeout-ms": Math.ceil(timeout),
+      authorization: this.#authorization,
+    });
+    const ended = Promise.withResolvers<true>();
+    let headers: http2.IncomingHttpHeaders & http2.IncomingHttpStatusHeader = {};
+    let text = "";
+    stream.on("response", (received) => {
+      headers = received;
+    });
+    stream.setEncoding("utf8").on("data", (piece) => {
+      this.#silentBeats = 0;
+      text += piece;
+      if (text.length > LONGEST_RESPONSE) this.close("the response is too long");
+    });
+    for (const event of ["end", "error", "close"]) stream.on(event, () => ended.resolve(true));
+    stream.end(body);
+
+    const late = performance.now() + timeout + this.#beat;
+    const forget = onAbort(signal, () => ended.resolve(true));
+    // After the event loop was blocked, timers fire before the response is read.
+    const hasEnded =
+      (await within(timeout, ended.promise)) ?? (performance.now() > late && (await within(timeout, ended.promise)));
+    forget();
+    if (!stream.closed && !stream.readableEnded) stream.close(http2.constants.NGHTTP2_CANCEL);
+    signal?.throwIfAborted();
+    if (!hasEnded) throw new CallError(`${this.endpoint}: no response came in time`, "DEADLINE_EXCEEDED", "NO_ANSWER", "unknown");
+    return this.#read(call, headers[":status"], headers["content-type"] ?? "", text);
+  }
+
+  #read(call: Call, status: number | undefined, type: string, text: string): unknown {
+    if (type.startsWith("application/grpc")) {
+      const message = `the replica at ${this.endpoint} is too old: this library needs FTQueue 0.5.0 or later`;
+      throw new CallError(message, "UNIMPLEMENTED", "REPLICA_TOO_OLD");
+    }
+    if (!status) {
+      throw new CallError(
+        `${this.endpoint}: ${this.#failure || "the call was reset"}`,
+        "UNAVAILABLE",
+        "CONNECTION_LOST",
+        "unknown",
+      );
+    }
+    let error: CallError;
+    try {
+      if (status === 200 && type.startsWith("application/json")) return decode(call.output, JSON.parse(text));
+      error = ofResponse(this.endpoint, status, JSON.parse(text));
+    } catch {
+      error = ofResponse(this.endpoint, status, undefined);
+    }
+    throw error;
+  }
+
+  /** Only pings tell a paused replica from a long wait. This counts beats, so a blocked event loop is not silence. */
+  #startWatch(): NodeJS.Timeout {
+    this.#silentBeats = 0;
+    return setInterval(() => {
+      if (this.#calls === 0 || this.#session.destroyed) {
+        clearInterval(this.#watch);
+        this.#watch = undefined;
+      } else if (this.#state !== "resolving" && ++this.#silentBeats >= BEATS) {
+        this.close("the replica is silent");
+      } else if (this.#state === "ready") {
+        this.#session.ping((error) => {
+          if (!error) this.#silentBeats = 0;
+        });
+      }
+    }, this.#beat).unref();
+  }
+}

@@ -1,0 +1,794 @@
+// Generated from proto/ by clients/python/tools/generate.py. Do not edit.
+import type { Duration } from "../time.js";
+
+export interface Calls {
+  Status: [StatusRequest, StatusResponse];
+  Push: [PushRequest, PushResponse];
+  Publish: [PublishRequest, PublishResponse];
+  Commit: [CommitRequest, CommitResponse];
+  Receive: [ReceiveRequest, ReceiveResponse];
+  Ack: [AckRequest, AckResponse];
+  Renew: [RenewRequest, RenewResponse];
+  CheckLeases: [CheckLeasesRequest, CheckLeasesResponse];
+  Release: [ReleaseRequest, ReleaseResponse];
+  Save: [SaveRequest, SaveResponse];
+  ListResults: [ListResultsRequest, ListResultsResponse];
+  SetQueue: [SetQueueRequest, SetQueueResponse];
+  GetQueue: [GetQueueRequest, GetQueueResponse];
+  DeleteQueue: [DeleteQueueRequest, DeleteQueueResponse];
+  ListQueues: [ListQueuesRequest, ListQueuesResponse];
+  ListItems: [ListItemsRequest, ListItemsResponse];
+  GetItem: [GetItemRequest, GetItemResponse];
+  FindItems: [FindItemsRequest, FindItemsResponse];
+  ChangeItems: [ChangeItemsRequest, ChangeItemsResponse];
+  GetKey: [GetKeyRequest, GetKeyResponse];
+  FreeKey: [FreeKeyRequest, FreeKeyResponse];
+  RemoveItems: [RemoveItemsRequest, RemoveItemsResponse];
+  RetryItems: [RetryItemsRequest, RetryItemsResponse];
+  MoveItems: [MoveItemsRequest, MoveItemsResponse];
+  MoveItemsById: [MoveItemsByIdRequest, MoveItemsByIdResponse];
+  SetSchedule: [SetScheduleRequest, SetScheduleResponse];
+  DeleteSchedule: [DeleteScheduleRequest, DeleteScheduleResponse];
+  ListSchedules: [ListSchedulesRequest, ListSchedulesResponse];
+  Subscribe: [SubscribeRequest, SubscribeResponse];
+  Unsubscribe: [UnsubscribeRequest, UnsubscribeResponse];
+  ListSubscriptions: [ListSubscriptionsRequest, ListSubscriptionsResponse];
+}
+
+export interface StatusRequest {
+}
+
+export interface PushRequest {
+  queue?: string;
+  items?: NewItemInput[];
+  request?: RequestNameInput;
+  mustExist?: boolean;
+  oneTimeName?: string;
+}
+
+export interface NewItemInput {
+  body?: Uint8Array;
+  text?: string;
+  headers?: Record<string, string>;
+  group?: string;
+  delay?: Duration;
+  dueTime?: Date;
+  priority?: number;
+  key?: string;
+  ttl?: Duration;
+  replace?: boolean;
+}
+
+export interface RequestNameInput {
+  client?: string;
+  number?: bigint | number;
+}
+
+export interface PublishRequest {
+  topic?: string;
+  items?: NewItemInput[];
+  request?: RequestNameInput;
+}
+
+export interface CommitRequest {
+  acks?: (bigint | number)[];
+  pushes?: BatchInput[];
+  request?: RequestNameInput;
+  mustExist?: boolean;
+  results?: NewResultInput[];
+}
+
+export interface BatchInput {
+  queue?: string;
+  items?: NewItemInput[];
+  topic?: string;
+  siblings?: boolean;
+}
+
+export interface NewResultInput {
+  lease?: bigint | number;
+  body?: Uint8Array;
+}
+
+export interface ReceiveRequest {
+  queues?: string[];
+  maxItems?: number;
+  leaseDuration?: Duration;
+  wait?: Duration;
+  acks?: (bigint | number)[];
+  worker?: string;
+  asText?: boolean;
+  mustExist?: boolean;
+  runs?: boolean;
+  keepFirstTime?: boolean;
+}
+
+export interface AckRequest {
+  leases?: (bigint | number)[];
+  request?: RequestNameInput;
+  queue?: string;
+  ids?: (bigint | number)[];
+}
+
+export interface RenewRequest {
+  leases?: (bigint | number)[];
+  leaseDuration?: Duration;
+  queue?: string;
+  ids?: (bigint | number)[];
+}
+
+export interface CheckLeasesRequest {
+  leases?: (bigint | number)[];
+}
+
+export interface ReleaseRequest {
+  leases?: (bigint | number)[];
+  error?: string;
+  delay?: Duration;
+  untried?: boolean;
+  dead?: boolean;
+  queue?: string;
+  ids?: (bigint | number)[];
+  snooze?: boolean;
+}
+
+export interface SaveRequest {
+  lease?: bigint | number;
+  version?: bigint | number;
+  checkpoint?: Uint8Array;
+  progress?: ProgressInput;
+  children?: BatchInput[];
+  dropResultsThrough?: bigint | number;
+  wait?: bigint | number;
+  allowSiblings?: boolean;
+}
+
+export interface ProgressInput {
+  done?: bigint | number;
+  total?: bigint | number;
+}
+
+export interface ListResultsRequest {
+  lease?: bigint | number;
+  job?: JobIdInput;
+  after?: bigint | number;
+  pageSize?: number;
+}
+
+export interface JobIdInput {
+  queue?: string;
+  id?: bigint | number;
+}
+
+export interface SetQueueRequest {
+  queue?: string;
+  paused?: boolean;
+  leaseDuration?: Duration;
+  maxAttempts?: number;
+  policy?: PolicyInput;
+  mustExist?: boolean;
+  mustBeNew?: boolean;
+  annotations?: Record<string, string>;
+  removeAnnotations?: string[];
+}
+
+export interface PolicyInput {
+  maxItems?: bigint | number;
+  maxBytes?: bigint | number;
+  maxLeased?: number;
+  maxPerHour?: number;
+  maxLeasedPerGroup?: number;
+  retryDelay?: Duration;
+  maxRetryDelay?: Duration;
+  retryJitter?: boolean;
+  keepKeys?: Duration;
+  keepDead?: Duration;
+  rate?: RateInput;
+  maxAge?: Duration;
+  maxIdle?: Duration;
+  keyWindow?: Duration;
+  deadQueue?: string;
+}
+
+export interface RateInput {
+  count?: number;
+  period?: Duration;
+}
+
+export interface GetQueueRequest {
+  queue?: string;
+}
+
+export interface DeleteQueueRequest {
+  queue?: string;
+}
+
+export interface ListQueuesRequest {
+  prefix?: string;
+  pageSize?: number;
+  pageToken?: string;
+}
+
+export interface ListItemsRequest {
+  queue?: string;
+  state?: "STATE_READY" | "STATE_LEASED" | "STATE_DELAYED" | "STATE_DEAD";
+  pageSize?: number;
+  pageToken?: string;
+  asText?: boolean;
+}
+
+export interface GetItemRequest {
+  queue?: string;
+  id?: bigint | number;
+  key?: string;
+  asText?: boolean;
+}
+
+export interface FindItemsRequest {
+  queue?: string;
+  filter?: ItemFilterInput;
+  pageSize?: number;
+  pageToken?: string;
+  asText?: boolean;
+  idsOnly?: boolean;
+  withPlaces?: boolean;
+}
+
+export interface ItemFilterInput {
+  states?: ("STATE_READY" | "STATE_LEASED" | "STATE_DELAYED" | "STATE_DEAD")[];
+  group?: string;
+  key?: string;
+  error?: string;
+  errorPattern?: string;
+  headers?: Record<string, string>;
+  sinceTime?: Date;
+  beforeTime?: Date;
+  cause?: "CAUSE_FAILED" | "CAUSE_EXPIRED" | "CAUSE_CANCELLED";
+  sourceQueue?: string;
+  sourceIds?: (bigint | number)[];
+  task?: string;
+  body?: string;
+  parent?: JobIdInput;
+  hasChildren?: boolean;
+}
+
+export interface ChangeItemsRequest {
+  queue?: string;
+  action?: "ACTION_RETRY" | "ACTION_RETRY_NOW" | "ACTION_CANCEL" | "ACTION_REMOVE";
+  ids?: (bigint | number)[];
+  states?: ("STATE_READY" | "STATE_LEASED" | "STATE_DELAYED" | "STATE_DEAD")[];
+  beforeLease?: bigint | number;
+}
+
+export interface GetKeyRequest {
+  queue?: string;
+  key?: string;
+}
+
+export interface FreeKeyRequest {
+  queue?: string;
+  key?: string;
+  oldest?: boolean;
+}
+
+export interface RemoveItemsRequest {
+  queue?: string;
+  ids?: (bigint | number)[];
+  state?: "STATE_READY" | "STATE_LEASED" | "STATE_DELAYED" | "STATE_DEAD";
+  key?: string;
+}
+
+export interface RetryItemsRequest {
+  queue?: string;
+  ids?: (bigint | number)[];
+}
+
+export interface MoveItemsRequest {
+  queue?: string;
+  toQueue?: string;
+  pageSize?: number;
+  pageToken?: string;
+  withDelayed?: boolean;
+}
+
+export interface MoveItemsByIdRequest {
+  queue?: string;
+  toQueue?: string;
+  ids?: (bigint | number)[];
+}
+
+export interface SetScheduleRequest {
+  schedule?: ScheduleInput;
+}
+
+export interface ScheduleInput {
+  queue?: string;
+  name?: string;
+  cron?: string;
+  timeZone?: string;
+  item?: NewItemInput;
+  nextTime?: Date;
+  lastTime?: Date;
+  skipped?: bigint | number;
+  lastSkippedTime?: Date;
+}
+
+export interface DeleteScheduleRequest {
+  queue?: string;
+  name?: string;
+}
+
+export interface ListSchedulesRequest {
+  queue?: string;
+  pageSize?: number;
+  pageToken?: string;
+  asText?: boolean;
+}
+
+export interface SubscribeRequest {
+  subscription?: SubscriptionInput;
+}
+
+export interface SubscriptionInput {
+  queue?: string;
+  pattern?: string;
+  lossy?: boolean;
+}
+
+export interface UnsubscribeRequest {
+  queue?: string;
+  pattern?: string;
+}
+
+export interface ListSubscriptionsRequest {
+  queue?: string;
+  topic?: string;
+  pageSize?: number;
+  pageToken?: string;
+}
+
+export interface StatusResponse {
+  replica: number;
+  incarnation: bigint;
+  status: string;
+  statusMs: bigint;
+  view?: View;
+  promised: string;
+  serving: boolean;
+  whyNot: string;
+  servingMs: bigint;
+  delivered: bigint;
+  committed: bigint;
+  durable: bigint;
+  ordered: bigint;
+  sequence: bigint;
+  openCalls: bigint;
+  durability: string;
+  peers: Peer[];
+  reason: string;
+  rejects: string;
+  security?: Security;
+  usage?: Usage;
+  configuration?: Configuration;
+  comparison?: Comparison;
+}
+
+export interface View {
+  number: string;
+  members: Member[];
+  start: bigint;
+}
+
+export interface Member {
+  replica: number;
+  incarnation: bigint;
+}
+
+export interface Peer {
+  replica: number;
+  incarnation: bigint;
+  unheardMs?: bigint;
+  hears: number[];
+  suspected: string;
+  delivered: bigint;
+  roundTripUs: bigint;
+  clockOffsetMs?: bigint;
+  datagramLimitBytes?: number;
+  offloadFails: boolean;
+  diskIsShort: boolean;
+}
+
+export interface Security {
+  tls: string;
+  certificateExpires: bigint;
+  callersHash: string;
+  clusterKeys: string[];
+  warnings: string[];
+  fileErrors: string[];
+}
+
+export interface Usage {
+  memoryBytes: bigint;
+  itemsMemoryBytes: bigint;
+  itemsMemoryLimitBytes: bigint;
+  diskSizeBytes: bigint;
+  diskFreeBytes: bigint;
+  diskReserveBytes: bigint;
+  diskIsShort: boolean;
+  bodyBytes: bigint;
+  looseBytes: bigint;
+  missingBodies: bigint;
+  missingBytes: bigint;
+  lostBodies: bigint;
+  copyPercent?: number;
+  snapshotPercent?: number;
+  backupPercent?: number;
+  checkPercent?: number;
+  damagedBodies: bigint;
+  disksRefusePushes?: boolean;
+  memoryHolder?: Holder;
+  diskHolder?: Holder;
+  disksLowerLimit: boolean;
+}
+
+export interface Holder {
+  totalBytes: bigint;
+  queueBytes: bigint;
+  queue: string;
+  state: string;
+  paused: boolean;
+  smallQueuesFit: boolean;
+  prefix: string;
+  prefixBytes: bigint;
+}
+
+export interface Configuration {
+  number: bigint;
+  inForce: boolean;
+  places: Place[];
+}
+
+export interface Place {
+  replica: number;
+  address: string;
+  endpoint: string;
+  role: string;
+  incarnation: bigint;
+  state: string;
+  percent?: number;
+}
+
+export interface Comparison {
+  whyNot: string;
+  begun: bigint;
+  ended: bigint;
+  noMajority: boolean;
+  standings: Standing[];
+}
+
+export interface Standing {
+  replica: number;
+  agreedIn: bigint;
+  differences: bigint;
+  differedSinceStart: boolean;
+}
+
+export interface PushResponse {
+  ids: bigint[];
+  sequence: bigint;
+  duplicate: boolean;
+}
+
+export interface PublishResponse {
+  stored: number;
+  sequence: bigint;
+  duplicate: boolean;
+  dropped: number;
+}
+
+export interface CommitResponse {
+  skipped: number;
+  duplicate: boolean;
+  sequence: bigint;
+  ids: bigint[];
+  stored: number;
+  dropped: number;
+}
+
+export interface ReceiveResponse {
+  items: Item[];
+  sequence: bigint;
+  lost: bigint[];
+  acksDone: boolean;
+}
+
+export interface Item {
+  id: bigint;
+  lease: bigint;
+  queue: string;
+  body: Uint8Array;
+  text?: string;
+  headers: Record<string, string>;
+  attempts: number;
+  lastError: string;
+  timeLeft?: number;
+  pushTime?: Date;
+  state: "STATE_READY" | "STATE_LEASED" | "STATE_DELAYED" | "STATE_DEAD";
+  bodyLost: boolean;
+  group: string;
+  dueTime?: Date;
+  priority: number;
+  key: string;
+  replace: boolean;
+  expireTime?: Date;
+  worker: string;
+  waitsFor: bigint;
+  topic: string;
+  firstTime?: Date;
+  source?: Source;
+  moveTime?: Date;
+  suspect: boolean;
+  maxAttempts?: number;
+  task: string;
+  saved?: Saved;
+  child: boolean;
+  parent?: JobId;
+}
+
+export interface Source {
+  queue: string;
+  id: bigint;
+  attempts: number;
+}
+
+export interface Saved {
+  version: bigint;
+  checkpoint: Uint8Array;
+  progress?: Progress;
+  children?: Children;
+  wait?: bigint;
+}
+
+export interface Progress {
+  done: bigint;
+  total: bigint;
+}
+
+export interface Children {
+  live: bigint;
+  done: bigint;
+  dead: bigint;
+  removed: bigint;
+  skipped: bigint;
+}
+
+export interface JobId {
+  queue: string;
+  id: bigint;
+}
+
+export interface AckResponse {
+  lost: bigint[];
+  sequence: bigint;
+  duplicate: boolean;
+}
+
+export interface RenewResponse {
+  lost: bigint[];
+  sequence: bigint;
+}
+
+export interface CheckLeasesResponse {
+  cancelled: bigint[];
+}
+
+export interface ReleaseResponse {
+  lost: bigint[];
+  sequence: bigint;
+}
+
+export interface SaveResponse {
+  children?: Children;
+  sequence: bigint;
+  duplicate: boolean;
+}
+
+export interface ListResultsResponse {
+  results: ChildResult[];
+  more: boolean;
+  children?: Children;
+  sequence: bigint;
+}
+
+export interface ChildResult {
+  number: bigint;
+  body: Uint8Array;
+}
+
+export interface SetQueueResponse {
+  queue: Queue;
+  sequence: bigint;
+}
+
+export interface Queue {
+  name: string;
+  queueId: bigint;
+  paused: boolean;
+  leaseDuration?: number;
+  maxAttempts: number;
+  ready: bigint;
+  leased: bigint;
+  delayed: bigint;
+  dead: bigint;
+  policy?: Policy;
+  bytes: bigint;
+  annotations: Record<string, string>;
+  children: bigint;
+  waitingParents: bigint;
+}
+
+export interface Policy {
+  maxItems?: bigint;
+  maxBytes?: bigint;
+  maxLeased?: number;
+  maxPerHour?: number;
+  maxLeasedPerGroup?: number;
+  retryDelay?: number;
+  maxRetryDelay?: number;
+  retryJitter?: boolean;
+  keepKeys?: number;
+  keepDead?: number;
+  rate?: Rate;
+  maxAge?: number;
+  maxIdle?: number;
+  keyWindow?: number;
+  deadQueue?: string;
+}
+
+export interface Rate {
+  count: number;
+  period: number;
+}
+
+export interface GetQueueResponse {
+  queue: Queue;
+  sequence: bigint;
+}
+
+export interface DeleteQueueResponse {
+  sequence: bigint;
+}
+
+export interface ListQueuesResponse {
+  queues: Queue[];
+  nextPageToken: string;
+  sequence: bigint;
+}
+
+export interface ListItemsResponse {
+  items: Item[];
+  nextPageToken: string;
+  sequence: bigint;
+}
+
+export interface GetItemResponse {
+  item: Item;
+  sequence: bigint;
+}
+
+export interface FindItemsResponse {
+  items: Item[];
+  nextPageToken: string;
+  sequence: bigint;
+  ids: bigint[];
+  nextLease: bigint;
+  places: GroupPlace[];
+}
+
+export interface GroupPlace {
+  behind: bigint;
+  turn: bigint;
+}
+
+export interface ChangeItemsResponse {
+  changed: number;
+  sequence: bigint;
+}
+
+export interface GetKeyResponse {
+  taken: boolean;
+  sequence: bigint;
+  holder: bigint;
+  keptFor?: number;
+}
+
+export interface FreeKeyResponse {
+  freed: boolean;
+  sequence: bigint;
+  count: number;
+}
+
+export interface RemoveItemsResponse {
+  removed: number;
+  sequence: bigint;
+}
+
+export interface RetryItemsResponse {
+  retried: number;
+  sequence: bigint;
+}
+
+export interface MoveItemsResponse {
+  moved: number;
+  sequence: bigint;
+  stayed: number;
+  nextPageToken: string;
+}
+
+export interface MoveItemsByIdResponse {
+  moved: number;
+  sequence: bigint;
+}
+
+export interface SetScheduleResponse {
+  schedule?: Schedule;
+  sequence: bigint;
+}
+
+export interface Schedule {
+  queue: string;
+  name: string;
+  cron: string;
+  timeZone: string;
+  item?: NewItem;
+  nextTime?: Date;
+  lastTime?: Date;
+  skipped: bigint;
+  lastSkippedTime?: Date;
+}
+
+export interface NewItem {
+  body: Uint8Array;
+  text: string;
+  headers: Record<string, string>;
+  group: string;
+  delay?: number;
+  dueTime?: Date;
+  priority: number;
+  key: string;
+  ttl?: number;
+  replace: boolean;
+}
+
+export interface DeleteScheduleResponse {
+  sequence: bigint;
+}
+
+export interface ListSchedulesResponse {
+  schedules: Schedule[];
+  nextPageToken: string;
+  sequence: bigint;
+}
+
+export interface SubscribeResponse {
+  created: boolean;
+  sequence: bigint;
+  warning: string;
+}
+
+export interface UnsubscribeResponse {
+  removed: boolean;
+  sequence: bigint;
+}
+
+export interface ListSubscriptionsResponse {
+  subscriptions: Subscription[];
+  nextPageToken: string;
+  sequence: bigint;
+}
+
+export interface Subscription {
+  queue: string;
+  pattern: string;
+  lossy: boolean;
+}

@@ -1,0 +1,138 @@
+import { type Caller, Client } from "../client/client.js";
+import { chosenName } from "../client/names.js";
+import type { ClientOptions } from "../client/settings.js";
+import type { Item, PolicyInput, ScheduleInput } from "../generated/api.js";
+import { type Duration, millis } from "../time.js";
+import { Worker, type WorkOptions } from "../worker/worker.js";
+import { newEvent, type Outgoing, type SendOptions } from "./items.js";
+import type { Job } from "./job.js";
+import { keepResults } from "./results.js";
+import { type AnyTask, type Handler, Task, type TaskOptions } from "./task.js";
+
+/** `console`, pino and winston all fit. */
+export type Logger = Record<"info" | "warn" | "error", (message: string) => void>;
+
+export interface AppOptions extends ClientOptions {
+  /** The queue of tasks that name none. Default: `default`. */
+  queue?: string;
+  /** Where workers log. Default: `console`. */
+  logger?: Logger;
+}
+
+/** A setting that is left out stays as it is. `Policy` in queues.proto explains the inherited ones. */
+export interface QueueSettings extends PolicyInput {
+  /** How soon another worker takes over from a dead one: 1 s to 12 h; 60 s in a new queue. */
+  lease?: Duration;
+  /** After how many failed attempts a job is dead; 0 for never; 20 in a new queue. */
+  maxAttempts?: number;
+  paused?: boolean;
+}
+
+/** A job or an event that is about to be sent. */
+export interface Send {
+  readonly task?: string;
+  readonly queue?: string;
+  readonly topic?: string;
+  readonly headers: Record<string, string>;
+}
+
+export interface Hook {
+  /** Can add headers to each job, follow-up, child and event. With a `requestId` they are left out. */
+  onSend?(send: Send): void;
+  /** Encloses each attempt, and must call `next`. It can throw another error than the job's, but cannot hide it. */
+  aroundJob?(job: Job, next: () => Promise<void>): Promise<unknown>;
+}
+
+/** The tasks of an application, for its senders and its workers. */
+export class App {
+  /** For calls that tasks do not cover. */
+  client: Caller;
+  readonly logger: Logger;
+  /** @internal */
+  readonly hooks: Hook[] = [];
+  /** @internal */
+  readonly schedules: ScheduleInput[] = [];
+  readonly #tasks = new Map<string, AnyTask>();
+  readonly #settings = new Map<string, QueueSettings>();
+  readonly #queue: string;
+
+  constructor({ queue = "default", logger = console, ...options }: AppOptions = {}) {
+    this.client = new Client(options);
+    this.logger = logger;
+    this.#queue = queue;
+  }
+
+  /** Defines a task. Without a handler this app only sends it, until you call its `handle`. */
+  task<A extends object, R = void>(name: string, handler: Handler<A, R>): Task<A, R>;
+  task<A extends object, R = void>(name: string, options?: TaskOptions<A>, handler?: Handler<A, R>): Task<A, R>;
+  task<A extends object, R>(name: string, options: TaskOptions<A> | Handler<A, R> = {}, handler?: Handler<A, R>): Task<A, R> {
+    if (typeof options === "function" && handler) throw new TypeError("the options of a task come before its handler");
+    if (typeof options === "function") return this.task(name, {}, options);
+    if (!name || this.#tasks.has(name)) throw new TypeError(`a task needs a name of its own, not '${name}'`);
+    const task = new Task<A, R>(this, name, options.queue ?? this.#queue, options);
+    for (const other of this.#tasks.values()) {
+      if (other.queue === task.queue && (task.covers(other) || other.covers(task))) {
+        throw new TypeError(`a topic can match both '${name}' and '${other.name}': give each task its own queue`);
+      }
+    }
+    this.#tasks.set(name, task);
+    return handler ? task.handle(handler) : task;
+  }
+
+  /** Declares the settings of a queue. */
+  queue(name: string, settings: QueueSettings): void {
+    this.#settings.set(name, { ...this.#settings.get(name), ...settings });
+  }
+
+  /** Adds a hook. The first one is outermost. */
+  use(hook: Hook): void {
+    if (!hook.onSend && !hook.aroundJob) throw new TypeError("a hook is an object with onSend or aroundJob");
+    this.hooks.push(hook);
+  }
+
+  /** Sends an event to each queue that subscribes to the topic. Returns how many have stored it. */
+  async publish<A extends object>(topic: string, args: A, options: Omit<SendOptions<A>, "queue"> = {}): Promise<number> {
+    const { requestId, timeout, signal, ...rest } = options;
+    const items = [this.hooked(newEvent(topic, args, rest), requestId).item];
+    return (await this.client.call("Publish", { topic, items, request: chosenName(requestId) }, { timeout, signal })).stored;
+  }
+
+  /** Stores the declared settings, schedules and subscriptions, as a starting worker does. It removes nothing. */
+  async declare(): Promise<void> {
+    for (const [queue, { lease, maxAttempts, paused, ...policy }] of this.#settings) {
+      await this.client.call("SetQueue", { queue, leaseDuration: lease, maxAttempts, paused, policy });
+    }
+    for (const { queue, options } of this.#tasks.values()) {
+      const { topics = [], lossy, keepResult } = options;
+      for (const pattern of topics) await this.client.call("Subscribe", { subscription: { queue, pattern, lossy } });
+      if (keepResult) await keepResults(this.client, queue, millis(keepResult));
+    }
+    for (const schedule of this.schedules) await this.client.call("SetSchedule", { schedule });
+  }
+
+  /** Runs jobs until SIGTERM or SIGINT. It outlasts outages, but throws `CallError` if the cluster refuses the worker. */
+  async run(options: WorkOptions = {}): Promise<void> {
+    await new Worker(this, options).run();
+  }
+
+  /** @internal */
+  handled(): AnyTask[] {
+    return [...this.#tasks.values()].filter((task) => task.handler);
+  }
+
+  /** @internal */
+  taskOf({ queue, topic, headers }: Item): AnyTask | undefined {
+    if (!topic && headers.task) return this.#tasks.get(headers.task);
+    const fitting = [...this.#tasks.values()].filter((task) => task.queue === queue && (!topic || task.handles(topic)));
+    return fitting.length === 1 ? fitting[0] : undefined;
+  }
+
+  /** @internal */
+  hooked(outgoing: Outgoing, requestId?: string): Outgoing {
+    const { queue, topic, item } = outgoing;
+    // A repeat must have the same fields, but trace headers differ.
+    const headers = requestId ? { ...item.headers } : item.headers;
+    for (const hook of this.hooks) hook.onSend?.({ task: headers.task, queue, topic, headers });
+    return outgoing;
+  }
+}

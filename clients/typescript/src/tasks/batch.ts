@@ -1,0 +1,58 @@
+// A batch is one job of its last task, which has the other jobs in its body. See docs/task-convention.md.
+
+import { millis } from "../time.js";
+import { Reject } from "./endings.js";
+import { BATCH, MAX_BYTES, type Outgoing } from "./items.js";
+import { bytes, isPlain, read, readObject, readVerbatim, write } from "./json.js";
+
+interface Jobs {
+  queue?: string;
+  headers: Record<string, string>;
+  bodies: unknown[];
+  priority?: number;
+  delay?: number;
+  ttl?: number;
+  keys?: string[];
+  groups?: string[];
+}
+
+/** The parts are of one task, and differ only in body, key and group. */
+export function asBatch(last: Outgoing, parts: Outgoing[], allowFailures: boolean): Outgoing {
+  const column = (name: "key" | "group") =>
+    parts.some(({ item }) => item[name]) ? parts.map(({ item }) => item[name] ?? "") : undefined;
+  const jobs = parts.slice(0, 1).map(({ queue, item }): Jobs => {
+    if (item.dueTime || item.replace) throw new TypeError("the jobs of a batch cannot have dueTime or replace");
+    const [delay, ttl] = [item.delay, item.ttl].map((time) => time && millis(time) / 1000);
+    const bodies = parts.map((part) => read(part.item.body));
+    return {
+      queue,
+      headers: item.headers,
+      bodies,
+      priority: item.priority,
+      delay,
+      ttl,
+      keys: column("key"),
+      groups: column("group"),
+    };
+  });
+  const body = write({ arguments: { ...readObject(last.item.body), results: undefined }, allow_failures: allowFailures, jobs });
+  if (body.length > MAX_BYTES) throw new RangeError("a batch can have 1 MiB of arguments: for more, call job.spawn in a task");
+  return { ...last, item: { ...last.item, body, headers: { ...last.item.headers, [BATCH]: "1" } } };
+}
+
+/** The children of a batch, each as a function that encodes it. */
+export function partsOf(body: Uint8Array): (() => Outgoing)[] {
+  const { jobs } = read(body) as { jobs: Jobs[] };
+  if (!Array.isArray(jobs) || !jobs.every((each) => isPlain(each) && Array.isArray(each.bodies))) {
+    throw new Reject("the body is not that of a batch");
+  }
+  // The children can be of a language in which 1.0 is not 1.
+  const verbatim = readVerbatim(body) as { jobs: Jobs[] };
+  return jobs.flatMap(({ queue, headers, priority, keys, groups, ...times }, at) => {
+    const [delay, ttl] = [times.delay, times.ttl].map((seconds) => (seconds ? seconds * 1000 : undefined));
+    return (verbatim.jobs[at]?.bodies ?? []).map((args, index) => () => {
+      const [key, group] = [keys?.[index], groups?.[index]];
+      return { queue, item: { body: bytes(JSON.stringify(args)), headers: { ...headers }, priority, delay, ttl, key, group } };
+    });
+  });
+}

@@ -1,0 +1,101 @@
+// Jobs on their way to the cluster, and its limits.
+
+import type { CallOptions } from "../client/client.js";
+import { sha256 } from "../client/names.js";
+import { checkOptions } from "../client/settings.js";
+import type { BatchInput, NewItemInput } from "../generated/api.js";
+import { type Duration, millis } from "../time.js";
+import { isPlain, write } from "./json.js";
+
+export const MAX_JOBS = 100;
+export const MAX_QUEUES = 8;
+export const MAX_BYTES = 1 << 20;
+/** Of a checkpoint, and of a child's result. */
+export const MAX_SAVED = 64 << 10;
+export const LABEL = "ftqueue-child";
+export const BATCH = "ftqueue-batch";
+const EVENT_OPTIONS = ["delay", "dueTime", "ttl", "priority", "key", "replace", "group", "headers"];
+export const JOB_OPTIONS = ["queue", ...EVENT_OPTIONS];
+
+/** The options of one job, whose arguments are `A`. */
+export interface JobOptions<A> {
+  queue?: string;
+  /** It runs no sooner than this after the send: up to 366 days. */
+  delay?: Duration;
+  /** It runs no sooner than this. */
+  dueTime?: Date;
+  /** It is dead if no worker has it this long after it is due. */
+  ttl?: Duration;
+  /** -9 to 9. Higher ones run first. */
+  priority?: number;
+  /** A deduplication key: the send is skipped while a job of the queue waits with this key. */
+  key?: string | ((args: A) => string);
+  /** Debounce: it replaces the job that waits with its key, if that one has `replace` too. */
+  replace?: boolean;
+  /** Groups take turns. By default a group runs one job at a time, in order. */
+  group?: string | ((args: A) => string);
+  /** Up to 16, with those of the library and of hooks. */
+  headers?: Record<string, string>;
+}
+
+export interface SendOptions<A> extends JobOptions<A>, CallOptions {
+  /** An idempotency key: a repeat of this send gets the first response, also in another process. */
+  requestId?: string;
+}
+
+export interface Outgoing extends Omit<BatchInput, "items"> {
+  item: NewItemInput & { body: Uint8Array; headers: Record<string, string> };
+}
+
+export function newItem<A>(args: A, options: JobOptions<A>): Outgoing["item"] {
+  if (!isPlain(args)) throw new TypeError("the arguments must be a plain object, such as { user: 7 }");
+  const { dueTime, priority, replace } = options;
+  const [delay, ttl] = [options.delay, options.ttl].map((time) => (time === undefined ? time : millis(time)));
+  const [key, group] = [options.key, options.group].map(
+    (name) => name && shortened(typeof name === "function" ? name(args) : name),
+  );
+  const headers = { ...options.headers };
+  // A job can pass on its own headers, but these describe only itself.
+  for (const own of ["task", LABEL, BATCH, "ftqueue-typed"]) delete headers[own];
+  return { body: write(args), headers, delay, dueTime, ttl, priority, key, replace, group };
+}
+
+export function newEvent<A>(topic: string, args: A, options: JobOptions<A>): Outgoing {
+  checkOptions(options, EVENT_OPTIONS);
+  return { topic, item: newItem(args, options) };
+}
+
+/** The first bytes of a text, without half a character. */
+export function cut(text: string, most: number): string {
+  return text.slice(0, new TextEncoder().encodeInto(text, new Uint8Array(most)).read).toWellFormed();
+}
+
+/** Fits a name into 100 bytes, as the libraries of all languages do. */
+export function shortened(name: string): string {
+  return Buffer.byteLength(name) <= 100 ? name : `${cut(name, 35)}#${sha256(name)}`;
+}
+
+export function* chunks<T>(list: T[], size: number): Generator<T[]> {
+  for (let at = 0; at < list.length; at += size) yield list.slice(at, at + size);
+}
+
+/** The jobs of one request. */
+export class Parcel {
+  readonly batches: (BatchInput & { items: NewItemInput[] })[] = [];
+  count = 0;
+
+  constructor(private room = MAX_BYTES) {}
+
+  /** Returns false if the job does not fit. The first one always does, and the cluster judges it. */
+  add({ item, queue, topic, siblings }: Outgoing): boolean {
+    const size = item.body.length + Buffer.byteLength(JSON.stringify([item.headers, item.key, item.group, topic]));
+    const batch = this.batches.find((it) => it.queue === queue && it.topic === topic && it.siblings === siblings);
+    if (this.count && (this.count === MAX_JOBS || size > this.room || (!batch && this.batches.length === MAX_QUEUES)))
+      return false;
+    if (batch) batch.items.push(item);
+    else this.batches.push({ queue, topic, siblings, items: [item] });
+    this.count++;
+    this.room -= size;
+    return true;
+  }
+}

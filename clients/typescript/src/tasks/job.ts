@@ -1,0 +1,96 @@
+import type { Item } from "../generated/api.js";
+import type { Attempt } from "../worker/attempt.js";
+import { Reject } from "./endings.js";
+import type { Inputs, Joined, JoinOptions, Source, SpawnOptions } from "./flow.js";
+import { type JobOptions, LABEL, newEvent } from "./items.js";
+import type { Task } from "./task.js";
+
+/** One attempt of a job, as its handler sees it. */
+export class Job {
+  /** Unique in its queue, and the same at each attempt. */
+  readonly id: bigint;
+  /** The number of this attempt, from 1. */
+  readonly attempt: number;
+  readonly task: string;
+  /** All that the cluster has delivered, such as `queue`, `headers`, `topic` and `lastError`. */
+  readonly item: Readonly<Item>;
+  readonly #run: Attempt;
+
+  /** @internal */
+  constructor(run: Attempt) {
+    this.#run = run;
+    this.item = run.item;
+    this.id = run.item.id;
+    this.attempt = run.item.attempts;
+    this.task = run.task?.name ?? "";
+  }
+
+  /** Aborts at the time limit, a cancel, a lost lease or a forced stop. Pass it to all that you await. */
+  get signal(): AbortSignal {
+    return this.#run.signal;
+  }
+
+  /** Sends a job in one step with this one's success. A job can have 100 follow-ups with 1 MiB, to 8 queues and topics. */
+  followUp<A extends object, R>(task: Task<A, R>, args: NoInfer<A>, options: JobOptions<A> = {}): void {
+    this.#run.follow(() => task.outgoing(args, options));
+  }
+
+  /** Publishes an event as a follow-up. */
+  publish<A extends object>(topic: string, args: A, options: Omit<JobOptions<A>, "queue"> = {}): void {
+    this.#run.follow(() => newEvent(topic, args, options));
+  }
+
+  /** A follow-up that this job's parent waits for too. The parent must allow `siblings`. */
+  sibling<A extends object, R>(task: Task<A, R>, args: NoInfer<A>, options: JobOptions<A> = {}): void {
+    if (!this.item.child) throw new Reject("only a child can add a sibling");
+    this.#run.follow(() => {
+      const { queue, item } = task.outgoing(args, options);
+      if (this.#run.label) item.headers[LABEL] = this.#run.label.replace(/\+?$/, "+");
+      return { queue, item, siblings: true };
+    });
+  }
+
+  /** Reports progress in whole units of your choice. It is stored in the background, at most once a second. */
+  progress(done: number, total = 0): void {
+    this.#run.flow.progress(done, total);
+  }
+
+  /** Runs the function and saves its value, so that later runs skip it. All values together can have 64 KiB of JSON. */
+  step<T>(name: string, run: () => T | Promise<T>): Promise<T> {
+    return this.#run.flow.step(name, run);
+  }
+
+  /** Starts a child for each input, exactly once. The inputs must be the same in each run. */
+  spawn<A extends object, R>(
+    name: string,
+    task: Task<A, R>,
+    inputs: Inputs<NoInfer<A>>,
+    options: SpawnOptions<A> = {},
+  ): Promise<void> {
+    return this.#run.flow.spawn(name, this.#source(task, inputs, options));
+  }
+
+  /** The results of the children since the last join, in order. To wait, it ends the function, which later runs again. */
+  join<R = unknown>(): Promise<R[]>;
+  join<R = unknown>(options: JoinOptions): Promise<Joined<R>>;
+  join({ allowFailures = false }: JoinOptions = {}): Promise<unknown[]> {
+    return this.#run.flow.join(allowFailures);
+  }
+
+  /** A spawn and its join that keep one value in place of all results. `reduce` gets them by arrival. */
+  fold<A extends object, R, T>(
+    name: string,
+    task: Task<A, R>,
+    inputs: Inputs<NoInfer<A>>,
+    initial: T,
+    reduce: (value: T, result: R) => T,
+    { allowFailures = false, ...options }: Omit<SpawnOptions<A>, "results"> & JoinOptions = {},
+  ): Promise<T> {
+    return this.#run.flow.fold(name, this.#source(task, inputs, options), initial, reduce, allowFailures);
+  }
+
+  #source<A extends object, R>(task: Task<A, R>, inputs: Inputs<A>, options: SpawnOptions<A>): Source<A> {
+    const { window, results, siblings, ...rest } = options;
+    return { inputs, window, results, siblings, encode: (args) => task.outgoing(args, rest) };
+  }
+}

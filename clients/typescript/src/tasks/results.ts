@@ -1,0 +1,165 @@
+// Kept results, by the convention in docs/results.md.
+
+import type { Caller } from "../client/client.js";
+import { ignore, is, isOutage } from "../client/errors.js";
+import type { Children, Item, ItemFilterInput } from "../generated/api.js";
+import { clamp, type Duration, LONGEST_DELAY, sleep } from "../time.js";
+import { type Outgoing, shortened } from "./items.js";
+import { bytes, readObject, write } from "./json.js";
+
+// How many dead-letter queues in a row are followed.
+const DEPTH = 4;
+const STATES = { STATE_READY: "ready", STATE_LEASED: "running", STATE_DELAYED: "delayed", STATE_DEAD: "dead" } as const;
+
+/** What `send` has returned, also as a string; or the newest job with a key. */
+export type JobRef = bigint | string | null | { key: string };
+
+export interface ResultOptions {
+  /** If the job was sent to another queue than the task's. */
+  queue?: string;
+  /** Default: 60 s. 0 looks once. In an outage it can overrun by the client's timeout. */
+  timeout?: Duration;
+  signal?: AbortSignal;
+}
+
+/** It has no `bigint`, so it can go into a JSON response. */
+export interface Status {
+  /** `waiting` is for children. Any missing job is `done`, unless the task has `keepResult`: without a result it is `unknown`. */
+  state: "ready" | "running" | "delayed" | "waiting" | "dead" | "done" | "unknown";
+  /** The job's own progress, or that of its children while it waits. Both are 0 once it is done. */
+  done: number;
+  total: number;
+  /** 0 to 1. */
+  fraction: number;
+  children: Record<keyof Children, number>;
+  /** Of the last attempt; empty if there is none. */
+  error: string;
+}
+
+/** The job is dead. */
+export class JobFailed extends Error {
+  override name = "JobFailed";
+
+  constructor(readonly item: Item) {
+    super(`job ${item.id} of ${item.queue} is dead: ${item.lastError}`);
+  }
+}
+
+/** There is neither the job nor its result. */
+export class NoResult extends Error {
+  override name = "NoResult";
+}
+
+export function counts(children?: Children): Status["children"] {
+  const count = (name: keyof Children) => Number(children?.[name] ?? 0);
+  return { live: count("live"), done: count("done"), dead: count("dead"), removed: count("removed"), skipped: count("skipped") };
+}
+
+function resultsOf(queue: string): string {
+  return shortened(`ftqueue.results.${queue}`);
+}
+
+export function resultItems(job: Item, task: string, value: unknown): Outgoing[] {
+  const items: Outgoing["item"][] = [{ body: write({ value }), headers: { task }, key: `id/${job.id}` }];
+  if (job.key) items.push({ body: bytes(`${job.id}`), headers: {}, key: shortened(`key/${job.key}`), replace: true });
+  // Ready items would look like a backlog.
+  return items.map((item) => ({ queue: resultsOf(job.queue), item: { ...item, delay: LONGEST_DELAY } }));
+}
+
+/** Makes sure that the results of a queue expire, but no sooner than this. */
+export async function keepResults(client: Caller, source: string, maxAge: number): Promise<void> {
+  const queue = resultsOf(source);
+  const present = (await client.call("GetQueue", { queue }).catch(ignore("NOT_FOUND")))?.queue.policy?.maxAge ?? 0;
+  try {
+    if (present < maxAge) await client.call("SetQueue", { queue, policy: { maxAge } });
+  } catch (error) {
+    if (!present || !is(error, "PERMISSION_DENIED")) throw error;
+  }
+}
+
+/** Finds out what became of the jobs of one queue. */
+export class Results {
+  constructor(
+    private readonly client: Caller,
+    private readonly queue: string,
+    private readonly signal?: AbortSignal,
+    private readonly areKept = true,
+  ) {}
+
+  async wait(job: JobRef, timeout: number): Promise<unknown> {
+    const began = performance.now();
+    const waited = () => performance.now() - began;
+    for (let seen: bigint | undefined; ; ) {
+      try {
+        // It stays with the job that it has seen, or it would never end for a key that is sent again and again.
+        const found = (seen && (await this.#find(seen))) || (await this.#find(job, seen));
+        if (!found) throw new NoResult(`${this.queue} has neither this job nor its result: does the task have keepResult?`);
+        if (found.queue !== this.queue) return readObject(found.body)?.value;
+        if (found.state === "STATE_DEAD") throw new JobFailed(found);
+        const message = `job ${found.id} of ${this.queue} is still ${STATES[found.state]} after ${timeout} ms`;
+        if (waited() >= timeout) throw Object.assign(new Error(message), { name: "TimeoutError" });
+        seen = found.id;
+      } catch (error) {
+        if (!isOutage(error) || waited() >= timeout) throw error;
+      }
+      await sleep(Math.min(clamp(waited() / 5, 10, 1000), timeout - waited()), this.signal);
+    }
+  }
+
+  async status(job: JobRef): Promise<Status> {
+    const found = await this.#find(job);
+    const { wait, progress } = found?.saved ?? {};
+    const children = counts(found?.saved?.children);
+    let state: Status["state"] = found?.queue === this.queue ? STATES[found.state] : found || !this.areKept ? "done" : "unknown";
+    if (state === "delayed" && wait !== undefined && children.live > wait) state = "waiting";
+    const all = Object.values(children).reduce((sum, count) => sum + count);
+    const [done, total] =
+      progress && state !== "waiting" ? [Number(progress.done), Number(progress.total)] : [all - children.live, all];
+    const fraction = state === "done" ? 1 : total && Math.min(done / total, 1);
+    return { state, done, total, fraction, children, error: found?.lastError ?? "" };
+  }
+
+  /** The job or its result. The job comes first: in another order, its ack could fall between two calls. */
+  async #find(job: JobRef, least = 1n): Promise<Item | undefined> {
+    if (job === null) throw new TypeError("the send was skipped because of its key, so ask by { key }");
+    if (typeof job !== "object") {
+      const id = BigInt(job);
+      return (await this.#get(this.queue, { id })) ?? (await this.#kept(`id/${id}`)) ?? this.#deadLetter({ sourceIds: [id] });
+    }
+    const key = shortened(job.key);
+    const stored = await this.#get(this.queue, { key });
+    if (stored && stored.id >= least && stored.state !== "STATE_DEAD") return stored;
+    const letter = await this.#deadLetter({ key });
+    const dead = letter && letter.id > (stored?.id ?? 0) ? letter : stored;
+    const link = new TextDecoder().decode((await this.#kept(`key/${key}`))?.body);
+    const done = /^\d{1,20}$/.test(link) ? BigInt(link) : 0n;
+    if (dead && dead.id >= least && dead.id >= done) return dead;
+    return done >= least ? this.#kept(`id/${done}`) : undefined;
+  }
+
+  async #kept(key: string): Promise<Item | undefined> {
+    return this.areKept ? this.#get(resultsOf(this.queue), { key: shortened(key) }) : undefined;
+  }
+
+  async #get(queue: string, by: { id?: bigint; key?: string }): Promise<Item | undefined> {
+    return (await this.client.call("GetItem", { queue, ...by }, { signal: this.signal }).catch(ignore("NOT_FOUND")))?.item;
+  }
+
+  async #deadLetter(wanted: ItemFilterInput): Promise<Item | undefined> {
+    const filter = { ...wanted, sourceQueue: this.queue };
+    const options = { signal: this.signal };
+    const unreadable = ignore("NOT_FOUND", "PERMISSION_DENIED");
+    let last: Item | undefined;
+    for (let queue = this.queue, depth = 0; depth < DEPTH && !last; depth++) {
+      queue = (await this.client.call("GetQueue", { queue }, options).catch(unreadable))?.queue.policy?.deadQueue ?? "";
+      if (!queue || queue === this.queue) break;
+      let pageToken = "";
+      do {
+        const page = await this.client.call("FindItems", { queue, filter, pageToken }, options).catch(unreadable);
+        last = page?.items.at(-1) ?? last;
+        pageToken = page?.nextPageToken ?? "";
+      } while (pageToken);
+    }
+    return last && { ...last, ...last.source, state: "STATE_DEAD" };
+  }
+}

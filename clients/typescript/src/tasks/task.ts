@@ -1,0 +1,158 @@
+import { CallError } from "../client/errors.js";
+import { chosenName } from "../client/names.js";
+import { checkOptions } from "../client/settings.js";
+import { type Duration, millis } from "../time.js";
+import type { App } from "./app.js";
+import { asBatch } from "./batch.js";
+import type { JoinOptions } from "./flow.js";
+import { JOB_OPTIONS, type JobOptions, newItem, type Outgoing, Parcel, type SendOptions } from "./items.js";
+import type { Job } from "./job.js";
+import { type JobRef, type ResultOptions, Results, type Status } from "./results.js";
+
+/** Runs one attempt. If it returns, the job is done. If it throws, the job gets another attempt. */
+export type Handler<A, R> = (args: A, job: Job) => R | Promise<R>;
+
+// biome-ignore lint/suspicious/noExplicitAny: no other type covers all tasks
+export type AnyTask = Task<any, any>;
+
+/** The inherited options are defaults for the task's jobs. */
+export interface TaskOptions<A> extends JobOptions<A> {
+  /** A job is dead after this many attempts. The queue's limit holds too. */
+  maxAttempts?: number;
+  /** After this time, `job.signal` aborts and the attempt has failed. Default: none. */
+  timeLimit?: Duration;
+  /** Keeps the return value for `result`: up to 366 days. */
+  keepResult?: Duration;
+  /** It handles the events of these topics. A pattern is a name, or a prefix followed by `*`. */
+  topics?: readonly string[];
+  /** Its queue loses events while it is full. Otherwise their publishers are refused. */
+  lossy?: boolean;
+  /** Checks the arguments at each send and before each attempt, such as a Zod schema's `parse`. */
+  parse?: (args: unknown) => A;
+}
+
+export function matches(pattern: string, topic: string): boolean {
+  return pattern.endsWith("*") ? topic.startsWith(pattern.slice(0, -1)) : topic === pattern;
+}
+
+/** A function with the arguments `A` and the result `R`, which workers run. `app.task` makes one. */
+export class Task<A extends object, R = void> {
+  /** @internal */
+  handler?: Handler<A, R>;
+  readonly #app: App;
+
+  constructor(
+    app: App,
+    readonly name: string,
+    readonly queue: string,
+    readonly options: Readonly<TaskOptions<A>>,
+  ) {
+    checkOptions(options, [...JOB_OPTIONS, "maxAttempts", "timeLimit", "keepResult", "topics", "lossy", "parse"]);
+    if (typeof options.topics === "string") throw new TypeError("topics must be an array");
+    for (const time of [options.timeLimit, options.keepResult]) millis(time ?? 0);
+    this.#app = app;
+  }
+
+  /** Sets the function, so that senders need not import it. */
+  handle(handler: Handler<A, R>): this {
+    if (this.handler) throw new TypeError(`the task '${this.name}' has a handler already`);
+    this.handler = handler;
+    return this;
+  }
+
+  /** Returns the job's id once a majority has stored it, or `null` if its key is taken. Throws `CallError`. */
+  async send(args: A, options: SendOptions<A> = {}): Promise<bigint | null> {
+    return (await this.sendMany([args], options))[0] ?? null;
+  }
+
+  /** Sends any number of jobs in order, up to 100 in a request. After a failure, `CallError.ids` has those that are stored. */
+  async sendMany(inputs: Iterable<A>, options: SendOptions<A> = {}): Promise<(bigint | null)[]> {
+    return this.#push(options, (rest) => Array.from(inputs, (args) => this.outgoing(args, rest)));
+  }
+
+  /** A batch: runs `part` for each input, and then this task with their `results`. All inputs together can have 1 MiB. */
+  after<P extends object>(
+    part: Task<P, A extends { results: readonly (infer V)[] } ? V : unknown>,
+    inputs: Iterable<NoInfer<P>>,
+    { allowFailures = false, ...each }: JoinOptions & Omit<JobOptions<P>, "dueTime" | "replace"> = {},
+  ): Pick<Task<Omit<A, "results">>, "send"> {
+    const parts = Array.from(inputs, (args) => part.outgoing(args, each));
+    return {
+      send: async (args, options = {}) => {
+        const batch = (rest: JobOptions<A>) => [
+          asBatch(this.outgoing({ ...args, results: [] } as A, rest), parts, allowFailures),
+        ];
+        return (await this.#push(options, batch))[0] ?? null;
+      },
+    };
+  }
+
+  /** Declares that the cluster sends this job at the times of `cron`, in UTC or `timeZone`. `name` defaults to the task's. */
+  schedule(
+    cron: string,
+    args: A,
+    options: Omit<JobOptions<A>, "delay" | "dueTime"> & { name?: string; timeZone?: string } = {},
+  ): void {
+    const { name = this.name, timeZone, ...rest } = options;
+    const { queue, item } = this.outgoing(args, rest);
+    if (this.#app.schedules.some((other) => other.queue === queue && other.name === name)) {
+      throw new TypeError(`the queue '${queue}' has a schedule '${name}' already: give this one another name`);
+    }
+    this.#app.schedules.push({ queue, name, cron, timeZone, item: { ...item, delay: undefined, dueTime: undefined } });
+  }
+
+  /** Waits for a job's kept result. Throws `JobFailed`, `NoResult`, `CallError`, or an error with the name `TimeoutError`. */
+  async result(job: JobRef, { queue = this.queue, timeout = "60s", signal }: ResultOptions = {}): Promise<R> {
+    return (await new Results(this.#app.client, queue, signal).wait(job, millis(timeout))) as R;
+  }
+
+  /** A job's state and progress. Throws `CallError`. */
+  async status(job: JobRef, { queue = this.queue, signal }: Omit<ResultOptions, "timeout"> = {}): Promise<Status> {
+    return new Results(this.#app.client, queue, signal, Boolean(this.options.keepResult)).status(job);
+  }
+
+  /** @internal */
+  outgoing(args: A, options: JobOptions<A>): Outgoing {
+    checkOptions(options, JOB_OPTIONS);
+    this.options.parse?.(args);
+    const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
+    const defaults = options.dueTime ? { ...this.options, delay: undefined } : this.options;
+    const item = newItem(args, { ...defaults, ...given, headers: { ...defaults.headers, ...options.headers } });
+    item.headers.task = this.name;
+    return { queue: options.queue ?? this.queue, item };
+  }
+
+  /** @internal */
+  handles(topic: string): boolean {
+    return (this.options.topics ?? []).some((pattern) => matches(pattern, topic));
+  }
+
+  /** @internal */
+  covers(other: AnyTask): boolean {
+    return (other.options.topics ?? []).some((pattern) => this.handles(pattern.replace(/\*$/, "")));
+  }
+
+  async #push(options: SendOptions<A>, encode: (options: JobOptions<A>) => Outgoing[]): Promise<(bigint | null)[]> {
+    const { requestId, timeout, signal, ...rest } = options;
+    const parcels: Parcel[] = [];
+    for (const job of encode(rest)) {
+      this.#app.hooked(job, requestId);
+      while (!parcels.at(-1)?.add(job)) parcels.push(new Parcel());
+    }
+    const ids: (bigint | null)[] = [];
+    try {
+      for (const [part, { queue, items }] of parcels.flatMap((parcel) => parcel.batches).entries()) {
+        const pushed = await this.#app.client.call(
+          "Push",
+          { queue, items, request: chosenName(requestId, part) },
+          { timeout, signal },
+        );
+        ids.push(...pushed.ids.map((id) => id || null));
+      }
+    } catch (error) {
+      if (error instanceof CallError) error.ids = ids;
+      throw error;
+    }
+    return ids;
+  }
+}

@@ -1,0 +1,173 @@
+import type { Item } from "../generated/api.js";
+import type { App } from "../tasks/app.js";
+import { partsOf } from "../tasks/batch.js";
+import { Misfit, Reject, storable, Wait } from "../tasks/endings.js";
+import { Flow } from "../tasks/flow.js";
+import { BATCH, LABEL, MAX_SAVED, type Outgoing, Parcel } from "../tasks/items.js";
+import { Job } from "../tasks/job.js";
+import { readObject, write } from "../tasks/json.js";
+import { resultItems } from "../tasks/results.js";
+import type { AnyTask } from "../tasks/task.js";
+import { after, millis } from "../time.js";
+
+/** How long a function has to end after its signal has aborted. */
+export const GRACE = 5000;
+const STOPS = {
+  forced: "stopped, because its worker had to end",
+  lost: "stopped, because its lease was lost",
+  cancelled: "stopped, because it was cancelled",
+  limit: "stopped at its time limit",
+};
+
+/** The reason of `job.signal`. */
+export class Stop extends Error {
+  override name = "AbortError";
+
+  constructor(readonly why: keyof typeof STOPS) {
+    super(STOPS[why]);
+  }
+}
+
+/** One delivery of a job: it runs the hooks and the function, and collects what must be stored with the ack. */
+export class Attempt {
+  readonly task?: AnyTask;
+  /** Set if a parent wants its result. */
+  readonly label?: string;
+  readonly timeLimit: number;
+  readonly followUps = new Parcel();
+  result?: Uint8Array;
+  /** Ends with the function, which can ignore its signal. */
+  running?: Promise<void>;
+  stopped?: Stop;
+  readonly #abort = new AbortController();
+  #flow?: Flow;
+  #siblings = 0;
+  #hasEnded = false;
+  #onStop?: () => void;
+
+  constructor(
+    private readonly app: App,
+    readonly item: Item,
+  ) {
+    this.task = app.taskOf(item);
+    this.label = item.child ? item.headers[LABEL] : undefined;
+    this.timeLimit = millis(this.task?.options.timeLimit ?? 0) || Infinity;
+  }
+
+  get signal(): AbortSignal {
+    return this.#abort.signal;
+  }
+
+  get flow(): Flow {
+    this.#flow ??= new Flow(this.app, this.item, this.signal);
+    return this.#flow;
+  }
+
+  get hasFlow(): boolean {
+    return this.#flow !== undefined;
+  }
+
+  toString(): string {
+    const { headers, id, queue, attempts } = this.item;
+    return `task ${this.task?.name ?? headers.task ?? "(none)"}: item ${id} of ${queue}, attempt ${attempts}`;
+  }
+
+  stop(why: Stop["why"]): void {
+    // Once the function has ended, its own ack or wait can be what ended the lease.
+    if (this.stopped || (this.#hasEnded && why !== "forced")) return;
+    this.stopped = new Stop(why);
+    this.#abort.abort(this.stopped);
+    if (!this.#hasEnded) this.#onStop?.();
+  }
+
+  follow(encode: () => Outgoing): void {
+    if (this.#hasEnded) throw new Error(`${this} has ended, so it can have no further follow-up`);
+    this.#add(this.app.hooked(storable("a follow-up", encode)));
+  }
+
+  /** Returns if the job is done. Throws `Stop`, `Wait`, or the job's error. */
+  async run(): Promise<void> {
+    const ended = Promise.withResolvers<void>();
+    const timers = this.timeLimit < Infinity ? [after(this.timeLimit, () => this.stop("limit"))] : [];
+    this.#onStop = () => timers.push(after(GRACE, ended.resolve));
+    this.running = this.#withHooks()
+      .finally(() => {
+        this.running = undefined;
+      })
+      .then(ended.resolve, ended.reject);
+    try {
+      await ended.promise;
+    } catch (error) {
+      if (!this.stopped) throw error;
+    } finally {
+      this.#hasEnded = true;
+      this.#flow?.saver.close();
+      for (const cancel of timers) cancel();
+    }
+    // A function that returns because of its signal has not done its work.
+    if (this.stopped) throw this.stopped;
+  }
+
+  async #withHooks(): Promise<void> {
+    const { task, item } = this;
+    if (!task?.handler) {
+      throw new Misfit(
+        `this worker has no task ${item.topic ? "for the topic " : ""}'${item.topic || (item.headers.task ?? "")}'`,
+      );
+    }
+    const job = new Job(this);
+    let inner: Promise<void> | undefined;
+    const enter = async (depth: number): Promise<void> => {
+      const hook = this.app.hooks[depth];
+      if (hook) return void (await (hook.aroundJob ? hook.aroundJob(job, () => enter(depth + 1)) : enter(depth + 1)));
+      inner ??= this.#handle(task, job);
+      await inner.catch((error) => {
+        if (!(error instanceof Wait)) throw error;
+      });
+    };
+    await enter(0);
+    if (!inner) throw new Error("a hook has not called next()");
+    await inner;
+  }
+
+  async #handle(task: AnyTask, job: Job): Promise<void> {
+    // A checkpoint must be checked even if today's code makes no call of a flow.
+    if (this.item.saved) this.#flow = this.flow;
+    try {
+      const value = (await task.handler?.(await this.#arguments(task), job)) ?? null;
+      await this.#flow?.returned();
+      if (this.stopped) throw this.stopped;
+      storable("the result", () => this.#keep(task, value));
+    } catch (error) {
+      throw this.#flow ? this.#flow.threw(error) : error;
+    }
+  }
+
+  async #arguments({ options }: AnyTask): Promise<object> {
+    const { body, headers } = this.item;
+    let args = body.length ? readObject(body) : {};
+    if (!args) throw new Reject("the body is not a JSON object");
+    if (headers[BATCH]) {
+      await this.flow.spawn(BATCH, { inputs: partsOf(body), encode: (part) => part(), siblings: true });
+      args = { ...(args.arguments as object), results: await this.flow.join(args.allow_failures === true) };
+    }
+    try {
+      return options.parse ? options.parse(args) : args;
+    } catch (cause) {
+      throw new Misfit("the arguments do not fit", { cause });
+    }
+  }
+
+  #keep({ name, options }: AnyTask, value: unknown): void {
+    if (options.keepResult) for (const kept of resultItems(this.item, name, value)) this.#add(kept);
+    if (this.label === undefined) return;
+    this.result = write({ child: this.label, value, siblings: this.#siblings || undefined });
+    if (this.result.length > MAX_SAVED) throw new RangeError("a child's result can have 64 KiB");
+  }
+
+  #add(outgoing: Outgoing): void {
+    if (!this.followUps.add(outgoing))
+      throw new Reject("a job can have 100 follow-ups with 1 MiB in all, to 8 queues and topics");
+    if (outgoing.siblings) this.#siblings++;
+  }
+}

@@ -1,0 +1,83 @@
+// What follows from an attempt that did not succeed, by docs/worker-contract.md.
+
+import { inspect, types } from "node:util";
+import type { ReleaseRequest } from "../generated/api.js";
+import type { Logger } from "../tasks/app.js";
+import { causes, Misfit, Reject, Retry, Snooze } from "../tasks/endings.js";
+import { cut } from "../tasks/items.js";
+import { clamp, DAY, LONGEST_DELAY, MINUTE } from "../time.js";
+import { type Attempt, Stop } from "./attempt.js";
+
+// In bytes. With the separators they fit into a job's last error.
+const ROOM_FOR_CAUSES = 720;
+const ROOM_FOR_PLACE = 180;
+
+/** Logs the error, and returns how to release the job, if its lease still counts. */
+export function judge(attempt: Attempt, thrown: unknown, logger: Logger): ReleaseRequest | undefined {
+  const { item, task } = attempt;
+  const log = (level: keyof Logger, text: string, trace: string[] = []) =>
+    logger[level]([`${attempt} ${text}`, ...trace].map(oneLine).join("\n"));
+  const delay = thrown instanceof Retry || thrown instanceof Snooze ? thrown.delay : undefined;
+  if (delay && delay > LONGEST_DELAY)
+    return judge(attempt, new Reject("a job can wait for up to 366 days", { cause: thrown }), logger);
+  if (thrown instanceof Snooze) {
+    const error = cut(thrown.message ? `snoozed: ${thrown.message}` : "snoozed", ROOM_FOR_CAUSES);
+    log("info", `runs again in ${thrown.delay / 1000} s: ${error}`);
+    return { error, delay, untried: true, snooze: true };
+  }
+
+  const error = describe(thrown);
+  const age = Date.now() - Math.max(Number(item.pushTime ?? 0), Number(item.dueTime ?? 0));
+  if (thrown instanceof Misfit && age < DAY) {
+    if (item.lastError !== error) log("warn", `waits for another worker: ${error}`);
+    return { error, delay: clamp(age / 10, 1000, MINUTE), untried: true };
+  }
+  const [ofTask, ofQueue] = [task?.options.maxAttempts || Infinity, item.maxAttempts || Infinity];
+  const stop = thrown instanceof Stop ? thrown.why : undefined;
+  if (stop === "lost" || stop === "cancelled") return void log("warn", `was ${error}`);
+  if (stop === "forced" && Math.min(ofTask, ofQueue) > 1) {
+    log("warn", `does not count: ${error}`);
+    return { error, untried: true };
+  }
+
+  // The cluster applies the queue's limit, which an operator may have raised meanwhile.
+  const dead = thrown instanceof Reject || stop === "forced" || item.attempts >= ofTask;
+  const ending = dead || item.attempts >= ofQueue ? "; no attempt follows" : "";
+  log(thrown instanceof Retry && !ending ? "info" : "error", `failed: ${error}${ending}`, isFault(thrown) ? frames(thrown) : []);
+  return dead ? { error, dead } : { error, delay };
+}
+
+/** Whether it suggests that the worker or its code is broken. */
+export function isFault(thrown: unknown): boolean {
+  return thrown instanceof Stop
+    ? thrown.why === "limit"
+    : ![Retry, Snooze, Reject, Misfit].some((kind) => thrown instanceof kind);
+}
+
+/** The error, its causes, and its place in the user's code. A long message pushes none of these out. */
+export function describe(thrown: unknown): string {
+  const all = causes(thrown);
+  const room = Math.floor(ROOM_FOR_CAUSES / all.length);
+  const text = all.map((each) => cut(summary(each), room)).join("; cause: ");
+  const place = all.flatMap(frames).find((frame) => !frame.includes("node_modules"));
+  return place ? `${text}; at ${cut(place.replace(/^ +at /, "").slice(-ROOM_FOR_PLACE), ROOM_FOR_PLACE)}` : text;
+}
+
+/** Text from outside must not pose as another log line, or steer a terminal. */
+export function oneLine(text: string): string {
+  return text.replace(/[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu, (it) => `\\u${it.charCodeAt(0).toString(16).padStart(4, "0")}`);
+}
+
+function summary(error: unknown): string {
+  if (error instanceof Stop || error instanceof Misfit || error instanceof Reject) return error.message;
+  return error instanceof Error || types.isNativeError(error) ? `${error.name}: ${error.message}` : inspect(error);
+}
+
+/** The lines of the stack, without those of Node and of this package. */
+function frames(error: unknown): string[] {
+  const { stack, message } = Object(error);
+  if (typeof stack !== "string" || error instanceof Stop) return [];
+  const own = new URL("..", import.meta.url).href;
+  const lines = stack.replace(typeof message === "string" ? message : "", "").split("\n");
+  return lines.filter((line) => /^ +at .*:\d/.test(line) && !line.includes("node:") && !line.includes(own));
+}

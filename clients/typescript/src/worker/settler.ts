@@ -1,0 +1,149 @@
+import { is, isOutage } from "../client/errors.js";
+import type { CommitRequest, ReceiveResponse, ReleaseRequest } from "../generated/api.js";
+import type { App } from "../tasks/app.js";
+import { Reject, refused, Wait } from "../tasks/endings.js";
+import { MAX_BYTES, MAX_JOBS } from "../tasks/items.js";
+import { keepResults } from "../tasks/results.js";
+import { MINUTE, millis, sleep } from "../time.js";
+import { type Attempt, Stop } from "./attempt.js";
+import { oneLine } from "./outcome.js";
+
+const PAUSE = 500;
+const WARN_EVERY = 10_000;
+
+/** A finished job that shares a call with others. It is told whether that call has acked it. */
+interface Done {
+  attempt: Attempt;
+  resolve(isAcked: boolean): void;
+}
+
+/** Stores how jobs have ended. It outlasts outages, so that a finished job does not run again. */
+export class Settler {
+  /** The jobs whose follow-ups wait for space. */
+  readonly blocked = new Set<Attempt>();
+  /** Plain acks. They wait a moment for a `Receive` to carry them, which saves a call. */
+  readonly acks: Done[] = [];
+  readonly #results: Done[] = [];
+  readonly #kept = new Map<string, { maxAge: number; until: number }>();
+  #timer?: NodeJS.Timeout;
+  #warned = -Infinity;
+
+  constructor(
+    private readonly app: App,
+    private readonly draining: AbortSignal,
+    private readonly ended: AbortSignal,
+    private readonly onChange: () => void,
+  ) {}
+
+  /** Repeats a call during an outage, until the signal aborts. */
+  async persist<T>(call: () => Promise<T>, signal = this.ended): Promise<T> {
+    for (; ; await sleep(PAUSE)) {
+      try {
+        return await call();
+      } catch (error) {
+        if (!isOutage(error) || signal.aborted) throw error;
+        this.warn(error);
+      }
+    }
+  }
+
+  warn(error: unknown): void {
+    if (performance.now() < this.#warned + WARN_EVERY) return;
+    this.#warned = performance.now();
+    this.app.logger.warn(oneLine(`${error}; trying again`));
+  }
+
+  /** Throws what ends the attempt instead, if the cluster refuses. */
+  async succeed(attempt: Attempt): Promise<void> {
+    if (attempt.followUps.count || attempt.hasFlow || !(await this.#share(attempt))) await this.#commit(attempt);
+  }
+
+  async release(attempts: Attempt[], request: ReleaseRequest): Promise<void> {
+    const leases = attempts.map(({ item }) => item.lease);
+    try {
+      if (leases.length)
+        await this.persist(() => this.app.client.call("Release", { ...request, leases }, { signal: this.ended }));
+    } catch (error) {
+      for (const attempt of attempts) this.app.logger.error(oneLine(`${attempt} returns only when its lease ends: ${error}`));
+    }
+  }
+
+  /** Lets a `Receive` carry the waiting acks. */
+  async carry(receive: (acks: bigint[]) => Promise<ReceiveResponse>): Promise<ReceiveResponse> {
+    const carried = this.acks.splice(0, MAX_JOBS);
+    if (!this.acks.length) clearTimeout(this.#timer);
+    let response: ReceiveResponse | undefined;
+    try {
+      response = await receive(carried.map(({ attempt }) => attempt.item.lease));
+      return response;
+    } finally {
+      for (const { attempt, resolve } of carried) resolve(response?.lost.includes(attempt.item.lease) === false);
+    }
+  }
+
+  /** Checks about once a minute, because a queue of results can be deleted. */
+  async keepResults(queue: string, wanted: number): Promise<void> {
+    const { maxAge = 0, until = 0 } = this.#kept.get(queue) ?? {};
+    if (!wanted || (wanted <= maxAge && performance.now() < until)) return;
+    await keepResults(this.app.client, queue, Math.max(maxAge, wanted));
+    this.#kept.set(queue, { maxAge: Math.max(maxAge, wanted), until: performance.now() + MINUTE });
+  }
+
+  #share(attempt: Attempt): Promise<boolean> {
+    return new Promise((resolve) => {
+      if (attempt.result) {
+        if (this.#results.push({ attempt, resolve }) === 1) setImmediate(() => this.#flush(this.#results));
+      } else {
+        if (this.acks.push({ attempt, resolve }) === 1) this.#timer = setTimeout(() => this.#flush(this.acks), 2);
+        this.onChange();
+      }
+    });
+  }
+
+  #flush(waiting: Done[]): void {
+    while (waiting.length) {
+      let [count, size] = [0, 0];
+      for (const { attempt } of waiting.slice(0, MAX_JOBS)) {
+        size += attempt.result?.length ?? 0;
+        if (size <= MAX_BYTES) count++;
+      }
+      const part = waiting.splice(0, count);
+      const tell = (isAcked: boolean) => () => part.map(({ resolve }) => resolve(isAcked));
+      this.#send(part.map(({ attempt }) => attempt)).then(tell(true), tell(false));
+    }
+  }
+
+  /** A repeat cannot push twice, because the first execution has ended the leases. */
+  #send(attempts: Attempt[]): Promise<unknown> {
+    const request: CommitRequest = {
+      acks: attempts.map(({ item }) => item.lease),
+      results: attempts.flatMap(({ item, result }) => (result ? { lease: item.lease, body: result } : [])),
+      pushes: attempts.flatMap(({ followUps }) => followUps.batches),
+    };
+    return this.persist(() => this.app.client.call("Commit", request, { signal: this.ended }));
+  }
+
+  async #commit(attempt: Attempt): Promise<void> {
+    const maxAge = millis(attempt.task?.options.keepResult ?? 0);
+    try {
+      for (let refusals = 0; ; await sleep(PAUSE)) {
+        try {
+          await this.persist(() => this.keepResults(attempt.item.queue, maxAge));
+          return void (await this.#send([attempt]));
+        } catch (error) {
+          if (is(error, "LEASE_LOST"))
+            return this.app.logger.warn(oneLine(`${attempt} is done, but its lease was gone: it may run again`));
+          if (is(error, "CHILDREN_LIVE")) throw new Wait(0);
+          if (!is(error, "RESOURCE_EXHAUSTED")) throw refused("the ack, result or follow-ups", error);
+          if (this.draining.aborted) throw Object.assign(new Stop("forced"), { cause: error });
+          if (attempt.result && ++refusals > MINUTE / PAUSE) throw new Reject("the result finds no space", { cause: error });
+          this.warn(error);
+          this.blocked.add(attempt);
+          this.onChange();
+        }
+      }
+    } finally {
+      this.blocked.delete(attempt);
+    }
+  }
+}

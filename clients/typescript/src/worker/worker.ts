@@ -1,0 +1,287 @@
+import { setMaxListeners } from "node:events";
+import { hostname } from "node:os";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { Client } from "../client/client.js";
+import { ignore, is, isOutage } from "../client/errors.js";
+import { checkOptions } from "../client/settings.js";
+import type { Item } from "../generated/api.js";
+import type { App } from "../tasks/app.js";
+import { causes, refused, Wait } from "../tasks/endings.js";
+import { chunks, MAX_JOBS, MAX_QUEUES } from "../tasks/items.js";
+import { type Duration, millis, onAbort, within } from "../time.js";
+import { Attempt, GRACE, Stop } from "./attempt.js";
+import { Keeper } from "./keeper.js";
+import { isFault, judge, oneLine } from "./outcome.js";
+import { Pace } from "./pace.js";
+import { Settler } from "./settler.js";
+
+// A stopping worker lets its Receive end, because a response that crosses a cancel would cost its jobs an attempt.
+const WAIT = 2000;
+const LAST_CALL = 3000;
+// The wait of a Receive that does not name all queues.
+const POLL = 500;
+// How long a suspect waits for other jobs. One of them may never end.
+const CLEARING = 30_000;
+const SIGNALS = ["SIGTERM", "SIGINT"];
+
+export interface WorkOptions {
+  /** How many jobs run at once. Default: 8. */
+  concurrency?: number;
+  /** Only these queues, and earlier ones first. Default: those of all tasks with handlers, in turns. */
+  queues?: readonly string[];
+  /** How soon another worker takes over if this one dies: 1 s to 12 h. Default: each queue's setting. */
+  lease?: Duration;
+  /** How operators see this worker. Default: `host:pid`. */
+  name?: string;
+  /** While all its jobs fail, the worker pauses for up to this long before each. Default: no pause. */
+  maxBackoff?: Duration;
+  /** Whether it first calls `app.declare()`. Default: true. */
+  declare?: boolean;
+  /** Returns once no job runs and none is ready. */
+  untilEmpty?: boolean;
+  /** Begins a graceful shutdown. With it, the worker leaves SIGTERM and SIGINT to you. */
+  signal?: AbortSignal;
+  /** Also stops the running jobs, as a second SIGTERM does. */
+  force?: AbortSignal;
+}
+
+const OPTIONS = ["concurrency", "queues", "lease", "name", "maxBackoff", "declare", "untilEmpty", "signal", "force"];
+
+/** When to receive, and how to end. */
+export class Worker {
+  readonly #queues: string[];
+  readonly #concurrency: number;
+  readonly #name: string;
+  readonly #pace: Pace;
+  readonly #settler: Settler;
+  /** The fake has no leases to keep. */
+  readonly #keeper?: Keeper;
+  /** By lease, from the delivery until the ending is stored. */
+  readonly #held = new Map<bigint, Attempt>();
+  /** The running jobs, and when their time limits pass. */
+  readonly #limits = new Map<Attempt, number>();
+  /** Functions that go on although their attempts are over. */
+  readonly #stuck = new Set<Attempt>();
+  readonly #draining = new AbortController();
+  readonly #ended = new AbortController();
+  #changed = Promise.withResolvers<void>();
+  #receiving?: Promise<unknown>;
+  #isForced = false;
+  #failure?: unknown;
+
+  constructor(
+    private readonly app: App,
+    private readonly options: WorkOptions,
+    private readonly onError?: (error: unknown) => void,
+  ) {
+    checkOptions(options, OPTIONS);
+    if (typeof options.queues === "string") throw new TypeError("queues must be an array");
+    this.#queues = [...new Set(options.queues ?? app.handled().map((task) => task.queue))];
+    this.#concurrency = options.concurrency ?? 8;
+    this.#name = options.name ?? `${hostname().slice(0, 80)}:${process.pid}`;
+    if (!app.handled().length || !this.#queues.length) throw new TypeError("a worker needs a task with a handler, and a queue");
+    if (!Number.isInteger(this.#concurrency) || this.#concurrency < 1)
+      throw new RangeError("concurrency is a whole number from 1");
+    setMaxListeners(0, this.#ended.signal);
+    this.#pace = new Pace(millis(options.maxBackoff ?? 0), app.logger);
+    this.#settler = new Settler(app, this.#draining.signal, this.#ended.signal, () => this.#wake());
+    if (!(app.client instanceof Client)) return;
+    const onCrash = (error: Error) => {
+      this.#failure ??= error;
+      this.#force();
+    };
+    this.#keeper = new Keeper(app.client.settings, (lease, why) => this.#held.get(lease)?.stop(why), onCrash);
+  }
+
+  async run(): Promise<void> {
+    const { signal, force } = this.options;
+    const onSignal = () => {
+      if (this.#isDraining) return this.#force();
+      this.app.logger.info(`waiting for ${this.#limits.size} jobs; another signal stops them`);
+      this.#drain();
+    };
+    if (!signal) for (const name of SIGNALS) process.on(name, onSignal);
+    const listeners = [onAbort(signal, () => this.#drain()), onAbort(force, () => this.#force())];
+
+    const work = this.#work()
+      .catch((error) => {
+        if (!isOutage(error)) this.#failure ??= error;
+      })
+      .finally(() => this.#drain());
+    await new Promise<void>((resolve) => onAbort(this.#draining.signal, resolve));
+    await within(WAIT + LAST_CALL, work);
+    await this.#until(() => !this.#held.size || this.#isForced);
+    await this.#until(() => !this.#held.size, GRACE + LAST_CALL);
+
+    this.#ended.abort(new Error("the worker has ended"));
+    for (const forget of listeners) forget();
+    for (const name of SIGNALS) process.off(name, onSignal);
+    await this.#keeper?.close();
+    if (this.#failure) throw this.#failure;
+    if (this.#stuck.size) throw new Error(`${this.#stuck.size} jobs ignore job.signal: only the end of the process stops them`);
+  }
+
+  get #isDraining(): boolean {
+    return this.#draining.signal.aborted;
+  }
+
+  #drain(): void {
+    this.#draining.abort();
+    this.#wake();
+  }
+
+  #force(): void {
+    this.#isForced = true;
+    this.#drain();
+    for (const attempt of this.#held.values()) attempt.stop("forced");
+  }
+
+  #wake(): void {
+    this.#changed.resolve();
+    this.#changed = Promise.withResolvers();
+  }
+
+  async #until(holds: () => boolean, most = Infinity): Promise<void> {
+    const end = performance.now() + most;
+    while (!holds() && performance.now() < end) await within(end - performance.now(), this.#changed.promise);
+  }
+
+  async #begin(): Promise<void> {
+    if (this.options.declare ?? true) await this.app.declare();
+    for (const { name, queue, options } of this.app.handled().filter((task) => this.#queues.includes(task.queue))) {
+      await this.#settler.keepResults(queue, millis(options.keepResult ?? 0));
+      if (!options.maxAttempts) continue;
+      const most = (await this.app.client.call("GetQueue", { queue }).catch(ignore("NOT_FOUND")))?.queue.maxAttempts ?? 20;
+      if (most && most < options.maxAttempts)
+        this.app.logger.warn(`task ${name} gets only ${most} attempts: raise those of ${queue}`);
+    }
+    if (this.#keeper)
+      this.app.logger.info(`worker ${this.#name} runs up to ${this.#concurrency} jobs of ${this.#queues.join(", ")}`);
+  }
+
+  async #work(): Promise<void> {
+    const { acks, blocked } = this.#settler;
+    await this.#settler.persist(() => this.#begin(), this.#draining.signal);
+    // The turn lets all jobs that end together share the next Receive.
+    for (let suspect: Attempt | undefined; !this.#isDraining && this.#stuck.size < this.#concurrency; await nextTurn()) {
+      // A job that waits for space lends its slot to other queues: this can be the full one's only worker.
+      const stalled = new Set(Array.from(blocked, ({ item }) => item.queue));
+      const spare = this.#concurrency - this.#held.size - this.#stuck.size + acks.length;
+      const [queues, free] =
+        spare > 0 ? [this.#queues, spare] : [this.#queues.filter((it) => !stalled.has(it)), spare + blocked.size];
+      if (free <= 0 || !queues.length || this.#pace.rest) {
+        await within(this.#pace.rest || Infinity, this.#changed.promise);
+        continue;
+      }
+      const wasIdle = !this.#held.size;
+      // Suspects come in a row, and all but one of a Receive would go back.
+      const receiving = this.#receive(queues, suspect || this.#pace.pause ? 1 : Math.min(free, MAX_JOBS));
+      this.#receiving = receiving.catch(() => {});
+      const items = await receiving;
+      const attempts = (items ?? []).map((item) => new Attempt(this.app, item));
+      for (const attempt of attempts) this.#held.set(attempt.item.lease, attempt);
+      suspect = attempts.find(({ item }) => item.suspect);
+      if (suspect) await this.#isolate(suspect, attempts);
+      else for (const attempt of attempts) void this.#start(attempt);
+      if (items?.length === 0 && this.options.untilEmpty) {
+        if (wasIdle) return;
+        if (this.#held.size && !acks.length) await within(POLL, this.#changed.promise);
+      }
+    }
+  }
+
+  /** Returns nothing in an outage. */
+  async #receive(all: string[], maxItems: number): Promise<Item[] | undefined> {
+    const parts = [...chunks(all, MAX_QUEUES)];
+    if (!this.options.queues) this.#queues.push(...this.#queues.splice(0, 1));
+    try {
+      for (const queues of parts) {
+        const { items } = await this.#settler.carry((acks) => {
+          const isBrief = acks.length || this.options.untilEmpty || queues !== parts.at(-1);
+          const wait = isBrief ? 0 : queues.length === this.#queues.length ? WAIT : POLL;
+          const request = { queues, maxItems, acks, wait, leaseDuration: this.options.lease, worker: this.#name };
+          return this.#keeper?.receive(request) ?? this.app.client.call("Receive", request);
+        });
+        if (items.length) return items;
+      }
+      return [];
+    } catch (error) {
+      if (!isOutage(error)) throw error;
+      this.#settler.warn(error);
+      return void (await this.#until(() => this.#isDraining, POLL));
+    }
+  }
+
+  /** A crash costs an attempt of each job that the process holds. So it holds no other, and asks for none. */
+  async #isolate(suspect: Attempt, received: Attempt[]): Promise<void> {
+    this.app.logger.warn(oneLine(`${suspect} may crash its worker, so it runs alone`));
+    await this.#giveBack(received.filter((attempt) => attempt !== suspect));
+    await this.#until(() => this.#held.size === 1 || this.#isDraining, CLEARING);
+    void this.#start(suspect);
+    await this.#until(() => !this.#held.has(suspect.item.lease) || this.#settler.blocked.has(suspect) || this.#isDraining);
+  }
+
+  async #giveBack(attempts: Attempt[]): Promise<void> {
+    await this.#settler.release(attempts, { untried: true });
+    for (const attempt of attempts) this.#forget(attempt);
+  }
+
+  async #start(attempt: Attempt): Promise<void> {
+    this.#pace.started();
+    // Each job begins in a turn of its own, so that a blocking one does not use up the time limit of the next.
+    await nextTurn();
+    if (this.#isDraining || attempt.stopped) return this.#giveBack([attempt]);
+    try {
+      await this.#finish(attempt);
+    } catch (thrown) {
+      const isLost = attempt.hasFlow && causes(thrown).some((cause) => is(cause, "LEASE_LOST"));
+      const error = attempt.stopped ?? (isLost ? new Stop("lost") : thrown);
+      this.onError?.(error);
+      if (isFault(error)) this.#pace.failed(attempt.item);
+      const release = judge(attempt, error, this.app.logger);
+      // Otherwise this worker's last Receive would get the job again.
+      if (this.#isDraining) await within(WAIT, this.#receiving);
+      if (release) await this.#settler.release([attempt], release);
+    } finally {
+      this.#forget(attempt);
+    }
+  }
+
+  async #finish(attempt: Attempt): Promise<void> {
+    try {
+      this.#limit(attempt, performance.now() + attempt.timeLimit);
+      await attempt.run().finally(() => this.#limit(attempt));
+      this.#pace.succeeded();
+      await this.#settler.succeed(attempt);
+    } catch (error) {
+      if (!(error instanceof Wait)) throw error;
+      await attempt.flow.saver.save({ wait: error.live }).catch((cause) => {
+        throw refused("the wait", cause);
+      });
+    }
+  }
+
+  /** The keeper cannot tell which job blocks the event loop, so it waits until all running ones are past their limits. */
+  #limit(attempt: Attempt, end?: number): void {
+    if (end) this.#limits.set(attempt, end);
+    else this.#limits.delete(attempt);
+    let latest = 0;
+    for (const each of this.#limits.values()) {
+      latest = Math.max(latest, each);
+      if (latest === Infinity) break;
+    }
+    // This thread runs now, so jobs that are overdue still get their grace.
+    this.#keeper?.giveUpAt(Math.max(latest || Infinity, performance.now()) + 2 * GRACE);
+  }
+
+  #forget(attempt: Attempt): void {
+    this.#held.delete(attempt.item.lease);
+    this.#keeper?.drop(attempt.item.lease);
+    if (attempt.running) {
+      this.app.logger.error(oneLine(`${attempt} ignores job.signal, and keeps its slot until its function ends`));
+      this.#stuck.add(attempt);
+      void attempt.running.then(() => this.#stuck.delete(attempt) && this.#wake());
+    }
+    this.#wake();
+  }
+}
