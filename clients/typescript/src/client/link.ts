@@ -106,6 +106,7 @@ export class Link {
     let headers: http2.IncomingHttpHeaders & http2.IncomingHttpStatusHeader = {};
     let text = "";
     stream.on("response", (received) => {
+      this.#silentBeats = 0;
       headers = received;
     });
     stream.setEncoding("utf8").on("data", (piece) => {
@@ -151,14 +152,18 @@ export class Link {
     throw error;
   }
 
-  /** Only pings tell a paused replica from a long wait. This counts beats, so a blocked event loop is not silence. */
+  /** Only pings tell a paused replica from a long wait. */
   #startWatch(): NodeJS.Timeout {
     this.#silentBeats = 0;
+    let last = performance.now();
     return setInterval(() => {
+      // If this process was blocked, it may be the one that has not spoken.
+      if (this.#state !== "resolving" && performance.now() - last < 1.5 * this.#beat) this.#silentBeats++;
+      last = performance.now();
       if (this.#calls === 0 || this.#session.destroyed) {
         clearInterval(this.#watch);
         this.#watch = undefined;
-      } else if (this.#state !== "resolving" && ++this.#silentBeats >= BEATS) {
+      } else if (this.#silentBeats >= BEATS) {
         this.close("the replica is silent");
       } else if (this.#state === "ready") {
         this.#session.ping((error) => {

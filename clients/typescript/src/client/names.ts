@@ -19,9 +19,9 @@ export function newName(): Name {
 }
 
 /** The same in every process. `part` counts the requests of one long send. */
-export function chosenName(requestId: string | undefined, part = 0): Name | undefined {
-  if (requestId === "") throw new TypeError("requestId cannot be empty");
-  return requestId === undefined ? undefined : { client: sha256(`${part}:${requestId}`).slice(0, 32), number: 1 };
+export function chosenName(idempotencyKey: string | undefined, part = 0): Name | undefined {
+  if (idempotencyKey === "") throw new TypeError("idempotencyKey cannot be empty");
+  return idempotencyKey === undefined ? undefined : { client: sha256(`${part}:${idempotencyKey}`).slice(0, 32), number: 1 };
 }
 
 /** Request names, by which a retry counts once. Each has one request in flight, which meets the replicas' rules. */

@@ -37,7 +37,7 @@ export interface Send {
 }
 
 export interface Hook {
-  /** Can add headers to each job, follow-up, child and event. With a `requestId` they are left out. */
+  /** Can add headers to each job, follow-up, child and event. With an `idempotencyKey` they are left out. */
   onSend?(send: Send): void;
   /** Encloses each attempt, and must call `next`. It can throw another error than the job's, but cannot hide it. */
   aroundJob?(job: Job, next: () => Promise<void>): Promise<unknown>;
@@ -92,9 +92,9 @@ export class App {
 
   /** Sends an event to each queue that subscribes to the topic. Returns how many have stored it. */
   async publish<A extends object>(topic: string, args: A, options: Omit<SendOptions<A>, "queue"> = {}): Promise<number> {
-    const { requestId, timeout, signal, ...rest } = options;
-    const items = [this.hooked(newEvent(topic, args, rest), requestId).item];
-    return (await this.client.call("Publish", { topic, items, request: chosenName(requestId) }, { timeout, signal })).stored;
+    const { idempotencyKey, timeout, signal, ...rest } = options;
+    const items = [this.hooked(newEvent(topic, args, rest), idempotencyKey).item];
+    return (await this.client.call("Publish", { topic, items, request: chosenName(idempotencyKey) }, { timeout, signal })).stored;
   }
 
   /** Stores the declared settings, schedules and subscriptions, as a starting worker does. It removes nothing. */
@@ -128,10 +128,10 @@ export class App {
   }
 
   /** @internal */
-  hooked(outgoing: Outgoing, requestId?: string): Outgoing {
+  hooked(outgoing: Outgoing, idempotencyKey?: string): Outgoing {
     const { queue, topic, item } = outgoing;
     // A repeat must have the same fields, but trace headers differ.
-    const headers = requestId ? { ...item.headers } : item.headers;
+    const headers = idempotencyKey ? { ...item.headers } : item.headers;
     for (const hook of this.hooks) hook.onSend?.({ task: headers.task, queue, topic, headers });
     return outgoing;
   }

@@ -150,6 +150,10 @@ export class Flow {
     });
   }
 
+  checkFollowUp(): void {
+    if (this.#running) this.#mistake(`a later run would skip ${title(this.#running)}: note its follow-up outside the step`);
+  }
+
   /** The function has returned. Throws unless the job is done. */
   async returned(): Promise<void> {
     this.#check("the return");

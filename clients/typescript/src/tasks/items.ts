@@ -39,8 +39,8 @@ export interface JobOptions<A> {
 }
 
 export interface SendOptions<A> extends JobOptions<A>, CallOptions {
-  /** An idempotency key: a repeat of this send gets the first response, also in another process. */
-  requestId?: string;
+  /** A repeat of the send with this key gets the first response, also in another process. */
+  idempotencyKey?: string;
 }
 
 export interface Outgoing extends Omit<BatchInput, "items"> {

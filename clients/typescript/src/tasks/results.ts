@@ -24,8 +24,8 @@ export interface ResultOptions {
 
 /** It has no `bigint`, so it can go into a JSON response. */
 export interface Status {
-  /** `waiting` is for children. Any missing job is `done`, unless the task has `keepResult`: without a result it is `unknown`. */
-  state: "ready" | "running" | "delayed" | "waiting" | "dead" | "done" | "unknown";
+  /** `waiting` is for children. `done` needs a kept result. A job that is `gone` has succeeded or was removed. */
+  state: "ready" | "running" | "delayed" | "waiting" | "dead" | "done" | "gone";
   /** The job's own progress, or that of its children while it waits. Both are 0 once it is done. */
   done: number;
   total: number;
@@ -110,7 +110,7 @@ export class Results {
     const found = await this.#find(job);
     const { wait, progress } = found?.saved ?? {};
     const children = counts(found?.saved?.children);
-    let state: Status["state"] = found?.queue === this.queue ? STATES[found.state] : found || !this.areKept ? "done" : "unknown";
+    let state: Status["state"] = found?.queue === this.queue ? STATES[found.state] : found ? "done" : "gone";
     if (state === "delayed" && wait !== undefined && children.live > wait) state = "waiting";
     const all = Object.values(children).reduce((sum, count) => sum + count);
     const [done, total] =

@@ -84,6 +84,7 @@ export class Saver {
       try {
         return await call();
       } catch (error) {
+        if (is(error, "UPGRADE_UNDER_WAY")) throw error;
         if (!isOutage(error) && !(is(error, "RESOURCE_EXHAUSTED") && ++refusals < MINUTE / PAUSE)) throw error;
       }
     }

@@ -27,6 +27,8 @@ export interface TaskOptions<A> extends JobOptions<A> {
   topics?: readonly string[];
   /** Its queue loses events while it is full. Otherwise their publishers are refused. */
   lossy?: boolean;
+  /** Allows `after`. Its senders then choose jobs that its worker sends, with the worker's permissions. */
+  batch?: boolean;
   /** Checks the arguments at each send and before each attempt, such as a Zod schema's `parse`. */
   parse?: (args: unknown) => A;
 }
@@ -47,7 +49,7 @@ export class Task<A extends object, R = void> {
     readonly queue: string,
     readonly options: Readonly<TaskOptions<A>>,
   ) {
-    checkOptions(options, [...JOB_OPTIONS, "maxAttempts", "timeLimit", "keepResult", "topics", "lossy", "parse"]);
+    checkOptions(options, [...JOB_OPTIONS, "maxAttempts", "timeLimit", "keepResult", "topics", "lossy", "batch", "parse"]);
     if (typeof options.topics === "string") throw new TypeError("topics must be an array");
     for (const time of [options.timeLimit, options.keepResult]) millis(time ?? 0);
     this.#app = app;
@@ -76,6 +78,7 @@ export class Task<A extends object, R = void> {
     inputs: Iterable<NoInfer<P>>,
     { allowFailures = false, ...each }: JoinOptions & Omit<JobOptions<P>, "dueTime" | "replace"> = {},
   ): Pick<Task<Omit<A, "results">>, "send"> {
+    if (!this.options.batch) throw new TypeError(`to follow other jobs, the task '${this.name}' needs { batch: true }`);
     const parts = Array.from(inputs, (args) => part.outgoing(args, each));
     return {
       send: async (args, options = {}) => {
@@ -133,10 +136,10 @@ export class Task<A extends object, R = void> {
   }
 
   async #push(options: SendOptions<A>, encode: (options: JobOptions<A>) => Outgoing[]): Promise<(bigint | null)[]> {
-    const { requestId, timeout, signal, ...rest } = options;
+    const { idempotencyKey, timeout, signal, ...rest } = options;
     const parcels: Parcel[] = [];
     for (const job of encode(rest)) {
-      this.#app.hooked(job, requestId);
+      this.#app.hooked(job, idempotencyKey);
       while (!parcels.at(-1)?.add(job)) parcels.push(new Parcel());
     }
     const ids: (bigint | null)[] = [];
@@ -144,7 +147,7 @@ export class Task<A extends object, R = void> {
       for (const [part, { queue, items }] of parcels.flatMap((parcel) => parcel.batches).entries()) {
         const pushed = await this.#app.client.call(
           "Push",
-          { queue, items, request: chosenName(requestId, part) },
+          { queue, items, request: chosenName(idempotencyKey, part) },
           { timeout, signal },
         );
         ids.push(...pushed.ids.map((id) => id || null));

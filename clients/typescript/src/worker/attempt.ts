@@ -82,6 +82,7 @@ export class Attempt {
 
   follow(encode: () => Outgoing): void {
     if (this.#hasEnded) throw new Error(`${this} has ended, so it can have no further follow-up`);
+    this.#flow?.checkFollowUp();
     this.#add(this.app.hooked(storable("a follow-up", encode)));
   }
 
@@ -147,7 +148,8 @@ export class Attempt {
     const { body, headers } = this.item;
     let args = body.length ? readObject(body) : {};
     if (!args) throw new Reject("the body is not a JSON object");
-    if (headers[BATCH]) {
+    if (headers[BATCH] && !this.item.topic) {
+      if (!options.batch) throw new Misfit("the job is a batch, but its task lacks { batch: true }");
       await this.flow.spawn(BATCH, { inputs: partsOf(body), encode: (part) => part(), siblings: true });
       args = { ...(args.arguments as object), results: await this.flow.join(args.allow_failures === true) };
     }
