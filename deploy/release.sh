@@ -4,7 +4,8 @@
 #   deploy/release.sh [FOLDER]                        the folder is target/dist unless given
 #   FTQUEUE_BINARY=FILE deploy/release.sh [FOLDER]    compiles nothing, and packs this static program
 #
-# Needs Debian or Ubuntu, Git, Rust, Docker, Helm and Python 3.11 or later. An earlier release in the folder is replaced.
+# Needs Debian or Ubuntu, Git, Rust, Docker, Helm, npm, tsc and Python 3.11 or later.
+# An earlier release in the folder is replaced.
 set -euo pipefail
 umask 022
 
@@ -17,7 +18,7 @@ fail() {
 }
 
 check_tools() {
-    local tool missing=() tools=(docker helm dpkg-deb python3 tar gzip sha256sum apt-get git cargo rustc)
+    local tool missing=() tools=(docker helm dpkg-deb python3 tar gzip sha256sum apt-get git cargo rustc npm tsc)
     [ -n "${FTQUEUE_BINARY:-}" ] || tools+=(cc)
     for tool in "${tools[@]}"; do
         command -v "$tool" >/dev/null || missing+=("$tool")
@@ -72,6 +73,7 @@ mkdir "$packed"
 # This wheel needs no program. It comes first, so that a failure of pip shows before the long build.
 python3 -m venv "$scratch/venv"
 "$scratch/venv/bin/pip" wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$packed" "$root/clients/python"
+"$root/clients/typescript/pack.sh" "$packed" >/dev/null
 helm package "$root/deploy/helm/ftqueue" --destination "$packed" >/dev/null
 cp "$root/docs/install.md" "$packed/INSTALL.md"
 

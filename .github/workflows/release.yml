@@ -42,7 +42,9 @@ jobs:
       - name: Install a glibc whose sources apt still has
         run: sudo apt-get update && sudo apt-get install --yes libc6-dev
       - name: Build
-        run: deploy/release.sh target/dist
+        run: |
+          root=$PWD source clients/typescript/install.sh
+          deploy/release.sh target/dist
       - name: Test
         # The test ends with 0 if it skips, so its last line decides.
         run: |
@@ -66,7 +68,7 @@ jobs:
         with:
           path: built
       - name: Join the folders
-        # Both have the chart, the Python package and INSTALL.md. The release gets the last copy.
+        # Both have the chart, the packages for Python and TypeScript, and INSTALL.md. The release gets the last copy.
         run: |
           mkdir release
           for folder in built/*; do

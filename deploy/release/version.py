@@ -1,5 +1,6 @@
 """Prints the version of the release, or fails if the files that name it disagree."""
 
+import json
 import re
 import sys
 import tomllib
@@ -7,6 +8,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 CHART = "deploy/helm/ftqueue/Chart.yaml"
+NPM = "clients/typescript/package.json"
 
 
 def in_toml(path: str, table: str) -> str:
@@ -23,6 +25,7 @@ def main() -> None:
         "Cargo.toml": in_toml("Cargo.toml", "package"),
         "clients/python/pyproject.toml": in_toml("clients/python/pyproject.toml", "project"),
         "clients/python/binary/pyproject.toml": in_toml("clients/python/binary/pyproject.toml", "project"),
+        NPM: json.loads((ROOT / NPM).read_text()).get("version", "no version"),
         f"{CHART}, version": in_chart("version"),
         f"{CHART}, appVersion": in_chart("appVersion"),
     }

@@ -275,7 +275,7 @@ def main(binary, release, folder):
     checks = Checks()
     chart, image = Path("deploy/helm/ftqueue").resolve(), None
     if release:
-        (chart,) = Path(release).glob("ftqueue-*.tgz")
+        (chart,) = Path(release).glob("ftqueue-[0-9]*.tgz")
         (image,) = Path(release).glob("ftqueue-image-*.tar.gz")
     # The page's commands use this variable.
     os.environ["chart"] = str(chart)

@@ -9,6 +9,7 @@ from support import CHECKOUT, attempt, objections
 
 VERSIONED = [
     "Cargo.toml", "clients/python/pyproject.toml", "clients/python/binary/pyproject.toml", "deploy/helm/ftqueue/Chart.yaml",
+    "clients/typescript/package.json",
 ]
 
 

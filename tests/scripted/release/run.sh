@@ -24,6 +24,7 @@ apt_install iproute2 lintian man-db python3-venv shellcheck systemd zsh
 
 tools=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}/release-tools")
 conda_install "$tools" kubernetes-helm actionlint
+source "$root/clients/typescript/install.sh"
 
 if [ -n "$builds" ]; then PATH=$tools/bin:$PATH "$root/deploy/release.sh" "$folder"; fi
 

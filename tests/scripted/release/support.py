@@ -24,6 +24,7 @@ class Release:
         self.deb = folder / f"ftqueue_{version}_{architecture}.deb"
         self.image = folder / f"ftqueue-image-{version}-{architecture}.tar.gz"
         self.chart = folder / f"ftqueue-{version}.tgz"
+        self.npm = folder / f"ftqueue-typescript-{version}.tgz"
         self.wheel = folder / f"ftqueue-{version}-py3-none-any.whl"
         self.program_wheel = folder / f"ftqueue_bin-{version}-py3-none-{platform}.whl"
         self.page = folder / "INSTALL.md"

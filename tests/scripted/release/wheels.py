@@ -4,6 +4,7 @@ import os
 import re
 from pathlib import Path
 
+import npm
 from support import attempt, bash, run, running, wait_until
 
 ACTIVATE = ". ~/ftqueue-venv/bin/activate\n"
@@ -66,3 +67,4 @@ def secured_cluster(checks, release):
         exports = release.block("python tasks.py").replace("python tasks.py", "")
         finish_python_job(checks, "ftqueue cluster --secure", exports)
         with_own_token(checks, release, exports)
+        npm.finish_job(checks, release, exports, at_home())
