@@ -32,6 +32,7 @@ SAMPLES = {
     "python": Sample('"$PYTHON" "$SAMPLES/tasks.py"', r"tasks\.py\D+\d+"),
     "rust": Sample('"$RUST_SAMPLE"', r"examples/worker\.rs:\d+"),
     "go": Sample('"$GO_SAMPLE"', r"sample/main\.go:\d+"),
+    "typescript": Sample('node "$SAMPLES/tasks.mjs"', r"tasks\.mjs:\d+"),
     "shell": Sample(
         'env WORKER=$$ "$FTQUEUE_BINARY" work jobs --parallel $CONCURRENCY ${TIME_LIMIT:+--time-limit ${TIME_LIMIT}s}'
         ' ${MAX_BACKOFF:+--max-backoff ${MAX_BACKOFF}s} -- "$SAMPLES/job.sh"',

@@ -17,6 +17,7 @@ export FTQUEUE_BINARY RUST_SAMPLE PYTHONDONTWRITEBYTECODE=1
 cd "$root/tests/scripted/workers"
 
 source "$root/tests/scripted/harness/install.sh"
+source "$root/clients/typescript/install.sh"
 go_install
 export GO_SAMPLE=$work/go-sample
 go build -C "$root/clients/go" -o "$GO_SAMPLE" ./internal/sample

@@ -1,0 +1,164 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { appendFileSync, copyFileSync, writeFileSync } from "node:fs";
+import http2 from "node:http2";
+import { type AddressInfo, connect, createServer, type Server } from "node:net";
+import { json } from "node:stream/consumers";
+import { test } from "node:test";
+import { type api, Client } from "ftqueue";
+import { newApp, startCluster, until } from "./support.ts";
+
+const cluster = await startCluster(3);
+const push = { queue: "plain", items: [{ text: "hi" }] };
+
+async function listen(server: Server): Promise<string> {
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+/** A replica that responds as told; never, if `respond` returns nothing. */
+function mock(respond: (method: string, request: api.PushRequest) => [number, unknown, string?] | undefined): Promise<string> {
+  const server = http2.createServer(async (request, response) => {
+    const [status, body, type = "application/json"] =
+      respond(request.url.replace(/.*\//, ""), (await json(request).catch(() => ({}))) as object) ?? [];
+    if (status) response.writeHead(status, { "content-type": type }).end(JSON.stringify(body));
+  });
+  return listen(server);
+}
+
+/** Passes calls to the first replica, and breaks the connection in place of a response. */
+function losingResponses(): Promise<string> {
+  const proxy = createServer((client) => {
+    const replica = connect(Number(cluster.endpoints[0]?.split(":")[1]), "127.0.0.1");
+    client.on("error", () => {}).pipe(replica);
+    replica
+      .on("error", () => {})
+      .on("data", (data) => (data.includes("sequence") ? client.destroy() : client.write(new Uint8Array(data))));
+  });
+  return listen(proxy);
+}
+
+test("a push whose response is lost counts once", async () => {
+  const client = new Client({ ...cluster.options, endpoints: [await losingResponses(), ...cluster.endpoints] });
+  const { ids, duplicate } = await client.call("Push", { ...push, queue: "once" });
+  assert.deepEqual([ids, duplicate], [[1n], true]);
+});
+
+test("a call that is unsafe to repeat reports an unknown outcome", async () => {
+  const client = new Client({ ...cluster.options, endpoints: [await losingResponses(), ...cluster.endpoints] });
+  await assert.rejects(client.call("SetQueue", { queue: "new", mustBeNew: true }), { outcome: "unknown" });
+});
+
+test("it passes a replica that never speaks, one that never responds, and a proxy's error", async () => {
+  const bad = [await listen(createServer()), await mock(() => undefined), await mock(() => [502, "<html>", "text/html"])];
+  const client = new Client({ endpoints: [...bad, await mock(() => [200, { ids: ["18446744073709551615"], later: 1 }])] });
+  assert.deepEqual(await client.call("Push", push), { ids: [2n ** 64n - 1n], sequence: 0n, duplicate: false });
+});
+
+test("a caller that gives up makes the next call fail over", async () => {
+  const client = new Client({ endpoints: [await mock(() => undefined), await mock(() => [200, {}])], timeout: "1h" });
+  await assert.rejects(client.call("Push", push, { signal: AbortSignal.timeout(400) }), { name: "TimeoutError" });
+  await client.call("Push", push, { signal: AbortSignal.timeout(30_000) });
+});
+
+test("without a connection, the request was not executed", async () => {
+  const client = new Client({ endpoints: await listen(createServer((socket) => socket.destroy())), timeout: 300 });
+  await assert.rejects(client.call("Push", push), { reason: "NOT_CONNECTED", outcome: "not_executed" });
+  client.close();
+  await assert.rejects(client.call("Push", push), { reason: "CLOSED" });
+});
+
+test("an old replica is named, or passed", async () => {
+  const old = await mock(() => [200, "", "application/grpc"]);
+  await assert.rejects(new Client({ endpoints: old }).call("Push", push), { message: /0\.5\.0/, outcome: "not_executed" });
+  await new Client({ ...cluster.options, endpoints: [old, ...cluster.endpoints] }).call("Push", push);
+});
+
+test("a forgotten client goes on under a new name", async () => {
+  const numbers: unknown[] = [];
+  const endpoints = await mock((_, { request }) => {
+    if (request) numbers.push(request.number);
+    return Number(request?.number) > 1 ? [400, { code: "failed_precondition", reason: "REQUEST_FORGOTTEN" }] : [200, {}];
+  });
+  const client = new Client({ endpoints });
+  await client.call("Push", push);
+  await client.call("Push", push);
+  assert.deepEqual(numbers, ["1", "2", "1"]);
+});
+
+test("it learns a new replica from a removed one, but not another cluster's", async () => {
+  const stranger = await mock(() => [200, { replica: 3, incarnation: "9", ids: ["1"] }]);
+  const joined = await mock(() => [200, { replica: 4, incarnation: "7", ids: ["2"] }]);
+  const places = [stranger, joined].map((endpoint, at) => ({ endpoint, replica: 3 + at, incarnation: "7" }));
+  const endpoints = await mock((method) =>
+    method === "Status" ? [200, { configuration: { number: "2", places } }] : [503, { code: "unavailable", reason: "REMOVED" }],
+  );
+  assert.deepEqual((await new Client({ endpoints }).call("Push", push)).ids, [2n]);
+});
+
+test("a call survives an event loop that is blocked beyond its timeout", async () => {
+  const client = new Client(cluster.options);
+  await client.call("Push", { ...push, queue: "blocked" });
+  const deleting = client.call("DeleteQueue", { queue: "blocked" }, { timeout: "3s" });
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3500);
+  await deleting;
+});
+
+test("TLS checks the name, a token is read again, and a certificate names a caller", async () => {
+  const { options, file } = await startCluster(1, { secure: true });
+  await new Client({ ...options, tlsName: "ftqueue" }).call("Push", push);
+  await assert.rejects(new Client({ ...options, tlsName: "other", timeout: "2s" }).call("Push", push), /altnames/);
+  await assert.rejects(
+    new Client({ ...options, tlsCa: cluster.file("ca.pem"), timeout: "2s" }).call("Push", push),
+    /certificate/,
+  );
+  await assert.rejects(new Client({ ...options, tlsCa: "", token: "", tokenFile: "" }).call("Push", push), {
+    reason: "TLS_REQUIRED",
+  });
+  await assert.rejects(new Client({ ...options, tokenFile: file("cluster.key"), timeout: 50 }).call("Push", push), /ftq_/);
+
+  writeFileSync(file("own.token"), "ftq_wrong");
+  const { app } = newApp({ ...options, tokenFile: file("own.token") });
+  const task = app.task("task", () => {});
+  await assert.rejects(app.run(), { name: "CallError", reason: "TOKEN_INVALID" });
+  await assert.rejects(task.send({}), { reason: "TOKEN_INVALID" });
+  copyFileSync(file("admin.token"), file("own.token"));
+  await task.send({});
+
+  const request = "req -x509 -newkey ed25519 -nodes -keyout own.key -out own.pem -subj /CN=own -CA ca.pem -CAkey ca.key";
+  const extensions = "-addext subjectAltName=DNS:own -addext basicConstraints=CA:FALSE -addext extendedKeyUsage=clientAuth";
+  execFileSync("openssl", `${request} ${extensions}`.split(" "), { cwd: file(""), stdio: "pipe" });
+  appendFileSync(file("callers.toml"), '\n[callers.own]\ncertificates = ["own"]\npush = ["plain"]\n');
+  const own = new Client({ ...options, tokenFile: "", tlsCert: file("own.pem"), tlsKey: file("own.key") });
+  await until("the replica knows the caller", () => own.call("Push", push).catch(() => false));
+});
+
+test("pings end a long wait at a paused replica", async () => {
+  const client = new Client({
+    ...cluster.options,
+    endpoints: cluster.endpoints.map((it) => it.replace("127.0.0.1", "localhost")),
+  });
+  await client.call("Push", push);
+  cluster.replicas[0]?.kill("SIGSTOP");
+  const receiving = client.call("Receive", { queues: ["plain"], wait: "50s" }, { signal: AbortSignal.timeout(40_000) });
+  assert.equal((await receiving.finally(() => cluster.replicas[0]?.kill("SIGCONT"))).items.length, 1);
+});
+
+test("senders and a pipeline lose and double nothing when their replica is killed", async () => {
+  await cluster.settled();
+  const { app, queue } = newApp(cluster.options);
+  const second = app.task<{ n: number }>("second", { queue: "second" });
+  const first = app.task("first", ({ n }: { n: number }, job) => {
+    if (n === 20) cluster.replicas[0]?.kill("SIGKILL");
+    job.followUp(second, { n });
+  });
+  const stop = new AbortController();
+  const working = app.run({ signal: stop.signal, lease: "2s" });
+  const ids = await Promise.all(Array.from({ length: 300 }, (_, n) => first.send({ n })));
+  await until("all are done", async () => !(await app.client.call("ListItems", { queue, pageSize: 1 })).items.length);
+  stop.abort();
+  await working;
+  assert.equal(new Set(ids).size, 300);
+  assert.equal((await app.client.call("GetQueue", { queue: "second" })).queue.ready, 300n);
+});

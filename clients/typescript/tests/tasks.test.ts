@@ -1,0 +1,137 @@
+// Each of these runs on a replica and on the fake, so that the two cannot drift apart.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type App, isWait, type Job, JobFailed, NoResult, Reject, Retry, type Task } from "ftqueue";
+import { Fake } from "ftqueue/testing";
+import { newApp, startCluster } from "./support.ts";
+
+const cluster = await startCluster(1);
+const numbers = (length: number) => Array.from({ length }, (_, n) => ({ n }));
+
+function onBoth(name: string, check: (app: App, run: () => Promise<void>) => Promise<void>): void {
+  test(name, () => {
+    const { app } = newApp(cluster.options);
+    return check(app, () => app.run({ untilEmpty: true, concurrency: 1 }));
+  });
+  test(`${name}, on the fake`, () => {
+    const { app } = newApp(cluster.options);
+    const fake = new Fake(app);
+    return check(app, () => fake.run({ throwErrors: false }));
+  });
+}
+
+onBoth("priorities, keys, delays and groups choose what runs", async (app, run) => {
+  const ran: number[] = [];
+  const task = app.task("task", ({ n }: { n: number }) => {
+    ran.push(n);
+    if (n === 7) throw new Retry("busy", { delay: "1h" });
+  });
+  assert.deepEqual(await task.sendMany(numbers(2), { key: "é".repeat(80) }), [1n, null]);
+  await task.send({ n: 2 }, { priority: 9 });
+  for (const n of [3, 4]) await task.send({ n }, { key: "search", replace: true });
+  const late = await task.send({ n: 5 }, { dueTime: new Date(Date.now() + 3_600_000) });
+  for (const _ of [1, 2]) await task.send({ n: 6 }, { idempotencyKey: "six" });
+  await task.sendMany([{ n: 7 }, { n: 8 }], { group: "ada", priority: -1 });
+  await run();
+  assert.deepEqual(ran, [2, 0, 4, 6, 7]);
+  assert.equal((await task.status(late)).state, "delayed");
+  assert.equal((await task.status("1")).state, "gone");
+});
+
+onBoth("a result is found by id and by key, and so is a failure", async (app, run) => {
+  const half = app.task("half", { keepResult: "1h", key: ({ n }) => `n-${n}`, maxAttempts: 1 }, ({ n }: { n: number }) => {
+    if (n % 2) throw new Error("odd");
+    return n / 2;
+  });
+  const [even, odd] = [await half.send({ n: 8 }), await half.send({ n: 3 })];
+  await assert.rejects(half.result(even, { timeout: 0 }), { name: "TimeoutError" });
+  const waiting = half.result({ key: "n-8" });
+  await run();
+  assert.deepEqual([await waiting, await half.result(String(even)), await half.result({ key: "n-8" })], [4, 4, 4]);
+  await assert.rejects(half.result(odd), /odd; at .*tasks\.test\.ts:\d+/);
+  await assert.rejects(half.result({ key: "n-3" }), JobFailed);
+  await assert.rejects(half.result(99n), NoResult);
+});
+
+onBoth("only a successful attempt has follow-ups, and no hook hides a failure", async (app, run) => {
+  const ran: string[] = [];
+  app.use({ aroundJob: (_, next) => next().catch((error) => ran.push(error.message)) });
+  const next = app.task("next", { topics: ["paid.*"] }, ({ n }: { n: number }, job) => ran.push(`${job.item.topic} ${n}`));
+  const first = app.task("first", (_, job) => {
+    job.followUp(next, { n: job.attempt });
+    job.publish("paid.card", { n: job.attempt });
+    if (job.attempt === 1) throw new Retry("busy", { delay: 0 });
+  });
+  await first.send({});
+  await run();
+  assert.deepEqual(ran, ["busy", " 2", "paid.card 2"]);
+});
+
+onBoth("jobs that this code cannot run cost no attempt, unless their body is wrong", async (app, run) => {
+  const task = app.task("task", { parse: () => assert.fail("no address") }, () => {});
+  await assert.rejects(task.send({} as never), /no address/);
+  const items = [
+    ["task", "{}"],
+    ["other", "{}"],
+    ["task", "[]"],
+  ].map(([task = "", text]) => ({ text, headers: { task } }));
+  const { ids } = await app.client.call("Push", { queue: task.queue, items });
+  await run();
+  const jobs = await Promise.all(ids.map((id) => app.client.call("GetItem", { queue: task.queue, id })));
+  assert.deepEqual(
+    jobs.map(({ item }) => `${item.attempts} ${item.lastError.split(";")[0]}`),
+    ["0 the arguments do not fit", "0 this worker has no task 'other'", "1 the body is not a JSON object"],
+  );
+});
+
+onBoth("a flow folds, joins and keeps its steps, and a wait is no failure", async (app, run) => {
+  const failures: string[] = [];
+  app.use({ aroundJob: (job, next) => next().catch(() => failures.push(job.task)) });
+  const square = app.task("square", ({ n }: { n: number }) => (n < 0 ? Promise.reject(new Reject("negative")) : n * n));
+  let steps = 0;
+  async function* inputs() {
+    yield* numbers(9);
+  }
+  const parent = app.task("parent", { keepResult: "1h" }, async (_, job) => {
+    const list = await job.step("list", () => [++steps]);
+    list.push(await job.fold("sum", square, inputs(), 0, (sum, n) => sum + n, { window: 4 }));
+    await job.spawn("none", square, []);
+    await job.spawn("some", square, [{ n: -1 }, { n: 3 }]);
+    const joined = await job.join<number>({ allowFailures: true });
+    return [list, joined, joined.failed];
+  });
+  const id = await parent.send({});
+  await run();
+  assert.deepEqual(await parent.result(id), [[1, 204], [null, 9], 1]);
+  assert.deepEqual(failures, ["square"]);
+});
+
+onBoth("a batch shows the progress of its children", async (app, run) => {
+  const part = app.task("part", ({ n }: { n: number }) => n || Promise.reject(new Retry("busy", { delay: "1h" })));
+  const total = app.task("total", { batch: true }, ({ results }: { results: number[] }) => results.length);
+  const id = await total.after(part, numbers(4)).send({});
+  await run();
+  const { state, fraction, children } = await total.status(id);
+  assert.deepEqual([state, fraction, children.live], ["waiting", 0.75, 1]);
+});
+
+onBoth("mistakes in a flow make the job dead, and leave the process alive", async (app, run) => {
+  const child: Task<object> = app.task("child", { queue: "nobody" });
+  const mistakes: [RegExp, (job: Job) => unknown][] = [
+    [/one at a time/, (job) => Promise.all([job.step("a", () => 1), job.step("b", () => 2)])],
+    [/one at a time/, (job) => void job.spawn("forgotten", child, [{}, {}], { window: 1 })],
+    [/inside the step/, (job) => job.step("a", assert.fail).catch(() => job.step("b", () => 2))],
+    [/outside the step/, (job) => job.step("a", () => job.followUp(child, {}))],
+    [/step 'now'.*Date/, (job) => job.step("now", () => new Date()).catch(() => {})],
+    [/step 'long'.*64 KiB/, (job) => job.step("long", () => "x".repeat(70_000))],
+    [/caught the wait/, (job) => job.spawn("a", child, [{}, {}], { window: 1 }).catch((error) => assert(!isWait(error)))],
+    [/100 follow-ups/, (job) => numbers(101).map((args) => job.followUp(child, args))],
+  ];
+  const parent = app.task("parent", ({ n }: { n: number }, job) => mistakes[n]?.[1](job));
+  const ids = await parent.sendMany(numbers(mistakes.length));
+  await run();
+  for (const [at, [message]] of mistakes.entries()) {
+    await assert.rejects(parent.result(ids[at] ?? null, { timeout: 0 }), { name: "JobFailed", message });
+  }
+});

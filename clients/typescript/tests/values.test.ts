@@ -1,0 +1,104 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { App, Client } from "ftqueue";
+import { Fake } from "ftqueue/testing";
+import { decode, encode } from "../dist/client/codec.js";
+import { MESSAGES } from "../dist/generated/tables.js";
+import { partsOf } from "../dist/tasks/batch.js";
+import { bytes, read, write } from "../dist/tasks/json.js";
+import { describe } from "../dist/worker/outcome.js";
+import { newApp } from "./support.ts";
+
+let seed = 1;
+function below(end: number): number {
+  seed = (seed * 48_271) % 2_147_483_647;
+  return seed % end;
+}
+const some = <T>(make: () => T, most = 3) => Array.from({ length: below(most + 1) }, make);
+const text = (most = 6) => some(() => ['"', "\\", "\n", "é", "😀", "\ud800", "9007199254740993"][below(7)], most).join("");
+
+test("seeded messages survive the codec", () => {
+  const scalars: Record<string, () => unknown> = {
+    string: text,
+    number: () => below(19) - 9,
+    boolean: () => below(2) > 0,
+    bigint: () => 2n ** BigInt(below(65)) - 1n,
+    bytes: () => Buffer.from(some(() => below(256), 9)),
+    map: () => ({ [text()]: text() }),
+    Duration: () => below(2 ** 31),
+    Timestamp: () => new Date(below(2 ** 31) * 999),
+  };
+  const draw = (kind: string): unknown => {
+    const fields = Object.entries(MESSAGES[kind] ?? {}).filter(([, [, form]]) => form !== "optional" || below(2));
+    const drawn = fields.map(([name, [inner, form]]) => [name, form === "list" ? some(() => draw(inner)) : draw(inner)]);
+    return scalars[kind]?.() ?? Object.fromEntries(drawn);
+  };
+  for (const kind of Array(10).fill(Object.keys(MESSAGES)).flat()) {
+    const message = draw(kind);
+    assert.deepEqual(decode(kind, JSON.parse(JSON.stringify(encode(kind, message)))), message);
+  }
+});
+
+test("seeded arguments arrive equal", () => {
+  const scalars = [text, () => null, () => (below(999) - 500) * 10 ** (below(40) - 9), () => 2n ** 53n + BigInt(below(99))];
+  const draw = (): unknown =>
+    [...scalars, () => some(draw), () => Object.fromEntries(some(() => [text(), draw()]))][below(6)]?.();
+  for (const value of Array.from({ length: 2000 }, draw)) assert.deepEqual(read(write(value)), value);
+});
+
+test("values that JSON would change are refused", () => {
+  for (const value of [new Date(), new Map(), Number.NaN, 7n, [undefined], () => {}, Buffer.alloc(1), new (class {})()]) {
+    assert.throws(() => write({ value }), /JSON would change/);
+  }
+});
+
+test("a batch passes on numbers as they were spelt", () => {
+  const body = '{"float":1.0,"id":18446744073709551615}';
+  assert.deepEqual(partsOf(bytes(`{"jobs": [{"bodies": [${body}]}]}`))[0]?.().item.body, bytes(body));
+});
+
+test("seeded errors fit into 1,000 bytes, with their first cause", () => {
+  for (let round = 0; round < 200; round++) {
+    const first = new AggregateError([new Error("HTTP 503")]);
+    const error = some(() => text(500), 6).reduce((cause: Error, message) => new Error(message, { cause }), first);
+    first.cause = error;
+    const described = describe(error);
+    assert(Buffer.byteLength(described) <= 1000 && described.isWellFormed() && described.includes("HTTP 503"), described);
+  }
+});
+
+test("the compiler and the package refuse wrong uses", async () => {
+  const { app } = newApp();
+  const fake = new Fake(app);
+  const mail = app.task("mail", { topics: ["user.*"] }, ({ to }: { to: string }) => to.trim());
+  const total = app.task<{ results: number[] }>("total");
+  // @ts-expect-error: the results are strings
+  assert.throws(() => total.after(mail, []), /batch: true/);
+  // @ts-expect-error: no such option
+  await assert.rejects(mail.send({ to: "" }, { attempts: 3 }), /no option 'attempts'/);
+  // @ts-expect-error: no such unit
+  await assert.rejects(mail.send({ to: "" }, { delay: "5 minutes" }), /no duration/);
+  // @ts-expect-error: no such field
+  await assert.rejects(app.client.call("Push", { name: "" }), /no field 'name'/);
+  // @ts-expect-error: not a string
+  await mail.send({ to: 7 });
+  await assert.rejects(fake.run(), /trim is not a function/);
+  assert.throws(() => app.task("mail"), /name of its own/);
+  assert.throws(() => app.task("other", { topics: ["user.new"] }), /own queue/);
+  assert.throws(() => new App({ endpoints: "http://localhost:1" }), /HOST:PORT/);
+  assert.throws(() => new Client({ tlsName: "ftqueue" }), /need tlsCa/);
+});
+
+test("a spawn that is longer than its checked inputs sends each once", async () => {
+  const { app } = newApp();
+  const fake = new Fake(app);
+  const child = app.task<{ n: number }>("child", { key: "skips all but one" }, () => {});
+  const inputs = Array.from({ length: 2500 }, (_, n) => ({ n }));
+  const parent = app.task("parent", { keepResult: "1h" }, async (_, job) => {
+    await job.spawn("all", child, inputs, { window: 600 });
+    return (await job.join({ allowFailures: true })).failed;
+  });
+  const id = await parent.send({});
+  await fake.run();
+  assert.equal((await parent.result(id)) + fake.sent(child).length, inputs.length);
+});

@@ -1,0 +1,109 @@
+// What tests/scripted/workers does not check, because it is special to Node or to this package.
+
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { test } from "node:test";
+import { JobFailed, Reject } from "ftqueue";
+import { newApp, owned, startCluster, until } from "./support.ts";
+
+const cluster = await startCluster(1);
+
+test("a job that blocks the event loop keeps its lease, until it is past its time limit", async () => {
+  const { app } = newApp(cluster.options);
+  const send = (queue: string) => app.client.call("Push", { queue, items: [{ text: "{}" }] });
+  const states = async (queue: string) =>
+    (await app.client.call("ListItems", { queue })).items.map((it) => it.state + it.attempts);
+  for (const [queue, timeLimit] of Object.entries({ patient: 0, limited: 1 })) {
+    const program = `
+      const app = new (require("ftqueue").App)({ endpoints: "${cluster.endpoints}", queue: "${queue}" });
+      app.task("block", { timeLimit: ${timeLimit} }, () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0));
+      app.run({ lease: "4s" });`;
+    await send(queue);
+    await send(queue);
+    owned(spawn(process.execPath, ["--eval", program], { stdio: "ignore" }));
+    await until("it runs", async () => (await states(queue)).includes("STATE_LEASED1"));
+  }
+  // That takes several times as long as a lease.
+  await until("the leases have ended", async () => !(await states("limited")).includes("STATE_LEASED1"));
+  assert.deepEqual(await states("patient"), ["STATE_LEASED1", "STATE_LEASED1"]);
+});
+
+test("a job that ignores its signal fails, and ends the worker once no slot is left", async () => {
+  const { app } = newApp(cluster.options);
+  const hang = app.task("hang", { timeLimit: 10, maxAttempts: 1 }, () => new Promise(() => {}));
+  const id = await hang.send({});
+  await assert.rejects(app.run({ concurrency: 1 }), /ignore job.signal/);
+  await assert.rejects(hang.result(id), /time limit/);
+});
+
+test("a job that returns because of its signal is not done", async () => {
+  const { app, queue } = newApp(cluster.options);
+  const force = new AbortController();
+  await app.task("task", () => force.abort()).send({});
+  await app.run({ force: force.signal, concurrency: 1 });
+  const { item } = await app.client.call("GetItem", { queue, id: 1 });
+  assert.deepEqual([item.state, item.attempts], ["STATE_READY", 0]);
+});
+
+test("a job whose lease is lost is stopped", async () => {
+  const { app, queue, log } = newApp(cluster.options);
+  const task = app.task("task", async (_, job) => {
+    await app.client.call("RemoveItems", { queue, ids: [job.id] });
+    await until("it is stopped", () => job.signal.aborted);
+  });
+  await task.send({});
+  await app.run({ untilEmpty: true, lease: "2s" });
+  assert.match(log.join(), /lease was lost/);
+});
+
+test("one slot drains a pipeline whose next queue is full", async () => {
+  const { app, queue } = newApp(cluster.options);
+  const ran: string[] = [];
+  app.queue("narrow", { maxItems: 1 });
+  const second = app.task("second", { queue: "narrow" }, () => ran.push("second"));
+  await app.task("first", (_, job) => ran.push("first") && job.followUp(second, {})).sendMany([{}, {}]);
+  await app.run({ untilEmpty: true, concurrency: 1, queues: [queue, "narrow"] });
+  assert.deepEqual(ran, ["first", "first", "second", "second"]);
+});
+
+test("a worker serves more queues than one call can name", async () => {
+  const { app } = newApp(cluster.options);
+  let done = 0;
+  for (let n = 0; n < 10; n++) await app.task(`task-${n}`, { queue: `many-${n}` }, () => done++).send({});
+  await app.run({ untilEmpty: true });
+  assert.equal(done, 10);
+});
+
+test("long sends are split, and a failure tells which jobs are stored", async () => {
+  const { app, queue } = newApp(cluster.options);
+  const lengths: number[] = [];
+  const task = app.task("task", ({ text }: { text: string }) => lengths.push(text.length));
+  await app.client.call("SetQueue", { queue, policy: { maxItems: 2 } });
+  await assert.rejects(task.sendMany(Array(3).fill({ text: "é".repeat(300_000) })), { reason: "QUEUE_AT_LIMIT", ids: [1n, 2n] });
+  await app.run({ untilEmpty: true });
+  assert.deepEqual(lengths, [300_000, 300_000]);
+});
+
+test("a dead letter has failed, and its error cannot forge a log line", async () => {
+  const { app, queue, log } = newApp(cluster.options);
+  app.queue("letters", {});
+  app.queue(queue, { deadQueue: "letters" });
+  const task = app.task("task", () => Promise.reject(new Reject("bad \ud800\nforged")));
+  const id = await task.send({});
+  await app.run({ untilEmpty: true });
+  assert.equal((await app.client.call("GetQueue", { queue: "letters" })).queue.ready, 1n);
+  await assert.rejects(task.result(id), JobFailed);
+  assert.match(log.join(), /\\u000aforged/);
+});
+
+test("declarations reach the cluster", async () => {
+  const { app, queue } = newApp(cluster.options);
+  app.task("report", { keepResult: "2h", ttl: "1.5s" }).schedule("@daily", { days: 1 }, { timeZone: "Asia/Tokyo" });
+  await app.declare();
+  const [stored] = (await app.client.call("ListSchedules", { queue, asText: true })).schedules;
+  assert.deepEqual(
+    [stored?.name, stored?.timeZone, stored?.item?.text, stored?.item?.ttl],
+    ["report", "Asia/Tokyo", '{"days":1}', 1500],
+  );
+  assert.equal((await app.client.call("GetQueue", { queue: `ftqueue.results.${queue}` })).queue.policy?.maxAge, 7_200_000);
+});

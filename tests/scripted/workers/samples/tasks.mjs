@@ -1,0 +1,82 @@
+// The sample of the TypeScript package.
+
+import { appendFileSync, existsSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { App, Retry, Snooze } from "../../../../clients/typescript/dist/index.js";
+
+const app = new App({ queue: "jobs" });
+const tasks = {};
+const setting = (name) => process.env[name] && `${process.env[name]}s`;
+const note = (what, job) => appendFileSync("notes", `${what} ${job.id} ${job.attempt}\n`);
+const time = (job) => job.item.headers.seconds * 1000;
+const numbers = (length) => Array.from({ length }, (_, n) => ({ n }));
+const isOpen = () => existsSync("open");
+
+const handlers = {
+  sleep: (_, job) => sleep(time(job), null, { signal: job.signal }),
+  async hold(_, job) {
+    while (!isOpen()) {
+      note("tick", job);
+      await sleep(100, null, { signal: job.signal });
+    }
+  },
+  fail() {
+    throw new Error(`cannot deliver ${"x".repeat(2000)}`, { cause: new Error("HTTP 503") });
+  },
+  async crash(_, job) {
+    await sleep(time(job));
+    process.kill(process.pid, "SIGKILL");
+  },
+  snooze(_, job) {
+    if (!isOpen()) throw new Snooze(time(job), "rate limited");
+  },
+  retry(_, job) {
+    throw new Retry("busy", { delay: time(job) });
+  },
+  progress(args, job) {
+    job.progress(1, 3);
+    job.progress(2, 3);
+    return handlers.hold(args, job);
+  },
+  async steps(_, job) {
+    const value = await job.step("first", () => {
+      note("step", job);
+      return 7;
+    });
+    if (!isOpen()) throw new Error("busy");
+    return value;
+  },
+  square: ({ n }) => n * n,
+  grow({ n }, job) {
+    if (n > 0) job.sibling(tasks.grow, { n: n - 1 });
+    return n;
+  },
+  async parent({ task, queue, count, window, rounds, allow_failures }, job) {
+    const joins = [];
+    for (let round = 0; round < rounds; round++) {
+      await job.spawn(`round-${round}`, tasks[task], numbers(count), { queue, window, siblings: true });
+      joins.push(await job.join({ allowFailures: allow_failures }));
+    }
+    return joins;
+  },
+  fold: ({ count, window }, job) => job.fold("sum", tasks.square, numbers(count), 0, (sum, n) => sum + n, { window }),
+  forget: (_, job) => job.spawn("parts", tasks.square, numbers(1), { queue: "other" }),
+  total: ({ results, plus }) => results.reduce((sum, n) => sum + n, plus),
+  async mistake({ kind }, job) {
+    for (const name of { twice: ["a", "a"], code: [isOpen() ? "new" : "old"] }[kind] ?? []) await job.step(name, () => 0);
+    await job.spawn("parts", tasks.square, [{ n: kind === "input" && isOpen() ? 1 : 0 }], { queue: "other" });
+    await job.join().catch((error) => {
+      if (kind !== "caught") throw error;
+    });
+  },
+};
+
+for (const [name, handler] of Object.entries(handlers)) {
+  tasks[name] = app.task(name, { timeLimit: setting("TIME_LIMIT"), batch: name === "total" }, async (args, job) => {
+    note("begin", job);
+    const value = await handler(args, job);
+    note("end", job);
+    return value;
+  });
+}
+await app.run({ concurrency: Number(process.env.CONCURRENCY), maxBackoff: setting("MAX_BACKOFF") });
