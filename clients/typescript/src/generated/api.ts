@@ -440,6 +440,8 @@ export interface Holder {
   smallQueuesFit: boolean;
   prefix: string;
   prefixBytes: bigint;
+  parentId: bigint;
+  parentBytes: bigint;
 }
 
 export interface Configuration {
