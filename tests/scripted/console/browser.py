@@ -36,6 +36,11 @@ def search(page, text):
     page.keyboard.press("Enter")
 
 
+def sign_in(page, token):
+    page.get_by_label("Token").fill(token)
+    page.keyboard.press("Enter")
+
+
 def two_polls(page):
     """Returns when a whole poll has begun and was drawn."""
     for _ in range(2):

@@ -7,6 +7,7 @@ import http.client
 import json
 import random
 import ssl
+import subprocess
 import threading
 
 from processes import wait_for
@@ -26,6 +27,18 @@ until = functools.partial(wait_for, seconds=TIMEOUT)
 
 def item(body, **options):
     return {"body": base64.b64encode(body.encode() if isinstance(body, str) else body).decode(), **options}
+
+
+def make_callers(binary, folder, rights):
+    """Gives a file of callers with these rights, and their tokens by name."""
+    tokens, sections = {}, []
+    for name, right in rights.items():
+        made = subprocess.run([binary, "token", name], capture_output=True, text=True, check=True)
+        tokens[name] = made.stdout.strip()
+        sections.append(f"{made.stderr}\n{right}\n")
+    callers = folder / "callers.toml"
+    callers.write_text("".join(sections))
+    return callers, tokens
 
 
 class HttpReplicas(Replicas):

@@ -7,29 +7,18 @@ import threading
 from urllib.parse import quote
 
 import pytest
-from browser import REBOUND, cells, press, search
-from cluster import item
+from browser import REBOUND, cells, press, search, sign_in
+from cluster import item, make_callers
 from playwright.sync_api import expect
 
 # Without digits, it is its own error pattern.
 HTML = "<img src=x onerror=alert()>\"'</td><script>alert()</script>&amp;/?#%"
 
 
-def sign_in(page, token):
-    page.get_by_label("Token").fill(token)
-    page.keyboard.press("Enter")
-
-
 @pytest.mark.provokes("status of 401", "status of 403")
 def test_a_limited_token_over_https(start, page, look, tmp_path, pytestconfig):
     rights = {"ops": "admin = true", "billing": 'read = ["invoices"]\npush = ["receipts"]'}
-    tokens, sections = {}, []
-    for name, right in rights.items():
-        made = subprocess.run([pytestconfig.option.binary, "token", name], capture_output=True, text=True, check=True)
-        tokens[name] = made.stdout.strip()
-        sections.append(f"{made.stderr}\n{right}\n")
-    callers = tmp_path / "callers.toml"
-    callers.write_text("".join(sections))
+    callers, tokens = make_callers(pytestconfig.option.binary, tmp_path, rights)
     certs = tmp_path / "certs"
     subprocess.run([pytestconfig.option.binary, "certs", certs, "--names", "127.0.0.1"], capture_output=True, check=True)
     flags = ["--callers", callers, "--tls-cert", certs / "replica.pem", "--tls-key", certs / "replica.key"]

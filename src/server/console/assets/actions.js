@@ -5,6 +5,7 @@ import { announce, ask, failure } from "./dialog.js";
 import { h } from "./dom.js";
 import { count, counted, seconds } from "./format.js";
 import { entered } from "./parts.js";
+import { children, childrenOf } from "./progress.js";
 import { loadSettings } from "./settings.js";
 import { line } from "./text.js";
 
@@ -76,12 +77,25 @@ export function retryLetter(queue, id) {
   });
 }
 
+/** An action on one job does not reach its children. @param {Item} item */
+function childrenStay(item) {
+  const { stored } = childrenOf(item);
+  return stored > 0 && ` This does not change its ${children(stored)}.`;
+}
+
 /**
  * @param {string} queue
  * @param {Item} item
  */
 export function removeItem(queue, item) {
-  const content = h("p", {}, FOR_GOOD, stateOf(item) === "leased" && " Its worker loses the lease.");
+  const content = h(
+    "p",
+    {},
+    FOR_GOOD,
+    stateOf(item) === "leased" && " Its worker loses the lease.",
+    childrenStay(item),
+    item.child && " Its parent gets no result from it, which can fail the flow for good.",
+  );
   ask({ title: [`Remove item ${item.id} of `, line(queue), "?"], content, verb: "Remove", destroys: true }, async () => {
     const { removed } = await call("RemoveItems", { queue, ids: [item.id] });
     return removed ? `Removed item ${item.id}.` : `Item ${item.id} was gone already.`;
@@ -114,6 +128,7 @@ export function cancelItem(queue, item) {
     {},
     stateOf(item) === "leased" && "Its worker is told to stop. ",
     "It becomes dead, and can be retried.",
+    childrenStay(item),
   );
   const title = [`Cancel item ${item.id} of `, line(queue), "?"];
   ask({ title, content, verb: "Cancel it", decline: "Keep it", destroys: true }, async () => {

@@ -75,6 +75,35 @@ export function call(method, message) {
 }
 
 /**
+ * The pages of a list. Each is asked for when it is needed.
+ * @template {"FindItems" | "ListQueues"} Name
+ * @param {Name} method
+ * @param {object} message
+ */
+export async function* pages(method, message) {
+  let pageToken = "";
+  do {
+    const page = await call(method, { ...message, pageToken });
+    yield page;
+    pageToken = page.nextPageToken ?? "";
+  } while (pageToken);
+}
+
+/**
+ * @param {string} queue
+ * @param {{ id: string } | { key: string }} by
+ */
+export function getItem(queue, by) {
+  return call("GetItem", { queue, ...by }).then(
+    ({ item }) => item,
+    (error) => {
+      if (hasReason(error, "ITEM_NOT_FOUND")) return undefined;
+      throw error;
+    },
+  );
+}
+
+/**
  * @param {unknown} error
  * @param {string[]} reasons
  */

@@ -56,7 +56,9 @@ function open() {
   const before = route;
   route = currentRoute();
   moved ||= route.view !== before.view || route.name !== before.name || itemOf(route) !== itemOf(before);
-  leafed = ["state", "page", "pattern", ...ALL_FIELDS].some((name) => route.query.get(name) !== before.query.get(name));
+  leafed = ["state", "page", "pattern", "parent", "flows", ...ALL_FIELDS].some(
+    (name) => route.query.get(name) !== before.query.get(name),
+  );
   asked = true;
   view = chooseView();
   void poll();

@@ -66,18 +66,18 @@ export function preview(base64) {
  * @param {string} base64
  * @param {string} file the name to save it under
  */
-export function bodySection(base64, file) {
+export function bodySection(base64, file, title = "Body") {
   const { bytes, cut, text } = beginning(base64, TEXT_SHOWN);
   const length = lengthOf(base64);
   const shown = text === undefined ? BINARY_SHOWN : TEXT_SHOWN;
   const about = `${size(length)}${text === undefined ? ", binary" : ""}`;
   return h(
     "section",
-    { key: "body", id: "body" },
+    { key: title.toLowerCase(), id: title.toLowerCase() },
     h(
       "div.bar",
       {},
-      h("h2", {}, "Body ", h("span.note", {}, about, (cut || length > shown) && `; the first ${size(shown)} are shown`)),
+      h("h2", {}, `${title} `, h("span.note", {}, about, (cut || length > shown) && `; the first ${size(shown)} are shown`)),
       length > 0 && h("button", { type: "button", onclick: () => save(base64, file) }, "Download"),
     ),
     length > 0 && (text === undefined ? h("pre.dump", { tabindex: 0 }, dump(bytes.subarray(0, shown))) : block(text)),

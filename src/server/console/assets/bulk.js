@@ -1,11 +1,12 @@
 // Actions on all items of a filter. They collect the ids, ask with the count, and then change only those items.
 
-import { call } from "./api.js";
+import { call, pages } from "./api.js";
 import { announce, ask, meanwhile } from "./dialog.js";
 import { h } from "./dom.js";
 import { filterFacts, itemFilter } from "./filter.js";
 import { count, counted } from "./format.js";
 import { button, facts } from "./parts.js";
+import { childrenOf, waitsForChildren } from "./progress.js";
 import { line } from "./text.js";
 
 /** @typedef {import("./filter.js").Filter} Filter */
@@ -22,8 +23,16 @@ import { line } from "./text.js";
  * @property {boolean} destroys
  */
 
+/**
+ * What the items of a filter can be.
+ * @typedef {object} Matches
+ * @property {State[]} states
+ * @property {boolean} letters whether some are dead letters
+ * @property {boolean} timed whether some wait for a time, and not for their children
+ */
+
 /** The most ids that ChangeItems takes. */
-const STEP = 1000;
+export const STEP = 1000;
 
 /** @type {Record<"retry" | "sendBack" | "runNow" | "cancel" | "remove", Change>} */
 export const CHANGES = {
@@ -74,7 +83,8 @@ export const CHANGES = {
 };
 
 /**
- * The ids of all items that match, and the lease below which they have not run since.
+ * The ids of all items that match, and the lease below which they have not run since. Also how many have stored children,
+ * and which wait for them.
  * @param {string} queue
  * @param {ReturnType<typeof itemFilter>} filter
  * @param {Progress} progress
@@ -83,16 +93,21 @@ async function collect(queue, filter, progress) {
   /** @type {string[]} */
   const ids = [];
   let nextLease;
-  let pageToken;
-  do {
-    /** @type {Answers["FindItems"]} */
-    const page = await call("FindItems", { queue, filter, idsOnly: true, pageSize: STEP, pageToken });
+  for await (const page of pages("FindItems", { queue, filter, idsOnly: true, pageSize: STEP })) {
     ids.push(...(page.ids ?? []));
     nextLease ??= page.nextLease;
-    pageToken = page.nextPageToken;
     progress.report(`Found ${counted(ids.length, "item")} so far…`);
-  } while (pageToken && !progress.stopped());
-  return { ids, nextLease };
+    if (progress.stopped()) break;
+  }
+  /** @type {Set<string>} */
+  const waiting = new Set();
+  let parents = 0;
+  for await (const { items = [] } of pages("FindItems", { queue, filter: { ...filter, hasChildren: true }, pageSize: STEP })) {
+    for (const { id } of items.filter(waitsForChildren)) waiting.add(id);
+    parents += items.filter((item) => childrenOf(item).stored > 0).length;
+    if (progress.stopped()) break;
+  }
+  return { ids, nextLease, waiting, parents };
 }
 
 /**
@@ -138,6 +153,7 @@ export async function changeAll(change, queue, filter) {
   const wanted = itemFilter({ ...filter, source }, change.states);
   const found = await meanwhile("Counting the items", (progress) => collect(queue, wanted, progress));
   if (!found) return;
+  if (change === CHANGES.runNow) found.ids = found.ids.filter((id) => !found.waiting.has(id));
   const state = filter.state ?? (change.states.length === 1 ? change.states[0] : undefined);
   const noun = source !== undefined ? "dead letter" : state ? `${state} item` : "item";
   if (found.ids.length === 0) return announce(`There are no such ${noun}s to ${change.verb.toLowerCase()}.`);
@@ -151,6 +167,15 @@ export async function changeAll(change, queue, filter) {
     content: [
       facts(filterFacts(filter)),
       h("p", {}, change.effect, revives && " That includes any that were cancelled or have expired."),
+      change === CHANGES.runNow
+        ? found.waiting.size > 0 && h("p", {}, `This leaves out ${counted(found.waiting.size, "waiting parent")}.`)
+        : found.parents > 0 &&
+          h(
+            "p",
+            {},
+            `This includes ${counted(found.parents, "parent")}. Children change only if they are among these items. `,
+            "A parent's page has the buttons for its whole flow.",
+          ),
     ],
     destroys: change.destroys,
   };
@@ -162,13 +187,12 @@ export async function changeAll(change, queue, filter) {
  * A button for each change that can apply to the items of a filter.
  * @param {string} queue
  * @param {Filter} filter
- * @param {State[]} present the states in which they can be
- * @param {boolean} hasLetters whether some are dead letters
+ * @param {Matches} matches
  */
-export function changeButtons(queue, filter, present, hasLetters) {
+export function changeButtons(queue, filter, { states: present, letters, timed }) {
   /** @param {Change} change */
   const applies = ({ states }) => states.length === 0 || states.some((state) => present.includes(state));
   return Object.values(CHANGES)
-    .filter((change) => applies(change) && (hasLetters || change !== CHANGES.sendBack))
+    .filter((change) => applies(change) && (letters || change !== CHANGES.sendBack) && (timed || change !== CHANGES.runNow))
     .map((change) => button(change.label, () => changeAll(change, queue, filter)));
 }

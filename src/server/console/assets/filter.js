@@ -22,6 +22,8 @@ import { line } from "./text.js";
  * @property {string} [pattern] of an error group. Here the empty text matches only items without an error
  * @property {string} [source] only dead letters from this queue. Here the empty text matches those from any
  * @property {boolean} [failed] leaves out those that were cancelled or have expired
+ * @property {Queues.JobId} [parent] only the children of this job
+ * @property {boolean} [flows] only jobs that have started children
  * @property {[string, string]} [header]
  * @property {number} [since] ms since 1970
  * @property {number} [before] the same
@@ -64,6 +66,13 @@ function parseHeader(text) {
   return [text.slice(0, sign), text.slice(sign + 1)];
 }
 
+/** @param {string} text @returns {Queues.JobId} */
+function parseJob(text) {
+  const [, queue, id] = /^(.+)\/([1-9]\d*)$/s.exec(text) ?? [];
+  if (!queue || !id) throw new Error(`write a parent as queue/id, not as ${text}`);
+  return { queue, id };
+}
+
 /** @param {Route} route */
 export function stateIn({ query }) {
   return STATES.find((state) => state === query.get("state"));
@@ -71,7 +80,7 @@ export function stateIn({ query }) {
 
 /** Whether a route has a filter on more than the state. @param {Route} route */
 export function isFiltered({ query }) {
-  return [...ALL_FIELDS, "pattern", "source"].some((name) => query.get(name));
+  return [...ALL_FIELDS, "pattern", "source", "parent", "flows"].some((name) => query.get(name));
 }
 
 /**
@@ -85,7 +94,7 @@ export function filterOf(route, now) {
   const text = (name) => route.query.get(name) || undefined;
   const [since, before] = [text("since"), text("before")].map((time) => (time ? parseTime(time.trim(), now) : undefined));
   if (since && before && since >= before) throw new Error("Since must be earlier than Before, as in since 2h and before 1h");
-  const header = text("header");
+  const [header, parent] = [text("header"), text("parent")];
   const names = {
     task: text("task"),
     body: text("body"),
@@ -94,6 +103,8 @@ export function filterOf(route, now) {
     error: text("error"),
     pattern: text("pattern"),
     source: text("source"),
+    parent: parent ? parseJob(parent) : undefined,
+    flows: text("flows") ? true : undefined,
   };
   return { state: stateIn(route), ...names, header: header ? parseHeader(header) : undefined, since, before };
 }
@@ -117,6 +128,8 @@ export function itemFilter(filter, states = []) {
     errorPattern: pattern,
     sourceQueue: source,
     cause: failed ? "CAUSE_FAILED" : undefined,
+    parent: filter.parent,
+    hasChildren: filter.flows,
     headers,
     sinceTime,
     beforeTime,
@@ -142,7 +155,7 @@ export function patternText(pattern) {
  * @param {Filter} filter
  * @returns {[string, import("./dom.js").Content][]}
  */
-export function filterFacts({ task, body, group, key, error, pattern, source, failed, header, since, before }) {
+export function filterFacts({ task, body, group, key, error, pattern, source, failed, parent, flows, header, since, before }) {
   /** @param {number | undefined} time */
   const when = (time) => time !== undefined && moment(time, Date.now());
   return [
@@ -154,6 +167,8 @@ export function filterFacts({ task, body, group, key, error, pattern, source, fa
     ["Error", pattern !== undefined && patternText(pattern)],
     ["Died in", source && line(source)],
     ["Cause", failed && "a failed attempt"],
+    ["Parent", parent && [`item ${parent.id} of `, line(parent.queue)]],
+    ["Kind", flows && "jobs that have started children"],
     ["Header", header && line(header.join("="))],
     ["Pushed since", when(since)],
     ["Pushed before", when(before)],

@@ -8,6 +8,7 @@ import { h } from "./dom.js";
 import { ALL_FIELDS, changed, filterForm, isFiltered, itemFilter, patternText, stateIn, taskLink } from "./filter.js";
 import { count, relative, seconds, span } from "./format.js";
 import { button, empty, entered, figure, itemLink, none, reload, table } from "./parts.js";
+import { progress, waitsForChildren, waitText } from "./progress.js";
 import { link } from "./route.js";
 import { line } from "./text.js";
 
@@ -75,11 +76,16 @@ export function itemSection(queue, route, items) {
       !filtered && [" ", h("b", {}, count(one ? queue[one] : all))],
     ),
   );
-  /** The states of the items that match, as far as a page tells. @type {(rows: Item[], next: string) => State[]} */
-  const present = (rows, next) => {
-    if (state) return [state];
+  /** What the items that match can be, as far as a page tells. @type {(rows: Item[], next: string) => import("./bulk.js").Matches} */
+  const matches = (rows, next) => {
     const isAll = !next && !route.query.has("page");
-    return STATES.filter((one) => (isAll ? rows.some((item) => stateOf(item) === one) : queue[one] > 0));
+    /** @param {State} one */
+    const those = (one) => rows.filter((item) => stateOf(item) === one);
+    return {
+      states: state ? [state] : STATES.filter((one) => (isAll ? those(one).length : queue[one]) > 0),
+      letters: rows.some((item) => item.source),
+      timed: isAll ? !those("delayed").every(waitsForChildren) : queue.delayed > queue.waiting_parents,
+    };
   };
   /** @type {(page: ItemPage, time: number) => import("./dom.js").Content} */
   const draw = ({ items: rows, next: page, filter }, time) => [
@@ -92,21 +98,17 @@ export function itemSection(queue, route, items) {
           {},
           filtered ? `The ${state ?? ""} items that match the filter` : `All ${state} items`,
           filter.pattern && [", with the error ", patternText(filter.pattern)],
+          filter.flows && ", which have started children",
+          filter.parent && [
+            ", children of item ",
+            itemLink(filter.parent.queue, filter.parent.id),
+            " of ",
+            line(filter.parent.queue),
+          ],
           filter.source && [", which died in ", line(filter.source)],
           filtered && [". ", h("a", { href: link("queues", queue.name, { state }) }, "Clear the filter")],
         ),
-        queue.may.manage &&
-          rows.length > 0 &&
-          h(
-            "div.buttons",
-            {},
-            changeButtons(
-              queue.name,
-              filter,
-              present(rows, page),
-              rows.some((item) => item.source),
-            ),
-          ),
+        queue.may.manage && rows.length > 0 && h("div.buttons", {}, changeButtons(queue.name, filter, matches(rows, page))),
       ),
     rows.length > 0 ? itemTable(queue, rows, time) : empty(`No ${state ?? ""} items${filtered ? " match" : ""}.`),
     h(
@@ -128,6 +130,21 @@ export function itemSection(queue, route, items) {
 }
 
 /**
+ * A job's state, and what it waits for.
+ * @param {string} queue
+ * @param {Item} item
+ */
+export function stateText(queue, item) {
+  if (waitsForChildren(item)) return h("span.waits", {}, waitText(item));
+  const left = stateOf(item) === "delayed" && item.timeLeft;
+  return [
+    h("span", { class: stateOf(item) === "dead" && "critical" }, stateOf(item)),
+    left && h("span.soft", {}, ` for ${span(seconds(left))}`),
+    item.waitsFor && [h("span.soft", {}, ", waits for "), itemLink(queue, item.waitsFor)],
+  ];
+}
+
+/**
  * @param {QueueRow} queue
  * @param {Item[]} items
  * @param {number} now
@@ -136,17 +153,8 @@ export function itemTable({ name: queue, may }, items, now) {
   /** @param {Item} item */
   const action = (item) =>
     stateOf(item) === "delayed"
-      ? button("Run now", () => runNow(queue, item.id))
+      ? !waitsForChildren(item) && button("Run now", () => runNow(queue, item.id))
       : stateOf(item) === "leased" && button("Cancel…", () => cancelItem(queue, item));
-  /** @param {Item} item */
-  const state = (item) => {
-    const left = stateOf(item) === "delayed" && item.timeLeft;
-    return [
-      h("span", { class: stateOf(item) === "dead" && "critical" }, stateOf(item)),
-      left && h("span.soft", {}, ` for ${span(seconds(left))}`),
-      item.waitsFor && [h("span.soft", {}, ", waits for "), itemLink(queue, item.waitsFor)],
-    ];
-  };
   /**
    * A column that is left out if no item has a value for it.
    * @type {(title: string, style: string, field: "key" | "group" | "worker" | "lastError") => import("./parts.js").Column<Item> | false}
@@ -159,7 +167,13 @@ export function itemTable({ name: queue, may }, items, now) {
     };
   return table(items, (item) => item.id, [
     { title: "id", style: "tight", cell: (item) => itemLink(queue, item.id) },
-    { title: "state", style: "tight", cell: state },
+    { title: "state", style: "tight", cell: (item) => stateText(queue, item) },
+    items.some(progress) && { title: "progress", style: "tight", cell: (item) => progress(item) || none() },
+    items.some((item) => item.parent) && {
+      title: "parent",
+      style: "tight medium",
+      cell: ({ parent }) => (parent ? [line(parent.queue, 20), " ", itemLink(parent.queue, parent.id)] : none()),
+    },
     items.some((item) => item.task) && {
       title: "task",
       style: "fills tail",

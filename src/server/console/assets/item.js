@@ -1,14 +1,17 @@
 // One job: the item if it is still in its queue, and its story.
 
 import { cancelItem, removeItem, retryItem, retryLetter, runNow } from "./actions.js";
-import { call, hasReason, stateOf } from "./api.js";
+import { getItem, stateOf } from "./api.js";
 import { bodySection } from "./body.js";
 import { h } from "./dom.js";
 import { taskLink } from "./filter.js";
+import { ancestry, flowFinding, flowSection, loadFlow } from "./flow.js";
+import { cancelFlow, retryFlow } from "./flow-actions.js";
 import { count, counted, moment, relative, seconds, span } from "./format.js";
 import { itemSearch } from "./item-table.js";
 import { reach } from "./journal.js";
 import { button, empty, facts, itemLink, note, queueLink, reload, section, verdict } from "./parts.js";
+import { childrenOf, reportedProgress, waitsForChildren } from "./progress.js";
 import { link } from "./route.js";
 import { eventTime, isTooOld, loadStory, storySection, wasStored, whither } from "./story.js";
 import { block, line } from "./text.js";
@@ -16,7 +19,8 @@ import { block, line } from "./text.js";
 /** @typedef {import("./dom.js").Content} Content */
 /** @typedef {import("./parts.js").Finding} Finding */
 /** @typedef {import("./journal.js").Search} Search */
-/** @typedef {{ id: string, item: Item | undefined, story: Search }} Job */
+/** @typedef {import("./flow.js").Flow} Flow */
+/** @typedef {{ id: string, item: Item | undefined, story: Search, flow: Flow }} Job */
 
 /** How a job has left its queue, by the kind of its last event. */
 const ENDS = new Map([
@@ -32,27 +36,15 @@ export function isId(text) {
 
 /**
  * @param {string} queue
- * @param {{ id: string } | { key: string }} by
- */
-export function getItem(queue, by) {
-  return call("GetItem", { queue, ...by }).then(
-    ({ item }) => item,
-    (error) => {
-      if (hasReason(error, "ITEM_NOT_FOUND")) return undefined;
-      throw error;
-    },
-  );
-}
-
-/**
- * @param {string} queue
  * @param {string} id
+ * @param {() => void} redraw
  * @returns {Promise<Job>}
  */
-export async function loadJob(queue, id) {
+export async function loadJob(queue, id, redraw) {
   // In this order, the story has the end of an item that is gone.
   const item = await getItem(queue, { id });
-  return { id, item, story: await loadStory(queue, id) };
+  const [story, flow] = await Promise.all([loadStory(queue, id), loadFlow(queue, item, redraw)]);
+  return { id, item, story, flow };
 }
 
 /**
@@ -76,9 +68,9 @@ export function noSuchJob(queue, text, search) {
  * @param {number} now when it was loaded
  * @param {Content} [first] what stands before the story
  */
-export function jobView(queue, { id, item, story }, now, first) {
+export function jobView(queue, { id, item, story, flow }, now, first) {
   const middle = [first, storySection(queue.name, story, now)];
-  if (item) return itemView(queue, item, middle, now);
+  if (item) return itemView(queue, item, flow, middle, now);
   const last = story.events.find(wasStored);
   if (!last) return [noSuchJob(queue, id, story), first];
   const pushed = story.events.find(({ kind }) => kind === "pushed");
@@ -176,29 +168,50 @@ function finding(queue, item) {
 }
 
 /**
+ * @param {string} queue
+ * @param {Item} item
+ * @param {Flow} flow
+ */
+function actions(queue, item, { tree }) {
+  const state = stateOf(item);
+  const { live, dead, stored } = childrenOf(item);
+  const alone = stored > 0 ? " only this job" : "";
+  return [
+    stored > 0 && [
+      (state === "dead" || dead > 0 || tree.mayHave(["dead"])) && button("Retry the flow…", () => retryFlow(queue, item)),
+      (state !== "dead" || live > 0 || tree.mayHave(["ready", "leased", "delayed"])) &&
+        button("Cancel the flow…", () => cancelFlow(queue, item)),
+    ],
+    state === "dead" && button(`Retry${alone}`, () => retryItem(queue, item.id)),
+    state === "ready" && item.source && button("Retry", () => retryLetter(queue, item.id)),
+    state === "delayed" && !waitsForChildren(item) && button("Run now", () => runNow(queue, item.id)),
+    state !== "dead" && button(`Cancel${alone}…`, () => cancelItem(queue, item)),
+    button("Remove…", () => removeItem(queue, item)),
+  ];
+}
+
+/**
  * @param {QueueRow} queue
  * @param {Item} item
+ * @param {Flow} flow
  * @param {Content} story
  * @param {number} now when it was loaded
  */
-function itemView(queue, item, story, now) {
+function itemView(queue, item, flow, story, now) {
   /** @param {string | undefined} time */
   const when = (time) => time && [moment(Date.parse(time), now), h("span.soft", {}, `, ${relative(Date.parse(time), now)}`)];
-  const state = stateOf(item);
-  const buttons = queue.may.manage && [
-    state === "dead" && button("Retry", () => retryItem(queue.name, item.id)),
-    state === "ready" && item.source && button("Retry", () => retryLetter(queue.name, item.id)),
-    state === "delayed" && button("Run now", () => runNow(queue.name, item.id)),
-    state !== "dead" && button("Cancel…", () => cancelItem(queue.name, item)),
-    button("Remove…", () => removeItem(queue.name, item)),
-  ];
+  const buttons = h("div.buttons", {}, queue.may.manage && actions(queue.name, item, flow), reload(now));
   return [
-    verdict(finding(queue.name, item), h("div.buttons", {}, buttons, reload(now))),
+    verdict(flowFinding(item, flow) ?? finding(queue.name, item), ancestry(item, flow), buttons),
     item.lastError && section("error", "Last error", undefined, block(item.lastError)),
+    item.saved?.progress &&
+      section("progress", ["Progress ", note("as the job last reported it")], undefined, reportedProgress(item)),
+    flowSection(queue.name, item, flow),
     story,
     item.bodyLost
       ? section("body", "Body", undefined, empty("Body and headers are lost: they are damaged at all replicas."))
       : bodySection(item.body ?? "", `item-${item.id}.bin`),
+    item.saved?.checkpoint && bodySection(item.saved.checkpoint, `checkpoint-${item.id}.bin`, "Checkpoint"),
     h(
       "div.columns",
       {},

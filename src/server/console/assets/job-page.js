@@ -30,10 +30,10 @@ export function openJob(route, redraw) {
   async function load(queue, now) {
     // A link to an item must never lead to another one.
     if (route.query.get("id")) {
-      const job = queue.may.read && isId(text) ? await loadJob(queue.name, text) : undefined;
+      const job = queue.may.read && isId(text) ? await loadJob(queue.name, text, redraw) : undefined;
       return (queue, now) => (job ? jobView(queue, job, now) : noSuchJob(queue, text, undefined));
     }
-    const results = await loadSearch(queue, route, text, now);
+    const results = await loadSearch(queue, route, text, now, redraw);
     return (queue, now) => searchView(queue, route, text, results, now);
   }
 

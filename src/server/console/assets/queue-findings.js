@@ -196,7 +196,9 @@ export function gravestFirst(findings) {
 /** What to say of a queue without findings. @param {QueueRow} queue @returns {Finding} */
 export function queueIsWell(queue) {
   const busy = queue.ready + queue.leased > 0 || queue.in_per_second + queue.out_per_second > 0;
-  const idle = queue.delayed > 0 ? ` has ${counted(queue.delayed, "delayed item")}` : " is empty";
+  const [parents, timed] = [queue.waiting_parents, queue.delayed - queue.waiting_parents];
+  const held = [parents > 0 && counted(parents, "waiting flow"), timed > 0 && counted(timed, "delayed item")];
+  const idle = queue.delayed > 0 ? ` has ${held.filter(Boolean).join(" and ")}` : " is empty";
   const workers = queue.workers > 0 && ` It has ${counted(queue.workers, "worker")}.`;
   return { level: "ok", headline: [line(queue.name), busy ? " keeps up" : idle], advice: [flow(queue), workers], chart: "rates" };
 }

@@ -134,6 +134,7 @@ function actions(queue, state) {
 /** @param {QueueRow} queue */
 function figures(queue) {
   const workers = count(queue.workers);
+  const flows = queue.waiting_parents > 0 ? `${count(queue.waiting_parents)} waiting` : "show";
   return h(
     "section",
     { key: "figures", id: "figures" },
@@ -147,6 +148,7 @@ function figures(queue) {
         ["failed/s", rate(queue.failed_per_second)],
         ["workers", queue.may.read ? h("a", { href: link("workers", "", { queue: queue.name }) }, workers) : workers],
         ["tasks", queue.may.read && h("a", { href: link("tasks", "", { queue: queue.name }) }, "show")],
+        ["flows", queue.may.read && h("a", { href: link("queues", queue.name, { flows: "1" }) }, flows)],
         ["size", bytes(queue.bytes)],
       ],
       "figures many",

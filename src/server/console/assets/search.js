@@ -1,11 +1,11 @@
 // The search for a job, live or finished. A text can be an id, a key and a group at once.
 
 import { freeKey } from "./actions.js";
-import { call } from "./api.js";
+import { call, getItem } from "./api.js";
 import { h } from "./dom.js";
 import { changed, filterForm, filterOf } from "./filter.js";
 import { counted, seconds, span } from "./format.js";
-import { getItem, isId, jobView, loadJob, noSuchJob } from "./item.js";
+import { isId, jobView, loadJob, noSuchJob } from "./item.js";
 import { itemSearch, itemTable, loadItems } from "./item-table.js";
 import { reach, searchJournal } from "./journal.js";
 import { button, empty, figure, itemLink, none, note, reload, section, table, verdict } from "./parts.js";
@@ -58,13 +58,14 @@ async function loadFinished(route, text, now) {
  * @param {Route} route
  * @param {string} text
  * @param {number} now
+ * @param {() => void} redraw
  */
-export async function loadSearch({ name, may }, route, text, now) {
+export async function loadSearch({ name, may }, route, text, now, redraw) {
   const isName = new TextEncoder().encode(text).length <= LONGEST_NAME;
   const lists = isName && may.read;
   const [key, byId, byKey, group, finished] = await Promise.all([
     isName ? call("GetKey", { queue: name, key: text }) : undefined,
-    may.read && isId(text.trim()) ? loadJob(name, text.trim()) : undefined,
+    may.read && isId(text.trim()) ? loadJob(name, text.trim(), redraw) : undefined,
     lists ? getItem(name, { key: text }) : undefined,
     lists ? loadItems(name, { group: text }, "") : undefined,
     lists ? loadFinished(route, text, now) : undefined,
@@ -75,7 +76,7 @@ export async function loadSearch({ name, may }, route, text, now) {
   const isGroup = !!group?.items.length || ended.some((event) => event.group === text && event.key !== text);
   const keyed = byKey?.id ?? ended.find(wasStored)?.id.toString();
   // An id or a key leads straight to its job. A group leads to lists.
-  const job = isGroup || browses(route) ? undefined : (numbered ?? (keyed ? await loadJob(name, keyed) : undefined));
+  const job = isGroup || browses(route) ? undefined : (numbered ?? (keyed ? await loadJob(name, keyed, redraw) : undefined));
   return { job, numbered, key, live, moreLive: !!group?.next, finished, isGroup };
 }
 

@@ -1,22 +1,26 @@
 // What happened to one job: its push, each attempt, and its end.
 
 import { h } from "./dom.js";
-import { count, duration, moment } from "./format.js";
+import { count, counted, duration, moment } from "./format.js";
 import { reach, searchJournal } from "./journal.js";
 import { empty, itemLink, none, note, queueLink, section, table } from "./parts.js";
 import { link } from "./route.js";
 import { line } from "./text.js";
 
 /** @typedef {import("./journal.js").Search} Search */
-/** An event. For a hand-out, also the event that ended the attempt. @typedef {{ event: JobEvent, end?: JobEvent }} Step */
+/**
+ * An event. For an attempt, also the event that ended it, and how often it saved before that.
+ * @typedef {{ event: JobEvent, end?: JobEvent, saves?: number }} Step
+ */
 
 const MOST_EVENTS = 1000;
-const ENDS_AN_ATTEMPT = ["done", "failed", "released", "dead", "expired", "cancelled", "removed"];
+const ENDS_AN_ATTEMPT = ["done", "failed", "released", "dead", "expired", "cancelled", "removed", "saved"];
 
 const WORDS = new Map([
   ["skipped", "a push with its key was skipped"],
   ["handed_out", "handed out"],
   ["released", "given back untried"],
+  ["woken", "woken: enough children have ended"],
   ["replaced", "replaced by a later push"],
   ["dropped", "dropped: published, but the queue had no room"],
 ]);
@@ -62,6 +66,7 @@ export function outcome(event) {
   if (isTooOld(event)) return h("span.warning", {}, "removed because of its age");
   if (event.kind === "moved") return h("span", {}, whither(event));
   const { kind, state } = event;
+  if (kind === "saved" && state !== "leased") return h("span", {}, "saved, to wait for its children");
   const words = kind === "pushed" && state === "delayed" ? "pushed with a delay" : (WORDS.get(kind) ?? kind);
   return h("span", { class: TONES.get(kind) }, words);
 }
@@ -82,7 +87,14 @@ function stepsOf(events) {
   /** @type {Step | undefined} */
   let running;
   for (const event of events.toReversed()) {
-    if (running?.event.lease === event.lease && ENDS_AN_ATTEMPT.includes(event.kind)) {
+    if (event.kind === "saved" && event.state === "leased") {
+      // An attempt can save so often that the story lacks its hand-out.
+      if (running?.event.lease !== event.lease) {
+        running = { event };
+        steps.push(running);
+      }
+      running.saves = (running.saves ?? 0) + 1;
+    } else if (running?.event.lease === event.lease && ENDS_AN_ATTEMPT.includes(event.kind)) {
       running.end = event;
       running = undefined;
     } else steps.push({ event });
@@ -100,13 +112,14 @@ export function storySection(queue, story, now) {
   const steps = stepsOf(story.events);
   const lacksStart = steps.length > 0 && steps[0]?.event.kind !== "pushed";
   /** Other events repeat the worker of the last attempt. @param {Step} step */
-  const isAttempt = ({ event }) => ["handed_out", "done", "failed", "released"].includes(event.kind);
+  const isAttempt = ({ event }) => ["handed_out", "done", "failed", "released", "saved"].includes(event.kind);
   /** @param {Step} step */
   const worker = (step) =>
     isAttempt(step) &&
     (step.event.worker ? h("a", { href: link("workers", step.event.worker) }, line(step.event.worker, 40)) : none());
   /** @param {Step} step */
-  const took = ({ event, end }) => (end && !event.late && !end.late ? duration(end.time_ms - event.time_ms) : none());
+  const took = ({ event, end }) =>
+    end && event.kind === "handed_out" && !event.late && !end.late ? duration(end.time_ms - event.time_ms) : none();
   /** @param {Step} step */
   const error = ({ event, end = event }) => end.error && end.error !== end.kind && h("span.mono", {}, line(end.error, 1000));
   const rows = table(steps, ({ event }) => event.position, [
@@ -114,7 +127,11 @@ export function storySection(queue, story, now) {
     {
       title: "event",
       style: "tight",
-      cell: (step) => [isAttempt(step) && `attempt ${count(step.event.attempt)}: `, outcome(step.end ?? step.event)],
+      cell: (step) => [
+        isAttempt(step) && `attempt ${count(step.event.attempt)}: `,
+        outcome(step.end ?? step.event),
+        !!step.saves && h("span.soft", {}, ` (${counted(step.saves, step.end?.kind === "saved" ? "earlier save" : "save")})`),
+      ],
     },
     { title: "worker", style: "tight", cell: worker },
     { title: "took", style: "number", cell: (step) => isAttempt(step) && took(step) },

@@ -1,0 +1,206 @@
+"""Progress, and jobs that wait for their children."""
+
+import base64
+
+import pytest
+from browser import cells, press, sign_in
+from cluster import item, make_callers, until
+from playwright.sync_api import expect
+
+HTML = "<img src=x onerror=alert()>/7"
+
+
+def spawn(cluster, queue, children, task="render", **options):
+    """The next job of a queue starts so many children in each queue, and waits for them."""
+    (lease,) = cluster.receive(queue, worker="splitter-1")
+    batches = [
+        {"queue": name, "items": [item(f'{{"page": {n}}}', headers={"task": task}) for n in range(at, min(at + 100, count))]}
+        for name, count in children.items()
+        for at in range(0, count, 100)
+    ]
+    for version, batch in enumerate(batches, 1):
+        cluster.call("Save", lease=lease, version=version, children=[batch])
+    cluster.call("Save", lease=lease, version=len(batches) + 1, wait=0, **options)
+
+
+def book(cluster, pages="pages"):
+    """A book waits for two chapters, and each chapter for three pages."""
+    cluster.push("books", '{"book": "atlas"}', headers={"task": "export"})
+    spawn(cluster, "books", {"chapters": 2}, task="chapter")
+    for _ in range(2):
+        spawn(cluster, "chapters", {pages: 3}, allowSiblings=True)
+
+
+def kinds(cluster, queue):
+    return {event["kind"] for event in cluster.request(f"/events.json?queue={queue}")["events"]}
+
+
+def agree(page, button, verb):
+    press(page, button)
+    press(page.locator("dialog"), verb)
+
+
+def test_a_job_shows_its_progress_and_its_story_folds_its_saves(alone, page, look):
+    alone.push("imports", "users.csv", "plain")
+    (lease,) = alone.receive("imports", worker="importer-1")
+    checkpoint = base64.b64encode(HTML.encode()).decode()
+    alone.call("Save", lease=lease, version=1, progress={"done": 70}, checkpoint=checkpoint)
+    page.goto(alone.url("#/queues/imports"))
+    expect(page.locator("#items td:nth-child(3)")).to_have_text(["70 so far", "–"])
+
+    alone.call("Save", lease=lease, version=2, progress={"done": 1500, "total": 6000}, checkpoint=checkpoint)
+    cells(page, "items", "users.csv").get_by_role("link").click()
+    expect(page.locator("#progress .progress")).to_have_text("1,500 of 6,000")
+    expect(page.locator("#progress line.accent")).to_have_attribute("x2", "25%")
+    expect(page.locator("#checkpoint pre")).to_have_text(HTML)
+    expect(page.locator("#flow")).to_have_count(0)
+
+    alone.call("Save", lease=lease, version=3, children=[{"queue": "rows", "items": [item("x")]}], wait=0)
+    alone.call("Ack", leases=alone.receive("rows"))
+    press(page, "Reload")
+    story = ["pushed", "attempt 1: saved, to wait for its children (2 earlier saves)", "woken: enough children have ended"]
+    expect(page.locator("#story td:nth-child(2)")).to_have_text(story)
+    look("job-progress")
+
+
+def test_a_flow_of_ten_thousand_says_what_it_waits_for(alone, page, look):
+    alone.push("pages", "of no flow")
+    alone.bury("pages", 1, "of no flow")
+    alone.push("books", '{"book": "atlas"}', headers={"task": "export"})
+    spawn(alone, "books", {"covers": 1, "pages": 9999})
+    for _ in range(10):
+        alone.call("Ack", leases=alone.receive("pages", 100))
+    alone.receive("pages")
+    alone.bury("pages", 2, "font not found")
+    alone.call("SetQueue", queue="pages", paused=True)
+    waits = "waits for 8,998 of 10,000 children; 2 are dead"
+
+    alone.push("books", "of no flow", delay="3600s")
+    page.goto(alone.url("#/queues/books"))
+    expect(page.locator(".verdict")).to_have_attribute("data-level", "ok")
+    expect(page.locator("#items td button")).to_have_text(["Run now"])
+    look("flows")
+    page.get_by_role("link", name="1 waiting").click()
+    expect(page.locator("#items td:nth-child(2)")).to_have_text([waits])
+    expect(page.locator(".matches button")).to_have_text(["Cancel these…", "Remove these…"])
+    press(page, "Cancel these…")
+    expect(page.locator("dialog")).to_contain_text("This includes 1 parent.")
+    press(page, "Keep them")
+
+    until("the replica misses a worker", lambda: alone.request("/queue.json?name=covers")["queue"]["hindrance"])
+    searches = []
+    page.on("request", lambda request: request.url.endswith("FindItems") and searches.append(request))
+    page.locator("#items .name").click()
+    expect(page.locator("h1")).to_have_text(f"Item 1 {waits}")
+    expect(page.locator(".verdict")).to_contain_text("waits in pages, which is paused")
+    expect(page.locator(".tree ul .job > span")).to_have_text(["dead", "dead", "leased", *["ready"] * 5])
+    assert len(searches) < 40
+    expect(page.locator(".verdict")).to_contain_text("waits in covers, which has no worker")
+    expect(page.get_by_role("button", name="Run now")).to_have_count(0)
+    look("flow")
+
+    page.get_by_role("link", name="8,992 more ready in pages").click()
+    expect(page.locator("#items tbody tr")).to_have_count(20)
+    page.locator(".tabs").get_by_role("link", name="dead").click()
+    expect(page.locator("#items tbody tr")).to_have_count(2)
+    look("children")
+    page.locator("#items td .name").first.click()
+    expect(page.locator("#parent")).to_have_text("It is a child of item 1 of books (export).")
+    page.locator("#parent .name").click()
+    agree(page, "Cancel the flow…", "Cancel it")
+    expect(page.locator("#notice")).to_have_text("Cancelled 8,999 jobs.")
+    agree(page, "Retry the flow…", "Retry")
+    expect(page.locator("#notice")).to_have_text("Retried 9,001 jobs.")
+    assert alone.counts("pages") == {"ready": 8999, "dead": 1}
+
+    page.goto(alone.url("#/queues/books?state=delayed"))
+    press(page, "Run these now…")
+    expect(page.locator("dialog h2")).to_have_text("Run 1 delayed item of books now?")
+
+
+def test_a_failure_deep_in_a_flow_is_shown_and_retried_from_below(alone, page, look):
+    book(alone, pages=HTML)
+    page.goto(alone.url("#/queues/books?id=1"))
+    jobs = page.locator(".job")
+    expect(jobs).to_have_count(6)
+    press(page, "Children of item 2")
+    expect(jobs).to_have_count(9)
+    expect(page.locator(".verdict button")).to_have_text(["Cancel the flow…", "Cancel only this job…", "Remove…", "Reload"])
+    alone.bury(HTML, 1, HTML)
+    alone.call("SetQueue", queue=HTML, paused=True)
+    press(page, "Reload")
+    expect(page.locator(".verdict")).to_contain_text(f"waits in {HTML}, which is paused")
+    expect(jobs).to_have_count(9)
+    expect(page.get_by_role("button", name="Retry the flow…")).to_be_visible()
+    look("nested")
+
+    alone.call("SetQueue", queue=HTML, paused=False)
+    alone.call("Ack", leases=alone.receive(HTML, 5))
+    alone.bury("chapters", 1, "1 of its children failed")
+    alone.call("Ack", leases=alone.receive("chapters"))
+    alone.bury("books", 1, "1 of its children failed")
+    press(page, "Reload")
+    expect(page.locator("h1")).to_have_text("Item 1 is dead; 1 of 2 children is dead")
+    expect(jobs.locator(".cause")).to_have_text(["1 of its children failed"] * 2 + [HTML])
+    expect(page.locator(".verdict button")).to_have_text(["Retry the flow…", "Retry only this job", "Remove…", "Reload"])
+    look("failed-flow")
+    jobs.last.locator(".name").click()
+    expect(page.locator("#parent")).to_contain_text("a child of item 1 of books (export). Item 1 of books is dead")
+    look("child")
+    page.locator("#parent .name").last.click()
+
+    changed = []
+    page.on("request", lambda request: request.url.endswith("ChangeItems") and changed.append(request.post_data_json["queue"]))
+    agree(page, "Retry the flow…", "Retry")
+    expect(page.locator("#notice")).to_have_text("Retried 3 jobs.")
+    assert changed == [HTML, "chapters", "books"]
+    expect(page.locator("h1")).to_have_text("Item 1 waits for 1 of 2 children")
+
+
+@pytest.mark.provokes("status of 404")
+def test_cancelling_wakes_no_parent_and_catches_a_late_sibling(alone, page):
+    book(alone)
+    running = alone.receive("pages")
+
+    def add_sibling(route):
+        if running and route.request.post_data_json["queue"] == "pages":
+            alone.call("Commit", acks=[running.pop()], pushes=[{"queue": "notes", "items": [item("x")], "siblings": True}])
+        route.continue_()
+
+    page.route("**/ChangeItems", add_sibling)
+    page.goto(alone.url("#/queues/books?id=1"))
+    agree(page, "Cancel the flow…", "Cancel it")
+    expect(page.locator("#notice")).to_have_text("Cancelled 9 jobs.")
+    assert [alone.counts(queue) for queue in ("books", "chapters", "pages", "notes")] == [{"dead": n} for n in (1, 2, 5, 1)]
+    assert "woken" not in kinds(alone, "books") | kinds(alone, "chapters")
+
+    alone.call("RemoveItems", queue="chapters", ids=[1])
+    press(page, "Reload")
+    expect(page.locator(".verdict")).to_contain_text("1 removed child cannot be retried")
+    page.goto(alone.url("#/queues/notes?id=1"))
+    expect(page.locator("#parent")).to_have_text("It is a child of item 1 of chapters, which is gone.")
+
+
+@pytest.mark.provokes("status of 401", "status of 403")
+def test_a_flow_says_what_the_caller_cannot_see_or_change(start, page, look, tmp_path, pytestconfig):
+    editor = 'read = ["books", "pages", "proofs"]\nmanage = ["books", "pages"]\npush = ["outbox"]'
+    callers, tokens = make_callers(pytestconfig.option.binary, tmp_path, {"ops": "admin = true", "editor": editor})
+    alone = start(replicas=1, flags=["--callers", callers], token=tokens["ops"])
+    alone.push("salaries", "x")
+    spawn(alone, "salaries", {"books": 1})
+    spawn(alone, "books", {"outbox": 1, "pages": 2, "proofs": 1, "salaries": 2})
+    page.goto(alone.url("#/queues/books?id=1"))
+    sign_in(page, tokens["editor"])
+    expect(page.locator(".remark")).to_contain_text("Not shown: 3 children in queues that you cannot read")
+    expect(page.locator("#parent")).to_contain_text("that you cannot read")
+    assert "salaries" not in page.content()
+
+    agree(page, "Cancel the flow…", "Cancel it")
+    expect(page.locator("dialog .error")).to_contain_text("Cancelled 3 jobs, but not 4 children.")
+    expect(page.locator("h1")).to_contain_text("Item 1 was cancelled")
+    look("limited-flow")
+    page.keyboard.press("Escape")
+    alone.bury("salaries", 1, "no")
+    agree(page, "Retry the flow…", "Retry")
+    expect(page.locator("dialog .error")).to_contain_text("Retried 2 jobs, but not 1 child.")
+    assert (alone.counts("books"), alone.counts("pages")) == ({"dead": 1}, {"ready": 2})
