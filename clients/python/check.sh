@@ -52,8 +52,8 @@ from_wheels() (
 
 cd "$package"
 check python tools/generate.py --check
-check ruff check --no-cache --output-format concise . "$root/examples/shop"
-check ruff format --no-cache --config pyproject.toml --diff --quiet . "$root/examples/shop"
+check ruff check --no-cache --output-format concise . "$root/examples/shop" "$root/examples/upload"
+check ruff format --no-cache --config pyproject.toml --diff --quiet . "$root/examples/shop" "$root/examples/upload"
 check mypy --cache-dir "$work/mypy"
 
 # Most tests wait for leases, so more of them than cores can run at once.
