@@ -45,6 +45,25 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_parent_is_named_if_its_results_are_a_tenth_of_its_queue() {
+        for (bytes, is_named) in [(99, false), (100, true)] {
+            let largest = Holder {
+                name: "mail".into(),
+                items: [0, 0, 1, 0],
+                paused: false,
+                bytes: 1_000,
+                parent: Some((7, bytes)),
+            };
+            let memory_holder = Some(holder(Some(&largest), None, 1_000, true, &Viewer(None)));
+            let advice = crate::server::monitor::diagnosis::memory_advice(&proto::Usage {
+                memory_holder,
+                ..Default::default()
+            });
+            assert_eq!(advice.contains("'ftqueue purge mail --id 7'"), is_named, "{advice}");
+        }
+    }
+
+    #[test]
     fn a_queue_with_a_tenth_is_named_with_its_main_state() {
         for (items, bytes, expected) in [
             ([9, 1, 0, 8], 100, ("mail", "ready", 100)),

@@ -5,6 +5,7 @@ mod backups;
 mod capacity;
 mod damage;
 mod disks;
+mod flows;
 mod journal;
 mod lost_disks;
 mod memory;

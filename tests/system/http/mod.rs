@@ -2,6 +2,7 @@
 
 mod calls;
 mod floods;
+mod flows;
 mod monitor;
 pub(crate) mod port;
 mod refusals;

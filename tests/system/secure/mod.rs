@@ -6,6 +6,7 @@ mod changes;
 mod commands;
 mod connect;
 mod connections;
+mod flows;
 mod forgotten;
 mod holder;
 mod incidents;

@@ -90,6 +90,15 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
         "Queues/RemoveItems" => row!("manage", Name, RemoveItemsRequest { queue, ids }),
         "Queues/RetryItems" => row!("manage", Name, RetryItemsRequest { queue }),
         "Queues/Commit" => row!("push", Name, CommitRequest { pushes }),
+        // The permissions on targets and on parents are tested in `flows`.
+        "Queues/Save" => {
+            let version = 1;
+            row!("work", Lease, SaveRequest { lease, version })
+        }
+        "Queues/ListResults" => {
+            let by = Some(list_results_request::By::Lease(lease));
+            row!("work", Lease, ListResultsRequest { by })
+        }
         "Queues/GetItem" => row!("read", Name, GetItemRequest { queue, by }),
         "Queues/FindItems" => row!("read", Name, FindItemsRequest { queue }),
         "Queues/ChangeItems" => row!("manage", Name, ChangeItemsRequest { queue, action, ids }),
@@ -156,8 +165,11 @@ fn seen(by: By, target: Target, answer: Result<Bytes, Status>) -> String {
         (By::Id, Err(status)) => {
             status.message() == format!("there is no queue {}", target.queue_id)
         }
-        // All three answers begin with the lost leases.
-        (By::Lease, Ok(bytes)) => AckResponse::decode(bytes).unwrap().lost == [target.lease],
+        (By::Lease, Err(status)) => reason(&status) == "LEASE_LOST",
+        // The answers of Ack, Renew and Release begin with the lost leases.
+        (By::Lease, Ok(bytes)) => {
+            AckResponse::decode(bytes).is_ok_and(|it| it.lost == [target.lease])
+        }
         // Both answers begin with the queues and the next page.
         (By::Prefix, Ok(bytes)) => ListQueuesResponse::decode(bytes)
             .is_ok_and(|page| page.queues.is_empty() && page.next_page_token.is_empty()),

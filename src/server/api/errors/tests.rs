@@ -91,6 +91,21 @@ fn every_failure() -> Vec<Expected> {
             "the queue would have more than 200 annotations, or more than 65536 bytes of them: remove some",
         ),
         (
+            rejected(Rejection::ChildrenLive { place: 0 }),
+            (Code::FailedPrecondition, "CHILDREN_LIVE", "sequence=12"),
+            "the job has live children, so it cannot finish: wait for them with Save",
+        ),
+        (
+            rejected(Rejection::SiblingsNotAllowed),
+            (Code::FailedPrecondition, "SIBLINGS_NOT_ALLOWED", "sequence=12"),
+            "the job is no child, or its parent has not set allow_siblings",
+        ),
+        (
+            rejected(Rejection::WrongVersion { saved: 3 }),
+            (Code::FailedPrecondition, "WRONG_VERSION", "sequence=12 version=3"),
+            "the job has version 3, and a Save must have the next one",
+        ),
+        (
             rejected(Rejection::TooManyCopies),
             (Code::FailedPrecondition, "TOO_MANY_COPIES", "limit=10000 sequence=12"),
             "the subscribed queues would get more than 10000 items together: publish fewer in one call",
@@ -403,9 +418,12 @@ fn the_page_of_errors_lists_them_all() {
         keys_of.entry((format!("{code:?}").to_uppercase(), reason)).or_default().extend(keys);
     }
     // The service adds what these are about.
-    for (reason, subject) in
-        [("LEASE_LOST", "lease"), ("QUEUE_AT_LIMIT", "queue"), ("QUEUE_AT_LIMIT", "topic")]
-    {
+    for (reason, subject) in [
+        ("LEASE_LOST", "lease"),
+        ("CHILDREN_LIVE", "lease"),
+        ("QUEUE_AT_LIMIT", "queue"),
+        ("QUEUE_AT_LIMIT", "topic"),
+    ] {
         let (_, keys) = keys_of.iter_mut().find(|((_, its), _)| its == reason).unwrap();
         keys.insert(subject.to_owned());
     }

@@ -6,7 +6,7 @@ use crate::core::config::Config;
 use crate::core::messages::wire::{ClusterId, ClusterKey};
 use crate::core::replica::{CallId, Effect, Event, Readiness, Refusal, Replica, Space};
 use crate::model::operation::work::{
-    Batch, Content, ItemOptions, JobOp, JobReply, Publication, ReceiveExtras, Schedule,
+    Batch, Content, ItemOptions, JobOp, JobReply, Publication, ReceiveExtras, Save, Schedule,
     SettingChanges, State, TopicPattern,
 };
 use crate::model::operation::{Operation, Reply};
@@ -307,6 +307,18 @@ fn a_commit_that_acks_can_use_some_of_the_reserve() {
         let is_refused =
             |call| matches!(alone.answers.get(&call), Some(Err(Refusal::DisksShort { .. })));
         assert_eq!(calls.map(is_refused), expected);
+
+        // Children are like a push, a checkpoint is like a commit that acks, and progress takes no disk.
+        let saves = [
+            Save { children: vec![batch.clone()], ..Save::default() },
+            Save { checkpoint: Some(Content::of_body(b"")), ..Save::default() },
+            Save::default(),
+        ];
+        let calls = saves.map(|save| alone.begin(JobOp::Save(save)));
+        assert_eq!(
+            calls.map(|call| alone.answers.get(&call).is_some_and(Result::is_err)),
+            expected[1..]
+        );
     }
 }
 

@@ -7,7 +7,7 @@ use crate::core::config::{Config, UNSENT_BYTES};
 use crate::core::jobs::service::{Cluster, Service};
 use crate::core::messages::event::{CallId, Effect, Refusal, Unavailable};
 use crate::model::operation::work::limits::{MAX_DELAY, MAX_IDS};
-use crate::model::operation::work::{Content, JobOp, ReceiveExtras, Released, Report};
+use crate::model::operation::work::{Content, JobOp, ReceiveExtras, Released, Report, Save};
 use crate::model::operation::{
     Actor, Command, IntegerOp, InternalOp, Operation, decode_operations,
 };
@@ -234,4 +234,18 @@ fn during_an_upgrade_a_call_goes_without_its_actor() {
             assert_eq!(service().admit(&Alone(level), START, call).unwrap().operation, *expected);
         }
     }
+}
+
+#[test]
+fn during_an_upgrade_a_save_is_refused() {
+    let admitted = |level| {
+        let operation = Operation::new(JobOp::Save(Save::default()), None);
+        let call = Call { id: CallId(1), operation, deadline: Instant(9), wait_until: None };
+        service().admit(&Alone(level), START, call)
+    };
+    assert!(matches!(
+        admitted(Level::RATES),
+        Err(Refusal::Unavailable { reason: Unavailable::UpgradeUnderWay { .. }, .. })
+    ));
+    assert!(admitted(Level::SNOOZE).is_ok());
 }

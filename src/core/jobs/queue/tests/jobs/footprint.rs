@@ -1,5 +1,6 @@
 //! Whatever callers create counts for at least the memory that it takes, and little enough for millions of jobs.
 
+use super::flows::{checkpoint, finish_all, spawn};
 use super::lean::*;
 use super::moves::{move_items, redirect};
 use super::*;
@@ -311,5 +312,63 @@ fn half_a_gibibyte_holds_the_promised_jobs() {
         push_hundred(&mut queues, "q", kind, 600).unwrap();
         let fit = limit * 100 / (queues.fill().0 - before);
         assert!(fit >= promised, "only {fit} jobs with {what} fit");
+    }
+}
+
+#[test]
+fn flows_take_no_more_memory_than_they_count_for() {
+    fn fan_out(queues: &mut Queues, parents: u64) {
+        let children = vec![Content::new(NOW, Vec::new(), b"{}"); (JOBS / parents) as usize];
+        (0..parents).for_each(|_| spawn(queues, ["flows", "q"], &children));
+    }
+    fn save_all(queues: &mut Queues) {
+        let progress = Some(Progress { done: u64::MAX, total: u64::MAX });
+        for item in Vec::from_iter((0..JOBS / 100).flat_map(|_| take(queues, "q").unwrap())) {
+            call(queues, JobOp::Save(Save { progress, ..checkpoint(item.lease, 1, 9) })).unwrap();
+        }
+    }
+    let steps: [Step; 6] = [
+        ("pushed", |_| {}),
+        ("leased", lease_all),
+        ("saved", save_all),
+        ("dead", |queues| assert_eq!(fail_each(queues, "q", Released::Dead, 9), JOBS)),
+        ("empty results", |queues| finish_all(queues, "q", 0).unwrap()),
+        ("results", |queues| finish_all(queues, "q", 250).unwrap()),
+    ];
+    let mut all = Vec::new();
+    for (parents, (step, then)) in [1, JOBS].into_iter().flat_map(|it| steps.map(|step| (it, step)))
+    {
+        all.push((
+            step,
+            measured(|queues| {
+                fan_out(queues, parents);
+                then(queues);
+            }),
+        ));
+    }
+    all.push((
+        "queues",
+        measured(|queues| {
+            for queue in (0..300).flat_map(|number| name(number, 100)) {
+                spawn(queues, [&queue, &queue], &[content(""), content("")]);
+                let first = receive(queues, &queue, 1, None);
+                call(queues, flows::finish(&first, 0)).unwrap();
+            }
+        }),
+    ));
+    println!("{all:?}");
+    assert!(all.iter().all(|(_, (taken, counted))| taken <= counted));
+}
+
+#[test]
+fn half_a_gibibyte_holds_a_million_children_or_their_results() {
+    for length in [64, 600] {
+        let mut queues = lean_at(crate::model::types::Level::SNOOZE, 512 << 20);
+        let child = Content::new(NOW, Vec::new(), &vec![b'x'; length]);
+        let fit = |queues: &Queues| queues.fill().1 * JOBS / queues.fill().0;
+        spawn(&mut queues, ["flows", "q"], &vec![child; JOBS as usize]);
+        assert!(fit(&queues) >= 1_000_000, "{} children", fit(&queues));
+        finish_all(&mut queues, "q", length).unwrap();
+        assert!(fit(&queues) >= 1_000_000, "{} results", fit(&queues));
     }
 }

@@ -6,6 +6,7 @@ mod backlog;
 mod by_id;
 mod cleaning;
 mod encoding;
+mod flows;
 mod footprint;
 mod growth;
 mod images;
