@@ -1,6 +1,7 @@
 //! What a queue has only while its jobs take part in flows. [`Flows::shift`] is told of every change of such a job's record, so
 //! no ending of a child escapes its parent.
 
+use super::lists::shift_entry;
 use super::record::{ItemState, Record};
 use super::results::Results;
 use crate::core::jobs::packed::{Buffer, Pack, Table};
@@ -84,11 +85,12 @@ impl Standing {
 /// All but the results follows from the records.
 #[derive(Clone, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Flows {
-    /// How many jobs are children, and how many have saved.
+    /// How many jobs are children.
     pub(in crate::core::jobs::queue) children: u64,
-    pub(in crate::core::jobs::queue) saved: u64,
+
     pub(in crate::core::jobs::queue) by_parent: ChildCounts,
-    /// The ids of the jobs that wait for their children.
+    /// The ids of the jobs that have saved, and of those that wait for their children.
+    pub(in crate::core::jobs::queue) saved: Table<u64>,
     pub(in crate::core::jobs::queue) waiting: Table<u64>,
     pub(in crate::core::jobs::queue) results: Results,
     /// What a change of the queue means outside of it: for parents, and for long bodies. Both are empty between changes.
@@ -102,7 +104,7 @@ impl Flows {
         let [before, after] = standings.map(Option::unwrap_or_default);
         self.children =
             self.children + u64::from(after.child.is_some()) - u64::from(before.child.is_some());
-        self.saved = self.saved + u64::from(after.has_saved) - u64::from(before.has_saved);
+
         if before.child != after.child
             && let Some((parent, _)) = before.child.or(after.child)
         {
@@ -113,25 +115,22 @@ impl Flows {
                 _ => self.shifts.push((parent, shift)),
             }
         }
-        match (before.waits, after.waits) {
-            (false, true) => drop(self.waiting.insert(&id, &())),
-            (true, false) => drop(self.waiting.remove(&id)),
-            _ => {}
-        }
+        shift_entry(&mut self.saved, [before, after].map(|it| it.has_saved.then_some(id)), &());
+        shift_entry(&mut self.waiting, [before, after].map(|it| it.waits.then_some(id)), &());
         self.freed.extend(before.checkpoint.filter(|stub| after.checkpoint != Some(*stub)));
         if before.has_saved && !after.has_saved {
             self.results.abandon(id);
         }
     }
 
-    /// Removes so many of a job's first results.
-    pub(in crate::core::jobs::queue) fn drop_results(&mut self, id: u64, count: usize) {
-        self.results.remove_first(id, count, &mut self.freed);
+    /// Removes up to so many of a job's first results, and gives how many.
+    pub(in crate::core::jobs::queue) fn drop_results(&mut self, id: u64, most: usize) -> usize {
+        self.results.remove_first(id, most, &mut self.freed)
     }
 
-    /// Removes one result of a job that has left. False if there is none.
-    pub(in crate::core::jobs::queue) fn sweep(&mut self) -> bool {
-        self.results.first_abandoned().map(|id| self.drop_results(id, 1)).is_some()
+    /// The same for the first job that has left and still has any.
+    pub(in crate::core::jobs::queue) fn sweep(&mut self, most: usize) -> usize {
+        self.results.first_abandoned().map_or(0, |id| self.drop_results(id, most))
     }
 
     /// What it counts for, besides the records.
@@ -168,7 +167,7 @@ impl StoredQueue {
             flows.count(parent, shift);
             tell(parent, shift);
         }
-        if flows.children + flows.saved == 0 && flows.results.is_empty() {
+        if flows.children == 0 && flows.saved.is_empty() && flows.results.is_empty() {
             work.flows = None;
             self.tidy();
         }
@@ -184,13 +183,13 @@ impl StoredQueue {
         if self.flows().is_some() { Size::default() } else { Size::FLOWS }
     }
 
-    /// Reads a job's record if it can have saved. So other queues unpack no row for this.
+    /// Reads a job's record if it has saved. No other row is unpacked for this.
     pub(in crate::core::jobs::queue) fn if_saved<T>(
         &self,
         id: u64,
         read: impl FnOnce(&Record) -> Option<T>,
     ) -> Option<T> {
-        self.flows().filter(|flows| flows.saved > 0)?;
+        self.flows()?.saved.get(&id)?;
         read(&*self.record(id)?)
     }
 

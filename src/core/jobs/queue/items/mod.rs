@@ -276,7 +276,7 @@ impl StoredQueue {
                 .work
                 .as_mut()
                 .and_then(|it| it.flows.as_mut())
-                .is_some_and(|it| it.sweep()) => {}
+                .is_some_and(|it| it.sweep(1) > 0) => {}
             None => return self.work.as_mut().is_some_and(|work| work.lists.forget_key()),
         }
         // The deletion has told the parents.

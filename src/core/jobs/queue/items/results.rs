@@ -69,15 +69,16 @@ impl Results {
         are_new
     }
 
-    /// Removes so many of a parent's first results. The stubs of the long ones go to `freed`.
-    pub(super) fn remove_first(&mut self, id: u64, count: usize, freed: &mut Vec<Stub>) {
-        let before = self.size;
-        for (number, result) in Vec::from_iter(self.of(id, 0).take(count)) {
-            self.rows.remove(&packed(&(id, number)));
-            self.size -= Size::of_result(&result);
+    /// Removes up to so many of a parent's first results, and gives how many. The stubs of the long ones go to `freed`.
+    pub(super) fn remove_first(&mut self, id: u64, most: usize, freed: &mut Vec<Stub>) -> usize {
+        let (before, first) = (self.size, Vec::from_iter(self.of(id, 0).take(most)));
+        for (number, result) in &first {
+            self.rows.remove(&packed(&(id, *number)));
+            self.size -= Size::of_result(result);
             freed.extend(result.stub());
         }
         self.note_change(id, before);
+        first.len()
     }
 
     /// A parent has left.

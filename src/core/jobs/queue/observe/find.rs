@@ -63,7 +63,7 @@ impl Queues {
             .and_then(|(name, id)| Some(Link { queue: self.find(name)?, id: *id }));
         // So the search for a flow takes no time in the queues that have none of it.
         if filter.parent.is_some() && parent.is_none_or(|it| !queue.has_child_of(it))
-            || filter.has_children && queue.flows().is_none_or(|flows| flows.saved == 0)
+            || filter.has_children && queue.flows().is_none_or(|flows| flows.saved.is_empty())
         {
             return Some((Vec::new(), None));
         }

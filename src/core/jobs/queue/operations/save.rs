@@ -54,10 +54,7 @@ impl Queues {
             long_body.into_iter().for_each(|(stub, body)| shared.bodies.add(stub, body));
             queue.with_records(|work, line| {
                 work.change(line, job.id, |record| keep(record, after));
-                work.flows
-                    .iter_mut()
-                    .filter(|_| dropped > 0)
-                    .for_each(|it| it.drop_results(job.id, dropped));
+                work.flows.get_or_insert_default().drop_results(job.id, dropped);
             });
             // Progress can come many times a second, and would push all else out of the journal.
             if save.wait.is_none() && (save.checkpoint.is_some() || plan.is_some()) {

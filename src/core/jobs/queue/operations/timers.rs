@@ -82,7 +82,7 @@ impl Records {
         (seconds > 0).then(|| (end_of(self.used_at, seconds), End::Idle))
     }
 
-    /// Ends what is due, unless that removes a dead item or the queue: the caller does that.
+    /// Ends what is due, unless that removes results, a dead item or the queue: the caller does that.
     pub(in crate::core::jobs::queue) fn end(
         &mut self,
         line: &mut ReadyList,
@@ -97,9 +97,9 @@ impl Records {
             End::Delay(id) => self.end_delay(line, id),
             End::Debt => self.debt.pay(self.settings.max_per_period, tick),
             End::Slots => self.slots.end(tick),
-            End::Result => drop(self.flows.as_mut().is_some_and(|flows| flows.sweep())),
+
             End::KeptKey => drop(self.lists.forget_key()),
-            End::Dead(_) => {}
+            End::Result | End::Dead(_) => {}
             End::Idle => self.used_at = now.clock,
         }
     }
@@ -200,6 +200,15 @@ impl Queues {
                 self.recorder.cause = KEEP_DEAD;
                 self.remove_items(id, &[item], EventKind::Removed);
                 self.recorder.cause = "";
+            } else if let (_, End::Result) = next {
+                // The budget has paid for the first one.
+                let sweep = |work: &mut Records, _: &mut ReadyList| {
+                    Some(work.flows.as_mut()?.sweep(budget.cleanings + 1) - 1)
+                };
+                let further =
+                    self.change(id, |queue, _| queue.with_records(sweep)?).flatten().unwrap_or(0);
+                budget.cleanings -= further;
+                self.steps += further as u64;
             } else if matches!(next, (_, End::Idle))
                 && (work.lists.leased.is_empty() || planted!(in self.planted, IdleWhileLeased))
             {
