@@ -194,6 +194,6 @@ impl StoredQueue {
     }
 
     pub(in crate::core::jobs::queue) fn has_live_children(&self, id: u64) -> bool {
-        self.if_saved(id, Record::children).is_some_and(|children| children.live > 0)
+        self.if_saved(id, |record| Some(record.has_live_children())) == Some(true)
     }
 }

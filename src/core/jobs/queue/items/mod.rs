@@ -336,14 +336,13 @@ impl StoredQueue {
         self.work.get_or_insert_default().add(&mut self.line, id, record)
     }
 
-    /// By how much the ack of this lease would undo the push of its item. None if the lease does not count any more.
+    /// By how much an ack would undo the push of its item.
     ///
     /// What the hand-out added is left out. Otherwise commits could fill the room that is kept for workers.
-    pub(in crate::core::jobs::queue) fn freed_by_ack(&self, id: u64, lease: u64) -> Option<Size> {
-        let record = self.record(id).filter(|record| record.is_claimed_by(lease))?;
+    pub(in crate::core::jobs::queue) fn freed_by_ack(&self, record: &Record) -> Size {
         let kept = record.key().filter(|_| self.settings().keeps_acked_keys());
         let kept = kept.map(|key| Size::of_kept_key(key, false)).unwrap_or_default();
-        Some(self.freed_by_removal(&record).beyond(kept))
+        self.freed_by_removal(record).beyond(kept)
     }
 
     /// The same for the removal of an item.
@@ -359,7 +358,7 @@ impl StoredQueue {
         clock: u64,
         shared: &mut Shared<'_>,
     ) -> Option<Record> {
-        if !self.claimed(id, lease) || self.has_live_children(id) {
+        if !self.can_ack(id, lease) {
             return None;
         }
         self.keep_key(id, clock);
@@ -549,6 +548,10 @@ impl StoredQueue {
 
     pub(in crate::core::jobs::queue) fn record(&self, id: u64) -> Option<Cow<'_, Record>> {
         self.work.as_ref()?.records.get(id)
+    }
+
+    pub(in crate::core::jobs::queue) fn can_ack(&self, id: u64, lease: u64) -> bool {
+        self.record(id).is_some_and(|it| it.is_claimed_by(lease) && !it.has_live_children())
     }
 
     fn claimed(&self, id: u64, lease: u64) -> bool {

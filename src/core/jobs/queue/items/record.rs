@@ -177,6 +177,10 @@ impl Record {
         self.saved()?.children
     }
 
+    pub(in crate::core::jobs::queue) fn has_live_children(&self) -> bool {
+        self.children().is_some_and(|children| children.live > 0)
+    }
+
     /// Whether it is a child or a parent. Those never go to another queue.
     pub(in crate::core::jobs::queue) fn is_tied(&self) -> bool {
         self.parent().is_some() || self.children().is_some()

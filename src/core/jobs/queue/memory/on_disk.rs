@@ -48,18 +48,23 @@ impl Queues {
             Command::Integer(IntegerOp::Pop { queue }) => {
                 self.queues.get(queue).is_some_and(|it| {
                     it.allowance() > 0
-                        && it.first().is_some_and(|(_, value)| value.integer().is_some())
+                        && it.first().is_some_and(|(id, value)| {
+                            value.integer().is_some() && !it.has_live_children(id)
+                        })
                 })
             }
             Command::Job(work) => match &**work {
                 JobOp::ById { queue, ids, .. } => {
                     let queue = self.find(queue).and_then(|id| self.queues.get(&id));
-                    ids.iter().filter_map(|id| queue?.record(*id)).any(|it| it.attempts > 0)
+                    ids.iter()
+                        .filter_map(|id| queue?.record(*id))
+                        .any(|it| it.attempts > 0 && !it.has_live_children())
                 }
                 _ => work.leases().iter().any(|lease| {
                     let item = self.leases.get(*lease);
-                    item.and_then(|(queue, id)| self.queues.get(&queue)?.freed_by_ack(id, *lease))
-                        .is_some()
+                    item.is_some_and(|(queue, id)| {
+                        self.queues.get(&queue).is_some_and(|it| it.can_ack(id, *lease))
+                    })
                 }),
             },
             _ => false,

@@ -43,14 +43,15 @@ impl Queues {
         let shared: Vec<_> = (first_place..).zip(publications.iter().zip(&kept)).collect();
         let target = |route| target_of(route, &shared);
 
-        let parent = (*siblings != 0).then(|| self.parent_of_siblings(acks)).transpose()?;
-        let (results, beside) = self.plan_results(acks, results, &mut last_body);
+        let acked = &self.plan_acks(acks)?;
+        let parent = (*siblings != 0).then(|| self.parent_of_siblings(acked)).transpose()?;
+        let (results, beside) = self.plan_results(acked, results, &mut last_body);
         let own = (0_u8..).zip(pushes).map(|(place, it)| Target {
             parent: parent.filter(|_| siblings >> place & 1 == 1),
             ..Target::of(place, &it.queue, &it.items)
         });
         let plan =
-            self.plan(acks, own.chain(strict.iter().filter_map(target)), last_body, &beside)?;
+            self.plan(acked, own.chain(strict.iter().filter_map(target)), last_body, &beside)?;
         self.store_results(results);
         let Outcome { mut ids, stored } = self.carry_out(acks, plan);
         let mut copies: Vec<_> =

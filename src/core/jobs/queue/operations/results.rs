@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use super::store::Beside;
+use super::store::{Acked, Beside};
 use crate::core::jobs::queue::items::record::Record;
 use crate::core::jobs::queue::memory::size::Size;
 use crate::core::jobs::queue::{Queues, StoredQueue};
@@ -26,29 +26,28 @@ impl Queues {
         Some((Link { queue, id }, its, its.record(id)?))
     }
 
-    fn parent_by(&self, lease: Option<&u64>) -> Option<Link> {
-        self.last_leased(*lease?)?.2.parent()
-    }
-
     /// The parent of the one job that a commit acks. One that is gone does not object: its children go on.
-    pub(super) fn parent_of_siblings(&self, acks: &[u64]) -> Result<Link, Rejection> {
-        self.plan_acks(acks)?;
+    pub(super) fn parent_of_siblings(&self, acks: &[Acked]) -> Result<Link, Rejection> {
         let allows = |parent: Cow<'_, Record>| parent.saved().is_some_and(|it| it.allows_siblings);
-        let parent =
-            self.parent_by(acks.first()).filter(|it| self.record_of(*it).is_none_or(allows));
+        let parent = acks
+            .first()
+            .and_then(|it| it.parent)
+            .filter(|it| self.record_of(*it).is_none_or(allows));
         parent.ok_or(Rejection::SiblingsNotAllowed)
     }
 
     /// The results that have a parent, and what they need. Long ones take the numbers after `last_body`.
     pub(super) fn plan_results<'a>(
         &self,
-        acks: &[u64],
+        acks: &[Acked],
         results: &'a [(u8, Content)],
         last_body: &mut u64,
     ) -> (NewResults<'a>, Beside) {
         let (mut new, mut beside) = (NewResults::new(), Beside::default());
         for (place, result) in results {
-            let Some(parent) = self.parent_by(acks.get(usize::from(*place))) else { continue };
+            let Some(parent) = acks.get(usize::from(*place)).and_then(|it| it.parent) else {
+                continue;
+            };
             if !new.contains_key(&parent) {
                 let queue = self.queues.get(&parent.queue);
                 let queue = queue.filter(|it| it.if_saved(parent.id, Record::children).is_some());

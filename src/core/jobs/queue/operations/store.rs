@@ -36,6 +36,13 @@ struct Planned<'a> {
     load: Load,
 }
 
+/// A job that a call is about to ack.
+pub(super) struct Acked {
+    queue: QueueId,
+    freed: Size,
+    pub(super) parent: Option<Link>,
+}
+
 /// A call that has passed all checks.
 pub(super) struct Plan<'a> {
     batches: Vec<Planned<'a>>,
@@ -83,19 +90,20 @@ impl Queues {
         targets: impl Iterator<Item = Target<'a>>,
         last_body: u64,
     ) -> Result<Outcome, Rejection> {
-        let plan = self.plan(acks, targets, last_body, &Beside::default())?;
+        let plan = self.plan(&self.plan_acks(acks)?, targets, last_body, &Beside::default())?;
         Ok(self.carry_out(acks, plan))
     }
 
     /// Checks such a call. It changes nothing of the state.
     pub(super) fn plan<'a>(
         &mut self,
-        acks: &[u64],
+        acks: &[Acked],
         targets: impl Iterator<Item = Target<'a>>,
         last_body: u64,
         beside: &Beside,
     ) -> Result<Plan<'a>, Rejection> {
-        let mut leaving = self.plan_acks(acks)?;
+        let mut leaving =
+            Vec::from_iter(acks.iter().map(|it| (it.queue, Load { items: 1, size: it.freed })));
         let batches = self.judge_keys(targets);
         // A pushed item and a published one can replace the same one.
         let mut seen = BTreeSet::new();
@@ -171,18 +179,21 @@ impl Queues {
     }
 
     /// What leaves its queue with each ack.
-    pub(super) fn plan_acks(&self, acks: &[u64]) -> Result<Vec<(QueueId, Load)>, Rejection> {
+    pub(super) fn plan_acks(&self, acks: &[u64]) -> Result<Vec<Acked>, Rejection> {
         let mut seen = BTreeSet::new();
-        let plan = |(place, lease): (u8, &u64)| {
-            let item = self.leases.get(*lease).filter(|_| seen.insert(*lease));
-            let freed = item.and_then(|(id, item)| {
-                let queue = self.queues.get(&id)?;
-                Some((id, queue.freed_by_ack(item, *lease)?, queue.has_live_children(item)))
-            });
-            match freed.ok_or(Rejection::LeaseLost { place })? {
-                (.., true) => Err(Rejection::ChildrenLive { place }),
-                (id, size, false) => Ok((id, Load { items: 1, size })),
+        let plan = |(place, &lease): (u8, &u64)| {
+            let found = self
+                .last_leased(lease)
+                .filter(|(.., it)| it.is_claimed_by(lease) && seen.insert(lease));
+            let (job, queue, record) = found.ok_or(Rejection::LeaseLost { place })?;
+            if record.has_live_children() {
+                return Err(Rejection::ChildrenLive { place });
             }
+            Ok(Acked {
+                queue: job.queue,
+                freed: queue.freed_by_ack(&record),
+                parent: record.parent(),
+            })
         };
         (0..).zip(acks).map(plan).collect()
     }
