@@ -2,6 +2,9 @@ package ftqueue_test
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -159,6 +162,27 @@ func TestATokenFileIsCheckedAndReadAgainAfterARefusal(t *testing.T) {
 	client := must(ftqueue.NewClient(config))
 	defer client.Close()
 	s.is(client.Publish(s.ctx, "news", nil), nil)
+}
+
+func TestMutualTLSChecksTheName(t *testing.T) {
+	s, file := newSite(t, nil), filepath.Join(t.TempDir(), "all.pem")
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/proto")
+	}))
+	server.EnableHTTP2, server.TLS = true, &tls.Config{ClientAuth: tls.RequireAnyClientCert}
+	server.StartTLS()
+	defer server.Close()
+	certificate := pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}
+	key := pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(server.TLS.Certificates[0].PrivateKey))}
+	s.is(os.WriteFile(file, slices.Concat(pem.EncodeToMemory(&certificate), pem.EncodeToMemory(&key)), 0o600), nil)
+	publish := func(name string, timeout time.Duration) error {
+		endpoints := []string{server.Listener.Addr().String()}
+		client := must(ftqueue.NewClient(ftqueue.Config{Endpoints: endpoints, TLSCA: file, TLSCert: file, TLSKey: file, TLSName: name, Timeout: timeout}))
+		defer client.Close()
+		return client.Publish(s.ctx, "news", nil)
+	}
+	s.is(publish("", time.Minute), nil)
+	s.equal(outcome(publish("other", time.Second)), ftqueue.OutcomeNotExecuted)
 }
 
 func TestACallEndsWithItsContextOrItsClient(t *testing.T) {

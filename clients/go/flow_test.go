@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -54,6 +55,26 @@ func TestFlowOfABatchShowsItsProgressAndKeepsOptions(t *testing.T) {
 		s.equal(s.job(id+2).Key+s.job(id+2).Group, "kg")
 		s.is(failure(s.client.Send(s.ctx, child.After(children, number{}))), ftqueue.ErrInvalidRequest)
 	})
+}
+
+func TestFlowKeepsTheResultsThatShareACommitWithARemovedChild(t *testing.T) {
+	s := onCluster(t)
+	var together sync.WaitGroup
+	together.Add(4)
+	child := s.task("child", func(_ context.Context, job *ftqueue.Job, n int) (int, error) {
+		if n == 2 {
+			must(s.client.API.RemoveItems(s.ctx, api.RemoveItemsRequest{Queue: s.queue, IDs: []uint64{job.ID}}))
+		}
+		together.Done()
+		together.Wait()
+		return n, nil
+	})
+	parent := s.task("parent", func(ctx context.Context, job *ftqueue.Job, n int) (int, error) {
+		return ftqueue.Fold(ctx, job, "sum", child.Each(numbers(n)), 0, func(sum, n int) int { return sum + n }, ftqueue.AllowFailures())
+	}, keep)
+	id := s.send(parent, 4)
+	s.drain()
+	s.equal(must(parent.Result(s.ctx, s.client, id)), 0+1+3)
 }
 
 // The workers' suite has the other mistakes.
