@@ -126,9 +126,8 @@ export class FlowTree {
         h(
           "span",
           {},
-          itemLink(queue, item.id),
-          item.task && [" ", line(item.task, 100)],
-          h("span.soft", {}, " in ", queueLink(queue)),
+          item.task && [line(item.task, 100), " "],
+          h("span.soft", {}, "item ", itemLink(queue, item.id), " of ", queueLink(queue)),
         ),
         h("div.cause.mono", {}, item.lastError ? line(item.lastError) : !item.bodyLost && preview(item.body ?? "")),
       ),
