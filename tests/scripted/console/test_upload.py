@@ -18,17 +18,21 @@ def choose(page, lines):
     page.locator("input").set_input_files(file)
 
 
-@pytest.mark.provokes("status of 404", "status of 413", "status of 422")
+@pytest.mark.provokes("status of 404", "status of 413", "status of 422", "net::ERR_")
 def test_an_upload_shows_its_progress_and_then_its_sum_or_its_failure(alone, page, look):
     with contextlib.ExitStack() as stack:
 
         def run(*words):
             environment = alone.environment | {"PYTHONPATH": str(EXAMPLE)}
-            stack.enter_context(Program([sys.executable, "-m", *words], **environment))
+            return stack.enter_context(Program([sys.executable, "-m", *words], **environment))
+
+        def serve():
+            service = run("uvicorn", "upload:web", "--host", "127.0.0.1", "--port", address.split(":")[1])
+            until("the service listens", lambda: takes_connections(address))
+            return service
 
         address = reserve_port(stack)
-        run("uvicorn", "upload:web", "--host", "127.0.0.1", "--port", address.split(":")[1])
-        until("the service listens", lambda: takes_connections(address))
+        service = serve()
         page.goto(f"http://{address}/#999")
         status, bar = page.get_by_role("status"), page.get_by_role("progressbar")
         expect(status).to_have_text("Sorry, there is no such upload.")
@@ -44,7 +48,10 @@ def test_an_upload_shows_its_progress_and_then_its_sum_or_its_failure(alone, pag
         expect(status).to_have_text("0 of 500 parts")
         until("all parts are stored", lambda: alone.counts("parts") == {"ready": 500})
         held = alone.receive("parts", 100)
+        service.kill()
+        expect(status).to_have_text("Trying again: the service does not answer.")
         run("ftqueue", "upload:app", "--concurrency", "50")
+        serve()
         expect(status).to_have_text("400 of 500 parts")
         page.reload()
         expect(bar).to_have_attribute("value", "0.8")
