@@ -134,7 +134,7 @@ def test_children_without_results_still_fail_a_join(either, app, echo):
 
     id = parent.send()
     either.run(app, raise_errors=False)
-    assert "1 of its children failed: 1 dead" in parent.status(id).error
+    assert parent.status(id).error == "1 of its children failed: 1 dead, 0 removed, 0 skipped because of their keys"
 
 
 def test_a_child_that_cannot_return_is_dead_at_once_and_alone(either, app):

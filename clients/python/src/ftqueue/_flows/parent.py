@@ -10,7 +10,7 @@ from typing import Any
 from .._plain.steps import Steps
 from .._tasks.arguments import ReturnCodec
 from .._tasks.hooks import Send, around_send
-from .._tasks.job import FlowError, Job
+from .._tasks.job import FlowError, Job, Reject
 from .._tasks.task import Task
 from ..values import Children, ChildResult, NewItem
 from .checkpoint import Entry, pack, title, to_object, unpack
@@ -22,6 +22,10 @@ from .values import LABEL, Inputs, Joined, SpawnOptions
 log = logging.getLogger("ftqueue")
 _WINDOW = 10_000
 _LABELS = re.compile(r"([0-9]{1,19})(\+?)")
+
+
+class ChildrenFailed(FlowError, Reject):
+    """The fault is not in the parent's code, so the log has no traceback, and its task is not slowed down."""
 
 
 class Parent(Flow):
@@ -197,7 +201,7 @@ class Parent(Flow):
             why = f"{counts.dead} dead, {counts.removed} removed, {counts.skipped} skipped because of their keys"
             if missing > ended_badly:
                 why += f"; {missing} without a result. If their workers only ack, spawn with results=False"
-            raise FlowError(f"{failed} of its children failed: {why}")
+            raise ChildrenFailed(f"{failed} of its children failed: {why}")
         entry.update(bad=counts.failed, failed=failed)
         yield from self._save(entry)
 

@@ -32,8 +32,8 @@ class JobStatus:
 
     @property
     def fraction(self) -> float:
-        """From 0 to 1, for a progress bar. It is 1 for a job that is done or gone."""
-        if self.state in ("done", "gone"):
+        """From 0 to 1, for a progress bar. It is 1 for a job that is done, and 0 if it is unknown."""
+        if self.state == "done":
             return 1.0
         return min(self.done / self.total, 1.0) if self.total else 0.0
 

@@ -69,6 +69,20 @@ def list_results(session: Session, of: Item | int | JobId, *, after: int = 0, li
     return ResultPage(results=results, more=page.more, children=convert.children(page.children))
 
 
+def find_children(
+    session: Session, queue: str, id: int, *, state: State | None = None, limit: int = 100
+) -> Steps[list[Item]]:
+    """Lists up to `limit` stored children of a job, in all queues that the caller can read. Dead ones tell why it failed."""
+    # Otherwise a missing permission on the parent's queue would look like no children.
+    yield from _counts(session, parent := JobId(queue, id))
+    found: list[Item] = []
+    for name in (yield from _queues_with_children(session)):
+        if (left := limit - len(found)) > 0:
+            with contextlib.suppress(Denied, NotFound):
+                found += yield from find.find_items(session, name, Filter(parent=parent, state=state), limit=left)
+    return found
+
+
 def cancel_flow(session: Session, queue: str, id: int) -> Steps[int]:
     """Cancels a job and then its descendants. Returns how many jobs that were. After an error, call it again.
 

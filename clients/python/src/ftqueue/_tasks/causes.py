@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from types import FrameType
 
 from .._plain.convert import seconds
-from .job import JobStopped, Reject, Retry, Snooze
+from .job import FlowError, JobStopped, Reject, Retry, Snooze
 
 # In bytes: what the cluster keeps of an error, and what the frame can take of that.
 _ROOM = 1000
@@ -90,7 +90,7 @@ def _text(error: BaseException) -> str:
     with contextlib.suppress(Exception):
         if isinstance(error, Snooze):
             return f"snoozed: {error}".removesuffix(": ")
-        if isinstance(error, _CHOSEN):
+        if isinstance(error, (*_CHOSEN, FlowError)):
             return str(error) or type(error).__name__
         return "".join(traceback.format_exception_only(error)).strip()
     return type(error).__name__
