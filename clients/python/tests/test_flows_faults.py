@@ -74,7 +74,7 @@ def test_results_share_commits_and_only_one_without_space_is_dead(cluster, clien
     def commit(request, send):
         sizes.append(len(request.results))
         if any(b"large" in result.body for result in request.results):
-            raise Refusal("RESOURCE_EXHAUSTED", "ITEMS_FULL", sequence="1")
+            raise Refusal("RESOURCE_EXHAUSTED", "ITEMS_FULL", outcome="not_executed")
         return send(request)
 
     end = app.task(lambda job, results: results, name="end", keep_result=60)
@@ -143,12 +143,17 @@ def test_a_whole_flow_is_cancelled_and_retried(cluster, client, app, echo):
         job.spawn("below", tree if n > 2 else echo, [{"n": n - 1}] * 2)
         return sum(job.join())
 
+    def deny(request, send):
+        raise Refusal("PERMISSION_DENIED", "RIGHT_MISSING")
+
     id, other = tree.send(3), tree.send(2)
     cluster.run(app, queues=["trees"])
     top = ftqueue.JobId("trees", id)
     assert [job.parent for job in client.find_items("trees", ftqueue.Filter(parent=top))] == [top, top]
     assert client.get_queue("trees").waiting_parents == 4
-    assert client.cancel_flow("trees", id) == 7
+    with proxy(cluster, FindItems=deny), pytest.raises(ftqueue.Denied, match="2 children of job 1"):
+        app.client.cancel_flow("trees", id)
+    assert client.cancel_flow("trees", id) == 6
     cluster.run(app)
     assert (tree.result(other), tree.status(id).error) == (2, "cancelled")
     assert client.retry_flow("trees", id) == 7
@@ -156,6 +161,17 @@ def test_a_whole_flow_is_cancelled_and_retried(cluster, client, app, echo):
     assert tree.result(id) == 4
     with pytest.raises(ftqueue.NotFound):
         client.cancel_flow("trees", id)
+
+
+def test_a_handler_of_dead_letters_need_not_repeat_their_steps(cluster, client, app):
+    client.set_queue("letters")
+    client.set_queue("default", dead_queue="letters", max_attempts=1)
+    app.task(lambda job: 1 / job.step("zero", int), name="task").send()
+    cluster.run(app, raise_errors=False)
+    handlers, seen = ftqueue.App(queue="letters"), []
+    handlers.task(lambda job: seen.append(job.item.saved.version), name="task")
+    cluster.run(handlers)
+    assert (seen, counts(client, "letters")) == ([1], (0, 0, 0, 0))
 
 
 def test_a_cancelled_job_stops_at_its_next_save_without_an_error(cluster, client, app, caplog):

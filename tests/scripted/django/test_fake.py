@@ -3,6 +3,7 @@
 import contextlib
 import re
 import unittest
+from uuid import UUID
 
 import ftqueue
 import pytest
@@ -77,10 +78,17 @@ def test_an_async_test_shares_its_transaction_with_jobs_and_gets_results(postgre
 
 def test_a_step_can_have_a_transaction_but_cannot_be_inside_one(postgres):
     app = ftqueue.App()
-    child = app.task(lambda job, order: Order.objects.filter(id=order).count(), name="child")
+
+    @app.task
+    def child(job, order: UUID):
+        return Order.objects.filter(id=order).count()
+
+    @transaction.atomic
+    def create() -> UUID:
+        return Order.objects.create().id
 
     def flow(job):
-        order = job.step("order", transaction.atomic(lambda: Order.objects.create().id))
+        order = job.step("order", create)
         job.spawn("parts", child, [{"order": order}])
         assert job.join() == [1]
 

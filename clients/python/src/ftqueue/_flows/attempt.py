@@ -39,7 +39,8 @@ def is_in_flow(job: Job) -> bool:
 def conclude(task: Task[Any], job: Job, value: object) -> Steps[None]:
     """The function has returned this value."""
     version = 0
-    if job._flow or job.item.saved:
+    # A dead letter brings its checkpoint to a handler that has other code.
+    if job._flow or (job.item.saved and not job.item.source):
         flow = _flow_of(job)
         yield from flow.finish()
         version = flow.saver.version if flow.saver.children.total else 0

@@ -11,7 +11,7 @@ from .values import MAX_SAVED
 
 Entry = dict[str, Any]
 _FORMAT = 1
-_ADVICE = "Roll back and retry the job; give a changed flow a new task name"
+_ADVICE = "Each run must make the same calls. After a deploy, roll back and retry the job"
 
 
 class Log:
@@ -72,7 +72,8 @@ def pack(codec: ReturnCodec, value: object, of: str) -> Entry:
     try:
         body, headers = codec.encode({RETURNED: value})
     except (TypeError, ValueError, RecursionError) as error:
-        raise FlowError(f"cannot store the value of {of}: {error}") from None
+        advice = "A value that is not JSON needs a function with a return annotation"
+        raise FlowError(f"cannot store the value of {of}: {error}. {advice}") from None
     return to_object(body) | ({"typed": headers[TYPED]} if headers else {})
 
 
