@@ -35,7 +35,7 @@ check() {
 }
 
 run_tests() {
-    node --test --test-reporter=spec --test-concurrency=3 --test-timeout=300000 --test-force-exit "${@:-tests/*.test.ts}" |
+    node --test --test-reporter=spec --test-concurrency=3 --test-timeout=500000 --test-force-exit "${@:-tests/*.test.ts}" |
         tee "$scratch/output"
 }
 

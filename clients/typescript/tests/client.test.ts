@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import dns from "node:dns";
 import { once } from "node:events";
 import { appendFileSync, copyFileSync, writeFileSync } from "node:fs";
 import http2 from "node:http2";
@@ -12,9 +13,9 @@ import { newApp, startCluster, until } from "./support.ts";
 const cluster = await startCluster(3);
 const push = { queue: "plain", items: [{ text: "hi" }] };
 
-async function listen(server: Server): Promise<string> {
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+async function listen(server: Server, port = 0, host = "127.0.0.1"): Promise<string> {
+  await once(server.listen(port, host), "listening");
+  return `${host}:${(server.address() as AddressInfo).port}`;
 }
 
 /** A replica that responds as told; never, if `respond` returns nothing. */
@@ -56,6 +57,21 @@ test("it passes a replica that never speaks, one that never responds, and a prox
   assert.deepEqual(await client.call("Push", push), { ids: [2n ** 64n - 1n], sequence: 0n, duplicate: false });
 });
 
+test("one name can stand for a silent replica and a good one", async () => {
+  const port = Number((await listen(createServer())).split(":")[1]);
+  await listen(
+    http2.createServer((_, response) => response.setHeader("content-type", "application/json").end("{}")),
+    port,
+    "127.0.0.2",
+  );
+  const { lookup } = dns;
+  const addresses = () => ["127.0.0.1", "127.0.0.2"].map((address) => ({ address, family: 4 }));
+  Object.assign(dns, {
+    lookup: (_: string, __: object, found: (...args: unknown[]) => void) => setImmediate(found, null, addresses()),
+  });
+  await new Client({ endpoints: `localhost:${port}` }).call("Push", push).finally(() => Object.assign(dns, { lookup }));
+});
+
 test("a caller that gives up makes the next call fail over", async () => {
   const client = new Client({ endpoints: [await mock(() => undefined), await mock(() => [200, {}])], timeout: "1h" });
   await assert.rejects(client.call("Push", push, { signal: AbortSignal.timeout(400) }), { name: "TimeoutError" });
@@ -64,7 +80,7 @@ test("a caller that gives up makes the next call fail over", async () => {
 
 test("without a connection, the request was not executed", async () => {
   const client = new Client({ endpoints: await listen(createServer((socket) => socket.destroy())), timeout: 300 });
-  await assert.rejects(client.call("Push", push), { reason: "NOT_CONNECTED", outcome: "not_executed" });
+  await assert.rejects(client.call("Push", push), { code: "UNAVAILABLE", outcome: "not_executed" });
   client.close();
   await assert.rejects(client.call("Push", push), { reason: "CLOSED" });
 });
@@ -108,11 +124,19 @@ test("a call survives an event loop that is blocked beyond its timeout", async (
 test("TLS checks the name, a token is read again, and a certificate names a caller", async () => {
   const { options, file } = await startCluster(1, { secure: true });
   await new Client({ ...options, tlsName: "ftqueue" }).call("Push", push);
-  await assert.rejects(new Client({ ...options, tlsName: "other", timeout: "2s" }).call("Push", push), /altnames/);
-  await assert.rejects(
-    new Client({ ...options, tlsCa: cluster.file("ca.pem"), timeout: "2s" }).call("Push", push),
-    /certificate/,
-  );
+  for (const [words, wrong] of Object.entries({
+    altnames: { tlsName: "other" },
+    certificate: { tlsCa: cluster.file("ca.pem") },
+  })) {
+    const client = new Client({ ...options, ...wrong, timeout: "1s" });
+    // On a busy machine, the time can be over before the handshake is.
+    await until(words, () =>
+      client.call("Push", push).then(
+        () => assert.fail("it has connected"),
+        (error) => error.message.includes(words),
+      ),
+    );
+  }
   await assert.rejects(new Client({ ...options, tlsCa: "", token: "", tokenFile: "" }).call("Push", push), {
     reason: "TLS_REQUIRED",
   });
@@ -150,15 +174,19 @@ test("senders and a pipeline lose and double nothing when their replica is kille
   const { app, queue } = newApp(cluster.options);
   const second = app.task<{ n: number }>("second", { queue: "second" });
   const first = app.task("first", ({ n }: { n: number }, job) => {
-    if (n === 20) cluster.replicas[0]?.kill("SIGKILL");
+    if (job.id === 20n) cluster.replicas[0]?.kill("SIGKILL");
     job.followUp(second, { n });
   });
   const stop = new AbortController();
   const working = app.run({ signal: stop.signal, lease: "2s" });
-  const ids = await Promise.all(Array.from({ length: 300 }, (_, n) => first.send({ n })));
+  const ids: unknown[] = [];
+  const sender = async (n: number) => {
+    while (!cluster.replicas[0]?.signalCode) ids.push(await first.send({ n }));
+  };
+  await Promise.all([1, 2, 3].map(sender));
   await until("all are done", async () => !(await app.client.call("ListItems", { queue, pageSize: 1 })).items.length);
   stop.abort();
   await working;
-  assert.equal(new Set(ids).size, 300);
-  assert.equal((await app.client.call("GetQueue", { queue: "second" })).queue.ready, 300n);
+  assert.equal(new Set(ids).size, ids.length);
+  assert.equal((await app.client.call("GetQueue", { queue: "second" })).queue.ready, BigInt(ids.length));
 });

@@ -74,6 +74,11 @@ test("a worker serves more queues than one call can name", async () => {
   assert.equal(done, 10);
 });
 
+test("a burst of sends can outnumber the request names", async () => {
+  const task = newApp(cluster.options).app.task("task");
+  assert.equal(new Set(await Promise.all(Array.from({ length: 300 }, () => task.send({})))).size, 300);
+});
+
 test("long sends are split, and a failure tells which jobs are stored", async () => {
   const { app, queue } = newApp(cluster.options);
   const lengths: number[] = [];

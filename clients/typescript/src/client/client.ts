@@ -134,5 +134,5 @@ function isSet(value: unknown): boolean {
 
 /** A replica's own error says more than a failure to reach another one. */
 function vagueness(error: CallError): number {
-  return ["CONNECTION_LOST", "NOT_CONNECTED", "NO_ANSWER"].indexOf(error.reason) + 1;
+  return ["CONNECTION_LOST", "NOT_CONNECTED", "NO_ANSWER", "NOT_SENT"].indexOf(error.reason) + 1;
 }

@@ -76,7 +76,8 @@ export class Link {
       signal?.throwIfAborted();
       const left = end - performance.now();
       if (this.#state === "ready" && this.isOpen && left > 0) return await this.#exchange(call, body, left, signal);
-      throw new CallError(`${this.endpoint}: ${this.#failure || "no connection in time"}`, "UNAVAILABLE", "NOT_CONNECTED");
+      const message = `cannot connect to ${this.endpoint}: ${this.#failure || "the time is over"}`;
+      throw new CallError(message, "UNAVAILABLE", this.#failure ? "NOT_CONNECTED" : "NOT_SENT");
     } finally {
       if (--this.#calls === 0 && this.#isRetired) this.close();
     }
