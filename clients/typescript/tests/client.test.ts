@@ -60,7 +60,7 @@ test("it passes a replica that never speaks, one that never responds, and a prox
 test("one name can stand for a silent replica and a good one", async () => {
   const port = Number((await listen(createServer())).split(":")[1]);
   await listen(
-    http2.createServer((_, response) => response.setHeader("content-type", "application/json").end("{}")),
+    http2.createServer((_, response) => response.writeHead(200, { "content-type": "application/json" }).end("{}")),
     port,
     "127.0.0.2",
   );

@@ -40,10 +40,14 @@ onBoth("priorities, keys, delays and groups choose what runs", async (app, run) 
 });
 
 onBoth("a result is found by id and by key, and so is a failure", async (app, run) => {
-  const half = app.task("half", { keepResult: "1h", key: ({ n }) => `n-${n}`, maxAttempts: 1 }, ({ n }: { n: number }) => {
-    if (n % 2) throw new Error("odd");
-    return n / 2;
-  });
+  const half = app.task(
+    "half",
+    ({ n }: { n: number }) => {
+      if (n % 2) throw new Error("odd");
+      return n / 2;
+    },
+    { keepResult: "1h", key: ({ n }) => `n-${n}`, maxAttempts: 1 },
+  );
   const [even, odd] = [await half.send({ n: 8 }), await half.send({ n: 3 })];
   await assert.rejects(half.result(even, { timeout: 0 }), { name: "TimeoutError" });
   const waiting = half.result({ key: "n-8" });
@@ -57,7 +61,7 @@ onBoth("a result is found by id and by key, and so is a failure", async (app, ru
 onBoth("only a successful attempt has follow-ups, and no hook hides a failure", async (app, run) => {
   const ran: string[] = [];
   app.use({ aroundJob: (_, next) => next().catch((error) => ran.push(error.message)) });
-  const next = app.task("next", { topics: ["paid.*"] }, ({ n }: { n: number }, job) => ran.push(`${job.item.topic} ${n}`));
+  const next = app.task("next", ({ n }: { n: number }, job) => ran.push(`${job.item.topic} ${n}`), { topics: ["paid.*"] });
   const first = app.task("first", (_, job) => {
     job.followUp(next, { n: job.attempt });
     job.publish("paid.card", { n: job.attempt });
@@ -69,7 +73,7 @@ onBoth("only a successful attempt has follow-ups, and no hook hides a failure", 
 });
 
 onBoth("jobs that this code cannot run cost no attempt, unless their body is wrong", async (app, run) => {
-  const task = app.task("task", { parse: () => assert.fail("no address") }, () => {});
+  const task = app.task("task", () => {}, { parse: () => assert.fail("no address") });
   await assert.rejects(task.send({} as never), /no address/);
   const items = [
     ["task", "{}"],
@@ -93,14 +97,18 @@ onBoth("a flow folds, joins and keeps its steps, and a wait is no failure", asyn
   async function* inputs() {
     yield* numbers(9);
   }
-  const parent = app.task("parent", { keepResult: "1h" }, async (_, job) => {
-    const list = await job.step("list", () => [++steps]);
-    list.push(await job.fold("sum", square, inputs(), 0, (sum, n) => sum + n, { window: 4 }));
-    await job.spawn("none", square, []);
-    await job.spawn("some", square, [{ n: -1 }, { n: 3 }]);
-    const joined = await job.join<number>({ allowFailures: true });
-    return [list, joined, joined.failed];
-  });
+  const parent = app.task(
+    "parent",
+    async (_, job) => {
+      const list = await job.step("list", () => [++steps]);
+      list.push(await job.fold("sum", square, inputs(), 0, (sum, n) => sum + n, { window: 4 }));
+      await job.spawn("none", square, []);
+      await job.spawn("some", square, [{ n: -1 }, { n: 3 }]);
+      const joined = await job.join<number>({ allowFailures: true });
+      return [list, joined, joined.failed];
+    },
+    { keepResult: "1h" },
+  );
   const id = await parent.send({});
   await run();
   assert.deepEqual(await parent.result(id), [[1, 204], [null, 9], 1]);
@@ -109,7 +117,7 @@ onBoth("a flow folds, joins and keeps its steps, and a wait is no failure", asyn
 
 onBoth("a batch shows the progress of its children", async (app, run) => {
   const part = app.task("part", ({ n }: { n: number }) => n || Promise.reject(new Retry("busy", { delay: "1h" })));
-  const total = app.task("total", { batch: true }, ({ results }: { results: number[] }) => results.length);
+  const total = app.task("total", ({ results }: { results: number[] }) => results.length, { batch: true });
   const id = await total.after(part, numbers(4)).send({});
   await run();
   const { state, fraction, children } = await total.status(id);

@@ -70,7 +70,10 @@ test("seeded errors fit into 1,000 bytes, with their first cause", () => {
 test("the compiler and the package refuse wrong uses", async () => {
   const { app } = newApp();
   const fake = new Fake(app);
-  const mail = app.task("mail", { topics: ["user.*"] }, ({ to }: { to: string }) => to.trim());
+  const mail = app.task("mail", ({ to }: { to: string }) => to.trim(), { topics: ["user.*"] });
+  // The options get their types from the handler, and the handler gets them from `parse`.
+  app.task("keyed", ({ to }: { to: string }, job) => to + job.id, { key: ({ to }) => to });
+  app.task("parsed", ({ to }, job) => to + job.id, { parse: (args: unknown) => args as { to: string } });
   const total = app.task<{ results: number[] }>("total");
   // @ts-expect-error: the results are strings
   assert.throws(() => total.after(mail, []), /batch: true/);
@@ -92,12 +95,16 @@ test("the compiler and the package refuse wrong uses", async () => {
 test("a spawn that is longer than its checked inputs sends each once", async () => {
   const { app } = newApp();
   const fake = new Fake(app);
-  const child = app.task<{ n: number }>("child", { key: "skips all but one" }, () => {});
+  const child = app.task<{ n: number }>("child", () => {}, { key: "skips all but one" });
   const inputs = Array.from({ length: 2500 }, (_, n) => ({ n }));
-  const parent = app.task("parent", { keepResult: "1h" }, async (_, job) => {
-    await job.spawn("all", child, inputs, { window: 600 });
-    return (await job.join({ allowFailures: true })).failed;
-  });
+  const parent = app.task(
+    "parent",
+    async (_, job) => {
+      await job.spawn("all", child, inputs, { window: 600 });
+      return (await job.join({ allowFailures: true })).failed;
+    },
+    { keepResult: "1h" },
+  );
   const id = await parent.send({});
   await fake.run();
   assert.equal((await parent.result(id)) + fake.sent(child).length, inputs.length);

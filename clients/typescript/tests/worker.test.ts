@@ -16,7 +16,7 @@ test("a job that blocks the event loop keeps its lease, until it is past its tim
   for (const [queue, timeLimit] of Object.entries({ patient: 0, limited: 1 })) {
     const program = `
       const app = new (require("ftqueue").App)({ endpoints: "${cluster.endpoints}", queue: "${queue}" });
-      app.task("block", { timeLimit: ${timeLimit} }, () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0));
+      app.task("block", () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0), { timeLimit: ${timeLimit} });
       app.run({ lease: "4s" });`;
     await send(queue);
     await send(queue);
@@ -30,7 +30,7 @@ test("a job that blocks the event loop keeps its lease, until it is past its tim
 
 test("a job that ignores its signal fails, and ends the worker once no slot is left", async () => {
   const { app } = newApp(cluster.options);
-  const hang = app.task("hang", { timeLimit: 10, maxAttempts: 1 }, () => new Promise(() => {}));
+  const hang = app.task("hang", () => new Promise(() => {}), { timeLimit: 10, maxAttempts: 1 });
   const id = await hang.send({});
   await assert.rejects(app.run({ concurrency: 1 }), /ignore job.signal/);
   await assert.rejects(hang.result(id), /time limit/);
@@ -60,7 +60,7 @@ test("one slot drains a pipeline whose next queue is full", async () => {
   const { app, queue } = newApp(cluster.options);
   const ran: string[] = [];
   app.queue("narrow", { maxItems: 1 });
-  const second = app.task("second", { queue: "narrow" }, () => ran.push("second"));
+  const second = app.task("second", () => ran.push("second"), { queue: "narrow" });
   await app.task("first", (_, job) => ran.push("first") && job.followUp(second, {})).sendMany([{}, {}]);
   await app.run({ untilEmpty: true, concurrency: 1, queues: [queue, "narrow"] });
   assert.deepEqual(ran, ["first", "first", "second", "second"]);
@@ -69,7 +69,7 @@ test("one slot drains a pipeline whose next queue is full", async () => {
 test("a worker serves more queues than one call can name", async () => {
   const { app } = newApp(cluster.options);
   let done = 0;
-  for (let n = 0; n < 10; n++) await app.task(`task-${n}`, { queue: `many-${n}` }, () => done++).send({});
+  for (let n = 0; n < 10; n++) await app.task(`task-${n}`, () => done++, { queue: `many-${n}` }).send({});
   await app.run({ untilEmpty: true });
   assert.equal(done, 10);
 });

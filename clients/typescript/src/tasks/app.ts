@@ -63,20 +63,20 @@ export class App {
   }
 
   /** Defines a task. Without a handler this app only sends it, until you call its `handle`. */
-  task<A extends object, R = void>(name: string, handler: Handler<A, R>): Task<A, R>;
-  task<A extends object, R = void>(name: string, options?: TaskOptions<A>, handler?: Handler<A, R>): Task<A, R>;
-  task<A extends object, R>(name: string, options: TaskOptions<A> | Handler<A, R> = {}, handler?: Handler<A, R>): Task<A, R> {
-    if (typeof options === "function" && handler) throw new TypeError("the options of a task come before its handler");
-    if (typeof options === "function") return this.task(name, {}, options);
+  task<A extends object, R = void>(name: string, handler: Handler<A, R>, options?: TaskOptions<A>): Task<A, R>;
+  task<A extends object, R = void>(name: string, options?: TaskOptions<A>): Task<A, R>;
+  task<A extends object, R>(name: string, second: Handler<A, R> | TaskOptions<A> = {}, third?: TaskOptions<A>): Task<A, R> {
+    if (typeof second === "function") return this.task<A, R>(name, third).handle(second);
+    if (third) throw new TypeError("the options of a task come after its handler");
     if (!name || this.#tasks.has(name)) throw new TypeError(`a task needs a name of its own, not '${name}'`);
-    const task = new Task<A, R>(this, name, options.queue ?? this.#queue, options);
+    const task = new Task<A, R>(this, name, second.queue ?? this.#queue, second);
     for (const other of this.#tasks.values()) {
       if (other.queue === task.queue && (task.covers(other) || other.covers(task))) {
         throw new TypeError(`a topic can match both '${name}' and '${other.name}': give each task its own queue`);
       }
     }
     this.#tasks.set(name, task);
-    return handler ? task.handle(handler) : task;
+    return task;
   }
 
   /** Declares the settings of a queue. */

@@ -2,5 +2,5 @@
 import { App } from "../../../../clients/typescript/dist/index.js";
 
 const app = new App();
-app.task("reverse", { queue: "node" }, async ({ text }) => [...text].reverse().join(""));
+app.task("reverse", async ({ text }) => [...text].reverse().join(""), { queue: "node" });
 await app.run();

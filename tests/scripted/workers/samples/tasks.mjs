@@ -72,11 +72,11 @@ const handlers = {
 };
 
 for (const [name, handler] of Object.entries(handlers)) {
-  tasks[name] = app.task(name, { timeLimit: setting("TIME_LIMIT"), batch: name === "total" }, async (args, job) => {
+  tasks[name] = app.task(name, async (args, job) => {
     note("begin", job);
     const value = await handler(args, job);
     note("end", job);
     return value;
-  });
+  }, { timeLimit: setting("TIME_LIMIT"), batch: name === "total" });
 }
 await app.run({ concurrency: Number(process.env.CONCURRENCY), maxBackoff: setting("MAX_BACKOFF") });
