@@ -30,10 +30,10 @@ def test_format() -> None:
     assert run("gofmt -d clients/go examples/go tests/scripted/go", ROOT) == ""
 
 
-@pytest.mark.parametrize("module", ["clients/go", "examples/go/reports"])
-def test_linters(module: str) -> None:
-    # Its default linters include go vet and staticcheck.
-    run("golangci-lint run --allow-parallel-runners", ROOT / module)
+@pytest.mark.parametrize("source", ["./...", "../../examples/go/reports/main.go"])
+def test_linters(source: str) -> None:
+    # Its default linters include go vet and staticcheck. In another module, it would analyse the standard library again.
+    run(f"golangci-lint run --allow-parallel-runners {source}", LIBRARY)
 
 
 def test_with_the_race_detector() -> None:
