@@ -173,6 +173,10 @@ func (j *Job) endFlow(ctx context.Context) error {
 	if f.busy.Load() {
 		return j.mistake("its function returned during a call: make the calls of a flow one at a time")
 	}
+	// A dead letter brings its checkpoint along, and its handler need not resume that.
+	if j.Source != nil && f.cursor == 0 {
+		return j.decide(nil)
+	}
 	if f.unjoined {
 		if _, err := Join[json.RawMessage](ctx, j); err != nil {
 			return err

@@ -77,6 +77,23 @@ func TestFlowKeepsTheResultsThatShareACommitWithARemovedChild(t *testing.T) {
 	s.equal(must(parent.Result(s.ctx, s.client, id)), 0+1+3)
 }
 
+func TestFlowOfADeadLetterNeedNotBeResumed(t *testing.T) {
+	s := onCluster(t)
+	letters := s.queue + ".dead"
+	must(s.client.API.SetQueue(s.ctx, api.SetQueueRequest{Queue: letters}))
+	must(s.client.API.SetQueue(s.ctx, api.SetQueueRequest{Queue: s.queue, Policy: &api.Policy{DeadQueue: &letters}}))
+	s.configure(ftqueue.WorkerConfig{Queues: []string{s.queue, letters}})
+	task := s.task("note", func(ctx context.Context, job *ftqueue.Job, n int) (int, error) {
+		if job.Source != nil {
+			return n, nil
+		}
+		return must(ftqueue.Step(ctx, job, "first", func() (int, error) { return 0, nil })), ftqueue.Reject(nil)
+	}, keep)
+	s.send(task, 7)
+	s.drain()
+	s.equal(must(task.Using(ftqueue.Queue(letters)).Result(s.ctx, s.client, 1)), 7)
+}
+
 // The workers' suite has the other mistakes.
 func TestFlowMistakesAreLoudEvenIfTheirErrorsAreIgnored(t *testing.T) {
 	s := newSite(t, ftqueuetest.New(t).Client)
