@@ -93,12 +93,21 @@ test("a dead letter has failed, and its error cannot forge a log line", async ()
   const { app, queue, log } = newApp(cluster.options);
   app.queue("letters", {});
   app.queue(queue, { deadQueue: "letters" });
-  const task = app.task("task", () => Promise.reject(new Reject("bad \ud800\nforged")));
+  const task = app.task("task", async (_, job) => {
+    await job.step("saved", () => 1);
+    throw new Reject("bad \ud800\nforged");
+  });
   const id = await task.send({});
   await app.run({ untilEmpty: true });
   assert.equal((await app.client.call("GetQueue", { queue: "letters" })).queue.ready, 1n);
   await assert.rejects(task.result(id), JobFailed);
   assert.match(log.join(), /\\u000aforged/);
+
+  // Its handler need not repeat the steps.
+  const other = newApp(cluster.options).app;
+  other.task("task", () => {}, { queue: "letters" });
+  await other.run({ untilEmpty: true });
+  assert.deepEqual((await app.client.call("ListItems", { queue: "letters" })).items, []);
 });
 
 test("declarations reach the cluster", async () => {

@@ -132,8 +132,8 @@ export class Attempt {
   }
 
   async #handle(task: AnyTask, job: Job): Promise<void> {
-    // A checkpoint must be checked even if today's code makes no call of a flow.
-    if (this.item.saved) this.#flow = this.flow;
+    // A checkpoint must be checked even if today's code makes no call of a flow. That of a dead letter can be another task's.
+    if (this.item.saved && !this.item.source) this.#flow = this.flow;
     try {
       const value = (await task.handler?.(await this.#arguments(task), job)) ?? null;
       await this.#flow?.returned();
