@@ -38,7 +38,7 @@ fn every_flag_is_an_environment_variable() {
                 &["at", "ttl", "priority", "group", "key", "item_id", "then", "task", "body"],
                 &["max_items", "max_bytes", "max_leased", "max_leased_per_group", "rate"],
                 &["retry_delay", "max_retry_delay", "retry_jitter", "no_retry_jitter"],
-                &["keep_keys", "keep_dead", "replace", "free"],
+                &["keep_keys", "keep_dead", "replace", "free", "rate_per_group"],
                 &[
                     "purged",
                     "purged_since",

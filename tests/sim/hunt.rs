@@ -288,6 +288,18 @@ fn jobs() {
     ]);
 }
 
+/// No group exceeds its rate in true time, beside all other faults.
+#[test]
+fn rates_of_groups() {
+    let total = run_all(8, |seed| {
+        Some(
+            World::new(Options { group_rates: true, ..Options::of_seed(seed).with_jobs() }, None)
+                .run(),
+        )
+    });
+    total.assert_taken(&["group_rate_reached", "group_refilled"]);
+}
+
 /// Queues share bodies, lose items that do not fit or are too old, and are deleted when they are idle, beside all other faults.
 #[test]
 fn topics() {

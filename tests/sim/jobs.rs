@@ -63,6 +63,14 @@ fn policy(random: &mut Random) -> SettingChanges {
     SettingChanges { rate_period: (changes.max_per_period == Some(83)).then_some(3), ..changes }
 }
 
+/// Mostly the same rate, so that it lasts.
+pub(crate) fn group_rate(random: &mut Random) -> JobOp {
+    let count = if random.per_mille(100) { random.pick(&[0, 4]) } else { 5 };
+    let changes =
+        SettingChanges { max_per_group: Some(count), group_period: Some(2), ..Default::default() };
+    JobOp::Set { queue: random.pick(&QUEUES).into(), changes, texts: Default::default() }
+}
+
 fn schedule(random: &mut Random) -> Schedule {
     Schedule {
         name: random.pick(&["one", "two"]).into(),

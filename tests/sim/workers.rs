@@ -89,6 +89,7 @@ pub(crate) struct Workers {
     pub(crate) backlog: Option<Backlog>,
     /// Whether their jobs have times, priorities, groups and keys.
     has_options: bool,
+    has_group_rates: bool,
     /// None until the cluster has the level for them, and in runs without them.
     pub(crate) topics: Option<Topics>,
     /// None unless they act like clients of SQS.
@@ -119,6 +120,7 @@ impl Workers {
             left: pushes,
             backlog,
             has_options: false,
+            has_group_rates: false,
             topics: None,
             sqs: None,
             snoozes: false,
@@ -127,6 +129,10 @@ impl Workers {
             began: false,
             calls: Vec::new(),
         }
+    }
+
+    pub(crate) fn with_group_rates(self, has_group_rates: bool) -> Self {
+        Self { has_group_rates, ..self }
     }
 
     pub(crate) fn with_jobs(self, has_options: bool) -> Self {
@@ -247,6 +253,9 @@ impl Workers {
                     self.left -= 1;
                     let work = match self.backlog {
                         Some(backlog) => push_long(random, now, backlog, self.has_tasks),
+                        None if self.has_group_rates && random.per_mille(100) => {
+                            jobs::group_rate(random)
+                        }
                         None if self.has_options => jobs::produce(random, time_of_day),
                         None => push(random, now, self.has_tasks),
                     };

@@ -1067,6 +1067,10 @@ type Policy struct {
 	// its content, push time, group and last error. It stays dead if it has expired, or if that queue is missing or full.
 	// Empty turns it off.
 	DeadQueue *string `wire:"14"`
+	// The same limit as `rate`, for each group. Jobs without a group are exempt. A group that waits for its rate delays no
+	// other, and emptying it does not reset its count. A change of this setting does. A response has it only if there is a
+	// limit. It takes memory for each group, so turning it on can be refused like a push.
+	RatePerGroup *Rate `wire:"15"`
 }
 
 // A limit on hand-outs, such as 500 a day. They are spread evenly, and no span of the period's length has more.

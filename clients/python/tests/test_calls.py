@@ -129,6 +129,15 @@ def test_a_rate_has_any_period(client):
         client.set_queue("q", rate=(1, 0.5))
 
 
+def test_a_rate_per_group_is_set_sent_back_and_turned_off(client):
+    policy = client.set_queue("q", rate_per_group=(7, timedelta(hours=1))).policy
+    assert (policy.rate_per_group, policy.max_per_hour) == ((7, 3_600), 0)
+    assert client.set_queue("q", **dataclasses.asdict(policy)).policy == policy
+    with pytest.raises(ftqueue.InvalidRequest, match=r"policy\.rate_per_group\.period"):
+        client.set_queue("q", rate_per_group=(1, 0.5))
+    assert client.set_queue("q", rate_per_group=(0, 1)).policy.rate_per_group is None
+
+
 def test_schedules_are_set_listed_and_deleted(client):
     item = NewItem(b"x", key="k", ttl=60.0)
     schedule = client.set_schedule("q", "new year", "0 0 1 1 *", item, time_zone="Asia/Tokyo")

@@ -120,6 +120,16 @@ def test_an_old_worker_that_wins_a_race_is_corrected(client):
     assert state(client)[1:3] == (7, 7)
 
 
+def test_a_rollback_ends_a_rate_per_group(client):
+    back, app = Worker(old()), new()
+    app.queue("extra", rate_per_group=ftqueue.Rate(5, timedelta(minutes=1)))
+    ahead = Worker(app)
+    assert client.get_queue("extra").policy.rate_per_group == (5, 60)
+    ahead.leave()
+    back.round()
+    assert client.get_queue("extra").policy.rate_per_group is None
+
+
 def test_what_an_operator_has_set_stays(client):
     client.set_queue("default", rate=(7, 60), max_bytes=1 << 20)
     client.set_schedule("default", "by an operator", "0 0 29 2 *")

@@ -228,6 +228,8 @@ struct PolicyRecord<'a> {
     max_per_hour: u32,
     #[serde(skip_serializing_if = "Option::is_none")]
     rate: Option<RateRecord>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    rate_per_group: Option<RateRecord>,
     max_leased_per_group: u32,
     retry_delay_ms: u128,
     max_retry_delay_ms: u128,
@@ -249,14 +251,17 @@ struct RateRecord {
 
 impl<'a> PolicyRecord<'a> {
     fn new(policy: Policy, dead_queue: Option<&'a str>) -> Self {
+        let rate = |it: crate::client::Rate| RateRecord {
+            count: it.count,
+            period_ms: it.period.as_millis(),
+        };
         Self {
             max_items: policy.max_items,
             max_bytes: policy.max_bytes,
             max_leased: policy.max_leased,
             max_per_hour: policy.max_per_hour,
-            rate: policy
-                .rate
-                .map(|it| RateRecord { count: it.count, period_ms: it.period.as_millis() }),
+            rate: policy.rate.map(rate),
+            rate_per_group: policy.rate_per_group.map(rate),
             max_leased_per_group: policy.max_leased_per_group,
             retry_delay_ms: policy.retry_delay.as_millis(),
             max_retry_delay_ms: policy.max_retry_delay.as_millis(),

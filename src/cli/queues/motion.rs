@@ -77,6 +77,7 @@ impl Motion {
             ("workers_busy", _) => "workers busy",
             ("max_leased", _) => "max-leased",
             ("rate", _) => "rate limit",
+            ("rate_per_group", _) => "rate per group",
             ("groups", _) => "groups wait",
             ("paused", _) => "paused",
             _ => "",

@@ -35,6 +35,10 @@ pub(super) struct PolicyArguments {
     #[arg(long, value_name = "RATE")]
     rate: Option<Rate>,
 
+    /// The most jobs of one group to start, such as 10/s or 500/day; 0 for no limit. Jobs without a group are exempt
+    #[arg(long, value_name = "RATE")]
+    rate_per_group: Option<Rate>,
+
     /// The delay after the first failed attempt, from 1s to 12h; 1s in a new queue. It doubles with each further one
     #[arg(long, value_name = "TIME", value_parser = positive_duration)]
     retry_delay: Option<Duration>,
@@ -94,6 +98,10 @@ impl PolicyArguments {
         let update =
             self.max_leased_per_group.into_iter().fold(update, QueueUpdate::max_leased_per_group);
         let update = self.rate.into_iter().fold(update, |update, rate| rate.apply(update));
+        let update = self
+            .rate_per_group
+            .into_iter()
+            .fold(update, |update, rate| rate.apply_to_groups(update));
         let update = self.retry_delay.into_iter().fold(update, QueueUpdate::retry_delay);
         let update = self.max_retry_delay.into_iter().fold(update, QueueUpdate::max_retry_delay);
         let update = jitter.into_iter().fold(update, QueueUpdate::retry_jitter);
@@ -135,6 +143,7 @@ pub(super) fn phrases(queue: &QueueInfo) -> Vec<String> {
             most => Some(format!("{most} at a time per group")),
         },
         Rate::of(policy).map(|rate| format!("rate {rate}")),
+        Rate::of_groups(policy).map(|rate| format!("rate {rate} per group")),
         (!are_usual || policy.retry_jitter)
             .then(|| format!("retries after {first} to {longest}{jitter}")),
         (!keep_keys.is_zero()).then(|| format!("keys kept for {}", format_length(keep_keys))),

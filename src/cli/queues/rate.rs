@@ -30,6 +30,11 @@ impl Rate {
         }
     }
 
+    /// That of each group, if there is one.
+    pub(super) fn of_groups(policy: &Policy) -> Option<Self> {
+        policy.rate_per_group.map(|rate| Self { count: rate.count, seconds: rate.period.as_secs() })
+    }
+
     /// With the shortest unit that keeps it exact.
     fn of_hour(count: u32) -> Self {
         let is_exact = |seconds: &u32| count.is_multiple_of(HOUR / seconds);
@@ -41,6 +46,10 @@ impl Rate {
         let seconds =
             HOURLY.into_iter().find(|it| self.count == 0 || self.seconds == u64::from(*it));
         self.count.checked_mul(HOUR / seconds?)
+    }
+
+    pub(super) fn apply_to_groups(self, update: QueueUpdate) -> QueueUpdate {
+        update.rate_per_group(self.count, Duration::from_secs(self.seconds))
     }
 
     pub(super) fn apply(self, update: QueueUpdate) -> QueueUpdate {

@@ -68,6 +68,14 @@ impl QueueUpdate {
         self.policy(|policy| (policy.max_per_hour, policy.rate) = (None, Some(rate)))
     }
 
+    /// The same limit as [`Self::rate`], for each group; a count of 0 for no limit. Jobs without a group are exempt. A change
+    /// starts each group's count again. It needs replicas of release 0.5.0 or later.
+    #[must_use]
+    pub fn rate_per_group(self, count: u32, period: Duration) -> Self {
+        let rate = proto::Rate { count, period: Some(duration(period)) };
+        self.policy(|policy| policy.rate_per_group = Some(rate))
+    }
+
     /// The most items of one group that are leased at once; 0 for no limit. The default of 1 keeps each group in order.
     #[must_use]
     pub fn max_leased_per_group(self, items: u32) -> Self {
@@ -192,6 +200,8 @@ pub struct Policy {
     pub max_per_hour: u32,
     /// The same limit as it was set, if its period is not an hour.
     pub rate: Option<Rate>,
+    /// The limit on the hand-outs of each group, if there is one.
+    pub rate_per_group: Option<Rate>,
     /// The most items of one group that are leased at once; 0 for no limit.
     pub max_leased_per_group: u32,
     /// The delay after the first failed attempt.
@@ -225,12 +235,14 @@ pub struct Rate {
 impl From<proto::Policy> for Policy {
     fn from(policy: proto::Policy) -> Self {
         let length = |time: Option<_>| time.and_then(proto::length).unwrap_or_default();
+        let rate = |it: proto::Rate| Rate { count: it.count, period: length(it.period) };
         Self {
             max_items: policy.max_items(),
             max_bytes: policy.max_bytes(),
             max_leased: policy.max_leased(),
             max_per_hour: policy.max_per_hour(),
-            rate: policy.rate.map(|it| Rate { count: it.count, period: length(it.period) }),
+            rate: policy.rate.map(rate),
+            rate_per_group: policy.rate_per_group.map(rate),
             max_leased_per_group: policy.max_leased_per_group(),
             retry_delay: length(policy.retry_delay),
             max_retry_delay: length(policy.max_retry_delay),

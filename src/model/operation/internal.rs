@@ -1,11 +1,14 @@
 //! The operations that replicas submit themselves: for the replicated clock, the calendar, items of callers that are gone,
 //! operations that are longer than a message, the level, the memory limit, rate slots, and workers that wait.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 
 use super::QueueId;
 use super::compare::Compare;
-use super::work::{Occurrence, limits::MAX_IDS, list_of_numbers, number_list, time};
+use super::work::limits::{MAX_IDS, MAX_NAME};
+use super::work::{Occurrence, list_of_numbers, number_list, time};
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::types::Level;
 
@@ -81,6 +84,15 @@ pub enum InternalOp {
         /// How many of them.
         count: u64,
     },
+    /// The same for the slots of one group.
+    RefillGroup {
+        /// Whose slots.
+        group: RatedGroup,
+        /// Which of its slots.
+        batch: SlotBatch,
+        /// How many of them.
+        count: u64,
+    },
     /// A worker waits for this queue, so `max_idle` starts again.
     InUse {
         /// The queue.
@@ -101,6 +113,41 @@ pub struct SlotBatch {
     pub until: u64,
 }
 
+impl SlotBatch {
+    fn encode(self, writer: &mut Writer<'_>) {
+        writer.zigzag(self.queue);
+        writer.bool(self.is_fraction);
+        writer.varint(self.until);
+    }
+
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+        Ok(Self { queue: reader.zigzag()?, is_fraction: reader.bool()?, until: reader.varint()? })
+    }
+}
+
+/// A group under one value of its queue's `rate_per_group`.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub struct RatedGroup {
+    /// How often that setting had changed.
+    pub era: u64,
+    /// Up to [`MAX_NAME`] bytes.
+    pub name: Arc<str>,
+}
+
+impl RatedGroup {
+    pub(crate) fn encode(&self, writer: &mut Writer<'_>) {
+        writer.varint(self.era);
+        writer.count(self.name.len());
+        writer.bytes(self.name.as_bytes());
+    }
+
+    pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let (era, length) = (reader.varint()?, reader.count(MAX_NAME)?);
+        let name = str::from_utf8(reader.take(length)?);
+        Ok(Self { era, name: name.map_err(|_| Malformed("a text is not UTF-8"))?.into() })
+    }
+}
+
 const TICK: u8 = 32;
 const SWEEP: u8 = 33;
 const GIVE_BACK: u8 = 34;
@@ -114,6 +161,7 @@ const REFILL: u8 = 41;
 const IN_USE: u8 = 42;
 const DISK_LIMIT: u8 = 43;
 const COMPARE: u8 = 44;
+const REFILL_GROUP: u8 = 47;
 
 impl InternalOp {
     /// How many bytes a piece takes besides its own.
@@ -122,7 +170,7 @@ impl InternalOp {
     pub(crate) const WHOLE_LEN: usize = 1 + 10 + 10 + 8;
 
     pub(super) fn has_tag(tag: u8) -> bool {
-        (TICK..=COMPARE).contains(&tag)
+        (TICK..=COMPARE).contains(&tag) || tag == REFILL_GROUP
     }
 
     pub(super) fn tag(&self) -> u8 {
@@ -138,6 +186,7 @@ impl InternalOp {
             Self::Due { .. } => DUE,
             Self::Fire { .. } => FIRE,
             Self::Refill { .. } => REFILL,
+            Self::RefillGroup { .. } => REFILL_GROUP,
             Self::InUse { .. } => IN_USE,
             Self::Compare(_) => COMPARE,
         }
@@ -148,7 +197,7 @@ impl InternalOp {
             Self::Raise { level } => *level,
             Self::Limit { .. } | Self::Due { .. } | Self::Fire { .. } => Level::WIDE,
             Self::Refill { .. } | Self::InUse { .. } => Level::RATES,
-            Self::DiskLimit { .. } | Self::Compare(_) => Level::SNOOZE,
+            Self::DiskLimit { .. } | Self::Compare(_) | Self::RefillGroup { .. } => Level::SNOOZE,
             _ => Level::WORK,
         }
     }
@@ -164,9 +213,12 @@ impl InternalOp {
                 next.encode(writer);
             }
             Self::Refill { batch, count } => {
-                writer.zigzag(batch.queue);
-                writer.bool(batch.is_fraction);
-                writer.varint(batch.until);
+                batch.encode(writer);
+                writer.varint(*count);
+            }
+            Self::RefillGroup { group, batch, count } => {
+                group.encode(writer);
+                batch.encode(writer);
                 writer.varint(*count);
             }
             Self::InUse { queue } => writer.zigzag(*queue),
@@ -205,11 +257,12 @@ impl InternalOp {
                 }
                 Self::Fire { version, now, at, next }
             }
-            REFILL => {
-                let (queue, is_fraction) = (reader.zigzag()?, reader.bool()?);
-                let batch = SlotBatch { queue, is_fraction, until: reader.varint()? };
-                Self::Refill { batch, count: reader.varint()? }
-            }
+            REFILL => Self::Refill { batch: SlotBatch::decode(reader)?, count: reader.varint()? },
+            REFILL_GROUP => Self::RefillGroup {
+                group: RatedGroup::decode(reader)?,
+                batch: SlotBatch::decode(reader)?,
+                count: reader.varint()?,
+            },
             IN_USE => Self::InUse { queue: reader.zigzag()? },
             COMPARE => Self::Compare(Compare::decode(reader)?),
             GIVE_BACK => Self::GiveBack { leases: list_of_numbers(reader, MAX_IDS)? },

@@ -23,7 +23,7 @@ use std::time::Duration;
 pub(crate) use self::actor::Actor;
 pub use self::compare::{Ballot, Compare, CompareStep, Scope};
 pub use self::configure::{Configure, Objection};
-pub use self::internal::{InternalOp, SlotBatch};
+pub use self::internal::{InternalOp, RatedGroup, SlotBatch};
 pub use self::name::{Name, QueueId};
 pub(crate) use self::name::{integer, is_internal};
 pub use self::terms::{Condition, Terms};

@@ -36,6 +36,7 @@ fn word(obstacle: Obstacle) -> &'static str {
         Obstacle::WorkersBusy => "workers_busy",
         Obstacle::MaxLeased => "max_leased",
         Obstacle::Rate => "rate",
+        Obstacle::RatePerGroup => "rate_per_group",
         Obstacle::Groups => "groups",
     }
 }
@@ -95,6 +96,7 @@ impl Watch {
             Some(Hindrance::Paused) => return Some(Obstacle::Paused),
             Some(Hindrance::MaxLeased) => return Some(Obstacle::MaxLeased),
             Some(Hindrance::Rate) => return Some(Obstacle::Rate),
+            Some(Hindrance::RatePerGroup) => return Some(Obstacle::RatePerGroup),
             Some(Hindrance::Groups) => return Some(Obstacle::Groups),
             None if ready == 0 => return None,
             None => {}
@@ -104,6 +106,8 @@ impl Watch {
         let has_workers = leased > 0 || self.unasked_for(name, now).is_some_and(|it| it < LATELY);
         match age(facts) {
             Some(age) if age < WAKING => None,
+            // Among many groups, nearly always one has just got a slot back.
+            _ if has_workers && facts.is_mostly_throttled => Some(Obstacle::RatePerGroup),
             age if has_workers => (age? > LATE).then_some(Obstacle::WorkersBusy),
             _ if facts.offers_letter => Some(Obstacle::DeadLetters),
             _ => Some(Obstacle::NoWorker),

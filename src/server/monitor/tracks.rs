@@ -27,6 +27,7 @@ pub(super) enum Obstacle {
     WorkersBusy,
     MaxLeased,
     Rate,
+    RatePerGroup,
     Groups,
 }
 

@@ -145,6 +145,8 @@ pub(crate) struct Options {
     pub(crate) sqs: bool,
     /// Whether workers let jobs snooze.
     pub(crate) snoozes: bool,
+    /// Whether queues of jobs get `rate_per_group`.
+    pub(crate) group_rates: bool,
     /// How long it takes at most to hash a state. None if the replicas do not compare.
     pub(crate) hashing: Option<u64>,
     /// The replica in which a difference is planted.
@@ -260,6 +262,7 @@ impl Options {
             hashing: Some(wide.pick(&[MILLISECOND, 20 * MILLISECOND, 200 * MILLISECOND])),
             differs: None,
             snoozes: false,
+            group_rates: false,
             keeping: Keeping::ample(replicas),
             earlier: Vec::new(),
             not_upgraded: Vec::new(),
@@ -396,6 +399,7 @@ impl Options {
             hashing: None,
             differs: None,
             snoozes: false,
+            group_rates: false,
             keeping: Keeping::ample(replicas),
             earlier: Vec::new(),
             not_upgraded: Vec::new(),

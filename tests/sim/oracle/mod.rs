@@ -1,5 +1,6 @@
 //! The state machine alone, against the model: any operations in any order, with a snapshot now and then.
 
+mod group_rate;
 mod sqs;
 
 use std::collections::BTreeMap;
@@ -198,6 +199,7 @@ impl Run {
             max_age: self.maybe(400, &[0, 1, 1, 2]).filter(|_| self.has_topics()),
             max_idle: self.maybe(400, &[0, 1, 1, 3]).filter(|_| self.has_topics()),
             key_window: self.maybe(400, &[0, 1, 5]).filter(|_| self.has_sqs()),
+            ..SettingChanges::default()
         }
     }
 

@@ -230,6 +230,7 @@ impl World {
             workers: (options.pushes > 0).then(|| {
                 Workers::new(options.seed, options.replicas, options.pushes, options.backlog)
                     .with_jobs(options.jobs.is_some())
+                    .with_group_rates(options.group_rates)
                     .with_snoozes(options.snoozes)
                     .with_sqs(options.sqs.then(|| Sqs::new(options.seed, options.jobs.is_some())))
             }),

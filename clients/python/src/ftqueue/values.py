@@ -281,6 +281,8 @@ class QueueSettings(TypedDict, total=False):
     """The most hand-outs in an hour. They are spread evenly."""
     rate: Rate | tuple[int, Seconds] | None
     """The same limit for any period. Give only one of the two."""
+    rate_per_group: Rate | tuple[int, Seconds] | None
+    """The same limit for each group. Jobs without a group are exempt. A count of 0 turns it off."""
     max_leased_per_group: int
     """1 in a new queue, which keeps each group in order."""
     retry_delay: Seconds
@@ -317,6 +319,7 @@ class Policy:
     keep_dead: float
     rate: Rate | None = None
     """Only if its period is not an hour. `max_per_hour` is then rounded up."""
+    rate_per_group: Rate | None = None
     max_age: float = 0
     max_idle: float = 0
     key_window: float = 0

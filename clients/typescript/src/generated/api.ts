@@ -188,6 +188,7 @@ export interface PolicyInput {
   maxIdle?: Duration;
   keyWindow?: Duration;
   deadQueue?: string;
+  ratePerGroup?: RateInput;
 }
 
 export interface RateInput {
@@ -645,6 +646,7 @@ export interface Policy {
   maxIdle?: number;
   keyWindow?: number;
   deadQueue?: string;
+  ratePerGroup?: Rate;
 }
 
 export interface Rate {

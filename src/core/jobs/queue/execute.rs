@@ -189,6 +189,9 @@ impl Queues {
             InternalOp::Due { now } => self.reach(*now),
             InternalOp::Fire { version, now, at, next } => self.fire(*version, *now, *at, *next),
             InternalOp::Refill { batch, count } => self.refill(*batch, *count),
+            InternalOp::RefillGroup { group, batch, count } => {
+                self.refill_group(group, *batch, *count)
+            }
             InternalOp::InUse { queue } => self.note_use(*queue),
             InternalOp::Compare(_) => {}
             InternalOp::Raise { level } => {

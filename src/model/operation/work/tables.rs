@@ -53,6 +53,11 @@ options! {
         max_idle: u32 = 0, 16, RATES, 0..=MAX_KEEP, "policy.max_idle" "is out of its range: 0 s to 366 days";
         /// How long a key is taken after its push, in seconds. Unless it is 0, nothing else takes a key.
         key_window: u32 = 0, 17, RATES, 0..=MAX_KEEP, "policy.key_window" "is out of its range: 0 s to 366 days";
+        /// The most hand-outs of one group in `group_period`; 0 for no limit.
+        max_per_group: u32 = 0, 18, SNOOZE, 0..=u32::MAX, "policy.rate_per_group.count" "is too great";
+        /// The period of `max_per_group`, in seconds.
+        group_period: u32 = HOUR, 19, SNOOZE, 1..=MAX_KEEP,
+            "policy.rate_per_group.period" "must be whole seconds, from 1 s to 366 days";
     }
 }
 

@@ -39,6 +39,10 @@ impl Check {
             max_leased: policy.max_leased,
             max_per_period,
             rate_period,
+            max_per_group: policy.rate_per_group.map(|rate| rate.count),
+            group_period: policy
+                .rate_per_group
+                .map(|rate| if rate.count > 0 { period_of(rate) } else { HOUR }),
             max_leased_per_group: policy.max_leased_per_group,
             retry_delay: seconds(policy.retry_delay),
             max_retry_delay: seconds(policy.max_retry_delay),
@@ -114,17 +118,21 @@ impl Check {
 
     /// The count and the period. An hour is left out, so that such a rate can be set during an upgrade.
     fn rate(&mut self, policy: &proto::Policy) -> (Option<u32>, Option<u32>) {
-        let Some(proto::Rate { count, period }) = policy.rate else {
+        let Some(rate) = policy.rate else {
             return (policy.max_per_hour, None);
         };
-        // Rounding would change the rate. 0 is out of range.
-        let period = period.filter(|it| it.nanos == 0).and_then(seconds).unwrap_or(0);
+        let (count, period) = (rate.count, period_of(rate));
         // A policy that was read can be sent back.
         if policy.max_per_hour.is_some_and(|given| given != per_hour(count, period)) {
             self.wrong("policy.max_per_hour", "differs from policy.rate: give only one of them");
         }
         (Some(count), (count > 0 && period != HOUR).then_some(period))
     }
+}
+
+/// In seconds. Rounding would change the rate, so a fraction gives 0, which is out of range.
+fn period_of(rate: proto::Rate) -> u32 {
+    rate.period.filter(|it| it.nanos == 0).and_then(seconds).unwrap_or(0)
 }
 
 /// Rounded up, so that a slow rate does not look like no limit.
@@ -167,6 +175,10 @@ pub(in crate::server::api) fn queue(queue: &QueueSummary) -> proto::Queue {
             rate: (settings.rate_period != HOUR).then(|| proto::Rate {
                 count: settings.max_per_period,
                 period: seconds(settings.rate_period),
+            }),
+            rate_per_group: (settings.max_per_group > 0).then(|| proto::Rate {
+                count: settings.max_per_group,
+                period: seconds(settings.group_period),
             }),
             max_leased_per_group: Some(settings.max_leased_per_group),
             retry_delay: seconds(settings.retry_delay),

@@ -91,6 +91,13 @@ function hindrance(queue) {
         ["To go faster, raise ", h("code", {}, "--rate"), "."],
         limited,
       );
+    case "rate_per_group":
+      return found(
+        "rate per group",
+        ["Groups of ", name, ` are at their rate limit: ${waiting(queue)}`],
+        ["They delay no other group. To go faster, raise ", h("code", {}, "--rate-per-group"), "."],
+        "note",
+      );
     case "groups": {
       if (queue.blocked_group) return undefined;
       const advice = [

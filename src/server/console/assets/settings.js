@@ -40,7 +40,7 @@ function rateLimit(perHour) {
 /** Such as "500 a day" or "1 in 10 s". @param {{ count: number, period: string }} rate */
 function periodLimit(rate) {
   const period = seconds(rate.period);
-  const unit = { 1: "a second", 60: "a minute", 86400: "a day" }[period];
+  const unit = { 1: "a second", 60: "a minute", 3600: "an hour", 86400: "a day" }[period];
   return `${count(rate.count)} ${unit ?? `in ${exactSpan(period)}`}`;
 }
 
@@ -59,6 +59,7 @@ function settingList({ leaseDuration, maxAttempts, policy = {} }) {
     ["Most leases", unlessZero(policy.maxLeased, count)],
     ["Most leases of a group", unlessZero(policy.maxLeasedPerGroup, count)],
     ["Rate", policy.rate ? periodLimit(policy.rate) : unlessZero(policy.maxPerHour, rateLimit)],
+    ["Rate per group", policy.ratePerGroup ? periodLimit(policy.ratePerGroup) : h("span.soft", {}, "no limit")],
     seconds(policy.keyWindow) > 0
       ? ["Key window", `${exactSpan(seconds(policy.keyWindow))} from the push`]
       : ["Keys are kept", unlessZero(seconds(policy.keepKeys), exactSpan, "while the item waits")],

@@ -1,5 +1,6 @@
 //! The queues, too simple to be wrong: plain lists that are searched, without an index. It knows no limit of the cluster.
 
+mod group_rate;
 mod line;
 mod moves;
 mod rate;
@@ -231,6 +232,7 @@ impl Model {
                 self.queues
                     .values_mut()
                     .for_each(|line| line.rate.tick(&line.settings, self.clock));
+                self.queues.values_mut().for_each(|line| line.group_rates.tick(self.clock));
                 self.sweep();
             }
             InternalOp::Sweep { at } if *at == self.clock => self.sweep(),
@@ -250,6 +252,11 @@ impl Model {
             InternalOp::Raise { level } => {
                 self.level = self.level.max(*level);
                 self.queues.values_mut().for_each(|line| line.level = self.level);
+            }
+            InternalOp::RefillGroup { group, batch, count } => {
+                if let Some(line) = self.queues.get_mut(&batch.queue) {
+                    line.group_rates.refill(group, *batch, *count);
+                }
             }
             InternalOp::Refill { batch, count } => {
                 if let Some(line) = self.queues.get_mut(&batch.queue) {
@@ -400,7 +407,7 @@ impl Model {
             line.used_at = self.clock;
             let (mut run, mut has_run) = (Vec::new().into_iter(), false);
             while handed.len() < most as usize && line.allows() {
-                let of_run = run.next();
+                let of_run = run.find(|id| line.is_within_group_rate(*id));
                 let Some(id) = of_run.or_else(|| line.next()) else { break };
                 if extras.runs && of_run.is_none() {
                     run = line.run_after(id).into_iter();
@@ -530,5 +537,5 @@ fn changed(settings: Settings, changes: &SettingChanges) -> Settings {
         ($($name:ident)*) => { Settings { $($name: changes.$name.unwrap_or(settings.$name)),* } };
     }
     changed!(paused lease max_attempts max_items max_bytes max_leased max_per_period max_leased_per_group retry_delay
-        max_retry_delay retry_jitter keep_keys keep_dead rate_period max_age max_idle key_window)
+        max_retry_delay retry_jitter keep_keys keep_dead rate_period max_age max_idle key_window max_per_group group_period)
 }

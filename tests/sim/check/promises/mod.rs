@@ -47,6 +47,8 @@ struct Watched {
     used_at: u64,
     /// When each hand-out was first executed, since the rate was changed.
     handed_at: Vec<u64>,
+    /// The same for each group and `rate_per_group`.
+    group_handed_at: BTreeMap<Arc<str>, Vec<u64>>,
     /// Items that have lost their position in the order of ids.
     retried: BTreeSet<u64>,
     /// By group and priority: the items of idle groups that waited when it was last served.
@@ -103,6 +105,10 @@ impl Promises {
             Command::Job(work) => self.follow_work(operation, work),
             Command::Internal(internal) if matches!(**internal, InternalOp::Fire { .. }) => {
                 self.follow_firing(operation, internal);
+            }
+            Command::Internal(internal) if matches!(**internal, InternalOp::RefillGroup { .. }) => {
+                self.hit("group_refilled");
+                self.execute(operation);
             }
             Command::Internal(internal) => self.follow_removals(operation, internal),
             other => {
@@ -164,6 +170,10 @@ impl Promises {
                 let rate = |it: &Settings| (it.max_per_period, it.rate_period);
                 if rate(&watched.settings) != rate(&summary.settings) {
                     watched.handed_at.clear();
+                }
+                let rate = |it: &Settings| (it.max_per_group, it.group_period);
+                if rate(&watched.settings) != rate(&summary.settings) {
+                    watched.group_handed_at.clear();
                 }
                 watched.settings = summary.settings;
                 watched.has_kept_keys |= summary.settings.keep_keys > 0;
@@ -236,6 +246,7 @@ impl Promises {
                 ("group_in_order", watched.check_order(list, &list[index])),
                 ("group_waited_its_turn", watched.check_turns(list, &list[index])),
                 ("rate_reached", watched.check_rate(self.now)),
+                ("group_rate_reached", watched.check_group_rate(&list[index], self.now)),
             ];
             list[index].item.state = State::Leased;
             checked.into_iter().filter(|(_, did)| *did).for_each(|(name, _)| self.hit(name));
@@ -323,6 +334,7 @@ impl Watched {
             (it.item.state, it.priority()) == (State::Ready, priority)
                 && it.options.group != *group
                 && is_idle(&it.options.group)
+                && !self.may_wait_for_rate(it)
         });
         let waiting: Vec<_> = waiting.map(|it| (it.options.group.clone(), it.item.id)).collect();
         self.passed_over.values_mut().for_each(|all| all.retain(|(of, _)| of != group));
@@ -332,25 +344,43 @@ impl Watched {
         !waiting.is_empty()
     }
 
-    /// Any k seconds of true time see at most k seconds' share, rounded up.
-    fn check_rate(&mut self, now: u64) -> bool {
-        // A replica's clock can be a thousandth fast.
-        const LEAST_SECOND: u64 = SECOND - SECOND / 1_000;
-        let [count, period] =
-            [self.settings.max_per_period, self.settings.rate_period].map(u64::from);
-        self.handed_at.push(now);
-        let mut is_reached = false;
-        for (sum, since) in (1..).zip(self.handed_at.iter().rev()).filter(|_| count > 0) {
-            let most = (((now - since) / LEAST_SECOND + 1) * count).div_ceil(period);
-            assert!(
-                sum <= most,
-                "{sum} hand-outs in {} ms at {count} in {period} s",
-                (now - since) / MILLISECOND
-            );
-            is_reached |= sum == most;
-        }
-        is_reached
+    fn may_wait_for_rate(&self, job: &Listed) -> bool {
+        let was_served = |name| self.group_handed_at.contains_key(name);
+        self.settings.max_per_group > 0 && job.options.group.as_ref().is_some_and(was_served)
     }
+
+    fn check_rate(&mut self, now: u64) -> bool {
+        check_share(
+            &mut self.handed_at,
+            [self.settings.max_per_period, self.settings.rate_period],
+            now,
+        )
+    }
+
+    fn check_group_rate(&mut self, next: &Listed, now: u64) -> bool {
+        let Some(name) = next.options.group.clone() else { return false };
+        let rate = [self.settings.max_per_group, self.settings.group_period];
+        check_share(self.group_handed_at.entry(name).or_default(), rate, now)
+    }
+}
+
+/// Any k seconds of true time see at most k seconds' share, rounded up.
+fn check_share(handed_at: &mut Vec<u64>, rate: [u32; 2], now: u64) -> bool {
+    // A replica's clock can be a thousandth fast.
+    const LEAST_SECOND: u64 = SECOND - SECOND / 1_000;
+    let [count, period] = rate.map(u64::from);
+    handed_at.push(now);
+    let mut is_reached = false;
+    for (sum, since) in (1..).zip(handed_at.iter().rev()).filter(|_| count > 0) {
+        let most = (((now - since) / LEAST_SECOND + 1) * count).div_ceil(period);
+        assert!(
+            sum <= most,
+            "{sum} hand-outs in {} ms at {count} in {period} s",
+            (now - since) / MILLISECOND
+        );
+        is_reached |= sum == most;
+    }
+    is_reached
 }
 
 fn place(queue: &str) -> usize {

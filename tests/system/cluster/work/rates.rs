@@ -34,6 +34,38 @@ async fn no_second_has_more_hand_outs_than_the_rate_after_an_idle_time() {
 }
 
 #[tokio::test]
+async fn each_group_has_its_rate_and_waiting_workers_are_woken() {
+    let mut cluster = Cluster::start(1).await;
+    let said =
+        ok(&cluster, &words("set q --create --max-leased-per-group 0 --rate-per-group 1/day"));
+    assert!(said.ends_with("rate 1/d per group\n"), "{said}");
+    let rate =
+        |cluster: &Cluster| json(cluster, &words("set q"))[0]["policy"]["rate_per_group"].clone();
+    assert_eq!(rate(&cluster), json!({ "count": 1, "period_ms": 86_400_000 }));
+    ok(&cluster, &words("send q 1 2 3 4 5 6 --group ann"));
+    ok(&cluster, &words("send q 7 --group bob"));
+    let receive = |cluster: &Cluster| json(cluster, &words("receive q --lease 1h")).len();
+    assert_eq!([(); 3].map(|()| receive(&cluster)), [1, 1, 0]);
+    cluster.kill_all().await;
+    cluster.start_all();
+    assert!(cluster.all_serve().await);
+    assert_eq!(receive(&cluster), 0);
+    assert!(ok(&cluster, &["queues"]).contains("rate per group"));
+
+    ok(&cluster, &words("set q --rate-per-group 2/s"));
+    let mut client = QueuesClient::new(cluster.replicas[0].channel().await);
+    let begun = Instant::now();
+    for turn in 0..5 {
+        let wait = Some(Duration::from_secs(50).try_into().unwrap());
+        let request = ReceiveRequest { queues: vec!["q".into()], wait, ..Default::default() };
+        assert_eq!(client.receive(request).await.unwrap().into_inner().items.len(), 1);
+        assert!(begun.elapsed() >= Duration::from_secs(turn / 2), "job {turn} is early");
+    }
+    ok(&cluster, &words("set q --rate-per-group 0"));
+    assert_eq!(rate(&cluster), Value::Null);
+}
+
+#[tokio::test]
 async fn a_rate_has_any_period() {
     let cluster = with_items(2).await;
     for (typed, shown, per_hour, rate) in [

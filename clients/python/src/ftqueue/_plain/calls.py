@@ -25,7 +25,7 @@ CALLS = {
     'Release': Call('0.2.0', 'REPEAT_SAFE', [('ids', None, 'REPEAT_UNSAFE')], {}),
     'Save': Call('0.5.0', 'REPEAT_SAFE', [], {}),
     'ListResults': Call('0.5.0', 'REPEAT_SAFE', [], {}),
-    'SetQueue': Call('0.2.0', 'REPEAT_SAFE', [('must_be_new', None, 'REPEAT_UNSAFE')], {'must_exist': '0.4.0', 'must_be_new': '0.4.0', 'annotations': '0.4.0', 'remove_annotations': '0.4.0'}),
+    'SetQueue': Call('0.2.0', 'REPEAT_SAFE', [('must_be_new', None, 'REPEAT_UNSAFE')], {'policy': {'rate_per_group': '0.5.0'}, 'must_exist': '0.4.0', 'must_be_new': '0.4.0', 'annotations': '0.4.0', 'remove_annotations': '0.4.0'}),
     'GetQueue': Call('0.4.0', 'REPEAT_SAFE', [], {}),
     'DeleteQueue': Call('0.2.0', 'REPEAT_UNSAFE', [], {}),
     'ListQueues': Call('0.2.0', 'REPEAT_SAFE', [], {}),

@@ -141,6 +141,9 @@ def set_queue(name: str, settings: QueueSettings) -> pb.SetQueueRequest:
                 raise ValueError("max_per_hour differs from rate: give only one of them")
         else:
             given["rate"] = {"count": count, "period": duration(period)}
+    if "rate_per_group" in given:
+        count, period = given["rate_per_group"]
+        given["rate_per_group"] = {"count": count, "period": duration(period)}
     return pb.SetQueueRequest(
         queue=name,
         paused=given.pop("paused", None),
@@ -228,8 +231,9 @@ def key(message: pb.GetKeyResponse) -> Key:
 def queue(message: pb.Queue) -> Queue:
     policy = {name: getattr(message.policy, name) for name in Policy.__annotations__}
     policy |= {name: _length(policy[name]) for name in _DURATIONS}
-    rate = message.policy.rate
-    policy["rate"] = Rate(rate.count, _length(rate.period)) if rate.count else None
+    for name in ("rate", "rate_per_group"):
+        rate = policy[name]
+        policy[name] = Rate(rate.count, _length(rate.period)) if rate.count else None
     return Queue(
         name=message.name,
         queue_id=message.queue_id,

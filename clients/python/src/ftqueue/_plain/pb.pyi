@@ -922,7 +922,7 @@ class SetQueueRequest(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., must_exist: _Optional[bool] = ..., must_be_new: _Optional[bool] = ..., annotations: _Optional[_Mapping[str, str]] = ..., remove_annotations: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Policy(_message.Message):
-    __slots__ = ("max_items", "max_bytes", "max_leased", "max_per_hour", "max_leased_per_group", "retry_delay", "max_retry_delay", "retry_jitter", "keep_keys", "keep_dead", "rate", "max_age", "max_idle", "key_window", "dead_queue")
+    __slots__ = ("max_items", "max_bytes", "max_leased", "max_per_hour", "max_leased_per_group", "retry_delay", "max_retry_delay", "retry_jitter", "keep_keys", "keep_dead", "rate", "max_age", "max_idle", "key_window", "dead_queue", "rate_per_group")
     MAX_ITEMS_FIELD_NUMBER: _ClassVar[int]
     MAX_BYTES_FIELD_NUMBER: _ClassVar[int]
     MAX_LEASED_FIELD_NUMBER: _ClassVar[int]
@@ -938,6 +938,7 @@ class Policy(_message.Message):
     MAX_IDLE_FIELD_NUMBER: _ClassVar[int]
     KEY_WINDOW_FIELD_NUMBER: _ClassVar[int]
     DEAD_QUEUE_FIELD_NUMBER: _ClassVar[int]
+    RATE_PER_GROUP_FIELD_NUMBER: _ClassVar[int]
     max_items: int
     max_bytes: int
     max_leased: int
@@ -953,7 +954,8 @@ class Policy(_message.Message):
     max_idle: _duration_pb2.Duration
     key_window: _duration_pb2.Duration
     dead_queue: str
-    def __init__(self, max_items: _Optional[int] = ..., max_bytes: _Optional[int] = ..., max_leased: _Optional[int] = ..., max_per_hour: _Optional[int] = ..., max_leased_per_group: _Optional[int] = ..., retry_delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_retry_delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., retry_jitter: _Optional[bool] = ..., keep_keys: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., keep_dead: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., rate: _Optional[_Union[Rate, _Mapping]] = ..., max_age: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_idle: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., key_window: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., dead_queue: _Optional[str] = ...) -> None: ...
+    rate_per_group: Rate
+    def __init__(self, max_items: _Optional[int] = ..., max_bytes: _Optional[int] = ..., max_leased: _Optional[int] = ..., max_per_hour: _Optional[int] = ..., max_leased_per_group: _Optional[int] = ..., retry_delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_retry_delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., retry_jitter: _Optional[bool] = ..., keep_keys: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., keep_dead: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., rate: _Optional[_Union[Rate, _Mapping]] = ..., max_age: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_idle: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., key_window: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., dead_queue: _Optional[str] = ..., rate_per_group: _Optional[_Union[Rate, _Mapping]] = ...) -> None: ...
 
 class Rate(_message.Message):
     __slots__ = ("count", "period")

@@ -49,6 +49,9 @@ def set_queue(
 
     def lacks(answer: pb.SetQueueResponse) -> str | None:
         for field, _ in request.policy.ListFields():
+            # The release is checked before the call, and a response lacks this one when it is off.
+            if field.name == "rate_per_group":
+                continue
             if answer.queue.HasField("policy") and not answer.queue.policy.HasField(field.name):
                 return "a rate with this period" if field.name == "rate" else f"the setting {field.name}"
         return "a queue's policy" if request.HasField("policy") and not answer.queue.HasField("policy") else None

@@ -27,6 +27,7 @@ def remember(session: Session, register: Register, queue: str, names: Iterable[s
         values = dataclasses.asdict((yield from queues.set_queue(session, queue)))
         values |= values["policy"] or {}
         values["rate"] = values.get("rate") or (values.get("max_per_hour", 0), 3_600)
+        values["rate_per_group"] = values.get("rate_per_group") or (0, 3_600)
         yield from register.write(
             new_note("setting", f"{name}/{queue}", {"queue": queue, "setting": name, "value": values.get(name)})
             for name in names

@@ -2,10 +2,11 @@
 //!
 //! A group takes turns while it has an item that is ready, is leased, or waits for its retry. It has room below the queue's limit of
 //! leases for a group. At a limit of 1, a retry also takes that room, so the group stays in order. No function here visits a
-//! group that has no room.
+//! group that has no room. A group that waits for its rate has none either.
 
 use std::sync::Arc;
 
+use super::group_rate::Held;
 use super::line::{NO_PLACE, Place, Rank};
 use crate::core::jobs::packed::{Buffer, Pack, Table};
 use crate::core::jobs::queue::digest::Digest;
@@ -18,6 +19,9 @@ pub(in crate::core::jobs::queue) type Claim = (Rank, u64, u64);
 /// As [`Claim`], with "has retries" in second place. Under each rank and each of those, the groups with room come first. So a
 /// change of the limit touches no group.
 type Order = (Rank, bool, u32, u64);
+
+/// In an [`Order`], this stands for the leases of a group that waits for its rate. So it comes behind all groups with room.
+const THROTTLED: u32 = u32::MAX;
 
 /// What an item is to its group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -39,7 +43,7 @@ pub(in crate::core::jobs::queue) struct Turns {
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Groups {
-    /// All groups that an item names, so each is counted from its first push on.
+    /// All groups that an item names, so each is counted from its first push on; and those that hold slots.
     groups: Table<Arc<str>, Group>,
     /// How many of them have a turn.
     active: u64,
@@ -49,11 +53,15 @@ pub(in crate::core::jobs::queue) struct Groups {
     /// The groups that have ready items.
     order: Table<Order, Head>,
     leases: u64,
-    size: Size,
+    /// How many groups in `order` wait for their rate.
+    throttled: u64,
+    /// What the groups with items count for, and what the slots of all would. In bytes.
+    size: u64,
+    size_of_slots: u64,
     pub(in crate::core::jobs::queue) turns: Turns,
 }
 
-/// A group's number, its first ready item, and how many ready items it has.
+/// A group's number, its first ready item, and how many of its ready items its held slots allow.
 type Head = (u64, u64, u32);
 
 #[derive(Clone, Debug, Default)]
@@ -71,23 +79,38 @@ struct Group {
     turn: u64,
     /// The item that was leased or failed last, while it is leased or waits for its retry; or 0. Only people read it.
     busy: u64,
+    held: Option<Held>,
 }
 
 impl Pack for Group {
     fn pack(&self, buffer: &mut Buffer) {
-        let Self { number, items, ready, leases, retries, rank, turn, busy } = *self;
+        let Self { number, items, ready, leases, retries, rank, turn, busy, held } = *self;
         (number, (items, ready, leases, retries), rank, (turn, busy)).pack(buffer);
+        // The end of the value tells whether it is there, so other groups spend no byte on it.
+        held.iter().for_each(|held| held.pack(buffer));
     }
 
     fn unpack(bytes: &mut &[u8]) -> Self {
         let (number, (items, ready, leases, retries), rank, (turn, busy)) = Pack::unpack(bytes);
-        Self { number, items, ready, leases, retries, rank, turn, busy }
+        let held = (!bytes.is_empty()).then(|| Held::unpack(bytes));
+        Self { number, items, ready, leases, retries, rank, turn, busy, held }
     }
 }
 
 impl Group {
     fn order(&self) -> Option<Order> {
-        (self.ready > 0).then_some((self.rank, self.retries > 0, self.leases, self.turn))
+        let leases = if self.is_throttled() { THROTTLED } else { self.leases };
+        (self.ready > 0).then_some((self.rank, self.retries > 0, leases, self.turn))
+    }
+
+    /// Whether it has ready items that wait for its rate.
+    fn is_throttled(&self) -> bool {
+        self.ready > 0 && self.held.is_some_and(|held| held.left == 0)
+    }
+
+    /// While a snapshot is read, the turn comes before the first item.
+    fn has_items(&self) -> bool {
+        self.items > 0 || self.turn > 0
     }
 
     fn count(&mut self, role: Role) -> Option<&mut u32> {
@@ -106,7 +129,7 @@ fn after_class((rank, has_retries): (Rank, bool)) -> Order {
 }
 
 fn has_capacity(has_retries: bool, leases: u32, limit: u32) -> bool {
-    limit == 0 || leases < limit && !(limit == 1 && has_retries)
+    limit == 0 && leases != THROTTLED || leases < limit && !(limit == 1 && has_retries)
 }
 
 impl Groups {
@@ -117,7 +140,32 @@ impl Groups {
 
     /// What the groups count for, besides their items.
     pub(in crate::core::jobs::queue) fn size(&self) -> Size {
-        self.size
+        Size { lean: self.size, ..Size::default() }
+    }
+
+    /// What they count for more in a queue with `rate_per_group`.
+    pub(super) fn size_of_slots(&self) -> Size {
+        Size { lean: self.size_of_slots, ..Size::default() }
+    }
+
+    /// Whether any has items, or holds slots.
+    pub(super) fn has_rows(&self) -> bool {
+        !self.groups.is_empty()
+    }
+
+    /// Of the groups with ready items: how many wait for their rate, and how many do not.
+    pub(in crate::core::jobs::queue) fn throttled(&self) -> [u64; 2] {
+        [self.throttled, self.order.len() - self.throttled]
+    }
+
+    pub(super) fn held_by(&self, name: &Arc<str>) -> Option<Held> {
+        self.groups.get(name)?.held
+    }
+
+    /// Replaces the slots that a group holds, and gives those from before.
+    pub(super) fn hold(&mut self, name: &Arc<str>, mut held: Option<Held>) -> Option<Held> {
+        self.change(name, |_, group| std::mem::swap(&mut group.held, &mut held));
+        held
     }
 
     /// How many of their items are ready.
@@ -175,9 +223,10 @@ impl Groups {
         best
     }
 
-    /// The id of a group's first ready item, whether the group has room or not.
+    /// The id of a group's first ready item, if its rate allows one. Its leases do not count.
     pub(in crate::core::jobs::queue) fn first_id_of(&self, name: &Arc<str>) -> Option<u64> {
-        self.first_of(&self.groups.get(name)?).map(|(_, id)| id)
+        self.first_of(&self.groups.get(name).filter(|group| !group.is_throttled())?)
+            .map(|(_, id)| id)
     }
 
     /// How many items of a group are leased.
@@ -203,10 +252,11 @@ impl Groups {
         })
     }
 
-    /// How many items can be handed out, counted up to `most`.
-    pub(in crate::core::jobs::queue) fn available(&self, limit: u32, most: u64) -> u64 {
+    /// How many items can be handed out, counted up to `most`. No group gives more than its rate has `slots`.
+    pub(in crate::core::jobs::queue) fn available(&self, limit: u32, slots: u32, most: u64) -> u64 {
         let mut count = 0;
         for ((_, _, leases, _), (.., ready)) in self.with_capacity(limit).flatten() {
+            let ready = ready.min(slots);
             count += u64::from(if limit == 0 { ready } else { ready.min(limit - leases) });
             if count >= most {
                 return most;
@@ -327,28 +377,36 @@ impl Groups {
     /// Changes a group, and its place in the order. Creates it before, or drops it afterwards.
     fn change(&mut self, name: &Arc<str>, change: impl FnOnce(&mut Self, &mut Group)) {
         let mut group = self.groups.get(name).unwrap_or_else(|| {
-            self.size += Size::of_group(name);
+            self.size_of_slots += Size::of_slots(name).lean;
             self.last_number += 1;
             Group { number: self.last_number, ..Group::default() }
         });
         if let Some(order) = group.order() {
             self.order.remove(&order);
         }
-        let was_active = group.turn > 0;
+        let (was_active, had_items) = (group.turn > 0, group.has_items());
+        self.throttled -= u64::from(group.is_throttled());
         change(self, &mut group);
+        self.throttled += u64::from(group.is_throttled());
         if let Some((rank, id)) = self.first_of(&group) {
             group.rank = rank;
             let order = group.order().expect("it has a ready item");
-            self.order.insert(&order, &(group.number, id, group.ready));
+            let allowed = group.held.map_or(group.ready, |held| group.ready.min(held.left));
+            self.order.insert(&order, &(group.number, id, allowed));
         }
         self.active = self.active + u64::from(group.turn > 0) - u64::from(was_active);
         if was_active && self.is_empty() {
             self.turns = Turns::default();
         }
-        if group.items > 0 || group.turn > 0 {
+        match (had_items, group.has_items()) {
+            (false, true) => self.size += Size::of_group(name).lean,
+            (true, false) => self.size -= Size::of_group(name).lean,
+            _ => {}
+        }
+        if group.has_items() || group.held.is_some() {
             self.groups.insert(name, &group);
         } else {
-            self.size -= Size::of_group(name);
+            self.size_of_slots -= Size::of_slots(name).lean;
             self.groups.remove(name);
         }
     }

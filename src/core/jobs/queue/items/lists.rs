@@ -18,7 +18,7 @@ pub(in crate::core::jobs::queue) struct Lists {
     pub(in crate::core::jobs::queue) dead: Dead,
     /// The items that have notes, by their last leases: the oldest come first.
     pub(in crate::core::jobs::queue) noted: Table<u64, u64>,
-    /// Only while there are items with options, or kept keys.
+    /// Only while there are items with options, kept keys, or groups that hold slots.
     pub(in crate::core::jobs::queue) indexes: Option<Box<Indexes>>,
 }
 
@@ -129,8 +129,10 @@ impl Lists {
         was_kept
     }
 
-    fn tidy(&mut self) {
-        self.indexes.take_if(|indexes| indexes.items == 0 && indexes.keys.oldest_tick().is_none());
+    pub(super) fn tidy(&mut self) {
+        self.indexes.take_if(|indexes| {
+            indexes.items == 0 && indexes.keys.oldest_tick().is_none() && !indexes.groups.has_rows()
+        });
     }
 }
 

@@ -9,6 +9,7 @@ pub(super) mod details;
 pub(super) mod error;
 pub(super) mod flows;
 pub(super) mod fresh;
+pub(super) mod group_rate;
 pub(super) mod groups;
 mod key_holders;
 pub(super) mod keys;
@@ -194,8 +195,12 @@ impl StoredQueue {
 
     /// What it is sure to take less once its last item is acked, besides that item.
     pub(in crate::core::jobs::queue) fn freed_by_last(&self) -> Size {
-        let Some(Records { lists, settings, .. }) = self.records() else { return Size::default() };
-        if settings.keeps_acked_keys() || lists.keys().is_some_and(|it| it.oldest_tick().is_some())
+        let Some(Records { lists, settings, group_rate, .. }) = self.records() else {
+            return Size::default();
+        };
+        if settings.keeps_acked_keys()
+            || group_rate.is_some()
+            || lists.keys().is_some_and(|it| it.oldest_tick().is_some())
         {
             return Size::default();
         }
@@ -256,13 +261,20 @@ impl StoredQueue {
         indexes.map_or(0, |indexes| indexes.groups.items_of(name))
     }
 
+    /// What comes with the first item of a group, and goes with its last one. Slots that it holds outlast its items.
+    pub(in crate::core::jobs::queue) fn size_of_group(&self, name: &Arc<str>) -> Size {
+        let with_slots =
+            self.records().is_some_and(|it| it.rates_groups() && it.held_by(name).is_none());
+        Size::of_group(name) + if with_slots { Size::of_slots(name) } else { Size::default() }
+    }
+
     /// What a ready item counts for once it is handed out, besides what it counts for now.
     pub(in crate::core::jobs::queue) fn needs(&self, id: u64, value: &Value) -> Size {
         let has_record = self.records().is_some_and(|work| work.records.contains(id));
         if has_record { Size::default() } else { Record::overhead(value) }
     }
 
-    /// Frees any item, result or kept key of a deleted queue. False if none is left.
+    /// Frees any item, result, kept key or group of a deleted queue. False if none is left.
     pub(in crate::core::jobs::queue) fn free_any(
         &mut self,
         leases: &mut Leases,
@@ -277,7 +289,12 @@ impl StoredQueue {
                 .as_mut()
                 .and_then(|it| it.flows.as_mut())
                 .is_some_and(|it| it.sweep(1) > 0) => {}
-            None => return self.work.as_mut().is_some_and(|work| work.lists.forget_key()),
+            None => {
+                return self
+                    .work
+                    .as_mut()
+                    .is_some_and(|work| work.lists.forget_key() || work.free_oldest_group());
+            }
         }
         // The deletion has told the parents.
         self.settle_flows(bodies, |_, _| {});
@@ -348,7 +365,7 @@ impl StoredQueue {
     /// The same for the removal of an item.
     pub(in crate::core::jobs::queue) fn freed_by_removal(&self, record: &Record) -> Size {
         let group = record.group().filter(|name| self.items_of_group(name) == 1);
-        record.pushed_size() + group.map(|name| Size::of_group(name)).unwrap_or_default()
+        record.pushed_size() + group.map(|name| self.size_of_group(name)).unwrap_or_default()
     }
 
     /// An item is done. Gives its record, unless the lease does not count any more, or a child is live.

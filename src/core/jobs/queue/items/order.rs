@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::fresh::Value;
 use super::line::Rank;
 use super::record::Record;
+use super::slots::Rate;
 use crate::core::jobs::queue::StoredQueue;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 
@@ -16,7 +17,7 @@ impl StoredQueue {
         Some((id, value))
     }
 
-    /// The same while a group can be giving a run. The run ends when that group has nothing ready.
+    /// The same while a group can be giving a run. The run ends when that group has nothing ready, or reaches its rate.
     pub(in crate::core::jobs::queue) fn next_of(
         &self,
         run: &mut Option<Arc<str>>,
@@ -70,7 +71,9 @@ impl StoredQueue {
     pub(in crate::core::jobs::queue) fn available(&self) -> u64 {
         let (allowance, limit) = (self.allowance(), self.settings().max_leased_per_group);
         let most = allowance.min(MAX_TOUCHED as u64);
-        allowance.min(self.line().len() + self.groups().map_or(0, |it| it.available(limit, most)))
+        let slots = Rate::of_group(self.settings()).map_or(u32::MAX, Rate::slots);
+        allowance
+            .min(self.line().len() + self.groups().map_or(0, |it| it.available(limit, slots, most)))
     }
 
     /// [`Self::available`], unless that takes a look at groups.

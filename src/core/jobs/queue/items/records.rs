@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use super::error::Error;
 use super::flows::{Fate, Flows, Shift, Standing};
+use super::group_rate::GroupRate;
 use super::groups::Turns;
 use super::line::{NO_PLACE, ReadyList};
 use super::lists::{Lists, Position};
 use super::rate::Debt;
 use super::record::{ItemState, Record, end_of};
 use super::rows::Rows;
-use super::slots::Slots;
+use super::slots::{Rate, Slots};
 use crate::core::jobs::queue::Now;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::memory::size::Size;
@@ -30,6 +31,7 @@ pub(in crate::core::jobs::queue) struct Records {
     pub(in crate::core::jobs::queue) flows: Option<Box<Flows>>,
     pub(in crate::core::jobs::queue) debt: Debt,
     pub(in crate::core::jobs::queue) slots: Slots,
+    pub(in crate::core::jobs::queue) group_rate: Option<Box<GroupRate>>,
     /// The tick at which `keep_dead` was switched on; 0 while it is off.
     pub(in crate::core::jobs::queue) keeps_dead_since: u64,
     /// The tick at which a worker last used it, or its settings were changed; 0 without `max_idle`.
@@ -62,10 +64,12 @@ impl Records {
     }
 
     pub(in crate::core::jobs::queue) fn set(&mut self, settings: Settings, clock: u64) {
-        let rate = |settings: &Settings| (settings.max_per_period, settings.rate_period);
-        if rate(&settings) != rate(&self.settings) {
+        if Rate::of_group(&settings) != Rate::of_group(&self.settings) {
+            self.begin_era();
+        }
+        if Rate::of_queue(&settings) != Rate::of_queue(&self.settings) {
             self.debt = Debt::default();
-            self.slots.change_rate(&settings);
+            self.slots.change_rate(Rate::of_queue(&settings));
         }
         match (self.settings.keep_dead, settings.keep_dead) {
             (_, 0) => self.keeps_dead_since = 0,
@@ -95,6 +99,9 @@ impl Records {
         }
         if let Some(indexes) = &self.lists.indexes {
             size += Size::INDEXES + indexes.keys.kept_size() + indexes.groups.size();
+        }
+        if self.rates_groups() {
+            size += self.size_of_group_rate();
         }
         size
     }
@@ -197,7 +204,7 @@ impl Records {
 
     /// How many hand-outs the rate allows now. Without a debt and without held slots, both rules allow the same.
     pub(in crate::core::jobs::queue) fn allowed_by_rate(&self) -> u64 {
-        let by_slots = self.slots.allowance(&self.settings);
+        let by_slots = self.slots.allowance(Rate::of_queue(&self.settings));
         match self.debt.owed {
             0 => by_slots,
             _ => by_slots.min(self.debt.allowance(self.settings.max_per_period)),
@@ -211,10 +218,12 @@ impl Records {
             self.debt.charge(self.settings.max_per_period, now.clock);
         }
         if now.level >= Level::RATES {
-            self.slots.take(&self.settings, now.clock);
+            self.slots.take(Rate::of_queue(&self.settings), now.clock);
         }
         if let Some(indexes) = self.lists.indexes.as_mut().filter(|it| !it.groups.is_empty()) {
-            indexes.groups.serve(self.records.group_of(id).as_ref());
+            let group = self.records.group_of(id);
+            indexes.groups.serve(group.as_ref());
+            group.into_iter().for_each(|name| self.take_group_slot(name, now.clock));
         }
     }
 
@@ -340,6 +349,7 @@ impl Records {
         self.records.is_empty()
             && self.lists.indexes.is_none()
             && self.settings == Settings::DEFAULT
+            && self.group_rate.is_none()
             && self.texts.is_none()
             && self.flows.is_none()
     }
@@ -362,6 +372,7 @@ impl Records {
             indexes.keys.add_to(digest);
         }
         self.flows.iter().for_each(|flows| flows.results.add_to(digest));
+        self.add_group_rate_to(digest);
         if let Some(texts) = &self.texts {
             let mut bytes = Vec::new();
             texts.changes().encode(&mut Writer::new(&mut bytes));

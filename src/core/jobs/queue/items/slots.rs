@@ -9,8 +9,9 @@
 use std::time::Duration;
 
 use super::record::end_of;
-use crate::model::operation::SlotBatch;
+use crate::core::jobs::packed::{Buffer, Pack};
 use crate::model::operation::work::Settings;
+use crate::model::operation::{QueueId, RatedGroup, SlotBatch};
 
 /// The slots that are held. The default is none.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -23,62 +24,102 @@ pub(in crate::core::jobs::queue) struct Slots {
 
 /// Both are 0 if none is held.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(in crate::core::jobs::queue) struct HeldSlots {
-    pub(in crate::core::jobs::queue) count: u64,
-    pub(in crate::core::jobs::queue) until: u64,
+struct HeldSlots {
+    count: u64,
+    until: u64,
 }
 
 /// Slots that a call took.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Taken {
+    /// None for those of the whole queue.
+    pub group: Option<RatedGroup>,
     pub batch: SlotBatch,
     pub count: u64,
     /// For how long.
     pub time: Duration,
 }
 
-/// How many whole slots a rate has.
-fn whole_slots(settings: &Settings) -> u64 {
-    (settings.max_per_period / settings.rate_period).into()
+/// So many hand-outs in so many seconds. A count of 0 is no limit.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(in crate::core::jobs::queue) struct Rate {
+    count: u32,
+    period: u32,
 }
 
-/// How many milliseconds the slot for the fraction is held, if the rate has one.
-pub(in crate::core::jobs::queue) fn time_of_fraction(settings: &Settings) -> Option<u64> {
-    let rest = u64::from(settings.max_per_period % settings.rate_period);
-    (rest > 0).then(|| (u64::from(settings.rate_period) * 1_000).div_ceil(rest))
+impl Rate {
+    pub(in crate::core::jobs::queue) fn of_queue(settings: &Settings) -> Self {
+        Self { count: settings.max_per_period, period: settings.rate_period }
+    }
+
+    /// None if groups have no limit.
+    pub(in crate::core::jobs::queue) fn of_group(settings: &Settings) -> Option<Self> {
+        (settings.max_per_group > 0)
+            .then_some(Self { count: settings.max_per_group, period: settings.group_period })
+    }
+
+    /// How many slots it has of both kinds.
+    pub(in crate::core::jobs::queue) fn slots(self) -> u32 {
+        self.count.div_ceil(self.period)
+    }
+
+    fn whole_slots(self) -> u64 {
+        (self.count / self.period).into()
+    }
+
+    /// How many milliseconds the slot for the fraction is held, if it has one.
+    fn time_of_fraction(self) -> Option<u64> {
+        let rest = u64::from(self.count % self.period);
+        (rest > 0).then(|| (u64::from(self.period) * 1_000).div_ceil(rest))
+    }
 }
 
 impl Slots {
     /// How many items can be handed out now.
-    pub(in crate::core::jobs::queue) fn allowance(&self, settings: &Settings) -> u64 {
-        if settings.max_per_period == 0 {
+    pub(in crate::core::jobs::queue) fn allowance(&self, rate: Rate) -> u64 {
+        if rate.count == 0 {
             return u64::MAX;
         }
-        let has_fraction = self.fraction.count == 0 && time_of_fraction(settings).is_some();
-        self.free_whole(settings) + u64::from(has_fraction)
+        let has_fraction = self.fraction.count == 0 && rate.time_of_fraction().is_some();
+        self.free_whole(rate) + u64::from(has_fraction)
     }
 
-    fn free_whole(&self, settings: &Settings) -> u64 {
-        whole_slots(settings).saturating_sub(self.even.count + self.odd.count)
+    fn free_whole(&self, rate: Rate) -> u64 {
+        rate.whole_slots().saturating_sub(self.even.count + self.odd.count)
     }
 
     /// An item is handed out, as the allowance permits.
-    pub(in crate::core::jobs::queue) fn take(&mut self, settings: &Settings, clock: u64) {
-        if self.free_whole(settings) > 0 {
+    pub(in crate::core::jobs::queue) fn take(&mut self, rate: Rate, clock: u64) {
+        if self.free_whole(rate) > 0 {
             let until = end_of(clock, 1);
             let held = self.held(false, until);
             // Those of an earlier tick are overdue.
             *held =
                 HeldSlots { count: if held.until == until { held.count + 1 } else { 1 }, until };
-        } else if let Some(time) = time_of_fraction(settings) {
+        } else if let Some(time) = rate.time_of_fraction() {
             self.fraction = HeldSlots { count: 1, until: end_of(clock, 0) + time.div_ceil(1_000) };
         }
     }
 
+    /// Those that were taken since `before`.
+    pub(in crate::core::jobs::queue) fn taken_since(
+        self,
+        before: Self,
+        rate: Rate,
+        queue: QueueId,
+    ) -> impl Iterator<Item = Taken> {
+        self.all().into_iter().zip([false, false, true]).filter_map(move |(held, is_fraction)| {
+            let batch = SlotBatch { queue, is_fraction, until: held.until };
+            let count = held.count.checked_sub(before.count_of(batch)).filter(|it| *it > 0)?;
+            let time = rate.time_of_fraction().filter(|_| is_fraction).unwrap_or(1_000);
+            Some(Taken { group: None, batch, count, time: Duration::from_millis(time) })
+        })
+    }
+
     /// The rate changes. The last second still counts, but a slow rate does not hold back its successor.
-    pub(in crate::core::jobs::queue) fn change_rate(&mut self, new: &Settings) {
+    pub(in crate::core::jobs::queue) fn change_rate(&mut self, new: Rate) {
         self.fraction = HeldSlots::default();
-        if new.max_per_period == 0 {
+        if new.count == 0 {
             *self = Self::default();
         }
     }
@@ -120,7 +161,7 @@ impl Slots {
         }
     }
 
-    pub(in crate::core::jobs::queue) fn all(&self) -> [HeldSlots; 3] {
+    fn all(&self) -> [HeldSlots; 3] {
         [self.even, self.odd, self.fraction]
     }
 
@@ -133,5 +174,15 @@ impl Slots {
     pub(in crate::core::jobs::queue) fn restored(numbers: [[u64; 2]; 3]) -> Self {
         let [even, odd, fraction] = numbers.map(|[count, until]| HeldSlots { count, until });
         Self { even, odd, fraction }
+    }
+}
+
+impl Pack for Slots {
+    fn pack(&self, buffer: &mut Buffer) {
+        self.all().into_iter().for_each(|held| (held.count, held.until).pack(buffer));
+    }
+
+    fn unpack(bytes: &mut &[u8]) -> Self {
+        Self::restored([(); 3].map(|()| <(u64, u64)>::unpack(bytes).into()))
     }
 }

@@ -24,6 +24,8 @@ const IN_GROUP: usize = 3;
 const GROUP: usize = 46;
 const KEPT_KEY: usize = 22;
 const NOTES: usize = 15;
+/// A group that has only its slots, besides twice its name. Likewise.
+const SLOTS: usize = 56;
 /// The id beside a key that a window keeps; a move, without its source's name; a first time. Likewise.
 const KEPT_ID: usize = 5;
 const MOVE: usize = 18;
@@ -49,6 +51,8 @@ const QUEUE: u64 = 560;
 const IN_USE: u64 = 1_240;
 /// The indexes of a queue whose items have options, with their first pages.
 const INDEXES: u64 = 1_500;
+/// The index of the groups that hold slots, with its first page.
+const GROUP_RATE: u64 = 400;
 /// A further run of items in a line.
 const RUN: u64 = 300;
 /// The name of a task in one queue, with its counts and the slack of their list.
@@ -131,6 +135,9 @@ impl Size {
         Self { memory: released::FIRST_INDEX, lean: INDEXES, ..Self::ZERO };
     /// A queue pays this for its first job or its settings.
     pub(in crate::core::jobs::queue) const IN_USE: Self = Self { lean: IN_USE, ..Self::ZERO };
+    /// A queue pays this for `rate_per_group`, besides [`Self::of_slots`].
+    pub(in crate::core::jobs::queue) const GROUP_RATE: Self =
+        Self { lean: GROUP_RATE, ..Self::ZERO };
     /// What a removal from the middle of a run adds.
     pub(in crate::core::jobs::queue) const CUT: Self = Self { lean: RUN, ..Self::ZERO };
     /// A queue before its name is known.
@@ -248,6 +255,11 @@ impl Size {
     /// Of a group, once for all its items.
     pub(in crate::core::jobs::queue) fn of_group(name: &str) -> Self {
         Self { lean: memory_for(GROUP + name.len()), ..Self::ZERO }
+    }
+
+    /// What `rate_per_group` adds to a group, whether it holds slots or not.
+    pub(in crate::core::jobs::queue) fn of_slots(name: &str) -> Self {
+        Self { lean: memory_for(SLOTS + 2 * name.len()), ..Self::ZERO }
     }
 
     /// Of the text of an error and the name of a worker, in a row.

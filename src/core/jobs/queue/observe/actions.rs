@@ -198,7 +198,7 @@ fn differences(before: Option<&QueueSummary>, after: &QueueSummary) -> String {
 }
 
 /// The settings by the flags of `ftqueue set`. It names every field, so that a new one cannot be forgotten.
-fn values(settings: &Settings, texts: &Texts) -> [(&'static str, String); 16] {
+fn values(settings: &Settings, texts: &Texts) -> [(&'static str, String); 17] {
     let Settings {
         paused: _,
         lease,
@@ -217,12 +217,14 @@ fn values(settings: &Settings, texts: &Texts) -> [(&'static str, String); 16] {
         max_age,
         max_idle,
         key_window,
+        max_per_group,
+        group_period,
     } = *settings;
     let time =
         |seconds: u32| humantime::format_duration(Duration::from_secs(seconds.into())).to_string();
-    let rate = match max_per_period {
+    let rate = |count: u32, period| match count {
         0 => "0".to_owned(),
-        count => format!("{count}/{}", time(rate_period)),
+        count => format!("{count}/{}", time(period)),
     };
     [
         ("lease", time(lease)),
@@ -231,7 +233,8 @@ fn values(settings: &Settings, texts: &Texts) -> [(&'static str, String); 16] {
         ("max-bytes", max_bytes.to_string()),
         ("max-leased", max_leased.to_string()),
         ("max-leased-per-group", max_leased_per_group.to_string()),
-        ("rate", rate),
+        ("rate", rate(max_per_period, rate_period)),
+        ("rate-per-group", rate(max_per_group, group_period)),
         ("retry-delay", time(retry_delay)),
         ("max-retry-delay", time(max_retry_delay)),
         ("retry-jitter", retry_jitter.to_string()),

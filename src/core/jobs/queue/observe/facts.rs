@@ -19,6 +19,8 @@ pub(crate) struct QueueFacts {
     /// See [`crate::core::jobs::queue::QueueLength::pushed_at`].
     pub waits_since: Option<u64>,
     pub hindrance: Option<Hindrance>,
+    /// Whether its next item has a group, and most groups wait for their rate. Its age then says little about the workers.
+    pub is_mostly_throttled: bool,
     pub blocked_group: Option<BlockedGroup>,
     /// Whether its next item is a dead letter.
     pub offers_letter: bool,
@@ -31,6 +33,8 @@ pub(crate) enum Hindrance {
     Paused,
     MaxLeased,
     Rate,
+    /// Each of them waits for its group, and some groups wait for their rate.
+    RatePerGroup,
     /// Each of them waits for another item of its group.
     Groups,
 }
@@ -51,17 +55,22 @@ pub(crate) struct Holding {
 impl StoredQueue {
     fn facts(&self, id: QueueId) -> QueueFacts {
         let summary = self.report(id);
+        let [throttled, others] = self.groups().map_or([0; 2], |groups| groups.throttled());
+        let has_group = |(id, _)| self.record(id).is_some_and(|it| it.group().is_some());
         let hindrance = match summary.counts {
             _ if summary.settings.paused => Some(Hindrance::Paused),
             [0, ..] => None,
             _ if self.free_leases() == 0 => Some(Hindrance::MaxLeased),
             _ if self.allowance() == 0 => Some(Hindrance::Rate),
-            _ => self.first().is_none().then_some(Hindrance::Groups),
+            _ if self.first().is_some() => None,
+            _ if throttled > 0 => Some(Hindrance::RatePerGroup),
+            _ => Some(Hindrance::Groups),
         };
         QueueFacts {
             summary,
             waits_since: self.next_pushed_at(),
             hindrance,
+            is_mostly_throttled: throttled > others && self.first().is_some_and(has_group),
             blocked_group: self.blocked_group(),
             offers_letter: self
                 .first()

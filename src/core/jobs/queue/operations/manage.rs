@@ -18,6 +18,12 @@ impl Queues {
     ) -> Result<JobReply, Rejection> {
         let found = self.named_queue(name).ok();
         let (texts, more) = changed_texts(found.map(|(_, queue)| queue), texts)?;
+        let more = match found.and_then(|(_, queue)| queue.records()) {
+            _ if changes.max_per_group.unwrap_or(0) == 0 => more,
+            Some(work) if work.rates_groups() => more,
+            Some(work) => more + work.size_of_group_rate(),
+            None => more + Size::GROUP_RATE,
+        };
         let id = match found {
             // Like the first settings, texts can use the last tenth.
             Some((id, queue)) if queue.is_in_use() => self.admit(more, []).map(|()| id)?,

@@ -138,8 +138,10 @@ impl StoredQueue {
         let records = || moving.iter().map(|it| &it.arriving);
         let groups: BTreeSet<_> = records().filter_map(Record::group).collect();
         let new_groups = groups.into_iter().filter(|name| self.items_of_group(name) == 0);
-        let mut size: Size =
-            records().map(Record::size).chain(new_groups.map(|name| Size::of_group(name))).sum();
+        let mut size: Size = records()
+            .map(Record::size)
+            .chain(new_groups.map(|name| self.size_of_group(name)))
+            .sum();
         size += self.size_of_first(records().any(Record::has_options));
         if records().any(|record| record.flow().is_some()) {
             size += self.size_of_first_flow();

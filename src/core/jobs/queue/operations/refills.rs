@@ -1,11 +1,9 @@
 //! Tells the replica which slots of rates a call has taken, and frees them when it says so.
 
-use std::time::Duration;
-
-use crate::core::jobs::queue::items::slots::{Slots, Taken, time_of_fraction};
+use crate::core::jobs::queue::items::slots::{Rate, Slots, Taken};
 use crate::core::jobs::queue::memory::totals::Shared;
 use crate::core::jobs::queue::{Queues, StoredQueue};
-use crate::model::operation::{QueueId, SlotBatch};
+use crate::model::operation::{QueueId, RatedGroup, SlotBatch};
 
 impl StoredQueue {
     fn slots(&self) -> Slots {
@@ -20,20 +18,16 @@ impl Queues {
         id: QueueId,
         change: impl FnOnce(&mut StoredQueue, &mut Shared<'_>) -> T,
     ) {
-        let changed = self.change(id, |queue, shared| {
+        let mut taken = std::mem::take(&mut self.taken);
+        self.change(id, |queue, shared| {
             let before = queue.slots();
             change(queue, shared);
-            (before, queue.slots(), time_of_fraction(queue.settings()))
-        });
-        let Some((before, after, of_fraction)) = changed else { return };
-        for (held, is_fraction) in after.all().into_iter().zip([false, false, true]) {
-            let batch = SlotBatch { queue: id, is_fraction, until: held.until };
-            let count = held.count.saturating_sub(before.count_of(batch));
-            if count > 0 {
-                let time = of_fraction.filter(|_| is_fraction).unwrap_or(1_000);
-                self.taken.push(Taken { batch, count, time: Duration::from_millis(time) });
+            taken.extend(queue.slots().taken_since(before, Rate::of_queue(queue.settings()), id));
+            if queue.settings().max_per_group > 0 {
+                queue.with_records(|work, _| work.drain_taken(id, &mut taken));
             }
-        }
+        });
+        self.taken = taken;
     }
 
     /// Gives the slots that the last call took, once.
@@ -44,6 +38,18 @@ impl Queues {
     /// Whether any of these slots are still held.
     pub(crate) fn holds(&self, batch: SlotBatch) -> bool {
         self.queues.get(&batch.queue).is_some_and(|queue| queue.slots().count_of(batch) > 0)
+    }
+
+    /// See `InternalOp::RefillGroup`.
+    pub(in crate::core::jobs::queue) fn refill_group(
+        &mut self,
+        group: &RatedGroup,
+        batch: SlotBatch,
+        count: u64,
+    ) {
+        self.change(batch.queue, |queue, _| {
+            queue.with_records(|work, _| work.refill_group(group, batch, count))
+        });
     }
 
     /// See `InternalOp::Refill`.

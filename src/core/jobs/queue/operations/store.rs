@@ -247,7 +247,10 @@ impl Queues {
         let is_new = |name: &&Arc<str>| {
             queue.is_none_or(|it| it.items_of_group(name) <= u32::from(some_leave))
         };
-        group.filter(is_new).map(|name| Size::of_group(name)).unwrap_or_default()
+        let size = |name: &Arc<str>| {
+            queue.map_or_else(|| Size::of_group(name), |it| it.size_of_group(name))
+        };
+        group.filter(is_new).map(size).unwrap_or_default()
     }
 
     fn check_queues(

@@ -26,6 +26,9 @@ pub(in crate::core::jobs::queue) enum End {
     Slots,
     /// A result whose parent has left.
     Result,
+    GroupSlots,
+    /// The slots of a group under an earlier `rate_per_group`.
+    EarlierEra,
     KeptKey,
     Dead(u64),
     Idle,
@@ -53,6 +56,7 @@ impl Records {
             lists.delayed.first().map(|((until, id), ())| (until, End::Delay(id))),
             self.debt.next_payment(settings.max_per_period).map(|tick| (tick, End::Debt)),
             self.slots.next_end().map(|tick| (tick, End::Slots)),
+            self.next_group_end().map(|(tick, _)| (tick, End::GroupSlots)),
             // This only starts the time again. If it came late, the lease could be gone, and the queue would be deleted.
             self.idle_end().filter(|_| !lists.leased.is_empty()),
         ];
@@ -70,6 +74,7 @@ impl Records {
                 .as_ref()
                 .and_then(|it| it.results.first_abandoned())
                 .map(|_| (0, End::Result)),
+            self.has_earlier_era().then_some((0, End::EarlierEra)),
             key.map(|tick| (end_of(tick, settings.key_time()), End::KeptKey)),
             dead.map(|(died, id)| (removal(died), End::Dead(id))),
             self.idle_end().filter(|_| lists.leased.is_empty()),
@@ -97,7 +102,8 @@ impl Records {
             End::Delay(id) => self.end_delay(line, id),
             End::Debt => self.debt.pay(self.settings.max_per_period, tick),
             End::Slots => self.slots.end(tick),
-
+            End::GroupSlots => self.end_group_slots(),
+            End::EarlierEra => drop(self.free_oldest_group()),
             End::KeptKey => drop(self.lists.forget_key()),
             End::Result | End::Dead(_) => {}
             End::Idle => self.used_at = now.clock,

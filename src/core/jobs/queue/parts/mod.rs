@@ -21,6 +21,7 @@
 //!               A job in a flow begins with 0 | flow, before its id.
 //! records  14 | records, each with its length, to the end of the part; from level 3 on       likewise
 //! results  21 | parent's id, number and content of each, to the end of the part              likewise, after its records
+//! rates    30 | era | era, name, hand-outs left and slots of each group that holds any       likewise
 //! texts    16 | dead queue and annotations, as changes                                      likewise
 //! key      11 | tick from which it is kept | key | its item's id, if a window keeps it      likewise
 //! schedule 12 | version | next try | schedule | skips, if any                               likewise
@@ -40,6 +41,7 @@
 
 mod clients;
 mod flows;
+mod group_rate;
 mod jobs;
 mod queues;
 
@@ -80,6 +82,7 @@ const ROOM: u8 = 18;
 const TASK: u8 = 20;
 const RESULTS: u8 = 21;
 const DELETED_CHILDREN: u8 = 22;
+const GROUP_RATE: u8 = 30;
 
 /// No sequence or id is as great: the next one is counted in 64 bits.
 const MOST: u64 = 1 << 62;
@@ -171,6 +174,7 @@ impl Queues {
             }
             encode_records(queue, self.level, &mut part, each)?;
             flows::encode_results(queue, each)?;
+            group_rate::encode(queue, &mut part, each)?;
             self.encode_besides_items((*id, queue), &mut part, each)?;
         }
         self.encode_deleted_children(each)?;
@@ -231,6 +235,7 @@ impl Queues {
             DELETED_CHILDREN if self.level >= Level::SNOOZE => {
                 self.take_deleted_children(reader)?
             }
+            GROUP_RATE if self.level >= Level::SNOOZE => self.take_group_rate(reader)?,
             TEXTS => self.take_texts(reader)?,
             ONE_TIME => self.requests.one_time.take_part(reader, self.sequence)?,
             KEPT_KEY => self.take_kept_key(reader)?,

@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::core::jobs::queue::Taken;
 use crate::core::jobs::service::{Cluster, Service};
 use crate::core::planted::planted;
-use crate::model::operation::{InternalOp, SlotBatch};
+use crate::model::operation::{InternalOp, RatedGroup, SlotBatch};
 use crate::model::types::Instant;
 
 /// A slot is held this much longer, because some jobs take longer than others to reach their workers.
@@ -17,6 +17,8 @@ const MARGIN: Duration = Duration::from_millis(20);
 const STEP: u64 = 10_000_000;
 /// Ticks are exact enough for a slot that is held longer.
 const LONGEST: Duration = Duration::from_secs(60);
+/// How many refills of groups can wait. Beyond that, the furthest are left to the ticks, which cost those the least.
+const MOST_OF_GROUPS: usize = 16_384;
 
 /// The rate slots that this replica's calls hold.
 #[derive(Debug, Default)]
@@ -25,6 +27,7 @@ pub(crate) struct Refills {
     new: Vec<Taken>,
     /// How many slots to free at each time.
     due: BTreeMap<(Instant, SlotBatch), u64>,
+    due_of_groups: BTreeMap<(Instant, SlotBatch, RatedGroup), u64>,
 }
 
 impl Refills {
@@ -35,7 +38,8 @@ impl Refills {
 
     /// When the next ones are freed.
     pub(in crate::core::jobs::service) fn due(&self) -> Option<Instant> {
-        self.due.first_key_value().map(|((at, _), _)| *at)
+        let of_group = self.due_of_groups.first_key_value().map(|((at, ..), _)| *at);
+        self.due.first_key_value().map(|((at, _), _)| *at).into_iter().chain(of_group).min()
     }
 }
 
@@ -43,12 +47,25 @@ impl Service {
     /// Starts to count for the slots that were just taken, and frees those whose time is over.
     pub(in crate::core::jobs::service) fn refill(&mut self, cluster: &impl Cluster, now: Instant) {
         let is_hasty = planted!(self, RefillEarly);
-        for Taken { batch, count, time } in self.refills.new.drain(..) {
+        let Refills { new, due, due_of_groups } = &mut self.refills;
+        for Taken { group, batch, count, time } in new.drain(..) {
             let at = now + if is_hasty { time / 2 } else { time + MARGIN };
             let at = Instant(at.0.next_multiple_of(STEP));
-            *self.refills.due.entry((at, batch)).or_default() += count;
+            match group {
+                None => *due.entry((at, batch)).or_default() += count,
+                Some(group) => *due_of_groups.entry((at, batch, group)).or_default() += count,
+            }
+            if due_of_groups.len() > MOST_OF_GROUPS {
+                due_of_groups.pop_last();
+            }
         }
-        while let Some(first) = self.refills.due.first_entry().filter(|it| it.key().0 <= now) {
+        while let Some(first) = due_of_groups.first_entry().filter(|it| it.key().0 <= now) {
+            let ((_, batch, group), count) = first.remove_entry();
+            if self.state.queues.clock() < batch.until && !cluster.is_leaving() {
+                self.calls.unsent.add_timed(InternalOp::RefillGroup { group, batch, count });
+            }
+        }
+        while let Some(first) = due.first_entry().filter(|it| it.key().0 <= now) {
             let ((_, batch), count) = first.remove_entry();
             if self.state.queues.holds(batch) && !cluster.is_leaving() {
                 self.calls.unsent.add_timed(InternalOp::Refill { batch, count });

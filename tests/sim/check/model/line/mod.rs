@@ -15,6 +15,7 @@ use ftqueue::testing::work::{
 };
 use ftqueue::testing::{Level, Name, QueueId, Rejection};
 
+use super::group_rate::GroupRates;
 use super::rate::Rate;
 
 type Group = Option<Arc<str>>;
@@ -130,6 +131,7 @@ pub(super) struct Line {
     counter: u64,
     turns: BTreeMap<Group, u64>,
     pub(super) rate: Rate,
+    pub(super) group_rates: GroupRates,
     /// That of the whole state.
     pub(super) level: Level,
     /// With the ticks of their acks, or with the ticks and ids of their pushes.
@@ -172,6 +174,7 @@ impl Line {
             counter: 0,
             turns,
             rate: Rate::default(),
+            group_rates: GroupRates::default(),
             level,
             kept_keys,
             keeps_dead_since: 0,
@@ -184,6 +187,7 @@ impl Line {
     }
 
     pub(super) fn set(&mut self, settings: Settings, clock: u64) {
+        self.group_rates.set(&settings);
         self.rate.set(&self.settings, &settings);
         if self.settings.keep_dead == 0 {
             self.keeps_dead_since = clock;
@@ -252,9 +256,13 @@ impl Line {
             (Reverse(item.priority), leases, turn, item.place)
         };
         ready
-            .filter(|(_, item)| self.has_capacity(&item.group))
+            .filter(|(id, item)| self.has_capacity(&item.group) && self.is_within_group_rate(**id))
             .min_by_key(|(_, item)| claim(item))
             .map(|(id, _)| *id)
+    }
+
+    pub(super) fn is_within_group_rate(&self, id: u64) -> bool {
+        self.group_rates.allows(self.items[&id].group.as_ref())
     }
 
     pub(super) fn allows(&self) -> bool {
@@ -274,6 +282,7 @@ impl Line {
     pub(super) fn serve(&mut self, id: u64, clock: u64) {
         self.counter += 1;
         self.turns.insert(self.items[&id].group.clone(), self.counter);
+        self.group_rates.serve(self.items[&id].group.clone(), clock);
         self.rate.serve(&self.settings, (clock, self.level));
     }
 

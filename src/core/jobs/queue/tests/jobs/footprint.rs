@@ -35,7 +35,7 @@ const KINDS: [(&str, Kind, u64); 9] = [
 ];
 
 /// The memory that a state takes, and what it counts for.
-fn measured(fill: impl Fn(&mut Queues)) -> (u64, u64) {
+pub(super) fn measured(fill: impl Fn(&mut Queues)) -> (u64, u64) {
     let mut counted = 0;
     let taken = allocation_counter::measure(|| {
         let mut queues = lean(AMPLE);

@@ -8,6 +8,7 @@ mod cleaning;
 mod encoding;
 mod flows;
 mod footprint;
+mod group_rate;
 mod growth;
 mod images;
 mod lean;

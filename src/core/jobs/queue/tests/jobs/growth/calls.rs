@@ -1,5 +1,6 @@
 //! What the driver asks.
 
+use super::super::group_rate::refill_of;
 use super::*;
 use crate::core::jobs::queue::check_of;
 use crate::model::operation::Terms;
@@ -38,13 +39,16 @@ impl Shape {
         self.bits >> bit & 1 == 1
     }
 
-    fn settings(self) -> SettingChanges {
+    fn settings(self, level: Level) -> SettingChanges {
         let some = |bit, value| Some(if self.has(bit) { value } else { 0 });
         SettingChanges {
             paused: Some(self.has(10) && self.has(11)),
             max_attempts: some(12, 1),
             max_per_period: some(13, 500),
             rate_period: Some(2),
+            // One in an hour outlasts the run.
+            max_per_group: Some([1, 1, 9_000, 0][(self.bits >> 62) as usize])
+                .filter(|_| level >= Level::SNOOZE && !self.has(61)),
             max_leased_per_group: some(14, 1),
             keep_keys: some(15, 50),
             key_window: some(16, 50),
@@ -97,7 +101,7 @@ impl Driver {
                 let note = (self.counter.to_string().into(), Some("x".repeat(shape.error).into()));
                 let annotations = shape.has(23).then_some(note).into_iter().collect();
                 let texts = TextChanges { dead_queue: Some(self.queue(true)), annotations };
-                JobOp::Set { queue: to, changes: shape.settings(), texts }
+                JobOp::Set { queue: to, changes: shape.settings(self.queues.level()), texts }
             }
             19 => {
                 // The item of a schedule has no delay.
@@ -247,7 +251,7 @@ impl Driver {
         let reply =
             self.call(JobOp::Receive { queues: vec![queue], most: most as u32, lease, extras });
         for taken in Vec::from_iter(self.queues.drain_taken().filter(|_| !shape.has(31))) {
-            self.send(InternalOp::Refill { batch: taken.batch, count: taken.count });
+            self.send(refill_of(taken));
         }
         reply.iter().flat_map(JobReply::handed_out).map(|item| item.lease).collect()
     }

@@ -152,12 +152,19 @@ fn purge(queues: &mut Queues, states: &[State]) {
 /// Workers finish all that is ready.
 fn work_off(queues: &mut Queues) {
     let mut left = names(queues);
-    let open =
-        SettingChanges { paused: Some(false), max_per_period: Some(0), ..Default::default() };
+    let open = SettingChanges {
+        paused: Some(false),
+        max_per_period: Some(0),
+        max_per_group: Some(0),
+        ..Default::default()
+    };
     for queue in &left {
         if queues.named(&Name::from(&**queue)).unwrap().is_in_use() {
             configure(queues, queue, open);
         }
+    }
+    while queues.queues.values().filter_map(|it| it.records()).any(|it| it.has_earlier_era()) {
+        internal(queues, InternalOp::Sweep { at: queues.clock() });
     }
     while queues.counts().1 > 0 {
         let before = queues.counts().1;

@@ -83,6 +83,7 @@ pub(super) const FEATURES: &[Feature] = &[
 
     ("NewItem.group",                   |it| it.job.group = Some("g".into()), &[(AGAIN, "1 2 3")]),
     ("Policy.max_leased_per_group",     |it| it.grouped().queue.max_leased_per_group = Some(2), &[("crash hurry", "1 2 3")]),
+    ("Policy.rate_per_group",           |it| it.grouped().queue.max_per_group = Some(3_600), &[(AGAIN, "1 2 3")]),
     ("NewItem.ttl",                     |it| (it.job.ttl, it.job.due_time) = (Some(60_000), None),
         &[("stall", "3 1:dead 2:dead"), ("move-stall", "3 2:dead 1@other:dead")]),
     ("Policy.max_age",                  |it| it.queue.max_age = Some(60), &[("stall", "3"), ("move-stall", "1@other 3")]),

@@ -1,0 +1,194 @@
+//! `rate_per_group`: each group has the slots of `slots.rs` for itself.
+//!
+//! They are in the group's row, which stays until they are free, also without jobs. Their memory counts from the group's first
+//! push on, so a full queue drains at its rate.
+//!
+//! Each change of the setting begins an **era**. Slots of earlier eras count for nothing, and cleaning frees them in steps.
+
+use std::sync::Arc;
+
+use super::groups::Groups;
+use super::lists::shift_entry;
+use super::records::Records;
+use super::slots::{Rate, Slots, Taken};
+use crate::core::jobs::packed::{Buffer, Pack, Table};
+use crate::core::jobs::queue::digest::Digest;
+use crate::core::jobs::queue::memory::size::Size;
+use crate::model::operation::work::limits::MAX_TOUCHED;
+use crate::model::operation::{QueueId, RatedGroup, SlotBatch};
+
+/// What a queue has once the setting was turned on. It stays, so that no era comes twice.
+#[derive(Clone, Debug, Default)]
+pub(in crate::core::jobs::queue) struct GroupRate {
+    /// From 1.
+    pub(in crate::core::jobs::queue) era: u64,
+    /// The groups that hold slots: by era, and by the next tick that frees any.
+    ends: Table<(u64, (u64, Arc<str>))>,
+    /// For each hand-out of the present operation: its group's slots before and after. No part of the state.
+    taken: Vec<(Arc<str>, [Slots; 2])>,
+}
+
+/// The slots that one group holds: at least one.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::core::jobs::queue) struct Held {
+    pub(in crate::core::jobs::queue) era: u64,
+    /// How many more hand-outs the rate of that era allows now.
+    pub(in crate::core::jobs::queue) left: u32,
+    pub(in crate::core::jobs::queue) slots: Slots,
+}
+
+impl Pack for Held {
+    fn pack(&self, buffer: &mut Buffer) {
+        (self.era, self.left, self.slots).pack(buffer);
+    }
+
+    fn unpack(bytes: &mut &[u8]) -> Self {
+        let (era, left, slots) = Pack::unpack(bytes);
+        Self { era, left, slots }
+    }
+}
+
+impl Records {
+    /// Whether groups count for the memory of their slots.
+    pub(in crate::core::jobs::queue) fn rates_groups(&self) -> bool {
+        self.group_rate
+            .as_ref()
+            .is_some_and(|it| self.settings.max_per_group > 0 || !it.ends.is_empty())
+    }
+
+    /// What the queue counts for more while they do.
+    pub(in crate::core::jobs::queue) fn size_of_group_rate(&self) -> Size {
+        Size::GROUP_RATE + self.all_groups().map(Groups::size_of_slots).unwrap_or_default()
+    }
+
+    /// The setting has changed.
+    pub(super) fn begin_era(&mut self) {
+        self.group_rate.get_or_insert_default().era += 1;
+        (0..MAX_TOUCHED).all(|_| self.free_oldest_group());
+    }
+
+    /// An item of this group is handed out.
+    pub(super) fn take_group_slot(&mut self, name: Arc<str>, clock: u64) {
+        let change = self.change_slots(&name, |slots, rate| slots.take(rate, clock));
+        if let Some((rate, change)) = self.group_rate.as_mut().zip(change) {
+            rate.taken.push((name, change));
+        }
+    }
+
+    /// Adds the slots that groups took since the last time to `all`.
+    pub(in crate::core::jobs::queue) fn drain_taken(
+        &mut self,
+        queue: QueueId,
+        all: &mut Vec<Taken>,
+    ) {
+        let Some((state, rate)) = self.group_rate.as_mut().zip(Rate::of_group(&self.settings))
+        else {
+            return;
+        };
+        for (name, [before, after]) in std::mem::take(&mut state.taken) {
+            let group = Some(RatedGroup { era: state.era, name });
+            all.extend(
+                after.taken_since(before, rate, queue).next().map(|it| Taken { group, ..it }),
+            );
+        }
+    }
+
+    /// See `InternalOp::RefillGroup`.
+    pub(in crate::core::jobs::queue) fn refill_group(
+        &mut self,
+        group: &RatedGroup,
+        batch: SlotBatch,
+        count: u64,
+    ) {
+        if self.group_rate.as_ref().is_some_and(|it| it.era == group.era) {
+            self.change_slots(&group.name, |slots, _| slots.refill(batch, count));
+        }
+    }
+
+    /// The next tick that frees slots of the present era, and their group.
+    pub(in crate::core::jobs::queue) fn next_group_end(&self) -> Option<(u64, Arc<str>)> {
+        let rate = self.group_rate.as_ref()?;
+        rate.ends.under(&rate.era).next().map(|(end, ())| end)
+    }
+
+    /// That tick has come.
+    pub(in crate::core::jobs::queue) fn end_group_slots(&mut self) {
+        if let Some((tick, name)) = self.next_group_end() {
+            self.change_slots(&name, |slots, _| slots.end(tick));
+        }
+    }
+
+    /// Whether a group still holds slots of an earlier era.
+    pub(in crate::core::jobs::queue) fn has_earlier_era(&self) -> bool {
+        self.group_rate
+            .as_ref()
+            .is_some_and(|it| it.ends.first_prefix().is_some_and(|era| era < it.era))
+    }
+
+    /// Frees all slots of a group of the earliest era. False if no group holds any.
+    pub(in crate::core::jobs::queue) fn free_oldest_group(&mut self) -> bool {
+        let first = self.group_rate.as_ref().and_then(|it| it.ends.keys().next());
+        first.is_some_and(|(_, (_, name))| self.hold(&name, None).is_some())
+    }
+
+    /// The groups that hold slots.
+    pub(in crate::core::jobs::queue) fn held_by_groups(
+        &self,
+    ) -> impl Iterator<Item = (Arc<str>, Held)> {
+        let ends = self.group_rate.iter().flat_map(|it| it.ends.keys());
+        ends.filter_map(|(_, (_, name))| self.held_by(&name).map(|held| (name, held)))
+    }
+
+    pub(super) fn held_by(&self, name: &Arc<str>) -> Option<Held> {
+        self.all_groups()?.held_by(name)
+    }
+
+    /// Replaces what a group holds, and gives what it held before.
+    pub(in crate::core::jobs::queue) fn hold(
+        &mut self,
+        name: &Arc<str>,
+        held: Option<Held>,
+    ) -> Option<Held> {
+        let before = self.lists.indexes.get_or_insert_default().groups.hold(name, held);
+        self.lists.tidy();
+        let end = |it: Option<Held>| Some((it?.era, (it?.slots.next_end()?, name.clone())));
+        shift_entry(
+            &mut self.group_rate.get_or_insert_default().ends,
+            [before, held].map(end),
+            &(),
+        );
+        before
+    }
+
+    pub(super) fn add_group_rate_to(&self, digest: &mut Digest) {
+        self.group_rate.iter().for_each(|it| digest.add(it.era));
+        for (name, Held { era, left, slots }) in self.held_by_groups() {
+            digest.add_bytes(name.as_bytes());
+            let numbers = slots.numbers().into_iter().flatten().flatten();
+            numbers.chain([era, left.into()]).for_each(|word| digest.add(word));
+        }
+    }
+
+    /// Gives the group's slots before and after. None if groups have no limit.
+    fn change_slots(
+        &mut self,
+        name: &Arc<str>,
+        change: impl FnOnce(&mut Slots, Rate),
+    ) -> Option<[Slots; 2]> {
+        let (rate, era) = (Rate::of_group(&self.settings)?, self.group_rate.as_ref()?.era);
+        let before =
+            self.held_by(name).filter(|it| it.era == era).map(|it| it.slots).unwrap_or_default();
+        let mut slots = before;
+        change(&mut slots, rate);
+        if slots != before {
+            let left = u32::try_from(slots.allowance(rate)).unwrap_or(u32::MAX);
+            self.hold(name, slots.next_end().map(|_| Held { era, left, slots }));
+        }
+        Some([before, slots])
+    }
+
+    /// Also if none of them takes turns.
+    fn all_groups(&self) -> Option<&Groups> {
+        self.lists.indexes.as_ref().map(|indexes| &indexes.groups)
+    }
+}

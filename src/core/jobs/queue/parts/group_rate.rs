@@ -1,0 +1,68 @@
+//! The slots that the groups of a queue hold.
+
+use super::queues::{counted, small};
+use super::{Each, FULL, GROUP_RATE, unsigned};
+use crate::core::jobs::queue::items::group_rate::Held;
+use crate::core::jobs::queue::items::records::Records;
+use crate::core::jobs::queue::items::slots::Slots;
+use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::model::codec::{Malformed, Reader, Writer};
+use crate::model::operation::RatedGroup;
+
+const IMPOSSIBLE: Malformed = Malformed("the slots of a group contradict the rest of its queue");
+
+pub(super) fn encode<E>(
+    queue: &StoredQueue,
+    part: &mut Vec<u8>,
+    each: Each<'_, E>,
+) -> Result<(), E> {
+    let Some(work @ Records { group_rate: Some(rate), .. }) = queue.records() else {
+        return Ok(());
+    };
+    part.clear();
+    unsigned(GROUP_RATE, rate.era, &mut Writer::new(part));
+    let head = part.len();
+    for (name, Held { era, left, slots }) in work.held_by_groups() {
+        if part.len() >= FULL {
+            each(part)?;
+            part.truncate(head);
+        }
+        let mut writer = Writer::new(part);
+        RatedGroup { era, name }.encode(&mut writer);
+        writer.varint(left.into());
+        slots.numbers().into_iter().flatten().flatten().for_each(|number| writer.varint(number));
+    }
+    each(part)
+}
+
+fn decode(work: &mut Records, reader: &mut Reader<'_>) -> Result<(), Malformed> {
+    let present = counted(reader)?;
+    let known = std::mem::replace(&mut work.group_rate.get_or_insert_default().era, present);
+    if present == 0 || ![0, present].contains(&known) {
+        return Err(IMPOSSIBLE);
+    }
+    let last_with_limit = present - u64::from(work.settings.max_per_group == 0);
+    while !reader.is_empty() {
+        let (RatedGroup { era, name }, left) = (RatedGroup::decode(reader)?, small(reader)?);
+        let mut numbers = [[0; 2]; 3];
+        for number in numbers.as_flattened_mut() {
+            *number = counted(reader)?;
+        }
+        let slots = Slots::restored(numbers);
+        if era > last_with_limit
+            || slots.next_end().is_none()
+            || work.hold(&name, Some(Held { era, left, slots })).is_some()
+        {
+            return Err(IMPOSSIBLE);
+        }
+    }
+    Ok(())
+}
+
+impl Queues {
+    pub(super) fn take_group_rate(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
+        self.fill_last(|_, queue, _| {
+            queue.with_records(|work, _| decode(work, reader)).ok_or(IMPOSSIBLE)?
+        })
+    }
+}

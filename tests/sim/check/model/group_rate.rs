@@ -1,0 +1,53 @@
+//! `rate_per_group` in the model: each group has what a queue with that rate would have.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use ftqueue::testing::work::Settings;
+use ftqueue::testing::{Level, RatedGroup, SlotBatch};
+
+use super::rate::Rate;
+
+#[derive(Clone, Default)]
+pub(super) struct GroupRates {
+    /// Those of that queue.
+    settings: Settings,
+    era: u64,
+    rates: BTreeMap<Arc<str>, Rate>,
+}
+
+impl GroupRates {
+    pub(super) fn set(&mut self, new: &Settings) {
+        let mut settings = Settings::default();
+        if new.max_per_group > 0 {
+            settings = Settings {
+                max_per_period: new.max_per_group,
+                rate_period: new.group_period,
+                ..settings
+            };
+        }
+        if settings != self.settings {
+            *self = Self { settings, era: self.era + 1, rates: BTreeMap::new() };
+        }
+    }
+
+    pub(super) fn allows(&self, group: Option<&Arc<str>>) -> bool {
+        group.and_then(|name| self.rates.get(name)).is_none_or(|rate| rate.allows(&self.settings))
+    }
+
+    pub(super) fn serve(&mut self, group: Option<Arc<str>>, clock: u64) {
+        if let Some(name) = group {
+            self.rates.entry(name).or_default().serve(&self.settings, (clock, Level::RATES));
+        }
+    }
+
+    pub(super) fn tick(&mut self, clock: u64) {
+        self.rates.values_mut().for_each(|rate| rate.tick(&self.settings, clock));
+    }
+
+    pub(super) fn refill(&mut self, group: &RatedGroup, batch: SlotBatch, count: u64) {
+        if let Some(rate) = self.rates.get_mut(&group.name).filter(|_| group.era == self.era) {
+            rate.refill(batch, count);
+        }
+    }
+}
