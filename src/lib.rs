@@ -27,11 +27,12 @@ mod server;
 mod test_tools;
 
 pub use client::{
-    Answered, CallError, Cause, Change, Client, ClientOptions, Commit, Endpoint, Filter,
-    InvalidEndpoint, Item, ItemState, Job, JobSource, KeyInfo, Moved, Named, NewItem, NewJob,
-    NewSchedule, NewSubscription, Outcome, Page, Policy, Published, Queue, QueueInfo,
-    QueueSettings, QueueUpdate, Rate, Receive, ReceiveOptions, Received, Release, Remove, Schedule,
-    Selection, Subscription, Trouble, Worker,
+    Answered, CallError, Cause, Change, ChildResult, Children, Client, ClientOptions, Commit,
+    Endpoint, Filter, FlowChange, InvalidEndpoint, Item, ItemState, Job, JobId, JobSource, KeyInfo,
+    Moved, Named, NewItem, NewJob, NewSchedule, NewSubscription, Outcome, Page, Policy, Progress,
+    Published, Queue, QueueInfo, QueueSettings, QueueUpdate, Rate, Receive, ReceiveOptions,
+    Received, Release, Remove, Results, ResultsOf, Save, Saved, Schedule, Selection, Subscription,
+    Trouble, Worker,
 };
 pub use model::operation::{QueueId, RequestName};
 

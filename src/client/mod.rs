@@ -65,12 +65,13 @@ pub(crate) use location::Location;
 pub(crate) use older::Push;
 pub use options::ClientOptions;
 pub use queues::{
-    Cause, Change, Commit, Filter, Item, ItemState, Job, JobSource, KeyInfo, Moved, NewItem,
-    NewJob, NewSchedule, NewSubscription, Page, Policy, Published, Queue, QueueInfo, QueueSettings,
-    QueueUpdate, Rate, Receive, ReceiveOptions, Received, Release, Remove, Schedule, Selection,
-    Subscription,
+    Cause, Change, ChildResult, Children, Commit, Filter, FlowChange, Item, ItemState, Job, JobId,
+    JobSource, KeyInfo, Moved, NewItem, NewJob, NewSchedule, NewSubscription, Page, Policy,
+    Progress, Published, Queue, QueueInfo, QueueSettings, QueueUpdate, Rate, Receive,
+    ReceiveOptions, Received, Release, Remove, Results, ResultsOf, Save, Saved, Schedule,
+    Selection, Subscription,
 };
-pub(crate) use queues::{publish_request, push_request};
+pub(crate) use queues::{grouped, publish_request, push_request};
 pub use worker::{Trouble, Worker};
 
 /// A replica's answer to an operation that was executed and not rejected.

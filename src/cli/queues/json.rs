@@ -7,9 +7,10 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde::Serialize;
+use serde_json::{Value, json};
 
 use crate::cli::output::record::FailureRecord;
-use crate::client::{Failure, Job, JobSource, Policy, QueueInfo, Schedule};
+use crate::client::{Children, Failure, Job, JobSource, Policy, QueueInfo, Saved, Schedule};
 
 /// A time in milliseconds since 1970.
 pub(super) fn since_1970(time: SystemTime) -> u64 {
@@ -55,6 +56,12 @@ pub(super) struct ItemRecord<'a> {
     body_lost: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     suspect: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    child: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    parent: Option<Value>,
+    #[serde(flatten)]
+    saved: Option<SavedRecord<'a>>,
 }
 
 impl<'a> From<&'a Job> for ItemRecord<'a> {
@@ -86,6 +93,41 @@ impl<'a> From<&'a Job> for ItemRecord<'a> {
             },
             body_lost: job.is_body_lost(),
             suspect: job.is_suspect(),
+            child: job.is_child(),
+            parent: job.parent().map(|it| json!({ "queue": it.queue, "id": it.id })),
+            saved: job.saved().map(SavedRecord::from),
+        }
+    }
+}
+
+/// What a job has saved.
+#[derive(Serialize)]
+struct SavedRecord<'a> {
+    saved_version: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    progress: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    children: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    wait: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    checkpoint: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    checkpoint_base64: Option<String>,
+}
+
+impl<'a> From<&'a Saved> for SavedRecord<'a> {
+    fn from(saved: &'a Saved) -> Self {
+        let text = from_utf8(&saved.checkpoint).ok();
+        Self {
+            saved_version: saved.version,
+            progress: saved.progress.map(|it| json!({ "done": it.done, "total": it.total })),
+            children: saved.children.map(|Children { live, done, dead, removed, skipped }| {
+                json!({ "live": live, "done": done, "dead": dead, "removed": removed, "skipped": skipped })
+            }),
+            wait: saved.wait,
+            checkpoint: text.filter(|text| !text.is_empty()),
+            checkpoint_base64: text.is_none().then(|| BASE64_STANDARD.encode(&saved.checkpoint)),
         }
     }
 }
@@ -191,6 +233,10 @@ pub(super) struct QueueRecord<'a> {
     leased: u64,
     delayed: u64,
     dead: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    children: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    waiting_parents: Option<u64>,
     /// A replica of release 0.2.0 has neither of these.
     #[serde(skip_serializing_if = "Option::is_none")]
     bytes: Option<u64>,
@@ -213,6 +259,8 @@ impl<'a> From<&'a QueueInfo> for QueueRecord<'a> {
             leased: queue.leased,
             delayed: queue.delayed,
             dead: queue.dead,
+            children: Some(queue.children()).filter(|count| *count > 0),
+            waiting_parents: Some(queue.waiting_parents()).filter(|count| *count > 0),
             bytes: queue.bytes(),
             policy: queue.policy().map(|policy| PolicyRecord::new(policy, queue.dead_queue())),
             annotations: queue.annotations(),

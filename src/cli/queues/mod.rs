@@ -4,6 +4,7 @@ mod bulk;
 mod events;
 mod export;
 mod filter;
+mod flows;
 mod import;
 mod json;
 mod key;

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::bulk::items_in;
 use super::filter::{FilterArguments, Simple};
 use super::manage::QueueArguments;
-use super::{Caller, items, named, names, queue_name, tell};
+use super::{Caller, flows, items, named, names, queue_name, tell};
 use crate::cli::exit::Exit;
 use crate::cli::output::progress::Progress;
 use crate::client::ItemState::{Dead, Delayed, Leased, Ready};
@@ -20,7 +20,7 @@ use crate::client::{CallError, Moved, Selection};
     group = ArgGroup::new("target").required(true),
     after_help = "\
 Ready and delayed items move. They get new ids and all attempts of their new queue, keep their delays, and no key skips them. Items \
-that are leased or dead stay. So does a group while one of its items is leased, because it must keep its order. With --back, each item \
+that are leased or dead stay, and so do the parents and children of flows. So does a group while one of its items is leased, because it must keep its order. With --back, each item \
 returns to the queue in which it died: see `ftqueue set --dead-queue`. The command takes no more items than waited when it began, so \
 it ends even if they die again.
 
@@ -97,7 +97,13 @@ pub(super) async fn run(
             }
             false => "an item stays if a worker has just got it, or if it is an integer",
         };
-        tell(&format!("{} stayed: {why}", items(stayed)));
+        let of_flows = match flows::are_in(&caller, name).await {
+            true => {
+                "parents and children stay, because a move would cut their links: let their flows end here\n"
+            }
+            false => "",
+        };
+        tell(&format!("{} stayed: {of_flows}{why}", items(stayed)));
         tell(
             "an item also stays behind an earlier one of its group: pause the queue, let its jobs end, and move the whole group",
         );

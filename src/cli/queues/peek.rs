@@ -10,7 +10,7 @@ use super::filter::{FILTER, FilterArguments, Simple};
 use super::json::{ItemRecord, since_1970};
 use super::letters::Places;
 use super::tables::table;
-use super::{Caller, named, names, print, queue_name, tell};
+use super::{Caller, flows, named, names, print, queue_name, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::output::utc::utc;
@@ -32,12 +32,16 @@ that key. With that or with --id, the exit code is 1 if there is no such item. `
 
 With --id or a filter, it also finds the jobs of NAME in its dead-letter queue. It lists them last, as dead and with their old ids.
 
+--parent lists the children of a job of NAME, from all queues that you can read. Children that are done are no longer stored.
+
 Examples:
   ftqueue peek mail
   ftqueue peek mail --state dead
   ftqueue peek mail --key reminder-7
   ftqueue peek hooks --group customer-42 --error timeout
   ftqueue peek default --task shop.send_mail --body bob@example.com
+  ftqueue peek exports --id 7 --json | jq .progress
+  ftqueue peek exports --parent 7 --state dead
   ftqueue peek mail --limit 1 --json | jq -r .body")]
 pub(crate) struct PeekArguments {
     /// The queue's name
@@ -47,6 +51,10 @@ pub(crate) struct PeekArguments {
     /// Only the item with this id
     #[arg(long = "id", value_name = "N", conflicts_with = FILTER)]
     item_id: Option<u64>,
+
+    /// List the children of the job with this id, from all queues
+    #[arg(long, value_name = "ID", conflicts_with = "item_id")]
+    parent: Option<u64>,
 
     /// The most items to list
     #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
@@ -70,11 +78,16 @@ pub(super) async fn run(arguments: PeekArguments) -> io::Result<Exit> {
     let mut rows = Vec::new();
     let show = |job: &Job| {
         // Every id that is listed must be one of the named queue: scripts pass them on to other commands.
-        let source = job.source().filter(|_| job.queue != arguments.queue);
+        let source =
+            job.source().filter(|_| job.queue != arguments.queue && arguments.parent.is_none());
         if caller.json {
             return print_record(job, source);
         }
-        rows.push(row(job, source));
+        let mut row = row(job, source);
+        if arguments.parent.is_some() {
+            row.insert(1, named(&job.queue));
+        }
+        rows.push(row);
         Ok(())
     };
     let more = match list(&caller, &arguments, show).await? {
@@ -82,7 +95,9 @@ pub(super) async fn run(arguments: PeekArguments) -> io::Result<Exit> {
         Err(error) => return names::failed(&caller, "peek", &arguments.queue, &error).await,
     };
     if !rows.is_empty() {
-        print_table(rows)?;
+        print_table(rows, arguments.parent.is_some())?;
+    } else if let Some(id) = arguments.parent {
+        caller.hint(&format!("no queue that you can read holds such children of item {id}"));
     } else if !caller.json {
         tell(&format!("{} holds no such items", named(&arguments.queue)));
     }
@@ -92,9 +107,11 @@ pub(super) async fn run(arguments: PeekArguments) -> io::Result<Exit> {
     Ok(Exit::Ok)
 }
 
-fn print_table(mut rows: Vec<Vec<String>>) -> io::Result<()> {
+fn print_table(mut rows: Vec<Vec<String>>, with_queues: bool) -> io::Result<()> {
     let mut header = vec!["id", "state", "attempts", "body", "details", "last error"];
-    if rows.iter().all(|row| row[DETAILS].is_empty()) {
+    if with_queues {
+        header.insert(1, "queue");
+    } else if rows.iter().all(|row| row[DETAILS].is_empty()) {
         header.remove(DETAILS);
         rows.iter_mut().for_each(|row| drop(row.remove(DETAILS)));
     }
@@ -122,6 +139,10 @@ fn print_record(job: &Job, source: Option<&JobSource>) -> io::Result<()> {
 /// The same for a table.
 fn row(job: &Job, source: Option<&JobSource>) -> Vec<String> {
     let time = |time: SystemTime| utc(since_1970(time));
+    let parent = || match job.parent() {
+        Some(parent) => format!("{}, item {}", named(&parent.queue), parent.id),
+        None => "a job whose queue is gone or hidden".to_owned(),
+    };
     let details = [
         match source {
             Some(_) => ("now in", Some(format!("{}, item {}", named(&job.queue), job.id))),
@@ -137,10 +158,13 @@ fn row(job: &Job, source: Option<&JobSource>) -> Vec<String> {
         ("due", job.due_time().map(time)),
         ("expires", job.expire_time().map(time)),
         ("worker", job.worker().map(shown_apart)),
+        ("child of", job.is_child().then(parent)),
+        ("progress", job.progress().map(|it| it.to_string())),
         ("waits for", job.waits_for().map(|id| format!("item {id}"))),
     ];
     let line = |(name, value): (&str, Option<String>)| Some(format!("{name} {}", value?));
-    let details: Vec<_> = details.into_iter().filter_map(line).collect();
+    let details: Vec<_> =
+        details.into_iter().filter_map(line).chain(flows::children_line(job)).collect();
     let body = match job.is_body_lost() {
         true => "(lost)".to_owned(),
         false => set_apart(beginning(&job.body, BODY)),
@@ -164,6 +188,9 @@ async fn list(
     mut show: impl FnMut(&Job) -> io::Result<()>,
 ) -> io::Result<Result<bool, CallError>> {
     let PeekArguments { queue, limit, item_id, filter, .. } = arguments;
+    if let Some(id) = arguments.parent {
+        return children(caller, arguments, id, show).await;
+    }
     let one = match (item_id, filter.simple()) {
         (Some(id), _) => Some(caller.client.get_job(queue, *id).await),
         (None, Some(Simple::Key(key))) => Some(caller.client.get_job_by_key(queue, key).await),
@@ -213,6 +240,33 @@ async fn list(
         }
     }
     Ok(missing.map_or(Ok(false), Err))
+}
+
+/// The same for the children of a job.
+async fn children(
+    caller: &Caller,
+    PeekArguments { queue, limit, filter, .. }: &PeekArguments,
+    id: u64,
+    mut show: impl FnMut(&Job) -> io::Result<()>,
+) -> io::Result<Result<bool, CallError>> {
+    let queues = match caller.client.get_job(queue, id).await {
+        // Children outlive a parent that is purged.
+        Err(error) if error.reason() != "ITEM_NOT_FOUND" => Err(error),
+        _ => caller.client.queues_with_children().await,
+    };
+    let (mut left, wanted) = (*limit, filter.for_items(&[]).parent(queue, id));
+    for queue in queues.iter().flatten() {
+        match pages(caller, queue, Search::Filter(&wanted), &mut left, &mut show).await? {
+            Ok(false) => {}
+            Err(error) if error.reason() == "QUEUE_NOT_FOUND" => {}
+            Err(error) if error.reason() == "RIGHT_MISSING" => {
+                caller
+                    .hint(&format!("{} is left out: you lack the permission `read`", named(queue)));
+            }
+            ended => return Ok(ended),
+        }
+    }
+    Ok(queues.map(|_| false))
 }
 
 /// Replicas before 0.4.0 can only list by state.

@@ -8,7 +8,7 @@ use super::bulk::{Bulk, ConsentArguments, items_in};
 use super::filter::{FILTER, FilterArguments, Simple};
 use super::letters::{self, Places, left_in};
 use super::manage::QueueArguments;
-use super::{interruptible, tell};
+use super::{flows, interruptible, tell};
 use crate::cli::exit::Exit;
 use crate::client::{CallError, Cause, Change, Filter, ItemState, Selection};
 use crate::model::operation::work::limits::MAX_IDS;
@@ -28,6 +28,7 @@ first; a script must pass --yes.
 Examples:
   ftqueue retry mail --cause failed
   ftqueue retry mail 17 18
+  ftqueue retry exports 7 --with-children
   ftqueue retry hooks --error 'HTTP 503' --since 3h
   ftqueue retry hooks --now --group customer-42")]
 pub(crate) struct RetryArguments {
@@ -42,6 +43,10 @@ pub(crate) struct RetryArguments {
     #[arg(long)]
     now: bool,
 
+    /// First retry the dead children of these jobs, at any depth and in any queue
+    #[arg(long, requires = "ids", conflicts_with_all = [FILTER, "dry_run", "now"])]
+    with_children: bool,
+
     #[command(flatten)]
     consent: ConsentArguments,
     #[command(flatten)]
@@ -51,7 +56,7 @@ pub(crate) struct RetryArguments {
 /// Runs `retry`.
 pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
     use ItemState::{Dead, Delayed};
-    let RetryArguments { queue, ids, now, consent, filter } = arguments;
+    let RetryArguments { queue, ids, now, with_children, consent, filter } = arguments;
     let (change, states) =
         if now { (Change::RetryNow, &[Dead, Delayed][..]) } else { (Change::Retry, &[Dead][..]) };
     if filter.state().is_some_and(|state| !states.contains(&state)) {
@@ -59,6 +64,9 @@ pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
         return Ok(Exit::Usage);
     }
     let (mut bulk, named) = (queue.bulk(change), Selection::from_iter(ids));
+    if with_children {
+        return interruptible(flows::change(&bulk, named.ids())).await;
+    }
     let is_all = matches!(filter.simple(), Some(Simple::All | Simple::State(_)));
     // This changes nothing, so a signal may end the process.
     let prepared = async {
@@ -94,6 +102,7 @@ pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
         Ok(letters) => letters,
         Err(error) => return bulk.failed(0, &error).await,
     };
+    flows::hint_at_children(&bulk, named.ids()).await;
     if !now && is_all && !consent.dry_run {
         return interruptible(retry_dead(&bulk, named.ids())).await;
     }
@@ -172,6 +181,7 @@ must pass --yes. `ftqueue workers` shows which items run longest.
 
 Examples:
   ftqueue cancel reports 17
+  ftqueue cancel exports 7 --with-children
   ftqueue cancel hooks --group customer-42 --waiting --yes")]
 pub(crate) struct CancelArguments {
     #[command(flatten)]
@@ -185,6 +195,10 @@ pub(crate) struct CancelArguments {
     #[arg(long, conflicts_with_all = ["ids", "state"])]
     waiting: bool,
 
+    /// Also cancel the children of these jobs, at any depth and in any queue
+    #[arg(long, requires = "ids", conflicts_with_all = [FILTER, "dry_run", "waiting"])]
+    with_children: bool,
+
     #[command(flatten)]
     consent: ConsentArguments,
     #[command(flatten)]
@@ -194,21 +208,28 @@ pub(crate) struct CancelArguments {
 /// Runs `cancel`.
 pub(super) async fn cancel(arguments: CancelArguments) -> io::Result<Exit> {
     use ItemState::{Delayed, Leased, Ready};
-    let CancelArguments { queue, ids, waiting, consent, filter } = arguments;
+    let CancelArguments { queue, ids, waiting, with_children, consent, filter } = arguments;
     let bulk = queue.bulk(Change::Cancel);
     if filter.state() == Some(ItemState::Dead) {
         tell("dead items cannot be cancelled: `ftqueue purge` removes them");
         return Ok(Exit::Usage);
     }
+    if with_children {
+        return interruptible(flows::change(&bulk, &ids)).await;
+    }
     if !ids.is_empty() {
         let named = Selection::from_iter(ids);
-        return bulk
+        let exit = bulk
             .run(
                 &named,
                 named.ids().len() as u64,
                 "an item that is dead or finished stays as it is",
             )
-            .await;
+            .await?;
+        if exit == Exit::Ok {
+            flows::hint_at_children(&bulk, named.ids()).await;
+        }
+        return Ok(exit);
     }
     if !waiting && filter.state().is_none() && filter.contradiction().is_none() && !bulk.caller.json
     {

@@ -2,7 +2,7 @@
 
 use super::NewJob;
 use crate::client::{Answered, CallError, Called, Client, Named};
-use crate::net::proto::{Batch, CommitRequest, CommitResponse, NewItem};
+use crate::net::proto::{Batch, CommitRequest, CommitResponse, NewResult};
 
 /// Leases to ack and jobs to send, all or nothing. So a pipeline neither loses nor doubles a stage.
 ///
@@ -14,7 +14,7 @@ use crate::net::proto::{Batch, CommitRequest, CommitResponse, NewItem};
 /// # }
 /// ```
 #[derive(Clone, PartialEq, Default, Debug)]
-pub struct Commit(CommitRequest);
+pub struct Commit(pub(in crate::client) CommitRequest);
 
 impl Commit {
     /// Acks the item of this lease. A commit has up to 100 different leases.
@@ -31,26 +31,41 @@ impl Commit {
     /// queue or topic.
     #[must_use]
     pub fn send<I: Into<NewJob>>(self, queue: &str, jobs: impl IntoIterator<Item = I>) -> Self {
-        self.add(queue, "", jobs.into_iter().map(|job| job.into().0).collect())
+        self.add(Batch { queue: queue.into(), ..Batch::default() }, jobs)
     }
 
     /// Publishes jobs as [`Client::publish`] does. They are stored after those of [`Self::send`]. It needs replicas of release
     /// 0.4.0 or later.
     #[must_use]
     pub fn publish<I: Into<NewJob>>(self, topic: &str, jobs: impl IntoIterator<Item = I>) -> Self {
-        self.add("", topic, jobs.into_iter().map(|job| job.into().0).collect())
+        self.add(Batch { topic: topic.into(), ..Batch::default() }, jobs)
     }
 
-    fn add(mut self, queue: &str, topic: &str, items: Vec<NewItem>) -> Self {
+    /// As [`Self::send`], in a commit that acks one child: the jobs become children of the same parent. The parent must
+    /// [allow](crate::Save::allow_siblings) that.
+    #[must_use]
+    pub fn siblings<I: Into<NewJob>>(self, queue: &str, jobs: impl IntoIterator<Item = I>) -> Self {
+        self.add(Batch { queue: queue.into(), siblings: true, ..Batch::default() }, jobs)
+    }
+
+    /// Acks a child, and returns up to 64 KiB to its parent. The result of a job without a parent is discarded.
+    #[must_use]
+    pub fn result(mut self, lease: u64, body: impl Into<Vec<u8>>) -> Self {
+        self.0.results.push(NewResult { lease, body: body.into().into() });
+        self.ack(lease)
+    }
+
+    fn add<I: Into<NewJob>>(mut self, to: Batch, jobs: impl IntoIterator<Item = I>) -> Self {
+        let items: Vec<_> = jobs.into_iter().map(|job| job.into().0).collect();
         match self.0.pushes.last_mut() {
-            Some(last) if last.queue == queue && last.topic == topic => last.items.extend(items),
+            Some(last)
+                if (&last.queue, &last.topic, last.siblings)
+                    == (&to.queue, &to.topic, to.siblings) =>
+            {
+                last.items.extend(items)
+            }
             _ if items.is_empty() => {}
-            _ => self.0.pushes.push(Batch {
-                queue: queue.into(),
-                topic: topic.into(),
-                items,
-                siblings: false,
-            }),
+            _ => self.0.pushes.push(Batch { items, ..to }),
         }
         self
     }
@@ -75,7 +90,8 @@ impl Client {
     /// their order; 0 for one that was skipped because of its key. Published jobs have no id here: each queue gives its own.
     ///
     /// # Errors
-    /// A [`CallError`]. Its reason is `LEASE_LOST` if a lease no longer counts, or one of [`Self::send_jobs`] and
+    /// A [`CallError`]. Its reason is `LEASE_LOST` if a lease no longer counts, `CHILDREN_LIVE` if a job has live
+    /// children, `SIBLINGS_NOT_ALLOWED`, or one of [`Self::send_jobs`] and
     /// [`Self::publish`]. After a refusal the other leases still count.
     pub async fn commit(&self, commit: Commit) -> Result<Answered<Vec<u64>>, CallError> {
         let jobs = commit.jobs();

@@ -6,7 +6,7 @@ use super::{ItemState, Job, Page, number, page};
 use crate::client::{Answered, CallError, Client};
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::net::proto::change_items_request::Action;
-use crate::net::proto::{ChangeItemsRequest, FindItemsRequest, ItemFilter, item_filter};
+use crate::net::proto::{ChangeItemsRequest, FindItemsRequest, ItemFilter, JobId, item_filter};
 
 /// Which jobs are meant. A job must match all that is given, so the default matches all jobs.
 #[derive(Clone, PartialEq, Default, Debug)]
@@ -84,6 +84,20 @@ impl Filter {
             Cause::Expired => item_filter::Cause::Expired,
             Cause::Cancelled => item_filter::Cause::Cancelled,
         });
+        self
+    }
+
+    /// It is a child of this job. This needs replicas of 0.5.0, and the permission `read` on the parent's queue too.
+    #[must_use]
+    pub fn parent(mut self, queue: impl Into<String>, id: u64) -> Self {
+        self.0.parent = Some(JobId { queue: queue.into(), id });
+        self
+    }
+
+    /// It has started children. This needs replicas of 0.5.0.
+    #[must_use]
+    pub fn has_children(mut self) -> Self {
+        self.0.has_children = true;
         self
     }
 

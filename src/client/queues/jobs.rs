@@ -8,6 +8,7 @@ use std::mem::take;
 use std::ops::Deref;
 use std::time::{Duration, SystemTime};
 
+use super::saved::{Children, JobId, Progress, Saved};
 use super::types::{Item, NewItem, Receive};
 use super::{duration, given, time};
 use crate::net::proto;
@@ -117,8 +118,11 @@ pub struct Job {
     move_time: Option<SystemTime>,
     is_suspect: bool,
     max_attempts: Option<u32>,
-    /// Boxed, because few jobs have one.
+    is_child: bool,
+    /// These are boxed, because few jobs have them.
     source: Option<Box<JobSource>>,
+    saved: Option<Box<Saved>>,
+    parent: Option<Box<JobId>>,
 }
 
 /// The queue in which a job died. If it has died in several, this is the first one.
@@ -211,6 +215,31 @@ impl Job {
         self.max_attempts
     }
 
+    /// What it has [saved](crate::Client::save), if it has.
+    pub fn saved(&self) -> Option<&Saved> {
+        self.saved.as_deref()
+    }
+
+    /// The progress that it has reported last. A sender reads it by [`Client::get_job`](crate::Client::get_job).
+    pub fn progress(&self) -> Option<Progress> {
+        self.saved()?.progress
+    }
+
+    /// The counts of its children, if it has started any.
+    pub fn children(&self) -> Option<Children> {
+        self.saved()?.children
+    }
+
+    /// Whether another job has started it as a child.
+    pub fn is_child(&self) -> bool {
+        self.is_child
+    }
+
+    /// That job, if the caller can read its queue. Only a listed job can say so.
+    pub fn parent(&self) -> Option<&JobId> {
+        self.parent.as_deref()
+    }
+
     /// Whether its queue is known to allow more than one attempt.
     pub(crate) fn can_run_twice(&self) -> bool {
         self.max_attempts.map_or(self.attempts > 1, |most| most != 1)
@@ -241,6 +270,9 @@ impl From<proto::Item> for Job {
             is_suspect: item.suspect,
             max_attempts: item.max_attempts,
             source: item.source.take().map(source).map(Box::new),
+            is_child: item.child,
+            saved: item.saved.take().map(|saved| Box::new(saved.into())),
+            parent: item.parent.take().map(|it| Box::new(JobId { queue: it.queue, id: it.id })),
             item: item.into(),
         }
     }

@@ -14,7 +14,7 @@ pub struct Moved {
     /// How many jobs have moved.
     pub moved: u64,
     /// How many have not: they have no source, that queue is gone, a worker has just got them, their group holds them
-    /// back, or they are integers.
+    /// back, they are parents or children, or they are integers.
     pub stayed: u64,
 }
 

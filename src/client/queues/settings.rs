@@ -261,6 +261,8 @@ impl From<proto::Policy> for Policy {
 pub struct QueueInfo {
     queue: Queue,
     policy: Option<Policy>,
+    children: u64,
+    waiting_parents: u64,
     bytes: u64,
     dead_queue: Option<String>,
     annotations: BTreeMap<String, String>,
@@ -275,6 +277,16 @@ impl QueueInfo {
     /// The bytes of the bodies and headers of its items, in all states. None if a replica of release 0.2.0 answered.
     pub fn bytes(&self) -> Option<u64> {
         self.policy.and(Some(self.bytes))
+    }
+
+    /// How many of its jobs, in all states, are children of other jobs.
+    pub fn children(&self) -> u64 {
+        self.children
+    }
+
+    /// How many of its delayed jobs wait for their children.
+    pub fn waiting_parents(&self) -> u64 {
+        self.waiting_parents
     }
 
     /// The queue that gets its dead jobs, if it has [one](QueueUpdate::dead_queue).
@@ -294,7 +306,15 @@ impl From<proto::Queue> for QueueInfo {
         let dead_queue = queue.policy.as_mut().and_then(|it| given(it.dead_queue.take()?));
         let policy = queue.policy.take().map(Policy::from);
         let annotations = take(&mut queue.annotations).into_iter().collect();
-        Self { policy, bytes: queue.bytes, dead_queue, annotations, queue: queue.into() }
+        Self {
+            policy,
+            bytes: queue.bytes,
+            children: queue.children,
+            waiting_parents: queue.waiting_parents,
+            dead_queue,
+            annotations,
+            queue: queue.into(),
+        }
     }
 }
 

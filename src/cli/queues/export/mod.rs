@@ -23,7 +23,7 @@ use crate::cli::output::progress::Progress;
 use crate::cli::output::utc::utc;
 use crate::client::CallError;
 use crate::core::storage;
-use crate::net::proto::FindItemsRequest;
+use crate::net::proto::{self, FindItemsRequest};
 use crate::server::api::offline;
 
 /// The arguments of `export`.
@@ -142,6 +142,7 @@ async fn from_cluster(
         };
         let is_last = page.items.last().is_some_and(|item| item.id >= last);
         page.items.retain(|item| item.id <= last);
+        add_checkpoints(caller, &mut page.items).await?;
         progress.advance(page.items.len());
         output
             .write(page.items, &page.places, since_1970(SystemTime::now()))
@@ -151,6 +152,20 @@ async fn from_cluster(
             return Ok(());
         }
     }
+}
+
+/// A list of jobs lacks them.
+async fn add_checkpoints(caller: &Caller, page: &mut [proto::Item]) -> Result<(), CallError> {
+    for item in page.iter_mut().filter(|item| item.saved.is_some()) {
+        let by = Some(proto::get_item_request::By::Id(item.id));
+        let request = proto::GetItemRequest { queue: item.queue.clone(), by, as_text: false };
+        match caller.client.read(request).await {
+            // It has ended since it was listed.
+            Err(error) if error.reason() == "ITEM_NOT_FOUND" => {}
+            found => item.saved = found?.item.and_then(|it| it.saved),
+        }
+    }
+    Ok(())
 }
 
 /// The highest id in a queue. Later jobs are left out, or an import into the same queue would feed the export for ever.

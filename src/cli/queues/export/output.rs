@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::order::Held;
 use crate::cli::queues::json::{ItemRecord, since_1970};
-use crate::cli::queues::{jobs, named, tell};
+use crate::cli::queues::{flows, jobs, named, tell};
 use crate::client::Job;
 use crate::model::text::shown_json;
 use crate::net::proto::{self, item::State};
@@ -29,6 +29,8 @@ pub(super) struct Output {
     written: u64,
     leased: u64,
     lost: u64,
+    /// Parents, children, and jobs with checkpoints.
+    in_flows: u64,
     held: Held,
     /// Whether a replica did not tell the place of a job in a group.
     lacks_places: bool,
@@ -56,8 +58,11 @@ impl Output {
             self.leased += u64::from(state == State::Leased);
             self.lost += u64::from(item.body_lost);
             let job = Job::from(item);
-            let retry_time_ms =
-                retries.then(|| time.saturating_add(job.time_left.as_millis() as u64));
+            let has_state =
+                job.saved().is_some_and(|it| it.children.is_some() || !it.checkpoint.is_empty());
+            self.in_flows += u64::from(job.is_child() || has_state);
+            let retry_time_ms = (retries && !flows::waits_for_children(&job))
+                .then(|| time.saturating_add(job.time_left.as_millis() as u64));
             let line = Line { item: ItemRecord::from(&job), retry_time_ms, replace };
             self.lacks_places |= job.group().is_some() && places.is_empty();
             let key = match places.get(index) {
@@ -105,6 +110,12 @@ impl Output {
             tell(&format!(
                 "no replica had the body of {} of them: those have \"body_lost\"",
                 self.lost
+            ));
+        }
+        if self.in_flows > 0 {
+            tell(&format!(
+                "warning: an import cannot restore the parent, children or checkpoint of {} of them, and needs --flow-jobs. `ftqueue restore` keeps flows whole",
+                self.in_flows
             ));
         }
         if self.lacks_places {

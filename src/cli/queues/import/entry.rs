@@ -20,7 +20,7 @@ use crate::net::proto::NewItem;
 use crate::server::api::offline::check_item;
 
 /// What `export` and `peek --json` tell of a job's past. A new job has none.
-const IGNORED: [&str; 9] = [
+const IGNORED: [&str; 12] = [
     "last_error",
     "lease",
     "time_left_ms",
@@ -30,6 +30,9 @@ const IGNORED: [&str; 9] = [
     "move_time_ms",
     "suspect",
     "dead_letter",
+    "saved_version",
+    "progress",
+    "wait",
 ];
 
 /// A job that a replica would accept.
@@ -47,6 +50,9 @@ pub(super) struct Entry {
     /// Whether a worker has had it.
     pub(super) has_begun: bool,
     pub(super) has_topic: bool,
+    pub(super) is_child: bool,
+    /// Whether it has a checkpoint or children.
+    has_state: bool,
     is_body_lost: bool,
     retry_time: Option<SystemTime>,
     expire_time: Option<SystemTime>,
@@ -58,6 +64,7 @@ pub(super) enum Skip {
     KeyTaken,
     Expired,
     BodyLost,
+    InFlow,
 }
 
 impl Entry {
@@ -109,6 +116,11 @@ impl Entry {
             origin,
             has_begun: attempts.is_some_and(|it| it != "0") || fields.0.contains_key("lease"),
             has_topic: fields.take("topic", text)?.is_some(),
+            is_child: fields.take("child", flag)?.unwrap_or_default()
+                | fields.0.remove("parent").is_some(),
+            has_state: ["children", "checkpoint", "checkpoint_base64"]
+                .map(|name| fields.0.remove(name).is_some())
+                .contains(&true),
             is_body_lost: fields.take("body_lost", flag)?.unwrap_or_default(),
             retry_time: fields.take("retry_time_ms", milliseconds)?,
             expire_time,
@@ -129,6 +141,11 @@ impl Entry {
         }
         let now = SystemTime::now();
         check_item(self.to_push(now, now, false).as_ref().unwrap_or(&self.item))
+    }
+
+    /// Whether a push would cut its links or lose its checkpoint.
+    pub(super) fn is_in_flow(&self) -> bool {
+        self.is_child || self.has_state
     }
 
     /// Whether it waited for a retry in a group. It cannot go on waiting: the jobs behind it would pass it.

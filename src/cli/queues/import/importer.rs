@@ -11,7 +11,7 @@ use super::input::Input;
 use super::origins::Origins;
 use super::report::Report;
 use super::versions::Versions;
-use super::{ImportArguments, Stop};
+use super::{FlowJobs, ImportArguments, Stop};
 use crate::cli::output::progress::Progress;
 use crate::cli::output::utc::utc;
 use crate::cli::queues::json::since_1970;
@@ -160,6 +160,9 @@ impl<'a> Importer<'a> {
                 Err(_) => break,
             };
             let Some(entry) = entry else { return Ok(false) };
+            if entry.is_in_flow() && self.arguments.flow_jobs.is_none() {
+                return Err(Stop::Flow(entry.line));
+            }
             // A request has 8 KiB beyond this, which is enough for the jobs' times and the checkpoint.
             bytes += entry.item.encoded_len();
             if bytes > MAX_BODY && !batch.is_empty() {
@@ -192,9 +195,11 @@ impl<'a> Importer<'a> {
         let now = SystemTime::now();
         let (mut items, mut skips) = (Vec::new(), Vec::new());
         for entry in batch {
-            let item = match taken.contains(&entry.item.key) {
-                true => Err(Skip::KeyTaken),
-                false => entry.to_push(self.begun, now, self.arguments.dead),
+            let item = match self.arguments.flow_jobs {
+                Some(FlowJobs::Skip) if entry.is_in_flow() => Err(Skip::InFlow),
+                Some(FlowJobs::Rerun) if entry.is_child => Err(Skip::InFlow),
+                _ if taken.contains(&entry.item.key) => Err(Skip::KeyTaken),
+                _ => entry.to_push(self.begun, now, self.arguments.dead),
             };
             skips.push(item.map(|item| items.push(NewJob(item))).err());
         }
@@ -210,6 +215,7 @@ impl<'a> Importer<'a> {
                 continue;
             }
             self.report.imported += 1;
+            self.report.without_flow += u64::from(entry.is_in_flow());
             self.report.without_retry_delay += u64::from(entry.loses_delay(now));
             self.report.without_topic += u64::from(entry.has_topic);
         }

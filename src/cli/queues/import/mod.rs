@@ -18,7 +18,7 @@ use std::fs::File;
 use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 use serde_json::json;
 
 use self::importer::Importer;
@@ -58,6 +58,10 @@ pub(crate) struct ImportArguments {
     #[arg(long)]
     dead: bool,
 
+    /// What to do with jobs that have a parent, children or a checkpoint. An import cannot restore those [default: stop]
+    #[arg(long, value_name = "HOW")]
+    flow_jobs: Option<FlowJobs>,
+
     /// Import all of the input, even if an earlier import has sent its jobs
     #[arg(long)]
     restart: bool,
@@ -80,12 +84,24 @@ pub(crate) struct ImportArguments {
     output: OutputArguments,
 }
 
+#[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
+enum FlowJobs {
+    /// Skip them
+    Skip,
+    /// Skip children. The others run from the top, and start new children
+    Rerun,
+    /// Import all as ordinary jobs
+    Detach,
+}
+
 /// Why an import ends before its input does.
 enum Stop {
     Line(BadLine),
     Call(CallError),
     /// The checkpoint does not allow it.
     Refused(String),
+    /// The job in this line belongs to a flow.
+    Flow(u64),
     Interrupted,
 }
 
@@ -167,6 +183,13 @@ impl ImportArguments {
                 json!({ "error": { "reason": "CHECKPOINT", "message": why } }),
                 format!("import failed: {why}"),
             ),
+            Stop::Flow(line) => (
+                Exit::Refused,
+                json!({ "error": { "reason": "FLOW_JOB", "line": line, "message": IN_FLOW } }),
+                format!(
+                    "line {line}: {IN_FLOW}\n  next     add --flow-jobs skip, rerun or detach, and {again}"
+                ),
+            ),
             Stop::Interrupted => (
                 Exit::Unknown,
                 json!({ "error": { "reason": "INTERRUPTED", "message": LAST_BATCH } }),
@@ -207,4 +230,6 @@ impl ImportArguments {
     }
 }
 
+const IN_FLOW: &str =
+    "this job has a parent, children or a checkpoint, which an import cannot restore";
 const LAST_BATCH: &str = "one more batch may have been imported";

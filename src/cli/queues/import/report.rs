@@ -20,6 +20,7 @@ pub(super) struct Report {
     pub(super) left_out: u64,
     pub(super) without_retry_delay: u64,
     pub(super) without_topic: u64,
+    pub(super) without_flow: u64,
 }
 
 impl Report {
@@ -30,6 +31,7 @@ impl Report {
         let (cause, why) = match skip {
             Skip::KeyTaken => ("key_taken", format!("its key {} is taken", shown_apart(key))),
             Skip::Expired => ("expired", "it expires before it could run".to_owned()),
+            Skip::InFlow => ("in_flow", "it belongs to a flow".to_owned()),
             Skip::BodyLost => ("body_lost", "its body was lost".to_owned()),
         };
         // A reader that has left must not end the import.
@@ -51,6 +53,7 @@ impl Report {
             ),
             (self.skipped, "skipped"),
             (self.left_out, left_out),
+            (self.without_flow, "imported without parent, children and checkpoint"),
             (
                 self.without_retry_delay,
                 "ready before the end of a retry delay, so that groups keep their order",

@@ -1,0 +1,110 @@
+//! What the commands say of parents and children, and `--with-children`.
+
+use std::io;
+
+use serde_json::json;
+
+use super::bulk::Bulk;
+use super::{Caller, items, named, tell};
+use crate::cli::exit::Exit;
+use crate::cli::output::progress::Progress;
+use crate::client::{Change, Filter, FlowChange, ItemState, Job, grouped};
+use crate::net::proto::GetQueueReportRequest;
+
+/// For how many of the ids on a command line a hint is looked up.
+const HINTS: usize = 10;
+
+/// Such as `waits for 3 of 5,000 children; 2 are dead`. None if the job has no children.
+pub(super) fn children_line(job: &Job) -> Option<String> {
+    let children = job.children()?;
+    let all = counted(children.total(), "child", "children");
+    let first = match waits_for_children(job) {
+        true => format!("waits for {} of {all}", grouped(children.live)),
+        false => format!("{} of {all} done", grouped(children.done)),
+    };
+    Some([vec![first], children.failures()].concat().join("; "))
+}
+
+pub(super) fn waits_for_children(job: &Job) -> bool {
+    let counts = job.saved().and_then(|saved| saved.children.zip(saved.wait));
+    job.state == ItemState::Delayed && counts.is_some_and(|(children, wait)| children.live > wait)
+}
+
+fn counted(count: u64, one: &str, many: &str) -> String {
+    format!("{} {}", grouped(count), if count == 1 { one } else { many })
+}
+
+/// Runs `cancel` or `retry` with `--with-children`.
+pub(super) async fn change(bulk: &Bulk<'_>, ids: &[u64]) -> io::Result<Exit> {
+    let (Bulk { caller, queue, .. }, [_, doing, done]) = (bulk, bulk.words());
+    let bar = Progress::counting(doing, caller.json);
+    let (show, mut so_far) = (bar.setter(), 0);
+    let note = |counts: FlowChange| {
+        so_far = counts.jobs + counts.descendants;
+        show(so_far);
+    };
+    let result = match bulk.change {
+        Change::Cancel => caller.client.cancel_with_children(queue, ids, note).await,
+        _ => caller.client.retry_with_children(queue, ids, note).await,
+    };
+    drop(bar);
+    let FlowChange { jobs, descendants, unreached, gone } = match result {
+        Ok(counts) => counts,
+        Err(error) => return bulk.failed(so_far, &error).await,
+    };
+    let below = |count| counted(count, "descendant", "descendants");
+    caller.done(
+        &format!("{done} {} of {} and {}", items(jobs), named(queue), below(descendants)),
+        &json!({ done: jobs, "descendants": descendants, "unreached": unreached, "gone": gone }),
+    )?;
+    if gone > 0 {
+        caller.hint(&format!("a job that was removed or skipped cannot be retried, and this flow has {}: send the flow again", grouped(gone)));
+    }
+    if unreached > 0 {
+        tell(&format!(
+            "{} could not be {done}: you need the permissions `read` and `manage` on all queues of the flow",
+            below(unreached)
+        ));
+        return Ok(Exit::Refused);
+    }
+    Ok(Exit::Ok)
+}
+
+/// Tells a person about the children that a plain `cancel` or `retry` leaves as they are.
+pub(super) async fn hint_at_children(bulk: &Bulk<'_>, ids: &[u64]) {
+    let Bulk { caller, queue, .. } = bulk;
+    if caller.json || ids.is_empty() || !may_read(caller, queue).await {
+        return;
+    }
+    for id in ids.iter().take(HINTS) {
+        let job = caller.client.get_job(queue, *id).await;
+        let children = job.ok().and_then(|it| it.answer.children()).unwrap_or_default();
+        let left = match bulk.change {
+            Change::Cancel if children.live > 0 => {
+                counted(children.live, "live child", "live children")
+            }
+            Change::Retry | Change::RetryNow if children.dead > 0 => {
+                counted(children.dead, "dead child", "dead children")
+            }
+            _ => continue,
+        };
+        tell(&format!("this leaves out {left} of item {id}: add --with-children"));
+    }
+}
+
+/// Whether a queue is known to hold parents or children.
+pub(super) async fn are_in(caller: &Caller, queue: &str) -> bool {
+    let (client, parents) = (&caller.client, Filter::default().has_children());
+    client
+        .get_queue(queue)
+        .await
+        .is_ok_and(|it| it.answer.children() + it.answer.waiting_parents() > 0)
+        || may_read(caller, queue).await
+            && client.select_jobs(queue, &parents).await.is_ok_and(|it| !it.ids().is_empty())
+}
+
+/// A hint must not put a refusal into the audit log.
+async fn may_read(caller: &Caller, queue: &str) -> bool {
+    let report = caller.client.read(GetQueueReportRequest { name: queue.to_owned() }).await;
+    report.ok().and_then(|it| it.queue?.may).is_some_and(|may| may.read)
+}

@@ -1,0 +1,119 @@
+//! What a job has saved, as its readers get it.
+
+use std::fmt;
+
+use crate::net::proto;
+
+/// Names one job.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[non_exhaustive]
+pub struct JobId {
+    /// The name of its queue.
+    pub queue: String,
+    /// Its id there.
+    pub id: u64,
+}
+
+/// The state that [`Client::save`](crate::Client::save) has stored with a job.
+#[derive(Clone, PartialEq, Eq, Default, Debug)]
+#[non_exhaustive]
+pub struct Saved {
+    /// The version of its last save, from 1.
+    pub version: u64,
+    /// Its checkpoint. It is empty in a list of jobs.
+    pub checkpoint: Vec<u8>,
+    /// Its progress, if it has reported any.
+    pub progress: Option<Progress>,
+    /// Its children, if it has ever started any.
+    pub children: Option<Children>,
+    /// It is not delivered while more children than this are live.
+    pub wait: Option<u64>,
+}
+
+/// How far a job is, in a unit of its choice.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+#[non_exhaustive]
+pub struct Progress {
+    /// How much is done.
+    pub done: u64,
+    /// How much there is; 0 if that is unknown.
+    pub total: u64,
+}
+
+/// The counts of a job's children. Each child counts in exactly one field.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+#[non_exhaustive]
+pub struct Children {
+    /// They are ready, leased or delayed.
+    pub live: u64,
+    /// They were acked.
+    pub done: u64,
+    /// They are dead. A retry makes them live again.
+    pub dead: u64,
+    /// They were removed without an ack, for example by a purge.
+    pub removed: u64,
+    /// They were never stored, because their keys were taken.
+    pub skipped: u64,
+}
+
+impl Children {
+    /// How many there are in all.
+    pub fn total(&self) -> u64 {
+        self.failed().saturating_add(self.live).saturating_add(self.done)
+    }
+
+    /// How many are dead, removed or skipped.
+    pub fn failed(&self) -> u64 {
+        self.dead.saturating_add(self.removed).saturating_add(self.skipped)
+    }
+
+    /// Such as `2 are dead` and `1 was removed`.
+    pub(crate) fn failures(&self) -> Vec<String> {
+        let kinds = [
+            (self.dead, "is dead", "are dead"),
+            (self.removed, "was removed", "were removed"),
+            (self.skipped, "was skipped", "were skipped"),
+        ];
+        let say = |(count, one, many)| {
+            format!("{} {}", grouped(count), if count == 1 { one } else { many })
+        };
+        kinds.into_iter().filter(|(count, ..)| *count > 0).map(say).collect()
+    }
+}
+
+/// Such as `250 of 1,000 (25%)`.
+impl fmt::Display for Progress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&grouped(self.done))?;
+        match (u128::from(self.done) * 100).checked_div(self.total.into()) {
+            Some(percent) => write!(f, " of {} ({percent}%)", grouped(self.total)),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Such as `5,000`.
+pub(crate) fn grouped(number: u64) -> String {
+    match number {
+        ..1_000 => number.to_string(),
+        _ => format!("{},{:03}", grouped(number / 1_000), number % 1_000),
+    }
+}
+
+impl From<proto::Saved> for Saved {
+    fn from(saved: proto::Saved) -> Self {
+        Self {
+            version: saved.version,
+            checkpoint: saved.checkpoint.into(),
+            progress: saved.progress.map(|it| Progress { done: it.done, total: it.total }),
+            children: saved.children.map(Children::from),
+            wait: saved.wait,
+        }
+    }
+}
+
+impl From<proto::Children> for Children {
+    fn from(proto::Children { live, done, dead, removed, skipped }: proto::Children) -> Self {
+        Self { live, done, dead, removed, skipped }
+    }
+}
