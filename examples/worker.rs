@@ -8,8 +8,10 @@ use std::path::Path;
 use std::time::Duration;
 use std::{env, fmt};
 
-use ftqueue::{Client, ClientOptions, Job, Release, Worker};
+use ftqueue::{Client, ClientOptions, Flow, Job, NewJob, Release, Spawn, Worker};
 use rustix::process::{Signal, getpid, kill_process};
+use serde::Deserialize;
+use serde_json::{Value, json};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
 
@@ -36,21 +38,29 @@ async fn main() -> Result<(), Box<dyn Error>> {
             same.force_stop();
         });
     };
-    Ok(worker.run_jobs(run, stop).await?)
+    Ok(worker.run_flows(run, stop).await?)
 }
 
-async fn run(job: Job) -> Result<(), Release> {
+async fn run(job: Flow) -> Result<Value, Release> {
+    note("begin", &job)?;
+    let value = match job.headers.contains_key("seconds") {
+        true => simple_task(&job).await?.into(),
+        false => flow_task(&job, job.arguments()?).await?,
+    };
+    note("end", &job)?;
+    Ok(value)
+}
+
+async fn simple_task(job: &Flow) -> Result<(), Release> {
     let header = |name: &str| job.headers.get(name).map_or("", String::as_str);
     let time = Duration::try_from_secs_f64(header("seconds").parse()?)?;
-    let is_open = || Path::new("open").exists();
-    note("begin", &job)?;
     match header("task") {
         "sleep" => sleep(time).await,
-        "hold" => {
-            while !is_open() {
-                note("tick", &job)?;
-                sleep(Duration::from_millis(100)).await;
-            }
+        "hold" => hold(job).await?,
+        "progress" => {
+            job.set_progress(1, 3);
+            job.set_progress(2, 3);
+            hold(job).await?;
         }
         "fail" => Err(Undelivered(io::Error::other("HTTP 503")))?,
         "crash" => {
@@ -60,9 +70,94 @@ async fn run(job: Job) -> Result<(), Release> {
         "snooze" if is_open() => {}
         "snooze" => return Err(Release::snooze(time).because("rate limited")),
         "retry" => return Err(Release::failed("busy").delay(time)),
-        other => return Err(Release::failed(format!("no task {other}")).dead()),
+        _ => return Err(job.unknown_task()),
     }
-    Ok(note("end", &job)?)
+    Ok(())
+}
+
+/// Each task uses some of these.
+#[derive(Deserialize, Default)]
+#[serde(default)]
+struct Arguments {
+    n: u64,
+    task: String,
+    queue: String,
+    count: u64,
+    window: u64,
+    rounds: u64,
+    allow_failures: bool,
+    results: Vec<u64>,
+    plus: u64,
+    kind: String,
+}
+
+async fn flow_task(job: &Flow, arguments: Arguments) -> Result<Value, Release> {
+    let Arguments { n, count, window, .. } = arguments;
+    Ok(match job.task().unwrap_or_default() {
+        "steps" => {
+            let value = job.step("first", async { Ok(note("step", job).map(|()| 7)?) }).await?;
+            if is_open() { json!(value) } else { return Err(Release::failed("busy")) }
+        }
+        "square" => json!(n * n),
+        "grow" => {
+            job.siblings("jobs", n.checked_sub(1).map(task("grow")));
+            json!(n)
+        }
+        "parent" => {
+            let mut rounds = Vec::new();
+            for round in 0..arguments.rounds {
+                let options = Spawn::new(format!("round-{round}"), &arguments.queue);
+                job.spawn(options.window(window).allow_siblings(), 0..count, task(&arguments.task))
+                    .await?;
+                rounds.push(match arguments.allow_failures {
+                    true => json!(job.join_allowing_failures::<u64>().await?.value),
+                    false => json!(job.join::<u64>().await?),
+                });
+            }
+            json!(rounds)
+        }
+        "fold" => {
+            let options = Spawn::new("squares", "jobs").window(window);
+            job.fold(options, 0..count, task("square"), 0, |sum: u64, n: u64| sum + n).await?.into()
+        }
+        "forget" => job.spawn(Spawn::new("parts", "other"), [0], task("square")).await?.into(),
+        "total" => json!(arguments.results.iter().sum::<u64>() + arguments.plus),
+        "mistake" => mistake(job, &arguments.kind).await?.into(),
+        _ => return Err(job.unknown_task()),
+    })
+}
+
+/// What a flow must not do.
+async fn mistake(job: &Flow, kind: &str) -> Result<(), Release> {
+    let steps: &[&str] = match kind {
+        "twice" => &["a", "a"],
+        "code" if is_open() => &["new"],
+        "code" => &["old"],
+        _ => &[],
+    };
+    for name in steps {
+        job.step(name, async { Ok(()) }).await?;
+    }
+    let n = u64::from(kind == "input" && is_open());
+    job.spawn(Spawn::new("parts", "other"), [n], task("square")).await?;
+    let joined = job.join::<u64>().await;
+    if kind == "caught" { Ok(()) } else { joined.map(drop) }
+}
+
+fn task(name: &str) -> impl Fn(u64) -> NewJob {
+    move |n| NewJob::task(name, json!({ "n": n }))
+}
+
+async fn hold(job: &Job) -> io::Result<()> {
+    while !is_open() {
+        note("tick", job)?;
+        sleep(Duration::from_millis(100)).await;
+    }
+    Ok(())
+}
+
+fn is_open() -> bool {
+    Path::new("open").exists()
 }
 
 fn note(what: &str, job: &Job) -> io::Result<()> {

@@ -27,12 +27,12 @@ mod server;
 mod test_tools;
 
 pub use client::{
-    Answered, CallError, Cause, Change, ChildResult, Children, Client, ClientOptions, Commit,
-    Endpoint, Filter, FlowChange, InvalidEndpoint, Item, ItemState, Job, JobId, JobSource, KeyInfo,
-    Moved, Named, NewItem, NewJob, NewSchedule, NewSubscription, Outcome, Page, Policy, Progress,
-    Published, Queue, QueueInfo, QueueSettings, QueueUpdate, Rate, Receive, ReceiveOptions,
-    Received, Release, Remove, Results, ResultsOf, Save, Saved, Schedule, Selection, Subscription,
-    Trouble, Worker,
+    Answered, Batch, CallError, Cause, Change, ChildResult, Children, Client, ClientOptions,
+    Commit, Endpoint, Filter, Flow, FlowChange, InvalidBatch, InvalidEndpoint, Item, ItemState,
+    Job, JobId, JobSource, Joined, KeyInfo, Moved, Named, NewItem, NewJob, NewSchedule,
+    NewSubscription, Outcome, Page, Policy, Progress, Published, Queue, QueueInfo, QueueSettings,
+    QueueUpdate, Rate, Receive, ReceiveOptions, Received, Release, Remove, Results, ResultsOf,
+    Save, Saved, Schedule, Selection, Spawn, Subscription, Trouble, Worker,
 };
 pub use model::operation::{QueueId, RequestName};
 
@@ -45,6 +45,11 @@ struct ClientsPage;
 #[cfg(doctest)]
 #[doc = include_str!("../docs/integers.md")]
 struct IntegersPage;
+
+/// And that in docs/flows-rust.md.
+#[cfg(doctest)]
+#[doc = include_str!("../docs/flows-rust.md")]
+struct FlowsPage;
 
 /// What the simulator and the other tests of this package reach; not an interface for anybody else.
 #[doc(hidden)]

@@ -85,11 +85,23 @@ pub(crate) async fn compare(
     for (rig, load) in sides {
         load.run(rig, options.time / 2).await;
     }
+    take_turns(options, what, target, async |side| {
+        sides[side].1.run(sides[side].0, options.time).await.0
+    })
+    .await;
+}
+
+/// The same for any two sides. `speed` measures side 0 or 1, in jobs a second.
+pub(crate) async fn take_turns(
+    options: &Options,
+    what: &str,
+    target: &str,
+    speed: impl AsyncFn(usize) -> f64,
+) {
     let mut speeds = [Vec::new(), Vec::new()];
     for round in 0..options.rounds {
         for side in if round % 2 == 0 { [0, 1] } else { [1, 0] } {
-            let (rig, load) = sides[side];
-            speeds[side].push(load.run(rig, options.time).await.0);
+            speeds[side].push(speed(side).await);
         }
     }
     let ratios = speeds[0].iter().zip(&speeds[1]).map(|(one, other)| one / other).collect();

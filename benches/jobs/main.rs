@@ -2,6 +2,7 @@
 
 mod cases;
 mod compare;
+mod flows;
 mod growth;
 mod options;
 mod pauses;
@@ -20,6 +21,9 @@ use crate::options::{Case, Options};
 #[tokio::main(flavor = "current_thread")]
 async fn main() {
     let (options, begun) = (Options::parse(), Instant::now());
+    if let Some(endpoints) = &options.work_for {
+        return flows::work(endpoints, options.parallel, std::future::pending()).await;
+    }
     let chosen = if options.cases.is_empty() { Case::value_variants() } else { &options.cases };
     for case in chosen {
         match (case, &options.other) {
@@ -32,6 +36,8 @@ async fn main() {
             (Case::Sqs, _) => cases::sqs(&options).await,
             (Case::Hashes, _) => cases::hashes(&options).await,
             (Case::Tasks, _) => cases::tasks(&options).await,
+            (Case::Children, _) => flows::children(&options).await,
+            (Case::Flow, _) => flows::through_kills(&options).await,
             (Case::Items, _) => growth::items().await,
             (Case::Queues, _) => growth::queues().await,
             (Case::Leases, _) => growth::leases().await,

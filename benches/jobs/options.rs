@@ -15,7 +15,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "PROGRAM")]
     pub(crate) other: Option<PathBuf>,
 
-    /// How many items, groups or keys a queue holds in a comparison; how many queues `pauses` makes
+    /// How many items, groups or keys a queue holds in a comparison; how many queues `pauses` makes; how many children `flow` has. A round of `children` has a twentieth
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1_000..))]
     pub(crate) items: u32,
 
@@ -26,6 +26,14 @@ pub(crate) struct Options {
     /// How long one measurement takes
     #[arg(long, default_value = "1s", value_parser = humantime::parse_duration)]
     pub(crate) time: Duration,
+
+    /// How many jobs a worker of `children` and `flow` runs at a time
+    #[arg(long, default_value_t = 64)]
+    pub(crate) parallel: usize,
+
+    /// Be a worker of `flow` at these endpoints
+    #[arg(long, hide = true)]
+    pub(crate) work_for: Option<String>,
 
     /// `cargo bench` passes this
     #[arg(long, hide = true)]
@@ -42,6 +50,8 @@ pub(crate) enum Case {
     Sqs,
     Hashes,
     Tasks,
+    Children,
+    Flow,
     Items,
     Queues,
     Leases,

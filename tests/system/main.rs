@@ -6,6 +6,7 @@ mod backlog;
 mod cluster;
 mod commands;
 mod docs;
+mod flows;
 mod http;
 mod image;
 mod incidents;

@@ -103,7 +103,7 @@ impl<T: Into<NewItem>> From<T> for NewJob {
 /// An item in a queue. It derefs to [`Item`], so `job.body` and `job.lease` work. `Item::from(job)` takes them without a copy.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Job {
-    item: Item,
+    pub(in crate::client) item: Item,
     is_body_lost: bool,
     group: Option<String>,
     key: Option<String>,
@@ -243,11 +243,6 @@ impl Job {
     /// Whether its queue is known to allow more than one attempt.
     pub(crate) fn can_run_twice(&self) -> bool {
         self.max_attempts.map_or(self.attempts > 1, |most| most != 1)
-    }
-
-    /// Takes the body out, without a copy.
-    pub(crate) fn take_body(&mut self) -> Vec<u8> {
-        take(&mut self.item.body)
     }
 }
 

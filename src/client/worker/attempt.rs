@@ -9,10 +9,13 @@ use tokio::task::{JoinError, JoinSet};
 use tokio::time::sleep;
 
 use super::cancellations::Cancellations;
+use super::finish::Ending;
 use super::leases::{Asked, Unkept};
 use super::pace::Pace;
+use super::results::Committer;
+use super::saver::Stop;
 use super::{Trouble, Worker};
-use crate::client::{Commit, Job, Release};
+use crate::client::{Job, Release};
 
 /// The attempts in progress. An ack can bring the next job, which takes over the slot.
 pub(super) type Attempts = JoinSet<Option<(Job, Asked)>>;
@@ -21,6 +24,7 @@ pub(super) type Attempts = JoinSet<Option<(Job, Asked)>>;
 pub(super) struct Shared {
     pub(super) pace: Pace,
     pub(super) cancellations: Cancellations,
+    pub(super) committer: Committer,
     pub(super) is_stopping: AtomicBool,
     /// Whether the latest job was a suspect. The worker then receives one job at a time, and none with an ack.
     pub(super) is_wary: AtomicBool,
@@ -32,10 +36,10 @@ impl Worker {
         self,
         item: Job,
         since: Asked,
-        running: impl Future<Output = Result<Commit, Release>> + Send + 'static,
+        running: impl Future<Output = Result<Ending, Stop>> + Send + 'static,
         shared: Arc<Shared>,
     ) -> Option<(Job, Asked)> {
-        let Shared { pace, cancellations, is_stopping, .. } = &*shared;
+        let Shared { pace, cancellations, committer, is_stopping, .. } = &*shared;
         // A task of its own: a panic fails this item alone.
         let mut job = JoinSet::new();
         job.spawn(running);
@@ -43,16 +47,16 @@ impl Worker {
         let mut keeping = pin!(self.keep(&item, since));
         let result = tokio::select! {
             biased;
-            Some(ended) = job.join_next() => ended.unwrap_or_else(|error| Err(panicked(error))),
+            Some(ended) = job.join_next() => ended.unwrap_or_else(|error| Err(panicked(error).into())),
             () = sleep(limit) => {
                 job.shutdown().await;
-                Err(Release::failed(format!("stopped at the time limit of {limit:?}")))
+                Err(Release::failed(format!("stopped at the time limit of {limit:?}")).into())
             }
             () = self.forced() => {
                 job.abort_all();
                 // On another thread, the job can still come to its own end.
                 let ended = job.join_next().await.and_then(Result::ok);
-                ended.unwrap_or_else(|| Err(Release::interrupted(&item, "the worker was stopped")))
+                ended.unwrap_or_else(|| Err(Release::interrupted(&item, "the worker was stopped").into()))
             }
             () = cancellations.of(item.lease) => {
                 job.shutdown().await;
@@ -69,14 +73,19 @@ impl Worker {
                 return None;
             }
         };
-        if result.as_ref().is_ok_and(Commit::is_empty) {
+        if matches!(&result, Ok(Ending::Done(commit, None)) if commit.is_empty()) {
             pace.succeeded(&item.queue);
             return self.ack(&item, &shared).await;
         }
-        let mut reporting = pin!(async {
-            match async { self.commit(&item, result?, is_stopping).await }.await {
+        // Boxed, so that a job which is only acked does not carry it.
+        let mut reporting = Box::pin(async {
+            match async { self.finish(&item, result?, committer, is_stopping).await }.await {
                 Ok(()) => pace.succeeded(&item.queue),
-                Err(release) => self.release(&item, release, pace).await,
+                Err(Stop::Lost) if cancellations.explains(item.lease).await => {
+                    self.tell(Trouble::Cancelled(&item))
+                }
+                Err(Stop::Lost) => self.tell(Trouble::Lost(&item)),
+                Err(Stop::Release(release)) => self.release(&item, release, pace).await,
             }
         });
         tokio::select! {

@@ -1,20 +1,29 @@
 //! The end of a job that succeeded: its ack is sent with a receive, or is committed with the job's follow-ups.
 
 use std::pin::pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::leases::Asked;
 use super::pace::Turn;
-use super::{PAUSE, Trouble, Worker};
+use super::results::Committer;
+use super::saver::{Saver, Stop, WAIT_FOR_SPACE, is_full};
+use super::{FIRST_PAUSE, PAUSE, Trouble, Worker};
 use crate::client::{CallError, Commit, Item, Job, Outcome, Release};
 
 /// How long an ack relies on its receive. A replica can hold receives back, or refuse them, while it still takes acks.
 const ACK_BY_RECEIVE_WITHIN: Duration = Duration::from_millis(500);
-/// The first pause before a commit is repeated. It doubles up to [`PAUSE`].
-const FIRST_PAUSE: Duration = Duration::from_millis(50);
+
+/// What a job that has not failed asks of its worker.
+pub(super) enum Ending {
+    /// Ack it, with these follow-ups. A job that has children brings its saver.
+    Done(Commit, Option<Arc<Saver>>),
+    /// Run it again once at most so many of its children are live.
+    Waits(u64, Arc<Saver>),
+}
 
 impl Worker {
     /// Acks an item. The same call gives the next one if it is ready, with the beginning of its lease.
@@ -49,31 +58,49 @@ impl Worker {
         None
     }
 
-    /// Acks an item and sends its follow-ups, however long no replica can be reached or a queue is full. The caller keeps
-    /// the lease meanwhile.
+    /// Acks an item and sends its follow-ups, or has it wait, however long no replica can be reached. The caller keeps the lease
+    /// meanwhile.
     ///
     /// # Errors
-    /// How to give the item back, if the commit is refused for good or the worker stops while a queue is full.
-    pub(super) async fn commit(
+    /// If the commit is refused for good, a flow finds no space, or the worker stops while a queue is full.
+    pub(super) async fn finish(
         &self,
         item: &Job,
-        follow_ups: Commit,
+        ending: Ending,
+        committer: &Committer,
         is_stopping: &AtomicBool,
-    ) -> Result<(), Release> {
-        let commit = follow_ups.ack(item.lease);
-        let (mut pause, mut maybe_done, mut has_told) = (FIRST_PAUSE, false, false);
+    ) -> Result<(), Stop> {
+        let (commit, parent) = match ending {
+            Ending::Done(follow_ups, parent) => (follow_ups.ack(item.lease), parent),
+            Ending::Waits(live, saver) => return saver.wait(live).await,
+        };
+        let Err(outcome) = committer.share(&commit).await else { return Ok(()) };
+        let (mut pause, mut maybe_done, mut has_told) =
+            (FIRST_PAUSE, outcome == Outcome::Unknown, false);
+        let mut full_since = None;
         // Each call has a new name. The lease keeps a second one from sending anything.
         while let Err(error) = self.client.commit(commit.clone()).await {
-            if error.reason() == "LEASE_LOST" {
-                if !maybe_done {
-                    self.tell(Trouble::Lost(item));
+            match (error.reason(), &parent) {
+                ("LEASE_LOST", _) => return if maybe_done { Ok(()) } else { Err(Stop::Lost) },
+                // A dead child was retried after the join.
+                ("CHILDREN_LIVE", Some(saver)) => return saver.wait(0).await,
+                ("CHILDREN_LIVE", None) => {
+                    return Err(refused("its ack was refused", &error).into());
                 }
-                break;
+                ("SIBLINGS_NOT_ALLOWED", _) => {
+                    return Err(refused("its siblings were refused", &error).dead().into());
+                }
+                _ => {}
             }
             if is_full(&error) {
                 if is_stopping.load(Ordering::Relaxed) {
                     let why = "the worker was stopped while the follow-ups waited for room";
-                    return Err(Release::interrupted(item, why));
+                    return Err(Release::interrupted(item, why).into());
+                }
+                if full_since.get_or_insert_with(Instant::now).elapsed() >= WAIT_FOR_SPACE
+                    && let Some(release) = out_of_space(&commit, parent.is_some(), &error)
+                {
+                    return Err(release.into());
                 }
                 // Short waits are how a limit is meant to work.
                 if pause == PAUSE && !has_told {
@@ -83,9 +110,7 @@ impl Worker {
             } else {
                 self.tell(Trouble::Failed(&error));
                 if !error.is_temporary() && !error.failure().is_forgotten() {
-                    let (message, reason) = (error.message(), error.reason());
-                    let why = format!("its follow-ups were refused: {message} ({reason})");
-                    return Err(Release::failed(why));
+                    return Err(refused("its follow-ups were refused", &error).into());
                 }
             }
             maybe_done |= error.outcome() == Outcome::Unknown;
@@ -96,6 +121,17 @@ impl Worker {
     }
 }
 
-fn is_full(error: &CallError) -> bool {
-    ["QUEUE_AT_LIMIT", "ITEMS_FULL", "QUEUES_FULL", "STORAGE_FULL"].contains(&error.reason())
+/// How a job of a flow gives up. Other jobs wait on, and so do ordinary follow-ups at their queue's limit.
+fn out_of_space(Commit(commit): &Commit, is_parent: bool, error: &CallError) -> Option<Release> {
+    let has_siblings = commit.pushes.iter().any(|it| it.siblings);
+    let is_backpressure = error.reason() == "QUEUE_AT_LIMIT" && !commit.pushes.is_empty();
+    if has_siblings || !commit.results.is_empty() && !is_backpressure {
+        // Each further attempt would repeat its work.
+        return Some(refused("its result or its siblings found no space", error).dead());
+    }
+    (is_parent && !is_backpressure).then(|| refused("its follow-ups found no space", error))
+}
+
+fn refused(what: &str, error: &CallError) -> Release {
+    Release::failed(format!("{what}: {} ({})", error.message(), error.reason()))
 }

@@ -3,10 +3,13 @@
 mod attempt;
 mod cancellations;
 mod finish;
+mod flow;
 mod leases;
 mod name;
 mod pace;
 mod release;
+mod results;
+mod saver;
 mod suspects;
 mod trouble;
 
@@ -22,8 +25,13 @@ use tokio::time::{sleep, timeout};
 
 use self::attempt::{Attempts, Shared};
 use self::cancellations::Cancellations;
+use self::finish::Ending;
+pub use self::flow::{Batch, Flow, InvalidBatch, Joined, Spawn};
 use self::leases::Asked;
 use self::pace::{Pace, Turn};
+pub(crate) use self::results::LABEL;
+use self::results::{Child, Committer};
+use self::saver::Stop;
 pub use self::trouble::Trouble;
 use super::{CallError, Client, Commit, Item, Job, Receive, ReceiveOptions, Received, Release};
 
@@ -33,6 +41,8 @@ const MOST: usize = 100;
 const LAST_ANSWER: Duration = Duration::from_millis(500);
 /// How long to wait after a call that failed, until the next one.
 const PAUSE: Duration = Duration::from_secs(1);
+/// The first pause before a commit or a save is repeated. It doubles up to [`PAUSE`].
+const FIRST_PAUSE: Duration = Duration::from_millis(50);
 
 /// Works on the items of queues until it is stopped.
 ///
@@ -219,26 +229,73 @@ impl Worker {
         Start: Fn(Job) -> Running,
         Running: Future<Output = Result<Commit, Release>> + Send + 'static,
     {
+        let start = move |item: Job| {
+            let child = Child::of(&item);
+            let running = (!item.headers.contains_key(flow::BATCH)).then(|| Box::pin(job(item)));
+            async move {
+                let unfit = || Release::failed("it is a batch, which needs Worker::run_flows");
+                let mut commit = running.ok_or_else(unfit)?.await?;
+                if let Some(child) = child {
+                    commit = child.returns(&(), commit)?;
+                }
+                Ok(Ending::Done(commit, None))
+            }
+        };
+        self.run_any(start, stop).await
+    }
+
+    /// As [`Self::run_jobs`], for jobs with steps, progress, children or results: see [`Flow`]. If a job is a child, its parent
+    /// gets the return value as JSON. The other methods give it `null`.
+    ///
+    /// # Errors
+    /// As [`Self::run`].
+    pub async fn run_flows<Start, Running, T>(
+        &self,
+        job: Start,
+        stop: impl Future<Output = ()>,
+    ) -> Result<(), CallError>
+    where
+        Start: Fn(Flow) -> Running + Send + Sync + 'static,
+        Running: Future<Output = Result<T, Release>> + Send + 'static,
+        T: serde::Serialize + Send + 'static,
+    {
+        let (worker, job) = (Arc::new(self.clone()), Arc::new(job));
+        self.run_any(move |item| Box::pin(Flow::new(worker.clone(), item).drive(job.clone())), stop)
+            .await
+    }
+
+    async fn run_any<Start, Running>(
+        &self,
+        job: Start,
+        stop: impl Future<Output = ()>,
+    ) -> Result<(), CallError>
+    where
+        Start: Fn(Job) -> Running,
+        Running: Future<Output = Result<Ending, Stop>> + Send + 'static,
+    {
         let mut stop = pin!(async {
             tokio::select! {
                 () = stop => {}
                 () = self.forced() => {}
             }
         });
+        let (committer, committing) = Committer::new(self.client.clone());
         let shared = &Arc::new(Shared {
+            committer,
             pace: Pace::new(&self.queues, self.max_backoff),
             cancellations: Cancellations::new(&self.client),
             is_stopping: AtomicBool::new(false),
             is_wary: AtomicBool::new(false),
         });
-        let Shared { pace, cancellations, is_stopping, is_wary } = &**shared;
+        let Shared { pace, cancellations, is_stopping, is_wary, .. } = &**shared;
         let mut watching = JoinSet::new();
         watching.spawn(cancellations.clone().watch());
+        watching.spawn(committing);
         // Owns `job`, which need not be `Sync`. `alive` is dropped with the job's future.
         let start = move |jobs: &mut Attempts,
                           (item, since): (Job, Asked),
                           alive: Option<oneshot::Sender<()>>| {
-            let running = Box::pin(job(item.clone()));
+            let running = job(item.clone());
             let running = async move {
                 let _alive = alive;
                 running.await

@@ -57,6 +57,8 @@ pub enum Trouble<'a> {
     DelayShortened(&'a Item),
     /// The job is a [suspect](crate::Job::is_suspect), so the worker runs it alone.
     Suspect(&'a Item),
+    /// A [fold](crate::Flow::fold) of this job cannot free its results, because an earlier join needs its own in each run.
+    ResultsKept(&'a Item),
 }
 
 impl fmt::Display for Trouble<'_> {
@@ -101,6 +103,10 @@ impl fmt::Display for Trouble<'_> {
             Self::DelayShortened(item) => {
                 about(f, "", item, "waits for only 12 h")?;
                 f.write_str("a longer delay needs 0.5.0 or later on all replicas")
+            }
+            Self::ResultsKept(item) => {
+                about(f, "", item, "keeps all results of its fold in memory")?;
+                f.write_str("a join comes before the fold; make that a fold too")
             }
             Self::Suspect(item) => {
                 about(f, "", item, "runs alone")?;

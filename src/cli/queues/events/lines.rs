@@ -60,6 +60,9 @@ impl Printer {
 
     /// How long the attempt took that an event ends, in milliseconds, if its hand-out was seen.
     fn duration_of(&mut self, event: &JobEvent) -> Option<u64> {
+        if event.kind == "saved" && event.state == "leased" {
+            return None;
+        }
         if event.kind != "handed_out" {
             let begun = self.begun.remove(&event.lease).filter(|_| !event.late)?;
             return Some(event.time_ms.saturating_sub(begun));
@@ -123,6 +126,8 @@ fn line(event: &JobEvent, took: Option<u64>) -> String {
         (event.kind == "expired" && event.state.is_empty())
             .then(|| "removed by max-age".to_owned()),
         (event.kind == "removed" && event.error == KEEP_DEAD).then(|| "by keep-dead".to_owned()),
+        (event.kind == "saved" && event.state == "delayed")
+            .then(|| "waits for its children".to_owned()),
         (event.kind == "dropped").then(|| "published, but the queue had no room".to_owned()),
         named("to", &event.to_queue).map(|to| format!("{to} as item {}", event.to_id)),
         named("task", &event.task),

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::time::Duration;
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 
 use crate::cli::flags::arguments::{ConnectionArguments, duration, positive_duration};
 use crate::cli::queues::options::short_text;
@@ -24,6 +24,8 @@ attempts an item is dead: no worker gets it until you run `ftqueue retry`.
 
 To run again later at no cost of an attempt, the command writes the line `ftqueue-snooze TIME [WHY]` to standard error, and exits with 75. \
 TIME is a number of seconds, or a time such as 5m, up to 366d.
+
+To report progress, it writes the line `ftqueue-progress DONE [TOTAL]` to standard error, with whole numbers. `ftqueue peek` shows it.
 
 The lease is renewed while the command runs. A command can run twice for one item, so make it idempotent.
 
@@ -55,6 +57,10 @@ pub(crate) struct WorkArguments {
     /// Send the command's standard output to this queue, as one item of up to 1 MiB
     #[arg(long, value_name = "QUEUE", value_parser = queue_name)]
     pub(super) then: Option<String>,
+
+    /// If the job is a child in a flow, return the command's standard output to its parent: up to 64 KiB [default: return null]
+    #[arg(long, value_name = "FORMAT")]
+    pub(super) result: Option<Format>,
 
     /// This worker's name, which `ftqueue peek` shows [default: HOST:PID]
     #[arg(long, env = "FTQUEUE_WORKER", value_name = "NAME", value_parser = short_text)]
@@ -92,4 +98,13 @@ pub(crate) struct WorkArguments {
 
     #[command(flatten)]
     pub(super) connection: ConnectionArguments,
+}
+
+/// How a command's output becomes a result.
+#[derive(ValueEnum, Clone, Copy, Debug)]
+pub(super) enum Format {
+    /// One JSON value
+    Json,
+    /// A string, without its last line ends
+    Text,
 }

@@ -1,4 +1,4 @@
-//! A job's standard output, which `--then` makes an item.
+//! A job's standard output, which `--then` makes an item, and `--result` a result.
 
 use std::io;
 use std::process::Command;

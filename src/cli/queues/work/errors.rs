@@ -5,8 +5,10 @@ use std::pin::pin;
 use rustix::process::{Signal, WaitStatus};
 use tokio::io::AsyncReadExt as _;
 use tokio::net::unix::pipe;
+use tokio::sync::watch;
 
 use super::output::{BACKLOG, Log};
+use super::progress::{Progress, Reports};
 use crate::model::operation::work::limits::MAX_ERROR;
 
 /// Passes a job's standard error on to the log, and keeps its end.
@@ -15,11 +17,19 @@ pub(super) struct Errors {
     pipe: Option<pipe::Receiver>,
     log: Log,
     tail: Vec<u8>,
+    reports: Reports,
+    pub(super) progress: watch::Sender<Progress>,
 }
 
 impl Errors {
     pub(super) fn new(pipe: pipe::Receiver, log: Log) -> Self {
-        Self { pipe: Some(pipe), log, tail: Vec::new() }
+        Self {
+            pipe: Some(pipe),
+            log,
+            tail: Vec::new(),
+            reports: Reports::default(),
+            progress: watch::Sender::default(),
+        }
     }
 
     pub(super) fn is_open(&self) -> bool {
@@ -32,12 +42,24 @@ impl Errors {
         while let Some(pipe) = &mut self.pipe {
             self.log.drained_to(backlog).await;
             let Ok(read @ 1..) = pipe.read(&mut chunk).await else { break };
-            self.log.add(chunk[..read].to_vec());
-            self.tail.extend_from_slice(&chunk[..read]);
+            let (rest, progress) = self.reports.sift(&chunk[..read]);
+            self.add(rest);
+            if let Some(progress) = progress {
+                self.progress.send_replace(progress);
+            }
+        }
+        let rest = std::mem::take(&mut self.reports.held);
+        self.add(rest);
+        self.pipe = None;
+    }
+
+    fn add(&mut self, bytes: Vec<u8>) {
+        if !bytes.is_empty() {
+            self.tail.extend_from_slice(&bytes);
             // More than an error can hold, so that `last_error` sees where its first line begins.
             self.tail.drain(..self.tail.len().saturating_sub(2 * MAX_ERROR));
+            self.log.add(bytes);
         }
-        self.pipe = None;
     }
 
     /// Reads until `other` ends.

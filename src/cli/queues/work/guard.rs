@@ -9,12 +9,14 @@ use std::time::Duration;
 
 use rustix::process::{Pid, WaitStatus, setsid};
 use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use super::descendants::{self, Descendants, reap};
 use super::errors::{Errors, how};
 use super::messages::{Channel, End, Job, Order, Report};
 use super::output::{BACKLOG, Log};
+use super::progress::Progress;
 use super::stopping::StopSignals;
 use super::{missing, program, snooze};
 use crate::cli::exit::Exit;
@@ -97,7 +99,8 @@ impl Guard {
 
     async fn see_through(&mut self, job: &Job, process: Pid, errors: &mut Errors) -> End {
         self.worker.tell(&Report::Started(process.as_raw_nonzero().get())).await;
-        let event = errors.pass_on_during(self.wait(job, process)).await;
+        let progress = errors.progress.subscribe();
+        let event = errors.pass_on_during(self.wait(job, process, progress)).await;
         let grace = match event {
             // A job that crashed or was killed, as for lack of memory, could not end its children. They would overlap its retry.
             Event::Exited(status) => status.signaled().then_some(job.grace),
@@ -133,7 +136,13 @@ impl Guard {
         Descendants::of_guard(process).stop(grace).await;
     }
 
-    async fn wait(&mut self, job: &Job, process: Pid) -> Event {
+    async fn wait(
+        &mut self,
+        job: &Job,
+        process: Pid,
+        mut progress: watch::Receiver<Progress>,
+    ) -> Event {
+        let mut is_noted = true;
         let limit = job.time_limit.unwrap_or(Duration::MAX);
         let mut time = std::pin::pin!(sleep(limit));
         loop {
@@ -144,8 +153,17 @@ impl Guard {
                     None
                 }
                 () = &mut time => Some(Event::TimeLimit(limit)),
-                order = self.worker.next() => Some(Event::Order(order)),
+                order = self.worker.next() => {
+                    is_noted = matches!(order, Some(Order::Noted));
+                    (!is_noted).then_some(Event::Order(order))
+                }
                 _ = self.child_ended.recv() => None,
+                Ok(()) = progress.changed(), if is_noted => {
+                    let (done, total) = *progress.borrow_and_update();
+                    self.worker.tell(&Report::Progress(done, total)).await;
+                    is_noted = false;
+                    None
+                }
             };
             reap(|child, status| {
                 if child == process {
@@ -176,7 +194,7 @@ impl Guard {
         if !matches!(end, End::Stopped { .. }) {
             tokio::select! {
                 () = self.log.drained_to(if is_last_job { 0 } else { BACKLOG }) => {}
-                _ = self.worker.next::<Order>() => {}
+                () = async { while let Some(Order::Noted) = self.worker.next().await {} } => {}
             }
         }
     }

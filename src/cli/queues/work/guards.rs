@@ -40,6 +40,7 @@ impl Guards {
         body: &[u8],
         phase: &watch::Sender<Phase>,
         unkept: impl Future<Output = ()>,
+        progress: impl Fn(u64, u64),
     ) -> End {
         let grace = job.short_grace;
         let mut guard = match self.hand_over(&Order::Run(job), body).await {
@@ -54,6 +55,10 @@ impl Guards {
                 report = guard.next() => match report {
                     Some(Report::Started(started)) => group = Some(started),
                     Some(Report::Signalled) => phase.send_modify(|now| *now = Phase::Finishes.max(*now)),
+                    Some(Report::Progress(done, total)) => {
+                        progress(done, total);
+                        guard.tell(&Order::Noted).await;
+                    }
                     Some(Report::Ended { end, free }) => {
                         // If the system is short of processes, an idle guard uses one that a job needs.
                         if free && is_kept && !matches!(end, End::NotNow(_)) {

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use serde_json::Value;
 use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::time::{Instant, sleep};
 
-use super::arguments::WorkArguments;
+use super::arguments::{Format, WorkArguments};
 use super::errors::last_error;
 use super::guards::Guards;
 use super::messages::{End, Job};
@@ -17,7 +18,7 @@ use super::missing::Streaks;
 use super::output::{self, Log};
 use super::stopping::Phase;
 use crate::cli::queues::{named, variables};
-use crate::client::{self, Commit, Endpoint, NewItem, NewJob, Release};
+use crate::client::{self, Endpoint, Flow, LABEL, NewItem, NewJob, Release};
 use crate::model::operation::work::task::SQS_TASK;
 
 /// How long a permit stays taken after its job could not start.
@@ -64,8 +65,8 @@ impl Jobs {
     pub(super) async fn run(
         self: Arc<Self>,
         lease: Duration,
-        mut item: client::Job,
-    ) -> Result<Commit, Release> {
+        item: Flow,
+    ) -> Result<Value, Release> {
         let permit = self.permits.clone().acquire_owned().await?;
         self.check_output();
         if *self.phase.borrow() > Phase::Works {
@@ -73,12 +74,14 @@ impl Jobs {
         }
         variables::warnings(&item.headers).into_iter().for_each(|warning| self.warn(warning));
         let WorkArguments { command, body_arg, time_limit, grace_period, .. } = &self.arguments;
+        let format =
+            self.arguments.result.filter(|_| item.is_child() && item.headers.contains_key(LABEL));
         let job = Job {
             words: command.clone(),
             variables: variables::of(&item),
             body_bytes: item.body.len(),
             body_is_argument: *body_arg,
-            captures_output: self.arguments.then.is_some(),
+            captures_output: self.arguments.then.is_some() || format.is_some(),
             time_limit: *time_limit,
             grace: *grace_period,
             short_grace: (lease / 3).min(*grace_period),
@@ -86,22 +89,23 @@ impl Jobs {
         let mut headers = item.headers.clone();
         // It describes the old body.
         headers.remove(SQS_TASK);
+        headers.remove(LABEL);
         let follow_up = NewJob::from(NewItem { body: Vec::new(), headers })
             .group(item.group().unwrap_or_default())
             .priority(item.priority());
         let (mut tell, ended) = oneshot::channel();
-        let (jobs, body) = (self.clone(), item.take_body());
+        let (jobs, flow) = (self.clone(), item.clone());
         tokio::spawn(async move {
-            let end = jobs.guards.run(job, &body, &jobs.phase, tell.closed()).await;
+            let progress = |done, total| flow.set_progress(done, total);
+            let end = jobs.guards.run(job, &flow.body, &jobs.phase, tell.closed(), progress).await;
             drop((permit, tell.send(end)));
         });
         let output = self.judge(&item, ended.await?).await?;
-        Ok(match &self.arguments.then {
-            Some(queue) if !output.is_empty() => {
-                Commit::default().send(queue, [follow_up.with_body(output)])
-            }
-            _ => Commit::default(),
-        })
+        let value = result(format, &output).map_err(|why| Release::failed(why).dead())?;
+        if let Some(queue) = self.arguments.then.as_ref().filter(|_| !output.is_empty()) {
+            item.then(queue, [follow_up.with_body(output)]);
+        }
+        Ok(value)
     }
 
     /// The captured output of a job that succeeded.
@@ -189,6 +193,18 @@ impl Jobs {
             self.log.tell(&warning);
             given.insert(warning);
         }
+    }
+}
+
+/// What a child with this output returns to its parent.
+fn result(format: Option<Format>, output: &[u8]) -> Result<Value, String> {
+    match format {
+        None => Ok(Value::Null),
+        Some(Format::Json) => serde_json::from_slice(output)
+            .map_err(|error| format!("its output is not JSON, as --result demands: {error}")),
+        Some(Format::Text) => str::from_utf8(output)
+            .map(|text| text.trim_end_matches('\n').into())
+            .map_err(|error| format!("its output is not text, as --result demands: {error}")),
     }
 }
 

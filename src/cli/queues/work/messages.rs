@@ -19,6 +19,8 @@ pub(super) enum Order {
     Stop,
     /// Stop it now.
     Kill,
+    /// Its last report of progress has arrived.
+    Noted,
 }
 
 /// One run of the command.
@@ -47,6 +49,9 @@ pub(super) enum Report {
     Started(i32),
     /// It got a signal that is meant for the worker, as by `kill $PPID` in a job.
     Signalled,
+    /// What the job has done, and the total. The next one waits for [`Order::Noted`]: a socket that fills while the worker is
+    /// paused would block the guard, and with it the time limit.
+    Progress(u64, u64),
     /// The job is over. A guard that is not `free` stays with what the job left behind.
     Ended { end: End, free: bool },
 }

@@ -14,6 +14,7 @@ mod messages;
 mod missing;
 mod output;
 mod program;
+mod progress;
 mod snooze;
 mod stopping;
 
@@ -32,7 +33,7 @@ use self::output::Log;
 use self::stopping::{Phase, StopSignals};
 use super::{failed, names};
 use crate::cli::exit::Exit;
-use crate::client::{Job, Trouble, Worker};
+use crate::client::{Flow, Trouble, Worker};
 use crate::model::operation::work::limits::MAX_NAMES;
 
 /// How often an idle worker checks that its output is open.
@@ -71,8 +72,11 @@ async fn work(arguments: WorkArguments, log: &Log) -> io::Result<Exit> {
     let jobs = Arc::new(Jobs::new(arguments, parallel, log.clone()));
     tokio::spawn(watch(signals, jobs.clone(), log.clone()));
     let working = async {
-        let job = |item: Job| jobs.clone().run(worker.lease_of(&item), item);
-        let result = worker.run_stage(job, jobs.reached(Phase::Finishes)).await;
+        let job = {
+            let (jobs, worker) = (jobs.clone(), worker.clone());
+            move |item: Flow| jobs.clone().run(worker.lease_of(&item), item)
+        };
+        let result = worker.run_flows(job, jobs.reached(Phase::Finishes)).await;
         jobs.over().await;
         result
     };

@@ -8,6 +8,10 @@ note begin
 case $FTQUEUE_HEADER_TASK in
 sleep) sleep "$seconds" ;;
 hold) until [ -e open ]; do note tick && sleep 0.1; done ;;
+progress)
+    printf 'ftqueue-progress %d 3\n' 1 2 >&2
+    until [ -e open ]; do note tick && sleep 0.1; done
+    ;;
 fail)
     printf 'cannot deliver %02000d\n%s: HTTP 503\n' 0 "$0" >&2
     exit 1

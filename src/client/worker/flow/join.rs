@@ -1,0 +1,241 @@
+//! Waits for children, and reads their results: all at once, or folded into one value as they arrive.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use super::Flow;
+use super::run::{Run, Turn};
+use super::spawn::Spawn;
+use crate::client::worker::results::Labelled;
+use crate::client::{ChildResult, NewJob, Release, Trouble};
+use crate::net::proto::SaveRequest;
+
+/// The outcome of a join or fold that allows failures.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Joined<T> {
+    /// What the children have returned.
+    pub value: T,
+    /// How many children are dead, were removed or skipped, or gave no result.
+    pub failed: u64,
+}
+
+impl Flow {
+    /// Waits for the children since the previous join. Gives their results in the order of the inputs, and then those of
+    /// siblings. The results stay in the cluster until this job ends: for very many, use [`Self::fold`].
+    ///
+    /// # Errors
+    /// One that ends the run, also in order to wait. Pass it on. The job is dead if a child has failed, or a result is no `T`.
+    /// [`Client::retry_with_children`](crate::Client::retry_with_children) resumes it.
+    pub async fn join<T: DeserializeOwned>(&self) -> Result<Vec<T>, Release> {
+        Ok(self.run.join(false).await?.value.into_iter().flatten().collect())
+    }
+
+    /// As [`Self::join`], with `None` for each child that has failed. A later retry of that child does not change the outcome.
+    ///
+    /// # Errors
+    /// As [`Self::join`], except for failed children.
+    pub async fn join_allowing_failures<T: DeserializeOwned>(
+        &self,
+    ) -> Result<Joined<Vec<Option<T>>>, Release> {
+        self.run.join(true).await
+    }
+
+    /// A [spawn](Self::spawn) and its join, for any number of children. `add` takes each result into a value, in the order of
+    /// arrival. That value is saved as JSON, and the results are freed. So the cluster holds only one window of them.
+    ///
+    /// Earlier spawns must be joined first. After a join with results, a fold cannot free its own.
+    ///
+    /// # Errors
+    /// As [`Self::join`].
+    pub async fn fold<I: IntoIterator, V: Serialize + DeserializeOwned, T: DeserializeOwned>(
+        &self,
+        options: Spawn,
+        inputs: I,
+        job: impl FnMut(I::Item) -> NewJob,
+        initial: V,
+        add: impl FnMut(V, T) -> V,
+    ) -> Result<V, Release> {
+        Ok(self.fold_with((options, false), inputs, job, initial, add).await?.value)
+    }
+
+    /// As [`Self::fold`], but leaves out the children that have failed.
+    ///
+    /// # Errors
+    /// As [`Self::join`], except for failed children.
+    pub async fn fold_allowing_failures<
+        I: IntoIterator,
+        V: Serialize + DeserializeOwned,
+        T: DeserializeOwned,
+    >(
+        &self,
+        options: Spawn,
+        inputs: I,
+        job: impl FnMut(I::Item) -> NewJob,
+        initial: V,
+        add: impl FnMut(V, T) -> V,
+    ) -> Result<Joined<V>, Release> {
+        self.fold_with((options, true), inputs, job, initial, add).await
+    }
+
+    async fn fold_with<I: IntoIterator, V: Serialize + DeserializeOwned, T: DeserializeOwned>(
+        &self,
+        (options, allows_failures): (Spawn, bool),
+        inputs: I,
+        mut job: impl FnMut(I::Item) -> NewJob,
+        initial: V,
+        add: impl FnMut(V, T) -> V,
+    ) -> Result<Joined<V>, Release> {
+        let mut turn = self.run.begin("fold", &options.name)?;
+        if turn.log.needs_join {
+            return Err(self
+                .run
+                .die(format!("{} follows a spawn: join that first", turn.entry.call)));
+        }
+        if !turn.log.replays() {
+            turn.entry.through = turn.log.through;
+            turn.set_value(initial)?;
+            if turn.log.keeps_results {
+                self.run.saver.worker.tell(Trouble::ResultsKept(self));
+            }
+        } else if turn.entry.failed.is_none() {
+            turn.add_results(add).await?;
+        }
+        let (sent, children) = (turn.entry.sent, turn.log.children);
+        turn.send(&options, inputs.into_iter(), |input| (options.queue.clone(), job(input)))
+            .await?;
+        if turn.entry.sent > sent {
+            return Err(self.run.wait(0));
+        }
+        turn.log.children = children;
+        let failed = turn.judge(allows_failures).await?;
+        turn.value().map(|value| Joined { value, failed }).inspect(|_| turn.end())
+    }
+}
+
+impl Run {
+    pub(super) async fn join<T: DeserializeOwned>(
+        &self,
+        allows_failures: bool,
+    ) -> Result<Joined<Vec<Option<T>>>, Release> {
+        let mut turn = self.begin("join", "")?;
+        let (replays, labels) = (turn.log.replays(), turn.log.labels.clone());
+        if !replays && turn.log.children.live > 0 {
+            return Err(self.wait(0));
+        }
+        let (end, got) =
+            if replays { (turn.entry.through, Some(turn.entry.got)) } else { (u64::MAX, None) };
+        (turn.entry.through, turn.entry.got) = (turn.log.through, 0);
+        let (mut values, mut siblings, mut more) = (BTreeMap::new(), Vec::new(), true);
+        while more && turn.entry.through < end {
+            let page = turn.results_after(turn.entry.through).await?;
+            for result in page.entries.iter().filter(|it| it.number <= end) {
+                match turn.take(result, &labels)? {
+                    // A label that comes twice must not hide one that is missing.
+                    Some((Some(label), value)) => {
+                        turn.entry.got -= i64::from(values.insert(label, value).is_some())
+                    }
+                    Some((None, value)) => siblings.push(Some(value)),
+                    None => {}
+                }
+            }
+            more = page.more && page.entries.last().is_some_and(|it| it.number < end);
+        }
+        if got.is_some_and(|got| got != turn.entry.got) {
+            return Err(self.die(
+                "results that an earlier run has joined are lost: see `ftqueue check-bodies`",
+            ));
+        }
+        turn.log.keeps_results |= !labels.is_empty();
+        let failed = turn.judge(allows_failures).await?;
+        turn.end();
+        Ok(Joined {
+            value: labels.map(|label| values.remove(&label)).chain(siblings).collect(),
+            failed,
+        })
+    }
+}
+
+impl Turn<'_> {
+    /// Folds all results that have arrived. The log then has the counts that belong to them.
+    async fn add_results<V: Serialize + DeserializeOwned, T: DeserializeOwned>(
+        &mut self,
+        mut add: impl FnMut(V, T) -> V,
+    ) -> Result<(), Release> {
+        let labels = self.log.labels.end..self.log.labels.end.saturating_add(self.labelled());
+        loop {
+            let page = self.results_after(self.entry.through).await?;
+            if page.entries.is_empty() {
+                return Ok(());
+            }
+            let mut value = self.value()?;
+            for result in &page.entries {
+                if let Some((_, result)) = self.take(result, &labels)? {
+                    value = add(value, result);
+                }
+            }
+            self.set_value(value)?;
+            let drop_results_through = if self.log.keeps_results { 0 } else { self.entry.through };
+            self.save(SaveRequest { drop_results_through, ..SaveRequest::default() }).await?;
+            if !page.more {
+                self.log.children = page.children;
+                return Ok(());
+            }
+        }
+    }
+
+    /// Counts a result, and gives it if it belongs to these labels. That of a sibling comes without its label.
+    fn take<T: DeserializeOwned>(
+        &mut self,
+        result: &ChildResult,
+        labels: &Range<u64>,
+    ) -> Result<Option<(Option<u64>, T)>, Release> {
+        self.entry.through = result.number;
+        let Ok(Labelled::<Value> { child, value, siblings }) = serde_json::from_slice(&result.body)
+        else {
+            return Ok(None);
+        };
+        let Some(label) = child.trim_end_matches('+').parse().ok().filter(|it| labels.contains(it))
+        else {
+            return Ok(None);
+        };
+        let unfit = |error| {
+            self.run.die(format!(
+                "the result of child {label} does not fit {}: {error}",
+                self.entry.call
+            ))
+        };
+        let value = serde_json::from_value(value).map_err(unfit)?;
+        self.entry.got = self.entry.got.saturating_add(1 - i64::from(siblings));
+        Ok(Some(((!child.ends_with('+')).then_some(label), value)))
+    }
+
+    /// Gives how many children have failed. Saves that, unless it makes the job dead: a retry then judges again.
+    async fn judge(&mut self, allows_failures: bool) -> Result<u64, Release> {
+        let (children, is_new) = (self.log.children, self.entry.failed.is_none());
+        if is_new && children.live > 0 {
+            return Err(self.run.wait(0));
+        }
+        let missing =
+            (self.log.labels.end - self.log.labels.start).saturating_sub_signed(self.entry.got);
+        let bad = children.failed().saturating_sub(self.log.bad);
+        let failed = *self.entry.failed.get_or_insert_with(|| missing.max(bad));
+        if failed > 0 && !allows_failures {
+            let mut causes = children.failures();
+            causes.extend((missing > bad).then(|| format!("{} gave no result", missing - bad)));
+            return Err(self
+                .run
+                .die(format!("{failed} of its children failed: {}", causes.join(", "))));
+        }
+        if is_new {
+            self.entry.bad = children.failed();
+            self.save(SaveRequest::default()).await?;
+        }
+        self.log.joined(&self.entry);
+        Ok(failed)
+    }
+}

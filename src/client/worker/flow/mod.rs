@@ -1,0 +1,135 @@
+//! Steps, progress, children and joins, by docs/task-convention.md.
+//!
+//! A [`Flow`] is the function's handle on its [`run`], which replays the [`log`]. [`spawn`] and [`join`] have the calls about children.
+
+mod batch;
+mod join;
+mod log;
+mod run;
+mod spawn;
+mod task;
+
+use std::fmt;
+use std::ops::Deref;
+use std::sync::Arc;
+
+use serde::Serialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
+
+pub(super) use self::batch::BATCH;
+pub use self::batch::{Batch, InvalidBatch};
+pub use self::join::Joined;
+use self::run::Run;
+pub use self::spawn::Spawn;
+use super::finish::Ending;
+use super::results::Child;
+use super::saver::Stop;
+use crate::client::{Job, NewJob, Release, Worker};
+use crate::net::proto::SaveRequest;
+
+/// A running job of [`Worker::run_flows`]. It can save its place, start children and wait for them. It derefs to its [`Job`].
+///
+/// A job that waits frees its worker: the call returns an error, and **the function runs again from the top** afterwards. Calls
+/// that have succeeded before then return what they saved. So pass their errors on with `?`, and make the same calls in each run.
+///
+/// These mistakes make the job dead at once, with its checkpoint: a name that is used twice, calls or inputs that differ between
+/// runs, a wait whose error is not passed on, two calls at a time, and saved values of over 64 KiB in all. If the cluster has no
+/// space for a save for a minute, the attempt fails.
+#[derive(Clone)]
+pub struct Flow {
+    job: Arc<Job>,
+    run: Arc<Run>,
+}
+
+impl Flow {
+    /// Awaits `work` and saves its value as JSON. Later runs return that value, and drop `work` without polling it.
+    /// It can still run twice, if the worker dies before the save.
+    ///
+    /// # Errors
+    /// That of `work`, or one that ends the run. After an error of `work`, the only call allowed is this step again.
+    pub async fn step<T: Serialize + DeserializeOwned>(
+        &self,
+        name: &str,
+        work: impl Future<Output = Result<T, Release>>,
+    ) -> Result<T, Release> {
+        let mut turn = self.run.begin("step", name)?;
+        if !turn.log.replays() {
+            turn.set_value(work.await?)?;
+            turn.save(SaveRequest::default()).await?;
+        }
+        turn.value().inspect(|_| turn.end())
+    }
+
+    /// Reports how far the job is; `total` is 0 if unknown. It never blocks: the latest numbers are saved about once a second.
+    /// It does nothing until this run has passed the calls of earlier runs.
+    pub fn set_progress(&self, done: u64, total: u64) {
+        self.run.progress(done, total);
+    }
+
+    /// Sends jobs together with this job's ack, so exactly once. The limits are those of [`Commit::send`](crate::Commit::send).
+    pub fn then<I: Into<NewJob>>(&self, queue: &str, jobs: impl IntoIterator<Item = I>) {
+        self.run.follow_up(|commit| commit.send(queue, jobs));
+    }
+
+    /// As [`Self::then`], to a topic.
+    pub fn publish<I: Into<NewJob>>(&self, topic: &str, jobs: impl IntoIterator<Item = I>) {
+        self.run.follow_up(|commit| commit.publish(topic, jobs));
+    }
+
+    /// As [`Self::then`], but the jobs become children of this job's parent. This job is dead unless the parent
+    /// [allows](Spawn::allow_siblings) that.
+    pub fn siblings<I: Into<NewJob>>(&self, queue: &str, jobs: impl IntoIterator<Item = I>) {
+        self.run.follow_up(|commit| commit.siblings(queue, jobs));
+    }
+
+    pub(super) fn new(worker: Arc<Worker>, job: Job) -> Self {
+        Self { run: Arc::new(Run::new(worker, &job)), job: Arc::new(job) }
+    }
+
+    /// Runs the function once.
+    pub(super) async fn drive<T: Serialize, F>(
+        mut self,
+        function: Arc<impl Fn(Self) -> F>,
+    ) -> Result<Ending, Stop>
+    where
+        F: Future<Output = Result<T, Release>>,
+    {
+        let (run, child) = (self.run.clone(), Child::of(&self.job));
+        let running = async {
+            if self.headers.contains_key(BATCH) {
+                let item = &mut Arc::make_mut(&mut self.job).item;
+                item.headers.remove(BATCH);
+                item.body = Box::pin(batch::run(&run, &item.body)).await?;
+            }
+            let value = function(self).await?;
+            if run.log("the return")?.needs_join {
+                Box::pin(run.join::<IgnoredAny>(false)).await?;
+            }
+            let (log, mut commit) = (run.log("the return")?, run.take_follow_ups());
+            log.end().map_err(|why| run.die(why))?;
+            if let Some(child) = child {
+                commit = child.returns(&value, commit)?;
+            }
+            Ok(Ending::Done(commit, (log.children.total() > 0).then(|| run.saver.clone())))
+        };
+        tokio::select! {
+            biased;
+            ended = running => ended.or_else(|error| run.judge(error)),
+            never = async { Box::pin(run.saver.report_progress()).await } => never,
+        }
+    }
+}
+
+impl Deref for Flow {
+    type Target = Job;
+
+    fn deref(&self) -> &Job {
+        &self.job
+    }
+}
+
+impl fmt::Debug for Flow {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Flow").field("job", &self.job).finish_non_exhaustive()
+    }
+}

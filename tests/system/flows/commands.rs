@@ -1,0 +1,182 @@
+//! What an operator sees of a flow, and does to it.
+
+use std::fs;
+
+use ftqueue::Commit;
+
+use super::*;
+use crate::secure::site::Site;
+
+/// The counts of ready, delayed and dead jobs.
+async fn counts(client: &Client, queue: &str) -> [u64; 3] {
+    let queue = client.get_queue(queue).await.unwrap().answer;
+    [queue.ready, queue.delayed, queue.dead]
+}
+
+#[tokio::test]
+async fn peek_events_and_move_explain_a_flow() {
+    let (cluster, client) = start().await;
+    ok(&cluster, &words("send top book"));
+    ok(&cluster, &words("send b stranger"));
+    let save =
+        Save::new(take(&client, "top").await.lease, 1).progress(1_250, 5_000).checkpoint("here");
+    client
+        .save(save.children("a", ["1", "2", "3"]).children("b", ["4", "5"]).wait(0))
+        .await
+        .unwrap();
+    ok(&cluster, &words("cancel a 1 2"));
+
+    let table = ok(&cluster, &words("peek top"));
+    has(&table, "waits for 3 of 5 children; 2 are dead");
+    has(&table, "progress 1,250 of 5,000 (25%)");
+    let parent = json(&cluster, &words("peek top --id 1")).remove(0);
+    assert_eq!(parent["progress"], json!({ "done": 1_250, "total": 5_000 }));
+    assert_eq!((&parent["checkpoint"], &parent["children"]["dead"]), (&json!("here"), &json!(2)));
+    let bodies =
+        |line| Value::from_iter(json(&cluster, &words(line)).iter().map(|it| it["body"].clone()));
+    assert_eq!(bodies("peek top --parent 1"), json!(["1", "2", "3", "4", "5"]));
+    assert_eq!(bodies("peek top --parent 1 --state dead"), json!(["1", "2"]));
+    assert_eq!(bodies("peek top --parent 2"), json!([]));
+    has(&run(&cluster, &words("peek top --parent 1 --limit 3")).2, "there are more");
+    has(&ok(&cluster, &words("peek a")), "child of top, item 1");
+
+    has(&run(&cluster, &words("move b --to a")).2, "2 items stayed: parents and children stay");
+    has(&run(&cluster, &words("move top --to a")).2, "1 item stayed: parents and children stay");
+    ok(&cluster, &words("cancel a 3"));
+    ok(&cluster, &words("purge b --id 2"));
+    client.ack(&[take(&client, "b").await.lease]).await.unwrap();
+    has(&ok(&cluster, &words("peek top")), "1 of 5 children done; 3 are dead; 1 was removed");
+    crate::tool::until("it was woken", || {
+        run(&cluster, &words("events top --kind woken")).1.contains("woken")
+    })
+    .await;
+    has(&run(&cluster, &words("events top --kind saved")).1, "waits for its children");
+    has(
+        &run(&cluster, &words("retry top 1 --with-children")).2,
+        "this flow has 1: send the flow again",
+    );
+}
+
+#[tokio::test]
+async fn one_command_cancels_a_tree_and_one_retries_it() {
+    let (cluster, client) = start().await;
+    ok(&cluster, &words("send top wide narrow"));
+    // Many parents at one depth are searched in another way than few.
+    branch(&client, "top", "middle", 20).await;
+    branch(&client, "top", "middle", 1).await;
+    for _ in 0..21 {
+        branch(&client, "middle", "leaves", 2).await;
+    }
+    let all = async || {
+        [
+            counts(&client, "top").await,
+            counts(&client, "middle").await,
+            counts(&client, "leaves").await,
+        ]
+    };
+    let before = all().await;
+    for line in ["cancel top --with-children --yes", "retry top --with-children --state dead"] {
+        assert_eq!(run(&cluster, &words(line)).0, 2, "{line}");
+    }
+    assert_eq!(
+        ok(&cluster, &words("cancel top 1 --with-children")),
+        "cancelled 1 item of top and 60 descendants\n"
+    );
+    assert_eq!(all().await, [[0, 1, 1], [0, 1, 20], [2, 0, 40]]);
+    has(&run(&cluster, &words("cancel top 2")).2, "leaves out 1 live child of item 2");
+    assert_eq!(json(&cluster, &words("cancel top 2 --with-children"))[0]["descendants"], 3);
+    assert_eq!(
+        ok(&cluster, &words("retry top 1 --with-children")),
+        "retried 1 item of top and 60 descendants\n"
+    );
+    has(&run(&cluster, &words("retry top 2")).2, "leaves out 1 dead child of item 2");
+    ok(&cluster, &words("retry top 2 --with-children"));
+    assert_eq!(all().await, before);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_cancel_reaches_jobs_that_start_after_its_search() {
+    let (_cluster, client) = start().await;
+    client.send_jobs("top", ["{}"]).await.unwrap();
+    let save = Save::new(take(&client, "top").await.lease, 1).allow_siblings().wait(0);
+    client.save(save.children("a", ["idle"]).children("b", ["grows", "spawns"])).await.unwrap();
+    let (grows, spawns) = (take(&client, "b").await, take(&client, "b").await);
+    let mut meanwhile = Some(async {
+        client
+            .commit(Commit::default().ack(grows.lease).siblings("new", ["sibling"]))
+            .await
+            .unwrap();
+        client.save(Save::new(spawns.lease, 1).children("new", ["grandchild"])).await.unwrap();
+    });
+    let between_a_and_b = |counts: ftqueue::FlowChange| {
+        if let Some(calls) = meanwhile.take_if(|_| counts.descendants == 1) {
+            tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(calls));
+        }
+    };
+    let changed = client.cancel_with_children("top", &[1], between_a_and_b).await.unwrap();
+    assert_eq!(
+        (changed.descendants, changed.unreached, counts(&client, "new").await),
+        (4, 0, [0, 0, 2])
+    );
+}
+
+#[tokio::test]
+async fn children_beyond_the_callers_permissions_fail_the_command() {
+    let site = Site::new();
+    site.add_caller("half", "read = ['top']\nmanage = ['top']\npush = ['parts']");
+    let cluster = site.start(1, &[QUICK]).await;
+    let admin = client(&cluster, site.options("admin"));
+    admin.send_jobs("top", ["{}"]).await.unwrap();
+    branch(&admin, "top", "parts", 3).await;
+    admin
+        .release(&[take(&admin, "parts").await.lease], Release::failed("no").dead())
+        .await
+        .unwrap();
+    for (line, exit, said) in [
+        ("cancel top 1 --with-children", 1, "2 descendants could not be cancelled"),
+        ("retry top 1 --with-children", 1, "1 descendant could not be retried"),
+        ("peek top --parent 1", 0, "parts is left out"),
+    ] {
+        let ran = site.run(&cluster, "half", &words(line));
+        assert!(ran.exit == exit && ran.err.contains(said), "{ran:?}");
+    }
+}
+
+#[tokio::test]
+async fn an_export_has_links_and_checkpoints_and_an_import_cuts_them_only_if_told() {
+    let ((cluster, client), folder) = (start().await, tempfile::tempdir().unwrap());
+    let [backup, file] =
+        ["backup", "jobs"].map(|name| folder.path().join(name).display().to_string());
+    crate::tool::until_settled(&cluster);
+    ok(&cluster, &words("send q progress short long parent"));
+    let (first, long) = (async || Save::new(take(&client, "q").await.lease, 1), "x".repeat(60_000));
+    for save in [
+        first().await.progress(1, 2),
+        first().await.checkpoint([0xff]),
+        first().await.checkpoint(&*long),
+    ] {
+        client.save(save).await.unwrap();
+    }
+    branch(&client, "q", "q", 2).await;
+    assert_eq!(run(&cluster, &["backup", &backup]).0, 0);
+    for export in [&["export", "q"][..], &["export", "q", "--backup", &backup]] {
+        let (_, out, err) = run(&cluster, export);
+        has(&err, "parent, children or checkpoint of 5 of them");
+        let lines: Vec<Value> = out.lines().map(|line| line.parse().unwrap()).collect();
+        assert!(
+            lines[1]["checkpoint_base64"] == "/w==" && lines[2]["checkpoint"] == long,
+            "{export:?}"
+        );
+        assert_eq!(
+            (&lines[3]["children"]["live"], &lines[4]["parent"]),
+            (&json!(2), &json!({ "queue": "q", "id": 4 }))
+        );
+        fs::write(&file, out).unwrap();
+    }
+    for (how, ready) in [("skip", 1), ("rerun", 4), ("detach", 6)] {
+        let (exit, _, err) = run(&cluster, &["import", how, &file]);
+        assert!(exit == 1 && err.starts_with("line 2: this job has a parent"), "{err}");
+        assert_eq!(run(&cluster, &["import", how, &file, "--flow-jobs", how]).0, 0);
+        assert_eq!(counts(&client, how).await, [ready, 0, 0], "{how}");
+    }
+}

@@ -1,0 +1,44 @@
+//! `ftqueue work` in flows.
+
+use ftqueue::Batch;
+
+use super::*;
+
+#[tokio::test]
+async fn commands_are_the_parts_and_the_last_job_of_a_batch() {
+    let (cluster, client) = start().await;
+    let batch = Batch::new("json", [part(1), part(2).group("g")])
+        .and("text", [part(3)])
+        .and("bad", [part(4)]);
+    let last = batch.allow_failures().then(NewJob::task("last", json!({ "book": 7 }))).unwrap();
+    client.send_jobs("top", [last]).await.unwrap();
+    let _workers = [
+        ("top --then out", "cat"),
+        ("json --result json", "cat"),
+        ("text --result text --then copy", "echo hello"),
+        ("bad --result json", "echo hello"),
+    ]
+    .map(|(line, script)| Running::work(&cluster, &words(line), script));
+    assert_eq!(
+        output(&client).await,
+        json!({ "book": 7, "results": [{ "n": 1 }, { "n": 2 }, "hello", null] })
+    );
+    has(&death(&client, "bad", 1).await, "its output is not JSON");
+    for queue in ["copy", "out"] {
+        let follow_up = client.get_job(queue, 1).await.unwrap().answer;
+        assert_eq!(Vec::from_iter(follow_up.headers.keys()), ["task"]);
+    }
+}
+
+#[tokio::test]
+async fn a_flood_of_progress_costs_few_saves_and_does_not_hide_the_error() {
+    let (cluster, client) = start().await;
+    ok(&cluster, &words("set q --create --max-attempts 1"));
+    ok(&cluster, &words("send q job"));
+    let script = "echo cause >&2; seq -f 'ftqueue-progress %g 20000' 20000 >&2
+        until $0 peek q | grep -q 100%; do sleep 0.2; done; exit 3";
+    let (begun, _worker) = (std::time::Instant::now(), Running::work(&cluster, &["q"], script));
+    assert_eq!(death(&client, "q", 1).await, "exit code 3: cause");
+    let saves = client.get_job("q", 1).await.unwrap().answer.saved().unwrap().version;
+    assert!(saves <= begun.elapsed().as_secs() + 1, "{saves}");
+}
