@@ -51,7 +51,7 @@ fn every_flag_is_an_environment_variable() {
                 &["max_age", "max_idle", "topic", "batch", "lossy"],
                 &["key_window", "dead_queue", "no_dead_queue", "to", "back"],
                 &["keep", "until_spare", "snooze", "from", "without_queue", "add_to"],
-                &["parent", "with_children", "flow_jobs", "result"],
+                &["parent", "with_children", "flow_jobs", "batch_queue", "result"],
                 &["annotations", "remove_annotations", "scoped", "deleted"],
                 &["push", "work", "read", "manage", "publish", "subscribe", "backup", "admin"],
                 &[

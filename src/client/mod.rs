@@ -72,7 +72,7 @@ pub use queues::{
     Selection, Subscription,
 };
 pub(crate) use queues::{grouped, publish_request, push_request};
-pub(crate) use worker::LABEL;
+pub(crate) use worker::{BATCH, LABEL};
 pub use worker::{Batch, Flow, InvalidBatch, Joined, Spawn, Trouble, Worker};
 
 /// A replica's answer to an operation that was executed and not rejected.

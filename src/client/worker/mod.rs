@@ -26,6 +26,7 @@ use tokio::time::{sleep, timeout};
 use self::attempt::{Attempts, Shared};
 use self::cancellations::Cancellations;
 use self::finish::Ending;
+pub(crate) use self::flow::BATCH;
 pub use self::flow::{Batch, Flow, InvalidBatch, Joined, Spawn};
 use self::leases::Asked;
 use self::pace::{Pace, Turn};
@@ -73,6 +74,7 @@ const FIRST_PAUSE: Duration = Duration::from_millis(50);
 pub struct Worker {
     client: Client,
     queues: Vec<String>,
+    batch_queues: Vec<String>,
     name: String,
     parallel: usize,
     lease: Option<Duration>,
@@ -92,6 +94,7 @@ impl Worker {
         Self {
             client,
             queues,
+            batch_queues: Vec::new(),
             name: name::of_this_process(),
             parallel: 1,
             lease: None,
@@ -143,6 +146,13 @@ impl Worker {
     #[must_use]
     pub fn stop_unrenewed(self, stop: bool) -> Self {
         Self { stop_unrenewed: stop, ..self }
+    }
+
+    /// The queues in which a [`Batch`] can start jobs; by default none. Its sender chooses the jobs, but this worker pushes them
+    /// with its own permissions. A batch with any other queue is dead.
+    #[must_use]
+    pub fn batch_queues(self, queues: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        Self { batch_queues: queues.into_iter().map(Into::into).collect(), ..self }
     }
 
     /// Calls `tell` for each trouble. Renewals wait for it, so it must not block, as a write to a full pipe does.
@@ -231,7 +241,7 @@ impl Worker {
     {
         let start = move |item: Job| {
             let child = Child::of(&item);
-            let running = (!item.headers.contains_key(flow::BATCH)).then(|| Box::pin(job(item)));
+            let running = (!flow::is_batch(&item)).then(|| Box::pin(job(item)));
             async move {
                 let unfit = || Release::failed("it is a batch, which needs Worker::run_flows");
                 let mut commit = running.ok_or_else(unfit)?.await?;
@@ -445,6 +455,7 @@ impl fmt::Debug for Worker {
         let Self {
             client,
             queues,
+            batch_queues,
             name,
             parallel,
             lease,
@@ -457,6 +468,7 @@ impl fmt::Debug for Worker {
         f.debug_struct("Worker")
             .field("client", client)
             .field("queues", queues)
+            .field("batch_queues", batch_queues)
             .field("name", name)
             .field("parallel", parallel)
             .field("lease", lease)

@@ -44,7 +44,9 @@ fn work<F>(client: &Client, queues: &[&str], job: impl Fn(Flow) -> F + Send + Sy
 where
     F: Future<Output = Result<Value, Release>> + Send + 'static,
 {
-    let worker = Worker::new(client.clone(), queues.iter().copied()).parallel(50);
+    let worker = Worker::new(client.clone(), queues.iter().copied())
+        .parallel(50)
+        .batch_queues(["top", "parts"]);
     tokio::spawn(async move { worker.run_flows(job, pending()).await.unwrap() });
 }
 

@@ -11,9 +11,10 @@ async fn commands_are_the_parts_and_the_last_job_of_a_batch() {
         .and("text", [part(3)])
         .and("bad", [part(4)]);
     let last = batch.allow_failures().then(NewJob::task("last", json!({ "book": 7 }))).unwrap();
-    client.send_jobs("top", [last]).await.unwrap();
+    let foreign = Batch::new("payments", [part(1)]).then(part(0)).unwrap();
+    client.send_jobs("top", [last, foreign]).await.unwrap();
     let _workers = [
-        ("top --then out", "cat"),
+        ("top --then out --batch-queue json --batch-queue text --batch-queue bad", "cat"),
         ("json --result json", "cat"),
         ("text --result text --then copy", "echo hello"),
         ("bad --result json", "echo hello"),
@@ -24,6 +25,8 @@ async fn commands_are_the_parts_and_the_last_job_of_a_batch() {
         json!({ "book": 7, "results": [{ "n": 1 }, { "n": 2 }, "hello", null] })
     );
     has(&death(&client, "bad", 1).await, "its output is not JSON");
+    has(&death(&client, "top", 2).await, "--batch-queue");
+    assert_eq!(client.get_queue("payments").await.unwrap_err().reason(), "QUEUE_NOT_FOUND");
     for queue in ["copy", "out"] {
         let follow_up = client.get_job(queue, 1).await.unwrap().answer;
         assert_eq!(Vec::from_iter(follow_up.headers.keys()), ["task"]);

@@ -68,7 +68,7 @@ impl Backup {
         self.slices(queue, &all, false).flatten().filter(|item| is_wanted(item.id)).count() as u64
     }
 
-    /// Those of them that match a filter, by id, in pages of about 1 MiB at most.
+    /// Those of them that match a filter, by id, in pages with about 1 MiB of bodies at most.
     pub(super) fn find(
         &self,
         queue: &Name,
@@ -84,11 +84,26 @@ impl Backup {
                     item.content = content;
                 }
                 if filter.allows_content(&item.content) {
+                    self.add_checkpoint(queue, &mut item)?;
                     page.push(offline::item(item));
                 }
             }
             Ok(page)
         })
+    }
+
+    fn add_checkpoint(&self, queue: &Name, item: &mut Item) -> Result<(), Error> {
+        let Some(saved) = item.flow.as_mut().and_then(|flow| flow.saved.as_mut()) else {
+            return Ok(());
+        };
+        saved.checkpoint =
+            self.queues.whole_item(queue, item.id).and_then(|it| it.flow?.saved?.checkpoint);
+        if let Some(stub) = saved.checkpoint.as_ref().and_then(Content::stub)
+            && let Some(content) = self.body(stub)?
+        {
+            saved.checkpoint = Some(content);
+        }
+        Ok(())
     }
 
     fn slices(

@@ -162,7 +162,10 @@ async fn add_checkpoints(caller: &Caller, page: &mut [proto::Item]) -> Result<()
         match caller.client.read(request).await {
             // It has ended since it was listed.
             Err(error) if error.reason() == "ITEM_NOT_FOUND" => {}
-            found => item.saved = found?.item.and_then(|it| it.saved),
+            found => {
+                let whole = found?.item.unwrap_or_default();
+                (item.saved, item.body_lost) = (whole.saved, item.body_lost || whole.body_lost);
+            }
         }
     }
     Ok(())

@@ -62,6 +62,10 @@ pub(crate) struct WorkArguments {
     #[arg(long, value_name = "FORMAT")]
     pub(super) result: Option<Format>,
 
+    /// Let a batch start jobs in this queue. The command then gets their results; can be repeated
+    #[arg(long, value_name = "QUEUE", value_parser = queue_name)]
+    pub(super) batch_queue: Vec<String>,
+
     /// This worker's name, which `ftqueue peek` shows [default: HOST:PID]
     #[arg(long, env = "FTQUEUE_WORKER", value_name = "NAME", value_parser = short_text)]
     pub(super) worker: Option<String>,

@@ -18,7 +18,7 @@ use super::missing::Streaks;
 use super::output::{self, Log};
 use super::stopping::Phase;
 use crate::cli::queues::{named, variables};
-use crate::client::{self, Endpoint, Flow, LABEL, NewItem, NewJob, Release};
+use crate::client::{self, BATCH, Endpoint, Flow, LABEL, NewItem, NewJob, Release};
 use crate::model::operation::work::task::SQS_TASK;
 
 /// How long a permit stays taken after its job could not start.
@@ -90,6 +90,7 @@ impl Jobs {
         // It describes the old body.
         headers.remove(SQS_TASK);
         headers.remove(LABEL);
+        headers.remove(BATCH);
         let follow_up = NewJob::from(NewItem { body: Vec::new(), headers })
             .group(item.group().unwrap_or_default())
             .priority(item.priority());

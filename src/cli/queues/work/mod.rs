@@ -109,6 +109,7 @@ fn worker(arguments: &WorkArguments, log: &Log) -> Worker {
     let unreached = move |why: &str| same.tell(&format!("{why}; trying again"));
     let worker =
         Worker::new(arguments.connection.client().on_unreached(unreached), &arguments.queues)
+            .batch_queues(&arguments.batch_queue)
             .max_backoff(arguments.max_backoff)
             .stop_unrenewed(arguments.stop_unrenewed)
             .on_trouble(move |trouble| tell_trouble(trouble, &log));

@@ -12,12 +12,12 @@ use super::run::Run;
 use super::spawn::Spawn;
 use super::task::object;
 use crate::client::worker::results::is_default;
-use crate::client::{NewItem, NewJob, Release};
+use crate::client::{Job, NewItem, NewJob, Release};
 use crate::model::operation::work::limits::MAX_BODY;
 use crate::net::proto;
 
 /// The header of such a job, and the name of its spawn.
-pub(in crate::client::worker) const BATCH: &str = "ftqueue-batch";
+pub(crate) const BATCH: &str = "ftqueue-batch";
 
 /// Jobs, and a last job that gets their results. One push stores it all, so a sender that dies leaves all or nothing.
 ///
@@ -101,7 +101,7 @@ impl Batch {
     }
 
     /// Gives the one job to send. Its worker starts the others as its children, and then runs `last` with their results as
-    /// the further argument `results`. A worker in Rust needs [`Worker::run_flows`](crate::Worker::run_flows) for that.
+    /// the further argument `results`. A worker in Rust needs [`Worker::batch_queues`](crate::Worker::batch_queues) for that.
     ///
     /// # Errors
     /// If all arguments together have over 1 MiB, a body is no JSON object, or a child has `due_time` or `replace`.
@@ -168,10 +168,21 @@ impl Part {
     }
 }
 
+/// An event of a topic never is one.
+pub(in crate::client::worker) fn is_batch(job: &Job) -> bool {
+    job.headers.contains_key(BATCH) && job.topic().is_none()
+}
+
 /// Runs the jobs in the body of a batch. Gives the body for its function.
 pub(super) async fn run(run: &Run, body: &[u8]) -> Result<Vec<u8>, Release> {
     let Body { mut arguments, allow_failures, jobs } = serde_json::from_slice(body)
         .map_err(|error| run.die(format!("its body is not a batch: {error}")))?;
+    if let Some(part) =
+        jobs.iter().find(|it| !run.saver.worker.batch_queues.contains(&it.options.queue))
+    {
+        let queue = &part.options.queue;
+        return Err(run.die(format!("this worker lets no batch start jobs in '{queue:.100}': see --batch-queue, or Worker::batch_queues")));
+    }
     let places: Vec<_> = jobs
         .iter()
         .enumerate()

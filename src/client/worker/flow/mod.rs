@@ -16,7 +16,8 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
-pub(super) use self::batch::BATCH;
+pub(crate) use self::batch::BATCH;
+pub(super) use self::batch::is_batch;
 pub use self::batch::{Batch, InvalidBatch};
 pub use self::join::Joined;
 use self::run::Run;
@@ -96,7 +97,7 @@ impl Flow {
     {
         let (run, child) = (self.run.clone(), Child::of(&self.job));
         let running = async {
-            if self.headers.contains_key(BATCH) {
+            if is_batch(&self) {
                 let item = &mut Arc::make_mut(&mut self.job).item;
                 item.headers.remove(BATCH);
                 item.body = Box::pin(batch::run(&run, &item.body)).await?;

@@ -92,6 +92,11 @@ impl Queues {
         Some((found, looked_through))
     }
 
+    /// One item with its checkpoint, which [`Self::find_items`] leaves out.
+    pub(crate) fn whole_item(&self, name: &Name, id: u64) -> Option<Item> {
+        self.named(name)?.item(id, self.clock)
+    }
+
     /// Whether [`Filter::allows_content`] can still refuse one of the items that were just found.
     pub(crate) fn needs_contents(&self, name: &Name, filter: &Filter, found: &[Item]) -> bool {
         let is_unsure =
