@@ -6,7 +6,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::cli::output::progress::Progress;
-use crate::core::jobs::queue::{Limits, Queues};
+use crate::core::jobs::queue::{Limits, Lookup, Queues};
 use crate::core::storage::{BackupHeader, BackupReader, Error};
 use crate::model::operation::Name;
 use crate::model::operation::work::filter::Filter;
@@ -85,11 +85,18 @@ impl Backup {
                 }
                 if filter.allows_content(&item.content) {
                     self.add_checkpoint(queue, &mut item)?;
-                    page.push(offline::item(item));
+                    let parent = self.parent_of(&item);
+                    page.push(proto::Item { parent, ..offline::item(item) });
                 }
             }
             Ok(page)
         })
+    }
+
+    fn parent_of(&self, item: &Item) -> Option<proto::JobId> {
+        let link = item.flow.as_ref()?.parent?;
+        let Lookup::Queue(name) = self.queues.look_up_id(link.queue) else { return None };
+        Some(proto::JobId { queue: name.to_string(), id: link.id })
     }
 
     fn add_checkpoint(&self, queue: &Name, item: &mut Item) -> Result<(), Error> {
