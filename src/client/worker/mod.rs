@@ -241,7 +241,7 @@ impl Worker {
     {
         let start = move |item: Job| {
             let child = Child::of(&item);
-            let running = (!flow::is_batch(&item)).then(|| Box::pin(job(item)));
+            let running = (!flow::is_batch(&item, self)).then(|| Box::pin(job(item)));
             async move {
                 let unfit = || Release::failed("it is a batch, which needs Worker::run_flows");
                 let mut commit = running.ok_or_else(unfit)?.await?;

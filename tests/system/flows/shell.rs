@@ -45,3 +45,22 @@ async fn a_flood_of_progress_costs_few_saves_and_does_not_hide_the_error() {
     let saves = client.get_job("q", 1).await.unwrap().answer.saved().unwrap().version;
     assert!(saves <= begun.elapsed().as_secs() + 1, "{saves}");
 }
+
+#[tokio::test]
+async fn a_command_handles_dead_letters_that_have_steps_or_were_batches() {
+    let (cluster, client) = start().await;
+    ok(&cluster, &words("set failed --create"));
+    ok(&cluster, &words("set top --create --dead-queue failed"));
+    work(&client, &["top"], async |job: Flow| {
+        job.step("a", async { Ok(()) }).await?;
+        Err(Release::failed("no").dead())
+    });
+    let _worker = Running::work(&cluster, &words("failed --then out"), "cat");
+    client.send_jobs("top", [part(1)]).await.unwrap();
+    assert_eq!(output(&client).await, json!({ "n": 1 }));
+    client
+        .send_jobs("top", [Batch::new("payments", [part(1)]).then(part(2)).unwrap()])
+        .await
+        .unwrap();
+    assert_eq!(output(&client).await["arguments"], json!({ "n": 2 }));
+}

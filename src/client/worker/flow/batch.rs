@@ -12,7 +12,7 @@ use super::run::Run;
 use super::spawn::Spawn;
 use super::task::object;
 use crate::client::worker::results::is_default;
-use crate::client::{Job, NewItem, NewJob, Release};
+use crate::client::{Job, NewItem, NewJob, Release, Worker};
 use crate::model::operation::work::limits::MAX_BODY;
 use crate::net::proto;
 
@@ -168,9 +168,11 @@ impl Part {
     }
 }
 
-/// An event of a topic never is one.
-pub(in crate::client::worker) fn is_batch(job: &Job) -> bool {
-    job.headers.contains_key(BATCH) && job.topic().is_none()
+/// An event of a topic never is one. A worker without batches gets a dead letter as it is.
+pub(in crate::client::worker) fn is_batch(job: &Job, worker: &Worker) -> bool {
+    job.headers.contains_key(BATCH)
+        && job.topic().is_none()
+        && (job.source().is_none() || !worker.batch_queues.is_empty())
 }
 
 /// Runs the jobs in the body of a batch. Gives the body for its function.

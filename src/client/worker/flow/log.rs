@@ -70,6 +70,8 @@ pub(super) struct Log {
     entries: Vec<Entry>,
     /// Such a checkpoint is the function's own business, as long as it makes no call.
     is_foreign: bool,
+    /// So is that of a dead letter: its handler is seldom the function that saved it.
+    is_letter: bool,
     cursor: usize,
     names: BTreeSet<String>,
     /// The call that has begun and not succeeded.
@@ -98,6 +100,7 @@ impl Log {
         let children = job.children().unwrap_or_default();
         Self {
             is_foreign: entries.is_none(),
+            is_letter: job.source().is_some(),
             entries: entries.unwrap_or_default(),
             children,
             ..Self::default()
@@ -166,7 +169,9 @@ impl Log {
     pub(super) fn end(&self) -> Result<(), String> {
         match (&self.open, self.entries.get(self.cursor)) {
             (Some(open), _) if open.kind != "step" => Err(dropped(open)),
-            (_, Some(entry)) => Err(changed(&entry.call, "returns")),
+            (_, Some(entry)) if !self.is_letter || self.cursor > 0 => {
+                Err(changed(&entry.call, "returns"))
+            }
             _ => Ok(()),
         }
     }

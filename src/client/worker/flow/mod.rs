@@ -97,7 +97,7 @@ impl Flow {
     {
         let (run, child) = (self.run.clone(), Child::of(&self.job));
         let running = async {
-            if is_batch(&self) {
+            if is_batch(&self, &run.saver.worker) {
                 let item = &mut Arc::make_mut(&mut self.job).item;
                 item.headers.remove(BATCH);
                 item.body = Box::pin(batch::run(&run, &item.body)).await?;

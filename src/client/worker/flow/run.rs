@@ -45,7 +45,7 @@ impl Run {
         let (saver, log) = (Arc::new(Saver::new(worker, job)), Log::of(job));
         Self {
             saver,
-            replays: log.replays().into(),
+            replays: (log.replays() && job.source().is_none()).into(),
             log: log.into(),
             notes: sync::Mutex::default(),
         }
