@@ -51,7 +51,7 @@ impl Commit {
     /// Acks a child, and returns up to 64 KiB to its parent. The result of a job without a parent is discarded.
     #[must_use]
     pub fn result(mut self, lease: u64, body: impl Into<Vec<u8>>) -> Self {
-        self.0.results.push(NewResult { lease, body: body.into().into() });
+        self.0.results.push(NewResult { lease, body: body.into() });
         self.ack(lease)
     }
 

@@ -18,7 +18,7 @@ impl Save {
     /// What the next attempt gets: up to 64 KiB. By default the checkpoint stays.
     #[must_use]
     pub fn checkpoint(mut self, checkpoint: impl Into<Vec<u8>>) -> Self {
-        self.0.checkpoint = Some(checkpoint.into().into());
+        self.0.checkpoint = Some(checkpoint.into());
         self
     }
 
@@ -124,8 +124,7 @@ impl Client {
             ResultsOf::Lease(lease) => By::Lease(lease),
             ResultsOf::Job(queue, id) => By::Job(proto::JobId { queue: queue.to_owned(), id }),
         });
-        let result =
-            |it: proto::ChildResult| ChildResult { number: it.number, body: it.body.into() };
+        let result = |it: proto::ChildResult| ChildResult { number: it.number, body: it.body };
         self.call(ListResultsRequest { by, after, page_size: page(size, None).0 }).await.typed(
             |answer| {
                 let entries = answer.results.into_iter().map(result).collect();

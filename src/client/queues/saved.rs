@@ -104,7 +104,7 @@ impl From<proto::Saved> for Saved {
     fn from(saved: proto::Saved) -> Self {
         Self {
             version: saved.version,
-            checkpoint: saved.checkpoint.into(),
+            checkpoint: saved.checkpoint,
             progress: saved.progress.map(|it| Progress { done: it.done, total: it.total }),
             children: saved.children.map(Children::from),
             wait: saved.wait,

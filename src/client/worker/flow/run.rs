@@ -133,7 +133,7 @@ impl Turn<'_> {
         if let Some(stop) = stop {
             return Err(self.run.stop(stop));
         }
-        let checkpoint = Some(self.log.put(&self.entry).map_err(|why| self.run.die(why))?.into());
+        let checkpoint = Some(self.log.put(&self.entry).map_err(|why| self.run.die(why))?);
         let saved = Box::pin(self.run.saver.save(SaveRequest { checkpoint, ..request })).await;
         self.log.children = saved.map_err(|stop| self.run.stop(stop))?;
         Ok(())
