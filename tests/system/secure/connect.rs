@@ -160,6 +160,7 @@ async fn tokens_certificates_and_permissions_apply() {
 }
 
 #[tokio::test]
+#[allow(clippy::async_yields_async, reason = "the receive must go on waiting in its task")]
 async fn a_receive_waits_until_its_caller_goes_or_the_replica_stops() {
     for version in VERSIONS {
         let mut cluster = Cluster::start(1).await;
