@@ -21,6 +21,8 @@ pub(crate) const JOBS: u64 = 200;
 pub(crate) const TOPICS: u64 = 60;
 /// How many runs of the test [`sqs`] there are.
 const SQS: u64 = 30;
+/// How many runs of the test [`flows`] there are.
+const FLOWS: u64 = 400;
 /// How many runs with such jobs have no faults.
 pub(crate) const PUNCTUAL: u64 = 10;
 /// How many runs with seven replicas there are beside those, and as many with nine.
@@ -340,6 +342,47 @@ fn sqs() {
         "run_handed_out",
         "skipped_in_window",
     ]);
+}
+
+/// Workers run parents, nested children and siblings, while an operator disturbs them and replicas lose processes and disks.
+#[test]
+fn flows() {
+    println!("repeat a seed with: FTQ_FLOWS=1 FTQ_SEED=… cargo test --test sim -- replay");
+    let total = run_all(FLOWS, |seed| Some(World::new(Options::of_flows(seed), None).run()));
+    assert_eq!(total.reached.forbidden(), [""; 0], "what never is to happen");
+    let paths = [
+        "flow_finished",
+        "saved",
+        "save_with_unknown_outcome",
+        "save_repeated_after_its_lease",
+        "child_started",
+        "child_died",
+        "child_retried",
+        "child_removed",
+        "child_skipped",
+        "children_nested",
+        "children_refused",
+        "children_deleted",
+        "siblings_added",
+        "parent_woken",
+        "parent_waits_again",
+        "commit_before_children",
+        "result_kept",
+        "result_discarded",
+        "results_dropped",
+        "results_swept",
+        "crash_between_effects",
+        "disk_made_up_for",
+        "snapshot_made",
+        "copies_taken",
+        "body_read_for_answer",
+        "configuration_in_force",
+    ];
+    println!("with flows:");
+    for path in paths {
+        println!("  {path}: {} seeds, {} times", total.reached.of(path), total.taken.of(path));
+    }
+    total.assert_taken(&paths);
 }
 
 /// Runs of [`jobs`] that once failed: a joiner beside a view of the first list, a disk that stays slow, a retried dead item, and

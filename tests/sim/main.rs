@@ -6,6 +6,7 @@ mod check;
 #[cfg(feature = "planted-bugs")]
 mod differences;
 mod disk;
+mod flows;
 mod hunt;
 mod jobs;
 mod links;
@@ -66,12 +67,13 @@ fn an_idle_cluster_saves_heartbeats_unless_some_are_lost() {
 }
 
 /// Runs `FTQ_SEED` twice, and checks that both runs are the same. Without that variable, it does so for a few seeds.
-/// `FTQ_JOBS=1` gives their jobs options, as `hunt::jobs` does.
+/// `FTQ_JOBS=1` gives their jobs options, as `hunt::jobs` does. `FTQ_FLOWS=1` takes the seeds of `hunt::flows`.
 #[test]
 fn replay() {
     let told = from_environment("FTQ_SEED");
     let options = |seed| match from_environment("FTQ_JOBS") {
         Some(1) => Options::of_seed(seed).with_jobs(),
+        _ if from_environment("FTQ_FLOWS") == Some(1) => Options::of_flows(seed),
         _ => Options::of_seed(seed),
     };
     for seed in told.map_or(1..=10, |seed| seed..=seed) {

@@ -4,11 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ftqueue::testing::work::{
-    Content, Item, ItemAction, JobOp, JobReply, Released, Report, SettingChanges, State, Which,
-    limits,
+    Content, Item, ItemAction, JobOp, JobReply, Released, Report, Save, SettingChanges, State,
+    Which, limits,
 };
 use ftqueue::testing::{Executed, Level, Reply, RequestName, Terms};
 
+use crate::flows::{self, Flows};
 use crate::jobs;
 use crate::options::{Backlog, MILLISECOND, SECOND};
 use crate::random::Random;
@@ -43,7 +44,7 @@ pub(crate) struct WorkCall {
     pub(crate) outcome: Outcome,
     /// Whether its caller went before it was answered.
     pub(crate) gone: bool,
-    /// The leases of the items that its caller did not get, because their bodies did not come.
+    /// The leases of the items that its caller did not get, because their bodies did not come. Or the numbers of such results.
     pub(crate) withheld: Vec<u64>,
 }
 
@@ -94,6 +95,8 @@ pub(crate) struct Workers {
     pub(crate) topics: Option<Topics>,
     /// None unless they act like clients of SQS.
     pub(crate) sqs: Option<Sqs>,
+    /// In runs with flows, these callers take the place of the actors.
+    flows: Option<Flows>,
     snoozes: bool,
     /// Only in some runs, because the memory of names shifts the seeds in `seeds.txt` and `planted.txt`.
     has_tasks: bool,
@@ -123,6 +126,7 @@ impl Workers {
             has_group_rates: false,
             topics: None,
             sqs: None,
+            flows: None,
             snoozes: false,
             has_tasks: seed % 7 < 2,
             are_away: false,
@@ -143,17 +147,24 @@ impl Workers {
         Self { sqs, ..self }
     }
 
+    pub(crate) fn with_flows(self, flows: Option<Flows>) -> Self {
+        Self { flows, ..self }
+    }
+
     pub(crate) fn with_snoozes(self, snoozes: bool) -> Self {
         Self { snoozes, ..self }
     }
 
     /// Whether the faults must not end yet, although the seven calls have.
     pub(crate) fn keep_faults_going(&self) -> bool {
-        (self.backlog.is_some() || self.has_options) && self.left > 0
+        match &self.flows {
+            Some(flows) => !flows.are_sent(),
+            None => (self.backlog.is_some() || self.has_options) && self.left > 0,
+        }
     }
 
     pub(crate) fn count(&self) -> usize {
-        self.actors.len()
+        if self.flows.is_some() { flows::CALLERS } else { self.actors.len() }
     }
 
     /// No producers or workers that act by themselves.
@@ -201,7 +212,10 @@ impl Workers {
 
     /// Whether everything that was pushed is done, as far as it can be.
     pub(crate) fn rest(&self) -> bool {
-        self.actors.iter().all(|actor| matches!(actor.next, Next::Rest))
+        match &self.flows {
+            Some(flows) => flows.rest(),
+            None => self.actors.iter().all(|actor| matches!(actor.next, Next::Rest)),
+        }
     }
 
     /// Whether this caller is a worker that asks for no jobs for now.
@@ -217,6 +231,22 @@ impl Workers {
         healed: Option<&[usize]>,
     ) -> Option<usize> {
         let random = &mut self.random;
+        let all: Vec<usize> = (0..self.replicas).collect();
+        if let Some(flows) = &mut self.flows {
+            let (work, name) = flows.next(index, time_of_day, healed.is_some(), &self.calls)?;
+            let wait = matches!(work, JobOp::Receive { .. }).then_some(SECOND / 2);
+            let node = random.pick(healed.unwrap_or(&all));
+            // After a short deadline, the next try can overtake this one.
+            let is_hasty = healed.is_none() && wait.is_none() && random.per_mille(100);
+            let timeout = if is_hasty { 2 * MILLISECOND } else { 3 * SECOND };
+            return Some(self.add(
+                index,
+                node,
+                (work, name, Terms::default()),
+                now,
+                (timeout, wait),
+            ));
+        }
         let actor = &mut self.actors[index];
         let mut wait = None;
         let mut name = None;
@@ -321,7 +351,6 @@ impl Workers {
         if let Some(sqs) = sqs.filter(|_| index >= PRODUCERS) {
             terms = sqs.vary_work(&mut work, time_of_day);
         }
-        let all: Vec<usize> = (0..self.replicas).collect();
         let node = random.pick(healed.unwrap_or(&all));
         // A disk can stay so slow that a sync takes 3 s, and the jobs must still end.
         let timeout = if self.has_options && healed.is_some() { 15 } else { 3 } * SECOND;
@@ -339,6 +368,9 @@ impl Workers {
         let call = &mut self.calls[call];
         call.returned = now;
         call.outcome = outcome;
+        if let Some(flows) = self.flows.as_mut().filter(|_| call.actor != NOBODY) {
+            return Some(flows.end(call, healed));
+        }
         let actor = self.actors.get_mut(call.actor)?;
         let Outcome::Executed(Executed { result, .. }) = &call.outcome else {
             return Some(20 * MILLISECOND);
@@ -486,6 +518,9 @@ pub(crate) fn check_leases(calls: &[WorkCall]) {
                 if !matches!(outcome, Outcome::NotExecuted) =>
             {
                 other_ends.extend(leases);
+            }
+            (JobOp::Save(Save { lease, wait: Some(_), .. }), _) => {
+                other_ends.insert(*lease);
             }
             (JobOp::Change { queue, action: ItemAction::Cancel, selection }, _) => {
                 ended_by_id.extend(selection.ids.iter().map(|id| (queue.to_string(), *id)));

@@ -8,6 +8,7 @@ use ftqueue::testing::{
     Reply, RequestName, decode_operations, history,
 };
 
+use super::flows::check_flows;
 use super::ledger::Ledger;
 use super::model::Model;
 use super::promises::Promises;
@@ -251,6 +252,9 @@ pub(crate) fn check_answers(
             }
         }
         table.seen.extend(promises.seen);
+    }
+    if options.flows {
+        table.seen.insert("flow_finished", check_flows(ledger.entries(), options.limits));
     }
     if let Some(jobs) = &options.jobs {
         check_expiries(work, jobs);

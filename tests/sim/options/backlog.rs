@@ -99,7 +99,7 @@ impl Options {
         self
     }
 
-    fn longest_sync(&self) -> u64 {
+    pub(super) fn longest_sync(&self) -> u64 {
         let later = self.faults.iter().filter_map(|(_, _, fault)| match fault {
             Fault::DiskSlows { most, .. } => Some(*most),
             _ => None,

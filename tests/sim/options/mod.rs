@@ -3,6 +3,7 @@
 mod backlog;
 mod changes;
 mod faults;
+mod flows;
 mod jobs;
 mod sqs;
 mod stalls;
@@ -143,6 +144,8 @@ pub(crate) struct Options {
     pub(crate) topics: bool,
     /// Whether producers and workers act like clients of SQS, if the run has any.
     pub(crate) sqs: bool,
+    /// Whether each push starts a flow.
+    pub(crate) flows: bool,
     /// Whether workers let jobs snooze.
     pub(crate) snoozes: bool,
     /// Whether queues of jobs get `rate_per_group`.
@@ -259,6 +262,7 @@ impl Options {
             jobs: None,
             topics: topics::has_topics(seed),
             sqs: sqs::has_sqs(seed),
+            flows: false,
             hashing: Some(wide.pick(&[MILLISECOND, 20 * MILLISECOND, 200 * MILLISECOND])),
             differs: None,
             snoozes: false,
@@ -396,6 +400,7 @@ impl Options {
             jobs: None,
             topics: false,
             sqs: false,
+            flows: false,
             hashing: None,
             differs: None,
             snoozes: false,

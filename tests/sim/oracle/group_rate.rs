@@ -1,4 +1,4 @@
-//! The same runs in queues with `rate_per_group`.
+//! The same runs in queues with `rate_per_group`. Those from seed 60 on have flows.
 
 use ftqueue::testing::RatedGroup;
 
@@ -33,9 +33,9 @@ impl Run {
 #[test]
 fn groups_keep_their_rates_as_in_the_model() {
     let mut seen = BTreeMap::new();
-    for seed in 0..from_environment("FTQ_RUNS").unwrap_or(60) {
+    for seed in 0..from_environment("FTQ_RUNS").unwrap_or(80) {
         println!("seed {seed}");
-        let mut run = Run::new(seed, seen);
+        let mut run = Run::new(seed, if seed < 60 { 0 } else { 300 }, seen);
         run.options[0] = 800;
         run.execute(InternalOp::Raise { level: Level::SNOOZE }.into());
         run.execute(InternalOp::Limit { memory: 1 << 30 }.into());

@@ -1,6 +1,7 @@
 //! The state machine alone, against the model: any operations in any order, with a snapshot now and then.
 
 mod group_rate;
+mod flows;
 mod sqs;
 
 use std::collections::BTreeMap;
@@ -42,6 +43,8 @@ struct Run {
     topics: u64,
     /// How many calls are of the kinds that were added for SQS, in thousandths. Only runs with some vary the others for it.
     sqs: u64,
+    /// How many calls are those of flows, in thousandths.
+    flows: u64,
     /// The pushes that had one-time names.
     one_time: Vec<(Box<str>, Vec<Content>, Terms)>,
     long_bodies: u64,
@@ -51,7 +54,7 @@ struct Run {
 }
 
 impl Run {
-    fn new(seed: u64, seen: BTreeMap<String, u64>) -> Self {
+    fn new(seed: u64, flows: u64, seen: BTreeMap<String, u64>) -> Self {
         let mut random = Random::new(seed);
         let mut options = [(); 5].map(|()| random.pick(&[0, 200, 800]));
         let topics = random.pick(&[0, 150, 300]);
@@ -74,6 +77,7 @@ impl Run {
             options,
             topics,
             sqs,
+            flows,
             one_time: Vec::new(),
             long_bodies: 0,
             requests: 0,
@@ -208,6 +212,7 @@ impl Run {
         let (id, lease) =
             (self.random.below(self.leases.len() as u64 + 5), self.maybe(700, &[1, 2]));
         let work = match self.random.below(110) {
+            _ if self.has_flows() && self.random.per_mille(self.flows) => self.about_flows(),
             _ if self.has_topics() && self.random.per_mille(self.topics) => self.about_topics(),
             _ if self.has_sqs() && self.random.per_mille(self.sqs) => self.about_sqs(),
             100.. if self.unbroken.level() >= Level::RATES => self.intervention(queue, key),
@@ -360,7 +365,8 @@ impl Run {
     /// Executes a command everywhere, and compares all that follows from it.
     fn execute_with(&mut self, command: Command, terms: Terms) -> Option<JobReply> {
         let takes_name = |work: &JobOp| {
-            work.items().next().is_some() || matches!(work, JobOp::ById { report: Report::Ack, .. })
+            work.contents().next().is_some() && !matches!(work, JobOp::Save(_))
+                || matches!(work, JobOp::ById { report: Report::Ack, .. })
         };
         let can_be_named = terms.one_time_name.is_none()
             && matches!(&command, Command::Job(work) if takes_name(work));
@@ -381,9 +387,9 @@ impl Run {
             answer,
             "after a snapshot: {operation:?}"
         );
-        for item in answer.iter_mut().flat_map(|answer| answer.items_mut()) {
-            if let Some(stub) = item.content.stub() {
-                item.content = self.unbroken.bodies().loose(stub).expect("its body lives").clone();
+        for content in answer.iter_mut().flat_map(|answer| answer.contents_mut()) {
+            if let Some(stub) = content.stub() {
+                *content = self.unbroken.bodies().loose(stub).expect("its body lives").clone();
             }
         }
         let expected = match &operation.command {
@@ -523,18 +529,18 @@ impl Run {
                 lease: None,
                 extras: ReceiveExtras::default(),
             };
-            let leases: Vec<_> = self
-                .execute(receive.into())
-                .unwrap()
-                .handed_out()
-                .iter()
-                .map(|it| it.lease)
-                .collect();
+            let (received, mut leases) = (self.execute(receive.into()).unwrap(), Vec::new());
+            for item in received.handed_out() {
+                match flows::join(item) {
+                    Some(save) => assert!(self.execute(save.into()).is_some()),
+                    None => leases.push(item.lease),
+                }
+            }
             if !leases.is_empty() {
                 assert_eq!(self.execute(JobOp::Ack { leases }.into()), Some(JobReply::Lost(0)));
             } else if self.unbroken.needs_clock() {
                 self.execute(InternalOp::Tick { from: self.clock }.into());
-            } else {
+            } else if received.handed_out().is_empty() {
                 break;
             }
         }
@@ -560,15 +566,17 @@ impl Run {
     }
 }
 
-#[test]
-fn answers_are_those_of_the_model_also_across_snapshots() {
+/// The seeds take turns with these shares of flows. Each expected thing must happen more often than `least`.
+fn run_seeds(flows: &[u64], expected: &[&str], least: u64) {
     let mut seen = BTreeMap::new();
-    for seed in 0..from_environment("FTQ_RUNS").unwrap_or(200) {
+    let first = from_environment("FTQ_FIRST_SEED").unwrap_or(0);
+    for seed in first..first + from_environment("FTQ_RUNS").unwrap_or(200) {
         println!("seed {seed}");
-        let mut run = Run::new(seed, seen);
-        // Some runs keep the effects of release 0.3.0 or 0.4.0 to their end.
-        let upgrade = run.random.pick(&[0, 100, 200, 400]);
-        let next_upgrade = upgrade + [0, 0, 0, 100, 400][seed as usize % 5];
+        let mut run = Run::new(seed, flows[seed as usize % flows.len()], seen);
+        // Some runs without flows keep the effects of release 0.3.0 or 0.4.0 to their end.
+        let pace = if run.flows > 0 { 10 } else { 100 };
+        let upgrade = pace * run.random.pick(&[0, 1, 2, 4]);
+        let next_upgrade = upgrade + pace * [0, 0, 0, 1, 4][seed as usize % 5];
         for step in 0..400 {
             if step == upgrade {
                 run.execute(InternalOp::Raise { level: Level::RATES }.into());
@@ -587,7 +595,14 @@ fn answers_are_those_of_the_model_also_across_snapshots() {
         seen = run.seen;
     }
     println!("{seen:?}");
-    for kind in [
+    for kind in expected {
+        assert!(seen.get(*kind).is_some_and(|count| *count > least), "too few of {kind}: {seen:?}");
+    }
+}
+
+#[test]
+fn answers_are_those_of_the_model_also_across_snapshots() {
+    let expected = [
         "Stored",
         "Exchanged",
         "Schedules",
@@ -621,7 +636,6 @@ fn answers_are_those_of_the_model_also_across_snapshots() {
         "move_refused",
         "snoozed",
         "suspect",
-    ] {
-        assert!(seen.get(kind).is_some_and(|count| *count > 50), "too few of {kind}: {seen:?}");
-    }
+    ];
+    run_seeds(&[0], &expected, 50);
 }

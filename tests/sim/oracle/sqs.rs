@@ -38,6 +38,7 @@ impl Run {
         {
             terms.condition = match **work {
                 JobOp::Set { .. } => self.maybe(300, &[Condition::Exists, Condition::IsNew]),
+                JobOp::Save(_) => None,
                 _ => work.queues().next().and_then(|_| self.maybe(300, &[Condition::Exists])),
             };
             if let JobOp::Push { queue, items } = &**work {

@@ -1,7 +1,7 @@
 //! An answer with stubs waits for its bodies, as in the API: they come from the files, from memory, or from other replicas.
 
-use ftqueue::testing::work::{JobOp, Released};
-use ftqueue::testing::{BodyStatus, Executed};
+use ftqueue::testing::work::{JobOp, JobReply, Released};
+use ftqueue::testing::{BodyStatus, Executed, Reply};
 
 use super::World;
 use super::store::Chore;
@@ -20,18 +20,26 @@ const DELAY: u32 = 1;
 pub(super) struct Incomplete {
     call: usize,
     answer: Executed,
-    /// What is known of the body of each of its items.
+    /// What is known of each of its bodies.
     found: Vec<BodyStatus>,
     until: u64,
     pause: u64,
 }
 
+/// For each content of an answer: the lease of its item, or the number of its result.
+fn owners_of_contents(answer: &mut Executed) -> Vec<u64> {
+    if let Ok(Reply::Job(JobReply::Results(page))) = &answer.result {
+        return page.results.iter().map(|(number, _)| *number).collect();
+    }
+    answer.items_mut().iter().flat_map(|item| item.contents().map(|_| item.lease)).collect()
+}
+
 impl World {
     /// A call of `Queues` was executed. It ends once its answer has the bodies, or has waited long enough.
     pub(super) fn end_with_bodies(&mut self, node: usize, call: usize, mut answer: Executed) {
-        let found = answer.items_mut().iter().map(|item| match item.content.stub() {
+        let found = answer.contents_mut().map(|content| match content.stub() {
             Some(_) => BodyStatus::Coming,
-            None => BodyStatus::Here(item.content.clone()),
+            None => BodyStatus::Here(content.clone()),
         });
         let found: Vec<_> = found.collect();
         let (until, pause) = (self.now + TIMEOUT, FIRST_PAUSE);
@@ -50,8 +58,8 @@ impl World {
         let (Some(replica), true) = (&mut node.replica, node.working.contains(&open.call)) else {
             return;
         };
-        for (item, found) in open.answer.items_mut().iter().zip(&mut open.found) {
-            let Some(stub) = item.content.stub() else { continue };
+        for (content, found) in open.answer.contents_mut().zip(&mut open.found) {
+            let Some(stub) = content.stub() else { continue };
             if *found != BodyStatus::Coming || node.hangs {
                 continue;
             }
@@ -79,28 +87,33 @@ impl World {
     /// Ends a call with the bodies that came, and releases the items of the others.
     fn hand_out(&mut self, index: usize, Incomplete { call, mut answer, found, .. }: Incomplete) {
         let (mut late, mut lost) = (Vec::new(), Vec::new());
-        for (item, found) in answer.items_mut().iter_mut().zip(found) {
-            let Some(stub) = item.content.stub() else { continue };
-            if let BodyStatus::Here(content) = found {
-                item.content = content;
+        let owners = owners_of_contents(&mut answer);
+        for ((content, found), owner) in answer.contents_mut().zip(found).zip(owners) {
+            let Some(stub) = content.stub() else { continue };
+            if let BodyStatus::Here(whole) = found {
+                *content = whole;
                 continue;
             }
             if found == BodyStatus::Lost {
                 self.probes.hit("body_lost");
                 self.check_lost(index, stub);
-                lost.push(item.lease);
+                lost.push(owner);
             } else {
                 self.probes.hit("body_late_or_gone");
-                late.push(item.lease);
+                late.push(owner);
             }
             // The model still judges the rest of the item, and that the stub is the right one.
-            item.content = self.bodies.content(stub, self.ledger.entries()).clone();
+            *content = self.bodies.content(stub, self.ledger.entries()).clone();
         }
+        // An item can lack both its body and its checkpoint.
+        lost.dedup();
+        late.dedup();
+        late.retain(|owner| !lost.contains(owner));
         self.nodes[index].working.remove(&call);
         let workers = self.workers.as_mut().expect("it is their call");
+        workers.calls[call].withheld = [&late[..], &lost].concat();
         let mut releases = Vec::new();
         if matches!(workers.calls[call].work, JobOp::Receive { .. }) {
-            workers.calls[call].withheld = [&late[..], &lost].concat();
             let kinds = [(late, Released::Untried(DELAY), ""), (lost, Released::Dead, "body lost")];
             for (leases, as_what, error) in kinds.into_iter().filter(|(all, ..)| !all.is_empty()) {
                 let release = JobOp::Release { leases, as_what, error: error.into() };

@@ -56,7 +56,8 @@ impl World {
 
     /// Whether nothing will be due while the world watches that the replicas are quiet.
     pub(super) fn timers_are_settled(&self) -> bool {
-        if self.options.jobs.is_none() && !self.options.topics && !self.options.sqs {
+        let options = &self.options;
+        if options.jobs.is_none() && !options.topics && !options.sqs && !options.flows {
             return true;
         }
         let watched = if self.options.broken.is_empty() { self.watched().1 } else { 0 };

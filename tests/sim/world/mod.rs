@@ -42,6 +42,7 @@ use self::operator::Operator;
 pub(crate) use self::report::Report;
 use self::store::Chore;
 use crate::check::{Bodies, Bounds, Ledger, Said, Spy, check_answers};
+use crate::flows::Flows;
 use crate::network::Network;
 use crate::options::{Broken, CALLS_FROM, Fault, MILLISECOND, ORDINARY_SYNC, Options, SECOND};
 use crate::paths::Carrier;
@@ -231,6 +232,7 @@ impl World {
                 Workers::new(options.seed, options.replicas, options.pushes, options.backlog)
                     .with_jobs(options.jobs.is_some())
                     .with_group_rates(options.group_rates)
+                    .with_flows(options.flows.then(|| Flows::new(options.seed, options.pushes)))
                     .with_snoozes(options.snoozes)
                     .with_sqs(options.sqs.then(|| Sqs::new(options.seed, options.jobs.is_some())))
             }),
@@ -416,6 +418,8 @@ impl World {
     fn watched(&self) -> (u64, u64) {
         let quiet = 2 * self.quiet_after();
         match self.is_watched_for_long() {
+            // These runs are so short that the watch would take much of their time.
+            false if self.options.flows && !self.options.seed.is_multiple_of(4) => (0, 0),
             false => (0, quiet),
             true if self.is_tried_again() => (DOUBLED_AFTER, DOUBLED_AFTER + WATCHED_BESIDE_TRIED),
             true => (0, quiet.max(WATCHED_BESIDE_BROKEN)),

@@ -6,7 +6,7 @@ use ftqueue::testing::{
 };
 
 use super::{CALM_ANSWER, Happening, World};
-use crate::options::MILLISECOND;
+use crate::options::{Fault, MILLISECOND};
 use crate::topics::Topics;
 use crate::trace::describe_work;
 use crate::workers::{FIRST_CALL, Workers};
@@ -61,10 +61,13 @@ impl World {
         workers.calls[index].node = node;
         workers.calls[index].invoked = self.now;
         let call = workers.calls[index].clone();
-        self.bodies.note_pushed(call.work.items());
+        self.bodies.note_pushed(call.work.contents());
         self.story_line(format_args!("r{node}        is asked {}", describe_work(&call.work)));
         if self.nodes[node].replica.is_none() {
             return self.end_work(index, Outcome::NotExecuted);
+        }
+        if matches!(call.work, JobOp::Save(_) | JobOp::Finish { .. }) {
+            self.maybe_crash_soon(node);
         }
         let now = self.nodes[node].local(self.now).0;
         self.nodes[node].working.insert(index);
@@ -75,6 +78,16 @@ impl World {
             wait_until: call.wait.map(|wait| Instant(now + wait)),
         });
         self.wake_soon(node);
+    }
+
+    /// A crash at a random time would seldom meet a call that is in flight.
+    fn maybe_crash_soon(&mut self, node: usize) {
+        if !self.options.others_must_remember() && self.random.per_mille(60) {
+            let power = self.random.per_mille(500);
+            let fault = Fault::Crash { power, down_for: MILLISECOND, after: 0 };
+            let at = self.now + self.random.below(4 * MILLISECOND);
+            self.schedule(at, Happening::Fault { node, fault });
+        }
     }
 
     /// The workers that wait at a replica are gone.
@@ -137,6 +150,9 @@ impl World {
         let Some(workers) = &mut self.workers else {
             return;
         };
+        if matches!((&workers.calls[index].work, &outcome), (JobOp::Save(_), Outcome::Unknown)) {
+            self.probes.hit("save_with_unknown_outcome");
+        }
         let actor = workers.calls[index].actor;
         if let Some(pause) = workers.end(now, index, outcome, healed) {
             self.schedule(now + pause, Happening::Work { actor });

@@ -1,6 +1,7 @@
 //! The queues, too simple to be wrong: plain lists that are searched, without an index. It knows no limit of the cluster.
 
 mod group_rate;
+mod flows;
 mod line;
 mod moves;
 mod rate;
@@ -31,6 +32,8 @@ pub(crate) struct Model {
     clock: u64,
     /// Whether a call of `Queues` came: from the first one on callers see ids.
     has_worked: bool,
+    /// Until then no children are searched for.
+    has_parents: bool,
     last_version: u64,
     level: Level,
     stored: Vec<terms::Stored>,
@@ -40,6 +43,10 @@ pub(crate) struct Model {
 
 impl Model {
     pub(crate) fn act(&mut self, action: IntegerOp) -> Result<Answer, Rejection> {
+        self.counted(|it| it.integers(action))
+    }
+
+    fn integers(&mut self, action: IntegerOp) -> Result<Answer, Rejection> {
         let queue = match action {
             IntegerOp::Create { label } => return Ok(Answer::Queue(self.make(&label.to_string()))),
             IntegerOp::Id { label } => return Ok(Answer::Label(self.find(&label.to_string()))),
@@ -65,6 +72,9 @@ impl Model {
             IntegerOp::Pop { .. } => {
                 let item = item.transpose()?;
                 if let Some(id) = first {
+                    if line.items[&id].live_children() > 0 {
+                        return Err(Rejection::ChildrenLive { place: 0 });
+                    }
                     line.serve(id, self.clock);
                     line.finish(id, self.clock);
                 }
@@ -89,13 +99,12 @@ impl Model {
         }
         let clock = self.clock;
         Ok(match work {
-            JobOp::Finish { .. } | JobOp::Save(_) | JobOp::ListResults { .. } => {
-                unreachable!("no seed draws flows")
-            }
             JobOp::Push { .. } | JobOp::Commit { .. } => {
                 answer_of(&self.store(work.leases(), &batches_of(work))?, &[])
             }
-            JobOp::Publish { .. } => self.publish(work)?,
+            JobOp::Publish { .. } | JobOp::Finish { .. } => self.publish(work)?,
+            JobOp::Save(save) => self.save(save, &batches_of(work))?,
+            JobOp::ListResults { whose, after, most } => self.list_results(whose, *after, *most)?,
             JobOp::Subscribe { queue, pattern, lossy } => {
                 let is_new = self.line(queue).is_err();
                 self.make(queue);
@@ -171,6 +180,7 @@ impl Model {
             JobOp::ListItems { queue, state, after, .. } => {
                 let line = self.line(queue)?;
                 let items = line.items.range(after + 1..).map(|(id, _)| line.show(*id, clock));
+                let items = items.map(Item::without_checkpoint);
                 JobReply::Items(
                     items.filter(|it| state.is_none_or(|state| state == it.state)).collect(),
                     None,
@@ -265,6 +275,7 @@ impl Model {
             }
             _ => {}
         }
+        self.count_children();
     }
 
     /// How many items of a queue receives could get now.
@@ -277,10 +288,11 @@ impl Model {
         (self.queues.len(), self.queues.values().map(|line| line.items.len()).sum())
     }
 
-    /// The bodies of all items that are kept as stubs, each once.
+    /// The bodies of all items, checkpoints and results that are kept as stubs, each once.
     pub(crate) fn long_bodies(&self) -> BTreeSet<&[u8]> {
         let all = self.queues.values().flat_map(|line| line.items.values());
-        all.filter(|item| item.is_long()).map(Known::body).collect()
+        let saved = self.queues.values().flat_map(Line::long_saved_bodies);
+        all.filter(|item| item.is_long()).map(Known::body).chain(saved).collect()
     }
 
     /// How many jobs with this header `task` are ready, leased, delayed and dead in a queue.
@@ -298,6 +310,7 @@ impl Model {
 
     /// The order decides whether a dead queue is still there and has room: first what is overdue, then one queue after the other.
     fn sweep(&mut self) {
+        self.hit("results_swept", self.queues.values().any(Line::has_orphaned_results));
         let clock = self.clock;
         self.queues.values_mut().for_each(|line| line.remove_kept(clock.saturating_sub(1)));
         for id in Vec::from_iter(self.queues.keys().copied()) {
@@ -315,13 +328,24 @@ impl Model {
         }
     }
 
-    /// All or nothing. Gives the ids of each batch's items; 0 for one that is skipped.
-    fn store(&mut self, acks: &[u64], batches: &[Batch<'_>]) -> Result<Vec<Vec<u64>>, Rejection> {
+    /// The items of a commit's leases, if it can ack them all.
+    fn holders_to_ack(&mut self, acks: &[u64]) -> Result<Vec<(QueueId, u64)>, Rejection> {
         let mut holders = Vec::new();
         for (place, lease) in (0..).zip(acks) {
             let holder = self.holder(*lease).filter(|holder| !holders.contains(holder));
-            holders.push(holder.ok_or(Rejection::LeaseLost { place })?);
+            let (queue, id) = holder.ok_or(Rejection::LeaseLost { place })?;
+            if self.queues[&queue].items[&id].live_children() > 0 {
+                self.hit("commit_before_children", true);
+                return Err(Rejection::ChildrenLive { place });
+            }
+            holders.push((queue, id));
         }
+        Ok(holders)
+    }
+
+    /// All or nothing. Gives the ids of each batch's items; 0 for one that is skipped.
+    fn store(&mut self, acks: &[u64], batches: &[Batch<'_>]) -> Result<Vec<Vec<u64>>, Rejection> {
+        let mut holders = self.holders_to_ack(acks)?;
         // Each item that is stored, with its batch and its place; and the items that these replace.
         let (mut stored, mut replaced) = (Vec::<(usize, &Content, usize)>::new(), BTreeSet::new());
         let all = batches.iter().enumerate().flat_map(|(batch, (_, items, _))| {
@@ -399,7 +423,7 @@ impl Model {
         seconds: Option<u32>,
         extras: &ReceiveExtras,
     ) -> JobReply {
-        let (lost, mut handed) = (self.ack(&extras.acks), Vec::new());
+        let (lost, mut handed) = (self.counted(|it| it.ack(&extras.acks)), Vec::new());
         for name in names {
             let Some(line) = self.find(name).and_then(|id| self.queues.get_mut(&id)) else {
                 continue;
@@ -505,6 +529,7 @@ impl Model {
 
     fn delete(&mut self, queue: QueueId) {
         let line = self.queues.remove(&queue).expect("it is there");
+        self.hit("children_deleted", line.report(queue).children > 0);
         self.highest_item = self.highest_item.max(line.next_id);
     }
 }

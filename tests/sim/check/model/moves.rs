@@ -80,9 +80,10 @@ impl Model {
         to: QueueId,
         items: Vec<(u64, Known)>,
     ) -> Result<(), Rejection> {
-        let bytes = items.iter().map(|(_, item)| item.bytes).sum();
+        let bytes = items.iter().map(|(_, item)| item.load()).sum();
         self.queues[&to].admit([items.len() as u64, bytes], [0, 0], 0)?;
         for (id, item) in items {
+            self.hit("checkpoint_moved", item.flow.checkpoint().is_some());
             self.at(from).remove(id);
             self.at(to).arrive(item);
         }

@@ -23,7 +23,7 @@ impl Model {
         sequence: u64,
     ) -> (Result<JobReply, Rejection>, Option<u64>) {
         let (Some(name), JobOp::Push { queue, items }) = (terms.one_time_name, work) else {
-            return (self.work(work, terms.condition), None);
+            return (self.counted(|it| it.work(work, terms.condition)), None);
         };
         let bodies: Vec<_> = items.iter().map(|it| it.body().to_vec()).collect();
         let is_same = |it: &&Stored| it.name == name && it.queue == *queue && it.bodies == bodies;
@@ -32,7 +32,7 @@ impl Model {
             self.hit("one_time_push_repeated", true);
             return answer;
         }
-        let result = self.work(work, terms.condition);
+        let result = self.counted(|it| it.work(work, terms.condition));
         if let Ok(reply) = result.clone() {
             self.stored.push(Stored { name, queue: queue.clone(), bodies, sequence, reply });
         }

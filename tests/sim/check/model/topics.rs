@@ -25,7 +25,7 @@ impl Model {
                 }
             }
         }
-        let ids = self.store(work.leases(), &strict)?;
+        let ids = self.commit(work, &strict)?;
         let mut copies = vec![Copies::default(); publications.len()];
         let count = |ids: &[u64]| ids.iter().filter(|id| **id > 0).count() as u32;
         for ((.., place), ids) in strict.iter().zip(&ids).skip(pushes) {

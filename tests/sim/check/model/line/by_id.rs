@@ -9,6 +9,7 @@ impl Line {
     pub(crate) fn report_on(&mut self, id: u64, report: &Report, clock: u64) -> bool {
         // A hand-out that was given back as untried never happened.
         let item = self.items.get(&id).filter(|it| it.attempts > 0 && it.state != State::Dead);
+        let item = item.filter(|it| !it.awaits_children);
         let Some((runs, state)) = item.map(|it| (it.runs(), it.state)) else { return false };
         let keeps_keys = self.settings.keep_keys > 0 || self.settings.key_window > 0;
         let stands_in = !runs && !keeps_keys && self.items[&id].key.is_some();

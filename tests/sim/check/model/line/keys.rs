@@ -6,6 +6,13 @@ use ftqueue::testing::work::{ItemOptions, KeyStatus, State};
 
 use super::{Known, Line};
 
+impl Known {
+    /// Whether it holds its key as a job that runs, or as one that waits. A parent always counts as running.
+    fn holds_key(&self, runs: bool) -> bool {
+        self.state != State::Dead && (self.runs() || self.children().is_some()) == runs
+    }
+}
+
 impl Line {
     pub(crate) fn is_taken(&self, key: &str) -> bool {
         let KeyStatus { holder, kept_for } = self.key_status(key, 0);
@@ -43,10 +50,12 @@ impl Line {
     pub(crate) fn versions(&self, new: &ItemOptions, runs: bool) -> Vec<u64> {
         let mut ids =
             new.replace.and(new.key.as_ref()).map_or(Vec::new(), |key| self.with_key(key));
-        ids.retain(|id| self.items[id].state != State::Dead && self.items[id].runs() == runs);
+        ids.retain(|id| self.items[id].holds_key(runs));
         let is_reached = |id: &u64| {
             let old = self.items[id].content.options();
-            old.replace.is_some() && [&None, &old.topic].contains(&&new.topic)
+            self.items[id].children().is_none()
+                && old.replace.is_some()
+                && [&None, &old.topic].contains(&&new.topic)
         };
         ids.into_iter().rev().take(16).filter(is_reached).collect()
     }
@@ -92,7 +101,6 @@ impl Line {
 
     /// Among the items with this key that run, or among those that wait.
     fn newest(&self, key: &str, runs: bool) -> Option<u64> {
-        let holds = |item: &Known| item.state != State::Dead && item.runs() == runs;
-        self.with_key(key).into_iter().rfind(|id| holds(&self.items[id]))
+        self.with_key(key).into_iter().rfind(|id| self.items[id].holds_key(runs))
     }
 }

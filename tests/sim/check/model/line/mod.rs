@@ -1,6 +1,7 @@
 //! One queue of the model.
 
 mod by_id;
+mod flows;
 mod keys;
 mod moves;
 
@@ -10,8 +11,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ftqueue::testing::work::{
-    Content, Item, ItemAction, Past, QueueSummary, ReceiveExtras, Released, Schedule, Selection,
-    Settings, State, TextChanges, Texts, TopicPattern,
+    Content, Flow, Item, ItemAction, Link, Past, QueueSummary, ReceiveExtras, Released, Schedule,
+    Selection, Settings, State, TextChanges, Texts, TopicPattern,
 };
 use ftqueue::testing::{Level, Name, QueueId, Rejection};
 
@@ -38,7 +39,7 @@ pub(super) struct Known {
     attempts: u32,
     /// Its place in the line; lower ones come first. 0 if it will join the end.
     place: u64,
-    state: State,
+    pub(super) state: State,
     /// The tick at which its lease or the delay of its retry ends, or at which it died.
     tick: u64,
     /// Only while it waits for that.
@@ -56,6 +57,11 @@ pub(super) struct Known {
     ended: u8,
     worker: Option<Arc<str>>,
     past: Past,
+    pub(super) flow: Flow,
+    /// How many children it has ever got.
+    pub(super) started: u64,
+    /// Whether it is delayed because too many of them are live.
+    awaits_children: bool,
 }
 
 impl Known {
@@ -86,6 +92,9 @@ impl Known {
             ended: 0,
             worker: None,
             past: Past::default(),
+            flow: Flow::default(),
+            started: 0,
+            awaits_children: false,
         }
     }
 
@@ -108,7 +117,7 @@ impl Known {
     }
 
     fn awaits_retry(&self) -> bool {
-        self.state == State::Delayed && self.due.is_none()
+        self.state == State::Delayed && self.due.is_none() && !self.awaits_children
     }
 }
 
@@ -119,6 +128,10 @@ pub(super) struct Line {
     pub(super) texts: Texts,
     /// The items that have died of their attempts or of a release in this step, in order.
     pub(super) just_died: Vec<u64>,
+    /// The parents of the children that were acked since the last count.
+    pub(super) acked_for: Vec<Link>,
+    /// By parent and number.
+    results: BTreeMap<(u64, u64), Content>,
     pub(super) next_id: u64,
     pub(super) items: BTreeMap<u64, Known>,
     /// With their versions.
@@ -166,6 +179,8 @@ impl Line {
             settings,
             texts: Texts::default(),
             just_died: Vec::new(),
+            acked_for: Vec::new(),
+            results: BTreeMap::new(),
             next_id,
             items,
             schedules,
@@ -324,6 +339,10 @@ impl Line {
     }
 
     pub(super) fn finish(&mut self, id: u64, clock: u64) -> bool {
+        if self.items[&id].live_children() > 0 {
+            return false;
+        }
+        self.acked_for.extend(self.items[&id].flow.parent);
         self.keep_key(id, clock);
         self.remove(id)
     }
@@ -383,7 +402,7 @@ impl Line {
         let Some(item) = self.items.get_mut(&id).filter(is_chosen) else { return false };
         match (action, item.state) {
             (ItemAction::Remove, _) => return self.remove(id),
-            (ItemAction::RetryNow, State::Delayed) => self.make_ready(id),
+            (ItemAction::RetryNow, State::Delayed) if !item.awaits_children => self.make_ready(id),
             (ItemAction::Retry | ItemAction::RetryNow, _) => return self.retry(id),
             (ItemAction::Cancel, State::Dead) => return false,
             (ItemAction::Cancel, _) if item.is_integer && item.lease == 0 => return false,
@@ -418,7 +437,7 @@ impl Line {
         self.remove_kept(clock);
     }
 
-    /// Removes the keys and the dead items that were kept long enough by this tick.
+    /// Removes the keys and the dead items that were kept long enough by this tick, and the results without a parent.
     pub(super) fn remove_kept(&mut self, clock: u64) {
         let (keys, dead, since) =
             (self.key_seconds(), self.settings.keep_dead, self.keeps_dead_since);
@@ -426,6 +445,7 @@ impl Line {
         self.items.retain(|_, it| {
             it.state != State::Dead || dead == 0 || clock <= it.tick.max(since) + u64::from(dead)
         });
+        self.results.retain(|(parent, _), _| self.items.contains_key(parent));
     }
 
     /// Whether `max_idle` deletes it now. If a lease prevents that, the time starts again.
@@ -487,15 +507,16 @@ impl Line {
     pub(super) fn report(&self, id: QueueId) -> QueueSummary {
         let states = [State::Ready, State::Leased, State::Delayed, State::Dead];
         let counts = states.map(|state| self.ids_in(state).len() as u64);
-        let bytes = self.items.values().map(|item| item.bytes).sum();
+        let results = self.results.values().map(bytes_of);
+        let bytes = self.items.values().map(Known::load).chain(results).sum();
         QueueSummary {
-            children: 0,
-            waiting_parents: 0,
             name: self.name.clone(),
             id,
             settings: self.settings,
             counts,
             bytes,
+            children: self.items.values().filter(|it| it.flow.parent.is_some()).count() as u64,
+            waiting_parents: self.items.values().filter(|it| it.awaits_children).count() as u64,
             texts: (self.texts != Texts::default()).then(|| Arc::new(self.texts.clone())),
         }
     }
@@ -505,7 +526,6 @@ impl Line {
         let item = &self.items[&id];
         let has_time = item.state == State::Leased || item.awaits_retry();
         Item {
-            flow: None,
             queue: self.name.clone(),
             id,
             lease: item.lease,
@@ -523,6 +543,7 @@ impl Line {
             expires: item.expires,
             worker: item.worker.clone(),
             past: (item.past != Past::default()).then(|| Box::new(item.past.clone())),
+            flow: (item.flow != Flow::default()).then(|| Box::new(item.flow.clone())),
         }
     }
 
@@ -567,10 +588,14 @@ impl Line {
     }
 
     fn make_ready(&mut self, id: u64) {
+        if self.items[&id].must_wait() {
+            return self.hold_for_children(id);
+        }
         self.counter += 1;
         let counter = self.counter;
         let item = self.item(id);
         (item.state, item.claimed, item.due) = (State::Ready, false, None);
+        item.awaits_children = false;
         if item.place == 0 {
             item.place = counter;
         }
@@ -588,14 +613,16 @@ impl Line {
         let item = self.item(id);
         (item.state, item.claimed, item.due, item.tick) = (State::Dead, false, None, clock);
         item.is_outdated = false;
-        item.waits = false;
+        (item.waits, item.awaits_children) = (false, false);
         let group = item.group.clone();
         self.drop_if_empty(&group);
     }
 
     fn drop_if_empty(&mut self, group: &Group) {
         if group.is_some()
-            && self.of(group).all(|item| item.state == State::Dead || item.due.is_some())
+            && self
+                .of(group)
+                .all(|it| it.state == State::Dead || it.due.is_some() || it.awaits_children)
         {
             self.turns.remove(group);
         }

@@ -8,7 +8,8 @@ use super::{Known, Line};
 impl Line {
     /// What this item is in a dead queue, with this lease number. None if it has to stay.
     pub(crate) fn dead_letter(&self, id: u64, lease: u64) -> Option<Known> {
-        let item = self.items.get(&id).filter(|it| !it.is_integer && !it.has_expired)?;
+        let item =
+            self.items.get(&id).filter(|it| !it.is_integer && !it.has_expired && !it.is_tied())?;
         let here = Source { queue: self.name.to_string().into(), id, attempts: 0 };
         let mut source = item.past.source.clone().unwrap_or(here);
         source.attempts += item.attempts;
@@ -56,6 +57,8 @@ impl Line {
 
     /// Those of these items that move at this time, in their new order: their old ids, and what they are afterwards.
     pub(crate) fn moved(&self, ids: &[u64], move_time: u64) -> Vec<(u64, Known)> {
+        let is_free = |id: &u64| self.items.get(id).is_some_and(|it| !it.is_tied());
+        let ids = Vec::from_iter(ids.iter().copied().filter(is_free));
         let holds_up =
             |id, it: &Known| it.state == State::Leased || it.awaits_retry() && !ids.contains(&id);
         let can_move = |item: &Known| {
@@ -108,8 +111,9 @@ impl Known {
         self.past.source.is_some()
     }
 
-    /// The same content, which neither waits nor expires.
+    /// The same content and checkpoint, in an item that neither waits nor expires.
     fn anew(&self) -> Self {
-        Self { due: None, expires: None, ..Self::new(self.content.clone(), self.bytes) }
+        let flow = self.flow.clone();
+        Self { due: None, expires: None, flow, ..Self::new(self.content.clone(), self.bytes) }
     }
 }

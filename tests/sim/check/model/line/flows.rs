@@ -1,0 +1,106 @@
+//! What a job of the model has saved, and how it waits for its children.
+
+use ftqueue::testing::work::{Children, Content, ResultPage, Save, State};
+
+use super::{Known, Line, SHORT};
+
+impl Known {
+    /// As they were counted last. None unless it is a parent.
+    pub(crate) fn children(&self) -> Option<Children> {
+        self.flow.saved.as_ref()?.children
+    }
+
+    pub(crate) fn live_children(&self) -> u64 {
+        self.children().map_or(0, |it| it.live)
+    }
+
+    /// Makes it a parent, if it is none yet.
+    pub(crate) fn children_mut(&mut self) -> &mut Children {
+        self.is_outdated = false;
+        self.flow.saved.get_or_insert_default().children.get_or_insert_default()
+    }
+
+    /// Its bytes with those of its checkpoint.
+    pub(crate) fn load(&self) -> u64 {
+        self.bytes + self.flow.checkpoint().map_or(0, |it| it.body().len() as u64)
+    }
+
+    /// Whether it has to stay in its queue.
+    pub(super) fn is_tied(&self) -> bool {
+        self.flow.parent.is_some() || self.children().is_some()
+    }
+
+    pub(super) fn must_wait(&self) -> bool {
+        self.flow.saved.as_ref().and_then(|it| it.wait).is_some_and(|it| self.live_children() > it)
+    }
+}
+
+impl Line {
+    /// Gives how many results were dropped.
+    pub(crate) fn save(&mut self, id: u64, save: &Save) -> usize {
+        let saved = self.item(id).flow.saved.get_or_insert_default();
+        (saved.version, saved.lease, saved.wait) = (save.version, save.lease, save.wait);
+        saved.checkpoint = save.checkpoint.clone().or_else(|| saved.checkpoint.take());
+        saved.progress = save.progress.or(saved.progress);
+        saved.allows_siblings |= save.allow_siblings;
+        let before = self.results.len();
+        self.results.retain(|(of, number), _| *of != id || *number > save.drop_results_through);
+        before - self.results.len()
+    }
+
+    /// A save ends the job's lease.
+    pub(crate) fn begin_wait(&mut self, id: u64, clock: u64) {
+        if !self.remove_outdated(id) {
+            let item = self.item(id);
+            (item.attempts, item.error, item.ended, item.place) = (0, None, 0, 0);
+            self.take_back(id, 0, clock);
+        }
+    }
+
+    /// A parent's children were counted. Gives what that has done to it.
+    pub(crate) fn follow_children(&mut self, id: u64) -> Option<&'static str> {
+        let item = &self.items[&id];
+        let what = match item.must_wait() {
+            true if item.state == State::Ready => "parent_waits_again",
+            false if item.awaits_children => "parent_woken",
+            _ => return None,
+        };
+        self.make_ready(id);
+        Some(what)
+    }
+
+    pub(super) fn hold_for_children(&mut self, id: u64) {
+        let item = self.item(id);
+        (item.state, item.awaits_children) = (State::Delayed, true);
+        (item.claimed, item.place) = (false, 0);
+        let group = item.group.clone();
+        self.drop_if_empty(&group);
+    }
+
+    pub(crate) fn add_result(&mut self, id: u64, result: Content) {
+        let saved = self.item(id).flow.saved.as_mut().expect("a parent has saved");
+        saved.last_result += 1;
+        let number = saved.last_result;
+        self.results.insert((id, number), result);
+    }
+
+    /// The results of a run are too short to end a page.
+    pub(crate) fn page_of_results(&self, id: u64, after: u64, most: u32) -> Option<ResultPage> {
+        let children = self.items.get(&id)?.children().unwrap_or_default();
+        let later = self.results.iter().filter(|((of, number), _)| *of == id && *number > after);
+        let mut later = later.map(|((_, number), result)| (*number, result.clone()));
+        let results = later.by_ref().take(most as usize).collect();
+        Some(ResultPage { results, more: later.next().is_some(), children })
+    }
+
+    pub(crate) fn has_orphaned_results(&self) -> bool {
+        self.results.keys().any(|(parent, _)| !self.items.contains_key(parent))
+    }
+
+    /// The checkpoints and results that are kept as stubs.
+    pub(crate) fn long_saved_bodies(&self) -> impl Iterator<Item = &[u8]> {
+        let checkpoints = self.items.values().filter_map(|it| it.flow.checkpoint());
+        let all = checkpoints.chain(self.results.values()).map(Content::body);
+        all.filter(|body| body.len() as u64 > SHORT)
+    }
+}
