@@ -13,10 +13,10 @@ const QUEUES: u64 = 300;
 #[derive(Clone, Copy)]
 pub(super) struct Shape {
     /// Whether jobs are taken from many queues, and whether they are pushed to many. Otherwise it is queue 0.
-    from_many: bool,
+    pub from_many: bool,
     to_many: bool,
-    batch: usize,
-    body: usize,
+    pub batch: usize,
+    pub body: usize,
     error: usize,
     /// Choose options, settings, and the variants of calls.
     bits: u64,
@@ -35,7 +35,7 @@ impl Shape {
     }
 
     /// True in one phase of four.
-    fn has(self, bit: u32) -> bool {
+    pub(super) fn has(self, bit: u32) -> bool {
         self.bits >> bit & 1 == 1
     }
 
@@ -224,14 +224,14 @@ impl Driver {
     }
 
     /// Some calls have a name, so that their answers are kept.
-    fn call(&mut self, work: JobOp) -> Option<JobReply> {
+    pub(super) fn call(&mut self, work: JobOp) -> Option<JobReply> {
         let number = self.queues.sequence();
         let is_named = self.shape.has(25) && self.queues.answers_memory() < SNAPSHOT / 4;
         let mut operation = Operation::new(work.clone(), None);
         if is_named && number.is_multiple_of(2) && matches!(work, JobOp::Push { .. }) {
             operation =
                 operation.with_terms(Terms { condition: None, one_time_name: Some([number; 2]) });
-        } else if is_named {
+        } else if is_named && !matches!(work, JobOp::Save(_) | JobOp::ListResults { .. }) {
             operation.request =
                 Some(RequestName { client: format!("{number:64}").into(), number: 1 });
             self.queues.mark(&mut operation);
@@ -239,7 +239,11 @@ impl Driver {
         self.deliver(&operation, Some(&work))
     }
 
-    fn leases(&mut self, queue: Box<str>, most: usize) -> Vec<u64> {
+    pub(super) fn leases(&mut self, queue: Box<str>, most: usize) -> Vec<u64> {
+        self.receive(queue, most).iter().map(|item| item.lease).collect()
+    }
+
+    pub(super) fn receive(&mut self, queue: Box<str>, most: usize) -> Vec<Item> {
         let shape = self.shape;
         let extras = ReceiveExtras {
             acks: Vec::from_iter(shape.has(26).then_some(self.queues.last_lease)),
@@ -253,7 +257,7 @@ impl Driver {
         for taken in Vec::from_iter(self.queues.drain_taken().filter(|_| !shape.has(31))) {
             self.send(refill_of(taken));
         }
-        reply.iter().flat_map(JobReply::handed_out).map(|item| item.lease).collect()
+        reply.iter().flat_map(JobReply::handed_out).cloned().collect()
     }
 
     fn failure(&mut self) -> (Released, Box<str>) {
@@ -280,7 +284,7 @@ impl Driver {
         (first..).step_by(self.pick([1, 2, 66])).take(self.shape.batch).collect()
     }
 
-    fn items(&mut self, count: usize) -> Vec<Content> {
+    pub(super) fn items(&mut self, count: usize) -> Vec<Content> {
         (0..count).map(|_| self.item()).collect()
     }
 
@@ -312,20 +316,20 @@ impl Driver {
         Content::with_options(self.now(), &options, headers, body.as_bytes())
     }
 
-    fn queue(&mut self, of_many: bool) -> Box<str> {
+    pub(super) fn queue(&mut self, of_many: bool) -> Box<str> {
         self.counter += 1;
         let number = if of_many { self.random.below(QUEUES) } else { 0 };
         if number % 4 == 3 { format!("{number:q<100}").into() } else { number.to_string().into() }
     }
 
     /// In most phases this is a queue that exists, because a full state takes no new ones.
-    fn next_stage(&mut self) -> Box<str> {
+    pub(super) fn next_stage(&mut self) -> Box<str> {
         let id = self.random.below(self.queues.last_id.cast_unsigned() + 1).cast_signed();
         let found = self.queues.queues.after(id).next().map(|(_, it)| it.name.to_string().into());
         found.filter(|_| !self.shape.has(32)).unwrap_or_else(|| self.queue(true))
     }
 
-    fn pick<T, const N: usize>(&mut self, all: [T; N]) -> T {
+    pub(super) fn pick<T, const N: usize>(&mut self, all: [T; N]) -> T {
         all.into_iter().nth(self.random.index(N)).unwrap()
     }
 

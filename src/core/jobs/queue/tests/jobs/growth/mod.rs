@@ -5,6 +5,7 @@
 //! `FTQ_GROWTH_SEEDS=END` runs other seeds.
 
 mod calls;
+mod flows;
 
 use std::mem::{Discriminant, discriminant};
 use std::ops::Range;
@@ -45,7 +46,7 @@ struct Driver {
 
 impl Driver {
     /// Stops at the first bound that is passed.
-    fn run(seed: u64, level: Level) -> Self {
+    fn run(seed: u64, level: Level, has_flows: bool) -> Self {
         let (mut random, has_small_disk) = (Random::new(seed), seed % 2 == 1);
         let queues = lean_at(level, if has_small_disk { 64 * MEMORY } else { MEMORY });
         let (shape, accepted) = (Shape::any(&mut random), Vec::new());
@@ -62,9 +63,14 @@ impl Driver {
         for _ in 0..PHASES {
             // An even mix of all calls undoes itself. So each phase insists on two.
             let kinds = [(); 2].map(|()| driver.random.below(KINDS));
+            let of_flows = (has_flows && driver.random.below(4) > 0)
+                .then(|| driver.random.below(flows::KINDS));
             for step in 0..STEPS {
                 let kind = if step % 8 == 7 { driver.random.below(KINDS) } else { kinds[step % 2] };
-                driver.step(kind);
+                match of_flows.filter(|_| step % 2 == 0) {
+                    Some(kind) => driver.flow_step(kind),
+                    None => driver.step(kind),
+                }
                 if driver.passed.is_some() {
                     return driver;
                 }
@@ -149,7 +155,7 @@ fn purge(queues: &mut Queues, states: &[State]) {
     }
 }
 
-/// Workers finish all that is ready.
+/// Workers finish all that is ready, and the parents that this wakes.
 fn work_off(queues: &mut Queues) {
     let mut left = names(queues);
     let open = SettingChanges {
@@ -167,14 +173,25 @@ fn work_off(queues: &mut Queues) {
         internal(queues, InternalOp::Sweep { at: queues.clock() });
     }
     while queues.counts().1 > 0 {
-        let before = queues.counts().1;
+        let (is_all, before) = (left.len() == names(queues).len(), queues.last_lease);
         left.retain(|queue| {
             let Ok(items) = take(queues, queue) else { return true };
-            let leases = items.iter().map(|item| item.lease).collect();
-            assert_eq!(call(queues, JobOp::Ack { leases }), NONE_LOST);
+            items.iter().for_each(|item| flows::finish_or_join(queues, item));
             !items.is_empty()
         });
-        assert!(queues.counts().1 < before, "workers get none of {before} jobs");
+        if queues.last_lease == before {
+            assert!(!is_all, "workers get none of {} jobs", queues.counts().1);
+            left = names(queues);
+            sweep(queues);
+        }
+    }
+}
+
+/// Frees the results of parents that have left.
+fn sweep(queues: &mut Queues) {
+    let mut before = u64::MAX;
+    while std::mem::replace(&mut before, queues.items_memory()) > queues.items_memory() {
+        internal(queues, InternalOp::Sweep { at: queues.clock() });
     }
 }
 
@@ -188,10 +205,21 @@ fn seeds() -> Range<u64> {
 
 #[test]
 fn no_call_grows_the_state_beyond_its_bounds_and_each_state_drains() {
+    grow_and_drain(false, 27);
+}
+
+#[test]
+fn no_flow_grows_the_state_beyond_its_bounds_and_each_state_drains() {
+    grow_and_drain(true, 30);
+}
+
+/// So many kinds of calls must succeed.
+fn grow_and_drain(has_flows: bool, least: usize) {
     let mut kinds = Vec::new();
     for seed in seeds() {
         println!("seed {seed}");
-        let Driver { mut queues, passed, mut accepted, .. } = Driver::run(seed, Level::HIGHEST);
+        let Driver { mut queues, passed, mut accepted, .. } =
+            Driver::run(seed, Level::HIGHEST, has_flows);
         assert_eq!(passed, None, "seed {seed}: {:?}", queues.size);
         accepted.retain(|kind| !kinds.contains(kind));
         kinds.extend(accepted);
@@ -201,13 +229,14 @@ fn no_call_grows_the_state_beyond_its_bounds_and_each_state_drains() {
         purge(&mut queues, &[State::Leased, State::Delayed, State::Dead]);
         work_off(&mut queues.fork());
         purge(&mut queues, &[State::Ready]);
+        sweep(&mut queues);
         assert_eq!((queues.counts().1, queues.bodies().bytes()), (0, 0));
         for queue in names(&queues) {
             call(&mut queues, JobOp::Delete { queue: queue.into() }).unwrap();
         }
         assert_eq!((queues.items_memory(), queues.needs_clock()), (0, false));
     }
-    assert!(kinds.len() >= 27 || seeds().count() < 16, "only these calls succeeded: {kinds:?}");
+    assert!(kinds.len() >= least || seeds().count() < 16, "only these calls succeeded: {kinds:?}");
 }
 
 #[test]
@@ -217,12 +246,13 @@ fn the_driver_finds_how_commits_and_errors_outgrew_release_0_4() {
     let faults =
         [Passed::Memory(Some(discriminant(&commit))), Passed::Disk(Some(discriminant(&release)))];
     for (first, fault) in (0..).zip(faults) {
-        let finds = |seed: &u64| Driver::run(*seed, Level::RATES).passed.as_ref() == Some(&fault);
+        let finds =
+            |seed: &u64| Driver::run(*seed, Level::RATES, false).passed.as_ref() == Some(&fault);
         let seed = (first..100)
             .step_by(2)
             .find(finds)
             .unwrap_or_else(|| panic!("no seed finds {fault:?}"));
         println!("seed {seed} finds {fault:?}");
-        assert_eq!(Driver::run(seed, Level::HIGHEST).passed, None);
+        assert_eq!(Driver::run(seed, Level::HIGHEST, false).passed, None);
     }
 }

@@ -3,8 +3,10 @@
 //! ```text
 //! table  what a user expects of each pair
 //! story  plays one pair
+//! flows  what a story does with checkpoints, parents and children
 //! ```
 
+mod flows;
 mod story;
 mod table;
 
@@ -12,8 +14,9 @@ use std::collections::BTreeSet;
 
 use prost_reflect::DescriptorPool;
 
-use self::story::Story;
-use self::table::{APART, ENDINGS, FEATURES, ROUTES};
+use self::flows::Role;
+use self::story::{Setup, Story};
+use self::table::{APART, ENDINGS, FEATURES, ROLES, ROUTES};
 use crate::net::proto::DESCRIPTORS;
 
 fn has(names: &str, name: &str) -> bool {
@@ -35,7 +38,7 @@ fn each_pair_ends_as_users_expect() {
             for (mix, features) in &mixes {
                 wrong.extend(ROUTES.iter().find_map(|route| {
                     let pair = format!("{name} ({mix}), {ending}, by {route}");
-                    let outcome = Story::play(&pair, features, route, *end);
+                    let outcome = Story::play(&pair, Setup::of(features), route, *end);
                     (outcome != *expected).then(|| format!("{pair}: {outcome:?}, not {expected:?}"))
                 }));
             }
@@ -48,14 +51,46 @@ fn each_pair_ends_as_users_expect() {
 }
 
 #[test]
+fn jobs_of_flows_end_like_others_but_never_move_and_no_parent_is_replaced() {
+    for feature in FEATURES {
+        for (ending, _, end, _) in ENDINGS {
+            for (_, role) in ROLES {
+                let mut plain =
+                    Setup { stays: true, has_dead_queue: false, ..Setup::of(&[feature]) };
+                plain.job.replace.take_if(|_| *role == Role::Parent);
+                let pair = format!("{} as {role:?}, {ending}", feature.0);
+                let expected = Story::play(&pair, plain, ROUTES[0], *end);
+                // Topics and schedules start no children.
+                for route in ROUTES.iter().filter(|it| *role == Role::Parent || has(it, "Push")) {
+                    let tied = Setup { role: Some(*role), ..Setup::of(&[feature]) };
+                    assert_eq!(
+                        Story::play(&pair, tied, route, *end),
+                        expected,
+                        "{pair}, by {route}"
+                    );
+                }
+            }
+        }
+    }
+}
+
+#[test]
 fn each_option_setting_and_call_of_the_api_is_in_the_table() {
     let pool = DescriptorPool::decode(DESCRIPTORS).unwrap();
     let service = pool.get_service_by_name("ftqueue.v1.Queues").unwrap();
     let mut api: BTreeSet<_> = service.methods().map(|it| it.name().to_owned()).collect();
     api.retain(|call| !["Get", "List", "Find", "Check"].iter().any(|it| call.starts_with(it)));
-    for name in
-        ["NewItem", "Policy", "SetQueueRequest", "ReceiveRequest", "ReleaseRequest", "Subscription"]
-    {
+    for name in [
+        "NewItem",
+        "Policy",
+        "SetQueueRequest",
+        "ReceiveRequest",
+        "ReleaseRequest",
+        "Subscription",
+        "SaveRequest",
+        "CommitRequest",
+        "Batch",
+    ] {
         let message = pool.get_message_by_name(&format!("ftqueue.v1.{name}")).unwrap();
         let short = name.trim_end_matches("Request");
         api.extend(message.fields().map(|it| format!("{short}.{}", it.name())));
@@ -64,7 +99,7 @@ fn each_option_setting_and_call_of_the_api_is_in_the_table() {
     api.extend(actions.values().filter(|it| it.number() > 0).map(|it| it.name().to_owned()));
 
     let rows = FEATURES.iter().map(|it| it.0).chain(ENDINGS.iter().map(|it| it.1));
-    let rows = rows.chain(ROUTES.iter().chain(APART).copied());
+    let rows = rows.chain(ROLES.iter().map(|it| it.0)).chain(ROUTES.iter().chain(APART).copied());
     let table: BTreeSet<_> = rows.flat_map(str::split_whitespace).map(str::to_owned).collect();
     let unmatched: Vec<_> = api.symmetric_difference(&table).collect();
     assert!(

@@ -3,6 +3,7 @@
 use super::super::lean::{NOW, lean_at};
 use super::super::moves::move_items;
 use super::super::*;
+use super::flows::{Family, Role};
 use super::has;
 use super::table::{End, Feature};
 use crate::model::types::Level;
@@ -19,9 +20,20 @@ pub(super) struct Setup {
     pub has_dead_queue: bool,
     /// Whether the queue is paused during the ending.
     pub pauses: bool,
+    /// Whether job 1 saves its place when it begins.
+    pub saves: bool,
+    pub role: Option<Role>,
+    /// Whether nobody tries to move job 1.
+    pub stays: bool,
 }
 
 impl Setup {
+    pub(super) fn of(features: &[&Feature]) -> Self {
+        let mut setup = Self::default();
+        features.iter().for_each(|(_, turn_on, _)| turn_on(&mut setup));
+        setup
+    }
+
     pub(super) fn keyed(&mut self) -> &mut Self {
         self.job.key = Some("k".into());
         self
@@ -39,31 +51,38 @@ impl Setup {
 }
 
 pub(super) struct Story {
-    name: String,
+    pub name: String,
     queues: Queues,
-    setup: Setup,
+    pub setup: Setup,
     route: &'static str,
     now: u64,
     /// Of job 1.
     id: u64,
-    lease: u64,
-    outcome: Vec<String>,
+    pub lease: u64,
+    pub outcome: Vec<String>,
+    pub family: Family,
 }
 
 impl Story {
     /// Gives the outcome. Panics if a job loses a part of itself, or a snapshot a part of the state.
-    pub(super) fn play(name: &str, features: &[&Feature], route: &'static str, end: End) -> String {
-        let (mut setup, queues) = (Setup::default(), lean_at(Level::SNOOZE, 1 << 30));
-        features.iter().for_each(|(_, turn_on, _)| turn_on(&mut setup));
+    pub(super) fn play(name: &str, mut setup: Setup, route: &'static str, end: End) -> String {
+        let (queues, family) = (lean_at(Level::SNOOZE, 1 << 30), Family::default());
         setup.job.topic = has(route, "Publish").then(|| "order.paid".into());
         if has(route, "SetSchedule") {
             // The API refuses these for a schedule.
             (setup.job.delay, setup.job.due_time) = (None, None);
         }
         let (name, outcome) = (name.to_owned(), Vec::new());
-        let mut story = Self { name, queues, setup, route, now: NOW, id: 0, lease: 0, outcome };
+        let mut story =
+            Self { name, queues, setup, route, now: NOW, id: 0, lease: 0, outcome, family };
         let first = story.declare().send(1).receive("q").expect("job 1 is ready");
         (story.id, story.lease) = (first.id, first.lease);
+        if story.setup.saves {
+            story.save(Save::default());
+        }
+        if story.setup.role == Some(Role::Parent) {
+            story.spawn().end_child();
+        }
         end(story.send(2).pause(true).restart());
         story.restart().pause(false).work().send(3).work().ticks(2);
         for queue in QUEUES {
@@ -73,6 +92,7 @@ impl Story {
                     .push(format!("{}:{:?}", story.label(&item), item.state).to_lowercase());
             }
         }
+        story.check_parent();
         story.outcome.join(" ")
     }
 
@@ -119,7 +139,10 @@ impl Story {
     }
 
     pub(super) fn move_away(&mut self) -> &mut Self {
-        move_items(&mut self.queues, ["q", "other"], vec![self.id], self.now).expect(&self.name);
+        if !self.setup.stays {
+            move_items(&mut self.queues, ["q", "other"], vec![self.id], self.now)
+                .expect(&self.name);
+        }
         self
     }
 
@@ -181,13 +204,15 @@ impl Story {
             self.call(JobOp::SetSchedule { queue: "q".into(), schedule });
             let (_, version, _) = self.queues.firings().next().unwrap();
             internal(&mut self.queues, InternalOp::Fire { version, now, at: now, next });
+        } else if matches!(self.setup.role, Some(Role::Children | Role::Siblings)) {
+            self.send_as_child(item);
         } else {
             self.call(JobOp::Push { queue: "q".into(), items: vec![item] });
         }
         self.pass(10)
     }
 
-    fn receive(&mut self, queue: &str) -> Option<Item> {
+    pub(super) fn receive(&mut self, queue: &str) -> Option<Item> {
         let extras = ReceiveExtras {
             acks: Vec::new(),
             worker: has(self.route, "Receive.worker").then(|| "w".into()),
@@ -206,6 +231,7 @@ impl Story {
         let options = ItemOptions { due_time: job.due_time, ..content.options() };
         assert_eq!((&options, &content.headers()), (job, headers), "{}", self.name);
         let number = str::from_utf8(content.body()).unwrap().trim_end();
+        self.check_saved(item, number == "1");
         format!("{number}@{}", item.queue).replace("@q", "")
     }
 
@@ -241,8 +267,15 @@ impl Story {
         self
     }
 
-    fn call(&mut self, work: JobOp) -> &mut Self {
-        call(&mut self.queues, work).expect(&self.name);
+    pub(super) fn call(&mut self, work: JobOp) -> &mut Self {
+        let reply = call(&mut self.queues, work.clone()).expect(&self.name);
+        self.family.acks += u64::from(match work {
+            JobOp::Ack { .. } | JobOp::ById { report: Report::Ack, .. } => {
+                reply == JobReply::Lost(0)
+            }
+            JobOp::Commit { .. } | JobOp::Finish { .. } => true,
+            _ => matches!(reply, JobReply::Exchanged(0, _)),
+        });
         self
     }
 }

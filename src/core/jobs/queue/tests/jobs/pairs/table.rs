@@ -5,6 +5,7 @@
 //! another queue. Write down what a user expects before you run the test.
 
 use super::super::lean::NOW;
+use super::flows::Role;
 use super::story::{Setup, Story};
 use crate::model::operation::work::ItemAction::{Cancel, Remove, Retry, RetryNow};
 use crate::model::operation::work::Released::{Dead, Failed, Snoozed, Untried};
@@ -16,7 +17,7 @@ pub(super) type End = fn(&mut Story) -> &mut Story;
 pub(super) const ENDINGS: &[(&str, &str, End, &str)] = &[
     ("ack",          "Ack",                     |it| it.ack(),                                    "2 3"),
     ("ack-in-next",  "Receive.acks",            |it| it.ack_in_receive(),                         "2 3"),
-    ("result",       "Commit",                  |it| it.commit_result(),                          "2 3"),
+    ("result",       "Commit Commit.acks Commit.pushes", |it| it.commit_result(),                  "2 3"),
     ("late-ack",     "Renew",                   |it| it.lose_lease().ack(),                       "2 3"),
     ("crash",        "",                        |it| it.lose_lease(),                             "2 1 3"),
     ("fail",         "Release Release.error",   |it| it.release(Failed(None)),                    "2 1 3"),
@@ -35,27 +36,40 @@ pub(super) const ENDINGS: &[(&str, &str, End, &str)] = &[
     ("move",         "MoveItems MoveItemsById", |it| it.release(Untried(0)).move_away(),          "2 1@other 3"),
     ("move-retry",   "",                        |it| it.release(Snoozed(2)).move_away(),          "2 1@other 3"),
     ("move-stall",   "",                        |it| it.release(Untried(0)).move_away().pass_an_hour(), "2 1@other 3"),
+    ("yield",        "Save.wait",               |it| it.wait(),                                   "2 1 3"),
+    ("join",         "Save.drop_results_through", |it| it.join().work().end_child(),                "2 1 3"),
+    ("join-lost",    "",                        |it| it.join().lose_child(),                      "2 1 3"),
+    ("early-ack",    "",                        |it| it.spawn().ack().wait().end_child(),         "2 1 3"),
+    ("join-hurry",   "",                        |it| it.join().change(RetryNow).move_away().work().end_child(), "2 1 3"),
+    ("join-retry",   "",                        |it| it.join().change(Cancel).change(Retry).work().end_child(), "2 1 3"),
+    ("join-stall",   "",                        |it| it.join().pass_an_hour().end_child(),        "2 1 3"),
+    ("join-cancel",  "",                        |it| it.join().change(Cancel).end_child(),        "2 3 1:dead"),
+    ("join-remove",  "",                        |it| it.join().change(Remove).end_child(),        "2 3"),
 ];
 
 const DONE: &str = "ack ack-in-next result late-ack";
 const AGAIN: &str = "crash fail overtaken stall hurry untried snooze";
+/// A wait ends the order of a group, and resets the attempts.
+const WAITED: &str = "yield join join-lost early-ack join-hurry join-retry join-stall";
 const MOVED: &str = "move move-retry move-stall";
 const LAST_ATTEMPT: &str = "late-ack crash fail overtaken stall reject";
 
 /// Endings, and the outcome that they have instead.
 type Differences = &'static [(&'static str, &'static str)];
 
-/// Old data never runs after new data, unless an operator retries it.
-const LATEST_WINS: Differences = &[(AGAIN, "2 3"), (MOVED, "2 3"), ("reject revive", "2 3")];
+/// Old data never runs after new data, unless an operator retries it, or it has started children.
+const LATEST_WINS: Differences = &[(AGAIN, "2 3"), (MOVED, "2 3"), ("reject revive yield", "2 3")];
 /// The key's job is done once. If it leaves undone, the key is free.
 #[rustfmt::skip]
 const DONE_ONCE: Differences = &[
     (DONE, ""), (AGAIN, "1"), ("revive uncancel", "1"), ("reject cancel", "3 1:dead"), ("remove", "3"), (MOVED, "1@other 3"),
+    (WAITED, "1"), ("join-cancel", "3 1:dead"), ("join-remove", "3"),
 ];
 /// The key's job is accepted once.
 #[rustfmt::skip]
 const SENT_ONCE: Differences = &[
     (DONE, ""), (AGAIN, "1"), ("revive uncancel", "1"), ("reject cancel", "1:dead"), ("remove", ""), (MOVED, "1@other"),
+    (WAITED, "1"), ("join-cancel", "1:dead"), ("join-remove", ""),
 ];
 
 /// Its fields in the API, how it is turned on, and its differences. One without any is neutral: it must not change the outcomes of
@@ -70,6 +84,7 @@ pub(super) const FEATURES: &[Feature] = &[
     ("NewItem.due_time",                |it| it.job.due_time = Some(NOW + 5), &[]),
     ("NewItem.priority",                |it| it.job.priority = Some(3), &[]),
     ("NewItem.key",                     |it| it.job.key = Some("k".into()), &[]),
+    ("Save Save.checkpoint Save.progress", |it| it.saves = true, &[]),
     ("SetQueue.paused",                 |it| it.pauses = true, &[]),
     ("SetQueue.lease_duration",         |it| it.queue.lease = Some(20), &[]),
     ("Policy.max_items",                |it| it.queue.max_items = Some(3), &[]),
@@ -85,10 +100,10 @@ pub(super) const FEATURES: &[Feature] = &[
     ("Policy.max_leased_per_group",     |it| it.grouped().queue.max_leased_per_group = Some(2), &[("crash hurry", "1 2 3")]),
     ("Policy.rate_per_group",           |it| it.grouped().queue.max_per_group = Some(3_600), &[(AGAIN, "1 2 3")]),
     ("NewItem.ttl",                     |it| (it.job.ttl, it.job.due_time) = (Some(60_000), None),
-        &[("stall", "3 1:dead 2:dead"), ("move-stall", "3 2:dead 1@other:dead")]),
-    ("Policy.max_age",                  |it| it.queue.max_age = Some(60), &[("stall", "3"), ("move-stall", "1@other 3")]),
+        &[("stall join-stall", "3 1:dead 2:dead"), ("move-stall", "3 2:dead 1@other:dead")]),
+    ("Policy.max_age",                  |it| it.queue.max_age = Some(60), &[("stall join-stall", "3"), ("move-stall", "1@other 3")]),
     ("SetQueue.max_attempts",           |it| it.queue.max_attempts = Some(1), &[(LAST_ATTEMPT, "2 3 1:dead")]),
-    ("Policy.keep_dead",                |it| it.queue.keep_dead = Some(1), &[("reject cancel", "2 3")]),
+    ("Policy.keep_dead",                |it| it.queue.keep_dead = Some(1), &[("reject cancel join-cancel", "2 3")]),
     ("Policy.dead_queue",               |it| it.has_dead_queue = true, &[("reject", "2 3 1@failed:ready")]),
     ("Policy.keep_keys",                |it| it.keyed().queue.keep_keys = Some(300), DONE_ONCE),
     ("Policy.key_window",               |it| it.keyed().queue.key_window = Some(300), SENT_ONCE),
@@ -115,13 +130,21 @@ pub(super) const ROUTES: &[&str] = &[
     "Publish Receive.runs Receive.keep_first_time",
 ];
 
+/// Each pair is also played in these roles. Its outcome must be that of jobs which nobody moves.
+pub(super) const ROLES: &[(&str, Role)] = &[
+    ("Save.children", Role::Children),
+    ("Save.allow_siblings Batch.siblings", Role::Siblings),
+    ("Commit.results", Role::Parent),
+];
+
 /// What needs no row.
 pub(super) const APART: &[&str] = &[
     // Each story uses these.
     "SetQueue SetQueue.policy Receive Receive.max_items Receive.lease_duration",
     // These name things.
     "SetQueue.queue Receive.queues Release.queue Subscription.queue Subscription.pattern",
+    "Save.lease Save.version Commit.request Batch.queue Batch.topic Batch.items",
     // These change no job.
     "SetQueue.must_exist SetQueue.must_be_new SetQueue.annotations SetQueue.remove_annotations",
-    "Receive.wait Receive.as_text Receive.must_exist DeleteSchedule Unsubscribe",
+    "Receive.wait Receive.as_text Receive.must_exist Commit.must_exist DeleteSchedule Unsubscribe",
 ];

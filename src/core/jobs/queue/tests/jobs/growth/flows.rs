@@ -1,0 +1,97 @@
+//! What the driver asks about flows.
+
+use super::*;
+
+/// How many kinds of steps there are.
+pub(super) const KINDS: u64 = 8;
+
+fn saved(item: &Item) -> Option<&Saved> {
+    item.flow.as_ref()?.saved.as_deref()
+}
+
+fn next_save(item: &Item) -> Save {
+    let version = saved(item).map_or(0, |it| it.version) + 1;
+    Save { lease: item.lease, version, ..Default::default() }
+}
+
+/// Acks a job, or lets it wait for its live children.
+pub(super) fn finish_or_join(queues: &mut Queues, item: &Item) {
+    if saved(item).and_then(|it| it.children).is_some_and(|it| it.live > 0) {
+        call(queues, JobOp::Save(Save { wait: Some(0), ..next_save(item) })).unwrap();
+    } else {
+        assert_eq!(call(queues, JobOp::Ack { leases: vec![item.lease] }), NONE_LOST);
+    }
+}
+
+impl Driver {
+    pub(super) fn flow_step(&mut self, kind: u64) {
+        let (shape, queue) = (self.shape, self.queue(self.shape.from_many));
+        let most = if kind < 4 { shape.batch.min(30) } else { 1 };
+        let mut jobs = self.receive(queue.clone(), most);
+        if jobs.is_empty() {
+            let items = self.items(most);
+            self.call(JobOp::Push { queue: queue.clone(), items });
+            jobs = self.receive(queue, most);
+        }
+        for job in &jobs {
+            let (queue, mut save) = (self.next_stage(), self.save(job));
+            // Many parents with one child each, or one parent with many.
+            let count = [0, 0, 1, 1].get(kind as usize).copied().unwrap_or(shape.batch);
+            let items = self.items(count);
+            save.children.extend((count > 0).then(|| Batch { queue: queue.clone(), items }));
+            self.call(JobOp::Save(save));
+            match kind {
+                3 | 5 | 6 => self.return_results(queue, count),
+                7 => self.add_siblings(queue),
+                _ => {}
+            }
+        }
+        if let Some(job) = jobs.first() {
+            self.call(JobOp::ListResults { whose: Whose::Lease(job.lease), after: 0, most: 5 });
+        }
+    }
+
+    fn save(&mut self, job: &Item) -> Save {
+        let shape = self.shape;
+        Save {
+            checkpoint: (!shape.has(40)).then(|| self.saved_body()),
+            // The longest numbers take the most bytes.
+            progress: shape.has(41).then_some(Progress { done: u64::MAX, total: u64::MAX }),
+            drop_results_through: if shape.has(42) { u64::MAX } else { 0 },
+            wait: (!shape.has(43)).then_some(if shape.has(44) { u64::MAX } else { 0 }),
+            allow_siblings: true,
+            ..next_save(job)
+        }
+    }
+
+    fn return_results(&mut self, queue: Box<str>, most: usize) {
+        let acks = self.leases(queue, most);
+        let results = (0..acks.len() as u8).map(|place| (place, self.saved_body())).collect();
+        self.finish(acks, Vec::new(), ForParents { results, siblings: 0 });
+    }
+
+    fn add_siblings(&mut self, queue: Box<str>) {
+        for lease in self.leases(queue, 8) {
+            let count = self.pick([1, 1, 8]);
+            let pushes =
+                (0..count).map(|_| Batch { queue: self.next_stage(), items: self.items(1) });
+            let (pushes, results) = (pushes.collect(), vec![(0, self.saved_body())]);
+            self.finish(
+                vec![lease],
+                pushes,
+                ForParents { results, siblings: u8::MAX >> (8 - count) },
+            );
+        }
+    }
+
+    fn finish(&mut self, acks: Vec<u64>, pushes: Vec<Batch>, for_parents: ForParents) {
+        if !acks.is_empty() {
+            self.call(JobOp::Finish { acks, pushes, publications: Vec::new(), for_parents });
+        }
+    }
+
+    /// A checkpoint or a result. Most are the longest that stay in memory, and so are longer than their jobs.
+    fn saved_body(&self) -> Content {
+        Content::of_body(&vec![b'x'; if self.shape.has(45) { self.shape.body } else { 254 }])
+    }
+}
