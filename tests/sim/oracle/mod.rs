@@ -1,7 +1,7 @@
 //! The state machine alone, against the model: any operations in any order, with a snapshot now and then.
 
-mod group_rate;
 mod flows;
+mod group_rate;
 mod sqs;
 
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! The queues, too simple to be wrong: plain lists that are searched, without an index. It knows no limit of the cluster.
 
-mod group_rate;
 mod flows;
+mod group_rate;
 mod line;
 mod moves;
 mod rate;

@@ -4,6 +4,8 @@ use super::*;
 
 /// How many kinds of steps there are.
 pub(super) const KINDS: u64 = 8;
+/// A checkpoint or a result with more bytes becomes a stub.
+const LONGEST_IN_MEMORY: usize = 254;
 
 fn saved(item: &Item) -> Option<&Saved> {
     item.flow.as_ref()?.saved.as_deref()
@@ -51,6 +53,42 @@ impl Driver {
         }
     }
 
+    /// The smallest children fill the state. Then each grows as much as it can: by a checkpoint, a result, or siblings.
+    pub(super) fn inflate(&mut self, way: u64) {
+        let parts = |count| vec![Batch { queue: "parts".into(), items: vec![content(""); count] }];
+        self.call(JobOp::Push { queue: "parent".into(), items: vec![content("")] });
+        let Some(parent) = self.receive("parent".into(), 1).pop() else { return };
+        let mut spawn = Save { children: parts(100), allow_siblings: true, ..next_save(&parent) };
+        while self.passed.is_none() && self.call(JobOp::Save(spawn.clone())).is_some() {
+            spawn.version += 1;
+        }
+        let body = Content::of_body(&[b'x'; LONGEST_IN_MEMORY]);
+        while let Some(job) = self.receive("parts".into(), 1).pop().filter(|it| saved(it).is_none())
+        {
+            let finish = |pushes: Vec<Batch>, results| {
+                let for_parents = ForParents { results, siblings: pushes.len() as u8 };
+                JobOp::Finish {
+                    acks: vec![job.lease],
+                    pushes,
+                    publications: Vec::new(),
+                    for_parents,
+                }
+            };
+            let work = match way % 3 {
+                0 => JobOp::Save(Save {
+                    checkpoint: Some(body.clone()),
+                    wait: Some(0),
+                    ..next_save(&job)
+                }),
+                1 => finish(Vec::new(), vec![(0, body.clone())]),
+                _ => finish(parts(5), Vec::new()),
+            };
+            if self.call(work).is_none() || self.passed.is_some() {
+                break;
+            }
+        }
+    }
+
     fn save(&mut self, job: &Item) -> Save {
         let shape = self.shape;
         Save {
@@ -90,8 +128,11 @@ impl Driver {
         }
     }
 
-    /// A checkpoint or a result. Most are the longest that stay in memory, and so are longer than their jobs.
+    /// A checkpoint or a result. Most are longer than their jobs.
     fn saved_body(&self) -> Content {
-        Content::of_body(&vec![b'x'; if self.shape.has(45) { self.shape.body } else { 254 }])
+        Content::of_body(&vec![
+            b'x';
+            if self.shape.has(45) { self.shape.body } else { LONGEST_IN_MEMORY }
+        ])
     }
 }

@@ -60,7 +60,11 @@ impl Driver {
             passed: None,
             accepted,
         };
-        for _ in 0..PHASES {
+        for phase in 0..PHASES {
+            // Each way meets both bounds: in an empty state, and in one that other calls have filled.
+            if has_flows && phase == [0, PHASES / 2, PHASES - 1][seed as usize / 6 % 3] {
+                driver.inflate(seed);
+            }
             // An even mix of all calls undoes itself. So each phase insists on two.
             let kinds = [(); 2].map(|()| driver.random.below(KINDS));
             let of_flows = (has_flows && driver.random.below(4) > 0)
