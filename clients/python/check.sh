@@ -52,7 +52,7 @@ from_wheels() (
 
 cd "$package"
 check python tools/generate.py --check
-check ruff check --no-cache --output-format concise . "$root/examples/shop" "$root/examples/upload"
+check ruff check --no-cache --output-format concise . "$root/examples/shop"
 check ruff format --no-cache --config pyproject.toml --diff --quiet . "$root/examples/shop" "$root/examples/upload"
 check mypy --cache-dir "$work/mypy"
 

@@ -8,9 +8,8 @@ from pathlib import Path
 from typing import Annotated, Any
 
 import fastapi
-from fastapi.responses import FileResponse, JSONResponse
-
 import ftqueue
+from fastapi.responses import FileResponse, JSONResponse
 
 PARTS = 500
 MAX_BYTES = 128 * 1024  # The lines travel in the jobs, and one send has at most 1 MiB of JSON.
