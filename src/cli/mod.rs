@@ -72,6 +72,7 @@ environment variables. An empty variable counts as not set.
 }
 
 #[derive(Subcommand, Debug)]
+#[allow(clippy::large_enum_variant, reason = "a process has only one")]
 enum Command {
     /// Run one replica
     Serve(Box<serve::ServeArguments>),
