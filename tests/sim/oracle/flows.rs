@@ -101,6 +101,7 @@ impl Run {
         let publishes = self.has_topics() && self.random.per_mille(200);
         let publications = Vec::from_iter(publishes.then(|| self.publication()));
         let siblings = if acks.len() == 1 { self.random.below(1 << pushes.len()) as u8 } else { 0 };
+        #[allow(clippy::filter_map_bool_then, reason = "both closures draw from one generator")]
         let results = (0..acks.len() as u8)
             .filter_map(|place| self.random.per_mille(800).then(|| (place, self.saved_body())));
         let for_parents = ForParents { results: results.collect(), siblings };
