@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use super::group_rate::Held;
+use super::group_slots::Held;
 use super::line::{NO_PLACE, Place, Rank};
 use crate::core::jobs::packed::{Buffer, Pack, Table};
 use crate::core::jobs::queue::digest::Digest;

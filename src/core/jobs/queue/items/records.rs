@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::error::Error;
 use super::flows::{Fate, Flows, Shift, Standing};
-use super::group_rate::GroupRate;
+use super::group_slots::GroupRate;
 use super::groups::Turns;
 use super::line::{NO_PLACE, ReadyList};
 use super::lists::{Lists, Position};

@@ -2,7 +2,7 @@
 
 use super::queues::{counted, small};
 use super::{Each, FULL, GROUP_RATE, unsigned};
-use crate::core::jobs::queue::items::group_rate::Held;
+use crate::core::jobs::queue::items::group_slots::Held;
 use crate::core::jobs::queue::items::records::Records;
 use crate::core::jobs::queue::items::slots::Slots;
 use crate::core::jobs::queue::{Queues, StoredQueue};
