@@ -12,8 +12,8 @@ use crate::core::jobs::queue::{Limits, Queues, Recording};
 use crate::model::operation::work::filter::Filter;
 use crate::model::operation::work::job_event::{EventKind, QueueTag, events_in};
 use crate::model::operation::work::{
-    Content, ItemAction, ItemOptions, JobOp, Publication, ReceiveExtras, Released, Selection,
-    SettingChanges, State, StateSet, TopicPattern,
+    Batch, Content, ItemAction, ItemOptions, JobOp, Publication, ReceiveExtras, Released, Save,
+    Selection, SettingChanges, State, StateSet, TopicPattern,
 };
 use crate::model::operation::{InternalOp, Name, Operation};
 use crate::model::types::{Incarnation, Level, Member, ReplicaId};
@@ -107,6 +107,19 @@ impl Rig {
                 self.journal.flush(TIMELESS);
             }
         }
+    }
+
+    /// A job of the queue `flows` waits for a child, which is then cancelled.
+    fn run_a_flow(&mut self) {
+        self.one(internal(InternalOp::Raise { level: Level::SNOOZE }));
+        self.one(push("flows", &ItemOptions::default()));
+        self.one(receive("flows", 1));
+        let lease = self.given.last().unwrap().1.lease;
+        let items = vec![Content::with_options(START, &keyed("part"), Vec::new(), b"")];
+        let children = vec![Batch { queue: "parts".into(), items }];
+        let save = Save { lease, version: 1, children, wait: Some(0), ..Save::default() };
+        self.one(call(JobOp::Save(save)));
+        self.one(change("parts", ItemAction::Cancel, 1));
     }
 
     fn one(&mut self, operation: Operation) {
@@ -478,6 +491,13 @@ fn every_kind_of_event_has_its_fields() {
         assert_eq!((page.gaps, page.start_time_ms), (Vec::new(), START + STEP));
         token = Some(page.end_position.parse().unwrap());
     }
+    rig.run_a_flow();
+    let (flow, _) = rig.pages(rig.everything("flows"));
+    assert_eq!(
+        Vec::from_iter(flow[2..].iter().map(told)),
+        ["saved, 1, delayed, attempt 1 lease 7, ann", "woken, 1, ready"]
+    );
+    kinds.extend(flow.into_iter().map(|event| event.kind));
     assert_eq!(kinds.len(), EventKind::NAMED.len());
 }
 
@@ -552,6 +572,7 @@ fn recording_changes_nothing_of_the_state_or_the_answers() {
 fn any_search_finds_what_a_plain_list_has() {
     let (mut random, mut rig) = (Random::new(3), Rig::new(KEEP));
     rig.run(&random_log(3, 400));
+    rig.run_a_flow();
     let kinds = BTreeSet::from_iter(rig.given.iter().map(|(_, event)| &event.kind));
     assert_eq!(kinds.len(), EventKind::NAMED.len(), "the log has only {kinds:?}");
     assert!(rig.files().len() > 60);
