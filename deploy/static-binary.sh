@@ -33,7 +33,7 @@ write_notices() {
     if [ -n "${FTQ_NOTICES:-}" ]; then
         cp "$FTQ_NOTICES" "$1"
     elif ! python3 "$(dirname "${BASH_SOURCE[0]}")/release/notices.py" "$binary" >"$1"; then
-        echo "warning: this build lacks its licence notices, so do not pass it on: see docs/licences.md" | tee "$1" >&2
+        echo "warning: this build lacks its licence notices, so do not pass it on: see docs/reference/licences.md" | tee "$1" >&2
     fi
     chmod 0644 "$1"
 }

@@ -36,19 +36,19 @@ pub use client::{
 };
 pub use model::operation::{QueueId, RequestName};
 
-/// The Rust in docs/clients.md compiles.
+/// The Rust in docs/reference/clients.md compiles.
 #[cfg(doctest)]
-#[doc = include_str!("../docs/clients.md")]
+#[doc = include_str!("../docs/reference/clients.md")]
 struct ClientsPage;
 
-/// So does that in docs/integers.md.
+/// So does that in docs/reference/integers.md.
 #[cfg(doctest)]
-#[doc = include_str!("../docs/integers.md")]
+#[doc = include_str!("../docs/reference/integers.md")]
 struct IntegersPage;
 
-/// And that in docs/flows-rust.md.
+/// And that in docs/guide/flows-rust.md.
 #[cfg(doctest)]
-#[doc = include_str!("../docs/flows-rust.md")]
+#[doc = include_str!("../docs/guide/flows-rust.md")]
 struct FlowsPage;
 
 /// What the simulator and the other tests of this package reach; not an interface for anybody else.

@@ -38,7 +38,7 @@ type newBatch struct {
 	options  flowOptions
 }
 
-// batchBody is explained in docs/task-convention.md.
+// batchBody is explained in docs/reference/task-convention.md.
 type batchBody struct {
 	Arguments     map[string]json.RawMessage `json:"arguments"`
 	AllowFailures bool                       `json:"allow_failures"`

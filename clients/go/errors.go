@@ -43,7 +43,7 @@ const (
 type Error struct {
 	// Code is Connect's, such as "not_found".
 	Code string
-	// Reason is stable, such as "QUEUE_NOT_FOUND". docs/errors.md lists the reasons and their Metadata.
+	// Reason is stable, such as "QUEUE_NOT_FOUND". docs/reference/errors.md lists the reasons and their Metadata.
 	Reason   string
 	Metadata map[string]string
 	Message  string

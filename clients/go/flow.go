@@ -22,7 +22,7 @@ type waiting uint64
 func (waiting) Error() string { return ErrWaiting.Error() }
 func (waiting) Unwrap() error { return ErrWaiting }
 
-// A checkpoint has an entry for each call of a flow. docs/task-convention.md explains the fields and the rules.
+// A checkpoint has an entry for each call of a flow. docs/reference/task-convention.md explains the fields and the rules.
 type checkpoint struct {
 	Flow int     `json:"flow"`
 	Log  []entry `json:"log"`

@@ -24,7 +24,7 @@ const (
 	longestDelay = 366 * 24 * time.Hour
 )
 
-// The headers of docs/task-convention.md.
+// The headers of docs/reference/task-convention.md.
 const taskHeader, childHeader, batchHeader, typedHeader = "task", "ftqueue-child", "ftqueue-batch", "ftqueue-typed"
 
 // A NewJob is a job that has not been sent. [Task.With], [Task.After] and [Event] make one.
@@ -125,7 +125,7 @@ func Replace() Option { return func(j *NewJob) { j.Replace = true } }
 func TTL(ttl time.Duration) Option { return func(j *NewJob) { j.TTL = &ttl } }
 
 // IdempotencyKey makes a send count once even if another process repeats it, with the same arguments and headers.
-// The cluster remembers only recent keys: see docs/clients.md.
+// The cluster remembers only recent keys: see docs/reference/clients.md.
 func IdempotencyKey(key string) Option { return func(j *NewJob) { j.once = key } }
 
 // Headers adds headers. A job can have 16, including those of this library.

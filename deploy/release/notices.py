@@ -30,7 +30,7 @@ That library and its use are covered by the GNU Lesser General Public License, v
 You may modify the program and the library, and reverse engineer them to debug your changes.
 
 Each release has a file ftqueue-sources-VERSION-ARCH.tar.gz with the sources of both.
-Its docs/licences.md says how to link the program with a changed glibc.
+Its docs/reference/licences.md says how to link the program with a changed glibc.
 If you pass the program on, pass that file on too.
 
 The program also has parts of GCC's runtime library, under the GCC Runtime Library Exception.

@@ -2,11 +2,11 @@
 
     python examples/python/once.py 127.0.0.1:7001 127.0.0.1:7002 127.0.0.1:7003
 
-needs grpcio and grpcio-status, and the modules that docs/clients.md generates from proto/ (in PYTHONPATH). gRPC itself
+needs grpcio and grpcio-status, and the modules that docs/reference/clients.md generates from proto/ (in PYTHONPATH). gRPC itself
 retries what deploy/grpc-service-config.json says. If the outcome is still unknown then, this program repeats the call with
 the same request name. The endpoints must be IPv4 addresses.
 
-The package of docs/python.md does all this, and takes host names too.
+The package of docs/guide/python.md does all this, and takes host names too.
 """
 
 import sys

@@ -1,7 +1,7 @@
 """Sends an item to a secured cluster: python examples/python/secure.py mail 'to ada' 127.0.0.1:7001 127.0.0.1:7002
 
 FTQUEUE_TLS_CA and FTQUEUE_TOKEN_FILE name the cluster's CA and the caller's token. It needs grpcio, and the modules
-that docs/clients.md generates from proto/ (in PYTHONPATH).
+that docs/reference/clients.md generates from proto/ (in PYTHONPATH).
 """
 
 import os

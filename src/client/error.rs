@@ -35,7 +35,7 @@ impl CallError {
         code_name(self.parts.failure.code)
     }
 
-    /// The stable reason: one of docs/errors.md, such as `QUEUE_NOT_FOUND`, or one of the client's own:
+    /// The stable reason: one of docs/reference/errors.md, such as `QUEUE_NOT_FOUND`, or one of the client's own:
     /// `NOT_CONNECTED` (no replica took the call), `CONNECTION_LOST`, `NO_ANSWER` (in time), `NOT_SENT` (the limit of
     /// calls in flight was reached until the timeout), `BAD_ANSWER` (which makes no sense).
     pub fn reason(&self) -> &str {
@@ -77,7 +77,7 @@ impl CallError {
         &self.parts.failure.message
     }
 
-    /// The replica's details by name, as docs/errors.md has them.
+    /// The replica's details by name, as docs/reference/errors.md has them.
     pub fn metadata(&self) -> &BTreeMap<String, String> {
         &self.parts.failure.metadata
     }

@@ -1,5 +1,5 @@
 //! Says where in the log a panic happened. All replicas execute the same operations, so such a panic can end all of them, at
-//! every start. The operator then needs its place (docs/bugs.md).
+//! every start. The operator then needs its place (docs/operations/crash-loops.md).
 
 use std::fmt;
 use std::num::{NonZeroU64, NonZeroUsize};
@@ -58,12 +58,12 @@ impl Drop for Doing<'_> {
                 operation = %place,
                 cause = %cause_of(command),
                 "a bug stopped the execution of the log. If a majority fails here at every start, stop all replicas, run \
-                 `ftqueue backup FILE --from DIR…`, with `--before {place}` if it asks for that, and restore the backup: see docs/bugs.md"
+                 `ftqueue backup FILE --from DIR…`, with `--before {place}` if it asks for that, and restore the backup: see docs/operations/crash-loops.md"
             ),
             Self::Freeing(entry) => error!(
                 after_entry = entry.0,
                 "a bug stopped the freeing of a deleted queue. If a majority fails here at every start, stop all replicas, run \
-                 `ftqueue backup FILE --from DIR…` and restore that backup: see docs/bugs.md"
+                 `ftqueue backup FILE --from DIR…` and restore that backup: see docs/operations/crash-loops.md"
             ),
         }
     }

@@ -1476,7 +1476,7 @@ type Schedule struct {
 	// Its name in that queue: 1 to 100 bytes.
 	Name string `wire:"2"`
 	// Minute, hour, day of month, month and day of week, such as "30 2 * * MON-FRI": up to 200 bytes. Other spellings, such
-	// as "@daily" or a leading "CRON_TZ=", are rewritten: answers have five fields and time_zone. docs/jobs.md has the rules.
+	// as "@daily" or a leading "CRON_TZ=", are rewritten: answers have five fields and time_zone. docs/reference/jobs.md has the rules.
 	Cron string `wire:"3"`
 	// A name of the IANA database, such as "Europe/Berlin"; UTC if empty.
 	TimeZone string `wire:"4"`

@@ -182,10 +182,10 @@ def test_what_it_cannot_do_raises(fake, app):
         FakeCluster().run(app)
 
 
-@pytest.mark.parametrize("page", ["python-testing.md", "outbox.md"])
+@pytest.mark.parametrize("page", ["docs/guide/testing.md", "docs/guide/outbox.md"])
 def test_the_examples_pass(page, tmp_path):
     """tests/scripted/django runs those of the sections on Django."""
-    text = re.sub(r"(?ms)^## Django$.*?(?=^## )", "", (ROOT / "docs" / page).read_text())
+    text = re.sub(r"(?ms)^## Django$.*?(?=^## )", "", (ROOT / page).read_text())
     code = "\n".join(re.findall(r"(?ms)^```python\n(.*?)^```$", text))
     (tmp_path / "test_page.py").write_text(code)
     assert f"\n{code.count('def test_')} passed" in python("import pytest; pytest.main(['-q'])", cwd=tmp_path)

@@ -7,7 +7,7 @@ from support import ROOT, TIMEOUT, counts, running
 
 
 def run_examples(page, capsys):
-    blocks = re.findall(r"^```python\n(.*?)^```$", (ROOT / "docs" / page).read_text(), re.MULTILINE | re.DOTALL)
+    blocks = re.findall(r"^```python\n(.*?)^```$", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL)
     names = {}
     for block in blocks:
         exec(block, names)  # noqa: S102 - the example of a page
@@ -16,22 +16,22 @@ def run_examples(page, capsys):
 
 
 def test_the_examples_run_in_order(cluster, capsys):
-    assert "mail" in run_examples("python.md", capsys)
+    assert "mail" in run_examples("docs/guide/python.md", capsys)
 
 
 @pytest.mark.ftqueue(replicas=1)
 def test_the_example_of_results_runs(cluster, capsys):
-    assert "quote" in run_examples("results.md", capsys)
+    assert "quote" in run_examples("docs/guide/results.md", capsys)
 
 
 @pytest.mark.ftqueue(replicas=1)
 def test_the_examples_of_flows_run(cluster, capsys):
-    assert "export" in run_examples("flows.md", capsys)
+    assert "export" in run_examples("docs/guide/flows.md", capsys)
 
 
 @pytest.mark.ftqueue(replicas=1)
 def test_the_examples_of_arguments_run(cluster, capsys):
-    assert "refund" in run_examples("python-arguments.md", capsys)
+    assert "refund" in run_examples("docs/guide/arguments.md", capsys)
 
 
 @pytest.mark.ftqueue(replicas=1)

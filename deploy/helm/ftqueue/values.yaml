@@ -1,4 +1,4 @@
-# docs/kubernetes.md has the steps to install, scale and upgrade.
+# docs/operations/kubernetes.md has the steps to install, scale and upgrade.
 
 image:
   # Required. Build the image with deploy/build-image.sh, and push it to your registry.

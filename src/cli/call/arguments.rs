@@ -63,7 +63,7 @@ A script that repeats calls by itself must name them: --client is a name that no
 first request and rises with each. If you push several items, they have this number and those after it. If a named push \
 reaches no replica, its outcome is unknown too, because an earlier try may have been executed.
 
-The replicas can forget a name after many requests of other clients (docs/clients.md says how many). \
+The replicas can forget a name after many requests of other clients (docs/reference/clients.md says how many). \
 Do not repeat a push with --number 1 after that: it can be executed again. With a higher number, it exits with 1, its outcome \
 stays unknown, and repeating it does not help.
 

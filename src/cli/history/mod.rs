@@ -10,7 +10,7 @@
 //! tries     makes one call of the tries of one request, for all checks
 //! ```
 //!
-//! docs/histories.md says what each check promises.
+//! docs/reference/histories.md says what each check promises.
 
 mod file;
 mod findings;

@@ -22,7 +22,7 @@ for items that nobody pushed, that came twice or in the wrong order, and for que
 been empty; it needs items that are distinct within their queue. If the file has calls of work \
 queues, a third check follows each item from its push through its leases to its end.
 
-Exits with 0 only if nothing is lost, duplicated, unexpected, reordered or stale. docs/histories.md has \
+Exits with 0 only if nothing is lost, duplicated, unexpected, reordered or stale. docs/reference/histories.md has \
 the form of the file and what each word means.
 
 Examples:

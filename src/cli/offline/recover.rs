@@ -47,7 +47,7 @@ replica while the others serve.
 If the file `incarnation` is missing or damaged, say with --id and --cluster-name which replica and cluster the directory \
 belongs to. The file is then written again. If the log is sound, nothing is lost.
 
-docs/lost-disks.md has the same steps with examples. Exits with 1 if the disk is not lost, and with 3 if DIR cannot be used.
+docs/operations/lost-disks.md has the same steps with examples. Exits with 1 if the disk is not lost, and with 3 if DIR cannot be used.
 
 Examples:
   ftqueue recover --dry-run --data /var/lib/ftqueue

@@ -29,7 +29,7 @@ New replicas copy the queues first, and vote only when all of them are ready. `s
 out by itself. To take back a change that waits for a new replica, set the earlier list.
 
 To replace a dead machine, give its id the new address. To replace one that runs, give the new machine a free id, from 0 \
-to 11. docs/replicas.md has the steps.
+to 11. docs/operations/scaling.md has the steps.
 
 `set` exits with 0 once the list is in force, with 1 if the cluster refuses it, with 2 if it is invalid, with 3 if no replica \
 answers, and with 5 if it stops waiting: the list may then still come into force.

@@ -49,9 +49,9 @@ The cluster's key:
 
 TLS and callers:
   `ftqueue certs DIR` writes all files that a secured cluster needs: see
-  docs/security.md.
+  docs/operations/security.md.
 
-Exit codes (docs/exit-codes.md says what to do):
+Exit codes (docs/reference/exit-codes.md says what to do):
   0        stopped by SIGTERM or Ctrl-C
   1        failed while running; or another process was started with this id, or
            the clock or disk was set back; or the log has calls that this version
@@ -111,7 +111,7 @@ pub(crate) struct ServeArguments {
     /// The memory that this replica may use, such as 512MiB or 2GB; at least 64MiB [default: what the system allows]
     ///
     /// The replica refuses pushes before it needs more. The default is the smallest of: the cgroup's limit, `ulimit -d`,
-    /// `ulimit -v`, and half of the machine's memory. Set it if several replicas share a machine. docs/limits.md says how
+    /// `ulimit -v`, and half of the machine's memory. Set it if several replicas share a machine. docs/reference/limits.md says how
     /// much a backlog needs.
     #[arg(long, env = "FTQUEUE_MEMORY", value_name = "SIZE", value_parser = memory::size)]
     pub(super) memory: Option<u64>,

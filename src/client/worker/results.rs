@@ -1,4 +1,4 @@
-//! What children return to their parents, as docs/task-convention.md has it. Results that are ready together share a commit.
+//! What children return to their parents, as docs/reference/task-convention.md has it. Results that are ready together share a commit.
 
 use std::mem::take;
 

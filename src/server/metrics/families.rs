@@ -148,7 +148,7 @@ impl Scrape {
             .collect();
         families.counters(
             "calls",
-            "Calls by method, gRPC code and reason. docs/errors.md says what each reason means, and what to do",
+            "Calls by method, gRPC code and reason. docs/reference/errors.md says what each reason means, and what to do",
             results.iter().map(|(method, (code, reason, count))| {
                 ([("method", *method), ("code", code.as_str()), ("reason", *reason)], *count)
             }),

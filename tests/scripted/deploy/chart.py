@@ -1,4 +1,4 @@
-"""The Helm chart, by the steps of docs/kubernetes.md."""
+"""The Helm chart, by the steps of docs/operations/kubernetes.md."""
 
 import json
 import re

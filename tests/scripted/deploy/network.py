@@ -80,7 +80,7 @@ def full_names(domain):
 
 def check_keda(checks, started):
     """Reads what the triggers of the page's recipe would."""
-    recipe = re.search(r"^apiVersion: keda.*?(?=^```)", Path("docs/kubernetes.md").read_text(), re.MULTILINE | re.DOTALL)[0]
+    recipe = re.search(r"^apiVersion: keda.*?(?=^```)", Path("docs/operations/kubernetes.md").read_text(), re.MULTILINE | re.DOTALL)[0]
     triggers = [it["metadata"] for it in yaml.safe_load(recipe)["spec"]["triggers"]]
 
     def expect(what, *expected):
@@ -130,7 +130,7 @@ def check(checks, binary, folder):
         checks.equal("ipv6 does no harm in a pod without IPv6 addresses", it.ports("127.0.0.1"), [True] * 4)
 
     # The page's own lines, up to the first command that needs Kubernetes.
-    lines = re.search(r"^names=.*?^ftqueue certs .*?$", Path("docs/kubernetes.md").read_text(), re.MULTILINE | re.DOTALL)[0]
+    lines = re.search(r"^names=.*?^ftqueue certs .*?$", Path("docs/operations/kubernetes.md").read_text(), re.MULTILINE | re.DOTALL)[0]
     folder.mkdir()
     run("sh", "-ec", f'cd "$1"; program=$2; ftqueue() {{ "$program" "$@"; }}\n{lines}', "sh", folder, binary)
     certs = folder / "certs"

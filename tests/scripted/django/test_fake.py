@@ -24,7 +24,7 @@ def steps():
 
 def run_example(page):
     names = {}
-    code = re.search(r"(?ms)^## Django$.*?^```python\n(.*?)^```$", (HERE.parents[2] / "docs" / page).read_text())[1]
+    code = re.search(r"(?ms)^## Django$.*?^```python\n(.*?)^```$", (HERE.parents[2] / page).read_text())[1]
     exec(code, names)  # noqa: S102 - the example of a page
     return names
 
@@ -38,11 +38,11 @@ def run_case(case):
 
 
 def test_the_example_of_a_test_passes(postgres):
-    run_case(run_example("python-testing.md")["BuyTest"])
+    run_case(run_example("docs/guide/testing.md")["BuyTest"])
 
 
 def test_the_example_of_the_outbox_sends(postgres, ftqueue_fake):
-    order = run_example("outbox.md")["order"]
+    order = run_example("docs/guide/outbox.md")["order"]
     assert [(job.arguments, job.priority) for job in ftqueue_fake.sent(tasks.charge)] == [({"order": order.id}, 1)]
     assert [event.topic for event in ftqueue_fake.published()] == ["order.placed"]
 

@@ -1,4 +1,4 @@
-"""Flows cross languages: see docs/task-convention.md."""
+"""Flows cross languages: see docs/reference/task-convention.md."""
 
 import subprocess
 from collections.abc import Iterator

@@ -1,4 +1,4 @@
-"""docs/commands.md is what the help says."""
+"""docs/reference/commands.md is what the help says."""
 
 import re
 import subprocess
@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from checks import Checks
 
-PAGE = Path(__file__).resolve().parents[3] / "docs" / "commands.md"
+PAGE = Path(__file__).resolve().parents[3] / "docs/reference/commands.md"
 REGENERATE = "python3 tests/scripted/outside/commands_page.py PROGRAM"
 # An option that so many commands have, with the same text, is explained only once.
 SHARED_BY = 10
@@ -34,7 +34,7 @@ class Help:
 
 
 def run(checks: "Checks", binary: str) -> None:
-    checks.true("docs/commands.md is current", PAGE.read_text() == page(binary), f"run {REGENERATE}")
+    checks.true("docs/reference/commands.md is current", PAGE.read_text() == page(binary), f"run {REGENERATE}")
 
 
 def page(binary: str) -> str:

@@ -1,4 +1,4 @@
-"""JSON over HTTP: the examples of docs/http.md with curl, and the Connect protocol with buf curl and connectrpc"""
+"""JSON over HTTP: the examples of docs/reference/http.md with curl, and the Connect protocol with buf curl and connectrpc"""
 
 import json
 import re
@@ -23,8 +23,8 @@ def run(checks: Checks, binary: str, work: Path) -> None:
     work.mkdir(parents=True, exist_ok=True)
     with DevCluster(binary, work) as cluster:
         url = page_of(cluster)
-        examples = EXAMPLE.findall((ROOT / "docs/http.md").read_text())
-        checks.true("docs/http.md has examples", len(examples) > 0)
+        examples = EXAMPLE.findall((ROOT / "docs/reference/http.md").read_text())
+        checks.true("docs/reference/http.md has examples", len(examples) > 0)
         for example in examples:
             console(checks, cluster, example.replace("http://127.0.0.1:7081", url), Path(binary).parent)
         connect(checks, url)

@@ -19,7 +19,7 @@ EXAMPLE = re.compile(r"^<!-- run(?:: \w+)? -->\n```(\w+)\n(.*?)^```$", re.MULTIL
 
 def run(checks: Checks, binary: str, work: Path) -> None:
     for name in ("clients", "integers"):
-        page(checks, binary, work / name, EXAMPLE.findall((ROOT / "docs" / f"{name}.md").read_text()))
+        page(checks, binary, work / name, EXAMPLE.findall((ROOT / f"docs/reference/{name}.md").read_text()))
     # tests/system/docs runs the rest of the README, which kills a replica.
     examples = EXAMPLE.findall((ROOT / "README.md").read_text())
     page(checks, binary, work / "readme", [example for example in examples if "grpcurl" in example[1]])

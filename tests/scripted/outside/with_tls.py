@@ -1,4 +1,4 @@
-"""A secured cluster: the examples of docs/security.md, with grpcurl, Python and Go"""
+"""A secured cluster: the examples of docs/operations/security.md, with grpcurl, Python and Go"""
 
 import hashlib
 import os
@@ -64,7 +64,7 @@ def run(checks: Checks, binary: str, work: Path) -> None:
 
 
 def page(checks: Checks, terminal: Terminal) -> None:
-    examples = EXAMPLE.findall((ROOT / "docs/security.md").read_text())
+    examples = EXAMPLE.findall((ROOT / "docs/operations/security.md").read_text())
     checks.true("there are examples", len(examples) >= 4, examples)
     for language, text in examples:
         if language == "sh":

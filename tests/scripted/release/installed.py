@@ -38,7 +38,7 @@ def has_its_files(checks, machine, what, prefix):
     checks.true(f"{what}: completions for fish", "complete -c ftqueue" in fish, fish[:200])
     for page, words in {"ftqueue": "serve", "ftqueue-serve": "--cluster"}.items():
         checks.true(f"{what}: man {page}", words in machine.run(f"LANG=C man {page}"))
-    for name in ["LICENSE-MIT", "LICENSE-APACHE", "docs/install.md"]:
+    for name in ["LICENSE-MIT", "LICENSE-APACHE", "docs/operations/install.md"]:
         checks.true(f"{what}: {name}", (machine.root / f".{prefix}/share/doc/ftqueue/{name}").is_file())
     checks.equal(f"{what}: the units' users", machine.run("id -un ftqueue; id -un ftqueue-worker").split(), ["ftqueue", "ftqueue-worker"])
     for unit in ["ftqueue.service", "ftqueue-worker@mail.service"]:

@@ -32,7 +32,7 @@ def sources(checks: Checks, release: Release) -> None:
     run("tar", "-xzf", release.sources, "-C", folder, "--strip-components=1")
     (version,) = re.findall(r"libc6-dev (\S+)\.\n", NOTICES.read_text())
     checks.equal("glibc's sources have the notices' version", (folder / "glibc/debian/changelog").read_text().split()[1], f"({version})")
-    for pattern in ["glibc/glibc-*.tar.*", "src/main.rs", "deploy/build-binary.sh", "docs/licences.md"]:
+    for pattern in ["glibc/glibc-*.tar.*", "src/main.rs", "deploy/build-binary.sh", "docs/reference/licences.md"]:
         checks.true(f"the sources have {pattern}", any(folder.glob(pattern)))
     locked = tomllib.loads((folder / "Cargo.lock").read_text())["package"]
     checks.equal("the sources have each crate", len(list(folder.glob("vendor/*/Cargo.toml"))), len(locked) - 1)

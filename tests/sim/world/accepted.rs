@@ -1,4 +1,4 @@
-//! A majority of the disks is lost at once, and an operator accepts the loss as docs/lost-disks.md says: first on the disks that
+//! A majority of the disks is lost at once, and an operator accepts the loss as docs/operations/lost-disks.md says: first on the disks that
 //! can be read furthest, until there is a majority.
 
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Answers keep to the sizes in docs/limits.md, with the longest names and errors.
+//! Answers keep to the sizes in docs/reference/limits.md, with the longest names and errors.
 
 use ftqueue::testing::proto::queues_client::QueuesClient;
 use ftqueue::testing::proto::{

@@ -26,12 +26,18 @@ pub(crate) struct Block {
     pub(crate) lines: Vec<String>,
 }
 
-/// All pages.
+/// The pages in the project's folder, and all below `docs`.
 pub(crate) fn pages() -> Vec<Page> {
-    let mut paths = Vec::new();
-    for folder in ["", "docs", "docs/internals"] {
-        let files = fs::read_dir(root().join(folder)).unwrap();
-        paths.extend(files.map(|file| Path::new(folder).join(file.unwrap().file_name())));
+    let (mut paths, mut folders) = (Vec::new(), vec![PathBuf::new()]);
+    while let Some(folder) = folders.pop() {
+        for file in fs::read_dir(root().join(&folder)).unwrap() {
+            let path = folder.join(file.unwrap().file_name());
+            if path.starts_with("docs") && root().join(&path).is_dir() {
+                folders.push(path);
+            } else {
+                paths.push(path);
+            }
+        }
     }
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "md"));
     paths.sort();

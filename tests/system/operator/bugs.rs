@@ -1,4 +1,4 @@
-//! A planted panic stops the replicas, and the commands of docs/bugs.md bring the jobs back.
+//! A planted panic stops the replicas, and the commands of docs/operations/crash-loops.md bring the jobs back.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,7 +13,7 @@ use crate::cluster::Cluster;
 use crate::pool::Pool;
 use crate::tool::{Ran, run, until};
 
-const MANUAL: &str = include_str!("../../../docs/bugs.md");
+const MANUAL: &str = include_str!("../../../docs/operations/crash-loops.md");
 const PANICKED: i32 = 101;
 
 type Client = QueuesClient<Channel>;

@@ -132,7 +132,7 @@ async fn an_open_cluster_is_secured_without_a_failed_call() {
     let plain = Bystander::pushing(client(&cluster, ClientOptions::default()), 1).await;
     let (callers, key) = (site.read("callers.toml"), site.read("cluster.key"));
     site.append("callers.toml", "[anonymous]\nadmin = true");
-    let page = include_str!("../../../docs/security.md");
+    let page = include_str!("../../../docs/operations/security.md");
     let well_known = page.split('`').find(|word| word.starts_with("667471")).unwrap();
     site.write("cluster.key", &format!("{well_known}\n{key}"));
     roll(&mut cluster, &site.settings(&[("FTQUEUE_TLS_OPTIONAL", "1")]), &metrics, &plain).await;

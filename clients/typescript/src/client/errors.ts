@@ -1,7 +1,7 @@
 /** Over all tries of a call. Unless it is `unknown`, the failed call has changed nothing. */
 export type Outcome = "executed" | "not_executed" | "unknown";
 
-/** A call has failed. Decide by `code` and `reason`, which docs/errors.md lists. */
+/** A call has failed. Decide by `code` and `reason`, which docs/reference/errors.md lists. */
 export class CallError extends Error {
   override name = "CallError";
   /** After `sendMany`: the ids of the first jobs, which were stored before the failure. */

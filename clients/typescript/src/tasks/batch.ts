@@ -1,4 +1,4 @@
-// A batch is one job of its last task, which has the other jobs in its body. See docs/task-convention.md.
+// A batch is one job of its last task, which has the other jobs in its body. See docs/reference/task-convention.md.
 
 import { millis } from "../time.js";
 import { Reject } from "./endings.js";

@@ -1,4 +1,4 @@
-// Steps, children and joins, by docs/task-convention.md. A parent's function runs from the top at each delivery,
+// Steps, children and joins, by docs/reference/task-convention.md. A parent's function runs from the top at each delivery,
 // and the checkpoint has one entry for each call that it has made.
 
 import { sha256 } from "../client/names.js";

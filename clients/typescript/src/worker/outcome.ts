@@ -1,4 +1,4 @@
-// What follows from an attempt that did not succeed, by docs/worker-contract.md.
+// What follows from an attempt that did not succeed, by docs/reference/worker-contract.md.
 
 import { inspect, types } from "node:util";
 import type { ReleaseRequest } from "../generated/api.js";

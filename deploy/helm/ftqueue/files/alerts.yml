@@ -1,4 +1,4 @@
-# Alert rules for Prometheus: name this file in `rule_files`, and call the scrape job `ftqueue`. docs/deploy.md says what to do
+# Alert rules for Prometheus: name this file in `rule_files`, and call the scrape job `ftqueue`. docs/operations/deployment.md says what to do
 # about each alert.
 #
 # The severity is `critical` if calls fail or data is lost, and `warning` if the cluster still works.

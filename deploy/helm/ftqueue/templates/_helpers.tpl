@@ -74,7 +74,7 @@ annotations: {{- toYaml . | nindent 2 }}
 
 {{/* The Secrets that are mounted, by the name of their directory. */}}
 {{- define "ftqueue.secrets" -}}
-key: {{ required "set clusterKeySecret to a Secret with the entry cluster.key: see docs/kubernetes.md" .Values.clusterKeySecret | quote }}
+key: {{ required "set clusterKeySecret to a Secret with the entry cluster.key: see docs/operations/kubernetes.md" .Values.clusterKeySecret | quote }}
 {{- with .Values.tlsSecret }}
 tls: {{ quote . }}
 {{- end }}

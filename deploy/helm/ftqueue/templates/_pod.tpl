@@ -41,7 +41,7 @@ limits: {{- include "ftqueue.override" (list (dict "memory" $memory) $limits) | 
 {{- end -}}
 
 {{- define "ftqueue.image" -}}
-"{{ required "set image.repository: see docs/kubernetes.md" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+"{{ required "set image.repository: see docs/operations/kubernetes.md" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
 {{- end -}}
 
 {{- define "ftqueue.pullSecrets" -}}

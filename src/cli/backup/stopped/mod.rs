@@ -1,4 +1,4 @@
-//! `ftqueue backup --from`: a backup from the directories of stopped replicas (docs/bugs.md).
+//! `ftqueue backup --from`: a backup from the directories of stopped replicas (docs/operations/crash-loops.md).
 
 mod bodies;
 mod choice;

@@ -23,7 +23,7 @@ pub(super) struct Ended {
     pub is_deleted: bool,
 }
 
-/// All results of a run. `docs/bench.md` explains the keys.
+/// All results of a run. `docs/reference/bench.md` explains the keys.
 #[derive(Serialize)]
 pub(super) struct Report {
     jobs_per_second: f64,

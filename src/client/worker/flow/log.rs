@@ -34,7 +34,7 @@ impl fmt::Display for Call {
     }
 }
 
-/// docs/task-convention.md explains the fields.
+/// docs/reference/task-convention.md explains the fields.
 #[derive(Serialize, Deserialize, Clone, Default)]
 #[serde(default)]
 pub(super) struct Entry {

@@ -1,4 +1,4 @@
-//! Steps, progress, children and joins, by docs/task-convention.md.
+//! Steps, progress, children and joins, by docs/reference/task-convention.md.
 //!
 //! A [`Flow`] is the function's handle on its [`run`], which replays the [`log`]. [`spawn`] and [`join`] have the calls about children.
 

@@ -406,7 +406,7 @@ fn every_failure_has_its_code_reason_and_details() {
     }
 }
 
-/// The tables in docs/errors.md have a row for each reason, with its code and the keys of its metadata, and no others.
+/// The tables in docs/reference/errors.md have a row for each reason, with its code and the keys of its metadata, and no others.
 #[test]
 fn the_page_of_errors_lists_them_all() {
     let mut keys_of: BTreeMap<(String, String), BTreeSet<String>> = BTreeMap::new();
@@ -431,7 +431,7 @@ fn the_page_of_errors_lists_them_all() {
     let expected: BTreeSet<String> = keys_of.into_iter().map(row).collect();
 
     let mut listed = BTreeSet::new();
-    for line in include_str!("../../../../docs/errors.md").lines() {
+    for line in include_str!("../../../../docs/reference/errors.md").lines() {
         let cells: Vec<String> = line.split('|').map(|cell| cell.trim().replace('`', "")).collect();
         let ["", code, reason, metadata, happened, advice, ""] =
             cells.iter().map(String::as_str).collect::<Vec<_>>()[..]

@@ -12,7 +12,7 @@ export class Failure extends Error {
   /**
    * @param {string} message
    * @param {number} status of HTTP; 0 if there was no answer
-   * @param {string} reason one of docs/errors.md, or empty
+   * @param {string} reason one of docs/reference/errors.md, or empty
    */
   constructor(message, status, reason) {
     super(message);

@@ -15,7 +15,7 @@ impl EventLoop {
     pub(super) fn drive_hasher(&mut self) -> Result<(), Failure> {
         if let Some(hasher) = self.hasher.take_if(|hasher| hasher.is_finished()) {
             let (hash, took) = hasher.join().unwrap_or_else(|panic| {
-error!("a bug stopped the hashing of the state: start with --no-compare, and see docs/bugs.md");
+error!("a bug stopped the hashing of the state: start with --no-compare, and see docs/operations/crash-loops.md");
 std::panic::resume_unwind(panic)});
             debug!(hash, milliseconds = took.as_millis(), "state hashed");
             self.replica.service_mut().on_hashed(hash, took);

@@ -1,1 +1,1 @@
-"""Steps, progress, children and joins. docs/task-convention.md has the algorithm."""
+"""Steps, progress, children and joins. docs/reference/task-convention.md has the algorithm."""
