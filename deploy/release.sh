@@ -4,7 +4,7 @@
 #   deploy/release.sh [FOLDER]                        the folder is target/dist unless given
 #   FTQUEUE_BINARY=FILE deploy/release.sh [FOLDER]    compiles nothing, and packs this static program
 #
-# Needs Debian or Ubuntu, Git, Rust, Docker, Helm, npm, tsc and Python 3.11 or later.
+# Needs Debian or Ubuntu, Git, Rust, Docker, Helm, mdBook, npm, tsc and Python 3.11 or later.
 # An earlier release in the folder is replaced.
 set -euo pipefail
 umask 022
@@ -18,7 +18,7 @@ fail() {
 }
 
 check_tools() {
-    local tool missing=() tools=(docker helm dpkg-deb python3 tar gzip sha256sum apt-get git cargo rustc npm tsc)
+    local tool missing=() tools=(docker helm mdbook dpkg-deb python3 tar gzip sha256sum apt-get git cargo rustc npm tsc)
     [ -n "${FTQUEUE_BINARY:-}" ] || tools+=(cc)
     for tool in "${tools[@]}"; do
         command -v "$tool" >/dev/null || missing+=("$tool")
@@ -76,6 +76,8 @@ python3 -m venv "$scratch/venv"
 "$root/clients/typescript/pack.sh" "$packed" >/dev/null
 helm package "$root/deploy/helm/ftqueue" --destination "$packed" >/dev/null
 cp "$root/docs/operations/install.md" "$packed/INSTALL.md"
+python3 "$root/deploy/release/manual.py" "$scratch/ftqueue-manual-$version"
+pack_folder "ftqueue-manual-$version"
 
 binary='' architecture=''
 source "$root/deploy/static-binary.sh"

@@ -43,7 +43,10 @@ jobs:
         run: sudo apt-get update && sudo apt-get install --yes libc6-dev
       - name: Build
         run: |
-          root=$PWD source clients/typescript/install.sh
+          export root=$PWD
+          source clients/typescript/install.sh
+          source tests/scripted/harness/install.sh
+          mdbook_install
           deploy/release.sh target/dist
       - name: Test
         # The test ends with 0 if it skips, so its last line decides.
@@ -68,7 +71,7 @@ jobs:
         with:
           path: built
       - name: Join the folders
-        # Both have the chart, the packages for Python and TypeScript, and INSTALL.md. The release gets the last copy.
+        # Both have the chart, the manual, the packages for Python and TypeScript, and INSTALL.md. The release gets the last copy.
         run: |
           mkdir release
           for folder in built/*; do

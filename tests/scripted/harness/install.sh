@@ -44,3 +44,11 @@ go_install() {
     # The race detector needs cgo. All builds have it, so that they share the compiled standard library.
     export PATH=$tools/bin:$PATH CGO_ENABLED=1 CC=cc GOTOOLCHAIN=local GOPROXY=off GOFLAGS=-buildvcs=false
 }
+
+# mdbook_install: puts mdBook into PATH. Without micromamba, it must be there already.
+mdbook_install() {
+    local tools
+    tools=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}/manual/tools")
+    if command -v micromamba >/dev/null; then conda_install "$tools" mdbook=0.5.2; fi
+    export PATH=$tools/bin:$PATH
+}

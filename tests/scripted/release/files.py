@@ -5,7 +5,8 @@ import re
 import zipfile
 from pathlib import Path
 
-from support import bash, objections, run
+from checks import Checks
+from support import CHECKOUT, Release, bash, objections, run
 
 LINTIAN_ACCEPTS = [
     # The program is static, and has line tables for backtraces.
@@ -24,7 +25,7 @@ def digest(content):
 def checksums(checks, release):
     run(*bash(release.block("sha256sum")), cwd=release.folder)
     expected = [release.tarball, release.deb, release.image, release.chart, release.wheel, release.program_wheel, release.page, release.sources]
-    names = sorted(path.name for path in [*expected, release.npm])
+    names = sorted(path.name for path in [*expected, release.npm, release.manual])
     checks.equal("the folder's files", sorted(it.name for it in release.folder.iterdir()), sorted([*names, "SHA256SUMS"]))
     listed = sorted(line[66:] for line in (release.folder / "SHA256SUMS").read_text().splitlines())
     checks.equal("the files with a checksum", listed, names)
@@ -47,6 +48,12 @@ def chart(checks, release):
     run("helm", "lint", "--strict", release.chart, *values)
     images = set(re.findall(r'image: "(.*)"', run("helm", "template", "ftqueue", release.chart, *values)))
     checks.equal("the chart names the image", images, {f"ftqueue:{release.version}"})
+
+
+def manual(checks: Checks, release: Release) -> None:
+    run("tar", "-xzf", release.manual)
+    faults = objections("python3", CHECKOUT / "tests/scripted/manual/built.py", f"ftqueue-manual-{release.version}")
+    checks.equal("the manual is whole outside the checkout", faults, 0)
 
 
 def lintian(checks, release):

@@ -37,7 +37,7 @@ def main():
         for function in functions:
             checks.part(f"{function.__module__}.{function.__name__}", partial(function, checks, release))
 
-    parts(files.checksums, files.same_program, files.chart, files.lintian, building.refusals, building.workflow)
+    parts(files.checksums, files.same_program, files.chart, files.manual, files.lintian, building.refusals, building.workflow)
     parts(licences.notices, licences.sources, licences.refusals, image.job, wheels.install, wheels.alpine)
     leave_the_network()
     parts(wheels.secured_cluster, installed.three_machines)

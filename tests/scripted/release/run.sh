@@ -2,7 +2,7 @@
 # Installs each file of a release outside the checkout, as its INSTALL.md says, and finishes a job with it.
 #
 #   tests/scripted/release/run.sh FOLDER            FOLDER is from deploy/release.sh
-#   tests/scripted/release/run.sh --build FOLDER    runs that command first, with the Helm that is installed here
+#   tests/scripted/release/run.sh --build FOLDER    runs that command first, with the Helm and mdBook that are installed here
 #
 # The Debian package and the tarball go into private copies of this machine's root, which end with this script.
 # Installs its tools by apt-get, and Helm and actionlint into target/release-tools by micromamba.
@@ -24,6 +24,7 @@ apt_install iproute2 lintian man-db python3-venv shellcheck systemd zsh
 
 tools=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}/release-tools")
 conda_install "$tools" kubernetes-helm actionlint
+mdbook_install
 source "$root/clients/typescript/install.sh"
 
 if [ -n "$builds" ]; then PATH=$tools/bin:$PATH "$root/deploy/release.sh" "$folder"; fi

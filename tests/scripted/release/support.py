@@ -27,6 +27,7 @@ class Release:
         self.npm = folder / f"ftqueue-typescript-{version}.tgz"
         self.wheel = folder / f"ftqueue-{version}-py3-none-any.whl"
         self.program_wheel = folder / f"ftqueue_bin-{version}-py3-none-{platform}.whl"
+        self.manual = folder / f"ftqueue-manual-{version}.tar.gz"
         self.page = folder / "INSTALL.md"
 
     def block(self, words):
