@@ -1,4 +1,4 @@
-# Adds TLS, callers and a cluster key to docker-compose.yml: see docs/operations/security.md. From the project's folder:
+# Adds TLS, callers and a cluster key to docker-compose.yml: see docs/operations/docker.md. From the project's folder:
 #
 #   echo COMPOSE_FILE=deploy/docker-compose.yml:deploy/docker-compose.secure.yml >> cluster.env
 #   compose() { docker compose --env-file cluster.env "$@"; }

@@ -1,4 +1,4 @@
-# Adds the SQS port to docker-compose.yml: see docs/operations/docker.md. Append this file to COMPOSE_FILE in cluster.env.
+# Adds the SQS port to docker-compose.yml: see docs/reference/compose.md. Append this file to COMPOSE_FILE in cluster.env.
 # SQS clients on this machine then call 127.0.0.1:9324, and other containers call replica-0:9324.
 #
 #   FTQUEUE_SQS_PORT_0 … _4        the ports for SQS on this machine: 9324 and so on

@@ -7,7 +7,7 @@
 #   docker compose --env-file cluster.env down             (-v drops the data, too)
 #
 # SQS: docker-compose.sqs.yml adds its port.
-# Five replicas: the profile `five` adds two containers, and docs/operations/scaling.md has the steps there and back.
+# Five replicas: the profile `five` adds two containers, and docs/operations/docker.md has the steps there and back.
 #
 # Settings: write them all into cluster.env, and give that file to every command. What was set in a shell or by `-f` alone
 # is gone the next time, and the replicas come back with another name or key.

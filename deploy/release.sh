@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds all files of a release for this machine's architecture into one folder. docs/operations/install.md describes them.
+# Builds all files of a release for this machine's architecture into one folder. docs/reference/packages.md describes them.
 #
 #   deploy/release.sh [FOLDER]                        the folder is target/dist unless given
 #   FTQUEUE_BINARY=FILE deploy/release.sh [FOLDER]    compiles nothing, and packs this static program
@@ -23,7 +23,7 @@ check_tools() {
     for tool in "${tools[@]}"; do
         command -v "$tool" >/dev/null || missing+=("$tool")
     done
-    [ "${#missing[@]}" = 0 ] || fail "a release needs ${missing[*]}: see docs/operations/install.md"
+    [ "${#missing[@]}" = 0 ] || fail "a release needs ${missing[*]}: see docs/reference/packages.md"
     python3 -c 'import ensurepip, tomllib, venv' 2>/dev/null || fail "a release needs Python 3.11 or later, with venv"
     timeout 20 docker info >/dev/null 2>&1 || fail "the Docker engine does not answer: see \`docker info\`"
 }

@@ -201,7 +201,7 @@ start_second_cluster_on_the_ring() {
     first_is_whole "$queue"
 }
 
-# The steps of docs/operations/scaling.md.
+# The steps of docs/operations/docker.md.
 grow_and_shrink() {
     local queue id three=0=ring-0:7100,1=ring-1:7100,2=ring-2:7100
     queue=$(call 0 id 8)

@@ -1,4 +1,4 @@
-# docs/operations/kubernetes.md has the steps to install, scale and upgrade.
+# docs/operations/kubernetes.md has the steps to install, and docs/reference/helm.md the details.
 
 image:
   # Required. Build the image with deploy/build-image.sh, and push it to your registry.

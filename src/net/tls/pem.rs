@@ -15,7 +15,7 @@ use crate::net::watched::File;
 /// The cryptography. It is always passed on, because a program that uses the client may have another default.
 #[allow(
     deprecated,
-    reason = "ring has no post-quantum key exchange, but builds far faster: docs/operations/security.md"
+    reason = "ring has no post-quantum key exchange, but builds far faster: docs/internals/security.md"
 )]
 pub(super) static PROVIDER: LazyLock<Arc<CryptoProvider>> =
     LazyLock::new(|| Arc::new(rustls::crypto::ring::default_provider()));

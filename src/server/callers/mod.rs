@@ -1,4 +1,4 @@
-//! Who may do what: the callers file, tokens, access keys, and the right that each operation needs. docs/operations/security.md has the rules.
+//! Who may do what: the callers file, tokens, access keys, and the right that each operation needs. docs/reference/permissions.md has the rules.
 //!
 //! Nothing here reads a file, a clock or a socket.
 

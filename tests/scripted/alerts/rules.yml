@@ -150,9 +150,13 @@ tests:
       - alertname: FTQueueDeadItems
         eval_time: 10m
         exp_alerts:
-          - exp_annotations: {summary: 3 items of further queues have failed for good}
+          - exp_annotations:
+              summary: 3 items of further queues have failed for good
+              runbook: docs/operations/troubleshooting-jobs.md#retry-dead-jobs
             exp_labels: {severity: warning}
-          - exp_annotations: {summary: 2 items of queue mail have failed for good}
+          - exp_annotations:
+              summary: 2 items of queue mail have failed for good
+              runbook: docs/operations/troubleshooting-jobs.md#retry-dead-jobs
             exp_labels: {queue: mail, severity: warning}
 
   - name: a group is blocked, its failing item is attempted from minute 12 to 14, and it succeeds in minute 17
@@ -177,7 +181,9 @@ tests:
       - alertname: FTQueueGroupBlocked
         eval_time: 16m
         exp_alerts:
-          - exp_annotations: {summary: items of queue hooks have waited for 16m 0s behind a failing item of their group}
+          - exp_annotations:
+              summary: items of queue hooks have waited for 16m 0s behind a failing item of their group
+              runbook: docs/operations/troubleshooting-jobs.md#a-group-is-blocked
             exp_labels: {queue: hooks, severity: warning}
 
   - name: the cluster is overloaded
@@ -267,7 +273,9 @@ tests:
       - alertname: FTQueueDiskNearlyFull
         eval_time: 10m
         exp_alerts:
-          - exp_annotations: {summary: the disk of q1 is 81% full}
+          - exp_annotations:
+              summary: the disk of q1 is 81% full
+              runbook: docs/operations/full-disks.md
             exp_labels: {instance: q1, severity: warning}
 
   - name: missing bodies arrive at one replica, and not at another

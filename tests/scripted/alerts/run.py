@@ -90,7 +90,7 @@ def check_queue_variable(prometheus: Prometheus) -> Iterator[Check]:
 
 
 def check_rules(prometheus: Prometheus) -> Iterator[Check]:
-    rows = re.findall(r"^\| (`FTQueue.*?) \| (critical|warning) \|", (ROOT / "docs/operations/deployment.md").read_text(), re.MULTILINE)
+    rows = re.findall(r"^\| (`FTQueue.*?) \| (critical|warning) \|", (ROOT / "docs/operations/alerts.md").read_text(), re.MULTILINE)
     documented = {name: severity for names, severity in rows for name in re.findall(r"\w+", names)}
     rules = [rule for group in prometheus.get("rules")["groups"] for rule in group["rules"]]
     severities = {rule["name"]: rule["labels"].get("severity") for rule in rules}

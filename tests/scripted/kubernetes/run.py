@@ -1,4 +1,4 @@
-"""run.py BINARY RELEASE FOLDER, inside isolation.py. RELEASE can be empty. It takes most commands from docs/operations/kubernetes.md."""
+"""run.py BINARY RELEASE FOLDER, inside isolation.py. RELEASE can be empty. It takes most commands from the manual."""
 
 import contextlib
 import json
@@ -15,7 +15,7 @@ from control import get, run, until
 from load import Load
 from machine import create, kubernetes
 
-PAGE = Path("docs/operations/kubernetes.md").read_text()
+PAGE = Path("docs/operations/kubernetes.md").read_text() + Path("docs/operations/kubernetes-maintenance.md").read_text()
 DOMAIN = "ftqueue-pods.jobs.svc"
 # The page says to add these to each command in a secured cluster.
 CREDENTIALS = "--tls-ca /secrets/tls/ca.crt --token-file /dev/stdin < certs/admin.token"

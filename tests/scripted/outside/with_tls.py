@@ -1,4 +1,4 @@
-"""A secured cluster: the examples of docs/operations/security.md, with grpcurl, Python and Go"""
+"""A secured cluster: the examples of the pages on security, with grpcurl, Python and Go"""
 
 import hashlib
 import os
@@ -13,6 +13,8 @@ from dev_cluster import DevCluster
 from with_pages import ROOT, real
 
 EXAMPLE = re.compile(r"^<!-- run: secured -->\n```(\w+)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+# In the order of reading, because they share one terminal.
+PAGES = ["docs/operations/security.md", "docs/operations/permissions.md", "docs/reference/security.md"]
 SECONDS = 30
 
 
@@ -64,7 +66,7 @@ def run(checks: Checks, binary: str, work: Path) -> None:
 
 
 def page(checks: Checks, terminal: Terminal) -> None:
-    examples = EXAMPLE.findall((ROOT / "docs/operations/security.md").read_text())
+    examples = EXAMPLE.findall("".join((ROOT / path).read_text() for path in PAGES))
     checks.true("there are examples", len(examples) >= 4, examples)
     for language, text in examples:
         if language == "sh":

@@ -1,4 +1,4 @@
-//! Calls that took all replicas of release 0.4.0 down, and the ways out that docs/operations/full-disks.md gives.
+//! Calls that took all replicas of release 0.4.0 down, and the ways out that docs/reference/compatibility.md gives.
 //!
 //! With `FTQ_RELEASE_0_4=PROGRAM`, that release makes the states for the ways out. Otherwise this one does, with more room.
 

@@ -151,15 +151,17 @@ async fn queues_items_and_calls_show() {
     // What people are told to alert on is there.
     let told = [
         include_str!("../../../deploy/alerts.yml"),
-        include_str!("../../../docs/operations/deployment.md"),
+        include_str!("../../../docs/operations/alerts.md"),
         include_str!("../../../docs/operations/monitoring.md"),
+        include_str!("../../../docs/operations/full-disks.md"),
+        include_str!("../../../docs/reference/metrics.md"),
     ];
     let is_name = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
     let words = told.iter().flat_map(|text| text.split(|letter| !is_name(letter)));
     let metrics: BTreeSet<_> = words.filter(|word| word.starts_with("ftqueue_")).collect();
     assert!(metrics.len() > 5, "{metrics:?}");
     // The tests of secured clusters look for those that only they have.
-    let secured = include_str!("../../../docs/operations/security.md");
+    let secured = include_str!("../../../docs/reference/security.md");
     for metric in metrics.into_iter().filter(|metric| !secured.contains(&format!("`{metric}`"))) {
         let is_there = page.lines().any(|line| line.split(['{', ' ']).next() == Some(metric));
         assert!(is_there || page.contains(&format!("# TYPE {metric} ")), "no {metric}");

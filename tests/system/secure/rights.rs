@@ -127,7 +127,7 @@ async fn the_metrics_need_the_right_to_read_all_queues() {
     ] {
         let page = scrape(&address, &tls, caller.map(|caller| site.token(caller))).await;
         assert!(page.starts_with(&format!("HTTP/1.1 {code}")) && page.contains(words), "{page}");
-        let words = include_str!("../../../docs/operations/security.md").split('`');
+        let words = include_str!("../../../docs/reference/security.md").split('`');
         for metric in words.filter(|word| word.starts_with("ftqueue_")) {
             assert_eq!(page.contains(&format!("\n{metric}")), code == 200, "{metric}");
         }

@@ -260,11 +260,11 @@ async fn each_method_needs_its_right_and_no_other_will_do() {
 /// Each method is in the row of the rights that it needs.
 #[test]
 fn the_page_has_the_same_table() {
-    let page = include_str!("../../../docs/operations/security.md");
-    let table = page.split("| right | calls |").nth(1).unwrap().split("\n\n").next().unwrap();
+    let page = include_str!("../../../docs/reference/permissions.md");
+    let table = page.split("| permission | calls |").nth(1).unwrap().split("\n\n").next().unwrap();
     for path in methods().iter().filter(|path| path.starts_with("ftqueue.")) {
         let rights = match row(path, Target::default()).0 {
-            "any" => "any right on the queue",
+            "any" => "any permission on the queue",
             "known" => "any known caller",
             "admin" => "admin = true",
             "backup" => "backup = true",

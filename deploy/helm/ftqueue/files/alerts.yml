@@ -1,4 +1,4 @@
-# Alert rules for Prometheus: name this file in `rule_files`, and call the scrape job `ftqueue`. docs/operations/deployment.md says what to do
+# Alert rules for Prometheus: name this file in `rule_files`, and call the scrape job `ftqueue`. docs/operations/alerts.md says what to do
 # about each alert.
 #
 # The severity is `critical` if calls fail or data is lost, and `warning` if the cluster still works.
@@ -17,6 +17,7 @@ groups:
           severity: critical
         annotations:
           summary: "no replica answers calls"
+          runbook: docs/operations/unavailable.md#the-cluster-is-down
       - alert: FTQueueReplicaAway
         expr: up{job="ftqueue"} == 0 or ftqueue_serving == 0
         for: 1m
@@ -24,6 +25,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} does not answer calls"
+          runbook: docs/operations/unavailable.md#one-replica-is-down
       # A target that leaves service discovery has no `up` at all. The other replicas still know how many there are.
       - alert: FTQueueReplicaNotScraped
         expr: max(count without (peer) (ftqueue_peer_suspected)) + 1 - count(up{job="ftqueue"}) > 0
@@ -32,6 +34,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} replicas are missing from the targets of Prometheus"
+          runbook: docs/operations/alerts.md
       - alert: FTQueueAbsent
         expr: absent(up{job="ftqueue"})
         for: 1m
@@ -39,6 +42,7 @@ groups:
           severity: critical
         annotations:
           summary: "no replica is among the targets of Prometheus"
+          runbook: docs/operations/alerts.md
       - alert: FTQueueReplicaLeftOut
         expr: max(ftqueue_view_members) < max(count without (peer) (ftqueue_peer_suspected)) + 1
         for: 1m
@@ -46,6 +50,7 @@ groups:
           severity: warning
         annotations:
           summary: "only {{ $value }} replicas take part"
+          runbook: docs/operations/unavailable.md#one-replica-is-down
       - alert: FTQueueItemsWait
         expr: >
           max by (queue) (ftqueue_queue_oldest_item_age_seconds) > 600
@@ -56,6 +61,7 @@ groups:
           severity: warning
         annotations:
           summary: "an item of {{ with $labels.queue }}queue {{ . }}{{ else }}some queue{{ end }} has waited for {{ $value | humanizeDuration }}"
+          runbook: docs/operations/troubleshooting-jobs.md#jobs-pile-up
       # The age is 0 while the failing item is attempted. The window keeps the alert from ending at each attempt.
       - alert: FTQueueGroupBlocked
         expr: max by (queue) (max_over_time(ftqueue_queue_blocked_group_age_seconds[10m])) > 600
@@ -63,6 +69,7 @@ groups:
           severity: warning
         annotations:
           summary: "items of queue {{ $labels.queue }} have waited for {{ $value | humanizeDuration }} behind a failing item of their group"
+          runbook: docs/operations/troubleshooting-jobs.md#a-group-is-blocked
       - alert: FTQueueDeadItems
         expr: >
           max by (queue) (ftqueue_queue_items{state="dead"}) > 0
@@ -71,24 +78,28 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} items of {{ with $labels.queue }}queue {{ . }}{{ else }}further queues{{ end }} have failed for good"
+          runbook: docs/operations/troubleshooting-jobs.md#retry-dead-jobs
       - alert: FTQueueItemHeld
         expr: max by (queue) (ftqueue_queue_longest_held_item_seconds) > 3600
         labels:
           severity: warning
         annotations:
           summary: "a worker has held an item of queue {{ $labels.queue }} for {{ $value | humanizeDuration }}"
+          runbook: docs/operations/troubleshooting-jobs.md#a-job-hangs
       - alert: FTQueueLeasesEnd
         expr: sum(increase(ftqueue_leases_ended_total[10m])) > 10
         labels:
           severity: warning
         annotations:
           summary: "{{ $value | humanize }} leases ended in 10 minutes: workers die or hang"
+          runbook: docs/operations/troubleshooting-jobs.md#a-job-ran-twice
       - alert: FTQueueNearlyFull
         expr: max(ftqueue_item_bytes / ftqueue_item_bytes_limit) > 0.8
         labels:
           severity: warning
         annotations:
           summary: "the queues are {{ $value | humanizePercentage }} full"
+          runbook: docs/operations/full-memory.md
       # The reserve does not count as room: at 100 % the disk is short.
       - alert: FTQueueDiskNearlyFull
         expr: >
@@ -99,12 +110,14 @@ groups:
           severity: warning
         annotations:
           summary: "the disk of {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
+          runbook: docs/operations/full-disks.md
       - alert: FTQueueDiskFull
         expr: ftqueue_disk_short == 1
         labels:
           severity: critical
         annotations:
           summary: "the disk of {{ $labels.instance }} is full: it takes no more pushes"
+          runbook: docs/operations/full-disks.md
       # Bodies are missing after each copy. That is a problem only if they do not arrive.
       - alert: FTQueueBodiesMissing
         expr: ftqueue_missing_bodies - ftqueue_lost_bodies > 0 and ftqueue_missing_bodies >= ftqueue_missing_bodies offset 5m
@@ -113,24 +126,28 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} lacks {{ $value }} bodies, and does not get them from the others"
+          runbook: docs/operations/alerts.md
       - alert: FTQueueBodiesLost
         expr: max(ftqueue_lost_bodies) > 0
         labels:
           severity: critical
         annotations:
           summary: "no replica has the bodies of {{ $value }} items"
+          runbook: docs/operations/lost-disks.md#damaged-and-lost-bodies
       - alert: FTQueueStateDiffered
         expr: ftqueue_state_differed > 0
         labels:
           severity: warning
         annotations:
           summary: "the state of {{ $labels.instance }} differed from that of a majority"
+          runbook: docs/operations/divergence.md#one-replica-differs-from-a-majority
       - alert: FTQueueStatesDiffer
         expr: max(ftqueue_states_differ) > 0
         labels:
           severity: critical
         annotations:
           summary: "the states of the replicas differ, and no majority agrees"
+          runbook: docs/operations/divergence.md#no-majority-agrees
       # Each replica sees a wrong clock as an offset. Only the wrong one differs from most of its peers.
       - alert: FTQueueClockOff
         expr: >
@@ -141,6 +158,7 @@ groups:
           severity: warning
         annotations:
           summary: "the clock of {{ $labels.instance }} differs from most others by more than 2 s"
+          runbook: docs/operations/alerts.md
       - alert: FTQueueCallsFail
         expr: sum by (reason) (rate(ftqueue_calls_total{code=~"UNAVAILABLE|RESOURCE_EXHAUSTED|DEADLINE_EXCEEDED"}[5m])) > 0.1
         for: 5m
@@ -148,6 +166,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $value | humanize }} calls a second fail with {{ $labels.reason }}"
+          runbook: docs/operations/troubleshooting.md#calls-fail
       - alert: FTQueueSlow
         expr: histogram_quantile(0.99, sum by (le) (rate(ftqueue_call_duration_seconds_bucket[5m]))) > 0.5
         for: 5m
@@ -155,18 +174,21 @@ groups:
           severity: warning
         annotations:
           summary: "one call in a hundred takes more than {{ $value | humanizeDuration }}"
+          runbook: docs/operations/unavailable.md#calls-are-slow
       - alert: FTQueueCertificateExpires
         expr: ftqueue_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels:
           severity: warning
         annotations:
           summary: "a certificate in --tls-cert of {{ $labels.instance }} expires within 14 days, or has expired"
+          runbook: docs/operations/tls.md#renew-the-certificate
       - alert: FTQueueClientCaExpires
         expr: ftqueue_client_ca_expiry_timestamp_seconds - time() < 14 * 86400
         labels:
           severity: warning
         annotations:
           summary: "a CA in --tls-client-ca of {{ $labels.instance }} expires within 14 days, or has expired"
+          runbook: docs/operations/alerts.md
       - alert: FTQueueFileUnreadable
         expr: ftqueue_file_errors > 0
         for: 1m
@@ -174,6 +196,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} cannot apply its certificates, callers or cluster key: the old ones stay in force"
+          runbook: docs/operations/alerts.md
       # A replica forgets this time when it restarts, so Prometheus has to remember it.
       # The part from `and on ()` asks for backups on two days in a row, because a manual backup promises no next one.
       - alert: FTQueueBackupOld
@@ -188,3 +211,4 @@ groups:
           severity: warning
         annotations:
           summary: "the last good backup is {{ $value | humanizeDuration }} old"
+          runbook: docs/operations/alerts.md

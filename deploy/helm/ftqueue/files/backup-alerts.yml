@@ -10,3 +10,4 @@ groups:
           severity: warning
         annotations:
           summary: "no replica has reported a backup for 26 hours"
+          runbook: docs/operations/alerts.md

@@ -6,7 +6,7 @@
 {{- define "ftqueue.backupClaim" -}}
 name: backups
 persistentVolumeClaim:
-  claimName: {{ required "set backup.claim to a PersistentVolumeClaim for the backups: see docs/operations/kubernetes.md" .Values.backup.claim | quote }}
+  claimName: {{ required "set backup.claim to a PersistentVolumeClaim for the backups: see docs/operations/kubernetes-maintenance.md" .Values.backup.claim | quote }}
 {{- end -}}
 
 {{/*

@@ -1,7 +1,7 @@
 {{- $backup := .Values.backup | default dict -}}
 {{- if and $backup.schedule (not $backup.restore) -}}
 {{- if and .Values.callersSecret (not $backup.tokenSecret) -}}
-{{- fail "with callersSecret, set backup.tokenSecret to a Secret with the entry token: see docs/operations/kubernetes.md" -}}
+{{- fail "with callersSecret, set backup.tokenSecret to a Secret with the entry token: see docs/operations/kubernetes-maintenance.md" -}}
 {{- end -}}
 apiVersion: batch/v1
 kind: CronJob

@@ -9,7 +9,7 @@
 {{- end -}}
 {{- if (.Values.backup).restore -}}
 {{- if .Release.IsUpgrade -}}
-{{- fail "backup.restore is only for `helm install`: an upgrade with it would stop all replicas. See docs/operations/kubernetes.md" -}}
+{{- fail "backup.restore is only for `helm install`: an upgrade with it would stop all replicas. See docs/operations/kubernetes-maintenance.md" -}}
 {{- end -}}
 {{- if .Values.join -}}
 {{- fail "a restored cluster is a new one: set join=false" -}}
