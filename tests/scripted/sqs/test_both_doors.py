@@ -1,8 +1,11 @@
 """One queue, used through SQS and through the command line."""
 
 import base64
+import json
+import urllib.request
+from pathlib import Path
 
-from door import Queue, new_name
+from door import Queue, new_name, refused
 
 
 def test_a_native_worker_gets_what_sqs_sent(cluster, create):
@@ -37,3 +40,21 @@ def test_a_body_that_sqs_forbids_comes_in_base64(cluster, create):
     message = queue.take_one()
     assert base64.b64decode(message["Body"]) == b"bell \a"
     assert message["MessageAttributes"]["ftqueue.encoding"]["StringValue"] == "base64"
+
+
+def test_a_parent_is_deleted_only_after_its_children(cluster, create):
+    queue, parts = create(), create()
+    queue.send("parent")
+    [job] = cluster.records("receive", queue.name)
+    save = {"lease": job["lease"], "version": 1, "children": [{"queue": parts.name, "items": [{"body": "MQ=="}]}]}
+    token = Path(cluster.environment["FTQUEUE_TOKEN_FILE"]).read_text().strip()
+    headers = {"Content-Type": "application/json", "Authorization": f"Bearer {token}"}
+    url = f"http://{cluster.endpoints[0]}/ftqueue.v1.Queues/Save"
+    urllib.request.urlopen(urllib.request.Request(url, json.dumps(save).encode(), headers), timeout=30).close()
+    cluster.command("release", str(job["lease"]), "--delay", "0s")
+    message = queue.take_one()
+    with refused("InvalidParameterValue"):
+        queue.delete(message)
+    parts.delete(parts.take_one())
+    queue.delete(message)
+    queue.wait_for_counts(0, 0, 0)

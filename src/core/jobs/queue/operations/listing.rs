@@ -28,6 +28,11 @@ impl Queues {
         self.named_queue(name).is_ok_and(|(_, queue)| queue.record(item).is_some())
     }
 
+    /// Whether this job of this queue cannot be acked yet, because of its children.
+    pub(crate) fn has_live_children(&self, name: &str, item: u64) -> bool {
+        self.named_queue(name).is_ok_and(|(_, queue)| queue.has_live_children(item))
+    }
+
     /// How many queues, items or schedules a call looks at, at most. A short page can take as long to find as a full one.
     pub(in crate::core::jobs::queue) fn listed_by(&self, work: &JobOp) -> u64 {
         let all = match work {

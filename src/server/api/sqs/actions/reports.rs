@@ -83,6 +83,9 @@ async fn report(
         outcomes.push(match checked {
             Err(fault) => Err(fault),
             Ok((step, receipt)) if !lost.contains(&(step, number(&receipt))) => Ok(()),
+            Ok((Step::Ack, receipt)) if has_live_children(visit, &queue, receipt.item).await? => {
+                refused("The message is a job whose children have not finished")
+            }
             Ok((_, receipt)) if is_fifo && is_there(visit, &queue, receipt.item).await? => {
                 refused("The receipt handle has expired")
             }
@@ -142,6 +145,12 @@ async fn take(
                 .lost
         }
     })
+}
+
+async fn has_live_children(visit: &Visit<'_>, queue: &Queue, item: u64) -> Result<bool, Fault> {
+    let name = queue.name.clone();
+    let read = visit.door.replica.read(move |queues| queues.has_live_children(&name, item));
+    Ok(read.await.map_err(Failure::Refused)?)
 }
 
 /// Whether the queue still has an item that was handed out. `GetItem` would need the right `read`.
