@@ -12,7 +12,7 @@ use crate::core::jobs::queue::memory::size::Size;
 pub(super) enum Hold {
     /// No worker has begun it. So it will see whatever a skipped push was about.
     Waits,
-    /// It has a lease that counts, or it has started children.
+    /// It has a lease that counts, or its next attempt resumes: it has a checkpoint or children.
     Runs,
     /// Not at all: the item can only be found by it.
     Dead,
@@ -25,7 +25,7 @@ impl Hold {
             ItemState::Leased { .. } | ItemState::Ready { claimed: true } | ItemState::Waiting => {
                 Self::Runs
             }
-            _ if record.children().is_some() => Self::Runs,
+            _ if record.resumes() => Self::Runs,
             ItemState::Ready { claimed: false }
             | ItemState::Delayed { .. }
             | ItemState::NotDue { .. } => Self::Waits,

@@ -177,6 +177,11 @@ impl Record {
         self.saved()?.children
     }
 
+    /// Whether its next attempt continues an earlier one.
+    pub(super) fn resumes(&self) -> bool {
+        self.saved().is_some_and(|it| it.checkpoint.is_some() || it.children.is_some())
+    }
+
     pub(in crate::core::jobs::queue) fn has_live_children(&self) -> bool {
         self.children().is_some_and(|children| children.live > 0)
     }

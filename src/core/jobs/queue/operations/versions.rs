@@ -1,5 +1,5 @@
 //! Items with one key and `replace` are versions of one job. From level 4 on, no version begins an attempt once a later one is
-//! stored. Only an operator can bring one back.
+//! stored. Only an operator can bring one back. A parent counts as running until it ends, so it can finish like any running job.
 
 use std::sync::Arc;
 

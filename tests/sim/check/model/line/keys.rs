@@ -7,9 +7,10 @@ use ftqueue::testing::work::{ItemOptions, KeyStatus, State};
 use super::{Known, Line};
 
 impl Known {
-    /// Whether it holds its key as a job that runs, or as one that waits. A parent always counts as running.
+    /// Whether it holds its key as a job that runs, or as one that waits. A job that resumes counts as running.
     fn holds_key(&self, runs: bool) -> bool {
-        self.state != State::Dead && (self.runs() || self.children().is_some()) == runs
+        let resumes = self.flow.checkpoint().is_some() || self.children().is_some();
+        self.state != State::Dead && (self.runs() || resumes) == runs
     }
 }
 

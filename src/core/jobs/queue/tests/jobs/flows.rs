@@ -180,6 +180,25 @@ fn a_parent_with_a_live_child_is_neither_acked_nor_replaced() {
 }
 
 #[test]
+fn no_push_is_skipped_for_a_job_that_resumes_from_a_checkpoint() {
+    let keyed = || with(ItemOptions { replace: None, ..version().options() });
+    let cases: [(Content, bool, &[u64]); 3] =
+        [(keyed(), false, &[1]), (keyed(), true, &[1, 2]), (version(), true, &[2])];
+    for (job, resumes, stored) in cases {
+        let mut queues = state();
+        let push = JobOp::Push { queue: "flows".into(), items: vec![job] };
+        call(&mut queues, push.clone()).unwrap();
+        let mut save = Save { wait: Some(0), ..checkpoint(next(&mut queues, "flows").lease, 1, 9) };
+        save.checkpoint.take_if(|_| !resumes);
+        call(&mut queues, JobOp::Save(save)).unwrap();
+        for mut queues in [again(&queues), queues] {
+            call(&mut queues, push.clone()).unwrap();
+            assert_eq!(Vec::from_iter(listed(&mut queues, "flows").iter().map(|it| it.id)), stored);
+        }
+    }
+}
+
+#[test]
 fn a_deleted_queue_tells_its_parents_in_steps() {
     let mut queues = state();
     (0..2_005).for_each(|_| spawn(&mut queues, ["flows", PARTS], &[content("")]));
