@@ -8,7 +8,8 @@ use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::core::replica::Refusal;
-use crate::model::operation::Operation;
+use crate::model::operation::work::Content;
+use crate::model::operation::{Command, Operation};
 
 /// Pushes up to this length, in bytes, are bounded by the length of the channel alone.
 const SHORT: usize = 512;
@@ -26,7 +27,7 @@ impl PushBudget {
         Self { free: Arc::new(Semaphore::new(limit)), limit }
     }
 
-    /// Reserves the bytes of a push or a commit, until the result is dropped.
+    /// Reserves the bytes of a call that brings bodies, until the result is dropped.
     ///
     /// # Errors
     /// If they do not fit.
@@ -37,7 +38,10 @@ impl PushBudget {
         let take = |bytes| {
             Arc::clone(&self.free).try_acquire_many_owned(u32::try_from(bytes).unwrap_or(u32::MAX))
         };
-        let taken = operation.known_len().filter(|bytes| *bytes > SHORT).map(take);
+        let Command::Job(work) = &operation.command else { return Ok(None) };
+        let bytes =
+            operation.known_len().unwrap_or_else(|| work.contents().map(Content::len).sum());
+        let taken = (bytes > SHORT).then(|| take(bytes));
         taken.transpose().map_err(|_| Refusal::Backlogged { limit: self.limit })
     }
 }
@@ -50,7 +54,7 @@ mod tests {
 
     use super::*;
     use crate::core::replica::Readiness;
-    use crate::model::operation::work::{Content, JobOp};
+    use crate::model::operation::work::{JobOp, Save};
     use crate::server::runtime::Handle;
 
     #[tokio::test(start_paused = true)]
@@ -71,5 +75,11 @@ mod tests {
         assert!(!is_refused(100).await);
         drop(submissions.recv().await);
         assert!(!is_refused(10_000).await);
+    }
+
+    #[test]
+    fn a_checkpoint_counts_too() {
+        let save = Save { checkpoint: Some(Content::of_body(&[0; 2_000])), ..Save::default() };
+        assert!(PushBudget::new(1_000).reserve(&Operation::new(JobOp::Save(save), None)).is_err());
     }
 }
