@@ -232,8 +232,15 @@ impl Records {
         self.change(line, id, |record| record.error = Error::None);
         match self.records.get(id).is_some_and(|record| record.has_expired()) {
             true => self.bury_expired(line, id, now),
-            false => self.join(line, id, false),
+            false => self.wake(line, id),
         }
+    }
+
+    /// A parent returns to the place of its push. At the end of the line, no flow of a backlog would end before all had begun.
+    fn wake(&mut self, line: &mut ReadyList, id: u64) {
+        self.change(line, id, |record| {
+            (record.state, record.place) = (ItemState::Ready { claimed: false }, (id, 0));
+        });
     }
 
     /// Changes the counts of a parent, if it is still there. Gives whether that wakes it.
@@ -251,7 +258,7 @@ impl Records {
             wakes = record.state == ItemState::Waiting && !record.must_wait();
         });
         if wakes {
-            self.join(line, id, false);
+            self.wake(line, id);
         }
         wakes
     }

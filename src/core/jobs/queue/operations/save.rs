@@ -44,7 +44,7 @@ impl Queues {
             parent: Some(job),
             ..Target::of(place, &batch.queue, &batch.items)
         });
-        let beside = Beside { more, less, queues: Vec::new() };
+        let beside = Beside { more, less, queues: vec![job.queue] };
         let plan =
             (!save.children.is_empty()).then(|| self.plan(&[], children, last_body, &beside));
         let plan = plan.transpose()?;

@@ -55,7 +55,7 @@ pub(super) struct Plan<'a> {
 #[derive(Default)]
 pub(super) struct Beside {
     pub(super) more: Size,
-    /// The queues that get results.
+    /// The queues of the parents that start children or get results.
     pub(super) queues: Vec<QueueId>,
     pub(super) less: Option<(QueueId, Size)>,
 }
@@ -296,8 +296,11 @@ impl Queues {
         if grows_beyond(self.items, comes.items, goes.items, self.limits.items) {
             return Err(Rejection::ItemsFull { limit: self.limits.items });
         }
-        let targets =
-            || plan.iter().filter_map(|batch| batch.new.queue).chain(beside.queues.iter().copied());
+        // The flows of a full queue must go on, or it would never drain. A child pays for its result.
+        if let Some(queue) = beside.queues.iter().find(|queue| self.is_large(**queue)) {
+            self.admit_saved(comes.size.beyond(goes.size), *queue)?;
+        }
+        let targets = || plan.iter().filter_map(|batch| batch.new.queue);
         // Otherwise commits could move the last tenth from small queues into a large one.
         let fills_large = targets().any(|queue| self.is_large(queue));
         let freed = leaving.iter().filter(|(queue, _)| !fills_large || self.is_large(*queue));

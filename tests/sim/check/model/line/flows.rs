@@ -52,7 +52,7 @@ impl Line {
     pub(crate) fn begin_wait(&mut self, id: u64, clock: u64) {
         if !self.remove_outdated(id) {
             let item = self.item(id);
-            (item.attempts, item.error, item.ended, item.place) = (0, None, 0, 0);
+            (item.attempts, item.error, item.ended, item.place) = (0, None, 0, item.first_place);
             self.take_back(id, 0, clock);
         }
     }
@@ -65,6 +65,8 @@ impl Line {
             false if item.awaits_children => "parent_woken",
             _ => return None,
         };
+        let item = self.item(id);
+        item.place = item.first_place;
         self.make_ready(id);
         Some(what)
     }

@@ -39,6 +39,8 @@ pub(super) struct Known {
     attempts: u32,
     /// Its place in the line; lower ones come first. 0 if it will join the end.
     place: u64,
+    /// The place of its push, to which it returns as a parent.
+    first_place: u64,
     pub(super) state: State,
     /// The tick at which its lease or the delay of its retry ends, or at which it died.
     tick: u64,
@@ -80,6 +82,7 @@ impl Known {
             seconds: 0,
             attempts: 0,
             place: 0,
+            first_place: 0,
             state: State::Delayed,
             tick: 0,
             due,
@@ -238,7 +241,8 @@ impl Line {
     pub(super) fn append(&mut self, item: Known) -> u64 {
         let (id, is_ready) = (self.next_id, item.due.is_none());
         self.next_id += 1;
-        self.items.insert(id, item);
+        self.counter += 1;
+        self.items.insert(id, Known { first_place: self.counter, ..item });
         if is_ready {
             self.make_ready(id);
         }

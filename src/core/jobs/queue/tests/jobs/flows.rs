@@ -268,6 +268,33 @@ fn a_full_queue_of_jobs_with_steps_drains_and_leaves_room_for_small_queues() {
 }
 
 #[test]
+fn a_full_queue_of_parents_drains_and_leaves_room_for_small_queues() {
+    for result in [10, 250] {
+        let mut queues = lean_at(Level::SNOOZE, 2 << 20);
+        while push_hundred(&mut queues, "q", PLAIN, 200).is_ok() {}
+        while call(&mut queues, JobOp::Push { queue: "q".into(), items: vec![content("")] }).is_ok()
+        {
+        }
+        while let jobs @ [_, ..] = &*receive(&mut queues, "q", 8, Some(1)) {
+            for Item { lease, flow, .. } in jobs {
+                let children = batch(PARTS, vec![content("a part of the job"); 2]);
+                let work = match flow {
+                    None => {
+                        JobOp::Save(Save { children, wait: Some(0), ..checkpoint(*lease, 1, 50) })
+                    }
+                    Some(_) => JobOp::Ack { leases: vec![*lease] },
+                };
+                call(&mut queues, work).unwrap();
+            }
+            finish_all(&mut queues, PARTS, result).unwrap();
+            push(&mut queues, "small", &["a"]);
+            sweep(&mut queues);
+        }
+        assert!(listed(&mut queues, "q").is_empty());
+    }
+}
+
+#[test]
 fn results_stop_at_full_memory_and_their_parent_is_named() {
     let mut queues = lean_at(Level::SNOOZE, 2 << 20);
     spawn(&mut queues, ["flows", PARTS], &vec![content(""); 3_000]);

@@ -36,10 +36,10 @@ pub(super) const ENDINGS: &[(&str, &str, End, &str)] = &[
     ("move",         "MoveItems MoveItemsById", |it| it.release(Untried(0)).move_away(),          "2 1@other 3"),
     ("move-retry",   "",                        |it| it.release(Snoozed(2)).move_away(),          "2 1@other 3"),
     ("move-stall",   "",                        |it| it.release(Untried(0)).move_away().pass_an_hour(), "2 1@other 3"),
-    ("yield",        "Save.wait",               |it| it.wait(),                                   "2 1 3"),
+    ("no-wait",      "Save.wait",               |it| it.wait(),                                   "1 2 3"),
     ("join",         "Save.drop_results_through", |it| it.join().work().end_child(),                "2 1 3"),
-    ("join-lost",    "",                        |it| it.join().lose_child(),                      "2 1 3"),
-    ("early-ack",    "",                        |it| it.spawn().ack().wait().end_child(),         "2 1 3"),
+    ("join-lost",    "",                        |it| it.join().lose_child(),                      "1 2 3"),
+    ("early-ack",    "",                        |it| it.spawn().ack().wait().end_child(),         "1 2 3"),
     ("join-hurry",   "",                        |it| it.join().change(RetryNow).move_away().work().end_child(), "2 1 3"),
     ("join-retry",   "",                        |it| it.join().change(Cancel).change(Retry).work().end_child(), "2 1 3"),
     ("join-stall",   "",                        |it| it.join().pass_an_hour().end_child(),        "2 1 3"),
@@ -50,7 +50,7 @@ pub(super) const ENDINGS: &[(&str, &str, End, &str)] = &[
 const DONE: &str = "ack ack-in-next result late-ack";
 const AGAIN: &str = "crash fail overtaken stall hurry untried snooze";
 /// A wait ends the order of a group, and resets the attempts.
-const WAITED: &str = "yield join join-lost early-ack join-hurry join-retry join-stall";
+const WAITED: &str = "no-wait join join-lost early-ack join-hurry join-retry join-stall";
 const MOVED: &str = "move move-retry move-stall";
 const LAST_ATTEMPT: &str = "late-ack crash fail overtaken stall reject";
 
@@ -58,7 +58,8 @@ const LAST_ATTEMPT: &str = "late-ack crash fail overtaken stall reject";
 type Differences = &'static [(&'static str, &'static str)];
 
 /// Old data never runs after new data, unless an operator retries it, or it has started children.
-const LATEST_WINS: Differences = &[(AGAIN, "2 3"), (MOVED, "2 3"), ("reject revive yield", "2 3")];
+const LATEST_WINS: Differences =
+    &[(AGAIN, "2 3"), (MOVED, "2 3"), ("reject revive no-wait", "2 3")];
 /// The key's job is done once. If it leaves undone, the key is free.
 #[rustfmt::skip]
 const DONE_ONCE: Differences = &[
