@@ -1003,6 +1003,8 @@ type ChildResult struct {
 	Number uint64 `wire:"1"`
 	// See NewResult.body.
 	Body []byte `wire:"2"`
+	// Whether no replica has an intact copy. `body` is then empty.
+	BodyLost bool `wire:"3"`
 }
 
 // The request of SetQueue.

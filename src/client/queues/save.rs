@@ -96,6 +96,8 @@ pub struct ChildResult {
     pub number: u64,
     /// What [`Commit::result`](crate::Commit::result) was given.
     pub body: Vec<u8>,
+    /// Whether no replica has an intact copy. The body is then empty.
+    pub body_lost: bool,
 }
 
 impl Client {
@@ -124,7 +126,11 @@ impl Client {
             ResultsOf::Lease(lease) => By::Lease(lease),
             ResultsOf::Job(queue, id) => By::Job(proto::JobId { queue: queue.to_owned(), id }),
         });
-        let result = |it: proto::ChildResult| ChildResult { number: it.number, body: it.body };
+        let result = |it: proto::ChildResult| ChildResult {
+            number: it.number,
+            body: it.body,
+            body_lost: it.body_lost,
+        };
         self.call(ListResultsRequest { by, after, page_size: page(size, None).0 }).await.typed(
             |answer| {
                 let entries = answer.results.into_iter().map(result).collect();

@@ -18,7 +18,7 @@ declare namespace Queues {
   interface ReleaseResponse { lost?: string[]; sequence?: string }
   interface SaveResponse { children?: Children; sequence?: string; duplicate?: boolean }
   interface ListResultsResponse { results?: ChildResult[]; more?: boolean; children?: Children; sequence?: string }
-  interface ChildResult { number: string; body?: string }
+  interface ChildResult { number: string; body?: string; bodyLost?: boolean }
   interface SetQueueResponse { queue: Queue; sequence?: string }
   interface Queue { name: string; queueId?: string; paused?: boolean; leaseDuration?: string; maxAttempts?: number; ready?: string; leased?: string; delayed?: string; dead?: string; policy?: Policy; bytes?: string; annotations?: Record<string, string>; children?: string; waitingParents?: string }
   interface Policy { maxItems?: string; maxBytes?: string; maxLeased?: number; maxPerHour?: number; maxLeasedPerGroup?: number; retryDelay?: string; maxRetryDelay?: string; retryJitter?: boolean; keepKeys?: string; keepDead?: string; rate?: Rate; maxAge?: string; maxIdle?: string; keyWindow?: string; deadQueue?: string; ratePerGroup?: Rate }

@@ -4,7 +4,8 @@ use ftqueue::testing::proto::queues_client::QueuesClient;
 use ftqueue::testing::proto::*;
 use tonic::transport::Channel;
 
-use super::{LONG, MIB, Site};
+use super::damage::damage;
+use super::{LONG, MIB, Site, until};
 use crate::support::backlog::jobs::Jobs;
 
 /// As long as a checkpoint or a result can be.
@@ -33,8 +34,8 @@ async fn finish_ten(site: &Site, first: u64) {
         .unwrap();
 }
 
-#[tokio::test]
-async fn a_flow_outlives_a_restart_a_lost_disk_and_a_restore() {
+/// A parent waits for 20 of its 100 children.
+async fn with_results_in_files() -> Site {
     let mut site = Site::small(3);
     site.start_all().await;
     let batch = |queue: &str, count| {
@@ -65,6 +66,26 @@ async fn a_flow_outlives_a_restart_a_lost_disk_and_a_restore() {
     // Snapshots replace the log that has the flow.
     Jobs::new(site.calls(), "later", LONG).pass(300).await.unwrap();
     site.until_bodies_reach(0, 4 * MIB).await;
+    site
+}
+
+#[tokio::test]
+async fn a_result_that_is_damaged_everywhere_holds_back_no_other() {
+    let mut site = with_results_in_files().await;
+    damage(&mut site, [&body(2); 3]).await;
+    let by = Some(list_results_request::By::Job(JobId { queue: "flows".into(), id: 1 }));
+    let request = ListResultsRequest { by, after: 0, page_size: 3 };
+    let list =
+        async || connect(&site).await.list_results(request.clone()).await.map_err(|it| it.code());
+    let page = until("the loss is known", list).await.into_inner();
+    let told = page.results.into_iter().map(|it| (it.body, it.body_lost));
+    assert!(told.eq([(body(1), false), (Vec::new(), true), (body(3), false)]));
+    site.kill_all().await;
+}
+
+#[tokio::test]
+async fn a_flow_outlives_a_restart_a_lost_disk_and_a_restore() {
+    let mut site = with_results_in_files().await;
     site.restart().await;
     finish_ten(&site, 81).await;
     site.lose_disk(0).await;
@@ -91,7 +112,10 @@ async fn a_flow_outlives_a_restart_a_lost_disk_and_a_restore() {
         assert!((1..=16).contains(&page.results.len()));
         for result in page.results {
             after += 1;
-            assert!(result == ChildResult { number: after, body: body(after) }, "result {after}");
+            assert!(
+                result == ChildResult { number: after, body: body(after), body_lost: false },
+                "result {after}"
+            );
         }
         assert_eq!(page.more, after < 100);
     }

@@ -90,5 +90,5 @@ async fn a_flow_gives_nobody_more_than_their_permissions() {
         assert_eq!(outcome(caller, "ListResults", list.clone()).await, "RIGHT_MISSING");
     }
     let page: ListResultsResponse = call(reader, "ListResults", list).await.unwrap();
-    assert_eq!(page.results, [ChildResult { number: 1, body: b"42".into() }]);
+    assert_eq!(page.results, [ChildResult { number: 1, body: b"42".into(), body_lost: false }]);
 }

@@ -606,6 +606,7 @@ export interface ListResultsResponse {
 export interface ChildResult {
   number: bigint;
   body: Uint8Array;
+  bodyLost: boolean;
 }
 
 export interface SetQueueResponse {

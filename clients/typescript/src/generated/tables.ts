@@ -104,7 +104,7 @@ export const MESSAGES: Record<string, Record<string, Field>> = {
   ReleaseResponse: {"lost": ["bigint", "list"], "sequence": ["bigint", "plain"]},
   SaveResponse: {"children": ["Children", "optional"], "sequence": ["bigint", "plain"], "duplicate": ["boolean", "plain"]},
   ListResultsResponse: {"results": ["ChildResult", "list"], "more": ["boolean", "plain"], "children": ["Children", "optional"], "sequence": ["bigint", "plain"]},
-  ChildResult: {"number": ["bigint", "plain"], "body": ["bytes", "plain"]},
+  ChildResult: {"number": ["bigint", "plain"], "body": ["bytes", "plain"], "bodyLost": ["boolean", "plain"]},
   SetQueueResponse: {"queue": ["Queue", "optional"], "sequence": ["bigint", "plain"]},
   Queue: {"name": ["string", "plain"], "queueId": ["bigint", "plain"], "paused": ["boolean", "plain"], "leaseDuration": ["Duration", "optional"], "maxAttempts": ["number", "plain"], "ready": ["bigint", "plain"], "leased": ["bigint", "plain"], "delayed": ["bigint", "plain"], "dead": ["bigint", "plain"], "policy": ["Policy", "optional"], "bytes": ["bigint", "plain"], "annotations": ["map", "plain"], "children": ["bigint", "plain"], "waitingParents": ["bigint", "plain"]},
   GetQueueResponse: {"queue": ["Queue", "optional"], "sequence": ["bigint", "plain"]},

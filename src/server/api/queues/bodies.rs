@@ -17,7 +17,7 @@ const BODY_LOST: &str = "body lost";
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Replaces stubs with the bodies that arrive within the time `left`. Returns the status of each remaining stub, in order.
-pub(super) async fn fill(
+async fn fill(
     replica: &Handle,
     mut contents: Vec<&mut Content>,
     left: Duration,
@@ -74,6 +74,22 @@ pub(super) async fn complete_page(
     let mut remaining = remaining.into_iter();
     items.retain(|item| stubs_of(item) == 0 || remaining.next() == Some(BodyStatus::Lost));
     Ok(())
+}
+
+/// Completes a page of results. Only a result that is lost keeps its stub.
+///
+/// # Errors
+/// If one did not arrive. Its parent would take it for missing.
+pub(super) async fn complete_results(
+    replica: &Handle,
+    results: &mut [(u64, Content)],
+    left: Duration,
+) -> Result<(), Failure> {
+    let remaining = fill(replica, results.iter_mut().map(|(_, it)| it).collect(), left).await;
+    match remaining.iter().all(|it| *it == BodyStatus::Lost) {
+        true => Ok(()),
+        false => Err(Failure::BodyUnavailable { is_late: true }),
+    }
 }
 
 /// Takes the items that still lack their bodies out of a hand-out, and releases them. `remaining` is what [`complete`] said

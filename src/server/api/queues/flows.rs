@@ -123,8 +123,11 @@ pub(super) fn children(
 }
 
 pub(super) fn page(page: ResultPage, sequence: u64) -> proto::ListResultsResponse {
-    let result =
-        |(number, it): (u64, Content)| proto::ChildResult { number, body: it.body().to_vec() };
+    let result = |(number, it): (u64, Content)| proto::ChildResult {
+        number,
+        body: it.body().to_vec(),
+        body_lost: it.stub().is_some(),
+    };
     let results = page.results.into_iter().map(result).collect();
     proto::ListResultsResponse {
         results,

@@ -434,11 +434,8 @@ impl Queues for QueuesService {
         let Answered { done, sequence, .. } = self.execute(call, check, work).await?;
         let JobReply::Results(mut page) = done else { unanswerable(&done) };
         reservation.for_results(&page.results).await?;
-        let contents = page.results.iter_mut().map(|(_, result)| result).collect();
-        // A page with a gap would give the parent a wrong sum.
-        if !bodies::fill(self.executor.replica(), contents, reservation.left()).await.is_empty() {
-            return Err(Failure::BodyUnavailable { is_late: true }.into());
-        }
+        bodies::complete_results(self.executor.replica(), &mut page.results, reservation.left())
+            .await?;
         Ok(reservation.respond(flows::page(*page, sequence)))
     }
 

@@ -885,12 +885,14 @@ class ListResultsResponse(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[ChildResult, _Mapping]]] = ..., more: _Optional[bool] = ..., children: _Optional[_Union[Children, _Mapping]] = ..., sequence: _Optional[int] = ...) -> None: ...
 
 class ChildResult(_message.Message):
-    __slots__ = ("number", "body")
+    __slots__ = ("number", "body", "body_lost")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     BODY_FIELD_NUMBER: _ClassVar[int]
+    BODY_LOST_FIELD_NUMBER: _ClassVar[int]
     number: int
     body: bytes
-    def __init__(self, number: _Optional[int] = ..., body: _Optional[bytes] = ...) -> None: ...
+    body_lost: bool
+    def __init__(self, number: _Optional[int] = ..., body: _Optional[bytes] = ..., body_lost: _Optional[bool] = ...) -> None: ...
 
 class SetQueueRequest(_message.Message):
     __slots__ = ("queue", "paused", "lease_duration", "max_attempts", "policy", "must_exist", "must_be_new", "annotations", "remove_annotations")
