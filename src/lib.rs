@@ -51,6 +51,11 @@ struct IntegersPage;
 #[doc = include_str!("../docs/guide/flows-rust.md")]
 struct FlowsPage;
 
+/// And that in docs/guide/languages.md.
+#[cfg(doctest)]
+#[doc = include_str!("../docs/guide/languages.md")]
+struct LanguagesPage;
+
 /// What the simulator and the other tests of this package reach; not an interface for anybody else.
 #[doc(hidden)]
 #[cfg(feature = "server")]

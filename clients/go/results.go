@@ -108,7 +108,7 @@ func (t ResultTask[A, R]) wait(ctx context.Context, client *Client, id uint64, k
 	}
 }
 
-// A finder looks for a job or its result, as docs/guide/results.md describes. After an error it finds nothing.
+// A finder looks for a job or its result, as docs/reference/results.md describes. After an error it finds nothing.
 type finder struct {
 	spec
 	ctx    context.Context

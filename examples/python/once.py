@@ -6,7 +6,7 @@ needs grpcio and grpcio-status, and the modules that docs/reference/clients.md g
 retries what deploy/grpc-service-config.json says. If the outcome is still unknown then, this program repeats the call with
 the same request name. The endpoints must be IPv4 addresses.
 
-The package of docs/guide/python.md does all this, and takes host names too.
+The package of docs/reference/python.md does all this, and takes host names too.
 """
 
 import sys

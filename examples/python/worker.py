@@ -1,6 +1,6 @@
 """Works on raw items, until Ctrl-C: python examples/python/worker.py mail 127.0.0.1:7001 127.0.0.1:7002
 
-It needs the package of docs/guide/python.md. If the bodies are JSON, `ftqueue.App` does this and more.
+It needs the package of docs/reference/python.md. If the bodies are JSON, `ftqueue.App` does this and more.
 """
 
 import sys

@@ -45,7 +45,7 @@ class WithTls(SqsReplicas):
 
 
 def test_a_worker_receives_with_tls_as_the_page_says(tmp_path):
-    page = (PROGRAMS.parents[3] / "docs/guide/sqs.md").read_text()
+    page = (PROGRAMS.parents[3] / "docs/reference/sqs.md").read_text()
     advice = "".join(code for code in re.findall(r"(?s)```python\n(.*?)```", page) if "AWS_CA_BUNDLE" in code)
     worker = "app.worker_main(['worker', '--concurrency', '1'])"
     program = f"from celery_app import app, report\n{advice}\nreport.delay('secured')\n{worker}"

@@ -16,7 +16,7 @@ from ports import reserve_port
 from processes import wait_for
 from relay import Relay
 
-PAGE = Path(__file__).resolve().parents[3] / "docs/guide/sqs.md"
+PAGE = Path(__file__).resolve().parents[3] / "docs/reference/sqs.md"
 GROUPS = "abc"
 # Short, because a receive whose answer is lost holds its messages for that long. All checks allow it to end at any time.
 LEASE = 2

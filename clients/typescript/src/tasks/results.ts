@@ -1,4 +1,4 @@
-// Kept results, by the convention in docs/guide/results.md.
+// Kept results, by the convention in docs/reference/results.md.
 
 import type { Caller } from "../client/client.js";
 import { ignore, is, isOutage } from "../client/errors.js";

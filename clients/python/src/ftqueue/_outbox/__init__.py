@@ -1,1 +1,1 @@
-"""The transactional outbox, without what depends on Django or SQLAlchemy. docs/guide/outbox.md has its promise."""
+"""The transactional outbox, without what depends on Django or SQLAlchemy. docs/reference/outbox.md has its promise."""

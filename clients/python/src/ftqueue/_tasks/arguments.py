@@ -9,7 +9,7 @@ as text expect text. So the header names the arguments that were converted. It h
 | `["pet", {"notes": {"pet": …}}]` | ignores the notes, so it reads unset fields as set |
 | `{"names": ["pet"], "notes": {"pet": …}}` | would get other values. It cannot read this form, so it leaves the job |
 
-Beside the notes of an event stands `"event": true`. docs/guide/arguments.md has the rules for users.
+Beside the notes of an event stands `"event": true`. docs/reference/python-arguments.md has the rules for users.
 """
 
 import functools

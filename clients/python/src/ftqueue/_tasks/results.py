@@ -1,4 +1,4 @@
-"""How results are stored and found. docs/guide/results.md has the convention.
+"""How results are stored and found. docs/reference/results.md has the convention.
 
 A result is committed with its job's ack. So a job whose item is gone has a result, or never gets one. A failure is
 not written: the dead item is its record, even if no worker saw it die.

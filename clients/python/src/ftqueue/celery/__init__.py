@@ -1,4 +1,4 @@
-"""FTQueue as the broker of Celery: `Celery(broker="ftqueue://q0:7001,q1:7001,q2:7001")`. See docs/guide/celery.md.
+"""FTQueue as the broker of Celery: `Celery(broker="ftqueue://q0:7001,q1:7001,q2:7001")`. See docs/reference/celery.md.
 
 Only the scheme and its options are public. The modules, in the order in which a task passes them:
 

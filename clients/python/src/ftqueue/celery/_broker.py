@@ -161,5 +161,5 @@ def _for_topics(*, repeatable: bool = False) -> Iterator[None]:
                 raise
             raise Refused(
                 "remote control, events and Broadcast queues need FTQueue 0.4.0, "
-                f"and the rights that docs/guide/celery.md lists: {error}"
+                f"and the rights that docs/reference/celery.md lists: {error}"
             ) from error

@@ -5,7 +5,7 @@ from django.db.models.functions import Now
 
 
 class Row(models.Model):
-    """A job or an event that waits for the relay. docs/guide/outbox.md explains the columns."""
+    """A job or an event that waits for the relay. docs/reference/outbox.md explains the columns."""
 
     id = models.BigAutoField(primary_key=True)
     created_at = models.DateTimeField(db_default=Now())

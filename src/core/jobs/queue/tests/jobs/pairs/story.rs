@@ -105,7 +105,7 @@ impl Story {
         self.call(JobOp::Receive { queues: vec!["other".into()], most: 1, lease: None, extras })
     }
 
-    /// Writes a result and finds it, as docs/guide/results.md says.
+    /// Writes a result and finds it, as docs/reference/results.md says.
     pub(super) fn commit_result(&mut self) -> &mut Self {
         let options =
             ItemOptions { key: Some("id/1".into()), delay: Some(1 << 30), ..Default::default() };
