@@ -69,9 +69,9 @@ Exit codes:
   3  could not start, or reached no replica: the last call was not executed. push, send, publish,
      purge, retry and move can make several calls, and say what the earlier ones did
   4  a replica's disk failed or is full (serve)
-  5  the outcome of a call is unknown: no answer came in time, or it was interrupted; or its answer
-     could not be written. create, destroy, push, pop, send and publish print a line that repeats
-     it safely
+  5  the outcome of a call is unknown: no response came in time, or it was interrupted; or its
+     response could not be written. create, destroy, push, pop, send and publish print a line that
+     repeats it safely
   6  a data directory or a backup is damaged
   7  the replica was removed from its cluster (serve)";
 

@@ -43,7 +43,7 @@ pub(crate) struct HealthArguments {
     #[command(flatten)]
     replica: ReplicaArguments,
 
-    /// How long to wait for the answer
+    /// How long to wait for the response
     #[arg(
         long,
         env = "FTQUEUE_HEALTH_TIMEOUT",

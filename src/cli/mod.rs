@@ -55,9 +55,9 @@ fn after_help() -> String {
         "\
 Try it:
   ftqueue cluster                  run three replicas on this machine, until Ctrl-C
-  ftqueue send mail 'to a' 'to b'  in another terminal: send two items to the queue `mail`
-  ftqueue work mail -- wc -c       run a command for each item, until Ctrl-C
-  ftqueue queues                   show how many items the queues hold
+  ftqueue send mail 'to a' 'to b'  in another terminal: send two jobs to the queue `mail`
+  ftqueue work mail -- wc -c       run a command for each job, until Ctrl-C
+  ftqueue queues                   show how many jobs the queues hold
 
 With integers, strictly first in, first out:
   queue=$(ftqueue create 7)        the id of the queue with the label 7, which is created if needed
@@ -101,7 +101,7 @@ enum Command {
     /// Show what a replica's files or a backup hold, without changing them
     Inspect(inspect::InspectArguments),
 
-    /// Have the replicas read all bodies on their disks now, and repair damaged ones
+    /// Check all bodies on the replicas' disks now, and repair damaged ones
     CheckBodies(check_bodies::CheckBodiesArguments),
 
     /// Compare the states of the replicas now, and repair one that differs
@@ -122,13 +122,13 @@ enum Command {
     /// Make a token for a caller
     Token(secure::token::TokenArguments),
 
-    /// Check a callers file, and show who may do what
+    /// Check a callers file, and show each caller's permissions
     Callers(secure::callers::CallersArguments),
 
-    /// Put load on a cluster and measure it
+    /// Measure a cluster's throughput and latency
     Bench(bench::BenchArguments),
 
-    /// Check a recorded history of calls for lost, duplicated, reordered or stale answers
+    /// Check a recorded call history for linearizability
     CheckHistory(check_history::CheckHistoryArguments),
 
     /// Print a script with which a shell completes commands and options

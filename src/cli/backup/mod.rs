@@ -45,7 +45,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// The arguments of `backup`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-A backup has all queues, and the answers to the latest named requests, as of one place in the order of all operations. It \
+A backup has all queues, and the responses for recent idempotency keys, as of one place in the order of all operations. It \
 includes every operation that was answered before the backup was requested. The replica reads it from its own files while \
 it serves calls. Neither the replica nor this command holds the bodies in memory. It checks them first, and fetches damaged \
 ones from the others. A replica that does not reach a majority refuses. If a replica fails, the next one is tried, and all \

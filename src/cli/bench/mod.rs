@@ -42,20 +42,20 @@ use crate::client::Failure;
 /// The arguments of `bench`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Without --jobs, the load is on queues of integers. Each client calls, waits for the answer, and calls again, always at the same replica (a closed loop). If a call fails, its \
-client pauses for 1 ms, then 2 ms and so on up to 100 ms, and makes its next call. No call is repeated, and none has a request \
-name. The command creates queues for the run and deletes them afterwards. Every pushed item is different. Only calls that \
+Without --jobs, the load is on queues of integers. Each client calls, waits for the response, and calls again, always at the same replica (a closed loop). If a call fails, its \
+client pauses for 1 ms, then 2 ms and so on up to 100 ms, and makes its next call. No call is repeated, and none has an idempotency \
+key. The command creates queues for the run and deletes them afterwards. Every pushed item is different. Only calls that \
 end within --duration count, and only answered calls count for the times. Ctrl-C ends the load early.
 
 --history writes every call, also those of the setup and the warm-up, as a line
   {\"client\":3,\"op\":\"push\",\"arguments\":{\"queue_id\":1,\"item\":17},\"invoked_ns\":123,\"returned_ns\":456,
    \"result\":{},\"sequence\":9,\"endpoint\":\"127.0.0.1:7001\"}
 If the call failed, it has \"error\":{\"code\",\"reason\",\"outcome\"} instead of \"result\". \
-\"outcome\" is executed, not_executed or unknown, and \"returned_ns\" is null if no answer came. \
+\"outcome\" is executed, not_executed or unknown, and \"returned_ns\" is null if no response came. \
 The exit code is 1 if the history is not complete, or if --drain could not empty a queue.
 
-With --jobs, producers push jobs to a new queue, and workers receive and ack them. The report has the finished jobs a second, \
-and the time from push to worker. With --rate, that time begins when the push was due, so stalls count. After the load, also \
+With --jobs, producers push jobs to a new queue, and workers receive and ack them. The report has the throughput in jobs/s, and \
+the latency from push to worker. With --rate, that time begins when the push was due, so stalls count. After the load, also \
 after Ctrl-C, the workers finish what is left, and the queue is deleted. The exit code is 1 if a job whose push was \
 answered was lost or changed, or if that could not be checked.
 

@@ -59,11 +59,11 @@ Each item is a separate call. The first call that fails ends the command. A call
 --timeout, and is executed at most once. If its outcome is still unknown then, the command exits with 5, and prints a \
 line that repeats this item and those after it.
 
-A script that repeats calls by itself must name them: --client is a name that nobody else uses, and --number is 1 for its \
+A script that repeats calls by itself must give them idempotency keys: --client is a name that nobody else uses, and --number is 1 for its \
 first request and rises with each. If you push several items, they have this number and those after it. If a named push \
 reaches no replica, its outcome is unknown too, because an earlier try may have been executed.
 
-The replicas can forget a name after many requests of other clients (docs/reference/clients.md says how many). \
+The replicas can forget an idempotency key after many requests of other clients (docs/reference/clients.md says how many). \
 Do not repeat a push with --number 1 after that: it can be executed again. With a higher number, it exits with 1, its outcome \
 stays unknown, and repeating it does not help.
 
@@ -178,7 +178,7 @@ impl<Further: Args> Call<Further> {
 /// The name of a request.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct NameArguments {
-    /// The client that makes the request: 1 to 64 bytes that nobody else uses. A request with the same client and number
+    /// With --number, the idempotency key: 1 to 64 bytes that no other client uses. A request with the same client and number
     /// is executed only once
     #[arg(long, value_name = "NAME", requires = "number", value_parser = client_name)]
     client: Option<Box<str>>,

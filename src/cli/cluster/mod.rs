@@ -40,7 +40,7 @@ use crate::server::runtime::Address;
 #[derive(Args, Debug)]
 #[command(after_help = "\
 For trying things out and for tests. All replicas listen on 127.0.0.1: replica i on TCP port base + 1 + i for clients, and on \
-UDP port base + 101 + i for the others. Its page and JSON API are on port base + 81 + i, and its SQS API on port \
+UDP port base + 101 + i for the others. Its web console and JSON API are on port base + 81 + i, and its SQS API on port \
 base + 91 + i. If one of these two is taken, a free port is used. Each run has a new cluster key, unless --secure keeps one.
 
 A replica that ends is reported and started again after a second, unless it cannot run (exit codes 2 to 6). Calls go on \

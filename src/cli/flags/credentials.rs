@@ -49,7 +49,7 @@ impl Args for CredentialArguments {
 // The variables of the caller's certificate differ from those of `serve`, because a replica's container has both.
 #[derive(Args, Clone, Default, Debug)]
 struct CredentialFlags {
-    /// Speak TLS, and trust the CAs in this file (PEM)
+    /// Use TLS, and trust the CAs in this file (PEM)
     #[arg(long, env = "FTQUEUE_TLS_CA", value_name = "FILE", help_heading = HEADING)]
     #[arg(value_parser = Checked(|ca| Credentials { ca: Some(ca), ..Credentials::default() }.check()))]
     tls_ca: Option<Source>,
@@ -59,7 +59,7 @@ struct CredentialFlags {
     #[arg(requires = "tls_ca", value_parser = certificate_name)]
     tls_name: Option<String>,
 
-    /// The caller's own certificate (PEM)
+    /// The client certificate for mTLS (PEM)
     #[arg(long, env = "FTQUEUE_CLIENT_CERT", value_name = "FILE", help_heading = HEADING)]
     #[arg(requires = "tls_ca", requires = "tls_key", value_parser = Checked(is_readable))]
     tls_cert: Option<Source>,

@@ -17,10 +17,10 @@ use crate::cli::history::{Checks, Class, Findings, History, Outcomes};
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Two checks are made. The witness check replays the calls in the order of their sequences and \
-compares every answer, and the order with real time. The pattern check trusts no sequence: it looks \
+compares every response, and the order with real time. The pattern check trusts no sequence: it looks \
 for items that nobody pushed, that came twice or in the wrong order, and for queues that cannot have \
 been empty; it needs items that are distinct within their queue. If the file has calls of work \
-queues, a third check follows each item from its push through its leases to its end.
+queues, a third check follows each job from its push through its leases to its end.
 
 Exits with 0 only if nothing is lost, duplicated, unexpected, reordered or stale. docs/reference/histories.md has \
 the form of the file and what each word means.
@@ -37,7 +37,7 @@ pub(crate) struct CheckHistoryArguments {
     #[arg(long)]
     partial: bool,
 
-    /// Find workers that waited longer than this while their queue had a ready item, such as 500ms or 2s; leave it out
+    /// Find workers that waited longer than this while their queue had a ready job, such as 500ms or 2s; leave it out
     /// if replicas failed or were stopped
     #[arg(long, value_name = "TIME", value_parser = duration)]
     max_wait: Option<Duration>,

@@ -22,7 +22,7 @@ Do not run this while a majority of the replicas still has its disks: start them
 This command is for a cluster of one that exits with 6, and for a cluster in which `ftqueue status` says that nothing can be \
 recovered from the other replicas.
 
-The replica continues with what can be read from DIR. Everything else that was on this disk is lost for good, unless \
+The replica continues with what can be read from DIR. Everything else that was on this disk is lost permanently, unless \
 another replica has it. Some answered requests may be executed again when clients retry them.
 
   1. Try everything to get the disks back, of any replica. One that is merely down has lost nothing: start it.
@@ -53,7 +53,7 @@ Examples:
   ftqueue recover --dry-run --data /var/lib/ftqueue
   ftqueue recover --accept-loss --data /var/lib/ftqueue")]
 pub(crate) struct RecoverArguments {
-    /// Accept that everything that cannot be read is lost for good
+    /// Accept that everything that cannot be read is lost permanently
     #[arg(long, required_unless_present = "dry_run")]
     accept_loss: bool,
 

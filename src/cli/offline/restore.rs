@@ -27,12 +27,12 @@ const BODY_FILE: u64 = 16 << 20;
 /// The arguments of `restore`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Run it once for every replica of the new cluster, each with its own --id and directory, and all with the same backup and \
+Run it once forevery replica of the new cluster, each with its own --id and directory, and all with the same backup and \
 --cluster-name. Then start the replicas. No running server is needed. The directory is usable only once the whole \
 backup was checked. `-` reads it from standard input.
 
-The new cluster has the queues of the backup with their ids, labels and items. Sequences and queue ids continue from there. \
-A named request that was answered before the backup gets the same answer again and is not executed twice. Everything that was \
+The new cluster has the queues of the backup with their ids, labels and jobs. Sequences and queue ids continue from there. \
+A request with an idempotency key that was answered before the backup gets the same response again and is not executed twice. Everything that was \
 answered after the backup is missing.
 
 Choose a name that no cluster has had, nor an earlier restore of the same backup. The name keeps the new replicas apart from \

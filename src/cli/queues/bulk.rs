@@ -19,7 +19,7 @@ pub(super) struct ConsentArguments {
     #[arg(long)]
     pub(super) yes: bool,
 
-    /// Only count the items that the filter finds
+    /// Only count the jobs that the filter finds
     #[arg(long)]
     pub(super) dry_run: bool,
 }

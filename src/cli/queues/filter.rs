@@ -23,7 +23,7 @@ const CAUSES: [(&str, Cause); 3] =
 #[group(id = FILTER, multiple = true)]
 #[command(next_help_heading = "Filter")]
 pub(super) struct FilterArguments {
-    /// Only items in this state
+    /// Only jobs in this state
     #[arg(long, value_name = "STATE", value_parser = PossibleValuesParser::new(ItemState::ALL.map(ItemState::name)))]
     state: Option<String>,
 
@@ -31,15 +31,15 @@ pub(super) struct FilterArguments {
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     task: Option<String>,
 
-    /// Only items of this group
+    /// Only jobs of this group
     #[arg(long, value_name = "NAME", value_parser = short_text)]
     group: Option<String>,
 
-    /// Only items with this key
+    /// Only jobs with this deduplication key
     #[arg(long, value_name = "KEY", value_parser = short_text)]
     key: Option<String>,
 
-    /// Only items whose error contains this text, in the same case
+    /// Only jobs whose error contains this text, in the same case
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true, value_parser = NonEmptyStringValueParser::new())]
     error: Option<String>,
 
@@ -47,7 +47,7 @@ pub(super) struct FilterArguments {
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true, value_parser = NonEmptyStringValueParser::new())]
     body: Option<String>,
 
-    /// Only dead items and dead letters that died of this
+    /// Only dead jobs and dead letters that died of this
     #[arg(long, value_name = "CAUSE", value_parser = PossibleValuesParser::new(CAUSES.map(|(name, _)| name)))]
     cause: Option<String>,
 
@@ -55,15 +55,15 @@ pub(super) struct FilterArguments {
     #[arg(long, value_name = "QUEUE", value_parser = queue_name)]
     source: Option<String>,
 
-    /// Only items with this header; can be repeated
+    /// Only jobs with this header; can be repeated
     #[arg(long = "header", value_name = "NAME=VALUE", value_parser = header)]
     headers: Vec<(String, String)>,
 
-    /// Only items that were sent since then: so long ago, such as 90m, or a date, such as '2027-03-01 08:00 UTC'
+    /// Only jobs that were sent since then: a time ago, such as 90m, or a date, such as '2027-03-01 08:00 UTC'
     #[arg(long, value_name = "TIME", value_parser = past)]
     since: Option<SystemTime>,
 
-    /// Only items that were sent before then
+    /// Only jobs that were sent before then
     #[arg(long, value_name = "TIME", value_parser = past)]
     before: Option<SystemTime>,
 }

@@ -16,10 +16,10 @@ use crate::model::text::shown_apart;
 /// The arguments of `key`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-An item is skipped while its key is taken: by an item that waits, or with `ftqueue set --keep-keys` also by one that runs or was \
-done lately. --free frees a key that is kept after its item was done. `ftqueue purge --key` removes items that still hold it.
+A job is skipped while its key is taken: by a job that waits, or with `ftqueue set --keep-keys` also by one that runs or was \
+done recently. --free frees a key that is kept after its job was done. `ftqueue purge --key` removes jobs that still hold it.
 
-With `ftqueue set --key-window`, a key is kept for that long after its item was sent, and --free frees it at any time.
+With `ftqueue set --key-window`, a key is kept for that long after its job was sent, and --free frees it at any time.
 
 Examples:
   ftqueue key invoices order-7

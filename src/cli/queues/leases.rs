@@ -29,11 +29,11 @@ const TIMEOUT: &str =
 /// The arguments of `receive`.
 #[derive(Args, Debug)]
 #[command(mut_arg("timeout", |timeout| timeout.help(TIMEOUT)), after_help = "\
-Prints the lease's number on the first line and the item's body after it. On a terminal, the body is escaped. Prints nothing \
-if no item comes in time. --json also has the item's headers, options and topic.
+Prints the lease's number on the first line and the job's body after it. On a terminal, the body is escaped. Prints nothing \
+if no job comes in time. --json also has the job's headers, options and topic.
 
-When the item is done, run `ftqueue ack LEASE`. If it failed, run `ftqueue release LEASE`. If you run neither, another worker \
-gets the item when the lease ends. `ftqueue work` does all of this for you.
+When the job is done, run `ftqueue ack LEASE`. If it failed, run `ftqueue release LEASE`. If you run neither, another worker \
+gets the job when the lease ends. `ftqueue work` does all of this for you.
 
 Examples:
   ftqueue receive mail --wait 20s
@@ -44,7 +44,7 @@ pub(crate) struct ReceiveArguments {
     #[arg(value_name = "NAME", value_parser = queue_name)]
     queue: String,
 
-    /// How long to wait for an item if the queue has none, such as 20s; 0s does not wait
+    /// How long to wait for a job if the queue has none, such as 20s; 0s does not wait
     #[arg(
         long,
         env = "FTQUEUE_WAIT",
@@ -54,7 +54,7 @@ pub(crate) struct ReceiveArguments {
     )]
     wait: Duration,
 
-    /// How long the item is yours, from 1s to 12h, instead of the queue's setting
+    /// How long the job is yours, from 1s to 12h, instead of the queue's setting
     #[arg(long, env = "FTQUEUE_LEASE", value_name = "TIME", value_parser = positive_duration)]
     lease: Option<Duration>,
 
@@ -114,8 +114,8 @@ fn write(item: &Job, json: bool) -> io::Result<()> {
 /// The arguments of `ack`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Exits with 1 if a lease no longer counts: the item was handed out again, released or removed, or is dead. A lease that has \
-merely ended still counts. The items of the other leases are removed in any case.
+Exits with 1 if a lease is no longer valid: the job was delivered again, released or removed, or is dead. A lease that has \
+merely ended is still valid. The jobs of the other leases are removed in any case.
 
 Example:
   ftqueue ack 17")]
@@ -140,8 +140,8 @@ pub(super) async fn ack(arguments: AckArguments) -> io::Result<Exit> {
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Without --delay, the next attempt can begin after the queue's retry delay: see `ftqueue set --help`. \
-An item whose last attempt failed is dead: see `ftqueue peek` and `ftqueue retry`. Exits with 1 if a lease no longer \
-counts.
+A job whose last attempt failed is dead: see `ftqueue peek` and `ftqueue retry`. Exits with 1 if a lease is no \
+longer valid.
 
 Example:
   lease=$(ftqueue receive mail --json | jq .lease)
@@ -159,7 +159,7 @@ pub(crate) struct ReleaseArguments {
     #[arg(long, value_name = "TIME", value_parser = duration)]
     delay: Option<Duration>,
 
-    /// Make the items dead at once, whatever attempts are left
+    /// Make the jobs dead at once, whatever attempts are left
     #[arg(long, conflicts_with = "delay")]
     dead: bool,
 

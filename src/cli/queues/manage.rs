@@ -43,9 +43,9 @@ impl QueueArguments {
 /// The arguments of `purge`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Removes items for good, including those that workers hold now. The queue, its settings, its schedules and its subscriptions stay. Counts them and \
-asks first, unless --id or --key alone names the items; a script must pass --yes. Without a filter, it also frees the keys of \
-the queue's --key-window, so that the same items can be sent again.
+Removes jobs permanently, including those that workers hold now. The queue, its settings, its schedules and its subscriptions stay. Counts them and \
+asks first, unless --id or --key alone names the jobs; a script must pass --yes. Without a filter, it also frees the keys of \
+the queue's --key-window, so that the same jobs can be sent again.
 
 Examples:
   ftqueue purge mail
@@ -56,7 +56,7 @@ pub(crate) struct PurgeArguments {
     #[command(flatten)]
     queue: QueueArguments,
 
-    /// Only the item with this id
+    /// Only the job with this id
     #[arg(long = "id", value_name = "N", conflicts_with_all = [FILTER, "dry_run"])]
     item_id: Option<u64>,
 
@@ -171,8 +171,8 @@ async fn remove(
 /// The arguments of `delete`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Deletes the queue, its settings, its schedules, its subscriptions and all its items, including those that workers hold now. To keep the queue, use \
-`ftqueue purge`. If it has items, schedules or subscriptions, this asks first; a script must pass --yes.
+Deletes the queue, its settings, its schedules, its subscriptions and all its jobs, including those that workers hold now. To keep the queue, use \
+`ftqueue purge`. If it has jobs, schedules or subscriptions, this asks first; a script must pass --yes.
 
 Examples:
   ftqueue delete mail

@@ -51,25 +51,25 @@ use crate::model::text::{shown_apart, shown_json};
 /// The commands for work queues.
 #[derive(Subcommand, Debug)]
 pub(crate) enum QueuesCommand {
-    /// Send items to a queue, and print their ids
+    /// Send jobs to a queue, and print their ids
     Send(send::queue::SendArguments),
 
-    /// Send items to every queue that subscribes to a topic
+    /// Send jobs to every queue that subscribes to a topic
     Publish(send::topic::PublishArguments),
 
-    /// Have a queue get the items of a topic, or of all topics that match a pattern
+    /// Subscribe a queue to a topic, or to all topics that match a pattern
     Subscribe(subscriptions::SubscribeArguments),
 
-    /// Delete a subscription; the queue keeps its items
+    /// Delete a subscription; the queue keeps its jobs
     Unsubscribe(subscriptions::UnsubscribeArguments),
 
     /// List which queues subscribe to which topics, and which of them are full
     Subscriptions(subscriptions::ListArguments),
 
-    /// Run a command for each item of a queue
+    /// Run a command for each job of a queue
     Work(work::WorkArguments),
 
-    /// List the queues, how many items they hold, and how fast they move
+    /// List the queues, how many jobs they hold, and how fast they move
     Queues(tables::QueuesArguments),
 
     /// List the tasks, and which of them have become slow or fail
@@ -78,37 +78,37 @@ pub(crate) enum QueuesCommand {
     /// List the workers, and what each holds
     Workers(workers::WorkersArguments),
 
-    /// List a queue's items and why their last attempts failed
+    /// List a queue's jobs and why their last attempts failed
     Peek(peek::PeekArguments),
 
-    /// Show what happened to a queue's items, also to finished ones
+    /// Show a queue's job history, including finished jobs
     Events(events::EventsArguments),
 
     /// Show who purged, deleted or changed queues
     Timeline(timeline::TimelineArguments),
 
-    /// Find a key, a group or an SQS message id in all queues
+    /// Find a deduplication key, a group or an SQS message id in all queues
     Search(search::SearchArguments),
 
-    /// Show what holds a key, or free one that is kept
+    /// Show what holds a deduplication key, or free one that is kept
     Key(key::KeyArguments),
 
     /// Change a queue's lease, retries, limits and annotations
     Set(settings::SetArguments),
 
-    /// Stop handing out a queue's items until it is resumed
+    /// Stop delivering a queue's jobs until it is resumed
     Pause(settings::PauseArguments),
 
-    /// Hand out the items of a paused queue again
+    /// Deliver the jobs of a paused queue again
     Resume(settings::ResumeArguments),
 
-    /// Make dead items ready again, or run delayed ones now
+    /// Make dead jobs ready again, or run delayed ones now
     Retry(retry::RetryArguments),
 
-    /// Stop running jobs, and keep their items as dead
+    /// Stop running jobs, and keep them as dead
     Cancel(retry::CancelArguments),
 
-    /// Move waiting items to another queue, or back from a dead-letter queue
+    /// Move waiting jobs to another queue, or back from a dead-letter queue
     Move(moves::MoveArguments),
 
     /// Print a queue's jobs as JSON lines, also from a backup
@@ -117,22 +117,22 @@ pub(crate) enum QueuesCommand {
     /// Send jobs from JSON lines; continues after an interruption
     Import(import::ImportArguments),
 
-    /// Remove items of a queue: one, some or all
+    /// Remove jobs of a queue: one, some or all
     Purge(manage::PurgeArguments),
 
-    /// Delete a queue with all its items
+    /// Delete a queue with all its jobs
     Delete(manage::DeleteArguments),
 
-    /// Send an item at fixed times, as cron does
+    /// Send a job at fixed times, as cron does
     Schedule(schedule::ScheduleArguments),
 
-    /// Receive an item, for scripts: print its lease and its body
+    /// Receive a job, for scripts: print its lease and its body
     Receive(leases::ReceiveArguments),
 
-    /// Remove items that are done, by their leases
+    /// Remove jobs that are done, by their leases
     Ack(leases::AckArguments),
 
-    /// Give leased items back: for another attempt, or as dead
+    /// Give leased jobs back: for another attempt, or as dead
     Release(leases::ReleaseArguments),
 
     /// Run the jobs of a worker, and stop them if it dies: `work` starts this

@@ -19,12 +19,12 @@ use crate::client::{CallError, Moved, Selection};
 #[command(
     group = ArgGroup::new("target").required(true),
     after_help = "\
-Ready and delayed items move. They get new ids and all attempts of their new queue, keep their delays, and no key skips them. Items \
-that are leased or dead stay, and so do the parents and children of flows. So does a group while one of its items is leased, because it must keep its order. With --back, each item \
-returns to the queue in which it died: see `ftqueue set --dead-queue`. The command takes no more items than waited when it began, so \
+Ready and delayed jobs move. They get new ids and all attempts of their new queue, keep their delays, and no key skips them. Jobs \
+that are leased or dead stay, and so do the parents and children of flows. So does a group while one of its jobs is leased, because it must keep its order. With --back, each job \
+returns to the queue in which it died: see `ftqueue set --dead-queue`. The command takes no more jobs than waited when it began, so \
 it ends even if they die again.
 
-It needs the rights `manage` and `work` on NAME, and `push` on each target. A filter also needs `read`. After a failover, more items can have moved than it \
+It needs the permissions `manage` and `work` on NAME, and `push` on each target. A filter also needs `read`. After a failover, more jobs can have moved than it \
 counts. None is lost or doubled.
 
 Examples:
@@ -36,15 +36,15 @@ pub(crate) struct MoveArguments {
     #[command(flatten)]
     queue: QueueArguments,
 
-    /// The queue that gets the items; it must exist
+    /// The queue that gets the jobs; it must exist
     #[arg(long, value_name = "QUEUE", value_parser = queue_name, group = "target")]
     to: Option<String>,
 
-    /// Return each item to the queue in which it died
+    /// Return each job to the queue in which it died
     #[arg(long, group = "target")]
     back: bool,
 
-    /// The most items to move, by rising id [default: all]
+    /// Max jobs to move, by rising id [default: all]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
 

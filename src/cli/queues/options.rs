@@ -15,23 +15,23 @@ use crate::model::operation::work::limits::MAX_NAME;
 /// What an item has besides its body and its due time.
 #[derive(Args, Debug)]
 pub(super) struct ItemArguments {
-    /// A header for each item, such as type=text/plain; can be repeated
+    /// A header for each job, such as type=text/plain; can be repeated
     #[arg(long = "header", value_name = "KEY=VALUE", value_parser = header)]
     headers: Vec<(String, String)>,
 
-    /// The item's group, such as a customer. Groups take turns, and by default each runs one item at a time, in order
+    /// The job's group, such as a customer. Groups take turns, and by default each runs one job at a time, in order
     #[arg(long, value_name = "NAME", value_parser = short_text)]
     group: Option<String>,
 
-    /// Skip the item if one with this key waits in the queue. See also `ftqueue set --keep-keys`
+    /// Deduplication key: skip the job if one with this key waits in the queue. See also `ftqueue set --keep-keys`
     #[arg(long, value_name = "KEY", value_parser = short_text)]
     pub(super) key: Option<String>,
 
-    /// Debounce: remove the item that waits with this key, if it was sent with --replace too
+    /// Debounce: remove the job that waits with this key, if it was sent with --replace too
     #[arg(long, requires = "key")]
     pub(super) replace: bool,
 
-    /// From -9 to 9; higher ones are handed out first [default: 0]
+    /// From -9 to 9; higher ones are delivered first [default: 0]
     #[arg(
         long,
         value_name = "N",
@@ -40,7 +40,7 @@ pub(super) struct ItemArguments {
     )]
     priority: Option<i32>,
 
-    /// Make the item dead if no worker has it this long after it is due
+    /// Time to live: the job expires and is dead if no worker has it this long after it is due
     #[arg(long, value_name = "TIME", value_parser = positive_duration)]
     ttl: Option<Duration>,
 }
@@ -82,11 +82,11 @@ impl ItemArguments {
 /// When an item is due.
 #[derive(Args, Debug)]
 pub(super) struct DueArguments {
-    /// Hand the item out no sooner than this from now, such as 90s, 5m or 1d
+    /// Delay the job by this time, such as 90s, 5m or 1d
     #[arg(long, value_name = "TIME", value_parser = duration)]
     delay: Option<Duration>,
 
-    /// Hand the item out no sooner than at this time, such as 2027-03-01T09:00:00+01:00 or '2027-03-01 08:00:00 UTC'
+    /// Delay the job until this time, such as 2027-03-01T09:00:00+01:00 or '2027-03-01 08:00:00 UTC'
     #[arg(long, value_name = "DATE", value_parser = time, conflicts_with = "delay")]
     at: Option<SystemTime>,
 }

@@ -27,8 +27,8 @@ const DETAILS: usize = 4;
 /// The arguments of `peek`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Lists items by id and changes nothing. A long body is cut; --json has all of it. --key alone shows the newest item with \
-that key. With that or with --id, the exit code is 1 if there is no such item. `ftqueue events` also finds finished items.
+Lists jobs by id and changes nothing. A long body is cut; --json has all of it. --key alone shows the newest job with \
+that key. With that or with --id, the exit code is 1 if there is no such job. `ftqueue events` also finds finished jobs.
 
 With --id or a filter, it also finds the jobs of NAME in its dead-letter queue. It lists them last, as dead and with their old ids.
 
@@ -48,7 +48,7 @@ pub(crate) struct PeekArguments {
     #[arg(value_name = "NAME", value_parser = queue_name)]
     queue: String,
 
-    /// Only the item with this id
+    /// Only the job with this id
     #[arg(long = "id", value_name = "N", conflicts_with = FILTER)]
     item_id: Option<u64>,
 
@@ -56,7 +56,7 @@ pub(crate) struct PeekArguments {
     #[arg(long, value_name = "ID", conflicts_with = "item_id")]
     parent: Option<u64>,
 
-    /// The most items to list
+    /// Max jobs to list
     #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
     limit: u32,
 

@@ -15,27 +15,27 @@ use crate::model::operation::work::limits::LONGEST_DEFAULT_DELAY;
 /// Changes to a policy.
 #[derive(Args, Debug)]
 pub(super) struct PolicyArguments {
-    /// Refuse items beyond this many, in all states; 0 for no limit
+    /// Max jobs, for backpressure: refuse jobs beyond this many, in all states; 0 for no limit
     #[arg(long, value_name = "N")]
     max_items: Option<u64>,
 
-    /// Refuse items beyond this size of all bodies and headers, such as 500MB; 0 for no limit
+    /// Refuse jobs beyond this size of all bodies and headers, such as 500MB; 0 for no limit
     #[arg(long, value_name = "SIZE", value_parser = size)]
     max_bytes: Option<u64>,
 
-    /// The most jobs at a time, of all workers together; 0 for no limit
+    /// Concurrency limit: max running jobs, across all workers; 0 for no limit
     #[arg(long, value_name = "N")]
     max_leased: Option<u32>,
 
-    /// The most jobs of one group at a time; 0 for no limit. 1 in a new queue, which keeps each group in order
+    /// Concurrency limit of each group; 0 for no limit. 1 in a new queue, which keeps each group in order
     #[arg(long, value_name = "N")]
     max_leased_per_group: Option<u32>,
 
-    /// The most jobs to start, such as 10/s, 100/min, 1/10s or 500/day; 0 for no limit
+    /// Rate limit for starting jobs, such as 10/s, 100/min, 1/10s or 500/day; 0 for no limit
     #[arg(long, value_name = "RATE")]
     rate: Option<Rate>,
 
-    /// The most jobs of one group to start, such as 10/s or 500/day; 0 for no limit. Jobs without a group are exempt
+    /// Rate limit of each group, such as 10/s or 500/day; 0 for no limit. Jobs without a group are exempt
     #[arg(long, value_name = "RATE")]
     rate_per_group: Option<Rate>,
 
@@ -43,7 +43,7 @@ pub(super) struct PolicyArguments {
     #[arg(long, value_name = "TIME", value_parser = positive_duration)]
     retry_delay: Option<Duration>,
 
-    /// Where the doubling stops, from 1s to 12h; 10m in a new queue
+    /// The longest delay of the exponential backoff, from 1s to 12h; 10m in a new queue
     #[arg(long, value_name = "TIME", value_parser = positive_duration)]
     max_retry_delay: Option<Duration>,
 
@@ -55,15 +55,15 @@ pub(super) struct PolicyArguments {
     #[arg(long, conflicts_with = "retry_jitter")]
     no_retry_jitter: bool,
 
-    /// Also skip an item while one with its key runs, and for this long after that one is done; 0s to turn it off
+    /// Also skip a job while one with its key runs, and for this long after that one is done; 0s to turn it off
     #[arg(long, value_name = "TIME", value_parser = duration)]
     keep_keys: Option<Duration>,
 
-    /// Skip an item for this long after one with its key was sent, and no longer; it overrides --keep-keys; 0s to turn it off
+    /// Skip a job for this long after one with its key was sent, and no longer; it overrides --keep-keys; 0s to turn it off
     #[arg(long, value_name = "TIME", value_parser = duration)]
     key_window: Option<Duration>,
 
-    /// Move an item to this queue when its last attempt fails, or its worker gives it up
+    /// Dead-letter queue: move a job there when its last attempt fails, or its worker gives it up
     #[arg(long, value_name = "QUEUE", value_parser = queue_name)]
     pub(super) dead_queue: Option<String>,
 
@@ -71,15 +71,15 @@ pub(super) struct PolicyArguments {
     #[arg(long, conflicts_with = "dead_queue")]
     no_dead_queue: bool,
 
-    /// Remove dead items after this time; 0s to keep them for ever
+    /// Remove dead jobs after this time; 0s to keep them forever
     #[arg(long, value_name = "TIME", value_parser = duration)]
     keep_dead: Option<Duration>,
 
-    /// Remove items this long after they were sent, in any state, also those that already wait; 0s to turn it off
+    /// Remove jobs this long after they were sent, in any state, also those that already wait; 0s to turn it off
     #[arg(long, value_name = "TIME", value_parser = duration)]
     max_age: Option<Duration>,
 
-    /// Delete the queue with its items once no worker has used it for this long; 0s to turn it off
+    /// Delete the queue with its jobs once no worker has used it for this long; 0s to turn it off
     #[arg(long, value_name = "TIME", value_parser = duration)]
     max_idle: Option<Duration>,
 }

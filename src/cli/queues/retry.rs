@@ -16,13 +16,13 @@ use crate::model::operation::work::limits::MAX_IDS;
 /// The arguments of `retry`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-A dead item gets the queue's full number of attempts again. One that dies again while this runs stays dead. `ftqueue peek NAME \
+A dead job gets the queue's full number of attempts again. One that dies again while this runs stays dead. `ftqueue peek NAME \
 --state dead` shows why they failed.
 
-Without ids or a filter, it takes all dead items in the queue, also those that were cancelled or have expired. --cause failed leaves \
+Without ids or a filter, it takes all dead jobs in the queue, also those that were cancelled or have expired. --cause failed leaves \
 those out. With ids or a filter other than --state, it also moves dead letters back: those of NAME, and those in NAME. They get new ids.
 
-With --now, items that wait for their retry or their due time become ready too. Unless ids or a filter narrow that down, it asks \
+With --now, jobs that wait for their retry or their due time become ready too. Unless ids or a filter narrow that down, it asks \
 first; a script must pass --yes.
 
 Examples:
@@ -35,11 +35,11 @@ pub(crate) struct RetryArguments {
     #[command(flatten)]
     queue: QueueArguments,
 
-    /// The ids of the items; without any, all dead items that match the filter
+    /// The ids of the jobs; without any, all dead jobs that match the filter
     #[arg(value_name = "ID", conflicts_with_all = [FILTER, "dry_run"])]
     ids: Vec<u64>,
 
-    /// Also make delayed items ready at once
+    /// Also make delayed jobs ready at once
     #[arg(long)]
     now: bool,
 
@@ -173,11 +173,11 @@ async fn retry_dead(bulk: &Bulk<'_>, ids: &[u64]) -> io::Result<Exit> {
 /// The arguments of `cancel`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-The items become dead, with the error `cancelled`, so `ftqueue retry` can run them again. `ftqueue work` and the workers for \
+The jobs become dead, with the error `cancelled`, so `ftqueue retry` can run them again. `ftqueue work` and the workers for \
 Rust and Python notice within about 2 seconds. Other workers notice when they next renew the lease.
 
-An id can be that of a running or a waiting item. A filter finds running items, unless it has --state or --waiting. It asks first; a script \
-must pass --yes. `ftqueue workers` shows which items run longest.
+An id can be that of a running or a waiting job. A filter finds running jobs, unless it has --state or --waiting. It asks first; a script \
+must pass --yes. `ftqueue workers` shows which jobs run longest.
 
 Examples:
   ftqueue cancel reports 17
@@ -187,11 +187,11 @@ pub(crate) struct CancelArguments {
     #[command(flatten)]
     queue: QueueArguments,
 
-    /// The ids of the items; without any, all running items that match the filter
+    /// The ids of the jobs; without any, all running jobs that match the filter
     #[arg(value_name = "ID", conflicts_with_all = [FILTER, "dry_run"])]
     ids: Vec<u64>,
 
-    /// Also cancel the ready and delayed items that match
+    /// Also cancel the ready and delayed jobs that match
     #[arg(long, conflicts_with_all = ["ids", "state"])]
     waiting: bool,
 

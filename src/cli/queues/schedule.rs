@@ -29,7 +29,7 @@ pub(super) const AT_ONCE: usize = 16;
 /// The arguments of `schedule`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-The cluster sends a schedule's item once at each of its times, whichever replicas are up. After an outage it sends one item, \
+The cluster sends a schedule's job once at each of its times, whichever replicas are up. After an outage it sends one job, \
 for the latest time that it missed.
 
 Examples:
@@ -48,10 +48,10 @@ enum ScheduleCommand {
     Set(SetArguments),
     /// List the schedules of a queue, or of all queues
     List(ListArguments),
-    /// Send a schedule's item now, and print its id. The schedule's times stay as they are
+    /// Send a schedule's job now, and print its id. The schedule's times stay as they are
     #[command(alias = "run")]
     Fire(NamedSchedule),
-    /// Delete a schedule. Items that it has sent stay in the queue
+    /// Delete a schedule. Jobs that it has sent stay in the queue
     Delete(NamedSchedule),
 }
 
@@ -98,7 +98,7 @@ struct NamedSchedule {
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Creates the queue if needed. With the same CRON and time zone as before, the next time stays, so every deployment can run this \
-again. Use --key so that items do not pile up while no worker runs, and --group so that their jobs do not overlap.
+again. Use --key so that jobs do not pile up while no worker runs, and --group so that they do not overlap.
 
 If neither day field begins with *, a day must match one of them. Otherwise it must match both, as in crontab. L is the last day \
 of a month, MON#1 its first Monday, and FRI#L its last Friday.

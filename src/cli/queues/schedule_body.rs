@@ -15,7 +15,7 @@ use crate::model::operation::work::limits::MAX_SCHEDULED;
 /// Where the body comes from.
 #[derive(Args, Debug)]
 pub(super) struct BodyArguments {
-    /// The item's body, up to 32 KiB. If left out, it is the file that is given with <, or else empty
+    /// The job's body, up to 32 KiB. If left out, it is the file that is given with <, or else empty
     #[arg(value_name = "BODY", allow_negative_numbers = true)]
     body: Option<OsString>,
 

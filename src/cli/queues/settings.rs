@@ -18,8 +18,8 @@ use crate::model::text::{shown, shown_apart};
 /// The arguments of `set`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Prints the resulting settings. Without an option, nothing changes, except that the time of --max-idle starts again. A new lease applies to items that are received \
-from now on. A new limit of attempts applies to items that fail from now on. Lowering a limit removes nothing, except for --max-age.
+Prints the resulting settings. Without an option, nothing changes, except that the time of --max-idle starts again. A new lease applies to jobs that are received \
+from now on. A new limit of attempts applies to jobs that fail from now on. Lowering a limit removes nothing, except for --max-age.
 
 Examples:
   ftqueue set mail
@@ -31,11 +31,11 @@ pub(crate) struct SetArguments {
     #[command(flatten)]
     queue: QueueArguments,
 
-    /// How long a worker has an item before another one gets it, from 1s to 12h; 1m in a new queue
+    /// Visibility timeout: how long a worker has a job before another one gets it, from 1s to 12h; 1m in a new queue
     #[arg(long = "lease", value_name = "TIME", value_parser = positive_duration)]
     lease_of_queue: Option<Duration>,
 
-    /// After how many failed attempts an item is dead; 0 for never; 20 in a new queue
+    /// After how many failed attempts a job is dead; 0 for never; 20 in a new queue
     #[arg(long, value_name = "N")]
     max_attempts: Option<u32>,
 
@@ -124,7 +124,7 @@ fn settings_of(queue: &QueueInfo) -> String {
 /// The arguments of `pause`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Workers finish the items that they have, and get no new ones until `ftqueue resume`. Items can still be sent.
+Workers finish the jobs that they have, and get no new ones until `ftqueue resume`. Jobs can still be sent.
 
 Example:
   ftqueue pause mail")]

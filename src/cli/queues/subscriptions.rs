@@ -29,7 +29,7 @@ struct PatternArguments {
     #[arg(value_name = "QUEUE", value_parser = queue_name)]
     queue: String,
 
-    /// A topic's name, or what names begin with followed by *. Put it in quotes: 'order.*'
+    /// A topic's name, or a prefix followed by *. Put it in quotes: 'order.*'
     #[arg(value_name = "PATTERN", value_parser = pattern)]
     pattern: String,
 
@@ -42,10 +42,10 @@ struct PatternArguments {
 /// The arguments of `subscribe`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-The queue gets the items that are published from now on, each once, however many of its patterns match. It is created if needed. \
+The queue gets the jobs that are published from now on, each once, however many of its patterns match. It is created if needed. \
 Every deployment can run this again. Running it with or without --lossy changes the subscription.
 
-While the queue is full, publishers are refused, and no queue gets their items. With --lossy, only this queue goes without them. \
+While the queue is full, publishers are refused, and no queue gets their jobs. With --lossy, only this queue goes without them. \
 Give a lossy queue a limit, with `ftqueue set --max-items`.
 
 Examples:
@@ -55,7 +55,7 @@ pub(crate) struct SubscribeArguments {
     #[command(flatten)]
     subscription: PatternArguments,
 
-    /// Drop items that do not fit into the queue, instead of refusing their publisher
+    /// Drop jobs that do not fit into the queue, instead of refusing their publisher
     #[arg(long)]
     lossy: bool,
 }
@@ -85,7 +85,7 @@ fn warn_of(pattern: &str) {
 /// The arguments of `unsubscribe`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Give the pattern exactly as `ftqueue subscriptions` shows it. The queue keeps its items. If there is no such subscription, the \
+Give the pattern exactly as `ftqueue subscriptions` shows it. The queue keeps its jobs. If there is no such subscription, the \
 command says so, and the exit code is 0.
 
 Example:
@@ -114,7 +114,7 @@ pub(super) async fn unsubscribe(arguments: UnsubscribeArguments) -> io::Result<E
 #[derive(Args, Debug)]
 #[command(after_help = "\
 `items` and `size` are what the queue holds in all states, and its limits. `note` names a queue that is at a limit, or had no room \
-for a batch within the last minute. Such a queue `holds up` its publishers, or `drops` items if the subscription is lossy.
+for a batch within the last minute. Such a queue `holds up` its publishers, or `drops` jobs if the subscription is lossy.
 
 Examples:
   ftqueue subscriptions
@@ -125,7 +125,7 @@ pub(crate) struct ListArguments {
     #[arg(value_name = "QUEUE", value_parser = queue_name)]
     queue: Option<String>,
 
-    /// Only subscriptions that get the items of this topic
+    /// Only subscriptions that get the jobs of this topic
     #[arg(long, value_name = "TOPIC", value_parser = topic_name)]
     topic: Option<String>,
 

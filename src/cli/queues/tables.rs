@@ -30,11 +30,11 @@ const CLEAR: &str = "\x1b[H\x1b[2J";
 /// The arguments of `queues`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-`ready` items wait for a worker. `leased` items are with a worker. `delayed` items wait for their time or their next attempt. \
-`dead` items expired, were cancelled or failed their last attempt: `ftqueue peek NAME --state dead` shows why, `ftqueue retry NAME` tries them again.
+`ready` jobs wait for a worker. `leased` jobs are with a worker. `delayed` jobs wait for their time or their next attempt. \
+`dead` jobs expired, were cancelled or failed their last attempt: `ftqueue peek NAME --state dead` shows why, `ftqueue retry NAME` tries them again.
 
-`age` is that of the next ready item. `in/s` and `out/s` count the items that were pushed and done, over the last minute. `note` \
-says why ready items do not move.
+`age` is that of the next ready job. `in/s` and `out/s` count the jobs that were pushed and done, over the last minute. `note` \
+says why ready jobs do not move.
 
 The table leaves out the internal queues of our libraries, unless PREFIX begins with `ftqueue`.
 

@@ -32,7 +32,7 @@ pub(crate) struct TimelineArguments {
     #[arg(value_name = "NAME", value_parser = queue_name)]
     queue: Option<String>,
 
-    /// The most lines, up to 1000
+    /// Max lines, up to 1000
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=i64::from(MOST)))]
     limit: u32,
 

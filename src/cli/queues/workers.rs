@@ -15,8 +15,8 @@ use crate::net::proto::{HeldItem, ListWorkersRequest, WorkerStatus};
 /// The arguments of `workers`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Lists the workers that hold items, or have asked for some in the last 70 seconds, at any replica. A worker that waits asks at \
-least once a minute, so one that has stopped can be listed for that long. `longest` is the item that it has held longest.
+Lists the workers that hold jobs, or have asked for some in the last 70 seconds, at any replica. A worker that waits asks at \
+least once a minute, so one that has stopped can be listed for that long. `longest` is the job that it has held longest.
 
 Examples:
   ftqueue workers

@@ -23,16 +23,16 @@ use crate::server::callers::{self, Caller, Right};
   tokens = ["sha256:9f86…"]                        # from `ftqueue token billing`
   certificates = ["spiffe://example.org/billing"]  # a URI or DNS name in its certificate
   access_keys = ["FTQK5F0C…"]                      # for SQS, from `ftqueue token billing --sqs`
-  push = ["invoices*", "7"]                        # add items; * only at the end
-  work = ["payments"]                              # take and finish items
-  read = ["payments"]                              # look at items
+  push = ["invoices*", "7"]                        # add jobs; * only at the end
+  work = ["payments"]                              # take and finish jobs
+  read = ["payments"]                              # look at jobs
   manage = ["invoices*"]                           # set, purge, retry, delete
   publish = ["invoice.*"]                          # publish to these topics
   subscribe = ["order.*"]                          # have its queues get these topics
 
   [callers.nightly]
   tokens = ["sha256:2c26…"]
-  backup = true                                    # make backups, which have all items
+  backup = true                                    # make backups, which have all jobs
 
   [callers.ops]
   tokens = ["sha256:60c1…"]

@@ -20,7 +20,7 @@ Writes the files that are missing, and keeps the others. Only their owner can re
   replica.pem, replica.key  the certificate of all replicas, valid for one year
   cluster.key               encrypts the traffic between the replicas
   sqs.key                   the secret keys of SQS clients are derived from it
-  callers.toml              who may do what: at first only the caller `admin`
+  callers.toml              the permissions: at first only the caller `admin`
   admin.token               that caller's token
 
 Standard output has the lines that let a shell call the cluster as `admin`.

@@ -7,7 +7,7 @@ use crate::server::runtime::Address;
 /// Where the page and the JSON API are served.
 #[derive(Args, Debug)]
 pub(super) struct HttpArguments {
-    /// Serve the page and the JSON API at this address (HTTPS with --tls-cert); off by default
+    /// Serve the web console and the JSON API at this address (HTTPS with --tls-cert); off by default
     #[arg(long, env = "FTQUEUE_HTTP", value_name = "HOST:PORT")]
     pub http: Option<Address>,
 

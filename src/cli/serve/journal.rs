@@ -10,13 +10,13 @@ use crate::server::journal::{Retention, Settings};
 /// What is kept of the items' events.
 #[derive(Args, Debug)]
 pub(super) struct JournalArguments {
-    /// How long the journal keeps what happened to each job, for `ftqueue events`; 0s for no journal
+    /// How long to keep the job history, which `ftqueue events` shows; 0s to turn it off
     #[arg(long, env = "FTQUEUE_JOURNAL_KEEP", value_name = "TIME", default_value = "1d", value_parser = duration)]
     journal_keep: Duration,
 
-    /// The most space for the journal, such as 2GiB [default: a twentieth of the disk]
+    /// Max disk space for the job history, such as 2GiB [default: a twentieth of the disk]
     ///
-    /// The oldest events go first. When the disk fills up, the journal gives up all its space before a push is refused.
+    /// The oldest events go first. When the disk fills up, the job history gives up all its space before a push is refused.
     #[arg(long, env = "FTQUEUE_JOURNAL_SIZE", value_name = "SIZE", value_parser = size)]
     journal_size: Option<u64>,
 

@@ -24,7 +24,7 @@ pub(super) struct SecurityArguments {
     #[arg(long, env = "FTQUEUE_CLUSTER_KEY_FILE", value_name = "FILE")]
     cluster_key_file: Option<PathBuf>,
 
-    /// Serve gRPC, the page, SQS and metrics over TLS with this certificate (PEM), followed by any intermediate ones
+    /// Serve gRPC, the web console, SQS and metrics over TLS with this certificate (PEM), followed by any intermediate ones
     #[arg(long, env = "FTQUEUE_TLS_CERT", value_name = "FILE", requires = "tls_key")]
     tls_cert: Option<PathBuf>,
 
@@ -32,7 +32,7 @@ pub(super) struct SecurityArguments {
     #[arg(long, env = "FTQUEUE_TLS_KEY", value_name = "FILE", requires = "tls_cert")]
     tls_key: Option<PathBuf>,
 
-    /// The CAs that sign callers' certificates, and their revocation lists (PEM). Without --callers, every caller needs such a
+    /// For mTLS: the CAs that sign callers' certificates, and their revocation lists (PEM). Without --callers, every caller needs such a
     /// certificate
     #[arg(long, env = "FTQUEUE_TLS_CLIENT_CA", value_name = "FILE", requires = "tls_cert")]
     tls_client_ca: Option<PathBuf>,
@@ -41,7 +41,7 @@ pub(super) struct SecurityArguments {
     #[arg(long, env = "FTQUEUE_TLS_OPTIONAL", requires = "tls_cert")]
     tls_optional: bool,
 
-    /// Who may do what (TOML): see `ftqueue callers --help`. By default, everybody may do everything
+    /// The callers and their permissions (TOML): see `ftqueue callers --help`. By default, everybody may do everything
     #[arg(long, env = "FTQUEUE_CALLERS", value_name = "FILE")]
     callers: Option<PathBuf>,
 

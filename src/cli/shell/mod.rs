@@ -24,7 +24,7 @@ use crate::model::operation::{IntegerOp, RequestName};
 #[command(after_help = "\
 At the prompt, `help` lists the commands, Tab completes them, and the arrow keys bring back earlier \
 lines, which are kept in $XDG_STATE_HOME/ftqueue/shell_history (~/.local/state without that \
-variable). The prompt shows the replica that is called next; `use HOST:PORT` chooses another one. Each answer \
+variable). The prompt shows the replica that is called next; `use HOST:PORT` chooses another one. Each response \
 comes with its sequence and the replica that gave it. If the outcome of a call is unknown, or if you end it with \
 Ctrl-C, a line is printed that repeats it safely.
 

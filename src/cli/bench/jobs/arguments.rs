@@ -40,7 +40,7 @@ pub(in crate::cli::bench) struct JobArguments {
     #[arg(value_parser = value_parser!(u32).range(1..=1_000))]
     pub(super) workers: u32,
 
-    /// Push this many jobs a second in all [default: as many as the cluster takes]
+    /// Push this many jobs/s in all [default: as many as the cluster takes]
     #[arg(long, env = "FTQUEUE_BENCH_RATE", value_name = "N")]
     #[arg(value_parser = value_parser!(u32).range(1..=10_000_000))]
     pub(super) rate: Option<u32>,

@@ -32,10 +32,10 @@ const LOOK: Duration = Duration::from_millis(300);
 /// The arguments of `events`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Lists the last events that match, oldest first. It also knows items that are finished. Each replica keeps a journal, by default \
+Lists the last events that match, oldest first. It also knows jobs that are finished. Each replica keeps a job history, by default \
 for a day. This merges those of all --endpoints, and says what none of them has.
 
-Here --since and --before are about the event's time, and --state is the state in which it left its item. --header finds only \
+Here --since and --before are about the event's time, and --state is the state in which it left its job. --header finds only \
 pushes, and only at replicas that run with --journal-bodies.
 
 Examples:
@@ -49,7 +49,7 @@ pub(crate) struct EventsArguments {
     #[command(flatten)]
     queue: QueueArguments,
 
-    /// Only events of the item with this id
+    /// Only events of the job with this id
     #[arg(long = "id", value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     item_id: Option<u64>,
 
@@ -61,11 +61,11 @@ pub(crate) struct EventsArguments {
     #[arg(long, conflicts_with = "follow")]
     deleted: bool,
 
-    /// The most events to list; with --follow, the most of those that have already happened
+    /// Max events to list; with --follow, this limits only past events
     #[arg(long, value_name = "N", default_value_t = 100)]
     limit: usize,
 
-    /// Go on, and print events as they happen, until Ctrl-C
+    /// Keep printing events as they happen, until Ctrl-C
     #[arg(long, short, conflicts_with = "before")]
     follow: bool,
 

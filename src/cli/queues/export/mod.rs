@@ -45,15 +45,15 @@ pub(crate) struct ExportArguments {
     #[arg(long, value_name = "FILE")]
     backup: Option<PathBuf>,
 
-    /// Only jobs that the cluster's journal shows as purged, or as deleted with their queue
+    /// Only jobs that the cluster's job history shows as purged, or as deleted with their queue
     #[arg(long, requires = "backup")]
     purged: bool,
 
-    /// Leave out what was purged before then: so long ago, such as 90m, or a date
+    /// Skip what was purged before then: a time ago, such as 90m, or a date
     #[arg(long, value_name = "TIME", value_parser = past, requires = "purged")]
     purged_since: Option<SystemTime>,
 
-    /// Go on even if the journal has a gap or does not fit the backup. Jobs can then be missing, or run twice
+    /// Continue even if the job history has a gap or does not fit the backup. Jobs can then be missing, or run twice
     #[arg(long, requires = "purged")]
     inexact: bool,
 

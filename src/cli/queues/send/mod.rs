@@ -65,15 +65,15 @@ type Answer<T> = <<T as Target>::Request as Ask>::Answer;
 /// The arguments that `send` and `publish` share.
 #[derive(Args, Debug)]
 struct Input {
-    /// The items' bodies, up to 1 MiB each
+    /// The jobs' bodies, up to 1 MiB each
     #[arg(value_name = "BODY", allow_negative_numbers = true)]
     bodies: Vec<OsString>,
 
-    /// Send each line of standard input as an item, without its line end or byte order mark. The input must be UTF-8
+    /// Send each line of standard input as a job, without its line end or byte order mark. The input must be UTF-8
     #[arg(long, conflicts_with = "bodies")]
     lines: bool,
 
-    /// Leave out lines that are empty or have only blanks
+    /// Skip lines that are empty or have only blanks
     #[arg(long, requires = "lines", conflicts_with = "bodies")]
     skip_empty: bool,
 

@@ -21,16 +21,16 @@ const FOR_HOLDER: Duration = Duration::from_secs(1);
 /// The arguments of `send`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Without a BODY, all of standard input is one item. Items are sent in batches of up to 100. Each batch is added as a whole or \
+Without a BODY, all of standard input is one job. Jobs are sent in batches of up to 100. Each batch is added as a whole or \
 not at all, and only once, however often the call is tried. If the outcome is still unknown after --timeout, the exit code \
 is 5, and the command prints a line that repeats the batch safely. If that line begins with `sed`, it repeats this batch alone: \
 send the lines after it yourself.
 
-With --client and --number, you can run the same command with the same input again. It continues where it ended, and adds no item \
+With --client and --number, you can run the same command with the same input again. It continues where it ended, and adds no job \
 twice. Each batch has a number of its own: N, N + 1 and so on, so use a new --client for each input. Lines then wait until their batch \
 is full or the input ends.
 
-An item that is skipped because of its --key has the id 0. That is no failure: the exit code is 0. With --replace, the new item is stored instead of the one that waits.
+A job that is skipped because of its --key has the id 0. That is no failure: the exit code is 0. With --replace, the new job is stored instead of the one that waits.
 
 Examples:
   ftqueue send mail 'to a@example.com' 'to b@example.com'

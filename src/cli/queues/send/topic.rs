@@ -17,9 +17,9 @@ use crate::net::proto::{PublishRequest, PublishResponse};
 /// The arguments of `publish`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Each queue that subscribes to the topic gets each item once: see `ftqueue subscribe`. If one of them is full, no queue gets the \
+Each queue that subscribes to the topic gets each job once: see `ftqueue subscribe`. If one of them is full, no queue gets the \
 batch, and the exit code is 1. A full queue whose subscription is lossy goes without it instead. If no queue subscribes, \
-nothing is stored. That and dropped items are no failures: the command warns, and the exit code is 0.
+nothing is stored. That and dropped jobs are no failures: the command warns, and the exit code is 0.
 
 The input, the options and the retries are those of `ftqueue send`. The options apply in each queue.
 
@@ -32,11 +32,11 @@ pub(crate) struct PublishArguments {
     #[arg(value_name = "TOPIC", value_parser = topic_name)]
     topic: String,
 
-    /// The most items in one call, from 1 to 100. All queues together can get 10,000 from a call [default: 100]
+    /// Max jobs in one call, from 1 to 100. All queues together can get 10,000 from a call [default: 100]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=100))]
     batch: Option<u8>,
 
-    /// Store the key as TOPIC:KEY. Otherwise items of different topics with one key skip each other in a queue that gets both
+    /// Store the key as TOPIC:KEY. Otherwise jobs of different topics with one key skip each other in a queue that gets both
     #[arg(long, requires = "key")]
     scoped: bool,
 

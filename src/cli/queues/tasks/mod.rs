@@ -40,7 +40,7 @@ pub(crate) struct TasksArguments {
     #[arg(long, value_name = "NAME", value_parser = short_text)]
     task: Option<String>,
 
-    /// Count what happened since then: so long ago, such as 90m, or a date, such as '2027-03-01 08:00 UTC'
+    /// Count what happened since then: a time ago, such as 90m, or a date, such as '2027-03-01 08:00 UTC'
     #[arg(long, value_name = "TIME", value_parser = past)]
     since: Option<SystemTime>,
 

@@ -12,28 +12,28 @@ use crate::cli::queues::queue_name;
 /// The arguments of `work`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-The command gets the item's body on standard input, exactly as it was sent. In a script, read it with body=$(cat): \
-`while read` skips a body that has no line end. The item's id, queue and attempt (from 1) are in FTQUEUE_ITEM_ID, \
+The command gets the job's body on standard input, exactly as it was sent. In a script, read it with body=$(cat): \
+`while read` skips a body that has no line end. The job's id, queue and attempt (from 1) are in FTQUEUE_ITEM_ID, \
 FTQUEUE_ITEM_QUEUE and FTQUEUE_ITEM_ATTEMPT, its lease in FTQUEUE_ITEM_LEASE, a header `trace-id` in FTQUEUE_HEADER_TRACE_ID. \
 Its options are in FTQUEUE_ITEM_GROUP, FTQUEUE_ITEM_KEY, FTQUEUE_ITEM_PRIORITY and FTQUEUE_ITEM_DUE_TIME. \
-A published item has its topic in FTQUEUE_ITEM_TOPIC. One in a dead queue has FTQUEUE_ITEM_SOURCE_QUEUE and FTQUEUE_ITEM_SOURCE_ID.
+A published job has its topic in FTQUEUE_ITEM_TOPIC. One in a dead-letter queue has FTQUEUE_ITEM_SOURCE_QUEUE and FTQUEUE_ITEM_SOURCE_ID.
 
-If the command exits with 0, the item is done and removed. Otherwise the attempt has failed. By default, the next one begins after 1 s, \
+If the command exits with 0, the job is done and removed. Otherwise the attempt has failed. By default, the next one begins after 1 s, \
 then 2 s, 4 s and so on, up to 10 minutes. `ftqueue peek` shows how the command ended, and the last lines of its standard error. After 20 failed \
-attempts an item is dead: no worker gets it until you run `ftqueue retry`.
+attempts a job is dead: no worker gets it until you run `ftqueue retry`.
 
 To run again later at no cost of an attempt, the command writes the line `ftqueue-snooze TIME [WHY]` to standard error, and exits with 75. \
 TIME is a number of seconds, or a time such as 5m, up to 366d.
 
 To report progress, it writes the line `ftqueue-progress DONE [TOTAL]` to standard error, with whole numbers. `ftqueue peek` shows it.
 
-The lease is renewed while the command runs. A command can run twice for one item, so make it idempotent.
+The lease is renewed while the command runs. Delivery is at least once: a command can run twice for one job, so make it idempotent.
 
-With --then, the command's standard output is sent in the same step as the ack, so it arrives exactly once. The new item has the \
+With --then, the command's standard output is sent in the same step as the ack, so it arrives exactly once. The new job has the \
 headers, group and priority of the old one. Empty output sends nothing. While that queue is full, the worker keeps the lease and waits.
 
-After Ctrl-C, SIGTERM or SIGHUP, the worker receives no more items and waits for the commands that run. A second Ctrl-C or SIGTERM \
-stops them and all that they started: by SIGTERM, and by SIGKILL after the grace period or a third signal. Their items \
+Ctrl-C, SIGTERM or SIGHUP starts a graceful shutdown: the worker receives no more jobs and waits for the commands that run. A second Ctrl-C or SIGTERM \
+stops them and all that they started: by SIGTERM, and by SIGKILL after the grace period or a third signal. Their jobs \
 then go to other workers, at no cost of an attempt. But in a queue with a single attempt, they are dead.
 
 Examples:
@@ -42,7 +42,7 @@ Examples:
   ftqueue work orders --then invoices -- ./price.sh
   ftqueue work files --body-arg -- gzip --")]
 pub(crate) struct WorkArguments {
-    /// The names of up to 8 queues. Items of earlier ones are taken first
+    /// The names of up to 8 queues. Jobs of earlier ones are taken first
     #[arg(value_name = "NAME", required = true, value_parser = queue_name)]
     pub(super) queues: Vec<String>,
 
@@ -54,7 +54,7 @@ pub(crate) struct WorkArguments {
     #[arg(long, env = "FTQUEUE_BODY_ARG")]
     pub(super) body_arg: bool,
 
-    /// Send the command's standard output to this queue, as one item of up to 1 MiB
+    /// Send the command's standard output to this queue, as one job of up to 1 MiB
     #[arg(long, value_name = "QUEUE", value_parser = queue_name)]
     pub(super) then: Option<String>,
 
@@ -70,7 +70,7 @@ pub(crate) struct WorkArguments {
     #[arg(long, env = "FTQUEUE_WORKER", value_name = "NAME", value_parser = short_text)]
     pub(super) worker: Option<String>,
 
-    /// How many commands can run at a time
+    /// Concurrency: how many commands can run at a time
     #[arg(
         long,
         env = "FTQUEUE_PARALLEL",
@@ -80,7 +80,7 @@ pub(crate) struct WorkArguments {
     )]
     pub(super) parallel: u16,
 
-    /// The lease, from 1s to 12h, instead of the queue's setting. If this worker dies, others get its items after that time
+    /// The lease, from 1s to 12h, instead of the queue's setting. If this worker dies, others get its jobs after that time
     #[arg(long, env = "FTQUEUE_LEASE", value_name = "TIME", value_parser = positive_duration)]
     pub(super) lease: Option<Duration>,
 
@@ -92,7 +92,7 @@ pub(crate) struct WorkArguments {
     #[arg(long, env = "FTQUEUE_GRACE_PERIOD", value_name = "TIME", default_value = "5s", value_parser = duration)]
     pub(super) grace_period: Duration,
 
-    /// Stop a command whose lease cannot be renewed, before another worker can get its item
+    /// Stop a command whose lease cannot be renewed, before another worker can get its job
     #[arg(long, env = "FTQUEUE_STOP_UNRENEWED")]
     pub(super) stop_unrenewed: bool,
 
