@@ -148,18 +148,18 @@ impl Track {
         match (self.has_no_worker, obstacle == Some(Obstacle::NoWorker)) {
             (false, true) => {
                 self.has_no_worker = true;
-                tell("no_worker", "items wait, and no worker asks for them");
+                tell("no_worker", "jobs wait, and no worker asks for them");
             }
             (true, false) if was_asked => {
                 self.has_no_worker = false;
-                tell("workers_back", "workers ask for items again");
+                tell("workers_back", "workers ask for jobs again");
             }
             _ => {}
         }
         let name = &facts.summary.name;
         if let Some((time, count)) = self.died.end_step() {
-            let items = if count == 1 { "item" } else { "items" };
-            events.since(name, "items_died", time, &format!("{count} {items} became dead"));
+            let jobs = if count == 1 { "job" } else { "jobs" };
+            events.since(name, "items_died", time, &format!("{count} {jobs} became dead"));
         }
         if let Some((time, count)) = self.leases_ended.end_step() {
             let text = match count {

@@ -67,7 +67,7 @@ def main():
         # Lets snapshots end, and the history take in the new queues.
         time.sleep(options.seconds)
         idle = cpu_percent(replica, options.seconds, time.sleep)
-        print(f"3 replicas, {options.queues:,} queues with an item each. Without a page, replica 0 uses {idle:.2f} % of a core.")
+        print(f"3 replicas, {options.queues:,} queues with a job each. Without a page, replica 0 uses {idle:.2f} % of a core.")
         print(
             "| view | drawn after (median of 5) | replica's CPU while it is open | more than without |\n| --- | --- | --- | --- |"
         )

@@ -11,7 +11,7 @@ from playwright.sync_api import expect
 @pytest.mark.provokes("ERR_FAILED")
 def test_a_send_counts_once_though_its_answer_is_lost(alone, page, look):
     page.goto(alone.url())
-    press(page, "Send an item")
+    press(page, "Send a job")
     page.get_by_label("Queue", exact=True).fill("mail")
     page.get_by_label("Body").fill("grüße\n🙂")
     page.get_by_text("Headers and options").click()
@@ -24,7 +24,7 @@ def test_a_send_counts_once_though_its_answer_is_lost(alone, page, look):
     press(page, "Send")
     expect(page.locator("dialog .error")).to_contain_text("does not answer")
     press(page, "Send")
-    expect(page.locator("#notice")).to_have_text("Sent item 1 to mail.")
+    expect(page.locator("#notice")).to_have_text("Sent job 1 to mail.")
     [item] = alone.call("ListItems", queue="mail")["items"]
     assert base64.b64decode(item["body"]).decode() == "grüße\n🙂"
     assert [item[name] for name in ("headers", "group", "priority", "state")] == [
@@ -41,7 +41,7 @@ def test_pause_and_purge(alone, page, look):
     alone.receive("mail", 2)
     page.goto(alone.url("#/queues/mail?state=dead"))
     press(page, "Pause")
-    expect(page.locator("h1")).to_have_text("mail is paused: 2,100 items wait")
+    expect(page.locator("h1")).to_have_text("mail is paused: 2,100 jobs wait")
     assert alone.receive("mail") == []
     expect(page.get_by_role("button", name="Resume")).to_be_focused()
     page.keyboard.press("Enter")
@@ -58,13 +58,13 @@ def test_pause_and_purge(alone, page, look):
     press(page, "Purge…")
     look("purge")
     press(page, "Purge")
-    expect(page.locator("#notice")).to_have_text("Removed 3 items.")
+    expect(page.locator("#notice")).to_have_text("Removed 3 jobs.")
     assert alone.counts("mail") == {"ready": 2099, "leased": 3}
-    expect(page.locator("#items")).to_contain_text("No dead items.")
+    expect(page.locator("#items")).to_contain_text("No dead jobs.")
     press(page, "Purge…")
     page.locator("dialog select").select_option("")
     press(page, "Purge")
-    expect(page.locator("#notice")).to_have_text("Removed 2,102 items.")
+    expect(page.locator("#notice")).to_have_text("Removed 2,102 jobs.")
     assert alone.counts("mail") == {}
 
 
@@ -75,15 +75,15 @@ def test_retry_and_remove_by_error(alone, page):
     page.goto(alone.url("#/queues/mail"))
     press(cells(page, "errors", "timeout"), "Retry…")
     press(page.locator("dialog"), "Retry")
-    expect(page.locator("#notice")).to_have_text("Retried 230 items.")
+    expect(page.locator("#notice")).to_have_text("Retried 230 jobs.")
     assert alone.counts("mail") == {"ready": 230, "dead": 170}
 
     press(cells(page, "errors", "bad address"), "Remove…")
-    expect(page.locator("dialog h2")).to_have_text("Remove 150 dead items of mail?")
+    expect(page.locator("dialog h2")).to_have_text("Remove 150 dead jobs of mail?")
     # Somebody else is faster with one of them. It is no longer dead, and must stay.
     alone.call("RetryItems", queue="mail", ids=["131"])
     press(page.locator("dialog"), "Remove")
-    expect(page.locator("#notice")).to_have_text("Removed 149 of 150 items. The others had changed since they were counted.")
+    expect(page.locator("#notice")).to_have_text("Removed 149 of 150 jobs. The others had changed since they were counted.")
     assert alone.counts("mail") == {"ready": 231, "dead": 20}
 
     expect(page.locator("#errors tbody tr")).to_have_count(1)
@@ -100,7 +100,7 @@ def test_the_group_without_an_error_does_not_mean_all(alone, page):
     page.goto(alone.url("#/queues/mail"))
     press(cells(page, "errors", "none given"), "Remove…")
     press(page.locator("dialog"), "Remove")
-    expect(page.locator("#notice")).to_have_text("Removed 2 items.")
+    expect(page.locator("#notice")).to_have_text("Removed 2 jobs.")
     assert alone.counts("mail") == {"dead": 3}
 
 
@@ -120,7 +120,7 @@ def test_a_retry_that_is_repeated_leaves_items_that_died_again(alone, page):
     press(page.locator("dialog"), "Retry")
     expect(page.locator("dialog .error")).to_contain_text("does not answer")
     press(page.locator("dialog"), "Retry")
-    expect(page.locator("#notice")).to_contain_text("Retried 200 of 1,200 items.")
+    expect(page.locator("#notice")).to_contain_text("Retried 200 of 1,200 jobs.")
     assert alone.counts("mail") == {"ready": 1100, "dead": 100}
 
 
@@ -142,18 +142,18 @@ def test_a_bulk_action_shows_its_progress_and_can_be_stopped(alone, page, look):
     look("progress")
     press(page, "Stop")
     let_a_step_pass()
-    expect(page.locator("#notice")).to_have_text("Removed 2,000 of 2,500 items. You stopped it.")
+    expect(page.locator("#notice")).to_have_text("Removed 2,000 of 2,500 jobs. You stopped it.")
     assert alone.counts("mail") == {"ready": 500}
 
 
 def test_a_send_replaces_a_waiting_item_or_names_the_holder_of_its_key(alone, page):
     alone.push("mail", "old", key="digest", replace=True)
     page.goto(alone.url("#/queues/mail"))
-    for replaces, notice in [(False, "Not sent: item 1 of mail holds its key."), (True, "Sent item 2 to mail.")]:
-        press(page, "Send an item")
+    for replaces, notice in [(False, "Not sent: job 1 of mail holds its key."), (True, "Sent job 2 to mail.")]:
+        press(page, "Send a job")
         page.get_by_text("Headers and options").click()
-        page.locator("dialog").get_by_label("Key", exact=True).fill("digest")
-        page.get_by_label("Replace a waiting item").set_checked(replaces)
+        page.locator("dialog").get_by_label("Deduplication key", exact=True).fill("digest")
+        page.get_by_label("Replace a waiting job").set_checked(replaces)
         press(page, "Send")
         expect(page.locator("#notice")).to_have_text(notice)
     assert [item["id"] for item in alone.call("ListItems", queue="mail")["items"]] == ["2"]
@@ -169,11 +169,11 @@ def test_find_retry_and_remove_one_item(alone, page):
         search(page, text)
         expect(page.locator("#body pre")).to_have_text(body)
     press(page, "Retry")
-    expect(page.locator("h1")).to_have_text("Item 1 is ready")
+    expect(page.locator("h1")).to_have_text("Job 1 is ready")
     press(page, "Remove…")
     assert alone.counts("mail") == {"ready": 2}
     press(page, "Remove")
-    expect(page.locator("h1")).to_have_text("Item 1 was removed")
+    expect(page.locator("h1")).to_have_text("Job 1 was removed")
     assert [item["id"] for item in alone.call("ListItems", queue="mail")["items"]] == ["2"]
 
 
@@ -191,11 +191,11 @@ def test_an_id_keeps_all_its_64_bits(alone, page):
 
     page.route("**/GetItem", found)
     page.goto(alone.url(f"#/queues/mail?id={id}"))
-    expect(page.locator("h1")).to_have_text(f"Item {id} is ready")
+    expect(page.locator("h1")).to_have_text(f"Job {id} is ready")
     press(page, "Remove…")
     with page.expect_request("**/RemoveItems") as sent:
         press(page, "Remove")
     assert sent.value.post_data_json["ids"] == [id]
-    expect(page.locator("#notice")).to_have_text(f"Item {id} was gone already.")
+    expect(page.locator("#notice")).to_have_text(f"Job {id} was gone already.")
     page.goto(alone.url(f"#/queues/mail?id={2**64}"))
-    expect(page.locator("h1")).to_have_text(f"mail has no item {2**64}")
+    expect(page.locator("h1")).to_have_text(f"mail has no job {2**64}")

@@ -91,7 +91,7 @@ def test_a_flow_of_ten_thousand_says_what_it_waits_for(alone, page, look):
     searches = []
     page.on("request", lambda request: request.url.endswith("FindItems") and searches.append(request))
     page.locator("#items .name").click()
-    expect(page.locator("h1")).to_have_text(f"Item 1 {waits}")
+    expect(page.locator("h1")).to_have_text(f"Job 1 {waits}")
     expect(page.locator(".verdict")).to_contain_text("waits in pages, which is paused")
     expect(page.locator(".tree ul .job > span")).to_have_text(["dead", "dead", "leased", *["ready"] * 5])
     assert len(searches) < 40
@@ -105,7 +105,7 @@ def test_a_flow_of_ten_thousand_says_what_it_waits_for(alone, page, look):
     expect(page.locator("#items tbody tr")).to_have_count(2)
     look("children")
     page.locator("#items td .name").first.click()
-    expect(page.locator("#parent")).to_have_text("It is a child of item 1 of books (export).")
+    expect(page.locator("#parent")).to_have_text("It is a child of job 1 of books (export).")
     page.locator("#parent .name").click()
     agree(page, "Cancel the flow…", "Cancel it")
     expect(page.locator("#notice")).to_have_text("Cancelled 8,999 jobs.")
@@ -115,7 +115,7 @@ def test_a_flow_of_ten_thousand_says_what_it_waits_for(alone, page, look):
 
     page.goto(alone.url("#/queues/books?state=delayed"))
     press(page, "Run these now…")
-    expect(page.locator("dialog h2")).to_have_text("Run 1 delayed item of books now?")
+    expect(page.locator("dialog h2")).to_have_text("Run 1 delayed job of books now?")
 
 
 def test_a_failure_deep_in_a_flow_is_shown_and_retried_from_below(alone, page, look):
@@ -123,7 +123,7 @@ def test_a_failure_deep_in_a_flow_is_shown_and_retried_from_below(alone, page, l
     page.goto(alone.url("#/queues/books?id=1"))
     jobs = page.locator(".job")
     expect(jobs).to_have_count(6)
-    press(page, "Children of item 2")
+    press(page, "Children of job 2")
     expect(jobs).to_have_count(9)
     expect(page.locator(".verdict button")).to_have_text(["Cancel the flow…", "Cancel only this job…", "Remove…", "Reload"])
     alone.bury(HTML, 1, HTML)
@@ -140,12 +140,12 @@ def test_a_failure_deep_in_a_flow_is_shown_and_retried_from_below(alone, page, l
     alone.call("Ack", leases=alone.receive("chapters"))
     alone.bury("books", 1, "1 of its children failed")
     press(page, "Reload")
-    expect(page.locator("h1")).to_have_text("Item 1 is dead; 1 of 2 children is dead")
+    expect(page.locator("h1")).to_have_text("Job 1 is dead; 1 of 2 children is dead")
     expect(jobs.locator(".cause")).to_have_text(["1 of its children failed"] * 2 + [HTML])
     expect(page.locator(".verdict button")).to_have_text(["Retry the flow…", "Retry only this job", "Remove…", "Reload"])
     look("failed-flow")
     jobs.last.locator(".name").click()
-    expect(page.locator("#parent")).to_contain_text("a child of item 1 of books (export). Item 1 of books is dead")
+    expect(page.locator("#parent")).to_contain_text("a child of job 1 of books (export). Job 1 of books is dead")
     look("child")
     page.locator("#parent .name").last.click()
 
@@ -154,7 +154,7 @@ def test_a_failure_deep_in_a_flow_is_shown_and_retried_from_below(alone, page, l
     agree(page, "Retry the flow…", "Retry")
     expect(page.locator("#notice")).to_have_text("Retried 3 jobs.")
     assert changed == [HTML, "chapters", "books"]
-    expect(page.locator("h1")).to_have_text("Item 1 waits for 1 of 2 children")
+    expect(page.locator("h1")).to_have_text("Job 1 waits for 1 of 2 children")
 
 
 @pytest.mark.provokes("status of 404")
@@ -178,7 +178,7 @@ def test_cancelling_wakes_no_parent_and_catches_a_late_sibling(alone, page):
     press(page, "Reload")
     expect(page.locator(".verdict")).to_contain_text("1 removed child cannot be retried")
     page.goto(alone.url("#/queues/notes?id=1"))
-    expect(page.locator("#parent")).to_have_text("It is a child of item 1 of chapters, which is gone.")
+    expect(page.locator("#parent")).to_have_text("It is a child of job 1 of chapters, which is gone.")
 
 
 @pytest.mark.provokes("status of 401", "status of 403")
@@ -197,7 +197,7 @@ def test_a_flow_says_what_the_caller_cannot_see_or_change(start, page, look, tmp
 
     agree(page, "Cancel the flow…", "Cancel it")
     expect(page.locator("dialog .error")).to_contain_text("Cancelled 3 jobs, but not 4 children.")
-    expect(page.locator("h1")).to_contain_text("Item 1 was cancelled")
+    expect(page.locator("h1")).to_contain_text("Job 1 was cancelled")
     look("limited-flow")
     page.keyboard.press("Escape")
     alone.bury("salaries", 1, "no")

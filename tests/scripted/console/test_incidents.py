@@ -39,11 +39,11 @@ def test_a_customers_webhook_did_not_arrive(degraded, page, look):
     search(page, "customer-42")
     expect(page.locator("h1")).to_have_text("Jobs of the group customer-42")
     expect(page.locator("#live tbody tr")).to_contain_text(["order-1001-shipped"])
-    expect(page.locator("#finished td:nth-child(2)")).to_have_text(["skipped: item 3 held its key", "done"])
+    expect(page.locator("#finished td:nth-child(2)")).to_have_text(["skipped: job 3 held its key", "done"])
     look("search")
 
     cells(page, "finished", "order-1001-paid").get_by_role("link").click()
-    expect(page.locator("h1")).to_have_text("Item 2 is done")
+    expect(page.locator("h1")).to_have_text("Job 2 is done")
     failures = [f"attempt {attempt}: failed" for attempt in range(1, 8)]
     expect(page.locator("#story td:nth-child(2)")).to_have_text(["pushed", *failures, "attempt 8: done"])
     time, took = re.compile(r"\d\d:\d\d:\d\d$"), re.compile(r"^[\d.]+ m?s$")
@@ -66,12 +66,12 @@ def test_retry_only_the_jobs_that_died_in_an_outage(degraded, page, look):
     look("outage")
 
     press(cells(page, "errors", "HTTP 503"), "Retry…")
-    expect(page.locator("dialog h2")).to_have_text("Retry 20,000 dead items of orders?")
+    expect(page.locator("dialog h2")).to_have_text("Retry 20,000 dead jobs of orders?")
     assert degraded.counts("orders") == {"dead": DEAD + 6}
     look("outage-question")
 
     press(page.locator("dialog"), "Retry")
-    expect(page.locator("#notice")).to_have_text("Retried 20,000 items.")
+    expect(page.locator("#notice")).to_have_text("Retried 20,000 jobs.")
     assert degraded.counts("orders") == {"ready": DEAD, "dead": 6}
     expect(page.locator("#errors td:nth-child(1)")).to_have_text(["card declined for order #"])
 
@@ -83,15 +83,15 @@ def test_run_a_job_now_and_stop_one_that_hangs(degraded, page, look):
     degraded.call("Release", leases=degraded.receive("webhooks", worker="sender-2"), error="connection refused", delay="3600s")
     page.goto(degraded.url("#/queues/webhooks"))
     verdict = page.locator(".verdict")
-    expect(verdict).to_contain_text(re.compile(r"The group customer-42 of webhooks is blocked: its next item has waited \d+ s"))
+    expect(verdict).to_contain_text(re.compile(r"The group customer-42 of webhooks is blocked: its next job has waited \d+ s"))
     expect(cells(page, "items", "shipped").nth(1)).to_have_text("ready, waits for 2")
     look("blocked")
 
     verdict.get_by_role("link", name="2", exact=True).click()
-    expect(page.locator("h1")).to_contain_text("Item 2 is delayed")
+    expect(page.locator("h1")).to_contain_text("Job 2 is delayed")
     look("delayed")
     press(page, "Run now")
-    expect(page.locator("h1")).to_have_text("Item 2 is ready")
+    expect(page.locator("h1")).to_have_text("Job 2 is ready")
     assert degraded.counts("webhooks") == {"ready": 2, "leased": 1}
 
     page.goto(degraded.url("#/queues/webhooks"))
@@ -100,10 +100,10 @@ def test_run_a_job_now_and_stop_one_that_hangs(degraded, page, look):
     press(cells(page, "items", "export"), "Cancel…")
     assert "cancelled" not in degraded.call("CheckLeases", leases=hanging)
     press(page, "Cancel it")
-    expect(page.locator("#notice")).to_have_text("Cancelled item 1.")
+    expect(page.locator("#notice")).to_have_text("Cancelled job 1.")
     assert degraded.call("CheckLeases", leases=hanging)["cancelled"] == hanging
     assert degraded.counts("webhooks") == {"ready": 2, "dead": 1}
 
     page.goto(degraded.url("#/queues/webhooks?id=1"))
-    expect(page.locator("h1")).to_have_text("Item 1 was cancelled")
+    expect(page.locator("h1")).to_have_text("Job 1 was cancelled")
     expect(page.locator("#story td:nth-child(2)")).to_have_text(["pushed", "attempt 1: cancelled"])

@@ -14,23 +14,23 @@ def test_a_dead_item_is_followed_to_its_dead_queue_and_back(alone, page, look):
     alone.call("Push", queue="mail", items=[item("7", key="k")])
     [leased] = alone.call("Receive", queues=["mail"], leaseDuration="3600s")["items"]
     alone.call("Release", leases=[leased["lease"]], dead=True, error="no route")
-    until("the journal has the move", lambda: alone.request("/events.json?queue=mail&kind=moved")["events"])
+    until("the job history has the move", lambda: alone.request("/events.json?queue=mail&kind=moved")["events"])
 
     page.goto(alone.url("#/queues/mail"))
-    expect(page.locator("#settings")).to_contain_text("Key window2 h from the pushDead queue<b>failed")
+    expect(page.locator("#settings")).to_contain_text("Key window2 h from the pushDead-letter queue<b>failed")
     expect(page.locator("#annotations")).to_contain_text("<i>owner<img src=x>\\u{202e}")
     expect(page.locator("#settings :is(img, i, b)")).to_have_count(0)
     look("annotations")
 
     page.goto(alone.url("#/queues/mail?find=k"))
-    expect(page.locator("h1")).to_have_text("Item 1 was moved to <b>failed as item 1")
-    expect(page.locator("#key")).to_contain_text("because item 1 was pushed with it")
+    expect(page.locator("h1")).to_have_text("Job 1 was moved to <b>failed as job 1")
+    expect(page.locator("#key")).to_contain_text("because job 1 was pushed with it")
     look("moved")
     page.locator("#story").get_by_role("link", name="1", exact=True).click()
-    expect(page.locator("#details")).to_contain_text("Died inmail as item 1, after 1 attempt")
+    expect(page.locator("#details")).to_contain_text("Died inmail as job 1, after 1 attempt")
 
     press(page, "Retry")
-    expect(page.get_by_text("Retried item 1.")).to_be_visible()
+    expect(page.get_by_text("Retried job 1.")).to_be_visible()
     page.goto(alone.url("#/queues/mail?id=2"))
     expect(page.locator("#details")).to_contain_text("Moved")
 
@@ -50,14 +50,14 @@ def test_dead_jobs_are_grouped_and_retried_wherever_they_lie(alone, page, look):
 
     page.goto(alone.url("#/queues/mail"))
     press(page, "Retry failed…")
-    expect(page.get_by_text("There are no such dead items")).to_be_visible()
+    expect(page.get_by_text("There are no such dead jobs")).to_be_visible()
     look("dead-letters")
     press(page.locator("#letters-0 tr", has_text="HTTP 503"), "Retry…")
     press(page, "Retry")
     until("one is back", lambda: ready() == [1, 0])
 
     page.goto(alone.url("#/queues/failed"))
-    expect(page.locator("h1")).to_have_text("failed holds dead letters: 2 items wait")
+    expect(page.locator("h1")).to_have_text("failed holds dead letters: 2 jobs wait")
     press(page, "Retry all…")
     press(page, "Retry")
     until("all are back", lambda: ready() == [2, 1])

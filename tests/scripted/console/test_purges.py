@@ -59,4 +59,4 @@ def test_one_search_covers_all_queues_and_internal_ones_are_folded_away(alone, p
     expect(cells(page, "hits", "webhooks")).to_contain_text(["webhooks", "group", "2"])
     look("search-everywhere")
     page.get_by_role("link", name="invoices").click()
-    expect(page.locator("h1")).to_have_text("Item 1 is done")
+    expect(page.locator("h1")).to_have_text("Job 1 is done")

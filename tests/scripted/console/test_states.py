@@ -10,7 +10,7 @@ from playwright.sync_api import expect
 
 def test_empty(cluster, page, look):
     page.goto(cluster.url())
-    expect(page.locator("h1")).to_have_text("Ready for the first item")
+    expect(page.locator("h1")).to_have_text("Ready for the first job")
     expect(page.locator(".verdict")).to_contain_text("All 3 replicas serve. Calls go on if one of them fails.")
     look("empty")
     page.get_by_role("link", name="Workers").click()
@@ -37,17 +37,17 @@ def test_well_as_each_replica_sees_it(cluster, page, look):
     expect(cells(page, "workers", "reporter-1")).to_contain_text(["reporter-1", "reports", re.compile(r"1 for \d+ s")])
     look("workers")
     cells(page, "workers", "reporter-1").get_by_role("link", name="1", exact=True).click()
-    expect(page.locator("h1")).to_have_text("Item 1 is leased to reporter-1")
+    expect(page.locator("h1")).to_have_text("Job 1 is leased to reporter-1")
 
 
 def test_piling_up(cluster, page, look):
     cluster.flow("thumbnails", 2, "resizer-1")
     cluster.push("emails", *[f'{{"to": "user{n}@example.com"}}' for n in range(1200)])
     page.goto(cluster.url())
-    expect(page.locator("h1")).to_have_text("No worker takes from emails: 1,200 items wait")
+    expect(page.locator("h1")).to_have_text("No worker takes from emails: 1,200 jobs wait")
     expect(page).to_have_title(re.compile("^No worker takes from emails"))
     expect(page.locator(".verdict code")).to_have_text("ftqueue work emails -- COMMAND")
-    expect(page.locator("figure h2")).to_have_text("Ready items in emails")
+    expect(page.locator("figure h2")).to_have_text("Ready jobs in emails")
     expect(cells(page, "queues", "emails")).to_contain_text(["no worker", "1,200"])
     cluster.push("emails", *["more"] * 300)
     expect(page.locator("figure .legend")).to_have_text("ready 1,500")
@@ -67,18 +67,18 @@ def test_failing_jobs(cluster, page, look):
     cluster.bury("emails", 5, "exit status 1: SMTP 550 no such mailbox")
     cluster.bury("emails", 2, "exit status 1: connection refused")
     cluster.call("SetQueue", queue="emails", maxAttempts=0)
-    cluster.push("emails", "fails for ever")
+    cluster.push("emails", "fails forever")
     cluster.keep(lambda: cluster.call("Release", leases=cluster.receive("emails", worker="mailer-1"), delay="0s"), 0.3)
     page.goto(cluster.url())
     expect(page.locator("h1")).to_have_text("Jobs fail in emails: 100 % of recent attempts")
     look("failing")
-    page.get_by_role("link", name="dead items").click()
+    page.get_by_role("link", name="dead jobs").click()
     expect(page.locator("#errors td:nth-child(2)")).to_have_text(["5", "2"])
     expect(page.locator("#errors td:nth-child(1)")).to_contain_text(["no such mailbox", "connection refused"])
     expect(page.locator("#items tbody tr")).to_have_count(7)
     look("dead")
     cells(page, "errors", "refused").get_by_role("link", name="6").click()
-    expect(page.locator("h1")).to_have_text("Item 6 is dead after 1 attempt")
+    expect(page.locator("h1")).to_have_text("Job 6 is dead after 1 attempt")
     expect(page.locator("#error pre")).to_have_text("exit status 1: connection refused")
     expect(page.locator("#headers dl")).to_have_text("content-typetext/json")
     expect(page.locator("#details")).to_contain_text("mailer-1")
@@ -110,7 +110,7 @@ def test_one_down_then_no_majority_then_none(cluster, page, look):
 
     cluster.kill(0)
     expect(page.get_by_role("alert")).to_contain_text("Replica 0 does not answer.")
-    expect(page).to_have_title(re.compile("^No answer"))
+    expect(page).to_have_title(re.compile("^No response"))
     look("no-answer")
 
     cluster.start(0)
@@ -132,7 +132,7 @@ def test_full(start, page, look):
     expect(page.locator("#room")).to_contain_text(re.compile(r"\((99|100) %\)"))
     look("full")
 
-    press(page, "Send an item")
+    press(page, "Send a job")
     page.get_by_label("Queue", exact=True).fill("imports")
     page.get_by_label("Body").fill("y" * 250)
     page.get_by_text("Headers and options").click()
@@ -151,10 +151,10 @@ def test_why_a_queue_does_not_move(alone, page, look):
         alone.push(queue, "a", "b", "c", **({"group": "tenant-7"} if queue == "groups" else {}))
         alone.receive(queue, 3, "worker-1")
     for queue, headline, setting in [
-        ("leases", "leases is at its limit of leases: 2 items wait", "Most leases1"),
-        ("rate", "rate is at its rate limit: 2 items wait", "Rate1 an hour"),
-        ("small", "small is at its limit; pushes are refused", "Most items3"),
-        ("groups", "The groups of groups are blocked: 2 items wait", "Most leases of a group1"),
+        ("leases", "leases is at its limit of leases: 2 jobs wait", "Concurrency limit1"),
+        ("rate", "rate is at its rate limit: 2 jobs wait", "Rate limit1 an hour"),
+        ("small", "small is at its limit; pushes are refused", "Max jobs3"),
+        ("groups", "The groups of groups are blocked: 2 jobs wait", "Concurrency per group1"),
     ]:
         page.goto(alone.url(f"#/queues/{queue}"))
         expect(page.locator("h1")).to_have_text(headline)
@@ -179,7 +179,7 @@ def test_rates_are_shown_with_their_periods(alone, page):
     for count, period, shown in [(500, "86400s", "500 a day"), (1, "10s", "1 in 10 s"), (100, "60s", "100 a minute")]:
         alone.call("SetQueue", queue=period, policy={"rate": {"count": count, "period": period}})
         page.goto(alone.url(f"#/queues/{period}"))
-        expect(page.locator("#settings")).to_contain_text(f"Rate{shown}")
+        expect(page.locator("#settings")).to_contain_text(f"Rate limit{shown}")
 
 
 def test_skipped_firings_are_shown(alone, page):

@@ -71,5 +71,5 @@ def test_without_a_journal_only_stored_jobs_are_counted(start, page):
     alone = start(replicas=1, flags=["--journal-keep", "0s"])
     begin(alone, ["a", "b", "b"])
     page.goto(alone.url("#/tasks?sort=running"))
-    expect(page.locator("h1")).to_have_text("The journal of this replica is off")
+    expect(page.locator("h1")).to_have_text("The job history of this replica is off")
     expect(page.locator("#tasks td")).to_have_text(["b", "0", "2", "0", "a", "0", "1", "0"])

@@ -17,7 +17,7 @@ def test_a_queue_subscribes_drops_and_loses_old_items(alone, page, look):
     page.get_by_role("textbox", name="Topic").fill("order.*")
     page.get_by_label("Lossy").check()
     press(page, "Subscribe")
-    expect(cells(page, "subscriptions", "order.*").nth(1)).to_have_text("items are dropped")
+    expect(cells(page, "subscriptions", "order.*").nth(1)).to_have_text("jobs are dropped")
     expect(cells(page, "subscriptions", "<b>user").nth(1)).to_have_text("publishers are refused")
 
     for key, count in [("kept", "stored"), ("lost", "dropped")]:
@@ -32,9 +32,9 @@ def test_a_queue_subscribes_drops_and_loses_old_items(alone, page, look):
     page.goto(alone.url("#/queues/feed?id=1"))
     expect(page.locator("#details")).to_contain_text("Topicorder.paid")
     alone.call("SetQueue", queue="feed", policy={"maxAge": "1s"})
-    until("the journal has the removal", lambda: alone.request("/events.json?queue=feed&kind=expired")["events"])
+    until("the job history has the removal", lambda: alone.request("/events.json?queue=feed&kind=expired")["events"])
     press(page, "Reload")
-    expect(page.locator("h1")).to_have_text("Item 1 was removed because of its age")
+    expect(page.locator("h1")).to_have_text("Job 1 was removed because of its age")
     expect(page.locator("main")).not_to_contain_text("dead")
     page.goto(alone.url("#/queues/feed?find=lost"))
     expect(cells(page, "finished", "dropped").first).to_have_text("–")

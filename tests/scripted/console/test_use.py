@@ -70,7 +70,7 @@ def test_the_keyboard_finds_a_queue_among_many_and_links_lead_back(alone, page):
         alone.call("SetQueue", queue=f"tenant-{number}")
     page.goto(alone.url())
     expect(page.locator("#queues tbody tr")).to_have_count(50)
-    expect(page.locator("#queues h2")).to_contain_text("60 in all, with 0 items")
+    expect(page.locator("#queues h2")).to_contain_text("60 in all, with 0 jobs")
     page.keyboard.press("/")
     page.keyboard.type("tenant-59")
     expect(page.locator("#queues .name")).to_have_text(["tenant-59"])

@@ -37,9 +37,9 @@ async function repeat(task, agreed, step) {
       more = handled > 0 && done < agreed && !task.stopped();
     }
   } catch (error) {
-    throw done > 0 && error instanceof Error ? new Error(`Removed ${counted(done, "item")}, then: ${error.message}`) : error;
+    throw done > 0 && error instanceof Error ? new Error(`Removed ${counted(done, "job")}, then: ${error.message}`) : error;
   }
-  return `Removed ${done < agreed ? `${count(done)} of ${counted(agreed, "item")}` : counted(done, "item")}.`;
+  return `Removed ${done < agreed ? `${count(done)} of ${counted(agreed, "job")}` : counted(done, "job")}.`;
 }
 
 /**
@@ -60,7 +60,7 @@ export function pause(queue, paused) {
 export function retryItem(queue, id) {
   atOnce(async () => {
     const { retried } = await call("RetryItems", { queue, ids: [id] });
-    return retried ? `Retried item ${id}.` : `Item ${id} is no longer dead.`;
+    return retried ? `Retried job ${id}.` : `Job ${id} is no longer dead.`;
   });
 }
 
@@ -71,9 +71,7 @@ export function retryItem(queue, id) {
 export function retryLetter(queue, id) {
   atOnce(async () => {
     const { moved } = await call("MoveItemsById", { queue, ids: [id] });
-    return moved
-      ? `Retried item ${id}.`
-      : `Item ${id} was not retried: it or its source is gone, or a worker has it or its group.`;
+    return moved ? `Retried job ${id}.` : `Job ${id} was not retried: it or its source is gone, or a worker has it or its group.`;
   });
 }
 
@@ -94,11 +92,11 @@ export function removeItem(queue, item) {
     FOR_GOOD,
     stateOf(item) === "leased" && " Its worker loses the lease.",
     childrenStay(item),
-    item.child && " Its parent gets no result from it, which can fail the flow for good.",
+    item.child && " Its parent gets no result from it, which can fail the flow permanently.",
   );
-  ask({ title: [`Remove item ${item.id} of `, line(queue), "?"], content, verb: "Remove", destroys: true }, async () => {
+  ask({ title: [`Remove job ${item.id} of `, line(queue), "?"], content, verb: "Remove", destroys: true }, async () => {
     const { removed } = await call("RemoveItems", { queue, ids: [item.id] });
-    return removed ? `Removed item ${item.id}.` : `Item ${item.id} was gone already.`;
+    return removed ? `Removed job ${item.id}.` : `Job ${item.id} was gone already.`;
   });
 }
 
@@ -114,7 +112,7 @@ export function runNow(queue, id) {
       ids: [id],
       states: [stateName("delayed")],
     });
-    return changed ? `Item ${id} is ready now.` : `Item ${id} is no longer delayed.`;
+    return changed ? `Job ${id} is ready now.` : `Job ${id} is no longer delayed.`;
   });
 }
 
@@ -130,12 +128,12 @@ export function cancelItem(queue, item) {
     "It becomes dead, and can be retried.",
     childrenStay(item),
   );
-  const title = [`Cancel item ${item.id} of `, line(queue), "?"];
+  const title = [`Cancel job ${item.id} of `, line(queue), "?"];
   ask({ title, content, verb: "Cancel it", decline: "Keep it", destroys: true }, async () => {
     const { changed } = await call("ChangeItems", { queue, action: "ACTION_CANCEL", ids: [item.id] });
     return changed
-      ? `Cancelled item ${item.id}.`
-      : `Item ${item.id} was not cancelled: it is gone, dead, or an integer that has not run.`;
+      ? `Cancelled job ${item.id}.`
+      : `Job ${item.id} was not cancelled: it is gone, dead, or an integer that has not run.`;
   });
 }
 
@@ -159,12 +157,12 @@ export function purge(queue, shown) {
   /** @param {State[]} states */
   const total = (states) => states.reduce((sum, state) => sum + queue[state], 0);
   const choices = [
-    h("option", { value: "" }, `all items (${count(total(STATES))})`),
-    STATES.map((state) => h("option", { value: state, selected: state === shown }, `${state} items (${count(queue[state])})`)),
+    h("option", { value: "" }, `all jobs (${count(total(STATES))})`),
+    STATES.map((state) => h("option", { value: state, selected: state === shown }, `${state} jobs (${count(queue[state])})`)),
   ];
   const content = [
     h("label", {}, "Remove", h("select", { name: "state" }, choices)),
-    h("p", {}, FOR_GOOD, " Items that arrive meanwhile can be removed, too. Settings, schedules and subscriptions stay."),
+    h("p", {}, FOR_GOOD, " Jobs that arrive meanwhile can be removed, too. Settings, schedules and subscriptions stay."),
   ];
   ask({ title: ["Purge ", line(queue.name), "?"], content, verb: "Purge", destroys: true }, async (task) => {
     const states = STATES.filter((state) => [state, ""].includes(entered(task.form, "state")));

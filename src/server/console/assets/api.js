@@ -51,7 +51,7 @@ async function request(url, message) {
   });
   const answer = await response.json().catch(() => undefined);
   if (response.ok && answer) return answer;
-  throw new Failure(answer?.message ?? `unexpected answer (HTTP ${response.status})`, response.status, answer?.reason ?? "");
+  throw new Failure(answer?.message ?? `unexpected response (HTTP ${response.status})`, response.status, answer?.reason ?? "");
 }
 
 /**

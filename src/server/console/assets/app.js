@@ -100,7 +100,7 @@ function draw(gently) {
   patch(part("footer"), status && footer(route, status), gently);
   document.body.classList.toggle("stale", problem !== undefined && shown !== undefined);
   // The tab says what is the matter, too.
-  const matter = problem === undefined || needsToken() ? main.querySelector("h1")?.textContent : "No answer";
+  const matter = problem === undefined || needsToken() ? main.querySelector("h1")?.textContent : "No response";
   document.title = [matter, clusterName(status), "FTQueue"].filter(Boolean).join(" · ");
 }
 

@@ -96,7 +96,7 @@ async function collect(queue, filter, progress) {
   for await (const page of pages("FindItems", { queue, filter, idsOnly: true, pageSize: STEP })) {
     ids.push(...(page.ids ?? []));
     nextLease ??= page.nextLease;
-    progress.report(`Found ${counted(ids.length, "item")} so far…`);
+    progress.report(`Found ${counted(ids.length, "job")} so far…`);
     if (progress.stopped()) break;
   }
   /** @type {Set<string>} */
@@ -133,13 +133,13 @@ function steps({ action, done }, request, ids) {
       }
     } catch (error) {
       throw changed > 0 && error instanceof Error
-        ? new Error(`${done} ${counted(changed, "item")}, then: ${error.message}`)
+        ? new Error(`${done} ${counted(changed, "job")}, then: ${error.message}`)
         : error;
     }
-    if (changed === ids.length) return `${done} ${counted(changed, "item")}.`;
+    if (changed === ids.length) return `${done} ${counted(changed, "job")}.`;
     const also = action ? "" : ", their source is gone, or their group holds them back";
     const why = seen < ids.length ? "You stopped it." : `The others had changed since they were counted${also}.`;
-    return `${done} ${count(changed)} of ${counted(ids.length, "item")}. ${why}`;
+    return `${done} ${count(changed)} of ${counted(ids.length, "job")}. ${why}`;
   };
 }
 
@@ -151,11 +151,11 @@ function steps({ action, done }, request, ids) {
 export async function changeAll(change, queue, filter) {
   const source = filter.source ?? (change === CHANGES.sendBack ? "" : undefined);
   const wanted = itemFilter({ ...filter, source }, change.states);
-  const found = await meanwhile("Counting the items", (progress) => collect(queue, wanted, progress));
+  const found = await meanwhile("Counting the jobs", (progress) => collect(queue, wanted, progress));
   if (!found) return;
   if (change === CHANGES.runNow) found.ids = found.ids.filter((id) => !found.waiting.has(id));
   const state = filter.state ?? (change.states.length === 1 ? change.states[0] : undefined);
-  const noun = source !== undefined ? "dead letter" : state ? `${state} item` : "item";
+  const noun = source !== undefined ? "dead letter" : state ? `${state} job` : "job";
   if (found.ids.length === 0) return announce(`There are no such ${noun}s to ${change.verb.toLowerCase()}.`);
 
   // An item that has run since the count is not retried twice. It can also have another error now.
@@ -173,7 +173,7 @@ export async function changeAll(change, queue, filter) {
           h(
             "p",
             {},
-            `This includes ${counted(found.parents, "parent")}. Children change only if they are among these items. `,
+            `This includes ${counted(found.parents, "parent")}. Children change only if they are among these jobs. `,
             "A parent's page has the buttons for its whole flow.",
           ),
     ],

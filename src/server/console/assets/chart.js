@@ -13,7 +13,7 @@ const FEWEST_STEPS = 6;
 /** The events that a chart can point out, by the kind of chart. @type {Record<string, Record<string, string>>} */
 const MARKERS = {
   ready: { no_worker: "no worker", paused: "paused", full: "full" },
-  rates: { not_serving: "stopped serving", items_died: "items died" },
+  rates: { not_serving: "stopped serving", items_died: "jobs died" },
   latency: { replica_down: "a replica went down", not_serving: "stopped serving" },
 };
 
@@ -35,12 +35,12 @@ export function historyChart(kind, where, { time_ms: now, history, events }, pre
   const marker = event && { time: event.time_ms, text: `${clock(event.time_ms)} ${MARKERS[kind]?.[event.kind]}` };
   const range = { earliest: now - FEWEST_STEPS * history.step_ms, now };
   if (kind === "ready")
-    return chart(["Ready items", where], [curve("ready", "accent", history.ready, present.ready)], range, marker);
+    return chart(["Ready jobs", where], [curve("ready", "accent", history.ready, present.ready)], range, marker);
   if (kind === "latency")
     return chart("The slowest call at this replica, in ms", [curve("slowest", "accent", history.slowest_call_ms)], range, marker);
   const curves = [curve("in", "accent", history.in_per_second), curve("out", "soft", history.out_per_second)];
   if (history.failed_per_second.some(Boolean)) curves.push(curve("failed", "critical", history.failed_per_second));
-  return chart(["Items a second", where], curves, range, marker);
+  return chart(["Throughput in jobs/s", where], curves, range, marker);
 }
 
 /** The distance of the grid's lines: 1, 2 or 5 times a power of ten, with at most four lines up to the peak. @param {number} peak */

@@ -22,7 +22,7 @@ function deadItems({ queue, errors, dead_examined: examined }) {
   ];
   return section(
     "errors",
-    ["Dead items by error ", about],
+    ["Dead jobs by error ", about],
     queue.may.manage && h("div.buttons", {}, buttons),
     errorTable(queue.name, errors, { state: "dead" }, queue.may.manage && CHANGES.retry),
   );
@@ -64,7 +64,7 @@ function errorTable(queue, errors, filter, retry) {
       cell: (group) => patternText(group.pattern),
     },
     {
-      title: "items",
+      title: "jobs",
       style: "number",
       cell: ({ pattern, count: items }) =>
         pattern ? h("a.name", { href: link("queues", queue, { ...filter, pattern }) }, count(items)) : count(items),

@@ -167,7 +167,7 @@ export function filterFacts({ task, body, group, key, error, pattern, source, fa
     ["Error", pattern !== undefined && patternText(pattern)],
     ["Died in", source && line(source)],
     ["Cause", failed && "a failed attempt"],
-    ["Parent", parent && [`item ${parent.id} of `, line(parent.queue)]],
+    ["Parent", parent && [`job ${parent.id} of `, line(parent.queue)]],
     ["Kind", flows && "jobs that have started children"],
     ["Header", header && line(header.join("="))],
     ["Pushed since", when(since)],

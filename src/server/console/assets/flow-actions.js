@@ -171,7 +171,7 @@ export function cancelFlow(queue, item) {
   const { id } = item;
   const reach = `This cancels the job, its ${children(childrenOf(item).live, "live")} and all jobs below them. `;
   const content = h("p", {}, reach, CHANGES.cancel.effect, item.child && " Its parent goes on, with a dead child.");
-  const title = [`Cancel the flow of item ${id} of `, line(queue), "?"];
+  const title = [`Cancel the flow of job ${id} of `, line(queue), "?"];
   const act = walking(CHANGES.cancel, "That part goes on.", async (walk) => {
     await walk.apply(queue, [id]);
     walk.holders = await listHolders();
@@ -192,5 +192,5 @@ export function retryFlow(queue, item) {
     walk.holders = await listHolders();
     if (await retryBelow(walk, { queue, id })) await walk.apply(queue, [id]);
   });
-  ask({ title: [`Retry the flow of item ${id} of `, line(queue), "?"], content, verb: "Retry" }, act);
+  ask({ title: [`Retry the flow of job ${id} of `, line(queue), "?"], content, verb: "Retry" }, act);
 }

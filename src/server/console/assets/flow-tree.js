@@ -115,7 +115,7 @@ export class FlowTree {
       else void this.#expand(queue, item, 0);
       this.#redraw();
     };
-    const label = `Children of item ${item.id}`;
+    const label = `Children of job ${item.id}`;
     const row = h(
       "div.job",
       {},
@@ -127,7 +127,7 @@ export class FlowTree {
           "span",
           {},
           item.task && [line(item.task, 100), " "],
-          h("span.soft", {}, "item ", itemLink(queue, item.id), " of ", queueLink(queue)),
+          h("span.soft", {}, "job ", itemLink(queue, item.id), " of ", queueLink(queue)),
         ),
         h("div.cause.mono", {}, item.lastError ? line(item.lastError) : !item.bodyLost && preview(item.body ?? "")),
       ),

@@ -50,7 +50,7 @@ export function flowFinding(item, { tree }) {
     const wait = Number(item.saved?.wait);
     return {
       level: dead + removed + skipped > 0 || hindered.some(({ hindrance }) => STALLS.includes(hindrance)) ? "warning" : "note",
-      headline: `Item ${item.id} ${waitText(item)}`,
+      headline: `Job ${item.id} ${waitText(item)}`,
       advice: [
         hindered.map(({ name, hindrance }) => ["Its flow waits in ", queueLink(name), `, which ${HINDRANCES.get(hindrance)}. `]),
         wait > 0 ? `The job runs again when at most ${are(wait)} left.` : "The job runs again when all its children have ended.",
@@ -64,7 +64,7 @@ export function flowFinding(item, { tree }) {
   const also = dead > 0 && `; ${count(dead)} of ${children(all)} ${dead === 1 ? "is" : "are"} dead`;
   return {
     level: cancelled ? "note" : "warning",
-    headline: [`Item ${item.id} ${cancelled ? "was cancelled" : "is dead"}`, also],
+    headline: [`Job ${item.id} ${cancelled ? "was cancelled" : "is dead"}`, also],
     advice: [
       live > 0 && `It still has ${children(live, "live")}. `,
       lostText(item) || [cancelled ? "You can" : "Correct the cause and", " retry the flow. Finished jobs do not run again."],
@@ -87,7 +87,7 @@ export function lostText(item) {
 export function ancestry(item, { ancestors }) {
   if (!item.child) return undefined;
   const steps = ancestors.map(({ queue, id, item: job }) => [
-    ["item ", itemLink(queue, id), " of ", queueLink(queue)],
+    ["job ", itemLink(queue, id), " of ", queueLink(queue)],
     job?.task && [" (", line(job.task, 100), ")"],
     job ? job.child && ", a child of " : ", which is gone",
   ]);
@@ -100,7 +100,7 @@ export function ancestry(item, { ancestors }) {
     steps,
     top?.child && (top.parent ? "another job" : "a job in a queue that is deleted, or that you cannot read"),
     ".",
-    dead && [" Item ", itemLink(dead.queue, dead.id), " of ", line(dead.queue), " is dead: to go on, retry the flow there."],
+    dead && [" Job ", itemLink(dead.queue, dead.id), " of ", line(dead.queue), " is dead: to go on, retry the flow there."],
   );
 }
 

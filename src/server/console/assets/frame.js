@@ -28,7 +28,7 @@ export function header(route, status, signIn) {
   const askForToken = () =>
     ask({ title: "Sign in", content: tokenField(), verb: "Sign in" }, async ({ form }) => {
       signIn(entered(form, "token").trim());
-      return "The page now uses this token.";
+      return "The console now uses this token.";
     });
   return [
     h(
@@ -92,10 +92,10 @@ export function problemNote(problem, status) {
     "p",
     {},
     silent
-      ? [h("b", {}, `${who} does not answer.`), " Start it, or open the page of another replica."]
-      : [h("b", {}, "The page cannot be updated: "), failure(problem), "."],
+      ? [h("b", {}, `${who} does not answer.`), " Start it, or open the console of another replica."]
+      : [h("b", {}, "The console cannot be updated: "), failure(problem), "."],
     status && ` What you see is from ${clock(status.time_ms)}.`,
-    " The page keeps trying.",
+    " The console keeps trying.",
   );
 }
 
@@ -122,7 +122,7 @@ export function tokenForm(refused, signIn) {
       advice: [
         "Paste the content of a token file, such as ",
         h("code", {}, "admin.token"),
-        ". You will see the queues that its caller has rights on. Only this tab keeps the token.",
+        ". You will see the queues that its caller has permissions on. Only this tab keeps the token.",
       ],
     }),
     h("form.token", { onsubmit: submit }, tokenField(), h("p", {}, h("button.primary", {}, "Sign in"))),

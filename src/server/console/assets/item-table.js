@@ -71,7 +71,7 @@ export function itemSection(queue, route, items) {
     h(
       "a",
       { href: changed(route, { state: one }), "aria-current": one === state && "true" },
-      one ?? "Items",
+      one ?? "Jobs",
       // These counts know nothing of a filter.
       !filtered && [" ", h("b", {}, count(one ? queue[one] : all))],
     ),
@@ -96,11 +96,11 @@ export function itemSection(queue, route, items) {
         h(
           "span.soft",
           {},
-          filtered ? `The ${state ?? ""} items that match the filter` : `All ${state} items`,
+          filtered ? `The ${state ?? ""} jobs that match the filter` : `All ${state} jobs`,
           filter.pattern && [", with the error ", patternText(filter.pattern)],
           filter.flows && ", which have started children",
           filter.parent && [
-            ", children of item ",
+            ", children of job ",
             itemLink(filter.parent.queue, filter.parent.id),
             " of ",
             line(filter.parent.queue),
@@ -110,7 +110,7 @@ export function itemSection(queue, route, items) {
         ),
         queue.may.manage && rows.length > 0 && h("div.buttons", {}, changeButtons(queue.name, filter, matches(rows, page))),
       ),
-    rows.length > 0 ? itemTable(queue, rows, time) : empty(`No ${state ?? ""} items${filtered ? " match" : ""}.`),
+    rows.length > 0 ? itemTable(queue, rows, time) : empty(`No ${state ?? ""} jobs${filtered ? " match" : ""}.`),
     h(
       "p.pages",
       { key: "pages" },
@@ -123,7 +123,7 @@ export function itemSection(queue, route, items) {
   return h(
     "section",
     { key: "items", id: "items" },
-    h("div.bar", {}, h("nav.tabs", { "aria-label": "Items by state" }, tabs), itemSearch(queue.name)),
+    h("div.bar", {}, h("nav.tabs", { "aria-label": "Jobs by state" }, tabs), itemSearch(queue.name)),
     (all > 0 || filtered) && filterForm(route, ALL_FIELDS),
     items.show(draw),
   );

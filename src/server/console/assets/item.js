@@ -54,11 +54,11 @@ export async function loadJob(queue, id, redraw) {
  */
 export function noSuchJob(queue, text, search) {
   if (!queue.may.read) {
-    const advice = ["To see jobs, you need the right ", h("code", {}, "read"), "."];
+    const advice = ["To see jobs, you need the permission ", h("code", {}, "read"), "."];
     return verdict({ level: "note", headline: ["You cannot see the jobs of ", line(queue.name)], advice });
   }
-  const headline = [line(queue.name), " has no item ", line(text, 100)];
-  const advice = "It was never sent, or it finished at a time that the journal does not cover.";
+  const headline = [line(queue.name), " has no job ", line(text, 100)];
+  const advice = "It was never sent, or it finished at a time that the job history does not cover.";
   return verdict({ level: "note", headline, advice }, search && reach(queue.name, search), itemSearch(queue.name));
 }
 
@@ -75,10 +75,10 @@ export function jobView(queue, { id, item, story, flow }, now, first) {
   if (!last) return [noSuchJob(queue, id, story), first];
   const pushed = story.events.find(({ kind }) => kind === "pushed");
   const advice = last.state
-    ? "The journal of this replica lacks its end."
+    ? "The job history of this replica lacks its end."
     : `It left the queue ${last.late ? "" : "at "}${eventTime(last, now)}, ${last.late ? "over " : ""}${relative(last.time_ms, now)}.`;
   const end = isTooOld(last) ? "was removed because of its age" : (ENDS.get(last.kind) ?? "has left the queue");
-  const headline = [`Item ${id} `, last.kind === "moved" ? ["was ", whither(last)] : end];
+  const headline = [`Job ${id} `, last.kind === "moved" ? ["was ", whither(last)] : end];
   return [
     verdict({ level: last.kind === "done" ? "ok" : "note", headline, advice }, h("div.buttons", {}, reload(now))),
     middle,
@@ -103,14 +103,14 @@ function names(queue, { task, key, group }) {
   const search = (find) => find && h("a", { href: link("queues", queue, { find }) }, line(find));
   return [
     ["Task", taskLink(queue, task)],
-    ["Key", search(key)],
+    ["Deduplication key", search(key)],
     ["Group", search(group)],
   ];
 }
 
 /** Where an item died. @param {NonNullable<Item["source"]>} source */
 function origin({ queue, id, attempts = 0 }) {
-  return [queueLink(queue), " as item ", itemLink(queue, id), `, after ${counted(attempts, "attempt")}`];
+  return [queueLink(queue), " as job ", itemLink(queue, id), `, after ${counted(attempts, "attempt")}`];
 }
 
 /** @param {Record<string, string>} headers */
@@ -132,38 +132,38 @@ function finding(queue, item) {
     case "leased":
       return {
         level: "ok",
-        headline: [`Item ${item.id} is leased`, item.worker && [" to ", line(item.worker)]],
+        headline: [`Job ${item.id} is leased`, item.worker && [" to ", line(item.worker)]],
         advice: `Its lease ends in ${left}, unless the worker renews it.`,
       };
     case "delayed":
       return {
         level: item.lastError ? "warning" : "note",
-        headline: `Item ${item.id} is delayed for ${left}`,
+        headline: `Job ${item.id} is delayed for ${left}`,
         advice: item.lastError ? `It has had ${attempts}, and waits for the next one.` : "It waits for its due time.",
       };
     case "dead":
       if (item.lastError === "cancelled") {
         return {
           level: "note",
-          headline: `Item ${item.id} was cancelled`,
+          headline: `Job ${item.id} was cancelled`,
           advice: "It is kept as dead. Retry it, or remove it.",
         };
       }
       return {
         level: "warning",
-        headline: `Item ${item.id} is dead after ${attempts}`,
+        headline: `Job ${item.id} is dead after ${attempts}`,
         advice: "No worker gets it. Correct the cause and retry it, or remove it.",
       };
     default:
       if (item.source) {
-        const headline = [`Item ${item.id} died in `, line(item.source.queue)];
+        const headline = [`Job ${item.id} died in `, line(item.source.queue)];
         return { level: "warning", headline, advice: "Correct the cause and retry it, or remove it." };
       }
       if (item.waitsFor) {
-        const advice = ["It waits for item ", itemLink(queue, item.waitsFor), ", which is ahead of it in its group."];
-        return { level: "note", headline: `Item ${item.id} waits for its group`, advice };
+        const advice = ["It waits for job ", itemLink(queue, item.waitsFor), ", which is ahead of it in its group."];
+        return { level: "note", headline: `Job ${item.id} waits for its group`, advice };
       }
-      return { level: "ok", headline: `Item ${item.id} is ready`, advice: "It waits for a worker." };
+      return { level: "ok", headline: `Job ${item.id} is ready`, advice: "It waits for a worker." };
   }
 }
 
@@ -231,7 +231,7 @@ function itemView(queue, item, flow, story, now) {
           ...names(queue.name, item),
           ["Priority", item.priority ? String(item.priority) : undefined],
           ["Pushed", when(item.pushTime)],
-          ["First handed out", when(item.firstTime)],
+          ["First delivered", when(item.firstTime)],
           ["Moved", when(item.moveTime)],
           ["Due", when(item.dueTime)],
           ["Expires", when(item.expireTime)],

@@ -57,10 +57,10 @@ export async function searchJournal(query, most, keeps, isFirst = () => false) {
 export function reach(queue, { page, error }) {
   /** @param {import("./dom.js").Content[]} content */
   const say = (...content) => h("p.reach", { key: "reach" }, content);
-  if (error !== undefined || !page) return say("The journal cannot be read: ", failure(error), ".");
+  if (error !== undefined || !page) return say("The job history cannot be read: ", failure(error), ".");
   if (!page.enabled) {
     return say(
-      "The journal of this replica is off, so finished jobs are unknown. ",
+      "The job history of this replica is off, so finished jobs are unknown. ",
       h("code", {}, "--journal-keep"),
       " turns it on.",
     );
@@ -72,8 +72,8 @@ export function reach(queue, { page, error }) {
   if (gaps.length > GAPS) spans.push(`and in ${counted(gaps.length - GAPS, "earlier gap")}`);
   return say(
     start
-      ? `The journal of this replica reaches back to ${moment(start, now)}, ${relative(start, now)}.`
-      : "The journal of this replica is empty.",
+      ? `The job history of this replica reaches back to ${moment(start, now)}, ${relative(start, now)}.`
+      : "The job history of this replica is empty.",
     gaps.length > 0 && [
       " ",
       h("span.warning", {}, `It lacks the events ${spans.join(", ")}.`),

@@ -70,8 +70,8 @@ function allWell(status) {
   const [serving] = clusterFindings(status);
   const replicas = [serving.headline, ". ", serving.advice];
   if (status.totals.queues > 0) return { level: "ok", headline: "All is well", advice: [flow(status.totals), " ", replicas] };
-  const send = status.caller.push && [" Send a first item below, or with ", command("send", "mail", "hello"), "."];
-  const headline = status.caller.name && !status.caller.admin ? "There is no queue that you may see" : "Ready for the first item";
+  const send = status.caller.push && [" Send a first job below, or with ", command("send", "mail", "hello"), "."];
+  const headline = status.caller.name && !status.caller.admin ? "There is no queue that you may see" : "Ready for the first job";
   return { level: "ok", headline, advice: [replicas, send] };
 }
 

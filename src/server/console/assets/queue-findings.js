@@ -17,13 +17,13 @@ const LATE_MS = 60_000;
 
 /** Such as "3 items wait". @param {QueueRow} queue */
 function waiting(queue) {
-  return `${counted(queue.ready, "item")} ${queue.ready === 1 ? "waits" : "wait"}`;
+  return `${counted(queue.ready, "job")} ${queue.ready === 1 ? "waits" : "wait"}`;
 }
 
 /** Such as "310 items a second". @param {number} perSecond */
 function pace(perSecond) {
   const [amount, unit] = perSecond >= 1 ? [rate(perSecond), "second"] : [rate(60 * perSecond), "minute"];
-  return `${amount} item${amount === "1" ? "" : "s"} a ${unit}`;
+  return `${amount} job${amount === "1" ? "" : "s"} a ${unit}`;
 }
 
 /** One sentence about what comes in and goes out. @param {Counts} counts */
@@ -42,7 +42,7 @@ function grows(queue) {
  * @param {State} state
  */
 function itemsLink(queue, state) {
-  return h("a", { href: link("queues", queue.name, { state }) }, `${state} items`);
+  return h("a", { href: link("queues", queue.name, { state }) }, `${state} jobs`);
 }
 
 /** @param {QueueRow} queue @returns {QueueFinding | undefined} */
@@ -62,7 +62,7 @@ function hindrance(queue) {
       return found(
         "paused",
         [name, " is paused", queue.ready > 0 && `: ${waiting(queue)}`],
-        "No worker gets an item until you resume the queue.",
+        "No worker gets a job until you resume the queue.",
         queue.ready > 0 ? "warning" : "note",
       );
     case "no_worker": {
@@ -134,13 +134,13 @@ function hindrance(queue) {
 function blockedGroup({ name, blocked_group: blocked, may }) {
   if (!blocked) return undefined;
   const id = String(blocked.item_id);
-  const detail = ["Its items wait for the retry of item ", may.read ? itemLink(name, id) : id, ", which has failed."];
+  const detail = ["Its jobs wait for the retry of job ", may.read ? itemLink(name, id) : id, ", which has failed."];
   const group = blocked.group ? ["The group ", line(blocked.group, 100)] : "A group";
   return {
     tag: "blocked group",
     level: blocked.oldest_ms > LATE_MS ? "warning" : "note",
-    headline: [group, " of ", line(name), ` is blocked: its next item has waited ${span(blocked.oldest_ms / 1000)}`],
-    advice: [detail, " Correct the cause and run that item now, or cancel it to let the others pass."],
+    headline: [group, " of ", line(name), ` is blocked: its next job has waited ${span(blocked.oldest_ms / 1000)}`],
+    advice: [detail, " Correct the cause and run that job now, or cancel it to let the others pass."],
     detail,
     chart: "ready",
   };
@@ -157,7 +157,7 @@ export function queueFindings(queue) {
       level: "critical",
       headline: [name, " is at its limit; pushes are refused"],
       advice: [
-        "Items count in all states, dead ones too. Start more workers, remove items, or raise ",
+        "Jobs count in all states, dead ones too. Start more workers, remove jobs, or raise ",
         h("code", {}, "--max-items"),
         " or ",
         h("code", {}, "--max-bytes"),
@@ -174,7 +174,7 @@ export function queueFindings(queue) {
         advice: [
           "Read the errors of the ",
           itemsLink(queue, queue.dead > 0 ? "dead" : "delayed"),
-          ", and correct the cause. Pause the queue meanwhile, so that no item uses up its attempts.",
+          ", and correct the cause. Pause the queue meanwhile, so that no job uses up its attempts.",
         ],
         chart: "rates",
       },
@@ -183,7 +183,7 @@ export function queueFindings(queue) {
     queue.dead > 0 && {
       tag: "",
       level: "note",
-      headline: [name, ` has ${counted(queue.dead, "dead item")}`],
+      headline: [name, ` has ${counted(queue.dead, "dead job")}`],
       advice: ["No worker gets them. Read the errors of the ", itemsLink(queue, "dead"), ", correct the cause, and retry them."],
       chart: "rates",
     },
@@ -204,7 +204,7 @@ export function gravestFirst(findings) {
 export function queueIsWell(queue) {
   const busy = queue.ready + queue.leased > 0 || queue.in_per_second + queue.out_per_second > 0;
   const [parents, timed] = [queue.waiting_parents, queue.delayed - queue.waiting_parents];
-  const held = [parents > 0 && counted(parents, "waiting flow"), timed > 0 && counted(timed, "delayed item")];
+  const held = [parents > 0 && counted(parents, "waiting flow"), timed > 0 && counted(timed, "delayed job")];
   const idle = queue.delayed > 0 ? ` has ${held.filter(Boolean).join(" and ")}` : " is empty";
   const workers = queue.workers > 0 && ` It has ${counted(queue.workers, "worker")}.`;
   return { level: "ok", headline: [line(queue.name), busy ? " keeps up" : idle], advice: [flow(queue), workers], chart: "rates" };

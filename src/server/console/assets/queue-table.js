@@ -63,14 +63,14 @@ export function queueSection(status, route, losses) {
         autocapitalize: "none",
         oninput: find,
       }),
-    status.caller.push && button("Send an item", () => send("")),
+    status.caller.push && button("Send a job", () => send("")),
   );
   const items = totals.ready + totals.leased + totals.delayed + totals.dead;
   const about =
-    totals.queues > 0 && note(totals.partial && "at least ", `${count(totals.queues)} in all, with ${counted(items, "item")}`);
+    totals.queues > 0 && note(totals.partial && "at least ", `${count(totals.queues)} in all, with ${counted(items, "job")}`);
   const nothing = query.prefix
     ? ["No queue's name begins with ", line(query.prefix), "."]
-    : "A queue appears here with its first item.";
+    : "A queue appears here with its first job.";
   return section(
     "queues",
     ["Queues ", about],

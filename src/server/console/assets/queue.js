@@ -33,13 +33,13 @@ export async function readQueue(name, ifDeleted) {
     if (hasReason(error, "QUEUE_NOT_FOUND")) {
       const deleted = await ifDeleted?.();
       if (deleted) return deleted;
-      const advice = "It was deleted, or it has not had its first item yet.";
+      const advice = "It was deleted, or it has not had its first job yet.";
       return (status) =>
         verdict(status.serving ? { level: "note", headline: ["There is no queue ", line(name)], advice } : notServing(status));
     }
     if (!hasReason(error, "RIGHT_MISSING")) throw error;
     return () =>
-      verdict({ level: "note", headline: ["You have no right on ", line(name)], advice: "Sign in with another token." });
+      verdict({ level: "note", headline: ["You have no permission on ", line(name)], advice: "Sign in with another token." });
   }
 }
 
@@ -92,10 +92,10 @@ export function openQueue(route, redraw) {
           ? itemSection(queue, route, items)
           : section(
               "items",
-              "Items",
+              "Jobs",
               // It leads to a kept key.
               queue.may.manage && itemSearch(queue.name),
-              empty("To see items, schedules and subscriptions, you need the right ", h("code", {}, "read"), "."),
+              empty("To see jobs, schedules and subscriptions, you need the permission ", h("code", {}, "read"), "."),
             ),
         queue.may.read && [scheduleSection(queue.name, schedules), subscriptionSection(queue, subscriptions)],
         h(
@@ -127,7 +127,7 @@ function actions(queue, state) {
     button("Purge…", () => purge(queue, state)),
   ];
   return (
-    (queue.may.push || manage) && h("div.buttons", {}, queue.may.push && button("Send an item", () => send(queue.name)), manage)
+    (queue.may.push || manage) && h("div.buttons", {}, queue.may.push && button("Send a job", () => send(queue.name)), manage)
   );
 }
 

@@ -92,7 +92,7 @@ export function searchView(queue, route, text, found, now) {
   const kept = found.key?.keptFor && keySection(queue, text, found.key);
   const live = found.live.filter(({ id }) => id !== job?.id);
   const all =
-    found.isGroup && h("a", { href: link("queues", queue.name, { group: text }) }, "Filter or change the items of this group");
+    found.isGroup && h("a", { href: link("queues", queue.name, { group: text }) }, "Filter or change the jobs of this group");
   const liveSection =
     live.length > 0 &&
     section("live", ["In the queue ", found.moreLive && note(`the first ${live.length}`)], all, itemTable(queue, live, now));
@@ -108,7 +108,7 @@ export function searchView(queue, route, text, found, now) {
     `In the queue: ${amount(live.length, found.moreLive)}. `,
     finished.page?.enabled && !browses(route) && `Finished: ${amount(ended, finished.next)}. `,
     "Each id leads to the job's story.",
-    numbered && [" This number is also the id of item ", itemLink(queue.name, numbered.id), "."],
+    numbered && [" This number is also the id of job ", itemLink(queue.name, numbered.id), "."],
   ];
   const headline = [found.isGroup ? "Jobs of the group " : "Jobs for ", line(text, 100)];
   return [
@@ -126,10 +126,10 @@ export function searchView(queue, route, text, found, now) {
  */
 function keySection(queue, key, { keptFor, holder }) {
   // In a key window, the job can be in any state.
-  const why = holder ? `item ${holder} was pushed with it` : "a job with it is done";
+  const why = holder ? `job ${holder} was pushed with it` : "a job with it is done";
   const until = ` is kept for another ${span(seconds(keptFor))}, because ${why}. Until then, a push with it is skipped.`;
   const free = queue.may.manage && button("Free the key…", () => freeKey(queue.name, key));
-  return section("key", "Kept key", free, empty("The key ", line(key), until));
+  return section("key", "Kept deduplication key", free, empty("The key ", line(key), until));
 }
 
 /**
@@ -149,7 +149,7 @@ function finishedSection(route, finished, now) {
   /** A skipped push has no id of its own. @param {JobEvent} event */
   const skipped = ({ id }) => [
     h("span.warning", {}, "skipped"),
-    id ? [": item ", itemLink(route.name, String(id)), " held its key"] : ": its key was kept",
+    id ? [": job ", itemLink(route.name, String(id)), " held its key"] : ": its key was kept",
   ];
   const rows = table(events, (event) => event.position, [
     { title: "id", style: "tight", cell: (event) => (wasStored(event) ? itemLink(route.name, String(event.id)) : none()) },

@@ -55,7 +55,7 @@ export function send(known) {
       h(
         "div.fields",
         {},
-        field("Key", { name: "key", maxlength: 100 }),
+        field("Deduplication key", { name: "key", maxlength: 100 }),
         field("Group", { name: "group", maxlength: 100 }),
         field("Delay in seconds", { name: "delay", type: "number", min: 0 }),
         field("Priority, -9 to 9", { name: "priority", type: "number", min: -9, max: 9 }),
@@ -64,13 +64,13 @@ export function send(known) {
         "label.check",
         {},
         h("input", { type: "checkbox", name: "replace" }),
-        "Replace a waiting item that was sent this way with the same key",
+        "Replace a waiting job that was sent this way with the same key",
       ),
     ),
   ];
   // A second try of the same item has the same request name. So it counts once, even if only the first answer was lost.
   let last = { push: "", client: "" };
-  ask({ title: ["Send an item", known && [" to ", line(known)]], content, verb: "Send" }, async ({ form }) => {
+  ask({ title: ["Send a job", known && [" to ", line(known)]], content, verb: "Send" }, async ({ form }) => {
     const queue = known || entered(form, "queue");
     const push = { queue, items: [newItem(form)] };
     if (last.push !== JSON.stringify(push))
@@ -79,7 +79,7 @@ export function send(known) {
     const [id = "0"] = ids;
     return id === "0"
       ? whySkipped(queue, entered(form, "key"))
-      : ["Sent item ", itemLink(queue, id), " to ", queueLink(queue), "."];
+      : ["Sent job ", itemLink(queue, id), " to ", queueLink(queue), "."];
   });
 }
 
@@ -90,7 +90,7 @@ export function send(known) {
 async function whySkipped(queue, key) {
   // The push has its answer, whether this call gets one or not.
   const taken = await call("GetKey", { queue, key }).catch(() => undefined);
-  if (taken?.holder) return ["Not sent: item ", itemLink(queue, taken.holder), " of ", queueLink(queue), " holds its key."];
+  if (taken?.holder) return ["Not sent: job ", itemLink(queue, taken.holder), " of ", queueLink(queue), " holds its key."];
   const state = taken?.keptFor ? h("a", { href: link("queues", queue, { find: key }) }, "kept") : "taken";
   return ["Not sent: its key is ", state, " in ", queueLink(queue), "."];
 }

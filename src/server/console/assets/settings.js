@@ -54,18 +54,18 @@ function settingList({ leaseDuration, maxAttempts, policy = {} }) {
     ["Lease", exactSpan(seconds(leaseDuration))],
     ["Attempts", unlessZero(maxAttempts, count)],
     ["Retry delay", policy.retryDelay && `${first}, doubled up to ${last}${policy.retryJitter ? ", with jitter" : ""}`],
-    ["Most items", unlessZero(policy.maxItems, count)],
-    ["Most bytes", unlessZero(policy.maxBytes, bytes)],
-    ["Most leases", unlessZero(policy.maxLeased, count)],
-    ["Most leases of a group", unlessZero(policy.maxLeasedPerGroup, count)],
-    ["Rate", policy.rate ? periodLimit(policy.rate) : unlessZero(policy.maxPerHour, rateLimit)],
-    ["Rate per group", policy.ratePerGroup ? periodLimit(policy.ratePerGroup) : h("span.soft", {}, "no limit")],
+    ["Max jobs", unlessZero(policy.maxItems, count)],
+    ["Max bytes", unlessZero(policy.maxBytes, bytes)],
+    ["Concurrency limit", unlessZero(policy.maxLeased, count)],
+    ["Concurrency per group", unlessZero(policy.maxLeasedPerGroup, count)],
+    ["Rate limit", policy.rate ? periodLimit(policy.rate) : unlessZero(policy.maxPerHour, rateLimit)],
+    ["Rate limit per group", policy.ratePerGroup ? periodLimit(policy.ratePerGroup) : h("span.soft", {}, "no limit")],
     seconds(policy.keyWindow) > 0
       ? ["Key window", `${exactSpan(seconds(policy.keyWindow))} from the push`]
-      : ["Keys are kept", unlessZero(seconds(policy.keepKeys), exactSpan, "while the item waits")],
-    ["Dead queue", policy.deadQueue ? queueLink(policy.deadQueue) : h("span.soft", {}, "none")],
-    ["Dead items are kept", unlessZero(seconds(policy.keepDead), exactSpan, "until they are removed")],
-    ["Any item is removed after", unlessZero(seconds(policy.maxAge), exactSpan)],
+      : ["Keys are kept", unlessZero(seconds(policy.keepKeys), exactSpan, "while the job waits")],
+    ["Dead-letter queue", policy.deadQueue ? queueLink(policy.deadQueue) : h("span.soft", {}, "none")],
+    ["Dead jobs are kept", unlessZero(seconds(policy.keepDead), exactSpan, "until they are removed")],
+    ["Any job is removed after", unlessZero(seconds(policy.maxAge), exactSpan)],
     ["Deleted if idle for", unlessZero(seconds(policy.maxIdle), exactSpan)],
   ]);
 }

@@ -18,7 +18,7 @@ const ENDS_AN_ATTEMPT = ["done", "failed", "released", "dead", "expired", "cance
 
 const WORDS = new Map([
   ["skipped", "a push with its key was skipped"],
-  ["handed_out", "handed out"],
+  ["handed_out", "delivered"],
   ["released", "given back untried"],
   ["woken", "woken: enough children have ended"],
   ["replaced", "replaced by a later push"],
@@ -58,7 +58,7 @@ export function isTooOld({ kind, state }) {
 
 /** Where an item has moved. Its story goes on there. @param {JobEvent} event */
 export function whither({ to_queue, to_id }) {
-  return ["moved to ", queueLink(to_queue), " as item ", itemLink(to_queue, String(to_id))];
+  return ["moved to ", queueLink(to_queue), " as job ", itemLink(to_queue, String(to_id))];
 }
 
 /** An event's kind in words, and in its colour. @param {JobEvent} event */
@@ -141,10 +141,10 @@ export function storySection(queue, story, now) {
     "story",
     [
       "Story ",
-      lacksStart && note(story.next ? `its last ${count(story.events.length)} events` : "its start is not in the journal"),
+      lacksStart && note(story.next ? `its last ${count(story.events.length)} events` : "its start is not in the job history"),
     ],
     undefined,
-    steps.length > 0 ? rows : story.page?.enabled && empty("The journal has nothing on this item."),
+    steps.length > 0 ? rows : story.page?.enabled && empty("The job history has nothing on this job."),
     reach(queue, story),
   );
 }

@@ -22,7 +22,7 @@ export function subscribe(queue) {
       "label.check",
       {},
       h("input", { type: "checkbox", name: "lossy" }),
-      "Lossy: if the queue is full, drop items instead of refusing their publisher",
+      "Lossy: if the queue is full, drop jobs instead of refusing their publisher",
     ),
   ];
   ask({ title: ["Subscribe ", line(queue), " to topics"], content, verb: "Subscribe" }, async ({ form }) => {
@@ -38,7 +38,7 @@ export function subscribe(queue) {
  */
 function unsubscribe(queue, pattern) {
   const title = ["Unsubscribe ", line(queue), " from ", line(pattern), "?"];
-  const content = h("p", {}, "The queue keeps its items, but misses those that are published from now on.");
+  const content = h("p", {}, "The queue keeps its jobs, but misses those that are published from now on.");
   ask({ title, content, verb: "Unsubscribe", destroys: true }, async () => {
     await call("Unsubscribe", { queue, pattern });
     return [line(queue), " no longer subscribes to ", line(pattern), "."];
@@ -59,7 +59,7 @@ export function subscriptionSection({ name, may, at_limit: isFull }, loaded) {
             title: "while the queue is full",
             style: "wraps",
             tone: () => isFull && "warning",
-            cell: ({ lossy }) => (lossy ? "items are dropped" : "publishers are refused"),
+            cell: ({ lossy }) => (lossy ? "jobs are dropped" : "publishers are refused"),
           },
           may.manage && {
             title: "actions",

@@ -90,7 +90,7 @@ export function taskFindings(row, name, now) {
 export function noChange(list, rows) {
   if (!list.enabled) {
     const advice = ["So it knows only the jobs that are stored now. ", h("code", {}, "--journal-keep"), " turns it on."];
-    return { level: "note", headline: "The journal of this replica is off", advice };
+    return { level: "note", headline: "The job history of this replica is off", advice };
   }
   /** @param {"done" | "failed"} name */
   const sum = (name) => rows.reduce((all, row) => all + row.figures[name], 0);

@@ -47,7 +47,7 @@ export function openWorkers(route) {
           undefined,
           workers.length > 0
             ? workerTable(workers, route.name !== "")
-            : empty("A worker is listed while it asks for items or holds some."),
+            : empty("A worker is listed while it asks for jobs or holds some."),
         ),
       ];
     },
@@ -72,7 +72,7 @@ function finding(workers, name, queue) {
       return {
         level: "note",
         headline: [line(name), " is gone"],
-        advice: "It holds no item, and has not asked for one in the last minute.",
+        advice: "It holds no job, and has not asked for one in the last minute.",
       };
     return {
       level: "note",
@@ -86,9 +86,9 @@ function finding(workers, name, queue) {
   // One row stands for all workers without a name.
   const who = name ? line(name) : [workers.some((worker) => !worker.name) && "At least ", counted(workers.length, "worker"), of];
   const s = workers.length === 1 ? "s" : "";
-  if (!longest) return { level: "ok", headline: [who, ` wait${s} for items`], advice: "No job is running." };
+  if (!longest) return { level: "ok", headline: [who, ` wait${s} for jobs`], advice: "No job is running." };
   const advice = [
-    "The longest job is item ",
+    "The longest running is job ",
     itemLink(longest.queue, String(longest.id)),
     " of ",
     queueLink(longest.queue),
@@ -96,7 +96,7 @@ function finding(workers, name, queue) {
     workerName(longest.worker),
     ".",
   ];
-  return { level: "ok", headline: [who, ` hold${s} ${counted(leased, "item")}`], advice };
+  return { level: "ok", headline: [who, ` hold${s} ${counted(leased, "job")}`], advice };
 }
 
 /**
@@ -111,7 +111,7 @@ function workerTable(workers, whole) {
       h(
         "div",
         { key: `${id} ${queue}` },
-        "item ",
+        "job ",
         itemLink(queue, String(id)),
         queues.length > 1 && [" of ", line(queue)],
         ` for ${span(held_ms / 1000)}`,
@@ -120,7 +120,7 @@ function workerTable(workers, whole) {
     );
     return leased > 0
       ? [rows, leased > shown.length && h("div.soft", {}, `and ${count(leased - shown.length)} more`)]
-      : h("span.soft", {}, "waits for items");
+      : h("span.soft", {}, "waits for jobs");
   };
   return table(workers, (worker) => worker.name, [
     {

@@ -10,7 +10,7 @@ use crate::net::proto::{Holder, Usage};
 const LITTLE: u64 = 10;
 
 const LOOK: &str =
-    "See 'ftqueue queues': start more workers for ready items, and retry or purge dead ones.";
+    "See 'ftqueue queues': start more workers for ready jobs, and retry or purge dead ones.";
 
 /// Whole sentences.
 pub(crate) fn memory_advice(usage: &Usage) -> String {
@@ -51,7 +51,7 @@ fn of_queues(holder: Option<&Holder>) -> String {
         return format!("{}{LOOK}", family.as_deref().unwrap_or(spread));
     };
     let queue = match &*holder.queue {
-        "" => "Another queue, on which you have no right,".to_owned(),
+        "" => "Another queue, on which you have no permission,".to_owned(),
         name if looks_like_command(name) => "One queue (see 'ftqueue queues')".to_owned(),
         name => format!("Queue {}", shown_apart(name)),
     };
@@ -85,28 +85,28 @@ fn remedy(holder: &Holder) -> String {
     }
     match &*holder.state {
         "ready" if holder.paused => format!(
-            "Its items are mostly ready, but it is paused: resume it with 'ftqueue resume {name}'."
+            "Its jobs are mostly ready, but it is paused: resume it with 'ftqueue resume {name}'."
         ),
         "ready" => format!(
-            "Its items are mostly ready: start more workers, or remove the items with {}.",
+            "Its jobs are mostly ready: start more workers, or remove the jobs with {}.",
             purge("ready")
         ),
         "leased" => format!(
-            "Its items are mostly leased: workers hold them. 'ftqueue workers {name}' shows which, and for how long."
+            "Its jobs are mostly leased: workers hold them. 'ftqueue workers {name}' shows which, and for how long."
         ),
         "delayed" => format!(
-            "Its items are mostly delayed: they wait for their due time, a retry or their children. If they fail, fix the cause \
+            "Its jobs are mostly delayed: they wait for their due time, a retry or their children. If they fail, fix the cause \
              (see 'ftqueue peek {name} --state delayed'), or remove them with {}.",
             purge("delayed")
         ),
         "dead" => format!(
-            "Its items are mostly dead: they failed or expired, and no worker gets them. Retry them with \
+            "Its jobs are mostly dead: they failed or expired, and no worker gets them. Retry them with \
              'ftqueue retry {name}', remove them with {}, or limit how long they stay with \
              'ftqueue set {name} --keep-dead 24h'.",
             purge("dead")
         ),
         "" => format!(
-            "It has no items, but keeps the keys of finished ones: see --keep-keys in 'ftqueue set {name}'."
+            "It has no jobs, but keeps the keys of finished ones: see --keep-keys in 'ftqueue set {name}'."
         ),
         _ => LOOK.to_owned(),
     }

@@ -25,11 +25,11 @@ fn damaged(answers: &[Answer]) -> Option<Finding> {
 fn lost(answers: &[Answer]) -> Option<Finding> {
     let (headline, jobs) = match usages(answers).map(|(_, usage)| usage.lost_bodies).max()? {
         0 => return None,
-        1 => ("The body of 1 item is lost: no replica has it".to_owned(), "that job"),
-        lost => (format!("The bodies of {lost} items are lost: no replica has them"), "those jobs"),
+        1 => ("The body of 1 job is lost: no replica has it".to_owned(), "that job"),
+        lost => (format!("The bodies of {lost} jobs are lost: no replica has them"), "those jobs"),
     };
     let advice = format!(
-        "Send {jobs} again. Such an item becomes dead when it is next received, with the error 'body lost'; then purge it."
+        "Send {jobs} again. Such a job becomes dead when it is next received, with the error 'body lost'; then purge it."
     );
     Some(Finding::new(Severity::Critical, "lost_bodies", headline, advice))
 }

@@ -28,8 +28,7 @@ pub(super) fn diagnose(answers: &[Answer], seconds_until_full: Option<u64>) -> O
     let limit = ByteSize(usage.items_memory_limit_bytes);
     let small_fit = usage.memory_holder.as_ref().is_some_and(|holder| holder.small_queues_fit);
     let finding = if is_memory_full(usage.items_memory_bytes, usage.items_memory_limit_bytes) {
-        let advice =
-            format!("Their items take the {limit} of memory that they may. Workers go on.");
+        let advice = format!("Their jobs take the {limit} of memory that they may. Workers go on.");
         Finding::new(
             Severity::Critical,
             "memory",
@@ -38,7 +37,7 @@ pub(super) fn diagnose(answers: &[Answer], seconds_until_full: Option<u64>) -> O
         )
         .and(small_fit.then_some(SMALL_QUEUES_GO_ON))
     } else if percent >= NEARLY_FULL {
-        let advice = format!("Pushes are refused once their items take {limit} of memory.");
+        let advice = format!("Pushes are refused once their jobs take {limit} of memory.");
         let left = seconds_until_full.map(|seconds| time(seconds.saturating_mul(1_000)));
         Finding::new(Severity::Warning, "memory", format!("The queues are {percent}% full"), advice)
             .and(left.map(|left| format!("At this rate, that is in about {left}.")))

@@ -145,7 +145,7 @@ fn stands_still(cluster: &Cluster<'_>, troubles: &Troubles) -> Finding {
                 "If a replica runs but counts as down, check the network between the replicas (UDP).",
             ))
             .and([format!("Replica {} reports: {}.", cluster.hub.replica, cluster.hub.why_not)])
-            .and(["Without a majority, items stay where they are, and leases stand still."]),
+            .and(["Without a majority, jobs stay where they are, and leases stand still."]),
     }
 }
 

@@ -38,7 +38,7 @@ fn a_person_is_warned_before_pushes_are_refused() {
         (
             80,
             [0; 3],
-            &["The queues are 80% full. Pushes are refused once their items take 100.0 MiB"],
+            &["The queues are 80% full. Pushes are refused once their jobs take 100.0 MiB"],
         ),
         (98, [0; 3], &["The queues are 98% full. "]),
         (99, [0; 3], &["The queues are full; "]),
@@ -87,7 +87,7 @@ fn the_advice_names_the_queue_and_fits_its_state() {
     for (holder, expected, wants_workers) in [
         (
             holder("mail", "ready"),
-            "Queue mail holds 90 B, 90% of what all queues hold. Its items are mostly ready",
+            "Queue mail holds 90 B, 90% of what all queues hold. Its jobs are mostly ready",
             true,
         ),
         (Holder { paused: true, ..holder("mail", "ready") }, "'ftqueue resume mail'", false),
@@ -95,7 +95,7 @@ fn the_advice_names_the_queue_and_fits_its_state() {
         (holder("mail", "delayed"), "'ftqueue purge mail --state delayed'", false),
         (holder("mail", "dead"), "'ftqueue purge mail --state dead'", false),
         (holder("mail", ""), "--keep-keys", false),
-        (holder("", "dead"), "Another queue, on which you have no right, holds", false),
+        (holder("", "dead"), "Another queue, on which you have no permission, holds", false),
         (holder("a\x1b[2J", "dead"), r"Queue a\u{1b}[2J holds", false),
         (holder("a; reboot", "dead"), "'ftqueue retry NAME'", false),
         (holder("--yes", "dead"), "'ftqueue retry NAME'", false),
@@ -170,7 +170,7 @@ fn lost_bodies_are_not_fetched() {
     let usage = status(&mut answers, 1).usage.as_mut().unwrap();
     (usage.missing_bodies, usage.lost_bodies, usage.missing_bytes) = (12, 2, 3 << 30);
     let said = said(&answers);
-    assert!(said[0].starts_with("The bodies of 2 items are lost"), "{said:?}");
+    assert!(said[0].starts_with("The bodies of 2 jobs are lost"), "{said:?}");
     assert_eq!(
         said[1..],
         ["Replica 1 lacks 10 bodies (3.0 GiB). It fetches them from the others."]
