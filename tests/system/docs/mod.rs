@@ -1,21 +1,14 @@
-//! Keeps the pages true: their commands are run, and their links lead somewhere.
+//! Keeps the pages true: their commands are run. `tests/scripted/manual` checks their links.
 //!
 //! CONTRIBUTING.md lists the markers that say what is done with a shell block. What needs grpcurl or Python is run by
 //! `tests/scripted/outside`.
 
 mod examples;
 mod page;
-mod paths;
 mod settings;
 mod shell;
 
 use self::page::pages;
-
-#[test]
-fn links_and_paths_lead_somewhere() {
-    let wrong: Vec<String> = pages().iter().flat_map(paths::broken).collect();
-    assert!(wrong.is_empty(), "these lead nowhere:\n{}", wrong.join("\n"));
-}
 
 #[test]
 fn commands_and_flags_exist() {

@@ -84,17 +84,4 @@ impl Page {
             !inside && !fence
         })
     }
-
-    /// What links name its headings by, as GitHub does: lower case, hyphens for spaces, no punctuation.
-    pub(crate) fn anchors(&self) -> Vec<String> {
-        let headings = self.prose().filter_map(|(_, text)| text.strip_prefix('#'));
-        let slug = |heading: &str| -> String {
-            let kept = heading.trim_start_matches('#').trim().chars();
-            let kept = kept.filter(|letter| letter.is_alphanumeric() || " -_".contains(*letter));
-            kept.flat_map(char::to_lowercase)
-                .map(|letter| if letter == ' ' { '-' } else { letter })
-                .collect()
-        };
-        headings.map(slug).collect()
-    }
 }
