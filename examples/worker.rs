@@ -21,7 +21,6 @@ async fn main() -> Result<(), Box<dyn Error>> {
         env::var("FTQUEUE_ENDPOINTS")?.split(',').map(str::parse).collect();
     let mut worker = Worker::new(Client::new(endpoints?, ClientOptions::default()), ["jobs"])
         .parallel(env::var("CONCURRENCY")?.parse()?)
-        .batch_queues(["jobs"])
         .on_trouble(|trouble| eprintln!("{trouble}"));
     if let Ok(seconds) = env::var("TIME_LIMIT") {
         worker = worker.time_limit(Duration::from_secs(seconds.parse()?));

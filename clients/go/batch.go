@@ -1,6 +1,7 @@
 package ftqueue
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,13 +16,15 @@ import (
 
 // After returns a batch: one job that runs the children, and then this task. A must have a slice "results" for what they return.
 // All arguments can have 1 MiB together: use [Spawn] for more. The only option is [AllowFailures].
+//
+// The worker starts only jobs in the batch's queue, tasks that it handles in their queues, and jobs in [BatchQueues].
 func (t Task[A]) After(children iter.Seq[NewJob], args A, options ...FlowOption) NewJob {
 	return t.spec.defaults.with(newBatch{args, slices.Collect(children), optionsOf(options)}, nil)
 }
 
 var errNoBatch = errors.New(`only a task whose arguments have the field "results" can be a batch`)
 
-// takesResults is how a task opts in. The worker sends the jobs of a batch with its own permissions.
+// takesResults is how a task opts in.
 func takesResults(args reflect.Type) bool {
 	has := func(field string) bool {
 		decoder := json.NewDecoder(strings.NewReader(`{"` + field + `": null}`))
@@ -121,6 +124,15 @@ func (b batchBody) children(yield func(NewJob) bool) {
 	}
 }
 
+// canStart limits what the sender of a batch can push with the worker's permissions.
+// That sender can already push to the batch's queue, and have this worker run any of its tasks.
+func (j *Job) canStart(task, queue string) bool {
+	if known := j.worker.handlers[task]; known != nil && known.defaults.Queue == queue {
+		return true
+	}
+	return queue == cmp.Or(value(j.Source).Queue, j.Queue) || slices.Contains(j.handler.batchQueues, queue)
+}
+
 // runBatch runs the children of a batch, and fills the arguments of its task.
 func (j *Job) runBatch(ctx context.Context, args any) error {
 	if !takesResults(reflect.TypeOf(args)) {
@@ -129,6 +141,11 @@ func (j *Job) runBatch(ctx context.Context, args any) error {
 	var body batchBody
 	if err := json.Unmarshal(j.Body, &body); err != nil || body.Jobs == nil {
 		return Reject(errors.Join(errors.New("its body is not a batch"), err))
+	}
+	for _, part := range body.Jobs {
+		if task := part.Headers[taskHeader]; !j.canStart(task, part.Queue) {
+			return j.misfit(fmt.Errorf("this worker lets no batch start %.100q in %.100q: see BatchQueues", task, part.Queue))
+		}
 	}
 	if len(body.Arguments) > 0 {
 		arguments, _ := marshal(body.Arguments)

@@ -57,6 +57,19 @@ func TestFlowOfABatchShowsItsProgressAndKeepsOptions(t *testing.T) {
 	})
 }
 
+func TestFlowOfABatchStartsOnlyTheWorkersTasksInAnotherQueue(t *testing.T) {
+	onBoth(t, func(s *site) {
+		type sum struct{ Results []int }
+		parts, last := ftqueue.Queue(s.queue+".parts"), ftqueue.NewTask[sum]("sum", ftqueue.Queue(s.queue))
+		last.Handle(s.worker, func(context.Context, *ftqueue.Job, sum) error { return nil })
+		own, foreign := s.task("square", square, parts), ftqueue.NewTask[number]("foreign", parts)
+		ids := must(s.client.Send(s.ctx, last.After(own.Each(numbers(1)), sum{}), last.After(foreign.Each(numbers(1)), sum{})))
+		s.drain()
+		s.equal(must(last.Status(s.ctx, s.client, ids[0])).State, "gone")
+		s.equal(strings.Contains(s.job(ids[1]).LastError, "BatchQueues"), true)
+	})
+}
+
 func TestFlowKeepsTheResultsThatShareACommitWithARemovedChild(t *testing.T) {
 	s := onCluster(t)
 	var together sync.WaitGroup

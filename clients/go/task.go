@@ -24,7 +24,7 @@ type spec struct {
 	defaults              NewJob
 	timeLimit, keepResult time.Duration
 	maxAttempts           uint32
-	topics                []string
+	topics, batchQueues   []string
 }
 
 // A TaskOption is a setting of a task. Each [Option] is one too.
@@ -53,6 +53,11 @@ func KeepResult(duration time.Duration) TaskOption {
 // Topics lets the task handle events. A pattern is a topic, or a prefix and "*". A worker subscribes when it starts.
 func Topics(patterns ...string) TaskOption {
 	return taskOption(func(s *spec) { s.topics = slices.Concat(s.topics, patterns) })
+}
+
+// BatchQueues names queues in which the task's batches can start any job, with the worker's permissions. See [Task.After].
+func BatchQueues(queues ...string) TaskOption {
+	return taskOption(func(s *spec) { s.batchQueues = slices.Concat(s.batchQueues, queues) })
 }
 
 // NewTask defines a task. Stored jobs have its name, so keep that stable.

@@ -301,6 +301,18 @@ def test_only_a_task_that_takes_results_ends_a_batch(ftqueue_fake, app, echo):
     assert len(ftqueue_fake.sent()) == 1
 
 
+@pytest.mark.parametrize(
+    ("batch_queues", "state"), [((), "delayed"), ("payments-2", "delayed"), ("payments", "waiting")]
+)
+def test_a_batch_needs_batch_queues_for_a_task_of_another_app(ftqueue_fake, app, batch_queues, state):
+    app.task(lambda job: None, name="own", queue="payments")
+    foreign = ftqueue.App().task(lambda job: None, name="foreign", queue="payments")
+    end = app.task(lambda job, results: None, name="end", batch_queues=batch_queues)
+    id = end.after(foreign, [{}]).send()
+    ftqueue_fake.run_one(app, raise_errors=False)
+    assert end.status(id).state == state
+
+
 def test_any_damaged_batch_is_read_or_rejected(app, echo):
     end = app.task(lambda job, results: None, name="end")
     good = end.after(echo.using(key="k", group="g", delay=1, ttl=2, priority=3), numbers(1, 2)).item().body

@@ -124,6 +124,20 @@ onBoth("a batch shows the progress of its children", async (app, run) => {
   assert.deepEqual([state, fraction, children.live], ["waiting", 0.75, 1]);
 });
 
+onBoth("a batch starts the worker's tasks in their queues, and others only in batchQueues", async (app, run) => {
+  const total = app.task("total", () => {}, { batch: true, batchQueues: ["listed"] });
+  const parts = [
+    app.task("handled", () => {}, { queue: "parts" }),
+    app.task("unhandled", { queue: "parts" }),
+    app.task("listed", { queue: "listed" }),
+  ];
+  const ids = await Promise.all(parts.map((part) => total.after(part, [{}]).send({})));
+  await run();
+  const [handled, unhandled, listed] = await Promise.all(ids.map((id) => total.status(id)));
+  assert.deepEqual([handled?.state, unhandled?.total, listed?.state], ["gone", 0, "waiting"]);
+  assert.match(unhandled?.error ?? "", /batchQueues/);
+});
+
 onBoth("mistakes in a flow make the job dead, and leave the process alive", async (app, run) => {
   const child: Task<object> = app.task("child", { queue: "nobody" });
   const mistakes: [RegExp, (job: Job) => unknown][] = [

@@ -54,7 +54,7 @@ test("values that JSON would change are refused", () => {
 
 test("a batch passes on numbers as they were spelt", () => {
   const body = '{"float":1.0,"id":18446744073709551615}';
-  assert.deepEqual(partsOf(bytes(`{"jobs": [{"bodies": [${body}]}]}`))[0]?.().item.body, bytes(body));
+  assert.deepEqual(partsOf(bytes(`{"jobs": [{"bodies": [${body}]}]}`), () => true)[0]?.().item.body, bytes(body));
 });
 
 test("seeded errors fit into 1,000 bytes, with their first cause", () => {

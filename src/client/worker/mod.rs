@@ -148,7 +148,7 @@ impl Worker {
         Self { stop_unrenewed: stop, ..self }
     }
 
-    /// The queues in which a [`Batch`] can start jobs; by default none. Its sender chooses the jobs, but this worker pushes them
+    /// The queues in which a [`Batch`] can start jobs, besides its own. Its sender chooses the jobs, but this worker pushes them
     /// with its own permissions. A batch with any other queue is dead.
     #[must_use]
     pub fn batch_queues(self, queues: impl IntoIterator<Item = impl Into<String>>) -> Self {

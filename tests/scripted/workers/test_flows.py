@@ -147,6 +147,14 @@ def test_a_batch_runs_its_jobs_and_then_its_task(library):
     assert library.begun().count(flow.id) == 1
 
 
+def test_a_batch_cannot_use_the_workers_permission_on_another_queue(library):
+    jobs = [{"queue": queue, "headers": {"task": "square"}, "bodies": [{"n": 2}]} for queue in (QUEUE, "payments")]
+    flow = Flow(library, "total", {"arguments": {"plus": 0}, "jobs": jobs}, {"ftqueue-batch": "1"})
+    job = library.until_released(flow.id)
+    assert "lets no batch start" in job.last_error and "payments" in job.last_error
+    assert job.saved is None
+
+
 @pytest.mark.parametrize(("kind", "text"), [("twice", "used twice"), ("caught", "caught the wait")])
 def test_a_mistake_in_one_run_is_loud(library, kind, text):
     assert text in Flow(library, "mistake", {"kind": kind}).error()

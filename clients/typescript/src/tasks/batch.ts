@@ -1,7 +1,7 @@
 // A batch is one job of its last task, which has the other jobs in its body. See docs/reference/task-convention.md.
 
 import { millis } from "../time.js";
-import { Reject } from "./endings.js";
+import { Misfit, Reject } from "./endings.js";
 import { BATCH, MAX_BYTES, type Outgoing } from "./items.js";
 import { bytes, isPlain, read, readObject, readVerbatim, write } from "./json.js";
 
@@ -40,11 +40,15 @@ export function asBatch(last: Outgoing, parts: Outgoing[], allowFailures: boolea
   return { ...last, item: { ...last.item, body, headers: { ...last.item.headers, [BATCH]: "1" } } };
 }
 
-/** The children of a batch, each as a function that encodes it. */
-export function partsOf(body: Uint8Array): (() => Outgoing)[] {
+/** The children of a batch, each as a function that encodes it. Throws unless all of them are allowed. */
+export function partsOf(body: Uint8Array, allows: (queue?: string, task?: string) => boolean): (() => Outgoing)[] {
   const { jobs } = read(body) as { jobs: Jobs[] };
   if (!Array.isArray(jobs) || !jobs.every((each) => isPlain(each) && Array.isArray(each.bodies))) {
     throw new Reject("the body is not that of a batch");
+  }
+  const foreign = jobs.find(({ queue, headers }) => !allows(queue, headers?.task));
+  if (foreign) {
+    throw new Misfit(`this worker lets no batch start '${foreign.headers?.task}' in '${foreign.queue}': see batchQueues`);
   }
   // The children can be of a language in which 1.0 is not 1.
   const verbatim = readVerbatim(body) as { jobs: Jobs[] };

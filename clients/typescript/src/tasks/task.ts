@@ -27,11 +27,15 @@ export interface TaskOptions<A> extends JobOptions<A> {
   topics?: readonly string[];
   /** Its queue loses events while it is full. Otherwise their publishers are refused. */
   lossy?: boolean;
-  /** Allows `after`. Its senders then choose jobs that its worker sends, with the worker's permissions. */
+  /** Allows `after`: for jobs in the batch's queue, and for tasks that its worker handles, in their queues. */
   batch?: boolean;
+  /** Further queues in which its batches can start any job, with the worker's permissions. */
+  batchQueues?: readonly string[];
   /** Checks the arguments at each send and before each attempt, such as a Zod schema's `parse`. */
   parse?: (args: unknown) => A;
 }
+
+const TASK_OPTIONS = ["maxAttempts", "timeLimit", "keepResult", "topics", "lossy", "batch", "batchQueues", "parse"];
 
 export function matches(pattern: string, topic: string): boolean {
   return pattern.endsWith("*") ? topic.startsWith(pattern.slice(0, -1)) : topic === pattern;
@@ -49,8 +53,9 @@ export class Task<A extends object, R = void> {
     readonly queue: string,
     readonly options: Readonly<TaskOptions<A>>,
   ) {
-    checkOptions(options, [...JOB_OPTIONS, "maxAttempts", "timeLimit", "keepResult", "topics", "lossy", "batch", "parse"]);
+    checkOptions(options, [...JOB_OPTIONS, ...TASK_OPTIONS]);
     if (typeof options.topics === "string") throw new TypeError("topics must be an array");
+    if (typeof options.batchQueues === "string") throw new TypeError("batchQueues must be an array");
     for (const time of [options.timeLimit, options.keepResult]) millis(time ?? 0);
     this.#app = app;
   }

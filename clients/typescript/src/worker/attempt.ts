@@ -150,7 +150,11 @@ export class Attempt {
     if (!args) throw new Reject("the body is not a JSON object");
     if (headers[BATCH] && !this.item.topic) {
       if (!options.batch) throw new Misfit("the job is a batch, but its task lacks { batch: true }");
-      await this.flow.spawn(BATCH, { inputs: partsOf(body), encode: (part) => part(), siblings: true });
+      // The worker pushes with its own permissions. The sender can already push to this queue, and have it run any task.
+      const queues = [(this.item.source ?? this.item).queue, ...(options.batchQueues ?? [])];
+      const allows = (queue = "", name = "") =>
+        queues.includes(queue) || this.app.handled().some((task) => task.name === name && task.queue === queue);
+      await this.flow.spawn(BATCH, { inputs: partsOf(body, allows), encode: (part) => part(), siblings: true });
       args = { ...(args.arguments as object), results: await this.flow.join(args.allow_failures === true) };
     }
     try {

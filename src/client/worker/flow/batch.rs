@@ -101,7 +101,7 @@ impl Batch {
     }
 
     /// Gives the one job to send. Its worker starts the others as its children, and then runs `last` with their results as
-    /// the further argument `results`. A worker in Rust needs [`Worker::batch_queues`](crate::Worker::batch_queues) for that.
+    /// the further argument `results`. For jobs in other queues, a worker in Rust needs [`Worker::batch_queues`].
     ///
     /// # Errors
     /// If all arguments together have over 1 MiB, a body is no JSON object, or a child has `due_time` or `replace`.
@@ -168,7 +168,7 @@ impl Part {
     }
 }
 
-/// An event of a topic never is one. A worker without batches gets a dead letter as it is.
+/// An event of a topic never is one. A worker without `batch_queues` gets a dead letter as it is.
 pub(in crate::client::worker) fn is_batch(job: &Job, worker: &Worker) -> bool {
     job.headers.contains_key(BATCH)
         && job.topic().is_none()
@@ -176,13 +176,14 @@ pub(in crate::client::worker) fn is_batch(job: &Job, worker: &Worker) -> bool {
 }
 
 /// Runs the jobs in the body of a batch. Gives the body for its function.
-pub(super) async fn run(run: &Run, body: &[u8]) -> Result<Vec<u8>, Release> {
-    let Body { mut arguments, allow_failures, jobs } = serde_json::from_slice(body)
+pub(super) async fn run(run: &Run, job: &Job) -> Result<Vec<u8>, Release> {
+    let Body { mut arguments, allow_failures, jobs } = serde_json::from_slice(&job.body)
         .map_err(|error| run.die(format!("its body is not a batch: {error}")))?;
-    if let Some(part) =
-        jobs.iter().find(|it| !run.saver.worker.batch_queues.contains(&it.options.queue))
+    // The sender can already push to the batch's queue.
+    let own = job.source().map_or(&job.queue, |source| &source.queue);
+    let mut queues = jobs.iter().map(|part| &part.options.queue);
+    if let Some(queue) = queues.find(|it| *it != own && !run.saver.worker.batch_queues.contains(it))
     {
-        let queue = &part.options.queue;
         return Err(run.die(format!("this worker lets no batch start jobs in '{queue:.100}': see --batch-queue, or Worker::batch_queues")));
     }
     let places: Vec<_> = jobs

@@ -98,9 +98,10 @@ impl Flow {
         let (run, child) = (self.run.clone(), Child::of(&self.job));
         let running = async {
             if is_batch(&self, &run.saver.worker) {
+                let body = Box::pin(batch::run(&run, &self.job)).await?;
                 let item = &mut Arc::make_mut(&mut self.job).item;
                 item.headers.remove(BATCH);
-                item.body = Box::pin(batch::run(&run, &item.body)).await?;
+                item.body = body;
             }
             let value = function(self).await?;
             if run.log("the return")?.needs_join {

@@ -28,7 +28,7 @@ func main() {
 	ftqueue.NewResultTask[word, string]("upper", ftqueue.Queue("go")).Handle(worker, func(_ context.Context, _ *ftqueue.Job, args word) (string, error) {
 		return strings.ToUpper(args.Text), nil
 	})
-	join := ftqueue.NewResultTask[sentence, string]("sentence", ftqueue.Queue("go"), ftqueue.KeepResult(time.Hour))
+	join := ftqueue.NewResultTask[sentence, string]("sentence", ftqueue.Queue("go"), ftqueue.KeepResult(time.Hour), ftqueue.BatchQueues("node"))
 	join.Handle(worker, func(_ context.Context, _ *ftqueue.Job, args sentence) (string, error) {
 		return strings.Join(args.Results, " ") + args.End, nil
 	})

@@ -4,6 +4,7 @@ from typing import Any, cast
 
 from .._plain.steps import Steps
 from .._tasks.job import FlowError, Job
+from .._tasks.misfit import misfit
 from .._tasks.task import Task
 from .batch import RESULTS, Batch
 from .checkpoint import pack, to_bytes
@@ -24,6 +25,18 @@ def leave(job: Job, _: object, error: BaseException | None, __: object) -> bool:
     job.follow_ups, job.events, job._siblings = {}, {}, {}
     job._ending = Ending(flow.saver.version, wait)
     return True
+
+
+def check_queues(task: Task[Any], job: Job, batch: Batch) -> None:
+    """The sender chooses the jobs, but the worker pushes them with its own permissions.
+
+    That sender can already push to the batch's queue, and have this worker run any task of its app.
+    """
+    allowed = {(job.item.source or job.item).queue, *task._batch_queues}
+    for queue, name, _ in batch.children:
+        if queue not in allowed and not ((known := task._app.tasks.get(name)) and known.queue == queue):
+            advice = f"add that queue to the batch_queues of {task.name}"
+            raise misfit(job.item, LookupError(f"this worker lets no batch start {name!r:.100} in {queue!r}: {advice}"))
 
 
 def gather(job: Job, batch: Batch, arguments: dict[str, Any]) -> Steps[None]:

@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from typing import Any, cast
 
 from .._flows import batch
-from .._flows.attempt import conclude, gather, is_in_flow, leave
+from .._flows.attempt import check_queues, conclude, gather, is_in_flow, leave
 from .._flows.parent import Parent
 from .._flows.values import BATCH
 from .._plain.steps import Steps, run, run_async
@@ -105,11 +105,11 @@ def _arguments(task: Task[Any], job: Job) -> Iterator[tuple[dict[str, Any], batc
     if not isinstance(plain, dict):
         raise Reject("the body is not a JSON object")
     jobs = None
-    # The worker pushes a batch's jobs with its own permissions. So only a task that expects a batch gets one.
     if BATCH in job.item.headers and not job.item.topic:
         if batch.RESULTS not in task._signature.parameters:
             raise misfit(job.item, TypeError(f"{task.name} has no parameter {batch.RESULTS!r}, so it ends no batch"))
         jobs, plain = batch.read(plain)
+        check_queues(task, job, jobs)
     try:
         arguments = task._codec.decode(task._taken(plain) if job.item.topic else plain, job.item.headers)
     except ValueError as error:

@@ -50,6 +50,8 @@ class TaskOptions(ItemOptions, total=False):
     """The task handles the events of these topics. Each is a name, or a prefix followed by `*`."""
     lossy: bool
     """Its queue loses events that do not fit into it. Otherwise their publisher is refused."""
+    batch_queues: str | Sequence[str]
+    """Queues in which its batches can start any job, with the worker's permissions. See `Task.after`."""
     strict: bool
     """All arguments and the result follow their annotations, also those that are JSON. By default as in the app."""
 
@@ -101,6 +103,8 @@ class Task(Generic[P]):
         self._codec = Codec(function, self.name, strict=self._strict)
         self._return_codec = ReturnCodec(function, self.name, strict=self._strict)
         self._batch: batch.Batch | None = None
+        queues = options.get("batch_queues", ())
+        self._batch_queues = {queues} if isinstance(queues, str) else set(queues)
         self._options: dict[str, Any] = {key: value for key, value in options.items() if key in _ITEM_OPTIONS}
         self._templates: dict[str, str] = {key: self._options.pop(key) for key in ("key", "group") if key in options}
         self._check_templates()
@@ -128,6 +132,8 @@ class Task(Generic[P]):
         The send stores one job. That runs `task` for each mapping of keyword arguments, and then this function, whose
         parameter `results` gets what `Job.join` returns. Call `after` again to add jobs of another task. The send
         raises `ValueError` if all arguments together have over 1 MiB.
+
+        The worker starts only jobs in the batch's queue, its app's tasks in their queues, and jobs in `batch_queues`.
 
         Raises:
             TypeError: This function has no parameter `results`, or the arguments do not fit `task`.
