@@ -50,7 +50,7 @@ type childResult struct {
 }
 
 // Spawn sends jobs as children, each exactly once. They must be the same in every run, so do not range over a map.
-// It returns [ErrWaiting] while the window is full. An iterator that fails must panic: a return ends the input for good.
+// It returns [ErrWaiting] while the window or their queue is full. An iterator that fails must panic: a return ends the input for good.
 func Spawn(ctx context.Context, job *Job, name string, children iter.Seq[NewJob], options ...FlowOption) error {
 	o := optionsOf(options)
 	if o.allowFailures {
@@ -65,10 +65,11 @@ func (j *Job) spawn(ctx context.Context, e *entry, children iter.Seq[NewJob], o 
 	}
 	differs := func() error { return j.mistake("%s %q: its input differs from that of an earlier run", e.Call, e.Name) }
 	part := bundle{bytes: maxSaved}
+	var taken []spawned
 	flush := func() error {
-		request := api.SaveRequest{Children: part.batches, AllowSiblings: o.siblings}
-		part = bundle{bytes: maxSaved}
-		return j.record(ctx, e, request)
+		err := j.record(ctx, e, api.SaveRequest{Children: part.batches, AllowSiblings: o.siblings}, taken...)
+		part, taken = bundle{bytes: maxSaved}, taken[:0]
+		return err
 	}
 	var head []byte
 	seen, limit := 0, e.Sent+o.window-int(j.saver.counts().Live)
@@ -107,6 +108,7 @@ func (j *Job) spawn(ctx context.Context, e *entry, children iter.Seq[NewJob], o 
 			}
 		}
 		e.Sent, e.Head, e.Last = seen, head, last
+		taken = append(taken, spawned{child, *e})
 	}
 	// An iterator that watches the context ends early, and has no way to say so.
 	if err := ctx.Err(); err != nil {

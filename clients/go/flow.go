@@ -115,20 +115,41 @@ func (j *Job) logged(call, name string, body func(*entry) error) error {
 	return nil
 }
 
-// record saves the entry of the current call, together with the rest of the request.
-func (j *Job) record(ctx context.Context, e *entry, request api.SaveRequest) error {
+// spawned is a child, and the entry once it is sent.
+type spawned struct {
+	job   NewJob
+	entry entry
+}
+
+// with sets the entry of the current call, and returns the checkpoint.
+func (f *flow) with(e entry) []byte {
+	f.Log = append(f.Log[:f.cursor], e)
+	encoded, _ := marshal(f.checkpoint)
+	return encoded
+}
+
+// record saves the entry of the current call, together with the rest of the request, which has these children.
+func (j *Job) record(ctx context.Context, e *entry, request api.SaveRequest, children ...spawned) error {
 	// After a mistake inside a step, a retry must run the step again.
 	if verdict := j.decide(nil); verdict != nil {
 		return verdict
 	}
-	f := &j.flow
-	f.Log = append(f.Log[:f.cursor], *e)
-	encoded, _ := marshal(f.checkpoint)
+	encoded := j.flow.with(*e)
 	if len(encoded) > maxSaved {
 		return j.mistake("with %s %q, the checkpoint has %d bytes, but can have only 64 KiB", e.Call, e.Name, len(encoded))
 	}
 	request.Checkpoint = &encoded
-	return j.decide(j.save(ctx, request))
+	return j.decide(j.save(ctx, request, func(request *api.SaveRequest) {
+		children = children[:len(children)/2]
+		var half bundle
+		for _, child := range children {
+			half.add(child.job, false)
+		}
+		request.Children, request.Checkpoint = half.batches, nil
+		if len(children) > 0 {
+			request.Checkpoint = new(j.flow.with(children[len(children)-1].entry))
+		}
+	}))
 }
 
 func (j *Job) setValue(e *entry, value any) (err error) {

@@ -59,11 +59,16 @@ func (e *PanicError) Error() string { return fmt.Sprintf("panic: %v (at %s)", e.
 
 // misfit leaves the job to another release for up to a day, which costs no attempt.
 func (j *Job) misfit(err error) error {
-	age := min(time.Since(j.PushTime), time.Since(j.DueTime))
-	if age >= 24*time.Hour {
-		return err
+	if delay, ok := j.nextOffer(); ok {
+		return &ending{error: err, delay: new(j.worker.spread(delay)), untried: true}
 	}
-	return &ending{error: err, delay: new(j.worker.spread(min(max(age/10, time.Second), time.Minute))), untried: true}
+	return err
+}
+
+// nextOffer returns how soon a job that cannot run yet is tried again, and whether that still costs no attempt.
+func (j *Job) nextOffer() (time.Duration, bool) {
+	age := min(time.Since(j.PushTime), time.Since(j.DueTime))
+	return min(max(age/10, time.Second), time.Minute), age < 24*time.Hour
 }
 
 // excused ends a job that could not finish through no fault of its own. That costs no attempt, unless it has only one.

@@ -18,7 +18,7 @@ type saver struct {
 	// One call is in flight at a time.
 	sending sync.Mutex
 	version uint64
-	// It may have been executed, so no different request can have its version.
+	// It may have been executed, so it is repeated before any other.
 	pending *api.SaveRequest
 
 	mu       sync.Mutex
@@ -101,12 +101,21 @@ func (j *Job) flush(ctx context.Context) error {
 }
 
 // save goes on through an outage, and for a minute while there is no space.
-func (j *Job) save(ctx context.Context, request api.SaveRequest) error {
+//
+// While the children's queue is at its limit, halve takes children out of the request. A late try of any of these
+// requests can be the one that counts, so the run then ends.
+func (j *Job) save(ctx context.Context, request api.SaveRequest, halve func(*api.SaveRequest)) error {
+	var atLimit *Error
 	s := &j.saver
 	s.sending.Lock()
 	defer s.sending.Unlock()
 	for isQueued, pauses := false, time.Duration(0); ; {
 		switch err := j.flush(ctx); {
+		case reason(err) == "QUEUE_AT_LIMIT" && isQueued && len(s.pending.Children) > 0:
+			atLimit, _ = errors.AsType[*Error](err)
+			halve(s.pending)
+		case err == nil && atLimit != nil:
+			return j.makeWay(atLimit)
 		case err == nil && isQueued:
 			return nil
 		case err == nil:
@@ -118,6 +127,18 @@ func (j *Job) save(ctx context.Context, request api.SaveRequest) error {
 			return j.failed("save", err)
 		}
 	}
+}
+
+// makeWay frees the worker, which may be the one that must empty the children's queue.
+func (j *Job) makeWay(refusal *Error) error {
+	if live := j.saver.counts().Live; live > 0 {
+		return waiting(live / 2)
+	}
+	err := fmt.Errorf("no child fits into %q: %w", refusal.Metadata["queue"], refusal)
+	if delay, ok := j.nextOffer(); ok {
+		return Snooze(delay, err.Error())
+	}
+	return err
 }
 
 // failed is the error of a flow's call that the cluster refused.

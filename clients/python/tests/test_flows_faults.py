@@ -100,7 +100,11 @@ def test_long_arguments_and_results_are_split_over_requests(cluster, app, echo):
 
 def test_a_save_without_space_fails_the_attempt_and_the_next_resumes(cluster, client, app, echo, monkeypatch):
     monkeypatch.setattr(values, "SPACE_PATIENCE", 0.1)
-    client.set_queue("small", max_items=100)
+
+    def save(request, send):
+        if request.version > 1:
+            raise Refusal("RESOURCE_EXHAUSTED", "ITEMS_FULL", outcome="not_executed")
+        return send(request)
 
     @app.task(max_attempts=2)
     def parent(job):
@@ -108,13 +112,29 @@ def test_a_save_without_space_fails_the_attempt_and_the_next_resumes(cluster, cl
             job.spawn("parts", echo.using(queue="small"), [{"n": n} for n in range(101)])
 
     id = parent.send()
-    cluster.run(app, raise_errors=False)
+    client.set_queue("default", retry_delay=0.001)
+    with proxy(cluster, Save=save):
+        until(lambda: app.run(until_empty=True) or parent.status(id).state == "dead")
     job = client.get_item("default", id=id)
-    assert (job.state, job.attempts) == ("dead", 2) and "QUEUE_AT_LIMIT" in job.last_error
-    client.set_queue("small", max_items=0)
+    assert (job.state, job.attempts) == ("dead", 2) and "ITEMS_FULL" in job.last_error
     client.retry_flow("default", id)
     cluster.run(app)
     assert (parent.status(id).state, client.get_queue("small").children) == ("waiting", 101)
+
+
+def test_a_refused_save_that_is_executed_late_doubles_no_child(cluster, app, echo):
+    def save(request, send):
+        response = send(request)
+        if sum(len(batch.items) for batch in request.children) > 2:
+            raise Refusal("RESOURCE_EXHAUSTED", "QUEUE_AT_LIMIT", sequence="1", queue="default")
+        return response
+
+    end = app.task(lambda job, results: results, name="end", keep_result=60)
+    id = end.after(echo, [{"n": n} for n in range(8)]).send()
+    with proxy(cluster, Save=save):
+        app.run(until_empty=True, raise_errors=True, concurrency=1)
+    assert end.result(id) == list(range(8))
+    assert echo.send(0) == id + 9
 
 
 def test_a_child_that_is_retried_after_the_join_delays_the_ack(cluster, client, app):

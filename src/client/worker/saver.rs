@@ -17,6 +17,7 @@ pub(super) const WAIT_FOR_SPACE: Duration = Duration::from_secs(60);
 const REPORT_EVERY: Duration = Duration::from_secs(1);
 /// One save can drop as many results.
 const PAGE: u32 = 1_000;
+const AT_LIMIT: &str = "QUEUE_AT_LIMIT";
 
 /// Why an attempt cannot go on.
 #[derive(Clone, Debug)]
@@ -74,18 +75,37 @@ impl Saver {
 
     /// Adds the lease, the version and the progress. Can be dropped: the next call then completes this one.
     pub(super) async fn save(&self, request: SaveRequest) -> Result<Children, Stop> {
+        Ok(self.save_part(request, |_| {}).await?.0)
+    }
+
+    /// While the children's queue is at its limit, `halve` takes children out of the request. This then also gives the refusal.
+    /// A late try of any of these requests can be the one that counts, so the run must end.
+    pub(super) async fn save_part(
+        &self,
+        request: SaveRequest,
+        mut halve: impl FnMut(&mut SaveRequest),
+    ) -> Result<(Children, Option<CallError>), Stop> {
         let mut sent = self.sent.lock().await;
         let client = &self.worker.client;
         if let Some(earlier) = &sent.pending {
-            self.insist("save", || client.save(earlier.clone())).await?;
+            self.insist(|| client.save(earlier.clone())).await.map_err(|it| cannot("save", &it))?;
         }
         sent.version += 1;
         let (lease, version, progress) =
             (self.lease, sent.version, self.progress.send_replace(None));
-        let save = &*sent.pending.insert(Save(SaveRequest { lease, version, progress, ..request }));
-        let children = self.insist("save", || client.save(save.clone())).await?;
+        let save = sent.pending.insert(Save(SaveRequest { lease, version, progress, ..request }));
+        let mut at_limit = None;
+        let children = loop {
+            match self.insist(|| client.save(save.clone())).await {
+                Err(error) if error.reason() == AT_LIMIT && !save.0.children.is_empty() => {
+                    at_limit = Some(error);
+                    halve(&mut save.0);
+                }
+                saved => break saved.map_err(|error| cannot("save", &error))?,
+            }
+        };
         sent.pending = None;
-        Ok(children)
+        Ok((children, at_limit))
     }
 
     /// Ends the lease until at most so many children are live.
@@ -99,10 +119,10 @@ impl Saver {
 
     pub(super) async fn results_after(&self, number: u64) -> Result<Results, Stop> {
         let list = || self.worker.client.list_results(ResultsOf::Lease(self.lease), PAGE, number);
-        self.insist("read its results", list).await
+        self.insist(list).await.map_err(|error| cannot("read its results", &error))
     }
 
-    async fn insist<T, F>(&self, what: &str, call: impl Fn() -> F) -> Result<T, Stop>
+    async fn insist<T, F>(&self, call: impl Fn() -> F) -> Result<T, CallError>
     where
         F: Future<Output = Result<Answered<T>, CallError>>,
     {
@@ -110,7 +130,9 @@ impl Saver {
         loop {
             let error = match call().await {
                 Ok(answered) => return Ok(answered.answer),
-                Err(error) if error.reason() == "LEASE_LOST" => return Err(Stop::Lost),
+                Err(error) if ["LEASE_LOST", AT_LIMIT].contains(&error.reason()) => {
+                    return Err(error);
+                }
                 Err(error) => error,
             };
             // Short waits are how a limit is meant to work.
@@ -123,14 +145,7 @@ impl Saver {
                 false => error.is_temporary(),
             };
             if !goes_on {
-                let failed = Release::failed(format!(
-                    "cannot {what}: {} ({})",
-                    error.message(),
-                    error.reason()
-                ));
-                let is_final = ["INVALID_ARGUMENT", "OUT_OF_RANGE", "PERMISSION_DENIED"]
-                    .contains(&error.code());
-                return Err(if is_final { failed.dead() } else { failed }.into());
+                return Err(error);
             }
             sleep(pause).await;
             pause = PAUSE.min(2 * pause);
@@ -138,6 +153,16 @@ impl Saver {
     }
 }
 
+fn cannot(what: &str, error: &CallError) -> Stop {
+    let failed =
+        Release::failed(format!("cannot {what}: {} ({})", error.message(), error.reason()));
+    match error.code() {
+        _ if error.reason() == "LEASE_LOST" => Stop::Lost,
+        "INVALID_ARGUMENT" | "OUT_OF_RANGE" | "PERMISSION_DENIED" => failed.dead().into(),
+        _ => failed.into(),
+    }
+}
+
 pub(super) fn is_full(error: &CallError) -> bool {
-    ["QUEUE_AT_LIMIT", "ITEMS_FULL", "QUEUES_FULL", "STORAGE_FULL"].contains(&error.reason())
+    [AT_LIMIT, "ITEMS_FULL", "QUEUES_FULL", "STORAGE_FULL"].contains(&error.reason())
 }

@@ -12,14 +12,14 @@ LABEL = "ftqueue-child"
 class Flow:
     """One job of the sample."""
 
-    def __init__(self, bench, task, arguments=None, headers=None):
+    def __init__(self, bench, task, arguments=None, headers=None, **settings):
         self.bench, self.client = bench, bench.client
         self.client.push("top", ["{}"])
         [self.top] = self.client.receive("top")
         job = ftqueue.NewItem(json.dumps(arguments or {}), headers={"task": task, LABEL: "5", **(headers or {})})
         self.client.save(self.top, 1, children={QUEUE: [job]}, wait=0)
         [self.id] = [job.id for job in bench.jobs()]
-        bench.start()
+        bench.start(**settings)
 
     def job(self):
         return self.client.get_item(QUEUE, id=self.id)
@@ -90,6 +90,26 @@ def test_a_window_bounds_the_children_and_results_keep_their_order(library):
     flow.finish(*reversed(flow.children(3)))
     assert flow.value() == [list(range(10, 17))]
     assert "failed" not in library.log()
+
+
+@pytest.mark.parametrize("limit", [{"max_items": 30}, {"max_bytes": 1500}], ids=["jobs", "bytes"])
+def test_one_slot_runs_more_children_than_their_queue_holds(library, limit):
+    library.set(max_attempts=1, **limit)
+    assert Flow(library, "fold", {"count": 130, "window": 1000}, concurrency=1).value() == sum(n * n for n in range(130))
+    assert len(set(library.begun())) == 131
+
+
+def test_a_parent_snoozes_while_other_jobs_fill_its_childrens_queue(library):
+    library.set(max_attempts=1)
+    library.client.set_queue("other", max_items=2)
+    library.client.push("other", ["a", "b"])
+    others = library.client.receive("other", max_items=2, lease=600)
+    flow = parent(library, count=3)
+    assert "snoozed: no child fits into" in library.until_released(flow.id).last_error
+    library.client.ack(others[:1])
+    for _ in range(3):
+        flow.finish(*flow.children(1))
+    assert flow.value() == [[10, 11, 12]]
 
 
 def test_each_child_is_sent_once_although_the_worker_is_killed(library):

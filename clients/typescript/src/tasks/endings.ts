@@ -1,7 +1,8 @@
 // The errors by which an attempt chooses what follows.
 
 import { is } from "../client/errors.js";
-import { type Duration, millis } from "../time.js";
+import type { Item } from "../generated/api.js";
+import { clamp, DAY, type Duration, MINUTE, millis } from "../time.js";
 
 /** Fails the attempt. The next one begins after `delay`, up to 366 days; by default as the queue says. */
 export class Retry extends Error {
@@ -34,6 +35,12 @@ export class Reject extends Error {
 
 /** This worker's code cannot run the job, but that of another release may. */
 export class Misfit extends Error {}
+
+/** How soon a job that cannot run yet is tried again. After a day there is no such delay: its attempts count. */
+export function nextOffer({ pushTime, dueTime }: Item): number | undefined {
+  const age = Date.now() - Math.max(Number(pushTime ?? 0), Number(dueTime ?? 0));
+  return age < DAY ? clamp(age / 10, 1000, MINUTE) : undefined;
+}
 
 /** Ends a parent's function until at most `live` children are left. */
 export class Wait extends Error {

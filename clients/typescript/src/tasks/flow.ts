@@ -4,7 +4,7 @@
 import { sha256 } from "../client/names.js";
 import type { ChildResult, Item, SaveRequest } from "../generated/api.js";
 import type { App } from "./app.js";
-import { isWait, Reject, refused, storable, Wait } from "./endings.js";
+import { isWait, nextOffer, Reject, refused, Snooze, storable, Wait } from "./endings.js";
 import { type JobOptions, LABEL, MAX_BYTES, MAX_SAVED, type Outgoing, Parcel } from "./items.js";
 import { isPlain, read, readObject, write } from "./json.js";
 import { Saver } from "./saver.js";
@@ -48,6 +48,12 @@ interface Entry {
   failed?: number;
 }
 
+/** A child, and the entry once it is sent. */
+interface Taken {
+  child: Outgoing;
+  entry: Entry;
+}
+
 export class Flow {
   readonly saver: Saver;
   readonly #log: Entry[];
@@ -65,7 +71,7 @@ export class Flow {
 
   constructor(
     private readonly app: App,
-    item: Item,
+    private readonly item: Item,
     private readonly signal: AbortSignal,
   ) {
     this.saver = new Saver(app.client, item, signal);
@@ -219,15 +225,34 @@ export class Flow {
     return entry;
   }
 
-  async #save(entry: Entry, request: SaveRequest = {}): Promise<void> {
+  async #save(entry: Entry, request: SaveRequest = {}, smaller?: Iterator<SaveRequest>): Promise<void> {
     if (this.#ending) throw this.#ending;
+    const refusal = await this.saver.save({ ...request, checkpoint: this.#checkpoint(entry) }, smaller).catch((error) => {
+      throw refused(title(entry), error);
+    });
+    if (!refusal) return;
+    // This frees the worker, which may be the one that must empty the children's queue.
+    const [{ live }, delay] = [this.saver.children, nextOffer(this.item)];
+    if (live) throw new Wait(Math.floor(live / 2));
+    const why = `no child fits into '${refusal.metadata.queue}': ${refusal.message}`;
+    throw delay ? new Snooze(delay, why) : new Error(why);
+  }
+
+  #checkpoint(entry: Entry): Uint8Array {
     // A copy, because the function can go on to change its value.
     this.#log[this.#cursor] = storable(title(entry), () => read(write(entry)) as Entry);
     const checkpoint = write({ flow: 1, log: this.#log });
     if (checkpoint.length > MAX_SAVED) this.#mistake(`with ${title(entry)}, the checkpoint has over 64 KiB`);
-    await this.saver.save({ ...request, checkpoint }).catch((error) => {
-      throw refused(title(entry), error);
-    });
+    return checkpoint;
+  }
+
+  /** Saves with the first half of these children, with the first quarter, and so on. */
+  *#halves(taken: Taken[], allowSiblings?: boolean): Generator<SaveRequest> {
+    for (let count = taken.length >> 1; count; count >>= 1) {
+      const parcel = new Parcel();
+      for (const { child } of taken.slice(0, count)) parcel.add(child);
+      yield { checkpoint: this.#checkpoint((taken[count - 1] as Taken).entry), children: parcel.batches, allowSiblings };
+    }
   }
 
   /** Checks the inputs that earlier runs have sent, and sends as many more as the window allows. */
@@ -238,8 +263,10 @@ export class Flow {
     const differs = () => this.#mistake(`the input differs from that of an earlier run of ${title(entry)}: compute it in a step`);
     const now = { sent: 0, checked, head: "", last: "" };
     let parcel = new Parcel(MAX_BYTES - MAX_SAVED);
+    const taken: Taken[] = [];
     const flush = async (ended: boolean) => {
-      await this.#save(Object.assign(entry, now, { ended }), { children: parcel.batches, allowSiblings: siblings });
+      const smaller = this.#halves(taken.splice(0), siblings);
+      await this.#save(Object.assign(entry, now, { ended }), { children: parcel.batches, allowSiblings: siblings }, smaller);
       parcel = new Parcel(MAX_BYTES - MAX_SAVED);
     };
 
@@ -258,6 +285,7 @@ export class Flow {
       now.sent = index + 1;
       now.last = hash(`${child.item.headers.task} ${Buffer.from(child.item.body)}`);
       if (index < checked) now.head = hash(now.head + now.last);
+      if (index >= sent) taken.push({ child, entry: { ...entry, ...now } });
       if (now.sent === sent && (now.head !== entry.head || now.last !== entry.last)) differs();
     }
     if (now.sent < sent) differs();

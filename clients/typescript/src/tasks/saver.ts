@@ -1,5 +1,5 @@
 import type { Caller } from "../client/client.js";
-import { is, isOutage } from "../client/errors.js";
+import { type CallError, is, isOutage } from "../client/errors.js";
 import type { ChildResult, Item, ProgressInput, SaveRequest } from "../generated/api.js";
 import { MINUTE, sleep } from "../time.js";
 import { counts } from "./results.js";
@@ -30,12 +30,25 @@ export class Saver {
     this.#version = item.saved?.version ?? 0n;
   }
 
-  save(request: SaveRequest): Promise<void> {
+  /**
+   * While the children's queue is at its limit, the next of `smaller` replaces the request, and at last an empty one does.
+   * It then returns the refusal. A late try of any of them can be the one that counts, so the run must end.
+   */
+  save(request: SaveRequest, smaller?: Iterator<SaveRequest>): Promise<CallError | undefined> {
     const saving = this.#last.then(async () => {
       await this.#sendPending();
-      this.#pending = { ...request, progress: this.#progress, lease: this.item.lease, version: this.#version + 1n };
+      const shared = { progress: this.#progress, lease: this.item.lease, version: this.#version + 1n };
       this.#progress = undefined;
-      await this.#sendPending();
+      for (let refusal: CallError | undefined; ; request = smaller?.next().value ?? {}) {
+        this.#pending = { ...request, ...shared };
+        try {
+          await this.#sendPending();
+          return refusal;
+        } catch (error) {
+          if (!is(error, "QUEUE_AT_LIMIT") || !request.children) throw error;
+          refusal = error as CallError;
+        }
+      }
     });
     this.#last = saving.catch(() => {});
     return saving;
@@ -84,7 +97,7 @@ export class Saver {
       try {
         return await call();
       } catch (error) {
-        if (is(error, "UPGRADE_UNDER_WAY")) throw error;
+        if (is(error, "UPGRADE_UNDER_WAY", "QUEUE_AT_LIMIT")) throw error;
         if (!isOutage(error) && !(is(error, "RESOURCE_EXHAUSTED") && ++refusals < MINUTE / PAUSE)) throw error;
       }
     }

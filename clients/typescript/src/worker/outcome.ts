@@ -3,9 +3,9 @@
 import { inspect, types } from "node:util";
 import type { ReleaseRequest } from "../generated/api.js";
 import type { Logger } from "../tasks/app.js";
-import { causes, Misfit, Reject, Retry, Snooze } from "../tasks/endings.js";
+import { causes, Misfit, nextOffer, Reject, Retry, Snooze } from "../tasks/endings.js";
 import { cut } from "../tasks/items.js";
-import { clamp, DAY, LONGEST_DELAY, MINUTE } from "../time.js";
+import { LONGEST_DELAY } from "../time.js";
 import { type Attempt, Stop } from "./attempt.js";
 
 // In bytes. With the separators they fit into a job's last error.
@@ -27,10 +27,10 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
   }
 
   const error = describe(thrown);
-  const age = Date.now() - Math.max(Number(item.pushTime ?? 0), Number(item.dueTime ?? 0));
-  if (thrown instanceof Misfit && age < DAY) {
+  const offer = nextOffer(item);
+  if (thrown instanceof Misfit && offer) {
     if (item.lastError !== error) log("warn", `waits for another worker: ${error}`);
-    return { error, delay: clamp(age / 10, 1000, MINUTE), untried: true };
+    return { error, delay: offer, untried: true };
   }
   const [ofTask, ofQueue] = [task?.options.maxAttempts || Infinity, item.maxAttempts || Infinity];
   const stop = thrown instanceof Stop ? thrown.why : undefined;

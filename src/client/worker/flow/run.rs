@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{self, Arc, PoisonError};
+use std::time::SystemTime;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -9,9 +10,10 @@ use serde_json::Value;
 use tokio::sync::{Mutex, MutexGuard};
 
 use super::log::{Call, Entry, Log, changed};
+use super::task::next_offer;
 use crate::client::worker::finish::Ending;
 use crate::client::worker::saver::{Saver, Stop};
-use crate::client::{Commit, Job, Release, Results, Worker};
+use crate::client::{CallError, Commit, Job, Release, Results, Worker};
 use crate::net::proto::SaveRequest;
 
 /// The error by which a call ends the function in order to wait.
@@ -22,6 +24,7 @@ pub(super) struct Run {
     pub(super) saver: Arc<Saver>,
     /// Locked during a call.
     log: Mutex<Log>,
+    due: Option<SystemTime>,
     replays: AtomicBool,
     notes: sync::Mutex<Notes>,
 }
@@ -45,6 +48,7 @@ impl Run {
         let (saver, log) = (Arc::new(Saver::new(worker, job)), Log::of(job));
         Self {
             saver,
+            due: job.first_due(),
             replays: (log.replays() && job.source().is_none()).into(),
             log: log.into(),
             notes: sync::Mutex::default(),
@@ -107,6 +111,19 @@ impl Run {
         }
     }
 
+    /// Frees the worker, which may be the one that must empty the children's queue.
+    fn make_way(&self, live: u64, refusal: &CallError) -> Release {
+        if live > 0 {
+            return self.wait(live / 2);
+        }
+        let queue = refusal.metadata().get("queue").map_or("", String::as_str);
+        let why = format!("no child fits into '{queue}': {}", refusal.message());
+        self.stop(Stop::Release(match next_offer(self.due) {
+            Some(delay) => Release::snooze(delay).because(why),
+            None => Release::failed(why),
+        }))
+    }
+
     /// What becomes of a job whose function ended with this error.
     pub(super) fn judge(&self, error: Release) -> Result<Ending, Stop> {
         let notes = self.notes();
@@ -128,15 +145,27 @@ impl Run {
 impl Turn<'_> {
     /// Saves the entry, together with this request.
     pub(super) async fn save(&mut self, request: SaveRequest) -> Result<(), Release> {
+        self.save_part(request, |_, _, _| {}).await
+    }
+
+    /// As [`Saver::save_part`].
+    pub(super) async fn save_part(
+        &mut self,
+        request: SaveRequest,
+        mut halve: impl FnMut(&mut SaveRequest, &mut Entry, &mut Log),
+    ) -> Result<(), Release> {
         // A step whose function made a mistake must run again after the repair.
         let stop = self.run.notes().stop.clone();
         if let Some(stop) = stop {
             return Err(self.run.stop(stop));
         }
         let checkpoint = Some(self.log.put(&self.entry).map_err(|why| self.run.die(why))?);
-        let saved = Box::pin(self.run.saver.save(SaveRequest { checkpoint, ..request })).await;
-        self.log.children = saved.map_err(|stop| self.run.stop(stop))?;
-        Ok(())
+        let request = SaveRequest { checkpoint, ..request };
+        let saving =
+            self.run.saver.save_part(request, |it| halve(it, &mut self.entry, &mut self.log));
+        let (children, refusal) = Box::pin(saving).await.map_err(|stop| self.run.stop(stop))?;
+        self.log.children = children;
+        refusal.map_or(Ok(()), |refusal| Err(self.run.make_way(children.live, &refusal)))
     }
 
     pub(super) async fn results_after(&mut self, number: u64) -> Result<Results, Release> {

@@ -1,7 +1,7 @@
 //! Starts children, each once, and never more at a time than a window.
 
 use super::Flow;
-use super::log::changed;
+use super::log::{Entry, Log, changed};
 use super::run::{Run, Turn};
 use crate::client::worker::results::{LABEL, LONGEST};
 use crate::client::{NewJob, Release};
@@ -60,7 +60,7 @@ impl Flow {
     /// Those between are skipped by [`Iterator::nth`].
     ///
     /// # Errors
-    /// One that ends the run, also in order to wait while the window is full. Pass it on.
+    /// One that ends the run, also in order to wait while the window or the children's queue is full. Pass it on.
     pub async fn spawn<I: IntoIterator>(
         &self,
         options: Spawn,
@@ -116,14 +116,18 @@ impl Turn<'_> {
             }
             let mut load = Load::default();
             while let Some((queue, job)) = next.take_if(|(_, job)| room > 0 && load.fits(job)) {
-                load.add(queue, self.count(job));
+                let job = self.count(job);
+                load.add(queue, job, &self.entry);
                 (room, next) = (room - 1, inputs.next().map(&mut child));
             }
             self.entry.ended = next.is_none();
-            self.save(SaveRequest {
+            let request = SaveRequest {
                 children: load.batches,
                 allow_siblings: options.siblings,
                 ..SaveRequest::default()
+            };
+            self.save_part(request, |request, entry, log| {
+                halve(&mut load.marks, request, entry, log)
             })
             .await?;
         }
@@ -179,23 +183,47 @@ impl Turn<'_> {
 #[derive(Default)]
 struct Load {
     batches: Vec<Batch>,
-    jobs: usize,
+    marks: Vec<Mark>,
     bytes: usize,
 }
 
 impl Load {
     fn fits(&self, job: &NewJob) -> bool {
         let has_space = self.bytes + job.encoded_len() <= MAX_BODY - LONGEST;
-        self.jobs == 0 || self.jobs < MAX_ITEMS && self.batches.len() < MAX_NAMES && has_space
+        self.marks.is_empty()
+            || self.marks.len() < MAX_ITEMS && self.batches.len() < MAX_NAMES && has_space
     }
 
-    fn add(&mut self, queue: String, job: NewJob) {
-        (self.jobs, self.bytes) = (self.jobs + 1, self.bytes + job.encoded_len());
-        match self.batches.iter_mut().find(|batch| batch.queue == queue) {
-            Some(batch) => batch.items.push(job.0),
-            None => self.batches.push(Batch { queue, items: vec![job.0], ..Batch::default() }),
-        }
+    fn add(&mut self, queue: String, job: NewJob, entry: &Entry) {
+        self.bytes += job.encoded_len();
+        let batch = self.batches.iter().position(|it| it.queue == queue).unwrap_or_else(|| {
+            self.batches.push(Batch { queue, ..Batch::default() });
+            self.batches.len() - 1
+        });
+        self.batches[batch].items.push(job.0);
+        self.marks.push(Mark { batch, sent: entry.sent, head: entry.head, last: entry.last });
     }
+}
+
+/// The index of a child's batch, and the entry's fields once that child is sent.
+struct Mark {
+    batch: usize,
+    sent: u64,
+    head: u64,
+    last: u64,
+}
+
+/// Leaves the first half of the children in a request, with their checkpoint.
+fn halve(marks: &mut Vec<Mark>, request: &mut SaveRequest, entry: &mut Entry, log: &mut Log) {
+    for mark in marks.drain(marks.len() / 2..) {
+        request.children[mark.batch].items.pop();
+    }
+    request.checkpoint = marks.last().and_then(|&Mark { sent, head, last, .. }| {
+        (entry.sent, entry.head, entry.last, entry.ended) = (sent, head, last, false);
+        log.put(entry).ok()
+    });
+    // Batches are in the order of their first children, so those that stay keep their indexes.
+    request.children.retain(|batch| !batch.items.is_empty() && request.checkpoint.is_some());
 }
 
 /// Other headers and the options can differ between runs, as a trace id or a due time does.

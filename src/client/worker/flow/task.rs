@@ -1,14 +1,14 @@
 //! Tasks as all languages send them: a name in the header `task`, and a JSON object of arguments.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 use crate::client::{Job, NewJob, Release};
 
-/// How long a job waits for a worker that knows its task.
-const DEPLOY: Duration = Duration::from_secs(86_400);
+/// How long a job waits for a worker that knows its task, or for space in its children's queue.
+const PATIENCE: Duration = Duration::from_secs(86_400);
 
 impl NewJob {
     /// A job of this task, for a worker in any language. `arguments` must be a JSON object.
@@ -39,14 +39,21 @@ impl Job {
     }
 
     fn pass_on(&self, why: String) -> Release {
-        let age = self.due_time().max(self.push_time).map(|due| due.elapsed().unwrap_or_default());
-        match age.filter(|age| *age < DEPLOY) {
-            Some(age) => Release::untried()
-                .because(why)
-                .delay(Duration::from_secs((age.as_secs() / 10).clamp(1, 60))),
+        match next_offer(self.first_due()) {
+            Some(delay) => Release::untried().because(why).delay(delay),
             None => Release::failed(why),
         }
     }
+
+    pub(super) fn first_due(&self) -> Option<SystemTime> {
+        self.due_time().max(self.push_time)
+    }
+}
+
+/// How soon a job that cannot run yet is tried again. None if its attempts must count by now.
+pub(super) fn next_offer(due: Option<SystemTime>) -> Option<Duration> {
+    let age = due?.elapsed().unwrap_or_default();
+    (age < PATIENCE).then(|| Duration::from_secs((age.as_secs() / 10).clamp(1, 60)))
 }
 
 pub(super) fn object(body: &[u8]) -> Result<Map<String, Value>, String> {

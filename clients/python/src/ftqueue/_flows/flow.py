@@ -10,7 +10,8 @@ from .._plain.steps import Steps, run, run_async
 from .._tasks import outcome
 from .._tasks.arguments import ReturnCodec
 from .._tasks.causes import leaves
-from .._tasks.job import FlowError, Job, JobStopped
+from .._tasks.job import FlowError, Job, JobStopped, Snooze
+from .._tasks.misfit import next_offer
 from .._tasks.signature import check_ran
 from .._tasks.task import Task
 from ..errors import Denied, Error, InvalidRequest, LeaseLost
@@ -144,7 +145,15 @@ class Flow:
 
     def _save(self, entry: Entry, **fields: Any) -> Steps[None]:
         self._check_verdict()
-        yield from self._judged(self.saver.save(checkpoint=self._log.write(entry), **fields))
+        if refusal := (yield from self._judged(self.saver.save(checkpoint=self._log.write(entry), **fields))):
+            yield from self._make_way(refusal)
+
+    def _make_way(self, refusal: Error) -> Steps[NoReturn]:
+        """Frees the worker, which may be the one that must empty the children's queue."""
+        if live := self.saver.children.live:
+            yield from self._wait(live // 2)
+        why = f"no child fits into {refusal.metadata.get('queue')!r}: {refusal}"
+        self._end(Snooze(delay, why) if (delay := next_offer(self._job.item)) else refusal)
 
     def _judged(self, call: Steps[Any]) -> Steps[Any]:
         job = self._job

@@ -51,18 +51,15 @@ class Input:
 
     def take(self, most: int) -> list[Child]:
         """The children of one save, all of one task and queue. The entry counts them as sent."""
-        entry, size = self._entry, 0
+        size = 0
         taken: list[Child] = []
         while (child := self.next) and len(taken) < min(most, convert.MAX_ITEMS):
             size += len(child.item.body) + limits.header_bytes(child.item.headers)
             if taken and (size > _MAX_BYTES or (child.queue, child.task) != (taken[0].queue, taken[0].task)):
                 break
-            if entry["sent"] + len(taken) < entry["checked"]:
-                entry["head"] = _hash(child, entry["head"])
             taken.append(child)
             self.next = self._read()
-        entry["last"] = _hash(taken[-1]) if taken else entry["last"]
-        entry.update(sent=entry["sent"] + len(taken), ended=not self.next)
+        self._entry.update(counted(self._entry, taken), ended=not self.next)
         return taken
 
     def _check(self) -> None:
@@ -94,6 +91,15 @@ class Input:
     def _differs(self, how: str) -> FlowError:
         advice = "Build it from the job's arguments and the values of steps, in a fixed order"
         return FlowError(f"{title(self._entry)}: the input differs from that of an earlier run: {how}. {advice}")
+
+
+def counted(entry: Entry, children: list[Child]) -> Entry:
+    """The entry once these children are sent too."""
+    head = entry["head"]
+    for child in children[: max(entry["checked"] - entry["sent"], 0)]:
+        head = _hash(child, head)
+    last = _hash(children[-1]) if children else entry["last"]
+    return entry | {"sent": entry["sent"] + len(children), "head": head, "last": last}
 
 
 def _hash(child: Child, before: str = "") -> str:

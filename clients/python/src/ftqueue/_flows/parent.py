@@ -15,7 +15,7 @@ from .._tasks.task import Task
 from ..values import Children, ChildResult, NewItem
 from .checkpoint import Entry, pack, title, to_object, unpack
 from .flow import Flow
-from .inputs import Child, Input
+from .inputs import Child, Input, counted
 from .protocols import Spawnable
 from .values import LABEL, Inputs, Joined, SpawnOptions
 
@@ -140,10 +140,18 @@ class Parent(Flow):
             if source.next and entry["sent"] >= most:
                 yield from self._wait(window // 2)
             label = first + entry["sent"] if entry["results"] else None
-            children = self._prepare(source.take(most - entry["sent"]), label)
-            yield from self._save(entry, children=children, allow_siblings=options.get("siblings", False))
+            before, taken = entry.copy(), source.take(most - entry["sent"])
+            fields = {"children": self._prepare(taken, label), "allow_siblings": options.get("siblings", False)}
+            yield from self._save(entry, smaller=self._halves(entry, before, taken, fields), **fields)
         self._labels = range(self._labels.start, first + (entry["sent"] if entry["results"] else 0))
         self._must_join = True
+
+    def _halves(self, entry: Entry, before: Entry, taken: list[Child], fields: Entry) -> Iterator[Entry]:
+        """The fields of a save with the first half of these children, with the first quarter, and so on."""
+        while taken := taken[: len(taken) // 2]:
+            entry.update(counted(before, taken))
+            children = {queue: items[: len(taken)] for queue, items in fields["children"].items()}
+            yield fields | {"checkpoint": self._log.write(entry), "children": children}
 
     def _prepare(self, children: list[Child], label: int | None) -> dict[str, list[NewItem]]:
         """Adds labels, and the headers of hooks."""

@@ -5,7 +5,7 @@ import logging
 import math
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any, TypeVar
 
 from .._plain import flows
@@ -17,6 +17,8 @@ from . import values
 
 log = logging.getLogger("ftqueue")
 T = TypeVar("T")
+_AT_LIMIT = "QUEUE_AT_LIMIT"
+_NOT_REPEATED = ("UPGRADE_UNDER_WAY", _AT_LIMIT)
 # In seconds.
 _PROGRESS_EVERY = 1.0
 _PAUSE = 0.5
@@ -38,21 +40,34 @@ class Saver:
         self.version, self.children = saved.version, saved.children
         self.progress = self._saved_progress = saved.progress
         self._sending, self._timing = threading.Lock(), threading.Lock()
-        # A try of it can still be executed, so no other request can have its version.
+        # A try of it can still be executed, so it is repeated before any other.
         self._pending: dict[str, Any] | None = None
         self._timer: threading.Timer | None = None
         self._reported = -math.inf
         self._is_quiet = self._has_warned = False
 
-    def save(self, **fields: Any) -> Steps[None]:
-        """`Client.save`, with the latest progress. Without fields it only saves what is left to save."""
+    def save(self, smaller: Iterable[dict[str, Any]] = (), **fields: Any) -> Steps[Full | None]:
+        """`Client.save`, with the latest progress. Without fields it only saves what is left to save.
+
+        While the children's queue is at its limit, the next of `smaller` replaces the fields, and at last none do. It
+        then returns the refusal. A late try of any of them can be the one that counts, so the run must end.
+        """
         # Threads and asyncio share this lock, so neither can block on it.
         while not self._sending.acquire(blocking=False):
             yield Wait(_TURN)
         try:
             yield from self._persist(self._send_pending)
             self._prepare(fields)
-            yield from self._persist(self._send_pending)
+            refusal, rest = None, iter(smaller)
+            while True:
+                try:
+                    yield from self._persist(self._send_pending)
+                    return refusal
+                except Full as error:
+                    if error.reason != _AT_LIMIT or not fields:
+                        raise
+                    refusal, fields = error, next(rest, {})
+                    self._pending = fields | {"progress": self.progress}
         finally:
             self._sending.release()
 
@@ -113,7 +128,7 @@ class Saver:
             except Error as error:
                 if isinstance(error, Full):
                     give_up = min(give_up, time.monotonic() + values.SPACE_PATIENCE)
-                if not error.temporary or error.reason == "UPGRADE_UNDER_WAY" or time.monotonic() >= give_up:
+                if not error.temporary or error.reason in _NOT_REPEATED or time.monotonic() >= give_up:
                     raise
                 self._warn(error)
             yield Wait(_PAUSE)

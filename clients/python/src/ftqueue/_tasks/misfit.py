@@ -29,6 +29,11 @@ def unknown_task(item: Item) -> Exception:
 
 def misfit(item: Item, error: Exception) -> Exception:
     """What ends the job: a `Misfit`, or the error itself if the item has waited long enough."""
+    return Misfit(error, delay) if (delay := next_offer(item)) else error
+
+
+def next_offer(item: Item) -> float | None:
+    """In how many seconds a job that cannot run yet is tried again. None if its attempts must count by now."""
     times = [time for time in (item.push_time, item.due_time) if time]
     age = (datetime.now(UTC) - max(times)).total_seconds() if times else _PATIENCE
-    return Misfit(error, min(max(age / 10, _SHORTEST), _LONGEST)) if age < _PATIENCE else error
+    return min(max(age / 10, _SHORTEST), _LONGEST) if age < _PATIENCE else None
