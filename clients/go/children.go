@@ -156,6 +156,9 @@ func Join[R any](ctx context.Context, job *Job, options ...FlowOption) (results 
 			e.Through = reading.Through
 			err = job.judgeChildren(ctx, e, counts, labels-reading.Got, optionsOf(options))
 		}
+		if err == nil && labels-reading.Got > *e.Failed {
+			err = job.mistake("results that an earlier run has joined are lost: see `ftqueue check-bodies`")
+		}
 		if err == nil {
 			results, f.keepsResults = values, f.keepsResults || labels > 0
 			f.joined, f.firstLabel, f.unjoined = *e, f.label, false

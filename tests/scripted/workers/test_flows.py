@@ -4,7 +4,7 @@ import json
 
 import ftqueue
 import pytest
-from bench import QUEUE
+from bench import PATIENCE, QUEUE
 
 LABEL = "ftqueue-child"
 
@@ -143,6 +143,19 @@ def test_a_join_keeps_its_outcome_if_a_child_is_retried_later(library):
     flow.finish(*flow.children(3), fourth)
     flow.client.release([third], dead=True)
     assert flow.value() == [[None, 11], [None, 11]]
+
+
+def test_a_later_run_notices_that_a_joined_result_is_gone(library):
+    flow = parent(library, rounds=2)
+    flow.finish(*flow.children(2))
+    later = flow.children(2)
+    library.worker.terminate()
+    library.worker.wait(PATIENCE)
+    flow.finish(*later)
+    [job] = flow.client.receive(QUEUE, wait=30)
+    flow.client.save(job, job.saved.version + 1, drop_results_through=1, wait=0)
+    library.start()
+    assert "are lost" in flow.error()
 
 
 def test_a_return_joins_first_and_a_missing_result_is_a_failure(library):

@@ -120,6 +120,8 @@ export class Flow {
         if (own.length < page.length) break;
       }
       if (isNew) await this.#judge(Object.assign(entry, { through }), missing, allowFailures);
+      if (missing > (entry.failed ?? 0))
+        this.#mistake("results that an earlier run has joined are lost: see `ftqueue check-bodies`");
       this.#mustKeepResults ||= values.length > 0;
       this.#pass(entry);
       return Object.defineProperty(values, "failed", { value: entry.failed });

@@ -73,6 +73,8 @@ class Parent(Flow):
             if is_new:
                 entry["through"] = through
                 yield from self._judge(entry, page.children, len(labels) - got, allow_failures)
+            elif len(labels) - got > entry["failed"]:
+                raise FlowError("results that an earlier run has joined are lost: see `ftqueue check-bodies`")
             self._needs_results |= bool(labels)
             self._joined(entry)
             missing = [at for at, label in enumerate(labels) if label not in found]
