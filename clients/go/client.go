@@ -34,6 +34,11 @@ func NewClient(config Config) (*Client, error) {
 	return c, nil
 }
 
+// Format prints only the endpoints. By default, fmt and slog would print the token too.
+func (c *Client) Format(state fmt.State, _ rune) {
+	_, _ = fmt.Fprint(state, "ftqueue.Client", c.config.Endpoints)
+}
+
 // Close ends the client's connection. Later calls fail.
 func (c *Client) Close() { c.close() }
 

@@ -226,3 +226,10 @@ func TestManyJobsAreSplitByCountAndSizeAndCanBeRepeated(t *testing.T) {
 		}
 	})
 }
+
+func TestAPrintedClientHidesItsToken(t *testing.T) {
+	client := must(ftqueue.NewClient(ftqueue.Config{Token: "ftq_secret"}))
+	if text := fmt.Sprintf("%v %+[1]v %#[1]v", client); strings.Contains(text, "secret") {
+		t.Error(text)
+	}
+}

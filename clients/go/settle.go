@@ -92,8 +92,10 @@ func (w *Worker) succeed(job *Job) error {
 		defer w.update(func() { w.blocked[job.Queue]-- })
 	}
 	for since := time.Now(); errors.Is(err, ErrFull); err = w.persist(w.reporting, commit) {
-		if job.result != nil && time.Since(since) > spacePatience {
-			return Reject(fmt.Errorf("its result found no space: %w", err))
+		// A flow can hold the very space that it waits for. A full queue of ordinary follow-ups is only backpressure.
+		canDeadlock := job.siblings > 0 || (job.result != nil && reason(err) != "QUEUE_AT_LIMIT")
+		if canDeadlock && time.Since(since) > spacePatience {
+			return Reject(fmt.Errorf("its result or siblings found no space: %w", err))
 		}
 		if !w.pause(w.accepting, err) {
 			return job.excused(fmt.Errorf("its result or follow-ups found no space: %w", err))

@@ -222,7 +222,9 @@ func notify(signal chan struct{}) {
 // persist repeats a function for as long as the cluster is unavailable.
 func (w *Worker) persist(ctx context.Context, function func() error) error {
 	for {
-		if err := function(); !errors.Is(err, ErrUnavailable) || !w.pause(ctx, err) {
+		err := function()
+		// After a forgotten request, the next call has a new name.
+		if isTemporary := errors.Is(err, ErrUnavailable) || reason(err) == "REQUEST_FORGOTTEN"; !isTemporary || !w.pause(ctx, err) {
 			return err
 		}
 	}

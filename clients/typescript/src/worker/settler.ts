@@ -134,9 +134,15 @@ export class Settler {
           if (is(error, "LEASE_LOST"))
             return this.app.logger.warn(oneLine(`${attempt} is done, but its lease was gone: it may run again`));
           if (is(error, "CHILDREN_LIVE")) throw new Wait(0);
+          // The next call has a new name.
+          if (is(error, "REQUEST_FORGOTTEN")) continue;
           if (!is(error, "RESOURCE_EXHAUSTED")) throw refused("the ack, result or follow-ups", error);
           if (this.draining.aborted) throw Object.assign(new Stop("forced"), { cause: error });
-          if (attempt.result && ++refusals > MINUTE / PAUSE) throw new Reject("the result finds no space", { cause: error });
+          // A flow can hold the very space that it waits for. A full queue of ordinary follow-ups is only backpressure.
+          const canDeadlock =
+            attempt.followUps.batches.some((it) => it.siblings) || (attempt.result && !is(error, "QUEUE_AT_LIMIT"));
+          if (canDeadlock && ++refusals > MINUTE / PAUSE)
+            throw new Reject("its result or siblings found no space", { cause: error });
           this.warn(error);
           this.blocked.add(attempt);
           this.onChange();

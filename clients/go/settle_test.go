@@ -1,0 +1,59 @@
+package ftqueue_test
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ftqueue"
+	"ftqueue/api"
+	"ftqueue/ftqueuetest"
+)
+
+// refusing fails each Commit with pushes until a time.
+type refusing struct {
+	api.Caller
+	err   *ftqueue.Error
+	until time.Time
+}
+
+func (r refusing) Call(ctx context.Context, call api.Call, response any) error {
+	if commit, ok := call.Request.(*api.CommitRequest); ok && len(commit.Pushes) > 0 && time.Now().Before(r.until) {
+		return r.err
+	}
+	return r.Caller.Call(ctx, call, response)
+}
+
+func TestAChildWhoseCommitIsRefusedForTwoMinutes(t *testing.T) {
+	for name, c := range map[string]struct {
+		code, reason, state string
+		follow              func(*ftqueue.Job, context.Context, ...ftqueue.NewJob)
+		option              ftqueue.FlowOption
+	}{
+		"waits for its follow-up's queue": {"resource_exhausted", "QUEUE_AT_LIMIT", "gone", (*ftqueue.Job).Then, ftqueue.Window(1)},
+		"gives up on its sibling's queue": {"resource_exhausted", "QUEUE_AT_LIMIT", "dead", (*ftqueue.Job).Sibling, ftqueue.NoResults()},
+		"gives up on full memory":         {"resource_exhausted", "ITEMS_FULL", "dead", (*ftqueue.Job).Then, ftqueue.Window(1)},
+		"repeats a forgotten request":     {"failed_precondition", "REQUEST_FORGOTTEN", "gone", (*ftqueue.Job).Then, ftqueue.Window(1)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				caller := refusing{ftqueuetest.New(t).Client.API.Caller, &ftqueue.Error{Code: c.code, Reason: c.reason}, time.Now().Add(2 * time.Minute)}
+				s := &site{T: t, ctx: t.Context(), client: must(ftqueue.NewClient(ftqueue.Config{Caller: caller})), queue: "q"}
+				s.worker = ftqueue.NewWorker(s.client, ftqueue.WorkerConfig{Logger: slog.New(slog.DiscardHandler)})
+				next := s.task("next", square)
+				child := s.task("child", func(ctx context.Context, job *ftqueue.Job, n int) (int, error) {
+					c.follow(job, ctx, next.With(number{n}))
+					return n, nil
+				})
+				parent := s.task("parent", func(ctx context.Context, job *ftqueue.Job, n int) (int, error) {
+					return n, ftqueue.Spawn(ctx, job, "one", child.Each(numbers(1)), ftqueue.AllowSiblings(), c.option)
+				})
+				id := s.send(parent, 0)
+				s.drain()
+				s.equal(must(parent.Status(s.ctx, s.client, id)).State, c.state)
+			})
+		})
+	}
+}

@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CallError } from "ftqueue";
+import { Fake } from "ftqueue/testing";
+import { newApp } from "./support.ts";
+
+for (const [name, code, reason, follow, state] of [
+  ["waits for its follow-up's queue", "RESOURCE_EXHAUSTED", "QUEUE_AT_LIMIT", "followUp", "gone"],
+  ["gives up on its sibling's queue", "RESOURCE_EXHAUSTED", "QUEUE_AT_LIMIT", "sibling", "dead"],
+  ["gives up on full memory", "RESOURCE_EXHAUSTED", "ITEMS_FULL", "followUp", "dead"],
+  ["repeats a forgotten request", "FAILED_PRECONDITION", "REQUEST_FORGOTTEN", "followUp", "gone"],
+] as const) {
+  test(`a child whose commit is refused for two minutes ${name}`, async ({ mock }) => {
+    const real = setTimeout;
+    mock.method(globalThis, "setTimeout", (action: () => void, ms: number) => real(action, ms / 500));
+    const { app } = newApp();
+    const fake = new Fake(app);
+    const call = app.client.call.bind(app.client);
+    let refusals = 240;
+    app.client.call = (method, request) =>
+      method === "Commit" && Object(request).pushes.length && refusals-- > 0
+        ? Promise.reject(new CallError("no", code, reason))
+        : call(method, request);
+
+    const next = app.task("next", () => {});
+    const child = app.task("child", (_, job) => job[follow](next, {}));
+    const parent = app.task("parent", (_, job) =>
+      job.spawn("one", child, [{}], { siblings: true, results: follow !== "sibling" }),
+    );
+    const id = await parent.send({});
+    await fake.run({ throwErrors: false });
+    assert.equal((await parent.status(id)).state, state);
+  });
+}
