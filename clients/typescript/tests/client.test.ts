@@ -169,7 +169,7 @@ test("pings end a long wait at a paused replica", async () => {
   assert.equal((await receiving.finally(() => cluster.replicas[0]?.kill("SIGCONT"))).items.length, 1);
 });
 
-test("senders and a pipeline lose and double nothing when their replica is killed", async () => {
+test("300 senders and a pipeline lose and double nothing when their replica is killed", async () => {
   await cluster.settled();
   const { app, queue } = newApp(cluster.options);
   const second = app.task<{ n: number }>("second", { queue: "second" });
@@ -181,9 +181,11 @@ test("senders and a pipeline lose and double nothing when their replica is kille
   const working = app.run({ signal: stop.signal, lease: "2s" });
   const ids: unknown[] = [];
   const sender = async (n: number) => {
-    while (!cluster.replicas[0]?.signalCode) ids.push(await first.send({ n }));
+    do ids.push(await first.send({ n }));
+    while (!cluster.replicas[0]?.signalCode);
   };
-  await Promise.all([1, 2, 3].map(sender));
+  // They outnumber the request names, and all have a send in progress at the kill.
+  await Promise.all(Array.from({ length: 300 }, (_, n) => sender(n)));
   await until("all are done", async () => !(await app.client.call("ListItems", { queue, pageSize: 1 })).items.length);
   stop.abort();
   await working;
