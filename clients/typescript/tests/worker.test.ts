@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { test } from "node:test";
-import { JobFailed, Reject } from "ftqueue";
+import { CallError, JobFailed, Reject } from "ftqueue";
 import { newApp, owned, startCluster, until } from "./support.ts";
 
 const cluster = await startCluster(1);
@@ -108,6 +108,31 @@ test("a dead letter has failed, and its error cannot forge a log line", async ()
   other.task("task", () => {}, { queue: "letters" });
   await other.run({ untilEmpty: true });
   assert.deepEqual((await app.client.call("ListItems", { queue: "letters" })).items, []);
+});
+
+test("a nested flow is cancelled and retried, and no other is", async () => {
+  const { app, queue } = newApp(cluster.options);
+  const leaf = app.task("leaf", () => 1, { queue: "leaves" });
+  const add = (sum: number, n: number) => sum + n;
+  const branch = app.task("branch", (_, job) => job.fold("sum", leaf, [{}, {}, {}], 0, add));
+  const root = app.task("root", (_, job) => job.fold("sum", branch, [{}, {}], 0, add), { keepResult: "1h" });
+  const [id, other] = [await root.send({}), await root.send({})];
+  await app.run({ untilEmpty: true, queues: [queue] });
+
+  const call = app.client.call.bind(app.client);
+  const denied = new CallError("no", "PERMISSION_DENIED", "RIGHT_MISSING");
+  app.client.call = (method, request) => (Object(request).queue === "leaves" ? Promise.reject(denied) : call(method, request));
+  await assert.rejects(root.cancel(id), /3 children .* permissions/);
+  app.client.call = call;
+  assert.equal(await root.cancel(id), 6);
+  await app.run({ untilEmpty: true });
+  await assert.rejects(root.result(id), /cancelled/);
+  assert.equal(await root.result(other), 6);
+
+  assert.equal(await root.retry(String(id)), 9);
+  await app.run({ untilEmpty: true });
+  assert.equal(await root.result(id), 6);
+  await assert.rejects(root.retry(id), { code: "NOT_FOUND" });
 });
 
 test("declarations reach the cluster", async () => {

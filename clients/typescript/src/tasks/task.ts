@@ -1,6 +1,7 @@
 import { CallError } from "../client/errors.js";
 import { chosenName } from "../client/names.js";
 import { checkOptions } from "../client/settings.js";
+import type { JobId } from "../generated/api.js";
 import { type Duration, millis } from "../time.js";
 import type { App } from "./app.js";
 import { asBatch } from "./batch.js";
@@ -8,6 +9,7 @@ import type { JoinOptions } from "./flow.js";
 import { JOB_OPTIONS, type JobOptions, newItem, type Outgoing, Parcel, type SendOptions } from "./items.js";
 import type { Job } from "./job.js";
 import { type JobRef, type ResultOptions, Results, type Status } from "./results.js";
+import { cancelFlow, retryFlow } from "./tree.js";
 
 /** Runs one attempt. If it returns, the job is done. If it throws, the job gets another attempt. */
 export type Handler<A, R> = (args: A, job: Job) => R | Promise<R>;
@@ -119,6 +121,16 @@ export class Task<A extends object, R = void> {
     return new Results(this.#app.client, queue, signal, Boolean(this.options.keepResult)).status(job);
   }
 
+  /** Cancels a job and its descendants, and returns how many those were. After a `CallError`, call it again. */
+  async cancel(id: bigint | string | null, { queue = this.queue }: { queue?: string } = {}): Promise<number> {
+    return cancelFlow(this.#app.client, jobId(queue, id));
+  }
+
+  /** Retries a dead job and its dead descendants, and returns how many those were. Finished children do not run again. */
+  async retry(id: bigint | string | null, { queue = this.queue }: { queue?: string } = {}): Promise<number> {
+    return retryFlow(this.#app.client, jobId(queue, id));
+  }
+
   /** @internal */
   outgoing(args: A, options: JobOptions<A>): Outgoing {
     checkOptions(options, JOB_OPTIONS);
@@ -163,4 +175,9 @@ export class Task<A extends object, R = void> {
     }
     return ids;
   }
+}
+
+function jobId(queue: string, id: bigint | string | null): JobId {
+  if (id === null) throw new TypeError("the send was skipped because of its key, so there is no job");
+  return { queue, id: BigInt(id) };
 }
