@@ -32,3 +32,16 @@ for (const [name, code, reason, follow, state] of [
     assert.equal((await parent.status(id)).state, state);
   });
 }
+
+test("a worker goes on after the cluster had no memory for a lease", async () => {
+  const { app } = newApp();
+  const fake = new Fake(app);
+  const task = app.task("task", () => {});
+  const id = await task.send({});
+  const call = app.client.call.bind(app.client);
+  const refusals = [new CallError("no", "RESOURCE_EXHAUSTED", "ITEMS_FULL")];
+  app.client.call = (method, request) =>
+    method === "Receive" && refusals.length ? Promise.reject(refusals.pop()) : call(method, request);
+  await fake.run();
+  assert.deepEqual([refusals, (await task.status(id)).state], [[], "gone"]);
+});

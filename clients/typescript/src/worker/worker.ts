@@ -190,7 +190,7 @@ export class Worker {
     }
   }
 
-  /** Returns nothing in an outage. */
+  /** Returns nothing in an outage, or while the cluster has no memory for more leases. */
   async #receive(all: string[], maxItems: number): Promise<Item[] | undefined> {
     const parts = [...chunks(all, MAX_QUEUES)];
     if (!this.options.queues) this.#queues.push(...this.#queues.splice(0, 1));
@@ -206,7 +206,7 @@ export class Worker {
       }
       return [];
     } catch (error) {
-      if (!isOutage(error)) throw error;
+      if (!isOutage(error) && !is(error, "RESOURCE_EXHAUSTED")) throw error;
       this.#settler.warn(error);
       return void (await this.#until(() => this.#isDraining, POLL));
     }
