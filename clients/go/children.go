@@ -273,7 +273,7 @@ func (j *Job) judgeChildren(ctx context.Context, e *entry, counts api.Children, 
 	e.Failed = new(max(missing, e.Bad-j.flow.joined.Bad, 0))
 	if *e.Failed > 0 && !o.allowFailures {
 		return Reject(fmt.Errorf("%d of its children failed: %d dead, %d removed, %d skipped; %d without a result",
-			*e.Failed, counts.Dead, counts.Removed, counts.Skipped, max(missing, 0)))
+			*e.Failed, counts.Dead, counts.Removed, counts.Skipped, *e.Failed-max(e.Bad-j.flow.joined.Bad, 0)))
 	}
 	return j.record(ctx, e, api.SaveRequest{})
 }

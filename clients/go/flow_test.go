@@ -38,6 +38,7 @@ func TestFlowFoldsBeyondTheCheckedInputsAndThenJoins(t *testing.T) {
 		id := s.send(parent, 1100)
 		s.drain()
 		s.equal(must(parent.Result(s.ctx, s.client, id)), 1099*1100*2199/6)
+		s.equal(must(parent.Status(s.ctx, s.client, id)).Fraction(), 1.0)
 	})
 }
 
@@ -52,6 +53,7 @@ func TestFlowOfABatchShowsItsProgressAndKeepsOptions(t *testing.T) {
 		id := must(s.client.Send(s.ctx, last.After(children, sum{})))[0]
 		s.drain()
 		s.equal(must(last.Status(s.ctx, s.client, id)), ftqueue.Status{State: "waiting", Done: 1, Total: 2, Children: api.Children{Live: 1, Done: 1}})
+		s.equal(must(last.Status(s.ctx, s.client, id)).Fraction(), 0.5)
 		s.equal(s.job(id+2).Key+s.job(id+2).Group, "kg")
 		s.is(failure(s.client.Send(s.ctx, child.After(children, number{}))), ftqueue.ErrInvalidRequest)
 	})

@@ -28,11 +28,19 @@ type Status struct {
 	// State is "ready", "running", "delayed", "waiting" for children, or "dead".
 	// Afterwards it is "done" if the job has a kept result. Otherwise it is "gone": the job has succeeded or was removed.
 	State string
-	// Done and Total are from [Job.Progress]. While the job waits, they count its children.
+	// Done and Total are from [Job.Progress]. While the job waits, they count its children. Both are 0 once it is done.
 	Done, Total uint64
 	Children    api.Children
 	// Error is that of the last attempt.
 	Error string
+}
+
+// Fraction is for a progress bar: 0 to 1.
+func (s Status) Fraction() float64 {
+	if s.State == "done" {
+		return 1
+	}
+	return float64(min(s.Done, s.Total)) / float64(max(s.Total, 1))
 }
 
 // Status reads the state and the progress of a job in the task's queue.

@@ -126,7 +126,7 @@ def test_a_dead_child_fails_the_join_until_both_are_retried(library):
     first, second = flow.children(2)
     flow.client.release([first], dead=True)
     flow.finish(second)
-    assert "1 of its children failed" in flow.error()
+    assert "1 of its children failed" in flow.error() and "1 without" not in flow.error()
     flow.client.retry_items("other")
     flow.client.retry_items(QUEUE)
     flow.finish(*flow.children(1))

@@ -314,8 +314,9 @@ export class Flow {
     const bad = dead + removed + skipped;
     const failed = Math.max(missing, bad - this.#joined.bad, 0);
     if (failed && !allowFailures) {
+      const silent = failed - Math.max(bad - this.#joined.bad, 0);
       throw new Reject(
-        `${failed} of its children failed: ${dead} dead, ${removed} removed, ${skipped} skipped, ${missing} without a result`,
+        `${failed} of its children failed: ${dead} dead, ${removed} removed, ${skipped} skipped, ${silent} without a result`,
       );
     }
     await this.#save(Object.assign(entry, { bad, failed }));
