@@ -82,6 +82,7 @@ pub(crate) trait Options: Default {
     ///
     /// # Errors
     /// If the value is outside its range.
+    #[inline]
     fn accept(&mut self, row: &Row, value: Value<'_>) -> Result<(), Malformed> {
         let fits = row.range.contains(&value.size()) && self.put(row.tag, value);
         if fits { Ok(()) } else { Err(OUT_OF_RANGE) }
@@ -115,30 +116,67 @@ pub(crate) trait Options: Default {
         reader: &mut Reader<'a>,
         mut each: impl FnMut(&'static Row, Value<'a>) -> Result<(), Malformed>,
     ) -> Result<Level, Malformed> {
-        let (mut level, mut rows) = (Level::WORK, Self::ROWS.iter());
-        while let tag @ 1.. = reader.u8()? {
-            let row = rows.find(|row| row.tag == tag);
-            let row = row.ok_or(Malformed("an option's tag is unknown, or out of order"))?;
+        let mut level = Level::WORK;
+        Self::walk_tagged(reader, |row, reader| {
             let value = Value::decode(row.kind, reader)?;
             if !row.range.contains(&value.size()) {
                 return Err(OUT_OF_RANGE);
             }
-            each(row, value)?;
             level = level.max(row.level);
-        }
+            each(row, value)
+        })?;
         if level > Level::WORK { Ok(level) } else { Err(Malformed("options have needless tags")) }
     }
 
-    /// Skips options that were validated before, without building them.
+    /// Goes through tagged options. `each` must read or skip the value.
     ///
     /// # Errors
-    /// If [`Self::encode_tagged`] did not write these bytes.
-    fn skip_tagged(reader: &mut Reader<'_>) -> Result<(), Malformed> {
-        while let tag @ 1.. = reader.u8()? {
-            let row = Self::ROWS.iter().find(|row| row.tag == tag);
-            Value::skip(row.ok_or(Malformed("an option's tag is unknown"))?.kind, reader)?;
+    /// If a tag is unknown or does not rise, and those of `each`.
+    #[inline]
+    fn walk_tagged<'a>(
+        reader: &mut Reader<'a>,
+        mut each: impl FnMut(&'static Row, &mut Reader<'a>) -> Result<(), Malformed>,
+    ) -> Result<(), Malformed> {
+        // The compiler unrolls a loop over the rows, and then knows the kind of each value.
+        let mut tag = reader.u8()?;
+        for row in Self::ROWS {
+            if row.tag == tag {
+                each(row, reader)?;
+                tag = reader.u8()?;
+            }
         }
-        Ok(())
+        if tag == END {
+            Ok(())
+        } else {
+            Err(Malformed("an option's tag is unknown, or out of order"))
+        }
+    }
+
+    /// Skips options that were validated before. Returns the level that they need.
+    ///
+    /// # Errors
+    /// As [`Self::walk_tagged`].
+    #[inline]
+    fn skip_tagged(reader: &mut Reader<'_>) -> Result<Level, Malformed> {
+        let mut level = Level::WORK;
+        Self::walk_tagged(reader, |row, reader| {
+            level = level.max(row.level);
+            Value::skip(row.kind, reader)
+        })?;
+        Ok(level)
+    }
+
+    /// Reads options that were validated before, but no texts: each would cost an allocation.
+    ///
+    /// # Errors
+    /// As [`Self::walk_tagged`].
+    fn decode_numbers(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let mut options = Self::default();
+        Self::walk_tagged(reader, |row, reader| match row.kind {
+            Kind::Text => Value::skip(row.kind, reader),
+            kind => options.accept(row, Value::decode(kind, reader)?),
+        })?;
+        Ok(options)
     }
 
     /// Whether any option is set that the encoding of release 0.2.0 cannot express.

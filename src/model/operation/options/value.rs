@@ -49,6 +49,7 @@ impl<'a> Value<'a> {
         }
     }
 
+    #[inline]
     pub(super) fn decode(kind: Kind, reader: &mut Reader<'a>) -> Result<Self, Malformed> {
         match kind {
             Kind::Unsigned => reader.varint().map(Self::Unsigned),

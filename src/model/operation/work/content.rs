@@ -11,7 +11,7 @@ use super::tables::ItemOptions;
 use super::task::{TaskHash, TaskMark, name_in};
 use crate::model::codec::{MAX_VARINT_LEN, Malformed, Reader, Writer};
 use crate::model::operation::integer;
-use crate::model::operation::options::{Options as _, Value, longest};
+use crate::model::operation::options::{Options as _, longest};
 use crate::model::types::{Level, Stub};
 
 /// An item's push time, options, headers and body, in one piece of memory that never changes. Cheap to clone.
@@ -239,25 +239,37 @@ impl Content {
 
     /// The options that it was pushed with.
     pub fn options(&self) -> ItemOptions {
-        let mut reader = Reader::new(self.without_time());
-        match reader.u8().map(usize::from) {
-            Ok(byte) if byte & HAS_OPTIONS == 0 => ItemOptions::default(),
-            _ => ItemOptions::decode_tagged(&mut reader).expect("a content was read before"),
-        }
+        self.read_options(ItemOptions::decode_tagged).unwrap_or_default()
     }
 
-    /// The bytes of those, if it has any.
+    /// The same without group, key and topic, which is much cheaper.
+    pub(crate) fn numeric_options(&self) -> ItemOptions {
+        self.read_options(ItemOptions::decode_numbers).unwrap_or_default()
+    }
+
+    /// The bytes of its options, if it has any.
     fn tagged_options(&self) -> Option<&[u8]> {
-        let (_, rest) = self.without_time().split_first().filter(|_| !self.is_plain())?;
-        let mut reader = Reader::new(rest);
-        ItemOptions::skip_tagged(&mut reader).expect("a content was read before");
-        Some(rest.split_at(rest.len() - reader.remaining()).0)
+        self.read_options(|reader| {
+            let mut all = reader.clone();
+            ItemOptions::skip_tagged(reader)?;
+            all.take(all.remaining() - reader.remaining())
+        })
+    }
+
+    /// None if it is plain.
+    #[inline]
+    fn read_options<'a, T>(
+        &'a self,
+        read: impl FnOnce(&mut Reader<'a>) -> Result<T, Malformed>,
+    ) -> Option<T> {
+        let (count, rest) = self.without_time().split_first()?;
+        let has_options = usize::from(*count) & HAS_OPTIONS != 0;
+        has_options.then(|| read(&mut Reader::new(rest)).expect("a content was read before"))
     }
 
     /// The level that its push needs.
     pub(crate) fn level(&self) -> Level {
-        let level = |bytes| ItemOptions::visit_tagged(&mut Reader::new(bytes), |_, _| Ok(())).ok();
-        let of_options = self.tagged_options().and_then(level).unwrap_or(Level::WORK);
+        let of_options = self.read_options(ItemOptions::skip_tagged).unwrap_or(Level::WORK);
         if self.has_long_headers() { of_options.max(Level::RATES) } else { of_options }
     }
 
@@ -270,17 +282,8 @@ impl Content {
 
     /// Since when it waits for a worker, in milliseconds since 1970: its push, or its due time if that is later.
     pub(crate) fn waits_since(&self) -> u64 {
-        let (mut numbers, push_time) = (ItemOptions::default(), self.push_time());
-        if let Some(bytes) = self.tagged_options() {
-            // Texts would cost an allocation each.
-            let read =
-                ItemOptions::visit_tagged(&mut Reader::new(bytes), |row, value| match value {
-                    Value::Unsigned(_) => numbers.accept(row, value),
-                    _ => Ok(()),
-                });
-            read.expect("a content was read before");
-        }
-        numbers.due(push_time).unwrap_or(0).max(push_time)
+        let push_time = self.push_time();
+        self.numeric_options().due(push_time).unwrap_or(0).max(push_time)
     }
 
     /// Whether it was pushed without options.
@@ -405,7 +408,7 @@ fn checked_head(reader: &mut Reader<'_>) -> Result<usize, Malformed> {
 #[inline]
 fn head(reader: &mut Reader<'_>) -> Result<usize, Malformed> {
     reader.skip_varint()?;
-    count_and(reader, ItemOptions::skip_tagged)
+    count_and(reader, |reader| ItemOptions::skip_tagged(reader).map(drop))
 }
 
 #[inline]

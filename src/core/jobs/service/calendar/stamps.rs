@@ -90,6 +90,6 @@ fn counts_from_push(item: &Content) -> bool {
     if item.is_plain() {
         return false;
     }
-    let options = item.options();
+    let options = item.numeric_options();
     options.due_time.is_none() && (options.delay.is_some() || options.ttl.is_some())
 }
