@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use twox_hash::XxHash3_64;
+
 use super::versions::Version;
 use crate::core::jobs::queue::Queues;
 use crate::core::jobs::queue::items::details::Details;
@@ -100,7 +102,9 @@ impl Queues {
             }
         };
         let mut batches: Vec<_> = targets.map(batch).collect();
-        skip_rivals(&mut batches);
+        if may_have_rivals(&batches) {
+            skip_rivals(&mut batches);
+        }
         batches
     }
 
@@ -128,6 +132,14 @@ impl Queues {
         }
         item
     }
+}
+
+/// False only if all keys of a call differ. They nearly always do, and sorting their hashes shows that soonest.
+fn may_have_rivals(batches: &[NewBatch<'_>]) -> bool {
+    let keys = batches.iter().flat_map(|batch| &batch.items).filter_map(NewItem::key);
+    let mut hashes: Vec<_> = keys.map(|(key, _)| XxHash3_64::oneshot(key.as_bytes())).collect();
+    hashes.sort_unstable();
+    !hashes.is_sorted_by(|one, next| one < next)
 }
 
 /// Of the items of one call that have the same queue and key, the first is stored. If that one replaces, the last one that
