@@ -4,7 +4,7 @@
 //! copied only when it changes. So a snapshot can be written while the table goes on changing.
 //!
 //! ```text
-//! pages  a sorted map from bytes to bytes
+//! pages  a sorted map from packed keys to bytes
 //! page   one page of it
 //! pack   how keys and values become bytes
 //! ```
@@ -17,7 +17,7 @@ mod tests;
 
 use std::marker::PhantomData;
 
-pub(crate) use self::pack::{Buffer, Pack, packed, unpacked};
+pub(crate) use self::pack::{Buffer, Pack, packed, split_key, unpacked};
 pub(crate) use self::pages::{Pages, memory_for};
 
 /// A map in the order of its keys; a set if it has no values.
@@ -56,12 +56,29 @@ impl<K: Pack, V: Pack> Table<K, V> {
         !self.is_empty() && self.pages.remove(&packed(key))
     }
 
+    /// Reads and writes an entry with one search. None stands for no entry.
+    pub(crate) fn update(&mut self, key: &K, change: impl FnOnce(Option<V>) -> Option<V>) {
+        self.pages.update(&packed(key), |value| change(value.map(unpacked)).map(|it| packed(&it)));
+    }
+
+    /// Moves an entry to another key, and gives it this value. None is outside the table.
+    pub(crate) fn shift(&mut self, keys: &[Option<K>; 2], value: &V) {
+        match keys {
+            [Some(old), Some(new)] => {
+                self.pages.replace(&packed(old), &packed(new), &packed(value))
+            }
+            [Some(old), None] => drop(self.remove(old)),
+            [None, Some(new)] => drop(self.insert(new, value)),
+            [None, None] => {}
+        }
+    }
+
     pub(crate) fn first(&self) -> Option<(K, V)> {
-        self.pages.first().map(entry)
+        self.pages.first().map(unpacked)
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (K, V)> + use<'_, K, V> {
-        self.pages.iter_from(&[]).map(entry)
+        self.pages.iter_from(&packed(&())).map(unpacked)
     }
 
     pub(crate) fn keys(&self) -> impl Iterator<Item = K> + use<'_, K, V> {
@@ -70,7 +87,7 @@ impl<K: Pack, V: Pack> Table<K, V> {
 
     /// The entries from this key on.
     pub(crate) fn iter_from(&self, key: &K) -> impl Iterator<Item = (K, V)> + use<'_, K, V> {
-        self.pages.iter_from(&packed(key)).map(entry)
+        self.pages.iter_from(&packed(key)).map(unpacked)
     }
 }
 
@@ -78,25 +95,25 @@ impl<K: Pack, V: Pack> Table<K, V> {
 impl<P: Pack, R: Pack, V: Pack> Table<(P, R), V> {
     /// The first part of the first key.
     pub(crate) fn first_prefix(&self) -> Option<P> {
-        self.pages.first().map(|(key, _)| unpacked(key))
+        self.pages.first().map(unpacked)
     }
 
     /// The entries whose keys begin with `prefix`, by the rest of their keys.
     pub(crate) fn under(&self, prefix: &P) -> impl Iterator<Item = (R, V)> + use<'_, P, R, V> {
         let prefix = packed(prefix);
         let entries = self.pages.iter_from(&prefix);
-        entries.map_while(move |(key, value)| Some(entry((key.strip_prefix(&*prefix)?, value))))
+        entries.map_while(move |it| it.strip_prefix(&*prefix).map(unpacked))
     }
 
     /// The last of those whose rest is below `end`.
     pub(crate) fn last_under(&self, prefix: &P, end: &R) -> Option<(R, V)> {
         let (prefix, mut limit) = (packed(prefix), packed(prefix));
         end.pack(&mut limit);
-        let (key, value) = self.pages.last_below(&limit)?;
-        Some(entry((key.strip_prefix(&*prefix)?, value)))
+        self.pages.last_below(&limit)?.strip_prefix(&*prefix).map(unpacked)
     }
-}
 
-fn entry<K: Pack, V: Pack>((key, value): (&[u8], &[u8])) -> (K, V) {
-    (unpacked(key), unpacked(value))
+    /// Removes the first of those.
+    pub(crate) fn pop_under(&mut self, prefix: &P) -> Option<(R, V)> {
+        self.pages.take(&packed(prefix), unpacked)
+    }
 }

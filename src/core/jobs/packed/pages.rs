@@ -1,17 +1,18 @@
-//! A sorted map from bytes to bytes, in pages that clones share.
+//! A sorted map from packed keys to bytes, in pages that clones share.
 
 use std::collections::VecDeque;
 use std::ops::{Deref, Range};
 use std::sync::Arc;
 
-use super::page::{Entry, LONG, PAGE, Page, STEP, compare};
+use super::pack::{Buffer, Head};
+use super::page::{LONGEST, OFFSET, PAGE, Page, first_not, is_below};
 
 /// The memory for so many bytes of entries, with their share of the pages' own.
 pub(crate) const fn memory_for(bytes: usize) -> u64 {
     (bytes + bytes / 8) as u64
 }
 
-/// Keys have at most 255 bytes.
+/// All keys must have the same type. An entry is a key, and then its value.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pages {
     /// None is empty. Queues add at the back and remove at the front.
@@ -19,35 +20,31 @@ pub(crate) struct Pages {
     len: u64,
 }
 
-/// A page, and how its first key begins. So a search among the pages seldom has to read one.
+/// A page, and how its last entry begins. So a search among the pages seldom has to read one.
 #[derive(Clone, Debug)]
 struct Slot {
-    start: Start,
+    last: Head,
     page: Arc<Page>,
-}
-
-/// The first 16 bytes of a key, filled with zeros. If those of two keys differ, they compare as the keys do.
-type Start = (u64, u64);
-
-fn start_of(key: &[u8]) -> Start {
-    let (mut bytes, length) = ([0; 16], key.len().min(16));
-    bytes[..length].copy_from_slice(&key[..length]);
-    let number = u128::from_be_bytes(bytes);
-    ((number >> 64) as u64, number as u64)
 }
 
 impl Slot {
     fn of(page: Page) -> Self {
-        Self { start: start_of(page.key(0)), page: Arc::new(page) }
+        Self { last: page.head(page.count() - 1), page: Arc::new(page) }
     }
 
     /// As [`Page::splice`]. An entry must be left.
-    fn splice(&mut self, old: Range<usize>, new: [&[u8]; 3]) {
-        let changes_first = old.start == 0;
+    #[inline]
+    fn splice(&mut self, old: Range<usize>, new: Option<[&[u8]; 2]>) {
+        let changes_last = old.end == self.count();
         Arc::make_mut(&mut self.page).splice(old, new);
-        if changes_first {
-            self.start = start_of(self.key(0));
+        if changes_last {
+            self.last = self.head(self.count() - 1);
         }
+    }
+
+    #[inline]
+    fn is_below(&self, key: &Buffer) -> bool {
+        is_below(self.last, || self.entry(self.count() - 1), key)
     }
 }
 
@@ -59,121 +56,168 @@ impl Deref for Slot {
     }
 }
 
+/// Where the entry of a key is, or else where it belongs. It holds until the next change.
+#[derive(Clone, Copy, Default)]
+struct Spot {
+    index: usize,
+    /// Only in the last page can this be behind the last entry.
+    at: usize,
+    is_found: bool,
+}
+
 impl Pages {
     pub(crate) fn len(&self) -> u64 {
         self.len
     }
 
-    /// The page in which a key is or belongs, with the result of [`Page::find`]. None if there is no page.
-    fn find(&self, key: &[u8]) -> Option<(usize, Result<usize, usize>)> {
-        let start = start_of(key);
-        let begins_by =
-            |slot: &Slot| slot.start.cmp(&start).then_with(|| compare(slot.key(0), key)).is_le();
-        let index = match self.pages.len() {
-            0 => return None,
-            1 => 0,
-            count if begins_by(&self.pages[count - 1]) => count - 1,
-            _ if !begins_by(&self.pages[1]) => 0,
-            _ => {
-                let index = self.pages.partition_point(begins_by) - 1;
-                self.pages[index].prefetch();
-                index
-            }
-        };
-        Some((index, self.pages[index].find(key)))
+    /// Finds the first entry that begins with `key`, and gives the rest of it.
+    fn find(&self, key: &Buffer) -> (Spot, Option<&[u8]>) {
+        let Some(last) = self.pages.back() else { return (Spot::default(), None) };
+        if last.is_below(key) {
+            return (Spot { index: self.pages.len() - 1, at: last.count(), is_found: false }, None);
+        }
+        let index = first_not(self.pages.len(), |index| self.pages[index].is_below(key));
+        let page = &self.pages[index];
+        let at = page.count_below(key);
+        let rest = page.entry(at).strip_prefix(&**key);
+        (Spot { index, at, is_found: rest.is_some() }, rest)
     }
 
-    pub(crate) fn get(&self, key: &[u8]) -> Option<&[u8]> {
-        let (index, found) = self.find(key)?;
-        let ((_, value), _) = self.pages[index].entry(found.ok()?);
-        Some(value)
+    pub(crate) fn get(&self, key: &Buffer) -> Option<&[u8]> {
+        self.find(key).1
     }
 
-    pub(crate) fn first(&self) -> Option<Entry<'_>> {
-        self.pages.front().map(|page| page.entry(0).0)
+    pub(crate) fn first(&self) -> Option<&[u8]> {
+        self.pages.front().map(|page| page.entry(0))
     }
 
     /// The last entry with a lower key.
-    pub(crate) fn last_below(&self, key: &[u8]) -> Option<Entry<'_>> {
-        let (index, Ok(at) | Err(at)) = self.find(key)?;
+    pub(crate) fn last_below(&self, key: &Buffer) -> Option<&[u8]> {
+        let (Spot { index, at, .. }, _) = self.find(key);
         let page = &self.pages[if at > 0 { index } else { index.checked_sub(1)? }];
-        Some(page.entry(if at > 0 { page.before(at) } else { page.last }).0)
+        Some(page.entry(if at > 0 { at } else { page.count() } - 1))
     }
 
-    /// The entries from this key on.
-    pub(crate) fn iter_from(&self, key: &[u8]) -> impl Iterator<Item = Entry<'_>> + use<'_> {
-        let (mut index, Ok(mut at) | Err(mut at)) = self.find(key).unwrap_or((0, Ok(0)));
+    /// The entries from this key on, or from this first part of a key.
+    pub(crate) fn iter_from(&self, key: &Buffer) -> impl Iterator<Item = &[u8]> + use<'_> {
+        let (Spot { mut index, mut at, .. }, _) = self.find(key);
         std::iter::from_fn(move || {
-            if at == self.pages.get(index)?.bytes.len() {
+            if at == self.pages.get(index)?.count() {
                 (index, at) = (index + 1, 0);
             }
-            let entry;
-            (entry, at) = self.pages.get(index)?.entry(at);
-            Some(entry)
+            at += 1;
+            Some(self.pages.get(index)?.entry(at - 1))
         })
     }
 
     /// Adds or replaces an entry. Returns whether the key is new.
-    pub(crate) fn insert(&mut self, key: &[u8], value: &[u8]) -> bool {
-        let short = u8::try_from(value.len()).unwrap_or(LONG);
-        let [a, b, c, d] = u32::try_from(value.len()).expect("a value is short").to_le_bytes();
-        let head = [u8::try_from(key.len()).expect("a key is short"), short, a, b, c, d];
-        let entry = [&head[..if short == LONG { 6 } else { 2 }], key, value];
-        let length = entry[0].len() + key.len() + value.len();
-        let (index, old) = match self.find(key) {
-            Some((index, Ok(at))) => (index, at..self.pages[index].span(at).1),
-            Some((index, Err(at))) if !self.ends_full_page(index, at, length) => (index, at..at),
-            _ => {
-                self.begin_page(length);
-                (self.pages.len() - 1, 0..0)
-            }
-        };
-        let is_new = old.is_empty();
-        self.len += u64::from(is_new);
-        let has_shrunk = length < old.len();
-        self.pages[index].splice(old, entry);
-        if has_shrunk {
-            self.merge(index)
-        } else {
-            self.split(index)
-        }
-        is_new
+    pub(crate) fn insert(&mut self, key: &Buffer, value: &[u8]) -> bool {
+        let (spot, _) = self.find(key);
+        self.put(spot, key, value);
+        !spot.is_found
     }
 
-    /// Whether an entry of this length would be the last of all, and has no space in the last page.
-    fn ends_full_page(&self, index: usize, at: usize, length: usize) -> bool {
-        index + 1 == self.pages.len() && at == self.pages[index].bytes.len() && at + length > PAGE
+    /// Returns whether there was such an entry.
+    pub(crate) fn remove(&mut self, key: &Buffer) -> bool {
+        self.take(key, |_| ()).is_some()
+    }
+
+    /// Removes the first entry that begins with `key`, once `read` has seen the rest of it.
+    pub(crate) fn take<T>(&mut self, key: &Buffer, read: impl FnOnce(&[u8]) -> T) -> Option<T> {
+        let (spot, rest) = self.find(key);
+        let taken = read(rest?);
+        self.clear(spot);
+        Some(taken)
+    }
+
+    /// Gives `change` the value of a key, and stores what it returns. None stands for no entry.
+    pub(crate) fn update<V: Deref<Target = [u8]>>(
+        &mut self,
+        key: &Buffer,
+        change: impl FnOnce(Option<&[u8]>) -> Option<V>,
+    ) {
+        let (spot, value) = self.find(key);
+        match &change(value) {
+            Some(value) => self.put(spot, key, value),
+            None => self.clear(spot),
+        }
+    }
+
+    /// Removes one entry, and inserts another. That is one step if the new one belongs in the same place.
+    pub(super) fn replace(&mut self, old: &Buffer, key: &Buffer, value: &[u8]) {
+        let (spot @ Spot { index, at, is_found }, _) = self.find(old);
+        let stays = is_found && **old <= **key && {
+            let page = &self.pages[index];
+            let next = (at + 1 < page.count()).then(|| page.entry(at + 1));
+            next.is_some_and(|next| **key < next[..key.len().min(next.len())])
+        };
+        if stays {
+            self.put(spot, key, value);
+        } else {
+            self.clear(spot);
+            self.insert(key, value);
+        }
+    }
+
+    fn put(&mut self, spot @ Spot { index, at, is_found }: Spot, key: &Buffer, value: &[u8]) {
+        let (entry, length) = ([&**key, value], OFFSET + key.len() + value.len());
+        let has_space = |page: &&mut Slot| at < page.count() || page.size() + length <= PAGE;
+        match self.pages.get_mut(index).filter(has_space) {
+            None => self.append_page(entry),
+            Some(page) if page.size() + length <= LONGEST => {
+                let size = page.size();
+                page.splice(at..at + usize::from(is_found), Some(entry));
+                if page.size() < size {
+                    self.merge(index);
+                } else if page.size() > PAGE && page.count() > 1 {
+                    let middle = page.middle();
+                    self.split(index, middle);
+                }
+            }
+            Some(_) if is_found => {
+                self.clear(spot);
+                self.insert(key, value);
+            }
+            Some(_) => self.insert_page(spot, entry),
+        }
+        self.len += u64::from(!is_found);
     }
 
     /// An append begins a new page instead of splitting one. So pages of rising keys are full.
-    fn begin_page(&mut self, length: usize) {
-        let capacity =
-            if self.pages.is_empty() { length.next_multiple_of(STEP) } else { length.max(PAGE) };
+    fn append_page(&mut self, entry: [&[u8]; 2]) {
         if let Some(full) = self.pages.back_mut().and_then(|slot| Arc::get_mut(&mut slot.page)) {
-            full.bytes.shrink_to_fit();
+            full.shrink_to_fit();
         }
         if self.pages.is_empty() {
             // Most tables never have a second page.
             self.pages.reserve_exact(1);
         }
-        self.pages.push_back(Slot {
-            start: (0, 0),
-            page: Arc::new(Page::of(Vec::with_capacity(capacity))),
-        });
+        let capacity = if self.pages.is_empty() { 0 } else { PAGE };
+        self.pages.push_back(Slot::of(Page::new(entry, capacity)));
     }
 
-    /// Returns whether there was such an entry.
-    pub(crate) fn remove(&mut self, key: &[u8]) -> bool {
-        let Some((index, Ok(at))) = self.find(key) else { return false };
+    /// Gives a new entry its own page, because it or its neighbour is too long for offsets.
+    fn insert_page(&mut self, Spot { mut index, at, .. }: Spot, entry: [&[u8]; 2]) {
+        if at > 0 {
+            self.split(index, at);
+            index += 1;
+        }
+        self.pages.insert(index, Slot::of(Page::new(entry, 0)));
+        self.merge(index);
+    }
+
+    /// Removes the entry, if one was found.
+    fn clear(&mut self, Spot { index, at, is_found }: Spot) {
+        if !is_found {
+            return;
+        }
         self.len -= 1;
-        let end = self.pages[index].span(at).1;
-        if end - at == self.pages[index].bytes.len() {
+        if self.pages[index].count() == 1 {
             self.remove_page(index);
         } else {
-            self.pages[index].splice(at..end, [&[]; 3]);
+            self.pages[index].splice(at..at + 1, None);
             self.merge(index);
         }
-        true
     }
 
     fn remove_page(&mut self, index: usize) {
@@ -183,29 +227,25 @@ impl Pages {
         }
     }
 
-    /// Halves a page that is too long.
-    fn split(&mut self, index: usize) {
-        let page = &self.pages[index];
-        if page.bytes.len() > PAGE && page.last > 0 {
-            let middle = page.span(page.before(page.bytes.len() / 2)).1.min(page.last);
-            let (front, back) = page.bytes.split_at(middle);
-            let [front, back] = [front, back].map(|half| Slot::of(Page::of(half.to_vec())));
-            self.pages[index] = front;
-            self.pages.insert(index + 1, back);
-        }
+    /// Cuts a page before one of its entries.
+    fn split(&mut self, index: usize, at: usize) {
+        let page = &*self.pages[index];
+        let [front, back] = [0..at, at..page.count()].map(|it| Slot::of(Page::of(&[(page, it)])));
+        self.pages[index] = front;
+        self.pages.insert(index + 1, back);
     }
 
     /// Joins a page that has become short to a neighbour with space for it.
     fn merge(&mut self, index: usize) {
-        if self.pages[index].bytes.len() >= PAGE / 2 {
+        let size = |index: usize| self.pages[index].size();
+        if size(index) >= PAGE / 2 {
             return;
         }
-        let length = |index: usize| self.pages[index].bytes.len();
-        let fit = |front: &usize| {
-            front + 1 < self.pages.len() && length(*front) + length(front + 1) <= PAGE
-        };
+        let fit =
+            |front: &usize| front + 1 < self.pages.len() && size(*front) + size(front + 1) <= PAGE;
         if let Some(front) = index.checked_sub(1).filter(fit).or_else(|| Some(index).filter(fit)) {
-            self.pages[front] = Slot::of(self.pages[front].joined(&self.pages[front + 1]));
+            let both = [front, front + 1].map(|it| (&*self.pages[it], 0..self.pages[it].count()));
+            self.pages[front] = Slot::of(Page::of(&both));
             self.remove_page(front + 1);
         }
     }

@@ -37,6 +37,14 @@ impl Value {
         }
     }
 
+    /// How many bytes that content has with its whole body.
+    pub(in crate::core::jobs::queue) fn full_len(&self) -> usize {
+        match self {
+            Self::Integer(_) => self.content().len(),
+            Self::Content(content) => content.full_len(),
+        }
+    }
+
     /// When it was pushed, in milliseconds since 1970. An integer does not know that.
     pub(in crate::core::jobs::queue) fn push_time(&self) -> Option<u64> {
         match self {

@@ -48,10 +48,11 @@ pub(in crate::core::jobs::queue) struct Groups {
     /// How many of them have a turn.
     active: u64,
     last_number: u64,
-    /// The ready items of all groups, by the group's number.
+    /// The ready items behind the first of each group, by the group's number. Workers that keep up leave few of those.
     lines: Table<(u64, (Rank, Place)), u64>,
     /// The groups that have ready items.
     order: Table<Order, Head>,
+    ready: u64,
     leases: u64,
     /// How many groups in `order` wait for their rate.
     throttled: u64,
@@ -64,6 +65,9 @@ pub(in crate::core::jobs::queue) struct Groups {
 /// A group's number, its first ready item, and how many of its ready items its held slots allow.
 type Head = (u64, u64, u32);
 
+/// Where a ready item stands in its group, and its id.
+type InLine = ((Rank, Place), u64);
+
 #[derive(Clone, Debug, Default)]
 struct Group {
     /// It stands for the name in other tables. Replicas can differ in it.
@@ -73,8 +77,7 @@ struct Group {
     ready: u32,
     leases: u32,
     retries: u32,
-    /// The rank of its first ready item, if it has one.
-    rank: Rank,
+    first: Option<InLine>,
     /// 0 while it takes no turns.
     turn: u64,
     /// The item that was leased or failed last, while it is leased or waits for its retry; or 0. Only people read it.
@@ -84,23 +87,28 @@ struct Group {
 
 impl Pack for Group {
     fn pack(&self, buffer: &mut Buffer) {
-        let Self { number, items, ready, leases, retries, rank, turn, busy, held } = *self;
-        (number, (items, ready, leases, retries), rank, (turn, busy)).pack(buffer);
+        let Self { number, items, ready, leases, retries, first, turn, busy, held } = *self;
+        (number, (items, ready, leases, retries), first, (turn, busy)).pack(buffer);
         // The end of the value tells whether it is there, so other groups spend no byte on it.
         held.iter().for_each(|held| held.pack(buffer));
     }
 
     fn unpack(bytes: &mut &[u8]) -> Self {
-        let (number, (items, ready, leases, retries), rank, (turn, busy)) = Pack::unpack(bytes);
+        let (number, (items, ready, leases, retries), first, (turn, busy)) = Pack::unpack(bytes);
         let held = (!bytes.is_empty()).then(|| Held::unpack(bytes));
-        Self { number, items, ready, leases, retries, rank, turn, busy, held }
+        Self { number, items, ready, leases, retries, first, turn, busy, held }
     }
 }
 
 impl Group {
     fn order(&self) -> Option<Order> {
         let leases = if self.is_throttled() { THROTTLED } else { self.leases };
-        (self.ready > 0).then_some((self.rank, self.retries > 0, leases, self.turn))
+        self.first.map(|((rank, _), _)| (rank, self.retries > 0, leases, self.turn))
+    }
+
+    fn head(&self) -> Option<Head> {
+        let allowed = self.held.map_or(self.ready, |held| self.ready.min(held.left));
+        self.first.map(|(_, id)| (self.number, id, allowed))
     }
 
     /// Whether it has ready items that wait for its rate.
@@ -170,7 +178,7 @@ impl Groups {
 
     /// How many of their items are ready.
     pub(in crate::core::jobs::queue) fn ready(&self) -> u64 {
-        self.lines.len()
+        self.ready
     }
 
     /// How many of their items are leased.
@@ -185,17 +193,12 @@ impl Groups {
 
     /// The ids of their ready items, group by group. From [`Level::RATES`] on, that visits no group without any.
     pub(in crate::core::jobs::queue) fn ids(&self, level: Level) -> impl Iterator<Item = u64> {
-        let by_name = self
-            .groups
-            .iter()
-            .map(|(_, group)| group.number)
-            .take_while(move |_| level < Level::RATES);
-        let by_order = self
-            .order
-            .iter()
-            .map(|(_, (number, ..))| number)
-            .take_while(move |_| level >= Level::RATES);
-        by_name.chain(by_order).flat_map(|number| self.lines.under(&number)).map(|(_, id)| id)
+        let by_name = self.groups.iter().take_while(move |_| level < Level::RATES);
+        let by_order = self.order.iter().take_while(move |_| level >= Level::RATES);
+        let heads = by_name.filter_map(|(_, group)| group.head()).chain(by_order.map(|(_, it)| it));
+        heads.flat_map(|(number, first, _)| {
+            std::iter::once(first).chain(self.lines.under(&number).map(|(_, id)| id))
+        })
     }
 
     /// 0 if it takes no turns.
@@ -225,8 +228,7 @@ impl Groups {
 
     /// The id of a group's first ready item, if its rate allows one. Its leases do not count.
     pub(in crate::core::jobs::queue) fn first_id_of(&self, name: &Arc<str>) -> Option<u64> {
-        self.first_of(&self.groups.get(name).filter(|group| !group.is_throttled())?)
-            .map(|(_, id)| id)
+        self.groups.get(name).filter(|group| !group.is_throttled())?.first.map(|(_, id)| id)
     }
 
     /// How many items of a group are leased.
@@ -245,11 +247,12 @@ impl Groups {
         name: &Arc<str>,
         rank: Rank,
     ) -> impl Iterator<Item = u64> + use<'_> {
-        let number = self.groups.get(name).map_or(0, |group| group.number);
+        let Group { number, first, .. } = self.groups.get(name).unwrap_or_default();
+        let first = first.filter(|((its, _), _)| *its == rank).map(|(_, id)| id);
         let rest = self.lines.iter_from(&(number, (rank, NO_PLACE)));
-        rest.map_while(move |((group, (its, _)), id)| {
+        first.into_iter().chain(rest.map_while(move |((group, (its, _)), id)| {
             ((group, its) == (number, rank)).then_some(id)
-        })
+        }))
     }
 
     /// How many items can be handed out, counted up to `most`. No group gives more than its rate has `slots`.
@@ -274,7 +277,7 @@ impl Groups {
     ) -> bool {
         self.groups.get(name).is_some_and(|group| {
             has_capacity(group.retries > 0, group.leases, limit)
-                && (limit != 1 || self.first_of(&group).is_some_and(|(_, first)| first == id))
+                && (limit != 1 || group.first.is_some_and(|(_, first)| first == id))
         })
     }
 
@@ -330,12 +333,13 @@ impl Groups {
         }
     }
 
-    /// An item changes its role; None is outside the queue.
+    /// An item changes its role; None is outside the queue. If it `is_served`, this includes [`Self::serve`].
     pub(in crate::core::jobs::queue) fn shift(
         &mut self,
         name: &Arc<str>,
         (rank, id): (Rank, u64),
         roles: [Option<Role>; 2],
+        is_served: bool,
     ) {
         let [before, after] = roles;
         if before == after {
@@ -348,10 +352,10 @@ impl Groups {
             before.and_then(|role| group.count(role)).into_iter().for_each(|count| *count -= 1);
             after.and_then(|role| group.count(role)).into_iter().for_each(|count| *count += 1);
             if let Some(Role::Ready(place)) = before {
-                groups.lines.remove(&(group.number, (rank, place)));
+                groups.leave_line(group, (rank, place));
             }
             if let Some(Role::Ready(place)) = after {
-                groups.lines.insert(&(group.number, (rank, place)), &id);
+                groups.enter_line(group, ((rank, place), id));
             }
             if matches!(after, Some(Role::Leased | Role::Retry)) {
                 group.busy = id;
@@ -360,7 +364,7 @@ impl Groups {
             }
             if [group.ready, group.leases, group.retries] == [0; 3] {
                 group.turn = 0;
-            } else if group.turn == 0 {
+            } else if group.turn == 0 || is_served {
                 groups.turns.last += 1;
                 group.turn = groups.turns.last;
             }
@@ -374,26 +378,54 @@ impl Groups {
         }
     }
 
-    /// Changes a group, and its place in the order. Creates it before, or drops it afterwards.
+    fn enter_line(&mut self, group: &mut Group, new: InLine) {
+        self.ready += 1;
+        if let Some((place, id)) = group.first.map(|first| first.max(new)) {
+            self.lines.insert(&(group.number, place), &id);
+        }
+        group.first = Some(group.first.map_or(new, |first| first.min(new)));
+    }
+
+    fn leave_line(&mut self, group: &mut Group, place: (Rank, Place)) {
+        self.ready -= 1;
+        if group.first.take_if(|(first, _)| *first == place).is_none() {
+            self.lines.remove(&(group.number, place));
+        } else if group.ready > 0 {
+            group.first = self.lines.pop_under(&group.number);
+        }
+    }
+
+    /// Changes a group. Creates it before, or drops it afterwards. `change` sees no other group.
     fn change(&mut self, name: &Arc<str>, change: impl FnOnce(&mut Self, &mut Group)) {
-        let mut group = self.groups.get(name).unwrap_or_else(|| {
-            self.size_of_slots += Size::of_slots(name).lean;
-            self.last_number += 1;
-            Group { number: self.last_number, ..Group::default() }
+        let mut groups = std::mem::take(&mut self.groups);
+        groups.update(name, |group| {
+            let mut group = group.unwrap_or_else(|| {
+                self.size_of_slots += Size::of_slots(name).lean;
+                self.last_number += 1;
+                Group { number: self.last_number, ..Group::default() }
+            });
+            self.follow(name, &mut group, change);
+            let stays = group.has_items() || group.held.is_some();
+            if !stays {
+                self.size_of_slots -= Size::of_slots(name).lean;
+            }
+            stays.then_some(group)
         });
-        if let Some(order) = group.order() {
-            self.order.remove(&order);
-        }
-        let (was_active, had_items) = (group.turn > 0, group.has_items());
+        self.groups = groups;
+    }
+
+    /// Keeps the order and the totals in step with the change of a group.
+    fn follow(
+        &mut self,
+        name: &str,
+        group: &mut Group,
+        change: impl FnOnce(&mut Self, &mut Group),
+    ) {
+        let (order, was_active, had_items) = (group.order(), group.turn > 0, group.has_items());
         self.throttled -= u64::from(group.is_throttled());
-        change(self, &mut group);
+        change(self, group);
         self.throttled += u64::from(group.is_throttled());
-        if let Some((rank, id)) = self.first_of(&group) {
-            group.rank = rank;
-            let order = group.order().expect("it has a ready item");
-            let allowed = group.held.map_or(group.ready, |held| group.ready.min(held.left));
-            self.order.insert(&order, &(group.number, id, allowed));
-        }
+        self.order.shift(&[order, group.order()], &group.head().unwrap_or_default());
         self.active = self.active + u64::from(group.turn > 0) - u64::from(was_active);
         if was_active && self.is_empty() {
             self.turns = Turns::default();
@@ -403,18 +435,6 @@ impl Groups {
             (true, false) => self.size -= Size::of_group(name).lean,
             _ => {}
         }
-        if group.has_items() || group.held.is_some() {
-            self.groups.insert(name, &group);
-        } else {
-            self.size_of_slots -= Size::of_slots(name).lean;
-            self.groups.remove(name);
-        }
-    }
-
-    /// The rank and the id of a group's first ready item.
-    fn first_of(&self, group: &Group) -> Option<(Rank, u64)> {
-        let first = (group.ready > 0).then(|| self.lines.under(&group.number).next()).flatten();
-        first.map(|((rank, _), id)| (rank, id))
     }
 
     /// Adds what the records do not have.

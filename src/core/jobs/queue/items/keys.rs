@@ -87,15 +87,10 @@ impl Keys {
     }
 
     /// An item moves; None is outside the queue.
-    pub(super) fn shift(&mut self, key: &Arc<str>, id: u64, [before, after]: [Option<Hold>; 2]) {
-        if before == after {
-            return;
-        }
-        if let Some(hold) = before {
-            self.items.remove(&((Arc::clone(key), hold as u8), id));
-        }
-        if let Some(hold) = after {
-            self.items.insert(&((Arc::clone(key), hold as u8), id), &());
+    pub(super) fn shift(&mut self, key: &Arc<str>, id: u64, holds: [Option<Hold>; 2]) {
+        if holds[0] != holds[1] {
+            self.items
+                .shift(&holds.map(|it| it.map(|hold| ((Arc::clone(key), hold as u8), id))), &());
         }
     }
 

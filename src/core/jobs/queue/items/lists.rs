@@ -41,8 +41,9 @@ pub(in crate::core::jobs::queue) struct Position {
     place: Place,
     /// Only while that is still to come.
     expires: Option<u64>,
-    /// Its last lease, if it has notes.
-    noted: Option<u64>,
+    /// Its last lease.
+    lease: u64,
+    has_notes: bool,
     hold: Hold,
 }
 
@@ -50,8 +51,8 @@ impl Position {
     pub(in crate::core::jobs::queue) fn of(record: &Record) -> Self {
         let is_over = record.has_expired() || matches!(record.state, ItemState::Dead { .. });
         let expires = record.details.as_ref().and_then(|it| it.expires).filter(|_| !is_over);
-        let noted = record.has_notes().then_some(record.lease);
-        Self { state: record.state, place: record.place, expires, noted, hold: Hold::of(record) }
+        let Record { state, place, lease, .. } = *record;
+        Self { state, place, expires, lease, has_notes: record.has_notes(), hold: Hold::of(record) }
     }
 
     /// What the item is to its group.
@@ -62,6 +63,10 @@ impl Position {
             ItemState::Delayed { .. } => Role::Retry,
             ItemState::NotDue { .. } | ItemState::Waiting | ItemState::Dead { .. } => Role::Idle,
         }
+    }
+
+    fn noted(self) -> Option<u64> {
+        self.has_notes.then_some(self.lease)
     }
 
     fn due(self) -> Option<u64> {
@@ -80,7 +85,7 @@ impl Lists {
         if before == after {
             return true;
         }
-        shift_entry(&mut self.noted, positions.map(|it| it?.noted), &id);
+        shift_entry(&mut self.noted, positions.map(|it| it?.noted()), &id);
         let is_in_line = record.group().is_none();
         match before.map(|before| (before.state, before.place)) {
             Some((ItemState::Ready { .. }, place)) if is_in_line => {
@@ -145,11 +150,10 @@ impl Indexes {
     ) {
         self.items = self.items + u64::from(after.is_some()) - u64::from(before.is_some());
         if let Some(group) = record.group() {
-            self.groups.shift(
-                group,
-                (record.rank(), id),
-                positions.map(|it| it.map(Position::role)),
-            );
+            // Only a hand-out gives an item another lease.
+            let is_served = before.zip(after).is_some_and(|(old, new)| old.lease != new.lease);
+            let roles = positions.map(|it| it.map(Position::role));
+            self.groups.shift(group, (record.rank(), id), roles, is_served);
         }
         if let Some(key) = record.key() {
             self.keys.shift(key, id, positions.map(|it| Some(it?.hold)));
@@ -162,15 +166,10 @@ impl Indexes {
 /// Moves an entry to another key; None is outside the table.
 pub(super) fn shift_entry<K: Pack + PartialEq, V: Pack>(
     table: &mut Table<K, V>,
-    [before, after]: [Option<K>; 2],
+    keys: [Option<K>; 2],
     value: &V,
 ) {
-    if before != after {
-        if let Some(key) = before {
-            table.remove(&key);
-        }
-        if let Some(key) = after {
-            table.insert(&key, value);
-        }
+    if keys[0] != keys[1] {
+        table.shift(&keys, value);
     }
 }

@@ -269,12 +269,6 @@ impl StoredQueue {
         Size::of_group(name) + if with_slots { Size::of_slots(name) } else { Size::default() }
     }
 
-    /// What a ready item counts for once it is handed out, besides what it counts for now.
-    pub(in crate::core::jobs::queue) fn needs(&self, id: u64, value: &Value) -> Size {
-        let has_record = self.records().is_some_and(|work| work.records.contains(id));
-        if has_record { Size::default() } else { Record::overhead(value) }
-    }
-
     /// Frees any item, result, kept key or group of a deleted queue. False if none is left.
     pub(in crate::core::jobs::queue) fn free_any(
         &mut self,
@@ -325,11 +319,13 @@ impl StoredQueue {
                 record.attempts = record.attempts.saturating_add(1);
                 record.set_worker(lease.worker.cloned());
             });
-            // Afterwards, because the leased record has its group's name at hand.
-            work.serve(id, now);
-            return self.item(id, clock);
+            let record = work.records.leased(id)?;
+            let (item, group) =
+                (record.item(self.name.clone(), id, clock), record.group().cloned());
+            work.serve(group, now);
+            return Some(item);
         };
-        work.serve(id, now);
+        work.serve(None, now);
         self.size -= value.size();
         self.line.tasks.shift(id, &value, [Some(State::Ready), Some(State::Leased)]);
         let (error, details) = (Error::None, None);
@@ -394,7 +390,7 @@ impl StoredQueue {
         now: Now,
         leases: &mut Leases,
     ) -> Option<Value> {
-        self.work.iter_mut().for_each(|work| work.serve(id, now));
+        self.work.iter_mut().for_each(|work| work.serve_unleased(id, now));
         self.keep_key(id, now.clock);
         self.remove_as(id, Fate::Done, leases)
     }

@@ -7,7 +7,17 @@ use super::line::Rank;
 use super::record::Record;
 use super::slots::Rate;
 use crate::core::jobs::queue::StoredQueue;
+use crate::core::jobs::queue::memory::size::Size;
 use crate::model::operation::work::limits::MAX_TOUCHED;
+
+/// A ready item, and what its hand-out takes.
+pub(in crate::core::jobs::queue) struct Offer {
+    pub(in crate::core::jobs::queue) id: u64,
+    /// Of the answer, without a checkpoint.
+    pub(in crate::core::jobs::queue) bytes: usize,
+    /// What it then counts for, besides what it counts for now.
+    pub(in crate::core::jobs::queue) needs: Size,
+}
 
 impl StoredQueue {
     /// The id of the item that is next, and what it holds. Limits of the whole queue do not count here.
@@ -21,13 +31,20 @@ impl StoredQueue {
     pub(in crate::core::jobs::queue) fn next_of(
         &self,
         run: &mut Option<Arc<str>>,
-    ) -> Option<(u64, Value)> {
+    ) -> Option<Offer> {
         let id = run.as_ref().and_then(|name| self.groups()?.first_id_of(name));
-        let Some(id) = id else {
+        if id.is_none() {
             *run = None;
-            return self.first();
+        }
+        self.offer(id.or_else(|| self.choose(self.line().first()))?)
+    }
+
+    fn offer(&self, id: u64) -> Option<Offer> {
+        let (bytes, needs) = match self.line().fresh().get(id) {
+            Some(value) => (value.full_len(), Record::overhead(&value)),
+            None => (self.records()?.records.full_len(id)?, Size::default()),
         };
-        Some((id, self.records()?.records.value(id)?))
+        Some(Offer { id, bytes, needs })
     }
 
     /// The group of an item that was just handed out, if the group had no lease before.
@@ -37,9 +54,8 @@ impl StoredQueue {
     }
 
     /// As [`Self::first`], among the items that have a record.
-    pub(in crate::core::jobs::queue) fn first_with_record(&self) -> Option<(u64, Value)> {
-        let id = self.choose(self.line().first_returned())?;
-        Some((id, self.records()?.records.value(id)?))
+    pub(in crate::core::jobs::queue) fn first_with_record(&self) -> Option<Offer> {
+        self.offer(self.choose(self.line().first_returned())?)
     }
 
     /// The items without a group compete as one group that always has room.

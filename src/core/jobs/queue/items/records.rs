@@ -211,8 +211,8 @@ impl Records {
         }
     }
 
-    /// An item is served: it takes its share of the rate, and its group's turn.
-    pub(in crate::core::jobs::queue) fn serve(&mut self, id: u64, now: Now) {
+    /// An item is served: it takes its share of the rate, and its turn. A group has taken that with the lease.
+    pub(in crate::core::jobs::queue) fn serve(&mut self, group: Option<Arc<str>>, now: Now) {
         // An upgrade forgives no debt: both rules hold until it is paid.
         if now.level < Level::RATES || self.debt.owed > 0 {
             self.debt.charge(self.settings.max_per_period, now.clock);
@@ -220,11 +220,19 @@ impl Records {
         if now.level >= Level::RATES {
             self.slots.take(Rate::of_queue(&self.settings), now.clock);
         }
-        if let Some(indexes) = self.lists.indexes.as_mut().filter(|it| !it.groups.is_empty()) {
-            let group = self.records.group_of(id);
-            indexes.groups.serve(group.as_ref());
-            group.into_iter().for_each(|name| self.take_group_slot(name, now.clock));
+        match group {
+            Some(name) => self.take_group_slot(name, now.clock),
+            None => self.lists.indexes.iter_mut().for_each(|it| it.groups.serve(None)),
         }
+    }
+
+    /// The same for an item that gets no lease.
+    pub(in crate::core::jobs::queue) fn serve_unleased(&mut self, id: u64, now: Now) {
+        let group = self.lists.groups().and_then(|_| self.records.group_of(id));
+        if let Some((indexes, name)) = self.lists.indexes.as_mut().zip(group.as_ref()) {
+            indexes.groups.serve(Some(name));
+        }
+        self.serve(group, now);
     }
 
     /// A job's attempt ends with a save. It runs again once enough of its children have ended.

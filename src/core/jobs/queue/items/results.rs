@@ -1,6 +1,6 @@
 //! What children have returned to the parents in one queue.
 
-use crate::core::jobs::packed::{Pages, Table, packed, unpacked};
+use crate::core::jobs::packed::{Pages, Table, packed, split_key};
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::memory::size::Size;
 use crate::model::operation::work::Content;
@@ -41,7 +41,10 @@ impl Results {
         &self,
         first: (u64, u64),
     ) -> impl Iterator<Item = ((u64, u64), Content)> {
-        self.rows.iter_from(&packed(&first)).map(|(key, row)| (unpacked(key), Content::own(row)))
+        self.rows
+            .iter_from(&packed(&first))
+            .map(split_key)
+            .map(|(key, row)| (key, Content::own(row)))
     }
 
     /// Those of one parent with numbers above `after`.
@@ -99,7 +102,9 @@ impl Results {
     }
 
     pub(super) fn stubs(&self) -> impl Iterator<Item = Stub> {
-        self.rows.iter_from(&[]).filter_map(|(_, row)| Content::stub_in(row))
+        self.rows
+            .iter_from(&packed(&()))
+            .filter_map(|it| Content::stub_in(split_key::<(u64, u64)>(it).1))
     }
 
     pub(super) fn add_to(&self, digest: &mut Digest) {

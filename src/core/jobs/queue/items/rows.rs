@@ -17,7 +17,7 @@ use super::details::Details;
 use super::error::Error;
 use super::fresh::Value;
 use super::record::{ItemState, Record};
-use crate::core::jobs::packed::{Pages, packed, unpacked};
+use crate::core::jobs::packed::{Pages, packed, split_key, unpacked};
 use crate::core::jobs::tree::Tree;
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::work::{Content, Flow, Past, State};
@@ -79,6 +79,15 @@ impl Rows {
             .or_else(|| Some(self.leased(id)?.value.clone()))
     }
 
+    /// [`Value::full_len`] of an item that is not leased, without a copy of its content.
+    pub(in crate::core::jobs::queue) fn full_len(&self, id: u64) -> Option<usize> {
+        let row = Row::of(self.row(id)?);
+        Some(match row.flags & IS_INTEGER {
+            0 => row.stub().map_or(row.value.len(), |stub| stub.length as usize),
+            _ => row.value().full_len(),
+        })
+    }
+
     /// From when `max_age` counts for an item, in milliseconds since 1970: its move, or else its push. None for an integer.
     pub(in crate::core::jobs::queue) fn ages_from(&self, id: u64) -> Option<u64> {
         let moved = |past: Option<&Past>| past.map(|it| it.move_time).filter(|time| *time > 0);
@@ -103,13 +112,13 @@ impl Rows {
 
     /// The lowest id.
     pub(in crate::core::jobs::queue) fn first_id(&self) -> Option<u64> {
-        let waiting = self.waiting.first().map(|(id, _)| unpacked(id));
+        let waiting = self.waiting.first().map(unpacked);
         self.leased.keys().next().copied().into_iter().chain(waiting).min()
     }
 
     /// The lowest id of a leased record, or else of any.
     pub(in crate::core::jobs::queue) fn any_id(&self) -> Option<u64> {
-        self.leased.keys().next().copied().or_else(|| Some(unpacked(self.waiting.first()?.0)))
+        self.leased.keys().next().copied().or_else(|| self.waiting.first().map(unpacked))
     }
 
     /// Adds or replaces a record. It is new only if this returns true and no record of the other store has its id.
@@ -121,11 +130,9 @@ impl Rows {
     }
 
     pub(in crate::core::jobs::queue) fn take(&mut self, id: u64) -> Option<Record> {
-        self.leased.remove(&id).or_else(|| {
-            let record = Row::of(self.row(id)?).record();
-            self.waiting.remove(&packed(&id));
-            Some(record)
-        })
+        self.leased
+            .remove(&id)
+            .or_else(|| self.waiting.take(&packed(&id), |row| Row::of(row).record()))
     }
 
     /// Changes a record, and moves it to the store for its new state.
@@ -143,13 +150,17 @@ impl Rows {
             }
             return Some(changed);
         }
-        let mut record = Row::of(self.row(id)?).record();
-        let changed = change(&mut record);
-        if is_leased(&record) {
-            self.waiting.remove(&packed(&id));
-        }
-        self.put(id, record);
-        Some(changed)
+        let mut changed = None;
+        self.waiting.update(&packed(&id), |row| {
+            let mut record = Row::of(row?).record();
+            changed = Some(change(&mut record));
+            if !is_leased(&record) {
+                return Some(encode(&record));
+            }
+            self.leased.insert(id, record);
+            None
+        });
+        changed
     }
 
     /// All records, by rising id.
@@ -183,11 +194,7 @@ impl Rows {
         of_row: impl Fn(Row<'a>) -> T,
     ) -> impl Iterator<Item = (u64, T)> {
         let mut leased = self.leased.iter_from(Included(&from)).peekable();
-        let mut rows = self
-            .waiting
-            .iter_from(&packed(&from))
-            .map(|(id, row)| (unpacked::<u64>(id), row))
-            .peekable();
+        let mut rows = self.waiting.iter_from(&packed(&from)).map(split_key::<u64>).peekable();
         std::iter::from_fn(move || {
             match leased.next_if(|(id, _)| rows.peek().is_none_or(|(next, _)| *id < next)) {
                 Some((id, record)) => Some((*id, of_record(record))),
@@ -218,7 +225,8 @@ fn encode(record: &Record) -> Vec<u8> {
         (HAS_ERROR, *error != Error::None),
         (HAS_WORKER, record.worker().is_some()),
     ];
-    let mut row = Vec::with_capacity(128);
+    let length = if let Value::Content(content) = value { content.len() } else { 0 };
+    let mut row = Vec::with_capacity(64 + length);
     let mut writer = Writer::new(&mut row);
     if let Some(flow) = record.flow() {
         writer.u8(FLOW_FOLLOWS);

@@ -139,21 +139,22 @@ impl Queues {
             while batch.items.len() < batch.most
                 && queue.allowance() > 0
                 && most_leases.is_none_or(|most| queue.size().leases < most)
-                && let Some((mut first, mut value)) = queue.next_of(&mut run)
+                && let Some(mut offer) = queue.next_of(&mut run)
             {
-                let left = room.checked_sub(measure.of_record(queue.needs(first, &value)));
+                let left = room.checked_sub(measure.of_record(offer.needs));
                 if left.is_none() {
                     batch.is_full = true;
                     // Items with a record need no room, and finishing them makes some.
                     let Some(other) =
                         queue.first_with_record().filter(|_| measure != Measure::Prepaid)
                     else {
-                        batch.bytes += value.content().full_len();
+                        batch.bytes += offer.bytes;
                         break;
                     };
-                    (first, value) = other;
+                    offer = other;
                 }
-                batch.bytes += value.content().full_len();
+                let first = offer.id;
+                batch.bytes += offer.bytes;
                 batch.bytes += queue
                     .if_saved(first, |it| Some(it.flow()?.checkpoint()?.full_len()))
                     .unwrap_or(0);
