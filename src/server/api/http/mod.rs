@@ -20,6 +20,7 @@ mod connect;
 pub(super) mod grpc_port;
 mod guard;
 mod health;
+mod heartbeat;
 mod json;
 mod page;
 mod reads;

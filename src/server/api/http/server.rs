@@ -22,6 +22,7 @@ use tonic::transport::server::Connected as _;
 use tower::ServiceExt as _;
 use tracing::debug;
 
+use super::heartbeat::{self, Heartbeat};
 use crate::server::api::MAX_HEADERS;
 use crate::server::api::bounds::long_answers::owning;
 use crate::server::api::transport::connections::{self, Connection};
@@ -68,11 +69,20 @@ async fn talk(
     stopping: watch::Receiver<bool>,
 ) {
     let origin = connection.connect_info();
+    // Without heartbeats, the Python client moves all its calls to one connection of gRPC. So its pools leave room for others.
+    let (heartbeat, has_heartbeats) = (&Heartbeat::default(), !connection.is_crowded);
     let service = service_fn(move |mut request: Request<Incoming>| {
         let origin = Arc::clone(&origin);
         request.extensions_mut().insert(Arc::clone(&origin));
+        let interval = heartbeat::interval(&request).filter(|_| has_heartbeats);
         let response = router.clone().oneshot(request);
-        async move { response.await.map(|response| unread_until_sent(response, origin)) }
+        async move {
+            let response = match interval {
+                Some(interval) => heartbeat.during(response, interval).await,
+                None => response.await,
+            };
+            response.map(|response| unread_until_sent(response, origin))
+        }
     });
     {
         let mut served = pin!(
@@ -81,7 +91,7 @@ async fn talk(
                 .header_read_timeout(idle)
                 .max_buf_size(MAX_HEADERS as usize)
                 .writev(true)
-                .serve_connection(TokioIo::new(&mut connection), service)
+                .serve_connection(TokioIo::new(heartbeat.on(&mut connection)), service)
         );
         tokio::select! {
             ended = &mut served => if let Err(error) = ended {

@@ -46,12 +46,16 @@ const HINT_EVERY: Duration = Duration::from_secs(60);
 
 /// The permits for connections. The ports for gRPC, HTTP and SQS share them.
 #[derive(Clone)]
-pub(in crate::server::api) struct Permits(Arc<Semaphore>);
+pub(in crate::server::api) struct Permits {
+    free: Arc<Semaphore>,
+    limit: usize,
+}
 
 impl Permits {
     /// `most` permits, or fewer if the limit on open files requires it.
     pub(in crate::server::api) fn up_to(most: usize) -> Self {
-        Self(Arc::new(Semaphore::new(connection_limit(most))))
+        let limit = connection_limit(most);
+        Self { free: Arc::new(Semaphore::new(limit)), limit }
     }
 }
 
@@ -74,6 +78,8 @@ pub(in crate::server::api) struct Connection {
     /// When to check next whether the connection has stalled.
     next_check: Pin<Box<Sleep>>,
     read_within: Duration,
+    /// Whether over half of the permits were taken when it was accepted.
+    pub is_crowded: bool,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -96,19 +102,20 @@ fn accept_within(
     limits: Limits,
     listener: TcpListener,
     gate: Arc<Gate>,
-    Permits(permits): Permits,
+    permits: Permits,
 ) -> Incoming {
     let (ready, incoming) = mpsc::unbounded_channel();
     tokio::spawn(async move {
         loop {
             let (stream, peer, permit) = tokio::select! {
                 () = ready.closed() => return,
-                admitted = admit(&listener, &permits) => admitted,
+                admitted = admit(&listener, &permits.free) => admitted,
             };
+            let is_crowded = permits.free.available_permits() < permits.limit / 2;
             let (gate, ready) = (Arc::clone(&gate), ready.clone());
             // A task for each, so that a slow handshake holds up nobody else.
             tokio::spawn(async move {
-                match begin(stream, peer, permit, &gate, limits).await {
+                match begin(stream, peer, permit, is_crowded, &gate, limits).await {
                     Ok(connection) => drop(ready.send(Ok(connection))),
                     Err(error) => debug!(%peer, %error, "a connection failed before it began"),
                 }
@@ -165,6 +172,7 @@ async fn begin(
     stream: TcpStream,
     peer: SocketAddr,
     permit: OwnedSemaphorePermit,
+    is_crowded: bool,
     gate: &Gate,
     limits: Limits,
 ) -> io::Result<Connection> {
@@ -178,6 +186,7 @@ async fn begin(
         missing: BEGINNING,
         next_check: Box::pin(sleep_until(deadline)),
         read_within: limits.read_within,
+        is_crowded,
         _permit: permit,
     })
 }
