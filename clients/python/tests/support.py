@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import grpc
+import pytest
 from google.protobuf import any_pb2
 from google.rpc import error_details_pb2, status_pb2
 
@@ -14,6 +15,7 @@ from ftqueue._plain import pb
 
 ROOT = Path(__file__).resolve().parents[3]
 TIMEOUT = 60
+both_transports = pytest.mark.parametrize("transport", ["connect", "grpc"])
 
 
 def until(condition):

@@ -7,11 +7,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 import pytest
-from support import Fake, Refusal, counts, forward, refuse, status_bytes, until
+from support import Fake, Refusal, both_transports, counts, forward, refuse, status_bytes, until
 
 import ftqueue
 from ftqueue._plain import failure, pb, search
-from ftqueue._plain.link import Link
 from ftqueue._plain.settings import Settings
 
 # After recent traffic, gRPC's pings for flow control would find a paused replica too.
@@ -19,6 +18,7 @@ QUIET = 2
 
 
 @pytest.mark.parametrize("quiet", [0, QUIET])
+@both_transports
 def test_a_paused_replica_costs_under_three_seconds_once(cluster, quiet):
     client = cluster.client(timeout=60)
     client.send("q", "x")
@@ -37,6 +37,7 @@ def test_a_paused_replica_costs_under_three_seconds_once(cluster, quiet):
     assert counts(ftqueue.Client(cluster.endpoints[0], timeout=30), "q")[0] == 2
 
 
+@both_transports
 def test_a_waiting_receive_leaves_a_paused_replica(cluster):
     async def main():
         client = cluster.async_client()
@@ -53,6 +54,7 @@ def test_a_waiting_receive_leaves_a_paused_replica(cluster):
     asyncio.run(main())
 
 
+@both_transports
 def test_a_send_outlasts_a_restart_of_all_replicas_by_host_name(cluster):
     client = ftqueue.Client([endpoint.replace("127.0.0.1", "localhost") for endpoint in cluster.endpoints], timeout=60)
     client.send("q", "x")
@@ -130,7 +132,7 @@ def test_a_token_without_tls_goes_only_to_the_given_endpoints(token):
 
     with Fake(Status=status) as given, Fake(Status=status) as other:
         settings = Settings.of(given.endpoint, {"token": token, "failover_after": 30})
-        learned = search.current_endpoints(Link(given.endpoint, settings), settings.endpoints, settings)
+        learned = search.current_endpoints(search.connect([given.endpoint], settings), settings.endpoints, settings)
     assert (learned, len(other.requests)) == (([], 0) if token else ([other.endpoint], 1))
 
 

@@ -3,7 +3,7 @@
 import os
 
 import pytest
-from support import counts, python
+from support import both_transports, counts, python
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
 
@@ -24,6 +24,7 @@ def in_child(function):
 """
 
 
+@both_transports
 def test_children_send_under_names_of_their_own_while_the_parent_calls(client):
     program = """
 done = threading.Event()
@@ -41,7 +42,8 @@ client.send("q", "parent")
     assert counts(client, "q")[0] == 22
 
 
-def test_a_child_says_why_it_cannot_call(cluster):
+@both_transports
+def test_a_child_calls_beside_a_waiting_receive_or_says_why_it_cannot(client, transport):
     program = """
 (waiting := threading.Thread(target=client.receive, args=["empty"], kwargs={"wait": 50})).start()
 while not client.status().get("open_calls"):
@@ -50,6 +52,10 @@ in_child(lambda: client.send("q", "child"))
 client.send("empty", "x")
 waiting.join()
 """
+    if transport == "connect":
+        assert python(FORKING + program) == ""
+        assert (counts(client, "q")[0], counts(client, "empty")[1]) == (2, 1)
+        return
     assert (
         'forked during a call, such as the receive of a worker. Start it with multiprocessing.get_context("spawn")'
         in python(FORKING + program)

@@ -41,4 +41,4 @@ with gevent.Timeout(60):
     # A call in flight must not keep the program from ending.
     gevent.spawn(client.receive, "empty", wait=600)
     until_calls_wait(1)
-print("done all", flush=True)
+print("done by", "gRPC" if "grpc" in sys.modules else "Connect", flush=True)

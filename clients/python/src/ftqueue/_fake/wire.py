@@ -1,16 +1,18 @@
 """A real client whose requests go to a fake replica, as bytes."""
 
-import contextlib
-from collections.abc import Callable
+from concurrent.futures import Future
 from typing import Any, NoReturn, Self, cast
 
 from .._plain.names import Names
 from .._plain.session import Session
-from .._plain.steps import Steps
+from .._plain.steps import Steps, T, Wait
 from ..client import Client
 from ..errors import Error
 from .replica import Replica
 from .store import unsupported
+
+_DONE: Future[None] = Future()
+_DONE.set_result(None)
 
 
 class FakeClient(Client):
@@ -48,18 +50,18 @@ class _Wire:
         yield from ()
         return self
 
-    def waiting_for(self, link: Self, wait: float = 0) -> contextlib.nullcontext[None]:
-        return contextlib.nullcontext()
+    def waiting_for(self, link: Self, call: Steps[T], wait: float = 0) -> Steps[T]:
+        return call
 
     def close(self) -> None:
         pass
 
-    def call(self, path: str, request: bytes, timeout: float) -> bytes | Error:
+    def call(self, path: str, request: bytes, timeout: float) -> Steps[bytes | Error]:
+        result: bytes | Error
         try:
-            return self._replica.answer(path.rpartition("/")[2], request)
+            result = self._replica.answer(path.rpartition("/")[2], request)
         except Error as error:
-            return error
-
-    def start(self, path: str, request: bytes, timeout: float, ended: Callable[[Any], object]) -> Callable[[], None]:
-        ended(self.call(path, request, timeout))
-        return lambda: None
+            result = error
+        # As during a real call, other tasks get their turn.
+        yield Wait(0, _DONE)
+        return result

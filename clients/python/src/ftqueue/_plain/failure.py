@@ -1,8 +1,8 @@
-"""From a gRPC status to an `Error`."""
+"""From a status of gRPC or Connect to an `Error`."""
 
-from typing import Any
+import contextlib
+import json
 
-import grpc
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 from google.protobuf.message import DecodeError, Message
 
@@ -23,6 +23,8 @@ _CLASSES = {
     "UNIMPLEMENTED": errors.Unsupported,
 }
 _NEVER_EXECUTED = ("INVALID_ARGUMENT", "UNIMPLEMENTED", "UNAUTHENTICATED", "PERMISSION_DENIED")
+# For a response that is not a replica's, as gRPC reads it. Any other counts as a lost connection.
+_HTTP_CODES = {401: "UNAUTHENTICATED", 403: "PERMISSION_DENIED", 404: "UNIMPLEMENTED"}
 _NOT_CONNECTED = ("failed to connect to all addresses", "errors resolving", "DNS resolution failed")
 
 
@@ -59,10 +61,20 @@ def error_info(status: bytes) -> tuple[str, dict[str, str]]:
     return "", {}
 
 
-def of_status(status: grpc.RpcError, endpoint: str) -> Error:
-    code, message = status.code().name, status.details() or ""
-    trailers: Any = status.trailing_metadata() or ()
-    reason, metadata = error_info(dict(trailers).get("grpc-status-details-bin", b""))
+def of_response(endpoint: str, status: int, body: bytes) -> Error:
+    """For a response over HTTP that has no message."""
+    with contextlib.suppress(ValueError, RecursionError):
+        match json.loads(body):
+            case {"code": str(code), "message": str(message), "reason": str(reason), "metadata": dict(metadata)}:
+                code = "CANCELLED" if code == "canceled" else code.upper()
+                return of_status(endpoint, code, message, reason, {key: str(it) for key, it in metadata.items()})
+    return of_status(endpoint, _HTTP_CODES.get(status, "UNAVAILABLE"), f"HTTP {status}: {body[:200]!r}")
+
+
+def of_status(
+    endpoint: str, code: str, message: str, reason: str = "", metadata: dict[str, str] | None = None
+) -> Error:
+    metadata = metadata or {}
     kind = _CLASSES.get(code, Error)
     outcome: Outcome = "unknown"
 

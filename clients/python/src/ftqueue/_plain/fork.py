@@ -1,6 +1,7 @@
 """gRPC survives a fork only if no call is in flight. Otherwise the child's calls hang, or it crashes.
 
-So a fork first waits for the calls that end soon. If others remain, the child refuses to call, and says why.
+So a fork first waits for the calls that end soon. If others remain, the child refuses to use gRPC, and says why.
+Calls by Connect need none of this.
 """
 
 import os

@@ -10,8 +10,6 @@ import sys
 import time
 from collections.abc import Callable
 
-import grpc.experimental.gevent
-
 # One for each connection that has a call in flight. They start on demand.
 _MAX_THREADS = 1000
 # How many seconds a fork waits at most.
@@ -54,6 +52,8 @@ def cooperate() -> bool:
         return False
     hub = sys.modules["gevent"].get_hub()
     if hub.main_hub and os.getpid() not in _threads:
+        import grpc.experimental.gevent
+
         # gRPC keeps the pool that the hub has at this moment.
         own, hub.threadpool = hub.threadpool, _threads.setdefault(os.getpid(), _Threads())
         try:

@@ -3,8 +3,8 @@
 from ..errors import Error, InvalidRequest, Unsupported
 from . import failure, pb
 from .call import NewField
-from .link import Link
-from .steps import Steps, Try
+from .steps import Steps
+from .transport.link import Link
 
 _CHECK_LEASES = ("CheckLeases", pb.CheckLeasesRequest(leases=[1]).SerializeToString())
 # By a field's release: a call that no earlier replica knows, and a request that writes nothing.
@@ -21,10 +21,10 @@ def lacks_topics(request: object, error: Error) -> bool:
 def check(link: Link, field: NewField, timeout: float) -> Steps[Error | None]:
     """Returns an error unless the replica knows the field.
 
-    The answer is not remembered: gRPC can connect a link to another replica without notice.
+    The answer is not remembered: a link can connect to another replica without notice.
     """
     method, request = PROBES[field.since]
-    answer = yield Try(link, pb.METHODS[method][0], request, timeout)
+    answer = yield from link.call(pb.METHODS[method][0], request, timeout)
     if isinstance(answer, Unsupported):
         return failure.too_old(link.endpoint, f"the option {field.name}")
     if isinstance(answer, Error) and not isinstance(answer, InvalidRequest):

@@ -1,18 +1,16 @@
 """Which replica a client calls. All its calls share one link, until a try on that link fails."""
 
-import contextlib
 import copy
 import threading
 import time
 import weakref
-from collections.abc import Iterator
 from concurrent.futures import Future
 
 from ..errors import Error
 from . import failure, search
-from .link import Link
 from .settings import Settings
-from .steps import Steps, Wait
+from .steps import Steps, T, Wait
+from .transport.link import Link
 
 # Seconds between two refreshes of the cluster's endpoints.
 _LEARN_EVERY = 10
@@ -66,15 +64,14 @@ class Replicas:
                 # It may be the last replica that this client knows, and it answers for a few more seconds.
                 self._start_learning(link)
 
-    @contextlib.contextmanager
-    def waiting_for(self, link: Link, wait: float = 0) -> Iterator[None]:
+    def waiting_for(self, link: Link, call: Steps[T], wait: float = 0) -> Steps[T]:
         """Leaves the link if the caller gives up on a late response, as by an alarm or `asyncio.timeout`.
 
         A caller with less patience than `failover_after` would otherwise call a silent replica again and again.
         """
         late = time.monotonic() + wait + _LATE
         try:
-            yield
+            return (yield from call)
         except GeneratorExit:
             if time.monotonic() >= late:
                 self.leave(link)

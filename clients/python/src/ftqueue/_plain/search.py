@@ -2,60 +2,101 @@
 
 import functools
 import queue
+import threading
+import time
 from collections.abc import Callable
-from typing import Any
+from typing import Any, NamedTuple
 
 from google.protobuf.json_format import MessageToDict
 
-from ..errors import Error
+from ..errors import Error, ForkError
 from . import failure, pb
-from .link import Link
 from .settings import Settings, is_endpoint
+from .steps import T, run
+from .transport.dialer import Address, Dialer, resolve
+from .transport.link import Link, has_imported_since
 
-# How many seconds an endpoint has before the next one is tried in parallel, as in RFC 8305.
+# How many seconds an endpoint or an address has before the next one is tried in parallel, as in RFC 8305.
 _HEAD_START = 0.25
-_HEALTH = "/grpc.health.v1.Health/Check"
 _SERVING = b"\x08\x01"
+_UNREACHED = ("NOT_CONNECTED", "NOT_SENT", "CONNECTION_LOST", "NO_ANSWER", "FORKED")
+
+
+class _Found(NamedTuple):
+    link: Link
+    serves: bool
 
 
 def connect(endpoints: list[str], settings: Settings) -> Link | Error:
     """The first replica that serves. If none does, one that answers, so that the caller learns its reason."""
-    waiting = list(endpoints)
-    results: queue.SimpleQueue[tuple[Link, bytes | Error]] = queue.SimpleQueue()
-    running: dict[Link, Callable[[], object]] = {}
-    answering: list[Link] = []
-    failures: list[str] = []
+    found = _race([(each, functools.partial(_at_endpoint, each, settings)) for each in endpoints], settings)
+    if isinstance(found, _Found):
+        return found.link
+    return found if isinstance(found, ForkError) else failure.not_connected(f"no replica answers: {found.message}")
 
-    def report(link: Link, result: bytes | Error) -> None:
-        results.put((link, result))
 
+def _at_endpoint(endpoint: str, settings: Settings) -> _Found | Error:
     try:
-        while waiting or running:
-            if waiting:
-                link = Link(waiting.pop(0), settings)
-                # A DNS lookup can take longer than `failover_after`.
-                timeout = max(settings.failover_after, settings.timeout / 2)
-                running[link] = link.start(_HEALTH, b"", timeout, functools.partial(report, link))
-            try:
-                link, result = results.get(timeout=_HEAD_START if waiting or answering else None)
-            except queue.Empty:
-                if waiting:
-                    continue
-                break
-            del running[link]
-            if result == _SERVING:
-                return link
-            if isinstance(result, Error) and result.reason in ("NOT_CONNECTED", "CONNECTION_LOST", "NO_ANSWER"):
-                failures.append(result.message)
-                link.close()
-            else:
-                answering.append(link)
+        addresses = resolve(endpoint)
+    except OSError as error:
+        return failure.not_connected(f"{endpoint}: cannot resolve the name: {error}")
+    if len(addresses) == 1:
+        return _at_address(endpoint, addresses[0], settings)
+    return _race([(endpoint, functools.partial(_at_address, endpoint, each, settings)) for each in addresses], settings)
+
+
+def _at_address(endpoint: str, address: Address, settings: Settings) -> _Found | Error:
+    try:
+        link = Link(Dialer(endpoint, address, settings))
+        health = link.open()
     except (OSError, ValueError) as error:
         return failure.not_connected(str(error))
-    finally:
-        for link in running:
-            link.close()
-    return answering[0] if answering else failure.not_connected(f"no replica answers: {'; '.join(failures)}")
+    if isinstance(health, Error) and health.reason in _UNREACHED:
+        link.close()
+        return health
+    return _Found(link, health == _SERVING)
+
+
+def _race(tries: list[tuple[str, Callable[[], _Found | Error]]], settings: Settings) -> _Found | Error:
+    """Each try has its endpoint, and gets a thread. The links that lose are dropped, which closes them."""
+    results: queue.SimpleQueue[tuple[str, _Found | Error]] = queue.SimpleQueue()
+    running: list[str] = []
+    answering: _Found | None = None
+    errors: list[Error] = []
+
+    def report(endpoint: str, find: Callable[[], _Found | Error]) -> None:
+        results.put((endpoint, find()))
+
+    while tries or running:
+        if tries:
+            running.append(tries[0][0])
+            threading.Thread(target=report, args=tries.pop(0), name="ftqueue-connect", daemon=True).start()
+        try:
+            endpoint, result = _next(results, _HEAD_START if tries or answering else settings.connect_timeout)
+        except queue.Empty:
+            if tries:
+                continue
+            break
+        running.remove(endpoint)
+        if isinstance(result, Error):
+            errors.append(result)
+        elif result.serves:
+            return result
+        else:
+            answering = answering or result
+    messages = [error.message for error in errors] + [f"{endpoint}: no answer came in time" for endpoint in running]
+    forked = next((error for error in errors if isinstance(error, ForkError)), None)
+    return answering or forked or failure.not_connected("; ".join(dict.fromkeys(messages)))
+
+
+def _next(results: "queue.SimpleQueue[T]", timeout: float) -> T:
+    while True:
+        began = time.monotonic()
+        try:
+            return results.get(timeout=timeout)
+        except queue.Empty:
+            if not has_imported_since(began):
+                raise
 
 
 def current_endpoints(link: Link, known: list[str], settings: Settings) -> list[str] | None:
@@ -72,15 +113,13 @@ def _is_verified(place: dict[str, Any], settings: Settings) -> bool:
     if (settings.token or settings.token_file) and not settings.tls_ca:
         # The given endpoints may be proxies that encrypt. Any other would get the token unencrypted.
         return False
-    try:
-        status = _status(Link(place["endpoint"], settings), settings)
-    except (OSError, ValueError):
-        return False
+    link = connect([place["endpoint"]], settings)
+    status = {} if isinstance(link, Error) else _status(link, settings)
     return "incarnation" in status and all(status.get(key) == place.get(key) for key in ("replica", "incarnation"))
 
 
 def _status(link: Link, settings: Settings) -> dict[str, Any]:
-    answer = link.call(pb.METHODS["Status"][0], b"", settings.failover_after)
+    answer = run(link.call(pb.METHODS["Status"][0], b"", settings.failover_after))
     if isinstance(answer, Error):
         return {}
     return MessageToDict(pb.StatusResponse.FromString(answer), preserving_proto_field_name=True)

@@ -12,7 +12,8 @@ from .calls import CALLS
 from .names import Name, Names
 from .replicas import Replicas
 from .settings import Settings
-from .steps import Steps, Try, Wait
+from .steps import Steps, Wait
+from .transport.link import Link
 
 # In seconds. A shorter try would usually fail, and only add load.
 _SHORTEST_TRY = 0.25
@@ -95,7 +96,6 @@ class Session:
             repeatable: Try again after a try of unknown outcome, even if the call's options say that this is unsafe.
             lacks: Given an answer, names the part of the request that an old replica has ignored, if any.
         """
-        fork.check()
         replicas = self.shared.connections().replicas
         path, answer_class = pb.METHODS[method]
         repeatable = repeatable or CALLS[method].is_repeatable(request)
@@ -105,13 +105,14 @@ class Session:
         error, maybe_executed = failure.not_sent(), False
         failures = refusals = 0
         pause = _FIRST_PAUSE
+        result: Link | bytes | Error
 
         while time.monotonic() < deadline:
             link = result = yield from replicas.link(min(deadline, time.monotonic() + self.timeout))
             if not isinstance(link, Error) and ignorable:
                 left = deadline - time.monotonic()
-                with replicas.waiting_for(link):
-                    result = (yield from older.check(link, ignorable, min(_share(left, replicas), left))) or link
+                check = older.check(link, ignorable, min(_share(left, replicas), left))
+                result = (yield from replicas.waiting_for(link, check)) or link
             if not isinstance(link, Error) and not isinstance(result, Error):
                 now = time.monotonic()
                 # After a failure a Receive does not wait for items, because only the client's timeout is left.
@@ -120,8 +121,8 @@ class Session:
                     request.wait.FromNanoseconds(int(rest * 1e9))
                 share = _share(deadline - now - rest, replicas)
                 try_timeout = min(rest + share, deadline - now) if repeatable else deadline - now
-                with replicas.waiting_for(link, rest):
-                    result = yield Try(link, path, request.SerializeToString(), try_timeout)
+                call = link.call(path, request.SerializeToString(), try_timeout)
+                result = yield from replicas.waiting_for(link, call, rest)
                 if isinstance(result, bytes):
                     answer = answer_class.FromString(result)
                     if not (lacking := lacks(answer)):

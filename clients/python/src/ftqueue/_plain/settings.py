@@ -71,6 +71,11 @@ class Settings:
         settings._check()
         return settings
 
+    @property
+    def connect_timeout(self) -> float:
+        """A DNS lookup can take longer than `failover_after`."""
+        return max(self.failover_after, self.timeout / 2)
+
     def _check(self) -> None:
         if not (self.timeout > 0 and self.failover_after >= 0.2):
             raise ValueError("timeout must be positive, and failover_after at least 0.2 s")

@@ -3,20 +3,32 @@
 import asyncio
 import concurrent.futures
 import contextlib
+import select
+import threading
 import time
-from collections.abc import Generator
-from typing import Any, NamedTuple, TypeVar, cast
+from collections.abc import Callable, Generator
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
-from ..errors import Error
-from .link import Link
+if TYPE_CHECKING:
+    from .transport.channel import Channel
 
 T = TypeVar("T")
+# In seconds. `poll` refuses a timeout of over 24 days.
+_LONGEST_POLL = 3600
+
+
+class Ready(NamedTuple):
+    """Waits for at most so many seconds until a socket can be read, or else written."""
+
+    descriptor: int
+    or_writable: bool
+    seconds: float
 
 
 class Try(NamedTuple):
-    """Sends a request once. The generator gets the answer's bytes, or an `Error`."""
+    """Sends a request once by gRPC. The generator gets the answer's bytes, or an `Error`."""
 
-    link: Link
+    channel: "Channel"
     path: str
     request: bytes
     timeout: float
@@ -29,58 +41,99 @@ class Wait(NamedTuple):
     future: concurrent.futures.Future[Any] | None = None
 
 
-Steps = Generator[Try | Wait, Any, T]
+class BlocksLoop:
+    """The generator gets whether its waits block an event loop, as those of a plain call in a coroutine do."""
+
+
+Steps = Generator[Ready | Try | Wait | BlocksLoop, Any, T]
 
 
 def run(steps: Steps[T]) -> T:
-    result: bytes | Error | None = None
-    with contextlib.closing(steps):
+    result: object = None
+    try:
         while True:
-            try:
-                step = steps.send(result)
-            except StopIteration as end:
-                return cast(T, end.value)
-            result = None
-            if isinstance(step, Try):
-                result = step.link.call(step.path, step.request, step.timeout)
+            step, result = steps.send(result), None
+            if isinstance(step, Ready):
+                _poll(step)
+            elif isinstance(step, Try):
+                result = step.channel.call(step.path, step.request, step.timeout)
+            elif isinstance(step, BlocksLoop):
+                result = asyncio._get_running_loop() is not None
             elif step.future:
                 concurrent.futures.wait([step.future], max(step.seconds, 0))
             else:
                 time.sleep(step.seconds)
+    except StopIteration as end:
+        return cast(T, end.value)
+    finally:
+        steps.close()
 
 
 async def run_async(steps: Steps[T]) -> T:
-    result: bytes | Error | None = None
-    with contextlib.closing(steps):
+    result: object = None
+    try:
         while True:
-            try:
-                step = steps.send(result)
-            except StopIteration as end:
-                return cast(T, end.value)
-            result = await _carry_out(step)
+            step = steps.send(result)
+            result = False if isinstance(step, BlocksLoop) else await _carry_out(step)
+    except StopIteration as end:
+        return cast(T, end.value)
+    finally:
+        steps.close()
 
 
-async def _carry_out(step: Try | Wait) -> bytes | Error | None:
-    # grpc.aio would tie a client to one event loop.
+def _poll(step: Ready) -> None:
+    descriptor, seconds = step.descriptor, min(max(step.seconds, 0), _LONGEST_POLL)
+    # Windows and eventlet have only `select`, which elsewhere fails for descriptors from 1,024 on.
+    if hasattr(select, "poll"):
+        poll = select.poll()
+        poll.register(descriptor, select.POLLIN | select.POLLOUT * step.or_writable)
+        poll.poll(seconds * 1000)
+    else:
+        select.select([descriptor], [descriptor] * step.or_writable, [], seconds)
+
+
+async def _carry_out(step: Ready | Try | Wait) -> object:
+    # The streams of asyncio, and grpc.aio, would tie a client to one event loop.
     loop = asyncio.get_running_loop()
-    ended: asyncio.Future[bytes | Error | None] = loop.create_future()
+    ended: asyncio.Future[object] = loop.create_future()
 
-    def end(result: bytes | Error | None = None) -> None:
+    def end(result: object = None) -> None:
         if not ended.done():
             ended.set_result(result)
 
-    def end_from_any_thread(result: bytes | Error | None = None) -> None:
+    def end_from_any_thread(result: object = None) -> None:
         # The loop may have been closed.
         with contextlib.suppress(RuntimeError):
             loop.call_soon_threadsafe(end, result)
 
     if isinstance(step, Try):
-        cancel = step.link.start(step.path, step.request, step.timeout, end_from_any_thread)
+        cancel = step.channel.start(step.path, step.request, step.timeout, end_from_any_thread)
     else:
         cancel = loop.call_later(step.seconds, end).cancel
-        if step.future:
-            step.future.add_done_callback(lambda _: end_from_any_thread())
+    watched = None
     try:
+        if isinstance(step, Ready):
+            try:
+                loop.add_reader(step.descriptor, end)
+                watched = step
+                if step.or_writable:
+                    loop.add_writer(step.descriptor, end)
+            except NotImplementedError:
+                # The default loop of Windows cannot watch a socket.
+                threading.Thread(target=_poll_then, args=(step, end_from_any_thread), daemon=True).start()
+        elif isinstance(step, Wait) and step.future:
+            step.future.add_done_callback(lambda _: end_from_any_thread())
         return await ended
     finally:
         cancel()
+        if watched:
+            loop.remove_reader(watched.descriptor)
+            if watched.or_writable:
+                loop.remove_writer(watched.descriptor)
+
+
+def _poll_then(step: Ready, ended: Callable[[], None]) -> None:
+    # A call that is cancelled closes its socket.
+    with contextlib.suppress(OSError):
+        _poll(step)
+    ended()

@@ -1,20 +1,21 @@
-"""One connection to one replica."""
+"""One connection of gRPC. Importing this module loads gRPC, so only a link that needs it does."""
 
 from collections.abc import Callable
 from concurrent.futures import Future
-from pathlib import Path
+from typing import Any
 
 import grpc
 
-from ..errors import Error
-from . import failure, fork, green
-from .settings import Settings, bearer
+from ...errors import Error
+from .. import failure, fork, green
+from ..settings import Settings
+from .credentials import authorization, pem
 
 # A name can stand for several replicas. Each new link tries them in another order.
 _SERVICE_CONFIG = '{"loadBalancingConfig": [{"pick_first": {"shuffleAddressList": true}}]}'
 
 
-class Link:
+class Channel:
     """A gRPC channel that never retries. It closes with its last reference, so calls in flight can still end.
 
     Raises:
@@ -26,9 +27,7 @@ class Link:
         green.cooperate()
         self.endpoint = endpoint
         self._methods: dict[str, grpc.UnaryUnaryMultiCallable[bytes, bytes]] = {}
-        token = Path(settings.token_file).read_text("utf-8-sig") if settings.token_file else settings.token
-        source = settings.token_file or "token"
-        self._metadata = () if token is None else (("authorization", bearer(token, source)),)
+        self._metadata = (("authorization", bearer),) if (bearer := authorization(settings)) else ()
 
         silence = round(settings.failover_after * 1000)
         options: list[tuple[str, int | str]] = [
@@ -51,7 +50,7 @@ class Link:
         target = "dns:///" + endpoint.replace("%", "%25")
         if settings.tls_ca:
             files = (settings.tls_ca, settings.tls_key, settings.tls_cert)
-            credentials = grpc.ssl_channel_credentials(*(_pem(file) if file else None for file in files))
+            credentials = grpc.ssl_channel_credentials(*(pem(file) if file else None for file in files))
             self._channel = grpc.secure_channel(target, credentials, options)
         else:
             self._channel = grpc.insecure_channel(target, options)
@@ -69,7 +68,7 @@ class Link:
         try:
             return self._method(path)(request, timeout=timeout, metadata=self._metadata)
         except grpc.RpcError as status:
-            return failure.of_status(status, self.endpoint)
+            return self._error(status)
         except ValueError:
             return failure.closed()
         finally:
@@ -86,7 +85,7 @@ class Link:
             if call.cancelled():
                 return
             status = call.exception()
-            ended(failure.of_status(status, self.endpoint) if isinstance(status, grpc.RpcError) else call.result())
+            ended(self._error(status) if isinstance(status, grpc.RpcError) else call.result())
 
         try:
             call = self._method(path).future(request, timeout=timeout, metadata=self._metadata)
@@ -105,9 +104,7 @@ class Link:
             self._methods[path] = self._channel.unary_unary(path)
         return self._methods[path]
 
-
-def _pem(file: str) -> bytes:
-    content = Path(file).read_bytes()
-    if b"-----BEGIN " not in content:
-        raise ValueError(f"{file}: expected a PEM file")
-    return content
+    def _error(self, status: grpc.RpcError) -> Error:
+        trailers: Any = status.trailing_metadata() or ()
+        reason, metadata = failure.error_info(dict(trailers).get("grpc-status-details-bin", b""))
+        return failure.of_status(self.endpoint, status.code().name, status.details() or "", reason, metadata)

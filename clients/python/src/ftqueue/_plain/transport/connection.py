@@ -1,0 +1,158 @@
+"""One connection of HTTP/1.1. Its socket never blocks, so it can serve any thread or event loop, one at a time."""
+
+import contextlib
+import os
+import socket
+import ssl
+import time
+import weakref
+from typing import NamedTuple
+
+import httptools
+
+from ..steps import Ready, Steps
+
+# In bytes. A replica's longest response has under 2 MiB.
+_LONGEST_RESPONSE = 16 << 20
+_READ = 64 << 10
+_WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
+
+
+class Response(NamedTuple):
+    status: int
+    content_type: bytes
+    body: bytes
+
+    def is_message(self) -> bool:
+        return self.status == 200 and self.content_type == b"application/proto"
+
+
+class _Reader:
+    """Gets the parser's callbacks."""
+
+    def __init__(self) -> None:
+        self.parser = httptools.HttpResponseParser(self)
+        self.responses: list[Response] = []
+        self.has_heartbeats = self.keeps_alive = False
+        self._content_type = b""
+        self._body: list[bytes] = []
+
+    def on_header(self, name: bytes, value: bytes) -> None:
+        if name.lower() == b"content-type":
+            self._content_type = value
+
+    def on_body(self, body: bytes) -> None:
+        self._body.append(body)
+
+    def on_message_complete(self) -> None:
+        if (status := self.parser.get_status_code()) < 200:
+            self.has_heartbeats |= status == 102
+        else:
+            self.responses.append(Response(status, self._content_type, b"".join(self._body)))
+            self.keeps_alive = self.parser.should_keep_alive()
+        self._content_type, self._body = b"", []
+
+
+class Connection:
+    """It closes with its last reference.
+
+    Attributes:
+        silence: After so many seconds without a byte, an exchange fails.
+        is_reusable: Whether the last exchange has ended, and the peer takes another.
+        last_used: When a byte last moved.
+    """
+
+    def __init__(self, connected: socket.socket, silence: float) -> None:
+        self._socket, self._process = connected, os.getpid()
+        self._reader = _Reader()
+        self.silence = silence
+        self.is_reusable = False
+        self.last_used = 0.0
+        connected.setblocking(False)
+        _all.add(self)
+
+    def __del__(self) -> None:
+        self._socket.close()
+
+    def has_heartbeats(self) -> bool:
+        return self._reader.has_heartbeats
+
+    def is_open(self) -> bool:
+        """For an idle connection. A request on one that the peer has closed would have an unknown outcome."""
+        try:
+            self._socket.recv(1)
+        except OSError as error:
+            return isinstance(error, _WOULD_BLOCK)
+        return False
+
+    def exchange(self, request: bytes, deadline: float) -> Steps[Response | None]:
+        """Returns None at the deadline. Raises `OSError` if the connection fails, and `TimeoutError` for silence."""
+        self.is_reusable = False
+        reader, room = self._reader, _LONGEST_RESPONSE
+        self.last_used = now = time.monotonic()
+        unsent = self._write(memoryview(request))
+        while True:
+            yield Ready(self._socket.fileno(), bool(unsent), min(deadline, self.last_used + self.silence) - now)
+            # The time comes before the read, so that a pause of this process is not taken for the peer's silence.
+            now = time.monotonic()
+            room = self._read(room)
+            if reader.responses:
+                self.is_reusable = reader.keeps_alive and not unsent and len(reader.responses) == 1
+                return reader.responses.pop(0)
+            if now >= deadline:
+                return None
+            unsent = self._write(unsent)
+            if now >= self.last_used + self.silence:
+                raise TimeoutError(f"it was silent for {self.silence:g} s")
+
+    def interrupt(self) -> None:
+        """Ends the connection, from any thread. Its descriptor stays open, because an exchange may wait on it."""
+        if self._process == os.getpid():
+            with contextlib.suppress(OSError):
+                # The method of a TLS socket would first turn encryption off, while another thread can still write.
+                socket.socket.shutdown(self._socket, socket.SHUT_RDWR)
+
+    def close(self) -> None:
+        self.interrupt()
+        self._socket.close()
+
+    def _write(self, unsent: memoryview) -> memoryview:
+        try:
+            while unsent and (sent := self._socket.send(unsent)):
+                unsent, self.last_used = unsent[sent:], time.monotonic()
+        except (*_WOULD_BLOCK, ConnectionError, ssl.SSLEOFError):
+            # If the peer has closed, the next read fails. But first it gets a refusal that the peer has sent.
+            pass
+        return unsent
+
+    def _read(self, room: int) -> int:
+        """Parses what has arrived. `room` and the result are how many more bytes the response can have."""
+        try:
+            while not self._reader.responses:
+                if not (data := self._socket.recv(_READ)):
+                    raise ConnectionError("it closed the connection")
+                if (room := room - len(data)) < 0:
+                    raise ConnectionError(f"its response has over {_LONGEST_RESPONSE >> 20} MiB")
+                self.last_used = time.monotonic()
+                self._reader.parser.feed_data(data)
+        except _WOULD_BLOCK:
+            pass
+        except httptools.HttpParserCallbackError as error:
+            # The parser wraps what interrupts a callback, such as KeyboardInterrupt or JobStopped.
+            raise (error.__context__ or error) from None
+        except (httptools.HttpParserError, httptools.HttpParserUpgrade) as error:
+            raise ConnectionError(f"its response is not HTTP/1.1: {error}") from None
+        return room
+
+
+_all: weakref.WeakSet[Connection] = weakref.WeakSet()
+
+
+def _close_inherited() -> None:
+    """Otherwise a Receive would outlive its process, and lease jobs that nobody gets."""
+    for connection in list(_all):
+        connection.close()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_close_inherited)

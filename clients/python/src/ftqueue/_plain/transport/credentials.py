@@ -1,0 +1,40 @@
+"""What the files of the settings hold."""
+
+import ssl
+from pathlib import Path
+
+from ..settings import Settings, bearer
+
+
+def authorization(settings: Settings) -> str | None:
+    """The value of that header. Like the functions below, it raises `OSError` or `ValueError` for an unusable file."""
+    token = Path(settings.token_file).read_text("utf-8-sig") if settings.token_file else settings.token
+    return None if token is None else bearer(token, settings.token_file or "token")
+
+
+def pem(file: str) -> bytes:
+    content = Path(file).read_bytes()
+    if b"-----BEGIN " not in content:
+        raise ValueError(f"{file}: expected a PEM file")
+    return content
+
+
+def tls(settings: Settings, protocol: str) -> ssl.SSLContext | None:
+    if not settings.tls_ca:
+        return None
+    # The errors of `ssl` name no file.
+    for file in filter(None, (settings.tls_ca, settings.tls_cert, settings.tls_key)):
+        pem(file)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    context.set_alpn_protocols([protocol])
+    files = settings.tls_ca
+    try:
+        context.load_verify_locations(settings.tls_ca)
+        if settings.tls_cert:
+            files = f"{settings.tls_cert} and {settings.tls_key}"
+            # Without a password, OpenSSL would ask the terminal for that of an encrypted key.
+            context.load_cert_chain(settings.tls_cert, settings.tls_key, password="")
+    except ssl.SSLError as error:
+        raise ValueError(f"{files}: {error}") from None
+    return context

@@ -1,0 +1,247 @@
+"""Connect, its pool of connections, and the change to gRPC."""
+
+import asyncio
+import contextlib
+import http.server
+import select
+import socket
+import socketserver
+import threading
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import pytest
+from support import Fake, both_transports, counts, python, until
+
+import ftqueue
+from ftqueue import Client
+from ftqueue._plain import pb, search
+from ftqueue._plain.transport import connection
+from ftqueue._plain.transport.pool import MAX_CONNECTIONS
+from ftqueue.testing import Cluster
+
+pytestmark = pytest.mark.ftqueue(replicas=1)
+BEAT = b"HTTP/1.1 102 Processing\r\n\r\n"
+HEAD = b"HTTP/1.1 200 OK\r\nContent-Type: application/proto\r\n"
+
+
+def address(endpoint: str) -> tuple[str, int]:
+    return "127.0.0.1", int(endpoint.rpartition(":")[2])
+
+
+class Server(socketserver.ThreadingTCPServer):
+    daemon_threads, request_queue_size = True, 128
+
+    def __init__(self, handler: Any) -> None:
+        super().__init__(("127.0.0.1", 0), handler)
+        self.endpoint = f"127.0.0.1:{self.server_address[1]}"
+        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
+
+    def server_close(self) -> None:
+        self.shutdown()
+        super().server_close()
+
+
+class Balancer(Server):
+    """Leads each new TCP connection to `target`. It drops all bytes of those in `silent`."""
+
+    def __init__(self, target: str) -> None:
+        self.target, self.accepted, self.saw_http_2 = target, 0, False
+        self.open: set[socket.socket] = set()
+        self.silent: set[socket.socket] = set()
+        super().__init__(self._relay)
+
+    def _relay(self, near: socket.socket, *_: object) -> None:
+        self.accepted += 1
+        self.open.add(near)
+        with contextlib.suppress(OSError), socket.create_connection(address(self.target)) as far:
+            while data := (source := select.select([near, far], [], [])[0][0]).recv(1 << 16):
+                self.saw_http_2 |= data.startswith(b"PRI ")
+                if near not in self.silent:
+                    (far if source is near else near).sendall(data)
+        self.open.remove(near)
+
+
+@pytest.fixture
+def balancer(cluster: Cluster) -> Iterator[Balancer]:
+    with Balancer(cluster.endpoints[0]) as balancer:
+        yield balancer
+
+
+def responding(response: bytes, paths: list[str], beat: bytes = BEAT, after: float = 0) -> Server:
+    """It is healthy. It answers any other request with these bytes, and closes."""
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            self.rfile.read(int(self.headers["content-length"]))
+            paths.append(self.path.rpartition("/")[2])
+            self.close_connection = not self.path.endswith("/Check")
+            time.sleep(after * self.close_connection)
+            self.wfile.write(response if self.close_connection else beat + HEAD + b"Content-Length: 2\r\n\r\n\x08\x01")
+
+    return Server(Handler)
+
+
+@both_transports
+def test_grpc_is_imported_only_if_a_replica_needs_it(cluster: Cluster, transport: str) -> None:
+    program = """
+        import asyncio, sys, ftqueue
+        app = ftqueue.App(sys.argv[1:], timeout=30)
+        task = app.task(lambda job: None)
+        task.send()
+        asyncio.run(task.send_async())
+        app.run(until_empty=True)
+        print("grpc" in sys.modules)
+    """
+    with Server(lambda *_: None) as proxy_without_replica:
+        assert python(program, proxy_without_replica.endpoint, *cluster.endpoints) == f"{transport == 'grpc'}\n"
+
+
+def test_a_burst_has_few_connections_and_gives_them_back(balancer: Balancer) -> None:
+    client = ftqueue.AsyncClient(balancer.endpoint, timeout=60, failover_after=30)
+
+    async def burst() -> list[int | None]:
+        return await asyncio.gather(*(client.send("q", "x") for _ in range(200)))
+
+    with ThreadPoolExecutor(3) as loops:
+        ids = [id for some in loops.map(lambda _: asyncio.run(burst()), range(3)) for id in some]
+    assert sorted(ids) == list(range(1, 601))
+    assert 1 < len(balancer.open) <= MAX_CONNECTIONS and not balancer.saw_http_2
+    until(lambda: len(balancer.open) == 1)
+    client.close()
+    until(lambda: not balancer.open)
+
+
+def test_many_waiting_receives_share_a_connection_and_starve_no_call(balancer: Balancer) -> None:
+    async def main() -> None:
+        client = ftqueue.AsyncClient(balancer.endpoint, timeout=30, failover_after=30)
+        waiting = [asyncio.create_task(client.receive(f"q{at}", wait=600)) for at in range(3 * MAX_CONNECTIONS)]
+        while waiting:
+            await client.send(f"q{len(waiting) - 1}", "x")
+            assert len(await asyncio.wait_for(waiting.pop(), 30)) == 1
+        until(lambda: len(balancer.open) == 1)
+
+    asyncio.run(main())
+
+
+def test_a_crowded_replica_gets_one_connection_from_a_client(cluster: Cluster, balancer: Balancer) -> None:
+    with contextlib.ExitStack() as others, Client(balancer.endpoint, timeout=30) as client:
+        client.send("q", "x")
+        # Half of what a replica with 256 MiB allows.
+        for _ in range(256):
+            other = others.enter_context(socket.create_connection(address(cluster.endpoints[0])))
+            other.sendall(b"GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            assert other.recv(1)
+        with ThreadPoolExecutor(8) as threads:
+            assert sorted(threads.map(lambda _: client.send("q", "x"), range(200))) == list(range(2, 202))
+        until(lambda: balancer.saw_http_2 and len(balancer.open) == 1)
+
+
+def test_a_plain_call_in_a_coroutine_does_not_wait_for_the_tasks_that_it_blocks(client: Client) -> None:
+    async def main() -> None:
+        client.send("q", "x")
+        tasks = [asyncio.create_task(ftqueue.AsyncClient.send(client, "q", "x")) for _ in range(2 * MAX_CONNECTIONS)]
+        await asyncio.sleep(0)
+        with contextlib.closing(client):
+            # Unlike a send, it gets no second try on another link.
+            client.delete_queue("q")
+            await asyncio.gather(*tasks)
+
+    asyncio.run(main())
+
+
+def test_a_long_wait_is_no_silence_but_a_silent_connection_is_left(balancer: Balancer, client: Client) -> None:
+    behind = Client(balancer.endpoint, timeout=60)
+    with ThreadPoolExecutor(1) as thread:
+        waiting = thread.submit(behind.receive, "q", wait=40, lease=1)
+        with pytest.raises(TimeoutError):
+            waiting.result(timeout=2.5)
+        # One for the Receive, and one to learn the endpoints.
+        assert balancer.accepted <= 2
+        balancer.silent |= balancer.open
+        client.push("q", ["for the silent call", "x"])
+        assert len(waiting.result(timeout=3)) == 1
+
+
+def test_a_name_leads_past_an_address_that_is_silent(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        addresses = [(socket.AF_INET, silent.getsockname()), (socket.AF_INET, address(cluster.endpoints[0]))]
+        monkeypatch.setattr(search, "resolve", lambda _: addresses)
+        assert cluster.client(failover_after=60, timeout=20).send("q", "x") == 1
+
+
+def test_an_unrepeatable_call_is_sent_once_when_an_old_replica_takes_over(cluster: Cluster, balancer: Balancer) -> None:
+    client = Client(balancer.endpoint, timeout=30)
+    client.send("q", "x")
+    with Fake(DeleteQueue=lambda _: pb.DeleteQueueResponse()) as old:
+        cluster.kill(0)
+        until(lambda: not balancer.open)
+        balancer.target = old.endpoint
+        client.delete_queue("q")
+        assert len(old.requests) == 1
+
+
+@pytest.mark.parametrize(
+    ("response", "message"),
+    [
+        (b"", "closed the connection"),
+        (HEAD + b"Content-Length: 9\r\n\r\n\x08\x01", "closed the connection"),
+        (b"\0\0\0\x04\0\0\0\0\0", "not HTTP/1.1"),
+        (b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n", "HTTP 200"),
+        (b'HTTP/1.1 502 Bad Gateway\r\nContent-Length: 10\r\n\r\n{"code":1}', "HTTP 502"),
+        pytest.param(HEAD + b"Content-Length: 99999999\r\n\r\n" + bytes(17 << 20), "over 16 MiB", id="endless"),
+    ],
+)
+def test_a_broken_response_is_an_unknown_outcome_and_no_reason_to_send_again(response: bytes, message: str) -> None:
+    paths: list[str] = []
+    with responding(response, paths) as server, pytest.raises(ftqueue.Unavailable, match=message) as caught:
+        Client(server.endpoint, timeout=30, failover_after=30).delete_queue("q")
+    assert (caught.value.reason, caught.value.outcome) == ("CONNECTION_LOST", "unknown")
+    assert paths.count("DeleteQueue") == 1
+
+
+def test_a_proxy_without_http_2_needs_no_heartbeats() -> None:
+    body = pb.PushResponse(ids=[7]).SerializeToString()
+    chunks = b"".join(b"1\r\n%c\r\n" % byte for byte in body)
+    response = HEAD + b"Connection: close\r\nTransfer-Encoding: chunked\r\n\r\n" + chunks + b"0\r\n\r\n"
+    with responding(response, [], beat=b"", after=0.7) as proxy:
+        assert Client(proxy.endpoint, failover_after=0.5).send("q", "x") == 7
+
+
+def test_an_interrupt_in_the_parser_reaches_the_caller(client: Client, monkeypatch: pytest.MonkeyPatch) -> None:
+    on_header, interrupts = connection._Reader.on_header, [KeyboardInterrupt]
+
+    def interrupted(*arguments: Any) -> None:
+        if interrupts and threading.current_thread() is caller:
+            raise interrupts.pop()
+        on_header(*arguments)
+
+    caller = threading.current_thread()
+    monkeypatch.setattr(connection._Reader, "on_header", interrupted)
+    with pytest.raises(KeyboardInterrupt):
+        client.send("q", "x")
+    assert client.send("q", "x") == 2
+
+
+@pytest.mark.ftqueue(replicas=1, secure=True)
+@pytest.mark.parametrize("like_windows", [False, True])
+def test_long_bodies_and_cancelled_calls(cluster: Cluster, monkeypatch: pytest.MonkeyPatch, like_windows: bool) -> None:
+    async def main() -> None:
+        if like_windows:
+            monkeypatch.delattr(select, "poll")
+            loop = asyncio.get_running_loop()
+            loop.add_reader = asyncio.AbstractEventLoop().add_reader
+        client, body = cluster.async_client(timeout=30), bytes(range(250)) * 4000
+        waiting = asyncio.create_task(client.receive("q", wait=600))
+        while not (await client.status()).get("open_calls"):
+            pass
+        waiting.cancel()
+        with pytest.raises(ftqueue.InvalidRequest):
+            await client.send("q", 8 * body)
+        await client.send("q", body)
+        assert [item.body for item in await client.receive("q", wait=10)] == [body]
+
+    asyncio.run(main())
+    assert counts(cluster.client(), "q") == (0, 1, 0, 0)
