@@ -79,7 +79,8 @@ class LeaseKeeper:
         """Stops renewing these leases."""
         numbers = [lease.lease if isinstance(lease, Item) else lease for lease in leases]
         with self._lock:
-            self._write({"drop": [number for number in numbers if self._held.pop(number, None)]})
+            if dropped := [number for number in numbers if self._held.pop(number, None)]:
+                self._write({"drop": dropped})
 
     def close(self) -> None:
         """Ends the child. Leases that are still held end by themselves."""

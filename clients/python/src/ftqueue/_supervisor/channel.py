@@ -31,12 +31,11 @@ class Channel:
             self.socket.sendall(data)
 
     def post(self, message: object) -> None:
-        """Never blocks, because the other end may be frozen. For the event loop."""
-        was_empty = not self._unsent
-        self._unsent += _encode(message)
-        if was_empty and self._write():
-            loop = asyncio.get_running_loop()
-            loop.add_writer(self.socket, lambda: self._write() or loop.remove_writer(self.socket))
+        """Never blocks, because the other end may be frozen. The messages of one turn of the loop leave together."""
+        data = _encode(message)
+        if not self._unsent:
+            asyncio.get_running_loop().call_soon(self._flush)
+        self._unsent += data
 
     def receive(self) -> Iterator[Any]:
         """All messages that have arrived. It does not wait."""
@@ -59,6 +58,11 @@ class Channel:
         loop.remove_reader(self.socket)
         loop.remove_writer(self.socket)
         self.socket.close()
+
+    def _flush(self) -> None:
+        if self._write():
+            loop = asyncio.get_running_loop()
+            loop.add_writer(self.socket, lambda: self._write() or loop.remove_writer(self.socket))
 
     def _write(self) -> bool:
         """Returns whether something is left."""

@@ -45,7 +45,7 @@ class Pool:
         self._ordinary: list[Attempt] = []
         self._suspects: list[Attempt] = []
         self._aside: Process | None = None
-        self._is_draining = False
+        self._is_draining = self._will_arrange = False
         self._tick()
 
     def slots(self) -> int:
@@ -71,7 +71,10 @@ class Pool:
         line, wait = (self._suspects, _TURN_WITHIN) if outcome.is_suspect(job.item) else (self._ordinary, BEGIN_WITHIN)
         line.append(attempt := Attempt(job, deadline=time.monotonic() + wait))
         stop.add_done_callback(lambda stop: self._stop(attempt, stop.result()))
-        self._arrange()
+        if not self._will_arrange:
+            # Once for all jobs of a Receive.
+            self._will_arrange = True
+            asyncio.get_running_loop().call_soon(self._arrange)
         return await attempt.result
 
     def drain(self) -> None:
@@ -104,6 +107,7 @@ class Pool:
                 self._withdraw(line[0])
 
     def _arrange(self) -> None:
+        self._will_arrange = False
         if self._is_draining:
             for attempt in self._ordinary + self._suspects:
                 self._withdraw(attempt)

@@ -17,7 +17,7 @@ from .._flows.parent import Parent
 from .._flows.values import BATCH
 from .._plain.steps import Steps, run, run_async
 from .causes import leaves, longest_retry, only_retries
-from .hooks import around_job, follow_up_event
+from .hooks import around_job, follow_up_event, has_hooks
 from .job import Job, JobStopped, Reject, Retry, Snooze
 from .misfit import misfit
 from .offshoots import Offshoots
@@ -56,7 +56,8 @@ class Call:
         job._has_begun = True
         began = time.thread_time() if self.limit else 0
         with contextlib.ExitStack() as hooks:
-            hooks.enter_context(around_job(task._app._hooks, job))
+            if has_hooks(task._app._hooks):
+                hooks.enter_context(around_job(task._app._hooks, job))
             hooks.enter_context(_plain_to_hooks(job))
             hooks.enter_context(self.offshoots.collecting())
             job._new_flow = functools.partial(Parent, task, job)

@@ -103,6 +103,10 @@ def follow_up_event(of_app: Sequence[Hook], endpoints: Sequence[str], topic: str
         return whole
 
 
+def has_hooks(of_app: Sequence[Hook]) -> bool:
+    return bool(_of_process or of_app)
+
+
 def around_job(of_app: Sequence[Hook], job: Job) -> AbstractContextManager[None]:
     return _nested(hook.around_job(job) for hook in [*_of_process, *of_app])
 

@@ -38,7 +38,7 @@ class Pace:
 
     def rest(self, queue: str, task: str) -> float:
         """Seconds until a job of this task can start."""
-        return self._rest(self._of(queue).get(task, _Streak()))
+        return self._rest(self._of(queue).get(task, _Streak())) if self._longest else 0
 
     def rest_of_queue(self, queue: str) -> float:
         """Seconds until any task of the queue can start. Only then is it worth receiving from it."""
@@ -47,7 +47,7 @@ class Pace:
 
     def is_slow(self, queue: str) -> bool:
         """Whether all tasks of the queue are slowed down."""
-        return all(map(self._pause, self._of(queue).values()))
+        return self._longest > 0 and all(map(self._pause, self._of(queue).values()))
 
     def spread(self, delay: float, items: int = 1) -> float:
         """Lengthens the delay of items that are given back, if many others are.
@@ -82,7 +82,8 @@ class Pace:
         return max(streak.since + self._pause(streak) - time.monotonic(), 0)
 
     def _streak(self, job: Job) -> _Streak:
-        return self._of(job.item.queue).setdefault(job.task, _Streak())
+        streaks = self._of(job.item.queue)
+        return streaks.get(job.task) or streaks.setdefault(job.task, _Streak())
 
     def _of(self, queue: str) -> dict[str, _Streak]:
         if queue not in self._streaks:

@@ -45,7 +45,7 @@ class Runner:
         self.changed = asyncio.Event()
 
     def free(self) -> int:
-        return self._host.slots() - len(self.running)
+        return self._host.slots() - len(self._jobs)
 
     def attempts(self, item: Item) -> bool:
         """Whether an attempt at this item is in progress, perhaps under an earlier lease."""
@@ -68,8 +68,7 @@ class Runner:
         self._in_host.add((item.queue, item.id))
         running = asyncio.create_task(self._run(job, stop))
         self.running.add(running)
-        running.add_done_callback(self.running.discard)
-        running.add_done_callback(lambda _: self.changed.set())
+        running.add_done_callback(self._ended)
 
     def stop(self, lease: int, why: str) -> None:
         if lease in self._jobs:
@@ -86,6 +85,10 @@ class Runner:
         for left in self.running:
             left.cancel()
         self._host.close()
+
+    def _ended(self, running: asyncio.Task[None]) -> None:
+        self.running.discard(running)
+        self.changed.set()
 
     async def _run(self, job: Job, stop: asyncio.Future[str]) -> None:
         try:

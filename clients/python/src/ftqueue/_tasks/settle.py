@@ -20,6 +20,7 @@ from . import outcome
 from .declared import Declared
 from .job import Job
 from .outcome import GiveBack
+from .piggyback import Piggyback
 from .results import Bounds
 from .together import Together
 
@@ -46,6 +47,7 @@ class Settler:
         self._draining = draining
         self._warned = -math.inf
         self._acks = Together[int, list[int]](lambda leases: self.persist(lambda: client.ack(leases)))
+        self.piggyback = Piggyback()
         self._results = Together(self._commit_results)
         # Set once the worker has no Receive in flight, and makes no more.
         self.receives_ended = asyncio.Event()
@@ -89,7 +91,9 @@ class Settler:
             if has_follow_ups:
                 await self._commit(job)
                 return None
-            if job.item.lease not in await self._acks.add(job.item.lease):
+            if (lost := await self.piggyback.ack(job.item.lease)) is None:
+                lost = await self._acks.add(job.item.lease)
+            if job.item.lease not in lost:
                 return None
         except LeaseLost:
             pass

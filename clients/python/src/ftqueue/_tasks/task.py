@@ -20,7 +20,7 @@ from ..values import ItemOptions, NewItem, Scoped, Seconds, key_within
 from . import limits
 from .arguments import HEADER, Codec, ReturnCodec, passed_on
 from .declared import Declared
-from .hooks import Hook, Send, around_send
+from .hooks import Hook, Send, around_send, has_hooks
 from .job import Job
 from .signature import check_ran, signature_without_job
 
@@ -199,11 +199,15 @@ class Task(Generic[P]):
         )
 
     def _push(self, items: list[NewItem]) -> list[int | None]:
+        if not has_hooks(self._app._hooks):
+            return self._app.client.push(self.queue, items, request_id=self._request_id)
         with self._sending(items) as (send, whole):
             send.ids = ids = self._app.client.push(self.queue, whole, request_id=self._request_id)
         return ids
 
     async def _push_async(self, items: list[NewItem]) -> list[int | None]:
+        if not has_hooks(self._app._hooks):
+            return await self._app.async_client.push(self.queue, items, request_id=self._request_id)
         with self._sending(items) as (send, whole):
             send.ids = ids = await self._app.async_client.push(self.queue, whole, request_id=self._request_id)
         return ids
@@ -239,7 +243,8 @@ class Task(Generic[P]):
             body, typed = self._codec.encode(_by_name(bound))
         except (TypeError, ValueError) as error:
             raise TypeError(f"cannot send {self.name}: {error}") from None
-        bound.apply_defaults()
+        if self._templates:
+            bound.apply_defaults()
         options: dict[str, Any] = {key: text.format_map(_by_name(bound)) for key, text in self._templates.items()}
         if isinstance(self._templates.get("key"), Scoped):
             options["key"] = Scoped(options["key"])

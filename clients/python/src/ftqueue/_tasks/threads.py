@@ -5,6 +5,7 @@ import contextlib
 import ctypes
 import queue
 import threading
+from collections import deque
 from collections.abc import Callable
 from typing import TypeVar, cast
 
@@ -16,7 +17,6 @@ T = TypeVar("T")
 class _Call:
     def __init__(self, function: Callable[[], object]) -> None:
         self._function = function
-        self._loop = asyncio.get_running_loop()
         self._lock = threading.Lock()
         self._thread: int | None = None
         self._is_stopped = False
@@ -38,8 +38,6 @@ class _Call:
                     self._thread = None
         except BaseException as error:  # noqa: BLE001 - `Threads.run` raises it
             self.error = error
-        with contextlib.suppress(RuntimeError):
-            self._loop.call_soon_threadsafe(self.ended.set)
 
     def stop(self) -> None:
         """Raises JobStopped in the thread when it next runs Python code. At most once."""
@@ -59,11 +57,14 @@ class Threads:
         self._calls: queue.SimpleQueue[_Call | None] = queue.SimpleQueue()
         self._threads = 0
         self._busy = 0
+        self._ended: deque[asyncio.Event] = deque()
+        self._is_waking = False
 
     async def run(self, function: Callable[[], T]) -> T:
         """If cancelled, stops the function and waits until it has ended. If cancelled again, leaves it behind."""
         if self._busy == self._threads:
-            threading.Thread(target=self._serve, name=f"ftqueue-job-{self._threads}", daemon=True).start()
+            loop = asyncio.get_running_loop()
+            threading.Thread(target=self._serve, args=(loop,), name=f"ftqueue-job-{self._threads}", daemon=True).start()
             self._threads += 1
         call = _Call(function)
         self._busy += 1
@@ -85,8 +86,19 @@ class Threads:
         for _ in range(self._threads):
             self._calls.put(None)
 
-    def _serve(self) -> None:
+    def _serve(self, loop: asyncio.AbstractEventLoop) -> None:
         while call := self._calls.get():
             call.run()
+            self._ended.append(call.ended)
             # An idle thread must not keep what its last job has raised.
             del call
+            # Calls that end together wake the loop once. Each waking is a system call, and hands the GIL over.
+            if not self._is_waking:
+                self._is_waking = True
+                with contextlib.suppress(RuntimeError):
+                    loop.call_soon_threadsafe(self._announce)
+
+    def _announce(self) -> None:
+        self._is_waking = False
+        while self._ended:
+            self._ended.popleft().set()

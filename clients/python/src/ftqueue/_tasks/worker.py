@@ -106,6 +106,7 @@ class Worker:
             else (runs, ThreadKeeper(clients[0], self._lost, self._cancelled))
         )
         self._settler = Settler(client, declared, self._draining, retry_at_once=options.get("retry_at_once", False))
+        self._piggyback = self._settler.piggyback
         self._runner = Runner(self._host, self._keeper, self._settler, self._pace, self._job_failed)
         self._first_error: BaseException | None = None
         self._has_started = False
@@ -149,6 +150,7 @@ class Worker:
     async def _work(self, stop: asyncio.Event | None) -> None:
         receiving = asyncio.create_task(self._receive_all())
         receiving.add_done_callback(lambda _: self._settler.receives_ended.set())
+        receiving.add_done_callback(lambda _: self._piggyback.close())
         try:
             await _first(receiving, self._draining, stop or self._draining)
             self.drain()
@@ -220,8 +222,10 @@ class Worker:
             rests = {queue: self._pace.rest_of_queue(queue) for queue in self._queues}
             queues = [queue for queue, rest in rests.items() if not rest]
             one_by_one = self._had_suspect or all(map(self._pace.is_slow, queues))
-            free = min(self._runner.free(), 1 if one_by_one else MAX_ITEMS)
+            free = min(self._runner.free() + len(self._piggyback), 1 if one_by_one else MAX_ITEMS)
             if free <= 0 or not queues:
+                if self._piggyback:
+                    self._piggyback.close()
                 if not queues or not await self._free_space():
                     await self._changed(min(rests.values()) or _POLL)
                 continue
@@ -230,7 +234,10 @@ class Worker:
             most, self._skipped = min(max(free, 2 * self._skipped), MAX_ITEMS), 0
             items = await self._settler.persist(functools.partial(self._receive, queues, most))
             if items:
+                self._piggyback.open()
                 await self._take(items, free)
+                # The jobs that this Receive has acked must end before the slots are counted.
+                await asyncio.sleep(0)
             elif self._options.get("until_empty"):
                 if was_idle and not any(rests.values()):
                     return
@@ -270,7 +277,18 @@ class Worker:
     async def _receive_from(self, queues: list[str], most: int, wait: float) -> list[Item]:
         self._asked = time.monotonic()
         lease = self._options.get("lease")
-        return await self._client.receive(queues, max_items=most, lease=lease, wait=wait, worker=self._name)
+        receive = functools.partial(self._client.receive, queues, max_items=most, lease=lease, worker=self._name)
+        if not (acks := self._piggyback.leases()):
+            self._piggyback.close()
+            return await receive(wait=wait)
+        try:
+            items = await receive(wait=0, acks=acks)
+        except Error:
+            self._piggyback.close()
+            raise
+        self._keeper.drop(acks)
+        self._piggyback.answer(acks, items.lost)
+        return items
 
     async def _take(self, items: list[Item], free: int) -> None:
         self._keeper.hold(items)
@@ -284,6 +302,7 @@ class Worker:
 
     async def _run_alone(self, suspect: Item, others: list[Item]) -> None:
         """A crash costs every job that this process has leased an attempt. So it holds no other, and asks for none."""
+        self._piggyback.close()
         try:
             await _complete(self._give_back(others, 0))
             if self._runner.running:
@@ -317,8 +336,9 @@ class Worker:
                     items.remove(item)
         finally:
             self._skipped = len(slowed)
-            delay = self._pace.spread(min(map(self._runner.rest, slowed), default=0), len(slowed))
-            await _complete(asyncio.gather(self._give_back(items, 0), self._give_back(slowed, delay)))
+            if items or slowed:
+                delay = self._pace.spread(min(map(self._runner.rest, slowed), default=0), len(slowed))
+                await _complete(asyncio.gather(self._give_back(items, 0), self._give_back(slowed, delay)))
 
     async def _give_back(self, items: list[Item], delay: float) -> None:
         if not items:
