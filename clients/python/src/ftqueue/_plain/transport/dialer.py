@@ -103,7 +103,7 @@ class Dialer:
             plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             plain.connect(address)
             name = self.settings.tls_name or _host(self.endpoint).partition("%")[0]
-            return tls.wrap_socket(plain, server_hostname=name.rstrip(".").encode()) if tls else plain
+            return tls.wrap_socket(plain, server_hostname=name.rstrip(".")) if tls else plain
         except BaseException:
             plain.close()
             raise
