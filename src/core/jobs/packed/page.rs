@@ -7,7 +7,7 @@
 //!
 //! No key begins with another. So entries compare as their keys do, and nothing has to say where a key ends.
 
-use std::hint::select_unpredictable;
+use std::hint::{black_box, select_unpredictable};
 use std::ops::Range;
 
 use super::pack::{Buffer, Head};
@@ -20,6 +20,7 @@ pub(super) const LONGEST: usize = u16::MAX as usize;
 const STEP: usize = 64;
 /// What an entry takes besides its key and value, in bytes.
 pub(super) const OFFSET: usize = size_of::<u16>();
+const CACHE_LINE: usize = 64;
 
 #[derive(Clone, Debug)]
 pub(super) struct Page {
@@ -78,6 +79,12 @@ impl Page {
             head[..rest.len()].copy_from_slice(rest);
             head
         })
+    }
+
+    /// Brings the whole page into the processor's cache at once. A search alone would wait for one line after the other.
+    pub(super) fn prefetch(&self) {
+        let (lines, _) = self.bytes[..self.size().min(PAGE)].as_chunks::<CACHE_LINE>();
+        black_box(lines.iter().fold(0, |all, line| all ^ line[0]));
     }
 
     /// How many entries are below a key. The last one must not be.

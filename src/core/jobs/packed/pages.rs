@@ -78,6 +78,9 @@ impl Pages {
         }
         let index = first_not(self.pages.len(), |index| self.pages[index].is_below(key));
         let page = &self.pages[index];
+        if index > 0 {
+            page.prefetch();
+        }
         let at = page.count_below(key);
         let rest = page.entry(at).strip_prefix(&**key);
         (Spot { index, at, is_found: rest.is_some() }, rest)
