@@ -60,7 +60,7 @@ class Attempt:
 
 
 class Process:
-    """Starts a child. `changed` is called after each of its messages, and when it has ended.
+    """Starts a child. `changed` is called after its messages, and when it has ended.
 
     Attributes:
         ready: What it has said of the application, once it has loaded that.
@@ -178,11 +178,14 @@ class Process:
             self.kill(dump=True)
 
     def _read(self) -> None:
-        for message in self.channel.receive():
+        heard = list(self.channel.receive())
+        for message in heard:
             self._hear(message)
         if self.channel.is_closed:
             self._loop.remove_reader(self.channel.socket)
-        self._changed()
+        # The start of a job frees nothing.
+        if not heard or not all(isinstance(message, Began) for message in heard):
+            self._changed()
 
     def _hear(self, message: object) -> None:
         self._heard, self._has_warned = time.monotonic(), False

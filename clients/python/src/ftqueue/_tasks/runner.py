@@ -41,6 +41,9 @@ class Runner:
         # By lease: the job, and a future that is set to the reason when it must stop.
         self._jobs: dict[int, tuple[Job, asyncio.Future[str]]] = {}
         self._in_host: set[tuple[str, int]] = set()
+        # Those of them that have started since the last `gather`.
+        self._new: set[int] = set()
+        self._gathered = asyncio.Event()
         self.running: set[asyncio.Task[None]] = set()
         self.changed = asyncio.Event()
 
@@ -66,9 +69,19 @@ class Runner:
             self._pace.started(job)
         self._jobs[item.lease] = (job, stop)
         self._in_host.add((item.queue, item.id))
+        self._new.add(item.lease)
         running = asyncio.create_task(self._run(job, stop))
         self.running.add(running)
         running.add_done_callback(self._ended)
+
+    async def gather(self, timeout: float) -> None:
+        """Waits until the functions of the new jobs have ended. It waits for no job twice."""
+        if self._new:
+            self._gathered.clear()
+            timer = asyncio.get_running_loop().call_later(timeout, self._gathered.set)
+            await self._gathered.wait()
+            timer.cancel()
+            self._new.clear()
 
     def stop(self, lease: int, why: str) -> None:
         if lease in self._jobs:
@@ -121,6 +134,9 @@ class Runner:
             return outcome.raised(job, error)
         finally:
             self._in_host.discard((job.item.queue, job.id))
+            self._new.discard(job.item.lease)
+            if not self._new:
+                self._gathered.set()
             self.changed.set()
 
     async def _give_back(self, job: Job, back: GiveBack) -> None:

@@ -36,6 +36,8 @@ _DEFAULT_ATTEMPTS = 20
 # In seconds: the wait of a Receive, and that of a worker whose Receive does not name all its queues.
 _WAIT = 8.0
 _POLL = 0.5
+# Seconds that a full worker gives its new jobs to end. Short ones then share the next Receive.
+_GATHER = 0.002
 # Seconds for the last calls of a worker that ends.
 _LAST_CALL = 1.0
 # Seconds that a suspect waits for other jobs to end. One of them may never end, or wait for the suspect.
@@ -238,6 +240,8 @@ class Worker:
                 await self._take(items, free)
                 # The jobs that this Receive has acked must end before the slots are counted.
                 await asyncio.sleep(0)
+                if self._runner.free() <= 0:
+                    await self._runner.gather(_GATHER)
             elif self._options.get("until_empty"):
                 if was_idle and not any(rests.values()):
                     return
