@@ -66,14 +66,14 @@ pub mod testing {
         ComparisonReport, Service, ServiceReport, ServiceState, Standing, Unhashed, Usage,
     };
     pub use crate::core::messages::entry::{
-        Body, Configuration, DiskState, Entry, Fold, LooseBodies, Parts, Record, Replacement,
-        Replay, Salvage,
+        Body, Configuration, DiskState, Entry, Fold, LogMarks, LooseBodies, Parts, Record,
+        Replacement, Replay, Salvage,
     };
     pub use crate::core::messages::wire::*;
     pub use crate::core::planted::PlantedBug;
     pub use crate::core::replica::*;
     pub use crate::core::storage::{
-        Append, BodyFiles, DISTRUSTED, Disk, Error as StorageError, Folder, Found, Hold, Loss,
+        Append, BodyFiles, Cut, DISTRUSTED, Disk, Error as StorageError, Folder, Found, Hold, Loss,
         Made, Piece, Recovered, SEGMENT_LENGTH, SpillLimits, Spilling, Storage, Tidying, find_loss,
         keep_piece, make_snapshot, read_copy, read_piece, remove_set_aside,
     };

@@ -18,7 +18,7 @@ const NEVER: [&str; 6] = [
 ];
 
 /// What happens to a whole run now and then.
-const OF_WORLDS: [&str; 56] = [
+const OF_WORLDS: [&str; 59] = [
     "answer_waits_for_body",
     "asked_again_elsewhere",
     "asked_again_while_under_way",
@@ -58,6 +58,9 @@ const OF_WORLDS: [&str; 56] = [
     "push_refused_for_disks",
     "replacement_cut_short",
     "replica_paused",
+    "snapshot_at_cut",
+    "snapshot_at_cut_over_damage",
+    "snapshot_at_cut_with_undelivered",
     "snapshot_cut_short",
     "snapshot_for_space",
     "snapshot_made",

@@ -2,9 +2,9 @@
 //! nothing that was not written.
 
 use ftqueue::testing::{
-    Append, Body, Disk, Entry, Fold, Incarnation, IntegerOp, InternalOp, Level, LocalSeq, Made,
-    Member, MessageName, Operation, Record, Replay as _, ReplicaId, Seq, Snapshot, Storage,
-    StorageError, ViewNumber, make_snapshot,
+    Append, Body, Disk, DiskState, Entry, Fold, Incarnation, IntegerOp, InternalOp, Level,
+    LocalSeq, LogMarks, Made, Member, MessageName, Operation, Record, Replay as _, ReplicaId,
+    Salvage as _, Seq, Snapshot, Storage, StorageError, ViewNumber, make_snapshot,
 };
 
 use crate::disk::SimDisk;
@@ -299,6 +299,71 @@ fn a_segment_that_found_no_room_stays_away() {
         disk.crash(&mut random);
         open(&disk).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
     }
+}
+
+/// Writes records, and ends the segment. Gives them, their result, and how far they have come.
+fn fill(storage: &mut Storage<SimDisk>, random: &mut Random) -> (Vec<Record>, Snapshot, LogMarks) {
+    let (mut writer, mut state) = (Writer::at(&[]), Snapshot::default());
+    let records: Vec<_> = (0..60).map(|_| writer.next(random)).collect();
+    records.iter().for_each(|record| state.record(record.clone()));
+    assert_eq!(storage.append(&records).unwrap(), Append::Written);
+    assert_eq!(storage.end_segment().unwrap(), Append::Written);
+    let end = LogMarks {
+        promised: ViewNumber { round: writer.round, proposer: ReplicaId(1) },
+        delivered: Seq(writer.delivered),
+        last: state.end(),
+        // No record has formatted it.
+        disk: DiskState::Lost,
+    };
+    (records, state, end)
+}
+
+/// An image of another moment could lack a promise or an entry that was acked.
+#[test]
+fn the_log_is_cut_only_for_an_image_of_its_end() {
+    let (mut storage, _) = open(&SimDisk::default()).unwrap();
+    let (.., end) = fill(&mut storage, &mut Random::new(1));
+    assert!(storage.cut_at(end).is_some());
+    for other in [
+        LogMarks { promised: ViewNumber::NONE, ..end },
+        LogMarks { delivered: Seq(end.delivered.0 + 1), ..end },
+        LogMarks { last: (end.last.0, Seq(end.last.1.0 - 1)), ..end },
+        LogMarks { last: (ViewNumber::NONE, end.last.1), ..end },
+        LogMarks { disk: DiskState::Sound, ..end },
+    ] {
+        assert!(storage.cut_at(other).is_none(), "{other:?}");
+    }
+    assert_eq!(storage.append(&[Record::Delivered(end.delivered)]).unwrap(), Append::Written);
+    assert!(storage.cut_at(end).is_none(), "the next segment has begun");
+    assert_eq!(storage.append(&[Record::Promise(end.promised)]).unwrap(), Append::Written);
+    assert_eq!(storage.end_segment().unwrap(), Append::Written);
+    assert!(storage.cut_at(end).is_none(), "a record breaks a rule");
+}
+
+/// Damage before a cut is found by a check, and gone with the snapshot. Behind it, a torn tail still differs from damage.
+#[test]
+fn a_snapshot_at_a_cut_needs_no_earlier_file() {
+    let mut torn = 0;
+    for seed in 1..=100 {
+        let (disk, mut random) = (SimDisk::default(), Random::new(seed));
+        let (mut storage, _) = open(&disk).unwrap();
+        let (mut records, state, end) = fill(&mut storage, &mut random);
+        let cut = storage.cut_at(end).unwrap();
+        assert!(disk.zero(&disk.list().unwrap()[0], 1));
+        let checked = cut.read_before(&disk, &mut |_: Record| {});
+        assert!(matches!(checked, Err(StorageError::Damaged { .. })), "seed {seed}");
+        assert_ne!(cut.write_snapshot(&mut disk.clone(), &state).unwrap(), Made::Full);
+
+        let (mut writer, synced) = (Writer::at(&records), records.len());
+        records.extend((0..8).map(|_| writer.next(&mut random)));
+        assert_eq!(storage.append(&records[synced..]).unwrap(), Append::Written);
+        disk.crash(&mut random);
+        let (_, read) = open(&disk).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+        torn += usize::from(coming_to(&read, &records, synced).unwrap() < records.len());
+        disk.flip(&mut random).unwrap();
+        assert!(matches!(open(&disk), Err(StorageError::Damaged { .. })), "seed {seed}");
+    }
+    assert!(torn > 10, "{torn} tails were torn");
 }
 
 /// A sector that became zero among those that were synced is found, wherever it is.

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::io;
 
+use super::compact::Cut;
 use super::disk::Disk;
 use super::error::{Error, damaged, is_full};
 use super::foreign::refuse_foreign;
@@ -14,7 +15,9 @@ use super::segment::{
 };
 use super::snapshot::{self, Made, SnapshotFile, leaves_superseded, remove_superseded};
 use super::version::{FORMAT_BEFORE, format_for};
-use crate::core::messages::entry::{DiskState, Record, Replacement, Replay, encode_record};
+use crate::core::messages::entry::{
+    DiskState, LogMarks, Record, Replacement, Replay, encode_record,
+};
 
 /// A new segment begins once the current one has reached this length, in bytes.
 pub const SEGMENT_LENGTH: u64 = 64 << 20;
@@ -47,6 +50,8 @@ pub struct Storage<D> {
     /// else.
     incomplete: bool,
     chain: Check,
+    /// The summary of all records. None if they break a rule: the next snapshot then reads them, and reports that as damage.
+    rules: Option<Rules>,
     broken: bool,
     /// The newest snapshot.
     snapshot: Option<SnapshotFile>,
@@ -110,6 +115,7 @@ impl<D: Disk> Storage<D> {
             unsynced: Vec::new(),
             incomplete: false,
             chain,
+            rules: Some(scan.rules),
             broken: false,
             snapshot: scan.snapshot,
             whole,
@@ -133,6 +139,7 @@ impl<D: Disk> Storage<D> {
             unsynced: Vec::new(),
             incomplete: false,
             chain: Check::default(),
+            rules: Some(Rules::default()),
             broken: false,
             snapshot: None,
             whole: VecDeque::new(),
@@ -167,6 +174,7 @@ impl<D: Disk> Storage<D> {
             Ok(()) => {
                 self.end.offset += bytes.len() as u64;
                 self.chain = chain;
+                self.rules = self.rules.take().and_then(|rules| rules.after(records));
                 Ok(Append::Written)
             }
             Err(error) if is_full(&error) => {
@@ -307,13 +315,25 @@ impl<D: Disk> Storage<D> {
         !self.whole.is_empty() && self.end.offset == SEGMENT_HEADER_LEN as u64
     }
 
+    /// The cut behind the finished segments, if they have all that was written and their records lead exactly to `end`.
+    pub fn cut_at(&self, end: LogMarks) -> Option<Cut> {
+        let rules = self.rules.clone().filter(|rules| rules.end() == end)?;
+        self.has_just_ended().then(|| Cut { header: self.header(), rules })
+    }
+
+    /// The header of the segment that is appended to, while that has no batch.
+    fn header(&self) -> SegmentHeader {
+        let Self { format, owner, chain, .. } = *self;
+        SegmentHeader { format, segment: self.end.segment, owner, chain }
+    }
+
     /// The segment that is appended to. Those before it are finished.
     pub fn segment(&self) -> u64 {
         self.end.segment
     }
 
     /// The length of the segments that no snapshot covers, in bytes.
-    pub(crate) fn uncovered(&self) -> u64 {
+    pub fn uncovered(&self) -> u64 {
         self.whole.iter().map(|(_, length)| length).sum::<u64>() + self.end.offset
     }
 
@@ -372,15 +392,14 @@ impl<D: Disk> Storage<D> {
                 return Ok(Append::Full);
             }
         }
-        let segment = self.end.segment;
-        let header =
-            SegmentHeader { format: self.format, segment, owner: self.owner, chain: self.chain };
+        let (header, rules) = (self.header(), Rules::of(replacement));
         let mut encode =
             |each: &mut dyn FnMut(&[u8]) -> io::Result<()>| replacement.parts.encode(each);
-        let made = snapshot::put(&mut self.disk, &header, &Rules::of(replacement), &mut encode);
+        let made = snapshot::put(&mut self.disk, &header, &rules, &mut encode);
         match made {
             Ok(Made::Snapshot { segment, bytes }) => {
                 self.snapshot_made(segment, bytes);
+                self.rules = Some(rules);
                 Ok(Append::Written)
             }
             Ok(Made::Full) => Ok(Append::Full),

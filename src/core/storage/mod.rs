@@ -44,7 +44,7 @@ pub use accept_loss::{Found, Loss, find_loss};
 pub(crate) use backup::{BackupHeader, BackupReader, BackupWriter};
 pub(crate) use bodies::BODIES;
 pub use bodies::{BodyFiles, Hold, SpillLimits, Spilling, Tidying};
-pub use compact::make_snapshot;
+pub use compact::{Cut, make_snapshot};
 pub(crate) use copy::COPY;
 pub use copy::{Piece, keep_piece, read_copy, read_piece};
 pub(crate) use directory::DataDirectory;

@@ -1,7 +1,7 @@
 //! The rules for the order of a replica's records. A log that breaks them was not written by a replica.
 
 use crate::core::messages::entry::{
-    DiskState, Record, Replacement, decode_view_number, encode_view_number,
+    DiskState, LogMarks, Record, Replacement, decode_view_number, encode_view_number,
 };
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::types::{Boundary, Seq, ViewNumber};
@@ -27,14 +27,34 @@ impl Rules {
         writer.varint(self.last.0);
         writer.varint(self.delivered.0);
         encode_view_number(self.promised.unwrap_or(ViewNumber::NONE), writer);
-        let past = self.views.partition_point(|view| view.first <= self.delivered);
-        let views = self.views.get(past.saturating_sub(1)..).unwrap_or_default();
+        let views = self.views.get(self.past_views()..).unwrap_or_default();
         writer.count(views.len());
         for Boundary { view, first } in views {
             encode_view_number(*view, writer);
             writer.varint(first.0);
         }
         self.disk.encode(writer);
+    }
+
+    /// How many views ended before the last delivered entry.
+    fn past_views(&self) -> usize {
+        self.views.partition_point(|view| view.first <= self.delivered).saturating_sub(1)
+    }
+
+    /// The summary after these records, without the views that no rule needs. None if one of them breaks a rule.
+    pub(super) fn after(mut self, records: &[Record]) -> Option<Self> {
+        records.iter().try_for_each(|record| self.take(record)).ok()?;
+        self.views.drain(..self.past_views());
+        Some(self)
+    }
+
+    pub(super) fn end(&self) -> LogMarks {
+        LogMarks {
+            promised: self.promised.unwrap_or(ViewNumber::NONE),
+            delivered: self.delivered,
+            last: (self.last_view().unwrap_or(ViewNumber::NONE), self.last),
+            disk: self.disk,
+        }
     }
 
     /// The summary of the log that a replacement stands for.

@@ -107,14 +107,20 @@ pub(super) fn scan_before(
     for number in scan.first()..below {
         scan_segment(&mut scan, number, false, Some(owner), disk, each)?;
     }
-    let name = name_of(below);
+    check_continues(disk, below, scan.chain)?;
+    Ok(scan)
+}
+
+/// Checks that a segment's header follows the batch with the checksum `chain`.
+pub(super) fn check_continues(disk: &impl Disk, segment: u64, chain: Check) -> Result<(), Error> {
+    let name = name_of(segment);
     let header = disk.read_at(&name, 0, SEGMENT_HEADER_LEN).map_err(failed(disk.path(&name)))?;
     let header = SegmentHeader::decode(&header).map_err(|bad| bad.of(&disk.path(&name)))?;
-    if header.segment != below || header.chain != scan.chain {
+    if header.segment != segment || header.chain != chain {
         let detail = "it does not continue the segment before it".to_owned();
         return Err(damaged(&disk.path(&name), detail));
     }
-    Ok(scan)
+    Ok(())
 }
 
 /// Reads the newest snapshot, if there is one.

@@ -238,7 +238,9 @@ impl Store for Log {
         let ((size, free), image) =
             (self.shared.disk_space(), image.if_useful(has_ended && is_written));
         self.image_size = self.shared.snapshot_size.load(Relaxed);
-        self.snapshots.want(Wanted { below, is_short: free < size / SHORT, image });
+        let cut =
+            image.as_ref().filter(|_| is_written).and_then(|it| self.storage.cut_at(it.end()));
+        self.snapshots.want(Wanted { below, is_short: free < size / SHORT, image, cut });
         Ok(())
     }
 

@@ -1,5 +1,6 @@
 //! How far the long tasks of other threads are, for `ftqueue status`.
 
+use std::cell::Cell;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
@@ -19,22 +20,22 @@ impl Percent {
     /// Begins a task of about `total` bytes.
     pub(super) fn begin(&self, total: u64) -> Task {
         self.0.store(1, Relaxed);
-        Task { shown: self.clone(), done: 0, total }
+        Task { shown: self.clone(), done: Cell::new(0), total }
     }
 }
 
 /// A task whose progress is shown until it is dropped.
 pub(super) struct Task {
     shown: Percent,
-    done: u64,
+    done: Cell<u64>,
     total: u64,
 }
 
 impl Task {
     /// Adds bytes that are done. The total is an estimate, so it never shows 100.
-    pub(super) fn add(&mut self, bytes: usize) {
-        self.done += bytes as u64;
-        let percent = (self.done * 100 / self.total.max(1)).min(99);
+    pub(super) fn add(&self, bytes: usize) {
+        self.done.set(self.done.get() + bytes as u64);
+        let percent = (self.done.get() * 100 / self.total.max(1)).min(99);
         self.shown.0.store(percent as u8 + 1, Relaxed);
     }
 }
@@ -45,7 +46,7 @@ impl Drop for Task {
     }
 }
 
-/// A state that counts what it reads towards a task.
+/// A state that counts what it reads and writes towards a task.
 pub(super) struct Counted<S> {
     pub(super) state: S,
     pub(super) task: Task,
@@ -69,6 +70,6 @@ impl<S: Replay> Replay for Counted<S> {
 
 impl<S: Fold> Fold for Counted<S> {
     fn encode(&self, each: &mut dyn FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
-        self.state.encode(each)
+        self.state.encode(&mut |part| each(part).map(|()| self.task.add(part.len())))
     }
 }

@@ -1,7 +1,8 @@
-//! Snapshots are made in the background: a thread reads the finished segments and an image of the state, and writes the
-//! snapshot. Operations wait only while the image is made. Afterwards it frees the space of finished bodies.
+//! Snapshots are made in the background: a thread writes an image of the replica in place of the finished segments.
+//! Operations wait only while the image is made. Afterwards the thread frees the space of finished bodies.
 
 use std::io;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::mpsc::{self, Receiver, SyncSender, TryRecvError};
 use std::thread;
 use std::time::Instant;
@@ -10,8 +11,13 @@ use tracing::{debug, warn};
 
 use super::progress::Counted;
 use super::shared::Shared;
-use crate::core::replica::Image;
-use crate::core::storage::{Disk as _, Error, Made, Tidying, make_snapshot};
+use crate::core::messages::entry::Record;
+use crate::core::replica::{Image, Snapshot};
+use crate::core::storage::{Cut, Disk as _, Error, Made, Tidying, make_snapshot};
+
+/// How many bytes of the log are read back for each millisecond, at most on average. A snapshot does not need the files that it
+/// replaces, but damage in them warns of a failing disk. Of a log that grows faster, only samples are read.
+const CHECKED_PER_MILLISECOND: u128 = 4 << 10;
 
 /// A snapshot that is wanted.
 pub(super) struct Wanted {
@@ -21,6 +27,8 @@ pub(super) struct Wanted {
     pub(super) is_short: bool,
     /// Without one, all entries since the last snapshot are executed again.
     pub(super) image: Option<Image>,
+    /// Without one, the image is not of the moment at which that segment began, and the log must be read.
+    pub(super) cut: Option<Cut>,
 }
 
 /// The requester's side of the thread. Once this is dropped, the thread finishes its snapshot and ends.
@@ -36,16 +44,18 @@ impl SnapshotThread {
     /// # Errors
     /// If the thread cannot be spawned.
     pub(super) fn start(shared: Shared, owner: u64, file_length: u64) -> io::Result<Self> {
-        let (wanted, given) = mpsc::sync_channel(1);
+        let (wanted, given) = mpsc::sync_channel::<Wanted>(1);
         let (tell, made) = mpsc::sync_channel(1);
         thread::Builder::new()
             .stack_size(crate::model::types::BACKGROUND_STACK)
             .name("snapshots".to_owned())
             .spawn(move || {
                 yield_to_others();
+                let mut maker = Maker { shared: &shared, owner, checked_at: Instant::now() };
                 let mut next = given.recv().ok();
-                while let Some(Wanted { below, is_short, image }) = next {
-                    let result = make(&shared, owner, below, image);
+                while let Some(wanted) = next {
+                    let is_short = wanted.is_short;
+                    let result = maker.make(wanted);
                     let keeps_damaged = !matches!(result, Ok((_, false)));
                     if tell.send(result.map(|(made, _)| made)).is_err() {
                         return;
@@ -102,42 +112,81 @@ fn tidy(shared: &Shared, how: Tidying, given: &Receiver<Wanted>) -> Option<Wante
     None
 }
 
-/// Makes a snapshot and sweeps the body files. Also says whether bodies are missing.
-fn make(
-    shared: &Shared,
+/// What the thread owns.
+struct Maker<'a> {
+    shared: &'a Shared,
     owner: u64,
-    below: u64,
-    image: Option<Image>,
-) -> Result<(Made, bool), Error> {
-    let _folding = shared.begin_fold();
-    let (began, mut disk) = (Instant::now(), shared.log());
-    let lengths =
-        disk.list().unwrap_or_default().into_iter().filter_map(|name| disk.length(&name).ok());
-    let mut fold =
-        Counted { state: shared.spilling_state(image), task: shared.snapshot.begin(lengths.sum()) };
-    let made = make_snapshot(&mut disk, owner, below, &mut fold)?;
-    // If bodies found no space, `made` says so too.
-    let (state, _) = fold.state.finish();
-    // Sweep even if the snapshot did not fit: the acks are in the log, and the sweep may free space.
-    // But an outvoted state can lack jobs whose bodies the repaired one needs.
-    if shared.sound_period().is_some() {
-        shared.files.sweep(|number| state.can_sweep(number, made != Made::Full));
+    /// When the log was last checked. A start reads all of it.
+    checked_at: Instant,
+}
+
+impl Maker<'_> {
+    /// Makes a snapshot and sweeps the body files. Also says whether bodies are missing.
+    fn make(&mut self, wanted: Wanted) -> Result<(Made, bool), Error> {
+        let shared = self.shared;
+        let _folding = shared.begin_fold();
+        let (began, is_cut) = (Instant::now(), wanted.cut.is_some());
+        let (made, state) = match (wanted.image, wanted.cut) {
+            (Some(image), Some(cut)) => self.write(image, &cut)?,
+            (image, _) => self.fold(image, wanted.below)?,
+        };
+        // Sweep even if the snapshot did not fit: the acks are in the log, and the sweep may free space.
+        // But an outvoted state can lack jobs whose bodies the repaired one needs.
+        if shared.sound_period().is_some() {
+            shared.files.sweep(|number| state.can_sweep(number, made != Made::Full));
+        }
+        match made {
+            Made::Snapshot { segment, bytes } => debug!(
+                segment,
+                bytes,
+                is_cut,
+                delivered = %state.delivered_through(),
+                milliseconds = began.elapsed().as_millis(),
+                "snapshot made"
+            ),
+            Made::Full => warn!(
+                "no room for a snapshot, so the log keeps growing: free some space outside the data directory"
+            ),
+        }
+        let is_missing = !state.is_whole()
+            || state.state().queues().without_bodies(&shared.stored()).next().is_some();
+        Ok((made, is_missing))
     }
-    match made {
-        Made::Snapshot { segment, bytes } => debug!(
-            segment,
-            bytes,
-            delivered = %state.delivered_through(),
-            milliseconds = began.elapsed().as_millis(),
-            "snapshot made"
-        ),
-        Made::Full => warn!(
-            "no room for a snapshot, so the log keeps growing: free some space outside the data directory"
-        ),
+
+    /// Writes the image as it is.
+    fn write(&mut self, image: Image, cut: &Cut) -> Result<(Made, Snapshot), Error> {
+        let (shared, mut disk) = (self.shared, self.shared.log());
+        let task = shared.snapshot.begin(shared.snapshot_size.load(Relaxed));
+        if self.checked_at.elapsed().as_millis() * CHECKED_PER_MILLISECOND
+            >= self.log_length().into()
+        {
+            self.checked_at = Instant::now();
+            cut.read_before(&disk, &mut |_: Record| {})?;
+        }
+        let mut fold = Counted { state: image.to_snapshot(shared.stored()), task };
+        let made = cut.write_snapshot(&mut disk, &fold)?;
+        if made == Made::Full {
+            // The log stays, so the sweep must know which pushes are in it.
+            fold.state = shared.empty_state().with_image(Some(image));
+            cut.read_before(&disk, &mut fold)?;
+        }
+        Ok((made, fold.state))
     }
-    let is_missing = !state.is_whole()
-        || state.state().queues().without_bodies(&shared.stored()).next().is_some();
-    Ok((made, is_missing))
+
+    /// Reads the log before segment `below`, and writes its result.
+    fn fold(&self, image: Option<Image>, below: u64) -> Result<(Made, Snapshot), Error> {
+        let shared = self.shared;
+        let task = shared.snapshot.begin(self.log_length() + shared.snapshot_size.load(Relaxed));
+        let mut fold = Counted { state: shared.spilling_state(image), task };
+        let made = make_snapshot(&mut shared.log(), self.owner, below, &mut fold)?;
+        // If bodies found no space, `made` says so too.
+        Ok((made, fold.state.finish().0))
+    }
+
+    fn log_length(&self) -> u64 {
+        let disk = self.shared.log();
+        disk.list().unwrap_or_default().iter().filter_map(|name| disk.length(name).ok()).sum()
+    }
 }
 
 /// The thread's niceness, out of 19. On a busy machine it still gets a tenth of a core. With less, the log could grow faster

@@ -276,6 +276,7 @@ impl World {
         match done {
             Ok(Append::Written) => {
                 node.unwritten.clear();
+                self.keep_image_for_cut(index);
                 if replaces {
                     self.check_bodies_after(index, "a replacement of the log");
                 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ftqueue::testing::{
-    ClusterId, ClusterKey, ComparePace, Config, Event, Image, Incarnation, Instant, Level,
+    ClusterId, ClusterKey, ComparePace, Config, Cut, Event, Image, Incarnation, Instant, Level,
     PlantedBug, Record, Replacement, Replica, Storage, ViewNumber,
 };
 
@@ -55,6 +55,10 @@ pub(super) struct Node {
     pub(super) snapshot_asked: Option<usize>,
     /// Its last image, and the one that it had when the snapshot in progress was requested.
     pub(super) images: [Option<Image>; 2],
+    /// Its image as of the last append, with the number of its records then, if a snapshot may follow.
+    pub(super) appended: Option<(Image, usize)>,
+    /// The same for the snapshot in progress, if the log was cut right there.
+    pub(super) cut: Option<(Cut, Image, usize)>,
     /// A copy of its disk, to be put back.
     pub(super) copy: Option<Box<DiskCopy>>,
     /// Whether what is on its disk was changed behind its back.
@@ -200,6 +204,8 @@ impl Node {
             snapshot_busy: false,
             snapshot_asked: None,
             images: [None, None],
+            appended: None,
+            cut: None,
             copy: None,
             rotten: false,
             readable: (ViewNumber::NONE, 0),

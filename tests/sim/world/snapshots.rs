@@ -3,9 +3,9 @@
 use std::io;
 
 use ftqueue::testing::{
-    Append, Config, Event, Fold, Image, LooseBodies, Made, Malformed, PlantedBug, Record, Recovery,
-    Replay, Replica, ReplicaId, Snapshot, SpillLimits, Spilling, StorageError, Stored,
-    make_snapshot,
+    Append, Config, Cut, Event, Fold, Image, LooseBodies, Made, Malformed, PlantedBug, Record,
+    Recovery, Replay, Replica, ReplicaId, Snapshot, SpillLimits, Spilling, Storage, StorageError,
+    Stored, make_snapshot,
 };
 
 use super::node::Node;
@@ -108,7 +108,7 @@ impl Node {
         self.snapshot = snapshot.unwrap_or(0);
         self.snapshot_wanted = self.snapshot;
         (self.snapshot_busy, self.snapshot_asked) = (false, None);
-        self.images = [None, None];
+        (self.images, self.appended, self.cut) = ([None, None], None, None);
         let past = self.snapshots[&self.snapshot];
         if snapshot.is_some() {
             // The bodies that were in no file come last. The checks of bodies judge those.
@@ -124,6 +124,18 @@ impl Node {
 }
 
 impl Node {
+    /// The parts that executing the `past` records before a cut gives.
+    fn parts_before(&self, cut: &Cut, past: usize, empty: impl Fn() -> Snapshot) -> Vec<Vec<u8>> {
+        let empty = || empty().beside(Stored::by(|_| true));
+        if self.is_distrusted() {
+            return parts(&self.log.fold(past, empty));
+        }
+        // This is quicker, since it begins at the last snapshot.
+        let mut state = empty();
+        cut.read_before(&self.disk.copy(), &mut state).expect("a sound log");
+        parts(&state)
+    }
+
     /// The image for a snapshot before segment `below`, if it is of use. Also the parts that executing the log gives instead.
     fn image_for_snapshot(
         &mut self,
@@ -141,6 +153,23 @@ impl Node {
         let executed = on_copy_of_disk(empty().beside(Stored::by(|_| true)))?;
         Some((image.if_useful(true)?, parts(&executed)))
     }
+}
+
+/// Writes an image as the runtime does, with or without a check of the files that it replaces. Also gives the state for the sweep.
+fn write_at_cut(
+    disk: &mut SimDisk,
+    (cut, image): (&Cut, &Image),
+    (empty, stored): (Snapshot, Stored),
+    checks: bool,
+) -> (Result<Made, StorageError>, Snapshot) {
+    let mut state = image.to_snapshot(stored.clone());
+    let checked = if checks { cut.read_before(disk, &mut |_: Record| {}) } else { Ok(()) };
+    let mut made = checked.and_then(|()| cut.write_snapshot(disk, &state));
+    if matches!(made, Ok(Made::Full)) {
+        state = empty.beside(stored).with_image(Some(image.clone()));
+        made = cut.read_before(disk, &mut state).and(made);
+    }
+    (made, state)
 }
 
 fn parts(state: &Snapshot) -> Vec<Vec<u8>> {
@@ -168,6 +197,17 @@ impl World {
         SpillLimits::of_start(&config)
     }
 
+    /// The runtime asks for an image, and cuts the log behind it. Here the log is cut after a sync, so the image is made ahead.
+    pub(super) fn keep_image_for_cut(&mut self, index: usize) {
+        let (is_sound, node) = (!self.is_tainted(index), &mut self.nodes[index]);
+        let is_long = |storage: &Storage<_>| storage.uncovered() >= 4 * self.options.segment;
+        let may_follow =
+            node.snapshot_asked.is_some() || node.storage.as_ref().is_some_and(is_long);
+        let replica =
+            node.replica.as_ref().filter(|_| is_sound && may_follow && !node.snapshot_busy);
+        node.appended = replica.and_then(Replica::image).map(|image| (image, node.log.len()));
+    }
+
     /// Begins a snapshot if one is due: a little later, as another thread would.
     pub(super) fn watch_snapshots(&mut self, index: usize) {
         let (_, free) = self.room(index);
@@ -191,6 +231,10 @@ impl World {
             (true, node.snapshot_asked.filter(|_| !is_asked));
         node.snapshot_wanted = below;
         node.images[1] = node.images[0].take();
+        let appended = node.appended.take().filter(|_| node.replacement.is_none());
+        node.cut = appended.and_then(|(image, past)| {
+            Some((storage.cut_at(image.end())?, image.if_useful(true)?, past))
+        });
         let incarnation = node.incarnation.0;
         let at = self.now + self.random.below(200 * MILLISECOND);
         self.schedule(at, Happening::Snapshot { node: index, incarnation, below });
@@ -227,7 +271,12 @@ impl World {
             return;
         }
         node.snapshot_busy = false;
-        let (image, executed) = node.image_for_snapshot(index, below, &empty).unzip();
+        // The runtime reads the log only if its disk is full or bodies are lost. That path needs more runs than those give it.
+        let cut = node.cut.take().filter(|_| !below.is_multiple_of(3));
+        let (image, executed) = match &cut {
+            Some((cut, _, past)) => (None, Some(node.parts_before(cut, *past, &empty))),
+            None => node.image_for_snapshot(index, below, &empty).unzip(),
+        };
         if let Some(operations) = crash {
             node.disk.fail_after(operations);
         }
@@ -237,11 +286,16 @@ impl World {
             let (files, writing) = (node.store.files.clone(), node.store.writing.clone());
             stored = Stored::by(move |stub| files.has(stub) || writing.contains(&stub));
         }
-        let state = node.spilling(empty().beside(stored).with_image(image), limits);
-        let mut fold = Counted { state, records: 0, hasty };
-        let made = make_snapshot(&mut node.disk.clone(), index as u64, below, &mut fold);
-        let (state, _) = fold.state.finish();
-        let past = node.snapshots[&node.snapshot] + fold.records;
+        let mut disk = node.disk.clone();
+        let ((made, state), past) = if let Some((cut, image, past)) = &cut {
+            let checks = below.is_multiple_of(2);
+            (write_at_cut(&mut disk, (cut, image), (empty(), stored), checks), *past)
+        } else {
+            let state = node.spilling(empty().beside(stored).with_image(image), limits);
+            let mut fold = Counted { state, records: 0, hasty };
+            let made = make_snapshot(&mut disk, index as u64, below, &mut fold);
+            ((made, fold.state.finish().0), node.snapshots[&node.snapshot] + fold.records)
+        };
         node.snapshots.insert(below, past);
         let is_written = matches!(made, Ok(Made::Snapshot { .. }));
         match made {
@@ -249,8 +303,17 @@ impl World {
                 node.storage.as_mut().expect("it runs").snapshot_made(segment, bytes);
                 node.snapshot = segment;
                 self.probes.hit("snapshot_made");
+                if let Some((_, image, _)) = &cut {
+                    let has_undelivered = image.end().delivered < image.end().last.1;
+                    self.probes.add("snapshot_at_cut_with_undelivered", has_undelivered.into());
+                    self.probes.add("snapshot_at_cut_over_damage", node.is_distrusted().into());
+                }
                 if let Some(executed) = executed {
-                    self.probes.hit("snapshot_of_image");
+                    self.probes.hit(if cut.is_some() {
+                        "snapshot_at_cut"
+                    } else {
+                        "snapshot_of_image"
+                    });
                     // Loose bodies come last. The checks of bodies judge those.
                     assert!(
                         parts(&state).starts_with(&executed),

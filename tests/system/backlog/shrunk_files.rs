@@ -5,6 +5,7 @@ use std::path::Path;
 
 use super::{LONG, MEMORY, Site, until};
 use crate::support::backlog::jobs::NONE_FAILS;
+use crate::tool::{endpoints, run};
 
 fn cut_to_half(file: &Path) {
     let file = File::options().write(true).open(file).unwrap();
@@ -36,6 +37,33 @@ async fn a_start_without_the_body_files_fits_the_memory() {
     assert_eq!(site.files(0, "", "snapshot-").len(), 0);
     fs::remove_dir_all(site.data(0).join("bodies")).unwrap();
     site.start_all().await;
+    jobs.drain(NONE_FAILS).await;
+    site.kill_all().await;
+}
+
+/// The log has the last copy of these bodies, so the snapshot that replaces it must read it.
+#[tokio::test]
+async fn a_snapshot_rebuilds_lost_bodies_from_the_log() {
+    let mut site = Site::new(&[MEMORY]);
+    site.settings.push(("FTQUEUE_SEGMENT_LENGTH", "2097152"));
+    site.start_all().await;
+    let jobs = site.backlog(300).await;
+    let file = until("a body file", async || {
+        site.files(0, "bodies", "bodies-").into_iter().next().ok_or(())
+    })
+    .await;
+    fs::remove_file(file).unwrap();
+    run(&["check-bodies", "--endpoints", &endpoints(&site.cluster)]);
+    until("bodies are missing", async || {
+        (site.usage(0)["missing_bodies"].as_u64() > Some(0)).then_some(()).ok_or(())
+    })
+    .await;
+    assert_eq!(site.files(0, "", "snapshot-").len(), 0);
+    let first = site.files(0, "", "log-").remove(0);
+    jobs.push(400).await.unwrap();
+    until("a snapshot replaces the pushes", async || (!first.exists()).then_some(()).ok_or(()))
+        .await;
+    site.restart().await;
     jobs.drain(NONE_FAILS).await;
     site.kill_all().await;
 }

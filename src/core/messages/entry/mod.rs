@@ -22,7 +22,7 @@ pub(crate) use self::encoding::{
 };
 pub use self::record::Record;
 pub(crate) use self::replay::MAX_PART;
-pub use self::replay::{Fold, LooseBodies, Parts, Replacement, Replay, Salvage};
+pub use self::replay::{Fold, LogMarks, LooseBodies, Parts, Replacement, Replay, Salvage};
 use crate::model::types::{Level, Member, MessageName, Quorum, Seq, ViewNumber};
 pub(crate) use replay::EachPart;
 

@@ -61,6 +61,19 @@ pub struct Replacement {
     pub level: Level,
 }
 
+/// How far the records of a log have come.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct LogMarks {
+    /// The highest promise.
+    pub promised: ViewNumber,
+    /// The last delivered entry's number.
+    pub delivered: Seq,
+    /// The last entry's view and number.
+    pub last: (ViewNumber, Seq),
+    /// The disk's state.
+    pub disk: DiskState,
+}
+
 /// A state that results from records, and that can be written as a snapshot to replace them.
 pub trait Fold: Replay {
     /// Gives all of it to `each`, in parts of 1 to `MAX_PART` bytes.

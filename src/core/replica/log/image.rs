@@ -1,19 +1,18 @@
-//! An image is the state of a running replica after one entry. A snapshot or a backup reads the log, and goes on from an image
-//! instead of executing every entry again. The image shares its memory with the replica, so the state exists about once
-//! (docs/internals/backlog.md, B1).
+//! An image is all that a running replica's log stands for, at one moment. If the log is cut at that moment, the image is its
+//! snapshot. Whatever reads the log instead goes on from the image's state, and does not execute every entry again. The image
+//! shares its memory with the replica, so the state exists about once (docs/internals/backlog.md, B1).
 
-use crate::core::jobs::service::ServiceState;
-use crate::core::messages::entry::Configuration;
+use super::snapshot::Snapshot;
+use crate::core::jobs::service::Stored;
+use crate::core::messages::entry::{LogMarks, Salvage as _};
 use crate::core::messages::event::Effect;
 use crate::core::replica::Replica;
 use crate::model::types::Seq;
 
-/// What the entries through one delivered entry have built.
+/// The state after one delivered entry, with the promise and the undelivered entries of that moment.
 #[derive(Debug)]
 pub struct Image {
-    pub(super) delivered_through: Seq,
-    pub(super) configuration: Configuration,
-    pub(super) state: ServiceState,
+    pub(super) held: Box<Snapshot>,
     /// Whether each state that the log passes through fits the memory beside the replica's.
     pub(super) log_fits: bool,
     /// Whether the replica misses bodies after damage. The log may still have them.
@@ -25,13 +24,31 @@ impl Image {
     pub fn if_useful(self, is_in_log: bool) -> Option<Self> {
         let needs_log = self.is_damaged || !is_in_log;
         // No record leads to the state before the first entry.
-        (self.delivered_through > Seq(0) && (!needs_log || !self.log_fits)).then_some(self)
+        (self.held.delivered_through > Seq(0) && (!needs_log || !self.log_fits)).then_some(self)
+    }
+
+    /// How far the records had come.
+    pub fn end(&self) -> LogMarks {
+        let held = &self.held;
+        LogMarks {
+            promised: held.promised(),
+            delivered: held.delivered_through,
+            last: held.end(),
+            disk: held.disk,
+        }
+    }
+
+    /// The snapshot of a log that ends there. It keeps only the bodies that the files lack.
+    pub fn to_snapshot(&self, stored: Stored) -> Snapshot {
+        let mut snapshot = Snapshot::of(&self.held.contents()).beside(stored);
+        snapshot.settle_state();
+        snapshot
     }
 }
 
 impl Clone for Image {
     fn clone(&self) -> Self {
-        Self { configuration: self.configuration.clone(), state: self.state.fork(), ..*self }
+        Self { held: Box::new(Snapshot::of(&self.held.contents())), ..*self }
     }
 }
 
@@ -47,9 +64,7 @@ impl Replica {
     pub fn image(&self) -> Option<Image> {
         let state = self.service.state();
         (!self.is_within_message()).then(|| Image {
-            delivered_through: self.log.delivered_through(),
-            configuration: self.log.configuration().clone(),
-            state: state.fork(),
+            held: Box::new(Snapshot::of(&self.contents())),
             log_fits: self.snapshots.peak() + state.memory() <= self.config.memory / 5 * 4,
             is_damaged: self.counters.bodies_damaged > 0 && !state.bodies().missing().is_empty(),
         })

@@ -23,16 +23,24 @@ impl Replica {
 
     /// Replaces the log with a snapshot of the running replica.
     pub(in crate::core::replica) fn write_log_again(&mut self, effects: &mut Vec<Effect>) {
-        let delivered = self.log.delivered_through();
-        self.deliver_at_once(delivered, effects);
-        let mut last = self.log.ordered_through();
+        self.deliver_at_once(self.log.delivered_through(), effects);
+        let mut contents = self.contents();
         if planted!(self, RewriteDeliveredOnly) {
-            last = delivered;
+            contents.undelivered.clear();
         }
-        let undelivered = (delivered.0 + 1..=last.0)
+        contents.drops_loose = planted!(self, RewriteDropsLoose);
+        let replacement = Arc::new(contents.to_replacement());
+        self.note_rewritten();
+        effects.push(Effect::Rewrite(replacement));
+    }
+
+    /// All that the log's records stand for. No message may be partly executed.
+    pub(super) fn contents(&self) -> Contents<'_> {
+        let delivered = self.log.delivered_through();
+        let undelivered = (delivered.0 + 1..=self.log.ordered_through().0)
             .map(|seq| self.log.get(Seq(seq)).expect("what is not delivered is in memory"))
             .collect();
-        let contents = Contents {
+        Contents {
             promised: self.promised,
             delivered_through: delivered,
             delivered_names: self.log.delivered_names(),
@@ -43,10 +51,7 @@ impl Replica {
             boundaries: self.log.boundaries(),
             undelivered,
             state: self.service.state(),
-            drops_loose: planted!(self, RewriteDropsLoose),
-        };
-        let replacement = Arc::new(contents.to_replacement());
-        self.note_rewritten();
-        effects.push(Effect::Rewrite(replacement));
+            drops_loose: false,
+        }
     }
 }

@@ -274,7 +274,26 @@ impl Snapshot {
         self.contents().to_replacement()
     }
 
-    fn contents(&self) -> Contents<'_> {
+    /// A snapshot that shares the memory of these contents.
+    pub(super) fn of(contents: &Contents<'_>) -> Self {
+        let mut undelivered = Blocks::default();
+        contents.undelivered.iter().for_each(|entry| undelivered.push_back((*entry).clone()));
+        Self {
+            promised: contents.promised,
+            delivered_through: contents.delivered_through,
+            delivered_names: contents.delivered_names.clone(),
+            incarnations: contents.incarnations.clone(),
+            disk: contents.disk,
+            first_disks: contents.first_disks.to_vec(),
+            configuration: contents.configuration.clone(),
+            state: contents.state.fork(),
+            boundaries: contents.boundaries.clone(),
+            undelivered,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn contents(&self) -> Contents<'_> {
         Contents {
             promised: self.promised,
             delivered_through: self.delivered_through,
@@ -320,11 +339,11 @@ impl Snapshot {
     }
 
     /// Adopts the image if its entry is reached, and frees what the state does not need.
-    fn settle_state(&mut self) {
+    pub(super) fn settle_state(&mut self) {
         if let Some(image) =
-            self.image.take_if(|image| image.delivered_through == self.delivered_through)
+            self.image.take_if(|image| image.held.delivered_through == self.delivered_through)
         {
-            (self.state, self.configuration) = (image.state, image.configuration);
+            (self.state, self.configuration) = (image.held.state, image.held.configuration);
         }
         self.state.free_garbage(self.delivered_through);
         self.drop_bodies();
@@ -580,10 +599,8 @@ mod tests {
 
     /// Reads a snapshot through entry 2, and then the entries 3 and 4.
     fn with_image_of(seq: u64) -> Snapshot {
-        let Snapshot { delivered_through, configuration, state, .. } =
-            read(Snapshot::default(), 1..=seq);
-        let image =
-            Image { delivered_through, configuration, state, log_fits: true, is_damaged: false };
+        let held = Box::new(read(Snapshot::default(), 1..=seq));
+        let image = Image { held, log_fits: true, is_damaged: false };
         let mut snapshot = Snapshot::default().with_image(Some(image));
         let parts = read(Snapshot::default(), 1..=2).make_replacement().parts.to_vec();
         parts.iter().for_each(|part| snapshot.part(part).unwrap());

@@ -65,7 +65,7 @@ pub(super) trait Store: Send + 'static {
     /// Whether a snapshot would begin if there were an image for it.
     fn wants_image(&self) -> bool;
 
-    /// Begins that snapshot. `is_written`: whether all records from before the image were appended.
+    /// Begins that snapshot. `is_written`: whether all records from before the image were appended. No later one was.
     ///
     /// # Errors
     /// Why storage failed, as a message for users.
@@ -319,7 +319,9 @@ impl<S: Store> Writer<S> {
         match self.given.recv_timeout(due.saturating_duration_since(Instant::now())) {
             Ok(batch) => {
                 let mut bytes = self.take_batch(batch);
+                // The log is cut right behind an image, so later records must go to the next segment.
                 while bytes < MAX_GROUP
+                    && self.image.is_none()
                     && let Ok(batch) = self.given.try_recv()
                 {
                     bytes += self.take_batch(batch);

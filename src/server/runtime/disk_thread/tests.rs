@@ -2,7 +2,10 @@ use crate::core::messages::entry::DiskState;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use super::*;
-use crate::model::types::{ReplicaId, Seq, ViewNumber};
+use crate::core::config::Config;
+use crate::core::messages::wire::{ClusterId, ClusterKey};
+use crate::core::replica::Replica;
+use crate::model::types::{self, Incarnation, ReplicaId, Seq, ViewNumber};
 
 /// Far beyond what anything here takes.
 const LONG: Duration = Duration::from_secs(30);
@@ -92,7 +95,8 @@ impl Store for TestStore {
     }
 
     fn begin_snapshot(&mut self, _: Image, _: bool) -> Result<(), String> {
-        unreachable!("it wants no image")
+        self.state().done.push("snapshot".to_owned());
+        Ok(())
     }
 
     fn cannot_be_read_back(&mut self) -> bool {
@@ -156,6 +160,25 @@ async fn what_came_during_a_sync_shares_the_next_one() {
     assert_eq!(store.done(), ["append 2", "sync", "append 7", "sync"]);
     disk.end().await.unwrap();
     assert_eq!(store.done().len(), 4, "there was nothing left to do");
+}
+
+/// The snapshot lacks those records, so they must not be in a segment that it replaces.
+#[tokio::test]
+async fn records_behind_an_image_wait_until_its_snapshot_has_begun() {
+    let (config, key) =
+        (Config::new(ReplicaId(0), 1).unwrap(), ClusterKey::new(0, &[1; 32], ClusterId(1)));
+    let replica = Replica::new(config, Incarnation(1), &key, 1, types::Instant(1));
+    let store = TestStore::default();
+    let disk = DiskThread::start(store.clone(), Durability::Fsync).unwrap();
+    {
+        let gate = Arc::clone(&store.state().gate);
+        let _held = gate.lock().unwrap();
+        disk.write(records(2));
+        disk.image(replica.image().unwrap());
+        disk.write(records(3));
+    }
+    disk.end().await.unwrap();
+    assert_eq!(store.done(), ["append 2", "sync", "snapshot", "append 3", "sync"]);
 }
 
 #[tokio::test]
@@ -351,7 +374,7 @@ async fn a_replacement_stands_for_what_waited_before_it() {
     let (promised, delivered) = (ViewNumber::NONE, Seq(9));
     let (boundaries, parts) = (Vec::new(), Vec::new().into());
     disk.replace(Arc::new(Replacement {
-        level: crate::model::types::Level::WORK,
+        level: types::Level::WORK,
         promised,
         delivered,
         last: delivered,
