@@ -10,6 +10,7 @@ use std::thread;
 use std::time::Duration;
 
 use super::quota::Quota;
+use super::removal::Removal;
 
 /// A flat folder of files. Writes are durable after [`Disk::sync`] of the file. Creations, renames and removals are durable
 /// after [`Disk::sync_names`].
@@ -67,12 +68,19 @@ pub struct Folder {
     /// The files that were written to.
     open: BTreeMap<String, File>,
     quota: Option<Arc<Quota>>,
+    removal: Option<Removal>,
 }
 
 impl Folder {
     /// The folder at `path`, which must exist.
     pub fn new(path: &Path) -> Self {
-        Self { path: path.to_owned(), is_lazy: false, open: BTreeMap::new(), quota: None }
+        Self {
+            path: path.to_owned(),
+            is_lazy: false,
+            open: BTreeMap::new(),
+            quota: None,
+            removal: None,
+        }
     }
 
     /// The folder `name` in `parent`. It is made with its first file.
@@ -83,6 +91,11 @@ impl Folder {
     /// The same folder, whose writes fail at the quota if there is one.
     pub(crate) fn within(self, quota: Option<Arc<Quota>>) -> Self {
         Self { quota, ..self }
+    }
+
+    /// The same folder, whose large files are removed in steps.
+    pub(crate) fn with_removal(self, removal: &Removal) -> Self {
+        Self { removal: Some(removal.clone()), ..self }
     }
 
     /// Removes it with all its files, if it is there.
@@ -127,7 +140,12 @@ impl Folder {
 impl Clone for Folder {
     /// The same folder, with no file of it open.
     fn clone(&self) -> Self {
-        Self { is_lazy: self.is_lazy, quota: self.quota.clone(), ..Self::new(&self.path) }
+        Self {
+            is_lazy: self.is_lazy,
+            quota: self.quota.clone(),
+            removal: self.removal.clone(),
+            ..Self::new(&self.path)
+        }
     }
 }
 
@@ -191,7 +209,10 @@ impl Disk for Folder {
 
     fn remove(&mut self, name: &str) -> io::Result<()> {
         self.open.remove(name);
-        fs::remove_file(self.path.join(name))
+        match &self.removal {
+            Some(removal) => removal.remove(&self.path, name),
+            None => fs::remove_file(self.path.join(name)),
+        }
     }
 
     fn rename(&mut self, from: &str, to: &str) -> io::Result<()> {

@@ -12,7 +12,7 @@
 //! copy         a copy of another replica's storage      remains      reading what is left of a damaged log
 //! bodies       long bodies, in separate files           quota        a limit on the length of all files
 //! backup       a state in a single file                 restore      a directory that begins with a backup
-//! differed     the files of a state that was outvoted
+//! differed     the files of an outvoted state           removal      freeing large files in steps
 //! ```
 #![deny(clippy::unwrap_used, clippy::indexing_slicing, clippy::cast_possible_truncation)]
 
@@ -33,6 +33,7 @@ mod lost;
 mod names;
 mod quota;
 mod remains;
+mod removal;
 mod restore;
 mod rules;
 mod scan;
@@ -59,6 +60,7 @@ pub(crate) use lost::{count_set_aside, distrust};
 pub use names::DISTRUSTED;
 pub(crate) use names::{SERVED_WITH_CALLERS, SERVED_WITH_CLIENT_CA};
 pub(crate) use quota::Quota;
+pub(crate) use removal::Removal;
 pub(crate) use restore::Restore;
 pub(crate) use scan::{Scan, scan};
 pub use snapshot::Made;

@@ -9,6 +9,7 @@ use super::disk_thread::{NotWritten, Store};
 use super::log_room::LogRoom;
 use super::shared::{LENGTHS_INTERVAL, Shared};
 use super::snapshots::{SnapshotThread, Wanted};
+use super::stagger::Stagger;
 use crate::core::messages::entry::{DiskState, Record, Replacement};
 use crate::core::replica::{Image, Space};
 use crate::core::storage::{Append, Error, Folder, Made, Storage, remove_set_aside};
@@ -21,6 +22,9 @@ const BEGIN_INTERVAL: Duration = Duration::from_secs(1);
 
 /// With less than 1/`SHORT` of the disk free, body files are merged eagerly.
 const SHORT: u64 = 6;
+
+/// Snapshots and removals take their time only while the disk is not short, and has space for so many more segments.
+const AMPLE_SEGMENTS: u64 = 8;
 
 /// A replica's log in its folder.
 pub(super) struct Log {
@@ -38,6 +42,9 @@ pub(super) struct Log {
     /// The most bytes that the snapshot in progress has.
     image_size: u64,
     room: LogRoom,
+    /// Whether the disk had ample space at the last look.
+    is_ample: bool,
+    stagger: Stagger,
     /// No image is requested before then.
     not_before: Instant,
     /// When the lengths of the files were compared last.
@@ -59,6 +66,8 @@ impl Log {
         // The log was opened without the quota: a start rewrites its end, which takes no new space.
         *storage.disk_mut() = shared.log();
         Self {
+            is_ample: false,
+            stagger: Stagger::new(storage.segment_length()),
             storage,
             snapshots,
             shared,
@@ -82,6 +91,7 @@ impl Log {
             Some(Ok(Made::Snapshot { segment, bytes })) => {
                 self.storage.snapshot_made(segment, bytes);
                 self.failed_at = None;
+                self.stagger.ended(Instant::now());
             }
             Some(Ok(Made::Full)) => {
                 self.again_at = Some(Instant::now() + RETRY_INTERVAL);
@@ -106,6 +116,13 @@ impl Log {
         };
         self.room =
             LogRoom::new(space, self.storage.uncovered(), snapshot, self.storage.segment_length());
+        self.is_ample = free >= size / SHORT
+            && free / AMPLE_SEGMENTS >= self.storage.segment_length()
+            && !self.lacks_room();
+        // Old files must go faster than new ones come.
+        if !self.is_ample || self.storage.segment() > self.wanted {
+            self.shared.removal.hurry(true);
+        }
         space
     }
 
@@ -126,6 +143,7 @@ impl Log {
         // A backup can take its turn at any time before the snapshot does.
         while self.snapshots.is_busy() {
             self.shared.backup_turn.end();
+            self.shared.removal.hurry(true);
             std::thread::sleep(Duration::from_millis(2));
             self.watch_snapshots()?;
         }
@@ -187,6 +205,7 @@ impl Store for Log {
 
     fn replace(&mut self, replacement: &Replacement) -> Result<(), NotWritten> {
         // Wait for a snapshot in progress: it reads files that the replacement removes.
+        self.shared.removal.hurry(true);
         match self.snapshots.wait() {
             Some(Ok(Made::Snapshot { segment, bytes })) => {
                 self.storage.snapshot_made(segment, bytes);
@@ -215,12 +234,14 @@ impl Store for Log {
         Ok(self.measure())
     }
 
-    fn wants_image(&self) -> bool {
+    fn wants_image(&mut self) -> bool {
         // An image that waits for a backup would keep ever more old pages.
         let can_begin = !self.snapshots.is_busy() && !self.damaged && !self.shared.is_folding();
+        let (now, place) = (Instant::now(), self.shared.place.load(Relaxed));
         can_begin
-            && self.not_before <= Instant::now()
+            && self.not_before <= now
             && (self.is_asked || self.lacks_room() || self.snapshot_due().is_some())
+            && (!self.is_ample || self.stagger.has_turn(place, now, self.storage.uncovered()))
     }
 
     fn begin_snapshot(&mut self, image: Image, is_written: bool) -> Result<(), String> {
@@ -240,6 +261,9 @@ impl Store for Log {
         self.image_size = self.shared.snapshot_size.load(Relaxed);
         let cut =
             image.as_ref().filter(|_| is_written).and_then(|it| self.storage.cut_at(it.end()));
+        self.stagger.begun(Instant::now());
+        // The thread can still be removing body files, and an image that waits keeps old pages.
+        self.shared.removal.hurry(true);
         self.snapshots.want(Wanted { below, is_short: free < size / SHORT, image, cut });
         Ok(())
     }

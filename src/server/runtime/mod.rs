@@ -32,6 +32,7 @@ mod service_log;
 mod shared;
 mod snapshots;
 mod socket;
+mod stagger;
 mod timer;
 
 use std::io;

@@ -15,7 +15,7 @@ use crate::core::jobs::queue::Stored;
 use crate::core::messages::entry::LooseBodies;
 use crate::core::replica::{Image, Snapshot};
 use crate::core::storage::{
-    BODIES, BodyFiles, COPY, Error, Folder, Quota, SpillLimits, Spilling, Tidying,
+    BODIES, BodyFiles, COPY, Error, Folder, Quota, Removal, SpillLimits, Spilling, Tidying,
 };
 use crate::server::journal;
 
@@ -41,6 +41,10 @@ pub(super) struct Shared {
     pub(super) backup_turn: Arc<BackupTurn>,
     /// The most bytes that a snapshot of the present state has.
     pub(super) snapshot_size: Arc<AtomicU64>,
+    /// The replica's place among the members of its view, from 0. Outside a view it is 0.
+    pub(super) place: Arc<AtomicUsize>,
+    /// How the thread for snapshots removes files.
+    pub(super) removal: Removal,
     /// How many answers wait for space.
     pub(super) waiting_answers: Arc<AtomicUsize>,
     /// Rises when the state is found to differ from a majority's, and again when it is replaced.

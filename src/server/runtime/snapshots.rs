@@ -103,7 +103,7 @@ impl SnapshotThread {
 
 /// Deletes and merges body files until there is nothing to gain, or the next snapshot is wanted.
 fn tidy(shared: &Shared, how: Tidying, given: &Receiver<Wanted>) -> Option<Wanted> {
-    let mut disk = shared.bodies();
+    let mut disk = shared.bodies().with_removal(&shared.removal);
     while shared.tidy(&mut disk, how) {
         if let Ok(wanted) = given.try_recv() {
             return Some(wanted);
@@ -124,6 +124,7 @@ impl Maker<'_> {
     /// Makes a snapshot and sweeps the body files. Also says whether bodies are missing.
     fn make(&mut self, wanted: Wanted) -> Result<(Made, bool), Error> {
         let shared = self.shared;
+        shared.removal.hurry(wanted.is_short);
         let _folding = shared.begin_fold();
         let (began, is_cut) = (Instant::now(), wanted.cut.is_some());
         let (made, state) = match (wanted.image, wanted.cut) {
@@ -155,7 +156,8 @@ impl Maker<'_> {
 
     /// Writes the image as it is.
     fn write(&mut self, image: Image, cut: &Cut) -> Result<(Made, Snapshot), Error> {
-        let (shared, mut disk) = (self.shared, self.shared.log());
+        let (shared, mut disk) =
+            (self.shared, self.shared.log().with_removal(&self.shared.removal));
         let task = shared.snapshot.begin(shared.snapshot_size.load(Relaxed));
         if self.checked_at.elapsed().as_millis() * CHECKED_PER_MILLISECOND
             >= self.log_length().into()

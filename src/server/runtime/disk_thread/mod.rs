@@ -63,7 +63,7 @@ pub(super) trait Store: Send + 'static {
     fn look_after(&mut self, snapshot: bool) -> Result<Space, String>;
 
     /// Whether a snapshot would begin if there were an image for it.
-    fn wants_image(&self) -> bool;
+    fn wants_image(&mut self) -> bool;
 
     /// Begins that snapshot. `is_written`: whether all records from before the image were appended. No later one was.
     ///

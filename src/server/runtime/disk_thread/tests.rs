@@ -90,7 +90,7 @@ impl Store for TestStore {
         Ok(state.space)
     }
 
-    fn wants_image(&self) -> bool {
+    fn wants_image(&mut self) -> bool {
         false
     }
 

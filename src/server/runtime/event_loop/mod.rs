@@ -8,6 +8,7 @@ mod intake;
 
 use std::convert::Infallible;
 use std::net::IpAddr;
+use std::sync::atomic::Ordering::Relaxed;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -216,6 +217,9 @@ impl EventLoop {
         let now = self.clock.now();
         self.replica.settle(now, &mut self.effects);
         self.shared.note_snapshot_size(self.replica.service().queues().snapshot_sizes().now);
+        let mut members = self.replica.view().into_iter().flat_map(|view| &view.members);
+        let place = members.position(|member| member.id == self.recipe.config.id);
+        self.shared.place.store(place.unwrap_or(0), Relaxed);
         let (wanted, given) = self.images;
         let image = (given < wanted).then(|| self.replica.make_image(&mut self.effects));
         if self.replica.unreadable().is_some() {
