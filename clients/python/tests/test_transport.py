@@ -108,7 +108,8 @@ def test_a_burst_has_few_connections_and_gives_them_back(balancer: Balancer) -> 
     with ThreadPoolExecutor(3) as loops:
         ids = [id for some in loops.map(lambda _: asyncio.run(burst()), range(3)) for id in some]
     assert sorted(ids) == list(range(1, 601))
-    assert 1 < len(balancer.open) <= MAX_CONNECTIONS and not balancer.saw_http_2
+    # One more can be open to learn the endpoints.
+    assert 1 < len(balancer.open) <= MAX_CONNECTIONS + 1 and not balancer.saw_http_2
     until(lambda: len(balancer.open) == 1)
     client.close()
     until(lambda: not balancer.open)

@@ -103,7 +103,7 @@ class Replicas:
         threading.Thread(target=self._learn, args=(link,), name="ftqueue-endpoints", daemon=True).start()
 
     def _learn(self, link: Link) -> None:
-        current = search.current_endpoints(link, list(self._endpoints), self._settings)
+        current = search.current_endpoints(link.aside(), list(self._endpoints), self._settings)
         if current is None:
             return
         with self._lock:

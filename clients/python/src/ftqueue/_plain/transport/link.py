@@ -73,6 +73,10 @@ class Link:
         finally:
             self._receives.discard(this)
 
+    def aside(self) -> "Link":
+        """For the client's own calls. On this link, one could take the only connection just before the user's call."""
+        return self if self._pool.end else Link(self._dialer)
+
     def close(self) -> None:
         with self._lock:
             self._is_closed = True
