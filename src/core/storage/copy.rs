@@ -48,6 +48,7 @@ pub fn read_piece(
     let name = name_in_copy(present, segment);
     if segment > 0 || names.contains(&name) {
         piece.bytes = disk.read_at(&name, offset, most)?;
+        // This comes last, so it fails if the file was removed, and shrank, during the read.
         piece.length = disk.length(&name)?;
     }
     Ok(piece)

@@ -24,7 +24,11 @@ pub(crate) fn keep(directory: &Path, entry: Seq) -> io::Result<PathBuf> {
     DirBuilder::new().mode(0o700).create(&kept)?;
     for file in Folder::new(directory).list()? {
         if segment_of(&file).or_else(|| snapshot_of(&file)).is_some() {
-            fs::hard_link(directory.join(&file), kept.join(&file))?;
+            match fs::hard_link(directory.join(&file), kept.join(&file)) {
+                // A snapshot has replaced it.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                linked => linked?,
+            }
         }
     }
     Folder::inside(directory, &name).sync_names()?;

@@ -6,8 +6,8 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -20,12 +20,18 @@ const LONGEST_PAUSE: Duration = Duration::from_millis(20);
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Removal {
     hurries: Arc<AtomicBool>,
+    pending: Arc<AtomicU64>,
 }
 
 impl Removal {
     /// Sets whether files go at once. That includes the rest of one that is being removed.
     pub(crate) fn hurry(&self, hurries: bool) {
         self.hurries.store(hurries, Relaxed);
+    }
+
+    /// How many bytes the file still takes that is being removed. No folder lists it.
+    pub(crate) fn pending(&self) -> u64 {
+        self.pending.load(Relaxed)
     }
 
     /// Removes a file of `folder`. Its name goes first, so nobody can open it while it shrinks.
@@ -38,6 +44,7 @@ impl Removal {
             // After an error, closing the file frees the rest.
             self.shrink(folder, &file).ok();
         }
+        self.pending.store(0, Relaxed);
         Ok(())
     }
 
@@ -51,15 +58,17 @@ impl Removal {
             // It has another name, such as among the files of a state that differed.
             return Ok(());
         }
+        let mut length = metadata.len();
+        self.pending.store(length, Relaxed);
         // Otherwise a crash could bring it back shorter, which would count as damage.
         File::open(folder)?.sync_all()?;
-        let mut length = metadata.len();
         while self.takes_steps(length) {
             let began = Instant::now();
             length -= STEP;
             file.set_len(length)?;
             // A file system with a journal would otherwise discard all steps together.
             file.sync_data()?;
+            self.pending.store(length, Relaxed);
             thread::sleep(began.elapsed().min(LONGEST_PAUSE));
         }
         Ok(())
@@ -82,6 +91,7 @@ mod tests {
         removal.clone().hurry(hurries);
         removal.remove(folder.path(), "file").unwrap();
         assert!(!path.exists());
+        assert_eq!(removal.pending(), 0);
         file.metadata().unwrap().len()
     }
 
@@ -89,6 +99,15 @@ mod tests {
     fn a_file_shrinks_unless_there_is_a_hurry() {
         assert_eq!(last_length(false, false), STEP);
         assert_eq!(last_length(true, false), 3 * STEP);
+    }
+
+    #[test]
+    fn the_rest_of_a_shrinking_file_is_counted() {
+        let (folder, removal) = (tempfile::tempdir().unwrap(), Removal::default());
+        let file = tempfile::tempfile_in(&folder).unwrap();
+        file.set_len(2 * STEP + 7).unwrap();
+        removal.shrink(folder.path(), &file).unwrap();
+        assert_eq!(removal.pending(), 7);
     }
 
     #[test]

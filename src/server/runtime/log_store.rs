@@ -105,7 +105,8 @@ impl Log {
 
     fn measure(&mut self) -> Space {
         // In this order, files that a snapshot removes meanwhile do not make the disk look smaller.
-        let ((log, unfinished), (size, free)) = (self.storage.lengths(), self.shared.disk_space());
+        let (log, unfinished) = self.storage.lengths();
+        let (log, (size, free)) = (log + self.shared.removal.pending(), self.shared.disk_space());
         // Without those files the limit falls, and errors are dropped until a snapshot fits.
         let log = if self.failed_at.is_some() { unfinished } else { log };
         let space =

@@ -124,7 +124,8 @@ impl Maker<'_> {
     /// Makes a snapshot and sweeps the body files. Also says whether bodies are missing.
     fn make(&mut self, wanted: Wanted) -> Result<(Made, bool), Error> {
         let shared = self.shared;
-        shared.removal.hurry(wanted.is_short);
+        // Under a quota, body files count as free space once they are unneeded. So they must go at once.
+        shared.removal.hurry(wanted.is_short || shared.quota.is_some());
         let _folding = shared.begin_fold();
         let (began, is_cut) = (Instant::now(), wanted.cut.is_some());
         let (made, state) = match (wanted.image, wanted.cut) {
