@@ -946,7 +946,7 @@ type SaveRequest struct {
 	Lease uint64 `wire:"1"`
 	// One more than Saved.version; 1 for the first time. A repeat of the last version on the same lease changes nothing and
 	// succeeds, even if it has ended the lease. Once the job is delivered again, the repeat gets LEASE_LOST.
-	// After a try with an unknown outcome, send no different request on this lease.
+	// After a try with an unknown outcome, send no different request on this lease, unless the attempt ends right after it.
 	Version uint64 `wire:"2"`
 	// What the next attempt gets: up to 64 KiB. If not set, the checkpoint stays.
 	Checkpoint *[]byte `wire:"3"`
