@@ -126,8 +126,10 @@ func (b batchBody) children(yield func(NewJob) bool) {
 
 // canStart limits what the sender of a batch can push with the worker's permissions.
 // That sender can already push to the batch's queue, and have this worker run any of its tasks.
-func (j *Job) canStart(task, queue string) bool {
-	if known := j.worker.handlers[task]; known != nil && known.defaults.Queue == queue {
+// A nested batch is more than its task: it can start any job in its own queue.
+func (j *Job) canStart(headers map[string]string, queue string) bool {
+	_, isNested := headers[batchHeader]
+	if known := j.worker.handlers[headers[taskHeader]]; !isNested && known != nil && known.defaults.Queue == queue {
 		return true
 	}
 	return queue == cmp.Or(value(j.Source).Queue, j.Queue) || slices.Contains(j.handler.batchQueues, queue)
@@ -143,7 +145,7 @@ func (j *Job) runBatch(ctx context.Context, args any) error {
 		return Reject(errors.Join(errors.New("its body is not a batch"), err))
 	}
 	for _, part := range body.Jobs {
-		if task := part.Headers[taskHeader]; !j.canStart(task, part.Queue) {
+		if task := part.Headers[taskHeader]; !j.canStart(part.Headers, part.Queue) {
 			return j.misfit(fmt.Errorf("this worker lets no batch start %.100q in %.100q: see BatchQueues", task, part.Queue))
 		}
 	}

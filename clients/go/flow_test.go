@@ -3,6 +3,7 @@ package ftqueue_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -69,6 +70,20 @@ func TestFlowOfABatchStartsOnlyTheWorkersTasksInAnotherQueue(t *testing.T) {
 		s.drain()
 		s.equal(must(last.Status(s.ctx, s.client, ids[0])).State, "gone")
 		s.equal(strings.Contains(s.job(ids[1]).LastError, "BatchQueues"), true)
+	})
+}
+
+func TestFlowOfABatchStartsNoNestedBatchInAnotherQueue(t *testing.T) {
+	onBoth(t, func(s *site) {
+		type sum struct{ Results []int }
+		outer, inner := ftqueue.NewTask[sum]("outer", ftqueue.Queue(s.queue)), ftqueue.NewTask[sum]("inner", ftqueue.Queue(s.queue+".inner"))
+		for _, task := range []ftqueue.Task[sum]{outer, inner} {
+			task.Handle(s.worker, func(context.Context, *ftqueue.Job, sum) error { return nil })
+		}
+		nested := inner.After(slices.Values([]ftqueue.NewJob{}), sum{})
+		ids := must(s.client.Send(s.ctx, outer.After(slices.Values([]ftqueue.NewJob{nested}), sum{})))
+		s.drain()
+		s.equal(strings.Contains(s.job(ids[0]).LastError, "BatchQueues"), true)
 	})
 }
 

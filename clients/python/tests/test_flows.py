@@ -313,6 +313,16 @@ def test_a_batch_needs_batch_queues_for_a_task_of_another_app(ftqueue_fake, app,
     assert end.status(id).state == state
 
 
+@pytest.mark.parametrize(("batch_queues", "state"), [((), "delayed"), ("internal", "waiting")])
+def test_a_nested_batch_needs_batch_queues_even_for_a_known_task(ftqueue_fake, app, batch_queues, state):
+    app.task(lambda job, results: None, name="inner", queue="internal")
+    end = app.task(lambda job, results: None, name="end", batch_queues=batch_queues)
+    jobs = [{"queue": "internal", "headers": {"task": "inner", "ftqueue-batch": ""}, "bodies": [{"jobs": []}]}]
+    id = app.client.send("default", json.dumps({"jobs": jobs}), headers={"task": "end", "ftqueue-batch": "1"})
+    ftqueue_fake.run_one(app, raise_errors=False)
+    assert end.status(id).state == state
+
+
 def test_any_damaged_batch_is_read_or_rejected(app, echo):
     end = app.task(lambda job, results: None, name="end")
     good = end.after(echo.using(key="k", group="g", delay=1, ttl=2, priority=3), numbers(1, 2)).item().body

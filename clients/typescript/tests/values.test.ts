@@ -57,6 +57,13 @@ test("a batch passes on numbers as they were spelt", () => {
   assert.deepEqual(partsOf(bytes(`{"jobs": [{"bodies": [${body}]}]}`), () => true)[0]?.().item.body, bytes(body));
 });
 
+test("a nested batch is allowed by its queue, but not by its task", () => {
+  const headers = { task: "known", "ftqueue-batch": "" };
+  const body = bytes(JSON.stringify({ jobs: [{ queue: "internal", headers, bodies: [{}] }] }));
+  assert.throws(() => partsOf(body, (_, task) => task === "known"), /batchQueues/);
+  assert.equal(partsOf(body, (queue) => queue === "internal").length, 1);
+});
+
 test("seeded errors fit into 1,000 bytes, with their first cause", () => {
   for (let round = 0; round < 200; round++) {
     const first = new AggregateError([new Error("HTTP 503")]);

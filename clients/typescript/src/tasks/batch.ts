@@ -46,7 +46,8 @@ export function partsOf(body: Uint8Array, allows: (queue?: string, task?: string
   if (!Array.isArray(jobs) || !jobs.every((each) => isPlain(each) && Array.isArray(each.bodies))) {
     throw new Reject("the body is not that of a batch");
   }
-  const foreign = jobs.find(({ queue, headers }) => !allows(queue, headers?.task));
+  // A nested batch can start any job in its own queue, so its task does not count.
+  const foreign = jobs.find(({ queue, headers }) => !allows(queue, headers?.[BATCH] === undefined ? headers?.task : undefined));
   if (foreign) {
     throw new Misfit(`this worker lets no batch start '${foreign.headers?.task}' in '${foreign.queue}': see batchQueues`);
   }

@@ -152,7 +152,7 @@ export class Attempt {
       if (!options.batch) throw new Misfit("the job is a batch, but its task lacks { batch: true }");
       // The worker pushes with its own permissions. The sender can already push to this queue, and have it run any task.
       const queues = [(this.item.source ?? this.item).queue, ...(options.batchQueues ?? [])];
-      const allows = (queue = "", name = "") =>
+      const allows = (queue = "", name?: string) =>
         queues.includes(queue) || this.app.handled().some((task) => task.name === name && task.queue === queue);
       await this.flow.spawn(BATCH, { inputs: partsOf(body, allows), encode: (part) => part(), siblings: true });
       args = { ...(args.arguments as object), results: await this.flow.join(args.allow_failures === true) };

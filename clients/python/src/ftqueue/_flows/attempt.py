@@ -31,10 +31,12 @@ def check_queues(task: Task[Any], job: Job, batch: Batch) -> None:
     """The sender chooses the jobs, but the worker pushes them with its own permissions.
 
     That sender can already push to the batch's queue, and have this worker run any task of its app.
+    A nested batch is more than its task: it can start any job in its own queue.
     """
     allowed = {(job.item.source or job.item).queue, *task._batch_queues}
-    for queue, name, _ in batch.children:
-        if queue not in allowed and not ((known := task._app.tasks.get(name)) and known.queue == queue):
+    for queue, name, item in batch.children:
+        known = None if BATCH in item.headers else task._app.tasks.get(name)
+        if queue not in allowed and not (known and known.queue == queue):
             advice = f"add that queue to the batch_queues of {task.name}"
             raise misfit(job.item, LookupError(f"this worker lets no batch start {name!r:.100} in {queue!r}: {advice}"))
 
