@@ -110,7 +110,11 @@ class Settler:
                 is_final = isinstance(error, InvalidRequest | Denied | Unsupported | Full) or error.reason in _FINAL
                 await self.release(job, outcome.failed(job, why, is_final=is_final))
             return error
-        log.warning("%r is done, but its lease no longer counts: it may run again", job)
+        # A repeated call, such as a Receive with acks, also reports the leases that its own first try has ended.
+        log.warning(
+            "%r is done, but its lease no longer counts: it may run again, unless an earlier try of its ack succeeded",
+            job,
+        )
         return None
 
     async def release(self, job: Job, back: GiveBack) -> None:
