@@ -10,6 +10,7 @@ import threading
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -17,14 +18,15 @@ from support import Fake, both_transports, counts, python, until
 
 import ftqueue
 from ftqueue import Client
-from ftqueue._plain import pb, search
-from ftqueue._plain.transport import connection
+from ftqueue._plain import fork, pb, search
+from ftqueue._plain.transport import connection, dialer, link
 from ftqueue._plain.transport.pool import MAX_CONNECTIONS
 from ftqueue.testing import Cluster
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
 BEAT = b"HTTP/1.1 102 Processing\r\n\r\n"
 HEAD = b"HTTP/1.1 200 OK\r\nContent-Type: application/proto\r\n"
+LAST = HEAD + b"Connection: close\r\nContent-Length: 0\r\n\r\n"
 
 
 def address(endpoint: str) -> tuple[str, int]:
@@ -171,6 +173,49 @@ def test_a_name_leads_past_an_address_that_is_silent(cluster: Cluster, monkeypat
         addresses = [(socket.AF_INET, silent.getsockname()), (socket.AF_INET, address(cluster.endpoints[0]))]
         monkeypatch.setattr(search, "resolve", lambda _: addresses)
         assert cluster.client(failover_after=60, timeout=20).send("q", "x") == 1
+
+
+def test_a_reconnect_follows_the_name_and_outlasts_an_outage_of_dns(monkeypatch: pytest.MonkeyPatch) -> None:
+    def resolve(_: str) -> list[dialer.Address]:
+        if not listed:
+            raise socket.gaierror
+        return [(socket.AF_INET, address(listed.endpoint))]
+
+    monkeypatch.setattr(search, "resolve", resolve)
+    monkeypatch.setattr(dialer, "resolve", resolve)
+    at_old, at_new = list[str](), list[str]()
+    with responding(LAST, at_old) as old, responding(LAST, at_new) as new:
+        client = Client(old.endpoint, timeout=30, failover_after=30)
+        for listed in (old, None, new):
+            client.delete_queue("q")
+    assert (at_old.count("DeleteQueue"), at_new.count("DeleteQueue")) == (2, 1)
+
+
+def test_a_reconnect_reads_the_token_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    exchange, sent = connection.Connection.exchange, []
+    monkeypatch.setattr(connection.Connection, "exchange", lambda *given: sent.append(given[1]) or exchange(*given))
+    (file := tmp_path / "token").write_text("ftq_old" + 40 * "x")
+    with responding(LAST, []) as server:
+        client = Client(server.endpoint, token_file=file, timeout=30, failover_after=30)
+        client.delete_queue("q")
+        file.write_text("ftq_new" + 40 * "x")
+        client.delete_queue("q")
+    assert [b"Bearer ftq_new" in request for request in sent if b"/DeleteQueue" in request] == [False, True]
+
+
+def test_a_fork_error_keeps_the_unknown_outcome_of_an_earlier_try(monkeypatch: pytest.MonkeyPatch) -> None:
+    exchange = connection.Connection.exchange
+
+    def crowding(self: connection.Connection, request: bytes, deadline: float) -> Any:
+        if b"/Receive" in request:
+            monkeypatch.setattr(link, "MAX_RECEIVES", 0)
+            monkeypatch.setattr(fork._calls, "problem", "it was forked")
+        return exchange(self, request, deadline)
+
+    monkeypatch.setattr(connection.Connection, "exchange", crowding)
+    with responding(b"", []) as server, pytest.raises(ftqueue.ForkError) as caught:
+        Client(server.endpoint, timeout=30, failover_after=30).receive("q", wait=0)
+    assert caught.value.outcome == "unknown"
 
 
 def test_an_unrepeatable_call_is_sent_once_when_an_old_replica_takes_over(cluster: Cluster, balancer: Balancer) -> None:

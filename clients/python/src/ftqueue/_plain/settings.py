@@ -16,7 +16,7 @@ _ENDPOINT = re.compile(r"(\[[\w:.%]+\]|[\w.-]+):(\d{1,5})", re.ASCII)
 
 
 class ClientOptions(TypedDict, total=False):
-    """The options of a client. Files are read again for each connection."""
+    """The options of a client. Files are read again when it reconnects."""
 
     timeout: Seconds
     """How long a request may take, all its tries together; 10 s by default."""

@@ -97,8 +97,10 @@ class Connection:
             now = time.monotonic()
             room = self._read(room)
             if reader.responses:
-                self.is_reusable = reader.keeps_alive and not unsent and len(reader.responses) == 1
-                return reader.responses.pop(0)
+                # In this order, an interrupt cannot leave the response for the next call.
+                response = reader.responses.pop(0)
+                self.is_reusable = reader.keeps_alive and not unsent and not reader.responses
+                return response
             if now >= deadline:
                 return None
             unsent = self._write(unsent)

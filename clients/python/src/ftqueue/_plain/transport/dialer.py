@@ -1,5 +1,6 @@
 """Opens connections to one address, and finds out what it speaks. Only health checks are sent for that."""
 
+import contextlib
 import math
 import random
 import socket
@@ -40,9 +41,22 @@ class Dialer:
 
     def __init__(self, endpoint: str, address: Address, settings: Settings) -> None:
         self.endpoint, self.settings, self._address = endpoint, settings, address
+        self._read_credentials()
+
+    def refresh(self) -> None:
+        """Resolves the name and reads the files again. It blocks, and raises `OSError` if the name has moved."""
+        # What has worked so far outlasts an outage of DNS, or a file that is half written.
+        with contextlib.suppress(socket.gaierror):
+            if self._address not in resolve(self.endpoint):
+                raise ConnectionError(f"the name no longer resolves to {self._address[1][0]}")
+        with contextlib.suppress(OSError, ValueError):
+            self._read_credentials()
+
+    def _read_credentials(self) -> None:
+        settings = self.settings
         self._tls = credentials.tls(settings, "http/1.1")
         headers = {
-            "host": settings.tls_name or endpoint,
+            "host": settings.tls_name or self.endpoint,
             "authorization": credentials.authorization(settings),
             "content-type": "application/proto",
             # The kernel of a paused replica keeps its connections open. Only heartbeats tell it from a long wait.

@@ -12,7 +12,7 @@ import time
 from concurrent.futures import Future
 from typing import TYPE_CHECKING
 
-from ...errors import Error
+from ...errors import Error, ForkError
 from .. import failure, fork
 from ..steps import Steps, Try, Wait, run
 from .connection import Connection
@@ -70,6 +70,9 @@ class Link:
             if isinstance(taken, NeedsGrpc):
                 return (yield from self._by_grpc(path, request, deadline))
             return copy.copy(taken)
+        except ForkError as error:
+            # Only the session knows whether an earlier try may have been executed.
+            return error
         finally:
             self._receives.discard(this)
 

@@ -127,6 +127,9 @@ class Pool:
 
     def _dial(self) -> Taken:
         try:
+            if not self._all:
+                # The replica may have moved, and its address may now belong to another cluster.
+                self._dialer.refresh()
             return self._dialer.dial()[0]
         except NeedsGrpc as why:
             return copy.copy(why)
