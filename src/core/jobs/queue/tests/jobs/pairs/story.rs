@@ -240,7 +240,7 @@ impl Story {
         self.call(if has(self.route, "Release.ids") { by_id } else { by_lease })
     }
 
-    fn pause(&mut self, paused: bool) -> &mut Self {
+    pub(super) fn pause(&mut self, paused: bool) -> &mut Self {
         if self.setup.pauses {
             configure(
                 &mut self.queues,
