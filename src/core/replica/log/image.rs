@@ -52,6 +52,13 @@ impl Clone for Image {
     }
 }
 
+impl Snapshot {
+    /// An empty snapshot for a log that this image is of. It does not build the state a second time, but goes on from the image's.
+    pub fn with_image(self, image: Option<Image>) -> Self {
+        self.leading_to(image.map(|image| image.held))
+    }
+}
+
 impl Replica {
     /// Makes an image. The effects write down that its entry is delivered.
     pub(crate) fn make_image(&mut self, effects: &mut Vec<Effect>) -> Image {

@@ -17,7 +17,6 @@ use bytes::Bytes;
 use super::boundaries::Boundaries;
 use super::contents::{Contents, ENTRY, HEAD, STATE, VIEWS};
 use super::entries::Log;
-use super::image::Image;
 use super::incarnations::Incarnations;
 use super::last_names::LastNames;
 use crate::core::blocks::Blocks;
@@ -57,7 +56,7 @@ pub struct Snapshot {
     /// The kind of the last part that was read; 0 before the first.
     part: u8,
     /// The image whose state this one adopts when it reaches its entry. Until then it executes nothing.
-    image: Option<Image>,
+    image: Option<Box<Self>>,
     /// Whether a part of the state was read.
     has_state: bool,
     /// Which bodies need no memory, and how many bytes of the others are kept.
@@ -108,8 +107,8 @@ impl Snapshot {
         Self { most_loose, ..self }
     }
 
-    /// The same for a log that this image is of. It does not build the state a second time, but goes on from the image's.
-    pub fn with_image(self, image: Option<Image>) -> Self {
+    /// The same for a log that leads to this snapshot.
+    pub(super) fn leading_to(self, image: Option<Box<Self>>) -> Self {
         Self { image, ..self }
     }
 
@@ -341,9 +340,9 @@ impl Snapshot {
     /// Adopts the image if its entry is reached, and frees what the state does not need.
     pub(super) fn settle_state(&mut self) {
         if let Some(image) =
-            self.image.take_if(|image| image.held.delivered_through == self.delivered_through)
+            self.image.take_if(|image| image.delivered_through == self.delivered_through)
         {
-            (self.state, self.configuration) = (image.held.state, image.held.configuration);
+            (self.state, self.configuration) = (image.state, image.configuration);
         }
         self.state.free_garbage(self.delivered_through);
         self.drop_bodies();
@@ -599,9 +598,8 @@ mod tests {
 
     /// Reads a snapshot through entry 2, and then the entries 3 and 4.
     fn with_image_of(seq: u64) -> Snapshot {
-        let held = Box::new(read(Snapshot::default(), 1..=seq));
-        let image = Image { held, log_fits: true, is_damaged: false };
-        let mut snapshot = Snapshot::default().with_image(Some(image));
+        let image = Box::new(read(Snapshot::default(), 1..=seq));
+        let mut snapshot = Snapshot::default().leading_to(Some(image));
         let parts = read(Snapshot::default(), 1..=2).make_replacement().parts.to_vec();
         parts.iter().for_each(|part| snapshot.part(part).unwrap());
         snapshot.parts_end().unwrap();
