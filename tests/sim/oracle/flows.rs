@@ -1,9 +1,10 @@
 //! Draws the calls of flows: saves, results and siblings, on any lease and with any version.
 
-use ftqueue::testing::Level;
 use ftqueue::testing::work::{
-    Content, ForParents, Item, JobOp, JobReply, Progress, Save, Saved, SettingChanges, State, Whose,
+    Batch, Content, ForParents, Item, ItemOptions, JobOp, JobReply, Progress, Save, Saved,
+    SettingChanges, State, Whose,
 };
+use ftqueue::testing::{InternalOp, Level};
 
 use super::{Run, run_seeds};
 
@@ -116,6 +117,34 @@ impl Run {
         self.long_bodies += 1;
         let body = format!("{:x<300}", self.long_bodies);
         Content::of_body(&body.as_bytes()[..self.random.pick(&[0, 5, 5, 300])])
+    }
+}
+
+#[test]
+fn a_group_keeps_its_turn_when_a_parent_leaves_a_child_in_it_even_after_its_lease() {
+    let job = |queue: &str, group: &str| {
+        let options = ItemOptions { group: Some(group.into()), ..Default::default() };
+        let items = vec![Content::with_options(1, &options, Vec::new(), b"1")];
+        vec![Batch { queue: queue.into(), items }]
+    };
+    let push = |group| JobOp::Commit { acks: Vec::new(), pushes: job("mail", group) };
+    let save = |version, children, wait| {
+        JobOp::Save(Save { lease: 1, version, children, wait, ..Default::default() })
+    };
+    let queues = vec!["mail".into()];
+    let receive = JobOp::Receive { queues, most: 1, lease: Some(1), extras: Default::default() };
+    for ticks in [0, 2] {
+        let mut run = Run::new(0, 0, Default::default());
+        run.execute(InternalOp::Raise { level: Level::SNOOZE }.into());
+        for work in [push("a"), receive.clone(), save(1, job("audit", "a"), None), push("b")] {
+            run.execute(work.into()).unwrap();
+        }
+        for from in 0..ticks {
+            run.execute(InternalOp::Tick { from }.into());
+        }
+        run.execute(save(2, job("mail", "a"), Some(0)).into()).unwrap();
+        let received = run.execute(receive.clone().into()).unwrap();
+        assert_eq!(received.handed_out()[0].content.options().group.as_deref(), Some("a"));
     }
 }
 

@@ -41,8 +41,8 @@ impl Model {
         self.note_use(link.queue);
         self.count_children();
         let children = self.job(link).unwrap().children().unwrap_or_default();
-        if save.wait.is_some() {
-            self.at(link.queue).begin_wait(link.id, clock);
+        if let Some(most) = save.wait {
+            self.at(link.queue).begin_wait(link.id, most, clock);
         }
         self.hit("saved", true);
         self.hit("saved_late", job.state != State::Leased);

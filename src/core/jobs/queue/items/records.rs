@@ -235,9 +235,18 @@ impl Records {
         self.serve(group, now);
     }
 
-    /// A job's attempt ends with a save. It runs again once enough of its children have ended.
-    pub(in crate::core::jobs::queue) fn wait(&mut self, line: &mut ReadyList, id: u64, now: Now) {
-        self.change(line, id, |record| record.error = Error::None);
+    /// A job's attempt ends with a save. It runs again once no more than `most` children are live.
+    pub(in crate::core::jobs::queue) fn wait(
+        &mut self,
+        line: &mut ReadyList,
+        id: u64,
+        most: u64,
+        now: Now,
+    ) {
+        self.change(line, id, |record| {
+            record.error = Error::None;
+            record.flow_mut().saved.get_or_insert_default().wait = Some(most);
+        });
         match self.records.get(id).is_some_and(|record| record.has_expired()) {
             true => self.bury_expired(line, id, now),
             false => self.wake(line, id),

@@ -66,19 +66,19 @@ impl Queues {
             self.carry_out(&[], plan);
             self.tell_parents();
         }
-        if save.wait.is_some() {
-            self.begin_wait(job);
+        if let Some(most) = save.wait {
+            self.begin_wait(job, most);
         }
         self.note_use(job.queue);
         let children = self.record_of(job).and_then(|record| record.children());
         Ok(JobReply::Saved(Box::new(children.unwrap_or_default()), false))
     }
 
-    fn begin_wait(&mut self, Link { queue, id }: Link) {
+    fn begin_wait(&mut self, Link { queue, id }: Link, most: u64) {
         let now = self.now();
         self.change(queue, |queue, shared| {
             queue.end_attempt((id, EventKind::Saved), shared, |queue| {
-                queue.with_records(|work, line| work.wait(line, id, now)).is_some()
+                queue.with_records(|work, line| work.wait(line, id, most, now)).is_some()
             });
             // Afterwards, because the event has the attempt.
             queue.with_records(|work, line| work.change(line, id, |record| record.attempts = 0));
@@ -116,5 +116,7 @@ fn keep(record: &mut Record, saved: Saved) {
     if let ItemState::Leased { is_outdated, .. } = &mut record.state {
         *is_outdated &= saved.children.is_none();
     }
-    record.flow_mut().saved = Some(Box::new(saved));
+    // The wait begins after the children have come. A job whose lease has ended would leave its group at once, and the group
+    // would lose its turn.
+    record.flow_mut().saved = Some(Box::new(Saved { wait: None, ..saved }));
 }

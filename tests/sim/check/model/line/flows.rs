@@ -39,7 +39,7 @@ impl Line {
     /// Gives how many results were dropped.
     pub(crate) fn save(&mut self, id: u64, save: &Save) -> usize {
         let saved = self.item(id).flow.saved.get_or_insert_default();
-        (saved.version, saved.lease, saved.wait) = (save.version, save.lease, save.wait);
+        (saved.version, saved.lease, saved.wait) = (save.version, save.lease, None);
         saved.checkpoint = save.checkpoint.clone().or_else(|| saved.checkpoint.take());
         saved.progress = save.progress.or(saved.progress);
         saved.allows_siblings |= save.allow_siblings;
@@ -49,9 +49,10 @@ impl Line {
     }
 
     /// A save ends the job's lease.
-    pub(crate) fn begin_wait(&mut self, id: u64, clock: u64) {
+    pub(crate) fn begin_wait(&mut self, id: u64, most: u64, clock: u64) {
         if !self.remove_outdated(id) {
             let item = self.item(id);
+            item.flow.saved.get_or_insert_default().wait = Some(most);
             (item.attempts, item.error, item.ended, item.place) = (0, None, 0, item.first_place);
             self.take_back(id, 0, clock);
         }
