@@ -68,6 +68,13 @@ impl Machine {
     }
 }
 
+impl Node {
+    /// Whether it is a machine of the first start that has not written that down. Once the list changes, its disk counts as lost.
+    pub(super) fn has_missed_first_start(&self) -> bool {
+        !self.machine.is_spare && self.machine.port == FIRST_PORT && !self.log.is_sound()
+    }
+}
+
 pub(super) fn id_of(index: usize) -> ReplicaId {
     ReplicaId(u8::try_from(index).expect("few replicas"))
 }

@@ -211,10 +211,12 @@ impl World {
         let moves = |id: ReplicaId, at: usize| {
             asked().any(|list| address_in(list, id).is_some_and(|it| machine_at(it).0 != at))
         };
+        let changes = !seen.is_first() || asked().next().is_some();
         let is_weak = |(id, at): (ReplicaId, usize)| {
             let node = &self.nodes[at];
             Some(at) == index
                 || !node.machine.is_spare && (node.is_unsound() || node.gone)
+                || changes && node.has_missed_first_start()
                 || present.iter().any(|(place, holder)| *place == id && moves(id, *holder))
         };
         let agreed = [voters, seen.former, seen.wanted]
