@@ -7,7 +7,8 @@
 //! ```
 //!
 //! Numbers are varints. The last five fields each have a length, and then bytes. A move also has the item's new id, and the
-//! name of its new queue in that form. The task comes last, also in that form, if the state has the bit 128.
+//! name of its new queue in that form. The task comes last, also in that form, if the state has the bit 128. An empty one
+//! repeats the last task since the subject.
 
 use std::fmt;
 use std::str::FromStr;
@@ -164,7 +165,8 @@ impl<'a> JobEvent<'a> {
         }
     }
 
-    pub(crate) fn encode(&self, writer: &mut Writer<'_>) {
+    /// With `repeats_task`, it must have the last task since the subject. The name is then left out.
+    pub(crate) fn encode(&self, writer: &mut Writer<'_>, repeats_task: bool) {
         let has_task = if self.task.is_empty() { 0 } else { HAS_TASK };
         writer.bytes(&[self.kind as u8, self.state.map_or(0, State::tag) | has_task]);
         [self.id, self.lease, self.attempt, self.waits_since]
@@ -181,14 +183,22 @@ impl<'a> JobEvent<'a> {
             writer.count(queue.len());
             writer.bytes(queue);
         }
-        if !self.task.is_empty() {
-            writer.count(self.task.len());
-            writer.bytes(self.task);
+        match self.task {
+            [] => {}
+            _ if repeats_task => writer.count(0),
+            task => {
+                writer.count(task.len());
+                writer.bytes(task);
+            }
         }
     }
 
     #[inline]
-    fn decode(kind: u8, reader: &mut Reader<'a>) -> Result<Self, Malformed> {
+    fn decode(
+        kind: u8,
+        reader: &mut Reader<'a>,
+        last_task: &mut &'a [u8],
+    ) -> Result<Self, Malformed> {
         let kind = EventKind::NAMED.get(usize::from(kind)).ok_or(Malformed("no kind of event"))?.0;
         let (bits, id, lease) = (reader.u8()?, reader.varint()?, reader.varint()?);
         let (attempt, waits_since) = (reader.varint()?, reader.varint()?);
@@ -198,11 +208,14 @@ impl<'a> JobEvent<'a> {
         if kind == EventKind::Moved {
             target = (reader.varint()?, reader.count(usize::MAX).and_then(|it| reader.take(it))?);
         }
-        let length = if bits & HAS_TASK == 0 { 0 } else { reader.count(usize::MAX)? };
+        let has_task = bits & HAS_TASK != 0;
+        if has_task && let length @ 1.. = reader.count(usize::MAX)? {
+            *last_task = reader.take(length)?;
+        }
         Ok(Self {
             kind,
             state: State::of_tag(bits & !HAS_TASK),
-            task: reader.take(length)?,
+            task: if has_task { last_task } else { &[] },
             id,
             lease,
             attempt,
@@ -263,17 +276,18 @@ impl Stamp {
 
 /// The events in these bytes, up to the first that cannot be read.
 pub(crate) fn events_in(bytes: &[u8]) -> impl Iterator<Item = (Stamp, Subject, JobEvent<'_>)> {
-    let (mut reader, mut stamp, mut next) =
-        (Reader::new(bytes), Stamp::default(), Subject::default());
+    let (mut reader, mut stamp, mut next, mut task) =
+        (Reader::new(bytes), Stamp::default(), Subject::default(), &[][..]);
     std::iter::from_fn(move || {
         loop {
             match reader.u8().ok()? {
                 TIME => stamp = Stamp { time: reader.varint().ok()?, is_late: reader.bool().ok()? },
-                SUBJECT => next = Subject::decode(&mut reader).ok()?,
+                SUBJECT => (next, task) = (Subject::decode(&mut reader).ok()?, &[]),
                 kind => {
                     let subject = next;
                     next.position = next.position.next();
-                    return Some((stamp, subject, JobEvent::decode(kind, &mut reader).ok()?));
+                    let event = JobEvent::decode(kind, &mut reader, &mut task).ok()?;
+                    return Some((stamp, subject, event));
                 }
             }
         }
@@ -298,15 +312,19 @@ mod tests {
         let mut writer = Writer::new(&mut bytes);
         stamp.encode(&mut writer);
         subject.encode(&mut writer);
-        [failed, done].iter().for_each(|event| event.encode(&mut writer));
+        [failed, done].iter().for_each(|event| event.encode(&mut writer, false));
         let expected = "ff ac02 01  fe 010203 04 0a 06000000  0403 07080900 00 016b 00 026e6f 00  0300 01000000 0000000000";
         assert_eq!(hex(&bytes), hex(&unhex(expected)));
         let second = Subject { position: position.next(), ..subject };
         assert!(events_in(&bytes).eq([(stamp, subject, failed), (stamp, second, done)]));
         let (named, start) = (JobEvent { task: b"t", ..done }, bytes.len());
-        named.encode(&mut Writer::new(&mut bytes));
-        assert_eq!(bytes[start..], unhex("0380 01000000 0000000000 0174"));
-        assert_eq!(events_in(&bytes).last().unwrap().2, named);
+        for (event, repeats) in [(named, false), (done, false), (named, true)] {
+            event.encode(&mut Writer::new(&mut bytes), repeats);
+        }
+        let expected =
+            "0380 01000000 0000000000 0174  0300 01000000 0000000000  0380 01000000 0000000000 00";
+        assert_eq!(bytes[start..], unhex(expected));
+        assert!(events_in(&bytes).skip(2).map(|it| it.2).eq([named, done, named]));
 
         let mut random = Random::new(1);
         for _ in 0..20_000 {

@@ -42,7 +42,7 @@ impl Rig {
         for (kind, time) in [(EventKind::HandedOut, self.now - ran), (last, self.now)] {
             Stamp { time, is_late: self.is_late }.encode(&mut writer);
             JobEvent { task, error, lease: self.entry, ..JobEvent::new(kind, 1, None) }
-                .encode(&mut writer);
+                .encode(&mut writer, false);
         }
         let span = Span { covered: position..end, times: [self.now; 2] };
         self.tasks.add(&Block { span, bytes: &bytes }, None);

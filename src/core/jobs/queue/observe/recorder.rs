@@ -40,6 +40,8 @@ pub(in crate::core::jobs::queue) struct Recorder {
     /// The sequence and the queue of the next event, and whether `bytes` has said so.
     subject: (u64, QueueId),
     is_subject_written: bool,
+    /// The last task since the subject. A batch mostly has one, whose name would be half of its events' bytes.
+    task: Vec<u8>,
     /// What waits for the timeline.
     pub(super) actions: Vec<Action>,
     /// The error of the items that leave now.
@@ -206,8 +208,13 @@ impl Recorder {
         if !std::mem::replace(&mut self.is_subject_written, true) {
             let (sequence, id) = self.subject;
             Subject { position, sequence, queue: tag_of(id, name) }.encode(&mut writer);
+            self.task.clear();
         }
-        event.encode(&mut writer);
+        let is_new_task = !event.task.is_empty() && event.task != self.task;
+        if is_new_task {
+            event.task.clone_into(&mut self.task);
+        }
+        event.encode(&mut writer, !is_new_task);
         self.next = Some(position.next());
     }
 
