@@ -42,6 +42,9 @@ pub trait Disk {
     /// Makes a file's contents durable.
     fn sync(&mut self, name: &str) -> io::Result<()>;
 
+    /// Hints that the first `length` bytes of a file are durable, and need not stay in the page cache.
+    fn evict(&mut self, _name: &str, _length: u64) {}
+
     /// Removes a file.
     fn remove(&mut self, name: &str) -> io::Result<()>;
 
@@ -205,6 +208,13 @@ impl Disk for Folder {
             ));
         }
         Ok(())
+    }
+
+    #[cfg(linux_calls)]
+    fn evict(&mut self, name: &str, length: u64) {
+        if let (Some(file), length @ Some(_)) = (self.open.get(name), length.try_into().ok()) {
+            rustix::fs::fadvise(file, 0, length, rustix::fs::Advice::DontNeed).ok();
+        }
     }
 
     fn remove(&mut self, name: &str) -> io::Result<()> {

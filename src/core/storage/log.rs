@@ -31,6 +31,9 @@ const MAX_BATCH: usize = 16 << 20;
 
 /// How much memory is kept for the next batches, in bytes. Fresh memory costs a page fault for each 4 KiB.
 const KEPT_BUFFER: usize = 8 << 20;
+/// The log leaves the page cache in steps of so many bytes. The kernel then reuses those pages, which costs less than new ones.
+/// A step has whole pages, also huge ones.
+const EVICTED: u64 = 2 << 20;
 
 /// A replica's log on a disk. It must not be used after an error; [`Append::Full`] is not an error.
 #[derive(Debug)]
@@ -241,6 +244,9 @@ impl<D: Disk> Storage<D> {
                 return Ok(Append::Full);
             }
             Err(source) => return Err(self.fail("syncing", &name, source)),
+        }
+        if self.end.offset / EVICTED > self.synced.offset / EVICTED {
+            self.disk.evict(&name, self.end.offset / EVICTED * EVICTED);
         }
         self.synced = self.end;
         self.incomplete = false;
