@@ -32,7 +32,7 @@ impl EventLoop {
     /// Carries out the effects in their order.
     pub(super) fn carry_out(&mut self) {
         let mut effects = std::mem::take(&mut self.effects);
-        let (writes, others): (Vec<_>, Vec<_>) = effects.drain(..).partition(|effect| {
+        let writes = effects.extract_if(.., |effect| {
             matches!(effect, Effect::Write(_) | Effect::Replace(_) | Effect::Rewrite(_))
         });
         for effect in writes {
@@ -50,7 +50,7 @@ impl EventLoop {
         let mut unheard = Vec::new();
         // By receiver, so that they can leave in runs.
         let mut datagrams: Vec<(Lane, Vec<Bytes>)> = Vec::new();
-        for effect in others {
+        for effect in effects.drain(..) {
             match effect {
                 Effect::Send { to, datagram, offload } => {
                     let lane = Lane { to, offload };
