@@ -18,6 +18,8 @@ pub(crate) struct Pages {
     /// None is empty. Queues add at the back and remove at the front.
     pages: VecDeque<Slot>,
     len: u64,
+    /// Where the last change was. The jobs of a batch are mostly neighbours, so a search tries that page first.
+    hint: usize,
 }
 
 /// A page, and how its last entry begins. So a search among the pages seldom has to read one.
@@ -76,14 +78,25 @@ impl Pages {
         if last.is_below(key) {
             return (Spot { index: self.pages.len() - 1, at: last.count(), is_found: false }, None);
         }
-        let index = first_not(self.pages.len(), |index| self.pages[index].is_below(key));
+        let index = self.page_for(key);
         let page = &self.pages[index];
-        if index > 0 {
-            page.prefetch();
-        }
         let at = page.count_below(key);
         let rest = page.entry(at).strip_prefix(&**key);
         (Spot { index, at, is_found: rest.is_some() }, rest)
+    }
+
+    /// The first page that is not below a key. There must be one.
+    #[inline]
+    fn page_for(&self, key: &Buffer) -> usize {
+        let (hint, is_below) = (self.hint, |index: usize| self.pages[index].is_below(key));
+        if (1..self.pages.len()).contains(&hint) && !is_below(hint) && is_below(hint - 1) {
+            return hint;
+        }
+        let index = first_not(self.pages.len(), is_below);
+        if index > 0 {
+            self.pages[index].prefetch();
+        }
+        index
     }
 
     pub(crate) fn get(&self, key: &Buffer) -> Option<&[u8]> {
@@ -163,6 +176,7 @@ impl Pages {
     }
 
     fn put(&mut self, spot @ Spot { index, at, is_found }: Spot, key: &Buffer, value: &[u8]) {
+        self.hint = index;
         let (entry, length) = ([&**key, value], OFFSET + key.len() + value.len());
         let has_space = |page: &&mut Slot| at < page.count() || page.size() + length <= PAGE;
         match self.pages.get_mut(index).filter(has_space) {
@@ -215,6 +229,7 @@ impl Pages {
             return;
         }
         self.len -= 1;
+        self.hint = index;
         if self.pages[index].count() == 1 {
             self.remove_page(index);
         } else {

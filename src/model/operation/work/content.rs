@@ -200,7 +200,10 @@ impl Content {
     /// The same for the [`Self::bytes`] of a content.
     pub(crate) fn stub_in(bytes: &[u8]) -> Option<Stub> {
         let mut reader = Reader::new(bytes);
-        head(&mut reader).ok().filter(|count| *count >= STUB)?;
+        reader.skip_varint().ok()?;
+        // Most have none, and this byte shows that before the options are read.
+        reader.clone().u8().ok().filter(|form| usize::from(*form) & STUB != 0)?;
+        count_and(&mut reader, skip_options).ok()?;
         Stub::decode(&mut reader).ok()
     }
 
@@ -408,7 +411,12 @@ fn checked_head(reader: &mut Reader<'_>) -> Result<usize, Malformed> {
 #[inline]
 fn head(reader: &mut Reader<'_>) -> Result<usize, Malformed> {
     reader.skip_varint()?;
-    count_and(reader, |reader| ItemOptions::skip_tagged(reader).map(drop))
+    count_and(reader, skip_options)
+}
+
+#[inline]
+fn skip_options(reader: &mut Reader<'_>) -> Result<(), Malformed> {
+    ItemOptions::skip_tagged(reader).map(drop)
 }
 
 #[inline]

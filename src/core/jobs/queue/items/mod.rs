@@ -312,16 +312,17 @@ impl StoredQueue {
             is_outdated: false,
         };
         let Some((place, value)) = self.line.take_fresh(id) else {
+            let mut handed_out = None;
             work.change(&mut self.line, id, |record| {
                 leases.remove(std::mem::replace(&mut record.lease, lease.number));
                 (record.state, record.seconds) = (state, seconds);
                 record.note_hand_out(lease.time);
                 record.attempts = record.attempts.saturating_add(1);
                 record.set_worker(lease.worker.cloned());
+                handed_out =
+                    Some((record.item(self.name.clone(), id, clock), record.group().cloned()));
             });
-            let record = work.records.leased(id)?;
-            let (item, group) =
-                (record.item(self.name.clone(), id, clock), record.group().cloned());
+            let (item, group) = handed_out?;
             work.serve(group, now);
             return Some(item);
         };
