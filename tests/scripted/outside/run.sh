@@ -14,12 +14,17 @@ work=$target/outside
 binary=$(realpath "${1:-$target/release/ftqueue}")
 
 # Made again when what is to be in it changes, and when the last try did not get to its end.
-if ! cat "$here/requirements.txt" "$here/grpcurl.txt" | cmp --silent - "$work/installed"; then
+project=$root/clients/python/pyproject.toml
+inputs=("$here/requirements.txt" "$here/grpcurl.txt" "$project")
+if ! cat "${inputs[@]}" | cmp --silent - "$work/installed"; then
     rm -rf "$work"
     python3 -m venv "$work/venv"
-    "$work/venv/bin/pip" install --quiet --requirement "$here/requirements.txt"
+    # What the package needs, but not the package: the generated clients must work without it.
+    python3 -c 'import sys, tomllib; print(*tomllib.load(sys.stdin.buffer)["project"]["dependencies"], sep="\n")' \
+        <"$project" >"$work/dependencies.txt"
+    "$work/venv/bin/pip" install --quiet --requirement "$here/requirements.txt" --requirement "$work/dependencies.txt"
     "$work/venv/bin/pip" install --quiet --require-hashes --requirement "$here/grpcurl.txt"
-    cat "$here/requirements.txt" "$here/grpcurl.txt" >"$work/installed"
+    cat "${inputs[@]}" >"$work/installed"
 fi
 
 rm -rf "$work/generated"
