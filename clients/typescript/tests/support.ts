@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
+import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -39,6 +40,26 @@ export function newApp(options: ClientOptions = {}) {
   return { app: new App({ ...options, queue, logger: { info: note, warn: note, error: note } }), queue, log };
 }
 
+type Protocol = "tcp" | "udp";
+
+async function bind(kind: Protocol, port: number) {
+  const socket = kind === "tcp" ? createServer().listen(port, "127.0.0.1") : createSocket("udp4").bind(port, "127.0.0.1");
+  const isBound = await once(socket, "listening").catch(() => void socket.close());
+  return isBound && socket;
+}
+
+/** A port below those that the system hands out. Its twin in the other protocol stays bound, to keep other tests off it. */
+async function reserve(kind: Protocol): Promise<string> {
+  for (let tries = 0; tries < 1000; tries++) {
+    const port = randomInt(10_000) + (kind === "udp" ? 10_000 : 20_000);
+    const lock = await bind(kind === "udp" ? "tcp" : "udp", port);
+    const probe = lock?.unref() && (await bind(kind, port));
+    if (probe) return once(probe.close(), "close").then(() => `127.0.0.1:${port}`);
+    lock?.close();
+  }
+  assert.fail("no port is free");
+}
+
 /** Real replicas on loopback. */
 export async function startCluster(size: number, { secure = false } = {}) {
   const folder = scratch();
@@ -47,13 +68,10 @@ export async function startCluster(size: number, { secure = false } = {}) {
   const files = { callers: "callers.toml", "tls-cert": "replica.pem", "tls-key": "replica.key", "tls-client-ca": "ca.pem" };
   const flags = secure ? Object.entries(files).map(([flag, name]) => `--${flag}=${file(name)}`) : [];
 
-  const tcp = Array.from({ length: size }, () => createServer().listen(0, "127.0.0.1"));
-  const udp = tcp.map(() => createSocket("udp4").bind(0, "127.0.0.1"));
-  await Promise.all([...tcp, ...udp].map((socket) => once(socket, "listening")));
-  const endpoints = tcp.map((socket) => `127.0.0.1:${(socket.address() as AddressInfo).port}`);
-  flags.push(`--cluster=${udp.map((socket, id) => `${id}=127.0.0.1:${socket.address().port}`)}`);
+  const addresses = (kind: Protocol) => Promise.all(Array.from({ length: size }, () => reserve(kind)));
+  const endpoints = await addresses("tcp");
+  flags.push(`--cluster=${(await addresses("udp")).map((address, id) => `${id}=${address}`)}`);
   flags.push(`--cluster-key-file=${file("cluster.key")}`, "--memory=256MiB", "--stop-with-stdin");
-  await Promise.all([...tcp, ...udp].map((socket) => once(socket.close(), "close")));
 
   const replicas = endpoints.map((endpoint, id) => {
     mkdirSync(`${folder}/${id}`);

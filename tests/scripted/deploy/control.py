@@ -4,9 +4,10 @@ import contextlib
 import json
 import os
 import secrets
-import socket
 import subprocess
 import time
+
+from ports import free_base_port
 
 LIMIT = 180
 
@@ -28,11 +29,6 @@ def get(*what):
     return json.loads(run("kubectl", "get", *what, "--output", "json").stdout)
 
 
-def free_ports(count):
-    with contextlib.ExitStack() as stack:
-        return [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
-
-
 @contextlib.contextmanager
 def server(folder, *command):
     with (folder / f"{command[0]}.log").open("w") as log:
@@ -47,7 +43,8 @@ def server(folder, *command):
 @contextlib.contextmanager
 def control_plane(folder, namespace, more_controllers=""):
     """Meanwhile kubectl and helm call it, and no other cluster. The namespace admits only restricted pods."""
-    clients, peers, api = free_ports(3)
+    base = free_base_port()
+    clients, peers, api = base + 1, base + 2, base + 3
     store, token, key = f"http://127.0.0.1:{clients}", secrets.token_hex(), folder / "accounts.key"
     (folder / "tokens").write_text(f"{token},admin,1,system:masters\n")
     run("openssl", "genrsa", "-out", key, "2048")

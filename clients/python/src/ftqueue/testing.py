@@ -25,6 +25,8 @@ from .errors import Unavailable
 __all__ = ["Cluster", "FakeCluster", "RunOptions", "Sent", "redirect_apps"]
 
 _START_TIMEOUT = 60
+# Below the ports that systems give to whoever asks for any, as each replica does for its links to the others.
+_RING_PORTS = range(10_000, 20_000)
 
 
 class Cluster:
@@ -62,7 +64,7 @@ class Cluster:
             self.folder = Path(self._cleanup.enter_context(tempfile.TemporaryDirectory(prefix="ftqueue-")))
             self._cleanup.callback(lambda: [self.kill(replica) for replica in list(self._processes)])
             self.endpoints = [self._reserve_tcp_port() for _ in range(self._size)]
-            self._ring = _free_udp_ports(self._size)
+            self._ring = [self._reserve_udp_port() for _ in range(self._size)]
             self._prepare_secrets()
             for replica in range(self._size):
                 self.start(replica)
@@ -126,13 +128,35 @@ class Cluster:
     def wait(self) -> None:
         """Waits until all replicas that were started serve. Raises `RuntimeError` with the log of one that does not."""
         deadline = time.monotonic() + _START_TIMEOUT
-        for replica, process in self._processes.items():
+        for replica in self._processes:
             with Client(self.endpoints[replica], **(self.options | {"timeout": 1})) as client:
                 while not _serves(client):
-                    if process.poll() is not None or time.monotonic() > deadline:
-                        log = (self.folder / f"replica-{replica}.log").read_text(errors="replace")
-                        raise RuntimeError(f"replica {replica} does not serve:\n{log[-2000:]}")
+                    # This one may only be waiting for another.
+                    for other, process in self._processes.items():
+                        if (code := process.poll()) is not None:
+                            raise RuntimeError(f"replica {other} does not serve: exit code {code}{self._log(other)}")
+                    if time.monotonic() > deadline:
+                        logs = "".join(map(self._log, self._processes))
+                        raise RuntimeError(f"replica {replica} does not serve:{logs}")
                     time.sleep(0.02)
+
+    def _log(self, replica: int) -> str:
+        path = self.folder / f"replica-{replica}.log"
+        return f"\n--- {path.name}\n{path.read_text(errors='replace')[-2000:]}"
+
+    def _reserve_udp_port(self) -> str:
+        """A replica shares its UDP port with nobody. So the TCP port of that number keeps other clusters off it."""
+        for _ in range(1000):
+            address = ("127.0.0.1", secrets.choice(_RING_PORTS))
+            with contextlib.ExitStack() as lock, socket.socket(type=socket.SOCK_DGRAM) as probe:
+                try:
+                    lock.enter_context(socket.socket()).bind(address)
+                    probe.bind(address)
+                except OSError:
+                    continue
+                self._cleanup.push(lock.pop_all())
+                return f"127.0.0.1:{address[1]}"
+        raise RuntimeError(f"no port from {_RING_PORTS[0]} to {_RING_PORTS[-1]} is free")
 
     def _reserve_tcp_port(self) -> str:
         reserved = self._cleanup.enter_context(socket.socket())
@@ -168,14 +192,6 @@ def _serves(client: Client) -> bool:
         return bool(client.status().get("serving"))
     except Unavailable:
         return False
-
-
-def _free_udp_ports(count: int) -> list[str]:
-    with contextlib.ExitStack() as stack:
-        sockets = [stack.enter_context(socket.socket(type=socket.SOCK_DGRAM)) for _ in range(count)]
-        for free in sockets:
-            free.bind(("127.0.0.1", 0))
-        return [f"127.0.0.1:{free.getsockname()[1]}" for free in sockets]
 
 
 def _without_settings() -> dict[str, str]:
