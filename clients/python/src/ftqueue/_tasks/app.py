@@ -167,9 +167,16 @@ class App:
         if hook not in self._hooks:
             self._hooks.append(hook)
 
-    def queue(self, name: str, **settings: Unpack[QueueSettings]) -> None:
-        """Declares settings of a queue. `declare` stores them."""
+    def queue(self, name: str, *, work: bool | None = None, **settings: Unpack[QueueSettings]) -> None:
+        """Declares settings of a queue. `declare` stores them.
+
+        Args:
+            work: Whether workers without the option `queues` run its jobs, as they do by default. Give False for a
+                dead-letter queue whose jobs should stay there.
+        """
         self._declared.add_queue(name, settings)
+        if work is not None:
+            self._declared.works[name] = work
         self._keys.check_debounce(name, self._declared.settings)
 
     def declare(self, *, prune: bool = False) -> None:
@@ -182,7 +189,7 @@ class App:
             run(remember_all(self.client._session, self._declared))
         run(self._declared.store_all(self.client._session))
         run(Bounds(self.client._session).extend(self.tasks.values()))
-        for queue in self._queues() if prune else ():
+        for queue in self._all_queues() if prune else ():
             run(self._declared.prune(self.client._session, queue))
 
     async def work(self, *, stop: asyncio.Event | None = None, **options: Unpack[WorkOptions]) -> None:
@@ -216,6 +223,10 @@ class App:
         return Worker((self.client, self.async_client), self.tasks, self._queues(), self._declared, options)
 
     def _queues(self) -> list[str]:
+        """Those that a worker serves by default."""
+        return [queue for queue in self._all_queues() if self._declared.works.get(queue, True)]
+
+    def _all_queues(self) -> list[str]:
         return list(dict.fromkeys([*(task.queue for task in self.tasks.values()), *self._declared.queue_names()]))
 
 

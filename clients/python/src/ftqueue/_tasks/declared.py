@@ -25,6 +25,8 @@ class Declared:
     def __init__(self, app: str) -> None:
         self.app = app
         self.settings: dict[str, QueueSettings] = {}
+        # Whether workers serve a queue, where the app says so.
+        self.works: dict[str, bool] = {}
         self._schedules: dict[tuple[str, str], tuple[str, str, NewItem]] = {}
         # Whether each is lossy, by queue and pattern.
         self._subscriptions: dict[tuple[str, str], bool] = {}
@@ -58,6 +60,14 @@ class Declared:
 
     def queue_names(self) -> list[str]:
         return list(dict.fromkeys([*self.settings, *(queue for queue, _ in [*self._schedules, *self._subscriptions])]))
+
+    def warn_of_reruns(self, of_tasks: set[str]) -> None:
+        """Warns of each dead-letter queue that workers serve only because it has been declared."""
+        targets = {settings.get("dead_queue") for settings in self.settings.values()}
+        for queue in self.settings:
+            if queue in targets and queue not in of_tasks and queue not in self.works:
+                message = "this worker runs the dead letters in %r again: give app.queue work=False, or work=True"
+                log.warning(message, queue)
 
     def patterns(self, queue: str) -> list[str]:
         return [pattern for of_queue, pattern in self._subscriptions if of_queue == queue]

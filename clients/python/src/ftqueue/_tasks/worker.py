@@ -88,6 +88,8 @@ class Worker:
         tasks = runs if isinstance(runs, Mapping) else runs.tasks
         if not tasks or not self._queues or concurrency < 1:
             raise ValueError("a worker needs a task, a queue, and a concurrency of at least 1")
+        if chosen is None:
+            declared.warn_of_reruns({task.queue for task in tasks.values()})
         self._client = client = clients[1]
         self._options = options
         self._name = options.get("name") or f"{socket.gethostname()[:80]}:{os.getpid()}"
