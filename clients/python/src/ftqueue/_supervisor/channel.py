@@ -22,20 +22,20 @@ class Channel:
         self.socket = end
         self.is_closed = False
         self._unread, self._unsent = bytearray(), bytearray()
+        self._posted: list[object] = []
         self._sending = threading.Lock()
 
     def send(self, message: object) -> None:
         """Blocks until the kernel has the message, so that it arrives even if this process dies. For any thread."""
-        data = _encode(message)
+        _Plain(buffer := io.BytesIO()).dump([message])
         with self._sending, contextlib.suppress(OSError):
-            self.socket.sendall(data)
+            self.socket.sendall(_framed(buffer.getvalue()))
 
     def post(self, message: object) -> None:
         """Never blocks, because the other end may be frozen. The messages of one turn of the loop leave together."""
-        data = _encode(message)
-        if not self._unsent:
+        if not self._posted:
             asyncio.get_running_loop().call_soon(self._flush)
-        self._unsent += data
+        self._posted.append(message)
 
     def receive(self) -> Iterator[Any]:
         """All messages that have arrived. It does not wait."""
@@ -49,9 +49,9 @@ class Channel:
             end = _LENGTH.size + _LENGTH.unpack_from(self._unread)[0]
             if len(self._unread) < end:
                 return
-            message = pickle.loads(self._unread[_LENGTH.size : end])
+            messages = pickle.loads(self._unread[_LENGTH.size : end])
             del self._unread[:end]
-            yield message
+            yield from messages
 
     def close(self) -> None:
         loop = asyncio.get_running_loop()
@@ -60,6 +60,9 @@ class Channel:
         self.socket.close()
 
     def _flush(self) -> None:
+        posted, self._posted = self._posted, []
+        # Only the supervisor posts, and it has no values of the application's classes.
+        self._unsent += _framed(pickle.dumps(posted))
         if self._write():
             loop = asyncio.get_running_loop()
             loop.add_writer(self.socket, lambda: self._write() or loop.remove_writer(self.socket))
@@ -102,7 +105,5 @@ class _Plain(pickle.Pickler):
         return NotImplemented
 
 
-def _encode(message: object) -> bytes:
-    buffer = io.BytesIO()
-    _Plain(buffer).dump(message)
-    return _LENGTH.pack(buffer.tell()) + buffer.getvalue()
+def _framed(data: bytes) -> bytes:
+    return _LENGTH.pack(len(data)) + data

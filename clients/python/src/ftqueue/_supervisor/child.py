@@ -22,7 +22,7 @@ from .._tasks.outcome import CANCELLED, GiveBack
 from .._tasks.worker import WorkOptions
 from . import messages
 from .channel import Channel
-from .messages import Beat, Began, Ended, Exit, Leave, Log, Logged, Ready, Run, Stop, TaskSummary
+from .messages import Beat, Began, Done, Ended, Exit, Leave, Log, Logged, Ready, Run, Stop, TaskSummary
 
 log = logging.getLogger("ftqueue")
 # Seconds between two heartbeats.
@@ -78,6 +78,7 @@ class _Child:
         self._app, self._channel, self._measures = app, channel, measures
         self._host = _Killable(app.tasks)
         self._jobs: dict[int, tuple[Job, asyncio.Future[str], asyncio.Task[None]]] = {}
+        self._done: list[int] = []
         self._exits = asyncio.Event()
 
     async def run(self, options: WorkOptions) -> None:
@@ -118,7 +119,8 @@ class _Child:
     def _read(self) -> None:
         for message in self._channel.receive():
             match message:
-                case Run(item, task, deadline):
+                case Run(values, task, deadline):
+                    item = messages.unpacked(values)
                     job, stop = Job(item, task=task), asyncio.Future[str]()
                     self._jobs[item.lease] = (job, stop, asyncio.create_task(self._run(job, stop, deadline)))
                 case Stop(lease, why) if lease in self._jobs:
@@ -147,12 +149,23 @@ class _Child:
         try:
             back = await self._host.run(job, stop, may_begin)
             sends = ({}, {}, {}) if back else (job.follow_ups, job.events, job._siblings)
-            memory = _peak_memory() if self._measures else 0
-            self._channel.send(Ended(job.item.lease, back, *sends, job._ending, job._keep_result, memory))
+            if back or any(sends) or job._ending:
+                self._channel.send(Ended(job.item.lease, back, *sends, job._ending, job._keep_result, self._memory()))
+            else:
+                if not self._done:
+                    asyncio.get_running_loop().call_soon(self._report_done)
+                self._done.append(job.item.lease)
             del self._jobs[job.item.lease]
         except BaseException:  # noqa: BLE001 - the supervisor would hold the job for ever, but it can deal with a crash
             traceback.print_exc()
             os._exit(1)
+
+    def _report_done(self) -> None:
+        self._channel.send(Done(self._done, self._memory()))
+        self._done.clear()
+
+    def _memory(self) -> int:
+        return _peak_memory() if self._measures else 0
 
 
 def _peak_memory() -> int:

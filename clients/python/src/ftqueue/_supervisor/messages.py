@@ -1,7 +1,8 @@
 """What a supervisor and a child tell each other. Both read the same monotonic clock."""
 
+import operator
 import signal
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 from typing import Any
 
 from .._flows.values import Ending
@@ -14,6 +15,18 @@ from ..values import Item, NewItem
 # A process with this variable is a child. It has the file descriptor of its channel.
 CHANNEL = "_FTQUEUE_CHANNEL"
 
+# An item travels as a tuple, which pickle writes and reads several times as fast.
+_FIELDS = [field.name for field in fields(Item)]
+_SETTERS = [getattr(Item, name).__set__ for name in _FIELDS]
+packed = operator.attrgetter(*_FIELDS)
+
+
+def unpacked(values: tuple[Any, ...]) -> Item:
+    item = Item.__new__(Item)
+    for set_field, value in zip(_SETTERS, values, strict=True):
+        set_field(item, value)
+    return item
+
 
 def dump_signal() -> int:
     """Makes a child print the stacks of its threads, even while one holds the GIL."""
@@ -24,7 +37,7 @@ def dump_signal() -> int:
 class Run:
     """From the parent. The job must not begin after `deadline`, because the parent then gives it back."""
 
-    item: Item
+    item: tuple[Any, ...]
     task: str
     deadline: float
 
@@ -88,6 +101,14 @@ class Ended:
     siblings: dict[str, list[NewItem]]
     ending: Ending | None
     keep_result: float
+    memory: int
+
+
+@dataclass
+class Done:
+    """In place of `Ended`, for the jobs of one turn of the event loop that need only an ack."""
+
+    leases: list[int]
     memory: int
 
 

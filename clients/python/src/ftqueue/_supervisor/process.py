@@ -21,7 +21,7 @@ from .._tasks.outcome import GiveBack
 from .._tasks.time_limit import reached
 from . import messages
 from .channel import Channel
-from .messages import Began, Ended, Exit, Leave, Logged, Ready, Run, Stop
+from .messages import Began, Done, Ended, Exit, Leave, Logged, Ready, Run, Stop
 
 log = logging.getLogger("ftqueue")
 # In seconds. A job that cannot begin within this time goes back to its queue.
@@ -121,7 +121,7 @@ class Process:
         attempt.deadline = time.monotonic() + BEGIN_WITHIN
         self.attempts[attempt.job.item.lease] = attempt
         self.jobs_so_far += 1
-        self.channel.post(Run(attempt.job.item, attempt.job.task, attempt.deadline))
+        self.channel.post(Run(messages.packed(attempt.job.item), attempt.job.task, attempt.deadline))
 
     def stop(self, attempt: Attempt, why: str) -> None:
         if attempt.due > (now := time.monotonic()) or why == outcome.CANCELLED:
@@ -190,6 +190,11 @@ class Process:
     def _hear(self, message: object) -> None:
         self._heard, self._has_warned = time.monotonic(), False
         match message:
+            case Done(leases, memory):
+                self.memory = memory
+                for lease in leases:
+                    if attempt := self.attempts.pop(lease, None):
+                        attempt.end(None)
             case Began(lease, limit) if attempt := self.attempts.get(lease):
                 attempt.job._has_begun = True
                 if limit and not attempt.why:

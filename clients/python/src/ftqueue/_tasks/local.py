@@ -97,9 +97,21 @@ class Local:
         return TimeLimit(task.time_limit, self._stalls, lambda: has_company or self._started > started)
 
     async def _watch(self, call: Call, stop: asyncio.Future[str]) -> GiveBack | None:
-        job, running = call.job, asyncio.create_task(call.run(self._threads))
-        either: list[asyncio.Future[Any]] = [running, stop]
-        wait = functools.partial(asyncio.wait, either, return_when=asyncio.FIRST_COMPLETED)
+        # Not `asyncio.wait`: that takes one more turn of the event loop, in which another job can end the process.
+        loop = asyncio.get_running_loop()
+        woken = loop.create_future()
+
+        def wake(_: object = None) -> None:
+            if not woken.done():
+                woken.set_result(None)
+
+        async def run() -> BaseException | None:
+            error = await call.run(self._threads)
+            wake()
+            return error
+
+        job, running, timer = call.job, loop.create_task(run()), None
+        stop.add_done_callback(wake)
         try:
             for _ in range(1 + _EXTENSIONS):
                 left = call.limit.left() if call.limit else None
@@ -107,8 +119,12 @@ class Local:
                     break
                 if left is not None:
                     self._on_limit(job, left + GRACE)
-                await wait(timeout=left)
+                    timer = loop.call_later(left, wake)
+                await woken
+                woken = loop.create_future()
         finally:
+            if timer:
+                timer.cancel()
             is_stopped = running.cancel()
         if is_stopped:
             job._stopped = stop.result() if stop.done() else reached(call.task.time_limit or 0)
