@@ -127,6 +127,11 @@ def crash(job, file="."):
 
 
 @app.task
+async def async_crash(job):
+    crash.function(job)
+
+
+@app.task
 def family(job):
     note("pid", subprocess.Popen(["sleep", "600"], start_new_session=True, env={}).pid)
     note("pid", int(subprocess.check_output("sleep 600 >/dev/null & echo $!", shell=True, start_new_session=True)))

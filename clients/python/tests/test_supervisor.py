@@ -166,6 +166,21 @@ def test_a_crash_names_its_signal_in_the_error_and_in_the_log_of_the_application
         until(lambda: line in site.log())
 
 
+@pytest.mark.parametrize("start", ["", "import os; del os.memfd_create"], ids=["board", "messages"])
+def test_a_crash_costs_the_jobs_that_have_not_begun_nothing(site, monkeypatch, start):
+    (site.folder / "sitecustomize.py").write_text(start)
+    monkeypatch.setenv("PYTHONPATH", str(site.folder), prepend=os.pathsep)
+    site.client.set_queue("default", max_attempts=1)
+    # These leave their times on the board.
+    site.send("pid", 8)
+    with site.worker():
+        assert site.settle() == []
+        tasks = ["async_crash", "nap", "nap"]
+        site.client.push("default", [ftqueue.NewItem("{}", headers={"task": task}) for task in tasks])
+        assert site.settle() == [("dead", 1, "its process was killed by signal 11 (SIGSEGV)")]
+    assert site.noted("done") == [1, 1]
+
+
 def test_an_app_that_runs_during_its_import_is_supervised_too(site):
     site.touch("unguarded")
     site.send("crash")

@@ -20,7 +20,7 @@ from .._tasks.job import Job
 from .._tasks.local import Local
 from .._tasks.outcome import CANCELLED, GiveBack
 from .._tasks.worker import WorkOptions
-from . import messages
+from . import board, messages
 from .channel import Channel
 from .messages import Beat, Began, Done, Ended, Exit, Leave, Log, Logged, Ready, Run, Stop, TaskSummary
 
@@ -34,6 +34,10 @@ def serve(load: Callable[[], App], options: WorkOptions, *, measures: bool) -> N
     channel = Channel(socket.socket(fileno=int(os.environ.pop(messages.CHANNEL))))
     channel.socket.set_inheritable(False)
     channel.socket.setblocking(True)
+    file = int(text) if (text := os.environ.pop(messages.BOARD)) else None
+    began = board.times_in(file)
+    if file is not None:
+        os.close(file)
     os.environ[family.MARK] = family.mark_of(os.getpid(), os.getppid())
     # What a job has printed must not be lost with its process.
     if isinstance(sys.stdout, io.TextIOWrapper):
@@ -57,7 +61,7 @@ def serve(load: Callable[[], App], options: WorkOptions, *, measures: bool) -> N
             )
         App._as_child = None
         offshoots.follow_all()
-        await _Child(app, channel, measures).run(options | given)
+        await _Child(app, channel, began, measures).run(options | given)
         return True
 
     App._as_child = take_over
@@ -74,8 +78,8 @@ class _Killable(Local):
 
 
 class _Child:
-    def __init__(self, app: App, channel: Channel, measures: bool) -> None:
-        self._app, self._channel, self._measures = app, channel, measures
+    def __init__(self, app: App, channel: Channel, began: "memoryview[float]", measures: bool) -> None:
+        self._app, self._channel, self._began, self._measures = app, channel, began, measures
         self._host = _Killable(app.tasks)
         self._jobs: dict[int, tuple[Job, asyncio.Future[str], asyncio.Task[None]]] = {}
         self._done: list[int] = []
@@ -95,7 +99,7 @@ class _Child:
     def _ready(self, options: WorkOptions) -> Ready:
         app = self._app
         tasks = {
-            name: TaskSummary(name, task.queue, task.topics, task.max_attempts, task.keep_result)
+            name: TaskSummary(name, task.queue, task.topics, task.max_attempts, task.keep_result, task.time_limit)
             for name, task in app.tasks.items()
         }
         settings, takes_hangup = app.client._session.shared.settings, signal.getsignal(signal.SIGHUP) != signal.SIG_DFL
@@ -119,10 +123,10 @@ class _Child:
     def _read(self) -> None:
         for message in self._channel.receive():
             match message:
-                case Run(values, task, deadline):
+                case Run(values, task, deadline, place):
                     item = messages.unpacked(values)
                     job, stop = Job(item, task=task), asyncio.Future[str]()
-                    self._jobs[item.lease] = (job, stop, asyncio.create_task(self._run(job, stop, deadline)))
+                    self._jobs[item.lease] = (job, stop, asyncio.create_task(self._run(job, stop, deadline, place)))
                 case Stop(lease, why) if lease in self._jobs:
                     job, stop, _ = self._jobs[lease]
                     job.cancelled = why == CANCELLED
@@ -140,10 +144,13 @@ class _Child:
             log.handle(record)
         self._channel.send(Logged())
 
-    async def _run(self, job: Job, stop: asyncio.Future[str], deadline: float) -> None:
+    async def _run(self, job: Job, stop: asyncio.Future[str], deadline: float, place: int | None) -> None:
         def may_begin() -> bool:
             # In this order, a supervisor that has heard nothing by the deadline knows that the job never begins.
-            self._channel.send(Began(job.item.lease, self._app.tasks[job.task].time_limit))
+            if place is None:
+                self._channel.send(Began(job.item.lease, self._app.tasks[job.task].time_limit))
+            else:
+                self._began[place] = time.monotonic()
             return time.monotonic() < deadline
 
         try:

@@ -14,6 +14,8 @@ from ..values import Item, NewItem
 
 # A process with this variable is a child. It has the file descriptor of its channel.
 CHANNEL = "_FTQUEUE_CHANNEL"
+# The file descriptor of its board, or nothing.
+BOARD = "_FTQUEUE_BOARD"
 
 # An item travels as a tuple, which pickle writes and reads several times as fast.
 _FIELDS = [field.name for field in fields(Item)]
@@ -40,6 +42,7 @@ class Run:
     item: tuple[Any, ...]
     task: str
     deadline: float
+    place: int | None
 
 
 @dataclass
@@ -68,6 +71,7 @@ class TaskSummary:
     topics: list[str]
     max_attempts: int
     keep_result: float
+    time_limit: float | None
 
 
 @dataclass
@@ -84,7 +88,7 @@ class Ready:
 
 @dataclass
 class Began:
-    """It is sent before any of the job's code runs."""
+    """It is sent before any of the job's code runs, unless the job has a place on the board."""
 
     lease: int
     time_limit: float | None

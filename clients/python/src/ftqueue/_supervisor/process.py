@@ -19,7 +19,7 @@ from .._tasks.host import GRACE
 from .._tasks.job import Job
 from .._tasks.outcome import GiveBack
 from .._tasks.time_limit import reached
-from . import messages
+from . import board, messages
 from .channel import Channel
 from .messages import Began, Done, Ended, Exit, Leave, Logged, Ready, Run, Stop
 
@@ -54,6 +54,11 @@ class Attempt:
     why: str = ""
     stuck: GiveBack | None = None
 
+    def begin(self, when: float, limit: float | None) -> None:
+        self.job._has_begun = True
+        if limit and not self.why:
+            self.due, self.why = when + limit, reached(limit)
+
     def end(self, back: GiveBack | None) -> None:
         if not self.result.done():
             self.result.set_result(back)
@@ -74,9 +79,15 @@ class Process:
 
     def __init__(self, command: list[str], changed: Callable[[], None]) -> None:
         ours, theirs = socket.socketpair()
-        with theirs:
-            variables = os.environ | {messages.CHANNEL: str(theirs.fileno())}
-            self._child = subprocess.Popen(command, env=variables, pass_fds=[theirs.fileno()], start_new_session=True)
+        with theirs, contextlib.ExitStack() as cleanup:
+            files = [theirs.fileno()]
+            variables = os.environ | {messages.CHANNEL: str(theirs.fileno()), messages.BOARD: ""}
+            if (file := board.new_file()) is not None:
+                cleanup.callback(os.close, file)
+                files.append(file)
+                variables[messages.BOARD] = str(file)
+            self._board = board.Board(file)
+            self._child = subprocess.Popen(command, env=variables, pass_fds=files, start_new_session=True)
         self.pid = self._child.pid
         self.channel = Channel(ours)
         self.ready: Ready | None = None
@@ -121,9 +132,13 @@ class Process:
         attempt.deadline = time.monotonic() + BEGIN_WITHIN
         self.attempts[attempt.job.item.lease] = attempt
         self.jobs_so_far += 1
-        self.channel.post(Run(messages.packed(attempt.job.item), attempt.job.task, attempt.deadline))
+        item, task = attempt.job.item, attempt.job.task
+        # The board has no time limits, so it serves only the tasks that this child has described.
+        place = self._board.assign(item.lease) if self.ready and task in self.ready.tasks else None
+        self.channel.post(Run(messages.packed(item), task, attempt.deadline, place))
 
     def stop(self, attempt: Attempt, why: str) -> None:
+        self._look_at(attempt)
         if attempt.due > (now := time.monotonic()) or why == outcome.CANCELLED:
             attempt.due, attempt.why = min(attempt.due, now), why
         self.channel.post(Stop(attempt.job.item.lease, why))
@@ -152,6 +167,7 @@ class Process:
         # After the clock, so that no job has begun unseen before `now`.
         self._read()
         for lease, attempt in list(self.attempts.items()):
+            self._look_at(attempt)
             if not attempt.job._has_begun and attempt.deadline < now:
                 self.attempts.pop(lease).end(outcome.NOT_BEGUN)
             elif attempt.due + GRACE < now and self.silence() > 2 * TROUBLE:
@@ -187,20 +203,26 @@ class Process:
         if not heard or not all(isinstance(message, Began) for message in heard):
             self._changed()
 
+    def _look_at(self, attempt: Attempt) -> None:
+        """Learns from the board whether the job has begun."""
+        if self.ready and not attempt.job._has_begun and (began := self._board.began(attempt.job.item.lease)):
+            self._heard = max(self._heard, began)
+            attempt.begin(began, self.ready.tasks[attempt.job.task].time_limit)
+
     def _hear(self, message: object) -> None:
         self._heard, self._has_warned = time.monotonic(), False
         match message:
             case Done(leases, memory):
                 self.memory = memory
                 for lease in leases:
+                    self._board.free(lease)
                     if attempt := self.attempts.pop(lease, None):
                         attempt.end(None)
             case Began(lease, limit) if attempt := self.attempts.get(lease):
-                attempt.job._has_begun = True
-                if limit and not attempt.why:
-                    attempt.due, attempt.why = self._heard + limit, reached(limit)
+                attempt.begin(self._heard, limit)
             case Ended(lease, back) if attempt := self.attempts.get(lease):
                 self.memory = message.memory
+                self._look_at(attempt)
                 if back and back.is_stuck:
                     attempt.stuck = back
                     self._kill_if_stuck()
@@ -208,7 +230,10 @@ class Process:
                 job = attempt.job
                 job.follow_ups, job.events, job._keep_result = message.follow_ups, message.events, message.keep_result
                 job._siblings, job._ending = message.siblings, message.ending
+                self._board.free(lease)
                 self.attempts.pop(lease).end(back)
+            case Ended(lease, back) if not (back and back.is_stuck):
+                self._board.free(lease)
             case Ready():
                 self.ready = message
             case Logged():
@@ -237,6 +262,8 @@ class Process:
         self.channel.close()
         if self.ready and not self._is_killed and self._exit_by == math.inf:
             log.warning("process %d %s", self.pid, ending(code))
+        for attempt in self.attempts.values():
+            self._look_at(attempt)
         begun = [attempt for attempt in self.attempts.values() if attempt.job._has_begun]
         for attempt in self.attempts.values():
             attempt.end(self._judge(attempt, code, is_alone=len(begun) == 1))

@@ -111,6 +111,8 @@ class Local:
             return error
 
         job, running, timer = call.job, loop.create_task(run()), None
+        # In case other code cancels it before it begins.
+        running.add_done_callback(wake)
         stop.add_done_callback(wake)
         try:
             for _ in range(1 + _EXTENSIONS):
