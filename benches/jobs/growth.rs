@@ -8,8 +8,10 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use crate::compare::Cycle;
-use crate::rig::{BATCH, Rig, name_of};
+use crate::options::Options;
+use crate::rig::{self, BATCH, Rig, name_of, plain_item};
 use crate::support::backlog::calls::seconds;
+use crate::support::figures::Figures;
 use crate::support::probe::Probe;
 
 const CLIENTS: usize = Cycle::SINGLE.clients;
@@ -33,6 +35,35 @@ pub(crate) async fn items() {
         .await;
         filled = items;
         report(&rig, &format!("items: {items}"), 1).await;
+    }
+}
+
+/// How long twelve workers take for a backlog, in batches.
+pub(crate) async fn drain(options: &Options) {
+    let with_options: fn(usize) -> NewItem = |number| NewItem {
+        key: format!("{number:036}"),
+        group: format!("group-{}", number % 10_000),
+        priority: [0, 1, 2][number / 10_000 % 3],
+        ..plain_item()
+    };
+    let (rig, batches) = (Rig::start(None).await, options.items as usize / BATCH);
+    for (what, item) in [("with options", with_options), ("without options", |_| plain_item())] {
+        let mut times = Vec::new();
+        for _ in 0..options.rounds {
+            rig.share(12, 0..batches, async move |caller, step| {
+                caller.push((step * BATCH..).take(BATCH).map(item).collect()).await;
+            })
+            .await;
+            let begun = Instant::now();
+            rig.share(12, 0..batches, async |caller, _| {
+                let jobs = caller.receive(BATCH, Vec::new()).await;
+                assert_eq!(jobs.len(), BATCH);
+                caller.ack(rig::leases(&jobs)).await;
+            })
+            .await;
+            times.push(begun.elapsed().as_secs_f64());
+        }
+        println!("drain: {} jobs {what} took {} s", batches * BATCH, Figures(times));
     }
 }
 

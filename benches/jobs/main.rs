@@ -42,6 +42,7 @@ async fn main() {
             (Case::Queues, _) => growth::queues().await,
             (Case::Leases, _) => growth::leases().await,
             (Case::Parked, _) => growth::parked().await,
+            (Case::Drain, _) => growth::drain(&options).await,
             (Case::Pauses, _) => pauses::pauses(&options).await,
         }
     }

@@ -56,5 +56,6 @@ pub(crate) enum Case {
     Queues,
     Leases,
     Parked,
+    Drain,
     Pauses,
 }
