@@ -18,4 +18,5 @@ def total(results: list[int]) -> int:
 
 
 def run(jobs: int, timeout: float) -> int:
-    return celery.chord([square.s(n) for n in range(jobs)])(total.s()).get(timeout=timeout)
+    # By default, `get` checks all parts again after each result. That takes minutes, long after the chord is done.
+    return celery.chord([square.s(n) for n in range(jobs)])(total.s()).get(timeout=timeout, follow_parents=False)
