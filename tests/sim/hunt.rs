@@ -385,6 +385,12 @@ fn flows() {
     total.assert_taken(&paths);
 }
 
+/// The limit of rule D5: an old copy of a disk is put back, while the only replica that knows better is cut off.
+#[test]
+fn an_outdated_disk_whose_witness_is_silent_ends_the_run() {
+    assert!(World::new(Options::of_flows(14_920), None).run().hopeless);
+}
+
 /// Runs of [`jobs`] that once failed: a joiner beside a view of the first list, a disk that stays slow, a retried dead item, and
 /// a worker at a replica that knows no calendar.
 #[test]

@@ -1,5 +1,7 @@
 //! The network between the replicas: what becomes of a datagram on its way.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 
 use crate::options::{Cut, LinkFaults, MILLISECOND, Options};
@@ -78,6 +80,12 @@ impl Network {
     /// Nothing passes in one direction.
     pub(crate) fn cut(&mut self, cut: Cut) {
         self.cuts.push(cut);
+    }
+
+    /// Whether one cut stops this direction for all of that time.
+    pub(crate) fn is_cut(&self, from: usize, to: usize, time: Range<u64>) -> bool {
+        let mut cuts = self.cuts.iter().filter(|cut| cut.from == from && cut.to == to);
+        cuts.any(|cut| cut.lasts_at(time.start) && cut.lasts_at(time.end))
     }
 
     /// What arrives of a datagram that leaves at `now`.

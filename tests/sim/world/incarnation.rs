@@ -67,8 +67,9 @@ impl World {
                 return;
             }
         }
+        self.nodes[index].began_with(recovered.snapshot, &held, empty);
+        self.nodes[index].silent_witnesses = self.silent_witnesses(index);
         let node = &mut self.nodes[index];
-        node.began_with(recovered.snapshot, &held, empty);
         let local = node.local(self.now);
         node.machine.begin(node.incarnation);
         let mut replica = new_replica(
@@ -384,6 +385,9 @@ impl World {
     pub(super) fn written(&mut self, index: usize, record: Record) {
         if self.options.changes_from.is_some() {
             self.check_votes_before(index, &record);
+        }
+        if record == Record::Lost {
+            self.nodes[index].silent_witnesses.clear();
         }
         if let Record::Drop { after } = &record {
             self.probes.hit("entries_dropped_by_record");

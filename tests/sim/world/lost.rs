@@ -12,6 +12,9 @@ use crate::check::DiskLog;
 use crate::disk::SimDisk;
 use crate::options::{Broken, Fault, Loss, MILLISECOND, SECOND};
 
+/// For how long a replica that starts waits to be told what its disk must hold.
+const WAIT_FOR_WITNESSES: u64 = 300 * MILLISECOND;
+
 impl Node {
     /// Makes a copy of the disk as it is.
     pub(super) fn copy_disk(&mut self) {
@@ -158,13 +161,44 @@ impl World {
 
     /// Whether one of the others knows that a replica had more than this log.
     pub(super) fn others_know(&self, index: usize, log: &DiskLog) -> bool {
+        !self.witnesses(index, log).is_empty()
+    }
+
+    /// The replicas that know it.
+    fn witnesses(&self, index: usize, log: &DiskLog) -> Vec<usize> {
         let (promised, end) = (log.promised().0, log.end());
-        self.nodes.iter().enumerate().any(|(other, node)| {
-            other != index
+        let knows = |other: &usize| {
+            let node = &self.nodes[*other];
+            *other != index
                 && node.replica.is_some()
                 && (node.heard[index].is_more_than(promised, end)
                     || node.log.names_above(promised, index))
-        })
+        };
+        (0..self.nodes.len()).filter(knows).collect()
+    }
+
+    /// The witnesses of a replica that starts with an outdated disk, if none of them reaches anybody while it waits for them.
+    /// To the others, this looks like a normal start with a minority down (docs/internals/protocol.md, D5).
+    pub(super) fn silent_witnesses(&self, index: usize) -> Vec<usize> {
+        let log = &self.nodes[index].log;
+        if !(log.is_lost() && log.is_sound()) {
+            return Vec::new();
+        }
+        let witnesses = self.witnesses(index, log);
+        let is_silent = |from: &usize| {
+            (0..self.nodes.len())
+                .filter(|to| !witnesses.contains(to))
+                .all(|to| self.network.is_cut(*from, to, self.now..self.now + WAIT_FOR_WITNESSES))
+        };
+        if witnesses.iter().all(is_silent) { witnesses } else { Vec::new() }
+    }
+
+    /// Whether a replica is in a view with an outdated disk, and nobody could have warned it.
+    fn is_unwarned(&self, index: usize) -> bool {
+        let Node { replica, silent_witnesses, .. } = &self.nodes[index];
+        let Some(view) = replica.as_ref().and_then(|replica| replica.view()) else { return false };
+        !silent_witnesses.is_empty()
+            && view.members.iter().all(|member| !silent_witnesses.contains(&member.id.index()))
     }
 
     /// Damages a disk while its replica runs. The replica restarts a little later.
@@ -215,6 +249,10 @@ impl World {
 
     /// Once a replica with a lost disk takes part again, that disk no longer counts. A majority must hold everything without it.
     pub(super) fn check_recovered(&mut self, index: usize) {
+        if self.is_unwarned(index) {
+            self.hopeless = true;
+            return;
+        }
         let node = &self.nodes[index];
         let takes_part = node.replica.as_ref().is_some_and(|replica| replica.view().is_some());
         let has_moved = !node.machine.predecessors.is_empty();

@@ -209,7 +209,7 @@ pub(crate) struct World {
     healed_at: Option<u64>,
     /// How long a sync takes from then on, on the slowest disk that is needed, if that is long.
     slow_sync: u64,
-    /// A disk lost what no other replica can know that it held: nothing that follows can be judged.
+    /// A disk lost what no other replica can tell it that it held: nothing that follows can be judged.
     hopeless: bool,
     trace: u64,
     probes: Probes,
