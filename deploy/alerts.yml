@@ -60,7 +60,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "an item of {{ with $labels.queue }}queue {{ . }}{{ else }}some queue{{ end }} has waited for {{ $value | humanizeDuration }}"
+          summary: "a job of {{ with $labels.queue }}queue {{ . }}{{ else }}some queue{{ end }} has waited for {{ $value | humanizeDuration }}"
           runbook: docs/operations/troubleshooting-jobs.md#jobs-pile-up
       # The age is 0 while the failing item is attempted. The window keeps the alert from ending at each attempt.
       - alert: FTQueueGroupBlocked
@@ -68,7 +68,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "items of queue {{ $labels.queue }} have waited for {{ $value | humanizeDuration }} behind a failing item of their group"
+          summary: "jobs of queue {{ $labels.queue }} have waited for {{ $value | humanizeDuration }} behind a failing job of their group"
           runbook: docs/operations/troubleshooting-jobs.md#a-group-is-blocked
       - alert: FTQueueDeadItems
         expr: >
@@ -77,14 +77,14 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value }} items of {{ with $labels.queue }}queue {{ . }}{{ else }}further queues{{ end }} have failed for good"
+          summary: "{{ $value }} jobs of {{ with $labels.queue }}queue {{ . }}{{ else }}further queues{{ end }} have failed for good"
           runbook: docs/operations/troubleshooting-jobs.md#retry-dead-jobs
       - alert: FTQueueItemHeld
         expr: max by (queue) (ftqueue_queue_longest_held_item_seconds) > 3600
         labels:
           severity: warning
         annotations:
-          summary: "a worker has held an item of queue {{ $labels.queue }} for {{ $value | humanizeDuration }}"
+          summary: "a worker has held a job of queue {{ $labels.queue }} for {{ $value | humanizeDuration }}"
           runbook: docs/operations/troubleshooting-jobs.md#a-job-hangs
       - alert: FTQueueLeasesEnd
         expr: sum(increase(ftqueue_leases_ended_total[10m])) > 10
@@ -132,7 +132,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "no replica has the bodies of {{ $value }} items"
+          summary: "no replica has the bodies of {{ $value }} jobs"
           runbook: docs/operations/lost-disks.md#damaged-and-lost-bodies
       - alert: FTQueueStateDiffered
         expr: ftqueue_state_differed > 0

@@ -151,11 +151,11 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_annotations:
-              summary: 3 items of further queues have failed for good
+              summary: 3 jobs of further queues have failed for good
               runbook: docs/operations/troubleshooting-jobs.md#retry-dead-jobs
             exp_labels: {severity: warning}
           - exp_annotations:
-              summary: 2 items of queue mail have failed for good
+              summary: 2 jobs of queue mail have failed for good
               runbook: docs/operations/troubleshooting-jobs.md#retry-dead-jobs
             exp_labels: {queue: mail, severity: warning}
 
@@ -182,7 +182,7 @@ tests:
         eval_time: 16m
         exp_alerts:
           - exp_annotations:
-              summary: items of queue hooks have waited for 16m 0s behind a failing item of their group
+              summary: jobs of queue hooks have waited for 16m 0s behind a failing job of their group
               runbook: docs/operations/troubleshooting-jobs.md#a-group-is-blocked
             exp_labels: {queue: hooks, severity: warning}
 
