@@ -200,7 +200,8 @@ def test_a_flow_says_what_the_caller_cannot_see_or_change(start, page, look, tmp
     expect(page.locator("h1")).to_contain_text("Job 1 was cancelled")
     look("limited-flow")
     page.keyboard.press("Escape")
-    alone.bury("salaries", 1, "no")
+    # The cancel woke the root of the flow, which comes before the children in its queue.
+    alone.bury("salaries", 2, "no")
     agree(page, "Retry the flow…", "Retry")
     expect(page.locator("dialog .error")).to_contain_text("Retried 2 jobs, but not 1 child.")
     assert (alone.counts("books"), alone.counts("pages")) == ({"dead": 1}, {"ready": 2})
