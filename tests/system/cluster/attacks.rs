@@ -243,17 +243,20 @@ async fn streams_of_answers_are_bounded() {
 /// whose deadlines passed. But the flood takes no memory, and other callers are answered while it lasts.
 #[tokio::test]
 async fn rapid_resets_hold_up_nobody() {
-    const CALLS: u32 = 5_000;
-    let cluster = Cluster::start(1).await;
-    let bystander = Bystander::start(&cluster, 0).await;
-    let before = resident(&cluster, 0);
-    let mut stream = raw::begin(target(&cluster), None).await;
+    const CALLS: u32 = 200_000;
     let calls: Vec<u8> =
         (0..CALLS).flat_map(|number| [begin_call(number), cancel(number)].concat()).collect();
-    stream.write_all(&calls).await.unwrap();
-    raw::ping(&mut stream).await;
-    assert_flat(&cluster, before);
-    assert!(bystander.stop().await > 3, "others wait until the flood is over");
+    // A pool runs tasks in another order than the replication thread. A pool of one has no idle thread that takes some over.
+    for threads in ["0", "1", "2"] {
+        let cluster = Cluster::start_with(1, &[("FTQUEUE_API_THREADS", threads)]).await;
+        let bystander = Bystander::start(&cluster, 0).await;
+        let before = resident(&cluster, 0);
+        let mut stream = raw::begin(target(&cluster), None).await;
+        stream.write_all(&calls).await.unwrap();
+        raw::ping(&mut stream).await;
+        assert_flat(&cluster, before);
+        assert!(bystander.stop().await > 3, "with {threads} threads, others wait for the flood");
+    }
 }
 
 /// A header list that never ends (CVE-2024-27316).

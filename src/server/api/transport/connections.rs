@@ -4,7 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -19,6 +19,7 @@ use tonic::transport::server::Connected;
 use tracing::{debug, warn};
 
 use super::origin::Origin;
+use super::pace::Pace;
 use crate::net::tls::{HANDSHAKE, Protocol, Stream};
 use crate::server::api::access::gate::Gate;
 
@@ -72,6 +73,7 @@ pub(in crate::server::api) struct Connection {
     stream: Stream,
     /// The first bytes, if they were read to tell the version of HTTP. The next read gives them again.
     peeked: Vec<u8>,
+    pace: Pace,
     /// How many bytes of the preface and the first frame are still missing.
     missing: usize,
     origin: Arc<Origin>,
@@ -183,6 +185,7 @@ async fn begin(
         origin: Arc::new(Origin::of(&stream, peer)),
         stream,
         peeked: Vec::new(),
+        pace: Pace::default(),
         missing: BEGINNING,
         next_check: Box::pin(sleep_until(deadline)),
         read_within: limits.read_within,
@@ -275,10 +278,12 @@ impl AsyncRead for Connection {
             buffer.put_slice(self.peeked.drain(..length).as_slice());
             return Poll::Ready(Ok(()));
         }
+        ready!(self.pace.poll_ready(context));
         let before = buffer.filled().len();
         let polled = Pin::new(&mut self.stream).poll_read(context, buffer);
         let read = buffer.filled().len() - before;
         spend(context, read);
+        self.pace.note(read);
         if self.missing == BEGINNING
             && !self.origin.is_tls
             && buffer.filled().get(before) == Some(&HANDSHAKE)

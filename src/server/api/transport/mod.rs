@@ -3,4 +3,5 @@
 pub(super) mod compression;
 pub(super) mod connections;
 pub(super) mod origin;
+mod pace;
 pub(super) mod refusals;
