@@ -13,6 +13,8 @@ impl Queues {
     /// Executes the next operation in the order, which `origin` sent. Gives its caller's answer, if it has one.
     pub fn deliver(&mut self, origin: Member, operation: &Operation) -> Option<Executed> {
         self.steps += 1;
+        // Nobody drains these while a copy executes its log. They must not pass for the slots of this operation.
+        self.taken.clear();
         let (memory, items) = (self.items_memory(), self.items);
         self.open_overdraft();
         let executed = match &operation.command {

@@ -86,6 +86,16 @@ fn only_another_rate_starts_the_count_again() {
 }
 
 #[test]
+fn an_internal_operation_is_not_charged_with_the_slots_of_the_call_before() {
+    let mut queues = rated(1, 1, 1 << 30);
+    push_with(&mut queues, "q", &[in_group("a")]);
+    assert_eq!(receive(&mut queues, "q", 9, None).len(), 1);
+    assert_eq!(queues.taken.len(), 1);
+    tick(&mut queues);
+    assert_eq!(queues.drain_taken().count(), 0);
+}
+
+#[test]
 fn a_late_refill_frees_no_slot_of_the_next_rate() {
     let mut queues = rated(1, 1, 1 << 30);
     push_with(&mut queues, "q", &vec![in_group("a"); 4]);
