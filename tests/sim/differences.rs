@@ -18,7 +18,7 @@ fn a_difference_is_repaired_beside_other_faults() {
         (options.replicas > 1 && options.changes_from.is_none())
             .then(|| World::new(options, None).run())
     });
-    total.assert_taken(&["entries_kept_in_repair"]);
+    total.assert_taken(&["entries_kept_in_repair", "alarm_needed_an_operator"]);
 }
 
 #[test]

@@ -90,7 +90,9 @@ impl World {
             self.crash(index, false);
             return self.schedule(self.now + MILLISECOND, Happening::Restart { node: index });
         }
-        let plants = is_idle || is_due && !self.is_tainted(index);
+        // A difference that returned at once after the operator's restart would keep the alarm up for ever.
+        let is_alarmed = self.comparison(index).is_some_and(|it| it.no_majority);
+        let plants = !is_alarmed && (is_idle || is_due && !self.is_tainted(index));
         let node = &mut self.nodes[index];
         let Some(replica) = node.replica.as_mut().filter(|it| plants && it.view().is_some()) else {
             return;
