@@ -55,6 +55,8 @@ impl ServiceState {
     /// Executes an operation for which nobody waits.
     pub(crate) fn replay(&mut self, origin: Member, operation: &Operation) {
         self.deliver(origin, operation);
+        // Its origin has counted these. They must not be added to those of this replica's next message.
+        self.queues.take_events();
     }
 
     /// Executes an operation, and gives its caller's answer, if it has one.
@@ -173,5 +175,23 @@ impl ServiceState {
     pub(crate) fn parts_end(&mut self, view: ViewNumber) -> Result<(), Malformed> {
         self.queues.go_on_in(view);
         self.queues.parts_end()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::operation::IntegerOp;
+    use crate::model::types::Incarnation;
+
+    #[test]
+    fn a_replayed_push_is_left_to_its_origin_to_count() {
+        let origin = Member { id: ReplicaId(0), incarnation: Incarnation(7) };
+        let push = Operation::new(IntegerOp::Push { queue: 1, item: 5 }, None);
+        let mut state = ServiceState::new(Limits::DEFAULT, None);
+        state.replay(origin, &Operation::new(IntegerOp::Create { label: 7 }, None));
+        state.replay(origin, &push);
+        state.deliver(origin, &push);
+        assert_eq!(state.queues.take_events().pushed, 1);
     }
 }
