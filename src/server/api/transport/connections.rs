@@ -4,7 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -278,7 +278,9 @@ impl AsyncRead for Connection {
             buffer.put_slice(self.peeked.drain(..length).as_slice());
             return Poll::Ready(Ok(()));
         }
-        ready!(self.pace.poll_ready(context));
+        if self.pace.poll_ready(context).is_pending() {
+            return self.wait(context);
+        }
         let before = buffer.filled().len();
         let polled = Pin::new(&mut self.stream).poll_read(context, buffer);
         let read = buffer.filled().len() - before;
