@@ -85,13 +85,19 @@ async fn calls_that_cannot_end_are_given_up_when_the_replica_stops() {
     let calls = unanswered_calls(&cluster).await;
     let started = Instant::now();
     cluster.replicas[0].signal(Signal::TERM);
+    let mut given_up = 0;
     for call in calls {
         let status = call.await.unwrap();
         assert_eq!(status.code(), Code::Unavailable, "{status:?}");
         let info = status.get_details_error_info().unwrap();
-        assert_eq!(info.reason, "SHUTTING_DOWN");
-        assert_eq!(info.metadata["outcome"], "unknown", "it was taken");
+        match (info.reason.as_str(), info.metadata["outcome"].as_str()) {
+            ("SHUTTING_DOWN", "unknown") => given_up += 1,
+            // A pool hands calls over one by one. One that missed the first message never leaves, and is refused earlier.
+            ("NO_MAJORITY", "not_executed") => {}
+            _ => panic!("{status:?}"),
+        }
     }
+    assert!(given_up > 0, "no call was multicast");
     assert_eq!(cluster.replicas[0].exit_code().await, Some(0));
     let elapsed = started.elapsed();
     assert!(elapsed < 2 * STOPS_WITHIN, "{elapsed:?}");
