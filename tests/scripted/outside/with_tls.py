@@ -53,7 +53,7 @@ class Terminal:
 def run(checks: Checks, binary: str, work: Path) -> None:
     work.mkdir(parents=True, exist_ok=True)
     # The pages refuse to overwrite the credentials of an earlier run.
-    for name in ("billing.token", "shop.env"):
+    for name in ("billing.token", "worker.token", "shop.env"):
         (work / name).unlink(missing_ok=True)
     go = build_go(work / "go")
     with DevCluster(binary, work, "--secure") as cluster:
