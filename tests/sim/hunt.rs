@@ -391,6 +391,12 @@ fn an_outdated_disk_whose_witness_is_silent_ends_the_run() {
     assert!(World::new(Options::of_flows(14_920), None).run().hopeless);
 }
 
+/// A job is cancelled, and a snapshot is made, before a new cluster has agreed on its memory limit.
+#[test]
+fn a_snapshot_after_an_early_cancel_is_read_back() {
+    World::new(Options::of_seed(202_612_300_008_906), None).run();
+}
+
 /// Runs of [`jobs`] that once failed: a joiner beside a view of the first list, a disk that stays slow, a retried dead item, and
 /// a worker at a replica that knows no calendar.
 #[test]

@@ -391,7 +391,9 @@ impl Queues {
         reader: &mut Reader<'_>,
         length: impl Fn(&mut Reader<'_>) -> Result<usize, Malformed>,
     ) -> Result<(), Malformed> {
-        let (clock, last_lease, is_lean) = (self.clock, self.last_lease, self.is_lean());
+        let (clock, last_lease) = (self.clock, self.last_lease);
+        // From this level on, a cancel gives plain jobs a record, even before the memory limit is agreed.
+        let any_can_be_new = self.level >= Level::RATES;
         self.fill_last(|queue_id, queue, leases| {
             loop {
                 let length = length(reader)?;
@@ -406,7 +408,7 @@ impl Queues {
                 let can_be_new = record.has_options()
                     || record.past().is_some()
                     || record.flow().is_some()
-                    || is_lean;
+                    || any_can_be_new;
                 let leases_given = u64::from(!can_be_new || record.has_notes())..=last_lease;
                 if known || !(1..line.next_id()).contains(&id) || !leases_given.contains(&lease) {
                     return Err(Malformed("an item that was handed out has impossible numbers"));

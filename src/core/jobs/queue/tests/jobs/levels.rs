@@ -104,3 +104,17 @@ fn an_upgrade_forgives_no_debt() {
     }
     assert_eq!(receive(&mut queues, "q", 9, Some(999)).len(), 1);
 }
+
+/// A new cluster takes calls between its `Raise` and its first `Limit`. The cancelled job's neighbours get records too.
+#[test]
+fn a_cancel_before_the_first_limit_leaves_a_state_that_is_read_back() {
+    for level in [Level::RATES, Level::HIGHEST] {
+        let mut queues = at(level);
+        push(&mut queues, "q", &["a", "b", "c"]);
+        let states = [State::Ready].into_iter().collect();
+        let selection = Selection { ids: vec![2], states, before_lease: 0 };
+        let cancel = JobOp::Change { queue: "q".into(), action: ItemAction::Cancel, selection };
+        call(&mut queues, cancel).unwrap();
+        assert_eq!(ids_of(&receive(&mut again(&queues), "q", 9, None)), [1, 3]);
+    }
+}
