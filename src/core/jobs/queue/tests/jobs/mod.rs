@@ -2,6 +2,7 @@
 
 #![allow(clippy::cast_possible_truncation, reason = "the numbers here are small")]
 
+mod admission;
 mod backlog;
 mod by_id;
 mod cleaning;
