@@ -16,7 +16,7 @@ impl Queues {
         // Nobody drains these while a copy executes its log. They must not pass for the slots of this operation.
         self.taken.clear();
         let (memory, items) = (self.items_memory(), self.items);
-        self.open_overdraft();
+        self.budget.overdraft.size_before = self.total_size().lean;
         let executed = match &operation.command {
             Command::Internal(internal) => self.internal(origin, internal),
             Command::Integer(_) | Command::Job(_) => Some(self.apply(operation)),
@@ -24,7 +24,7 @@ impl Queues {
         };
         self.note_deleted_children();
         self.tell_parents();
-        self.close_overdraft();
+        self.budget.overdraft.taken = self.admission().overdrawn();
         self.trim_notes();
         self.make_up_for(
             self.items_memory().saturating_sub(memory),
@@ -198,15 +198,16 @@ impl Queues {
             InternalOp::Compare(_) => {}
             InternalOp::Raise { level } => {
                 self.level = self.level.max(*level);
-                self.set_memory(self.memory);
+                self.limit_answers();
             }
             InternalOp::Limit { memory } => {
                 self.level = self.level.max(Level::WIDE);
-                self.set_memory(Some(*memory));
+                self.budget.memory = Some(*memory);
+                self.limit_answers();
             }
             InternalOp::DiskLimit { memory } => {
-                self.disk_limit = (*memory > 0).then_some(*memory);
-                self.set_memory(self.memory);
+                self.budget.disk_limit = (*memory > 0).then_some(*memory);
+                self.limit_answers();
             }
             InternalOp::GiveBack { leases } => self.give_back(leases),
             InternalOp::Piece { upload, bytes } => self.uploads.add(origin, *upload, bytes),

@@ -3,6 +3,7 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 #![deny(clippy::unwrap_used, clippy::indexing_slicing, clippy::cast_possible_truncation)]
 
+mod admission;
 mod bodies;
 mod digest;
 mod effects;
@@ -18,12 +19,13 @@ mod table;
 
 use std::sync::Arc;
 
+use admission::Budget;
+pub(crate) use admission::largest_state;
 pub use bodies::{Bodies, Stored};
 use digest::Digest;
 use items::StoredQueue;
 use items::leases::Leases;
 pub(crate) use items::slots::Taken;
-use memory::overdraft::Overdraft;
 use memory::rankings::{Ranking, Rankings};
 use memory::size::Size;
 use memory::totals::Tally;
@@ -104,11 +106,7 @@ pub struct Queues {
     items: u64,
     records: u64,
     size: Size,
-    /// The replicas' memory, from which the limits follow; none until they have told it.
-    memory: Option<u64>,
-    /// What replaces it, while the disks have too little room for that.
-    disk_limit: Option<u64>,
-    overdraft: Overdraft,
+    budget: Budget,
     bodies: Bodies,
     queues: QueueTable,
     /// The queue of each name: the inverse of `StoredQueue::name`. Those that are labels, and the others.
@@ -181,9 +179,7 @@ impl Queues {
             items: 0,
             records: 0,
             size: Size::default(),
-            memory: None,
-            disk_limit: None,
-            overdraft: Overdraft::default(),
+            budget: Budget::default(),
             bodies: Bodies::default(),
             queues: QueueTable::default(),
             labels: Tree::default(),
@@ -331,7 +327,7 @@ impl Queues {
         if self.level > Level::WORK {
             digest.add(self.level.0.into());
         }
-        if let Some(memory) = self.memory {
+        if let Some(memory) = self.budget.memory {
             [memory, self.bodies.last()].into_iter().for_each(|word| digest.add(word));
         }
         self.room_numbers().into_iter().flatten().for_each(|word| digest.add(word));
@@ -364,7 +360,7 @@ impl Queues {
     fn find_or_make(&mut self, name: Name) -> Result<QueueId, Rejection> {
         match self.id_of(&name) {
             Some(id) => Ok(id),
-            None => self.admit_queues(1, Size::default()).map(|()| self.make(name)),
+            None => self.admission().admit_queues(1, Size::default()).map(|()| self.make(name)),
         }
     }
 

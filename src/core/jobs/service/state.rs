@@ -4,7 +4,7 @@
 use super::compare::part::TALLY;
 use super::compare::tally::Tally;
 use super::space::judge::slack;
-use crate::core::jobs::queue::{Bodies, Limits, Queues, Stored};
+use crate::core::jobs::queue::{Bodies, Limits, Queues, Stored, largest_state};
 use crate::core::panics::Doing;
 use crate::core::planted::PlantedBug;
 use crate::model::codec::{Malformed, Reader};
@@ -119,7 +119,7 @@ impl ServiceState {
 
     /// The largest state that a replica with this memory can hold, in bytes.
     pub(crate) fn largest_in(memory: u64) -> u64 {
-        Queues::largest_state(memory) + slack(memory)
+        largest_state(memory) + slack(memory)
     }
 
     /// What is known about the long bodies.

@@ -46,9 +46,9 @@ impl Queues {
         let before = queue.size();
         if queue.free_any(&mut self.leases, &mut self.bodies) {
             let freed = before.beyond(queue.size());
-            return Some(self.memory_of(freed));
+            return Some(self.admission().memory_of(freed));
         }
         self.deleted.remove(&id);
-        Some(self.memory_of(Size::QUEUE))
+        Some(self.admission().memory_of(Size::QUEUE))
     }
 }

@@ -2,8 +2,7 @@
 //!
 //! ```text
 //! size       what each thing counts for
-//! budget     the limits that follow from the memory
-//! overdraft  how far workers can take the state beyond those
+//! budget     how much memory the state takes
 //! on_disk    what the state takes in a snapshot, and the limit that follows from a disk
 //! totals     the sums over all queues
 //! rankings   which queues hold the most
@@ -13,7 +12,6 @@
 pub(super) mod budget;
 pub(super) mod freeing;
 mod on_disk;
-pub(super) mod overdraft;
 pub(super) mod rankings;
 pub(super) mod size;
 pub(super) mod totals;

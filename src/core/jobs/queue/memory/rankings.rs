@@ -2,7 +2,7 @@
 
 use std::ops::Bound::Included;
 
-use super::size::{Measure, Size};
+use super::size::Size;
 use crate::core::jobs::tree::TreeSet;
 use crate::model::operation::QueueId;
 
@@ -27,7 +27,7 @@ impl Rankings {
     /// A queue's size has changed.
     pub(in crate::core::jobs::queue) fn shift(&mut self, id: QueueId, sizes: [Size; 2]) {
         let rank = |steps: u64| (steps > 0).then_some(steps);
-        shift(&mut self.memory, id, sizes.map(|size| rank(Measure::Lean.of(size) / STEP)));
+        shift(&mut self.memory, id, sizes.map(|size| rank(size.with_leases() / STEP)));
         shift(&mut self.payload, id, sizes.map(|size| rank(size.payload / STEP)));
         shift(&mut self.notes, id, sizes.map(|size| rank(size.notes.div_ceil(STEP_OF_NOTES))));
         shift(&mut self.leasing, id, sizes.map(|size| (size.leases > 0).then_some(0)));

@@ -1,5 +1,5 @@
 //! What each thing counts for towards the limits. These numbers decide what is executed, so a change after a release needs a
-//! new level. The logs of earlier releases still need their own numbers, so each thing has a size in each [`Measure`].
+//! new level. The logs of earlier releases still need their own numbers, so a [`Size`] has those too.
 
 use std::iter::Sum;
 use std::ops::{Add, AddAssign, Sub, SubAssign};
@@ -82,39 +82,13 @@ mod released {
     pub(super) const CATALOG: u64 = 32;
 }
 
-/// Which of its sizes counts in a state.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(in crate::core::jobs::queue) enum Measure {
-    /// That of release 0.2.0. It holds until the replicas have told their memory.
-    Prepaid,
-    /// That of release 0.3.0, until the level rises.
-    Memory,
-    Lean,
-}
-
-impl Measure {
-    /// What counts against the limit of pushes.
-    pub(in crate::core::jobs::queue) fn of(self, size: Size) -> u64 {
-        match self {
-            Self::Prepaid => size.prepaid,
-            Self::Memory => size.memory,
-            Self::Lean => size.lean + size.leases,
-        }
-    }
-
-    /// What a new record needs of the memory for records.
-    pub(in crate::core::jobs::queue) fn of_record(self, size: Size) -> u64 {
-        if self == Self::Lean { size.integers } else { self.of(size) }
-    }
-}
-
 /// What something counts for, in bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Size {
-    /// For [`Measure::Prepaid`] and [`Measure::Memory`].
+    /// What releases 0.2.0 and 0.3.0 counted. Only `admission/released.rs` decides by these two.
     pub(in crate::core::jobs::queue) prepaid: u64,
     pub(in crate::core::jobs::queue) memory: u64,
-    /// For [`Measure::Lean`]: what it takes in any state but leased, without notes.
+    /// What it takes in any state but leased, without notes.
     pub(in crate::core::jobs::queue) lean: u64,
     /// The part of that for the rows of integers, which no push has paid for.
     pub(in crate::core::jobs::queue) integers: u64,
@@ -225,7 +199,7 @@ impl Size {
         }
     }
 
-    /// The [`Measure::Memory`] of so many such records in one queue.
+    /// The [`Self::memory`] of so many such records in one queue.
     pub(in crate::core::jobs::queue) fn of_handed_out(records: u64) -> u64 {
         if records == 0 { 0 } else { released::FIRST_RECORD + records * released::RECORD }
     }
@@ -339,6 +313,11 @@ impl Size {
     pub(in crate::core::jobs::queue) fn of_subscription(pattern: &TopicPattern) -> Self {
         let memory = SUBSCRIPTION + 2 * allocated(pattern.as_str().len());
         Self { memory, lean: memory, ..Self::ZERO }
+    }
+
+    /// What it takes now, without notes.
+    pub(in crate::core::jobs::queue) fn with_leases(self) -> u64 {
+        self.lean + self.leases
     }
 
     /// By how much it is greater than another one, in each measure.

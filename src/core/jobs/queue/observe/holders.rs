@@ -35,7 +35,7 @@ impl Queues {
         let id = self.rankings.most_memory()?;
         let queue = self.queues.get(&id)?;
         let parent = queue.flows().and_then(|flows| flows.results.largest());
-        Some(Holder { parent, ..self.holder(id, self.measure().of(queue.size()))? })
+        Some(Holder { parent, ..self.holder(id, self.admission().counted(queue.size()))? })
     }
 
     /// The queue whose bodies and headers are the longest together. None if each has less than 64 KiB.
@@ -46,7 +46,7 @@ impl Queues {
 
     /// The family of queues that takes the most memory.
     pub(crate) fn family_of_memory(&self) -> Option<Family> {
-        self.family(|size| self.measure().of(size))
+        self.family(|size| self.admission().counted(size))
     }
 
     /// The one with the most payload.
@@ -85,7 +85,7 @@ impl Queues {
 
     /// Whether small queues take pushes, even if the memory is full for large ones.
     pub(crate) fn small_queues_fit_memory(&self) -> bool {
-        self.is_lean() && self.admit(Size::QUEUE, []).is_ok()
+        self.admission().admits_small_queues()
     }
 
     /// The length of the bodies and headers of a queue, if one is given, and that of all queues, in bytes. Among all, a body

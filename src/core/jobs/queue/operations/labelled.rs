@@ -1,6 +1,6 @@
 //! The seven calls of `FTQueue`: queues by label and id, items that are integers.
 
-use super::store::Load;
+use crate::core::jobs::queue::admission::arrivals::Load;
 use crate::core::jobs::queue::items::fresh::Value;
 use crate::core::jobs::queue::memory::size::Size;
 use crate::core::jobs::queue::{Queues, StoredQueue};
@@ -32,14 +32,14 @@ impl Queues {
 
     fn push_integer(&mut self, id: QueueId, item: i64) -> Result<Answer, Rejection> {
         let load = Load { items: 1, size: Size::INTEGER };
-        if let Err(refusal) = self.queue(id)?.admit(load, Load::default(), 0) {
+        self.queue(id)?;
+        let admission = self.admission();
+        if let Err(refusal) = admission.admit_to_queue(id, [load, Load::default()], 0) {
             self.note(id, |events| events.refused += 1);
             return Err(refusal);
         }
-        if self.items >= self.limits.items {
-            return Err(Rejection::ItemsFull { limit: self.limits.items });
-        }
-        self.admit(load.size, [id])?;
+        admission.admit_items(1, 0)?;
+        admission.admit(load.size, &[id])?;
         let least_id = self.least_id;
         self.change(id, |queue, _| queue.push(Value::Integer(item), least_id))
             .ok_or(Rejection::QueueNotFound { queue: id })?;

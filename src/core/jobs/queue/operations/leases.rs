@@ -2,7 +2,6 @@
 
 use crate::core::jobs::queue::Queues;
 use crate::core::jobs::queue::items::Lease;
-use crate::core::jobs::queue::memory::size::{Measure, Size};
 use crate::core::jobs::queue::memory::totals::Shared;
 use crate::core::planted::{planted, planted_panic};
 use crate::model::operation::work::job_event::EventKind;
@@ -76,7 +75,7 @@ impl Queues {
     ) -> u128 {
         self.each_lease(leases, |state, lease, (queue, id)| {
             let (now, skips) = (state.now(), planted!(in state.planted, RenewKeepsTimer));
-            let has_memory = state.memory_for_records(queue).is_some();
+            let has_memory = state.admission().room_for_hand_outs(queue).is_some();
             state
                 .change(queue, |queue, _| {
                     skips || queue.renew(id, lease, seconds, now, has_memory)
@@ -95,10 +94,7 @@ impl Queues {
         self.note_ask(names, worker.as_ref());
         let lost = self.ack(acks);
         self.tell_parents();
-        let room = self.memory_for_notes();
-        let worker = worker
-            .as_ref()
-            .filter(|name| u64::from(most) * Size::of_notes(None, Some(name)).memory <= room);
+        let worker = worker.as_ref().filter(|name| self.admission().admits_worker(name, most));
         let lease = Lease { number: self.last_lease, seconds, worker, time: *time };
         let mut batch = HandOut {
             lease,
@@ -118,20 +114,20 @@ impl Queues {
         }
         // Not an empty answer: a caller that waits would be told at once that there are items.
         if batch.is_full && batch.items.is_empty() {
-            return Err(self.full());
+            return Err(self.admission().full());
         }
         Ok(JobReply::Received(batch.items))
     }
 
     /// Adds items of one queue to an answer.
     fn hand_out(&mut self, id: QueueId, batch: &mut HandOut<'_>) {
-        let (now, measure) = (self.now(), self.measure());
-        let Some(mut room) = self.memory_for_records(id) else {
+        let now = self.now();
+        let Some(mut room) = self.admission().room_for_hand_outs(id) else {
             batch.is_full |=
                 self.queues.get(&id).is_some_and(|it| it.allowance() > 0 && it.first().is_some());
             return;
         };
-        let for_leases = self.room_for_leases(id);
+        let for_leases = room.for_leases;
         self.serve(id, |queue, Shared { leases, recorder, .. }| {
             planted_panic("receive", &queue.name);
             let most_leases = (for_leases < ANY_BATCH).then(|| queue.size().leases + for_leases);
@@ -141,12 +137,10 @@ impl Queues {
                 && most_leases.is_none_or(|most| queue.size().leases < most)
                 && let Some(mut offer) = queue.next_of(&mut run)
             {
-                let left = room.checked_sub(measure.of_record(offer.needs));
+                let left = room.after(offer.needs);
                 if left.is_none() {
                     batch.is_full = true;
-                    // Items with a record need no room, and finishing them makes some.
-                    let Some(other) =
-                        queue.first_with_record().filter(|_| measure != Measure::Prepaid)
+                    let Some(other) = queue.first_with_record().filter(|_| room.lets_overtake())
                     else {
                         batch.bytes += offer.bytes;
                         break;
@@ -198,7 +192,7 @@ impl Queues {
         error: &str,
     ) -> u128 {
         self.each_lease(leases, |state, lease, (id, item)| {
-            let (now, room) = (state.now(), state.memory_for_notes());
+            let (now, room) = (state.now(), state.admission().room_for_notes());
             let has_failed = as_what.is_failure();
             let released = state.change(id, |queue, shared| {
                 let kind = if has_failed { EventKind::Failed } else { EventKind::Released };

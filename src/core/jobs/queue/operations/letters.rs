@@ -30,7 +30,9 @@ impl Queues {
             return self.set_waiting(id, item, true);
         }
         let sent = self.send_letter(id, item);
-        if matches!(sent, Some(Err(Rejection::BytesFull { .. }))) && self.is_bounded() {
+        if matches!(sent, Some(Err(Rejection::BytesFull { .. })))
+            && self.admission().has_overdraft()
+        {
             self.set_waiting(id, item, true);
         }
     }

@@ -26,11 +26,14 @@ impl Queues {
         };
         let id = match found {
             // Like the first settings, texts can use the last tenth.
-            Some((id, queue)) if queue.is_in_use() => self.admit(more, []).map(|()| id)?,
-            Some((id, _)) => self.admit_settings(more).map(|()| id)?,
-            None => {
-                self.admit_queues(1, Size::IN_USE + more).map(|()| self.make(Name::from(name)))?
+            Some((id, queue)) if queue.is_in_use() => {
+                self.admission().admit(more, &[]).map(|()| id)?
             }
+            Some((id, _)) => self.admit_settings(more).map(|()| id)?,
+            None => self
+                .admission()
+                .admit_queues(1, Size::IN_USE + more)
+                .map(|()| self.make(Name::from(name)))?,
         };
         let clock = self.clock;
         let rate_period = changes.rate_period.or_else(|| changes.max_per_period.and(Some(HOUR)));
@@ -45,7 +48,9 @@ impl Queues {
     /// The first settings of a queue can use the last tenth, so that an operator can pause a large queue that is full.
     fn admit_settings(&self, texts: Size) -> Result<(), Rejection> {
         let limit = self.queues.len() as u64;
-        self.admit(Size::IN_USE + texts, []).map_err(|_| Rejection::QueuesFull { limit })
+        self.admission()
+            .admit(Size::IN_USE + texts, &[])
+            .map_err(|_| Rejection::QueuesFull { limit })
     }
 
     pub(in crate::core::jobs::queue) fn remove(
@@ -67,7 +72,7 @@ impl Queues {
     fn remove_by_id(&mut self, id: QueueId, items: &[u64]) -> Result<JobReply, Rejection> {
         let fresh = self.queues.get(&id).ok_or(Rejection::NameNotFound)?.line().fresh();
         let cuts = items.iter().filter(|item| fresh.is_between_integers(**item));
-        self.admit(cuts.map(|_| Size::CUT).sum(), [])?;
+        self.admission().admit(cuts.map(|_| Size::CUT).sum(), &[])?;
         Ok(changed(self.remove_items(id, items, EventKind::Removed)))
     }
 
@@ -78,7 +83,7 @@ impl Queues {
         items: &[u64],
         why: EventKind,
     ) -> usize {
-        let saves_runs = self.is_lean();
+        let saves_runs = self.admission().saves_runs();
         let removed = self.change(id, |queue, shared| {
             let mut removed = 0;
             for item in items {

@@ -7,14 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::manage::changed;
-use super::store::Load;
+use crate::core::jobs::queue::admission::arrivals::Load;
 use crate::core::jobs::queue::items::details::Details;
 use crate::core::jobs::queue::items::fresh::Value;
 use crate::core::jobs::queue::items::groups::Groups;
 use crate::core::jobs::queue::items::line::NO_PLACE;
 use crate::core::jobs::queue::items::record::{ItemState, Record};
 use crate::core::jobs::queue::items::tasks::TaskName;
-use crate::core::jobs::queue::memory::overdraft::Credit;
 use crate::core::jobs::queue::memory::size::Size;
 use crate::core::jobs::queue::{Queues, StoredQueue};
 use crate::model::operation::work::{JobReply, Past, State, StateSet};
@@ -199,18 +198,10 @@ impl Queues {
     ) -> Result<(), Rejection> {
         let target = self.queues.get(&to).ok_or(Rejection::NameNotFound)?;
         let comes = target.load_of(&moving);
-        target.admit(comes, Load::default(), 0)?;
-        // As in a commit, the last tenth must not go from small queues into a large one.
-        let counts_as_freed = self.is_large(from) || !self.is_large(to);
-        let freed = moving.iter().filter(|_| counts_as_freed).map(|it| it.freed).sum();
-        let more = comes.size.beyond(freed);
-        // The workers of the other queue may be the only ones that can make room.
-        if !self.is_bounded() || self.is_large(to) || more.lean > self.room_with(Credit::Lasting) {
-            self.admit(more, [to])?;
-        }
+        self.admission().admit_move([from, to], comes, moving.iter().map(|it| it.freed).sum())?;
 
         let (first, name) = (target.line().next_id().max(self.least_id), target.name.to_string());
-        let saves_runs = self.is_lean();
+        let saves_runs = self.admission().saves_runs();
         self.change(from, |queue, shared| {
             for (Moving { id, arriving, .. }, new_id) in moving.iter().zip(first..) {
                 // The record that leaves frees its checkpoint, so the new one must hold that before.
@@ -223,7 +214,7 @@ impl Queues {
             moving.iter().filter(|_| saves_runs).for_each(|it| queue.dissolve_runs_beside(it.id));
         });
         self.note(to, |events| events.pushed += comes.items);
-        let mut for_tasks = self.room_for_tasks(comes.size.lean);
+        let mut for_tasks = self.admission().room_for_tasks(comes.size.lean);
         self.change(to, |queue, shared| {
             for (Moving { mut arriving, task, .. }, id) in moving.into_iter().zip(first..) {
                 let (lease, state) = (arriving.lease, arriving.state());

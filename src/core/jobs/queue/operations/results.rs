@@ -3,7 +3,8 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use super::store::{Acked, Beside};
+use super::store::Acked;
+use crate::core::jobs::queue::admission::arrivals::Beside;
 use crate::core::jobs::queue::items::record::Record;
 use crate::core::jobs::queue::memory::size::Size;
 use crate::core::jobs::queue::{Queues, StoredQueue};

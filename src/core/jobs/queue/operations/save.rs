@@ -1,7 +1,7 @@
 //! A running job saves its place, starts children and waits for them.
 
 use super::new_items::Target;
-use super::store::Beside;
+use crate::core::jobs::queue::admission::arrivals::Beside;
 use crate::core::jobs::queue::items::record::{ItemState, Record};
 use crate::core::jobs::queue::memory::size::Size;
 use crate::core::jobs::queue::{Queues, StoredQueue};
@@ -39,7 +39,7 @@ impl Queues {
         let comes = Size::of_saved(&after) + queue.size_of_first_flow();
         let goes = record.saved_size() + of_results;
         let (more, less) = (comes.beyond(goes), Some((job.queue, goes.beyond(comes))));
-        self.admit_saved(more, job.queue)?;
+        self.admission().admit_saved(more, job.queue)?;
         let children = (0..).zip(&save.children).map(|(place, batch)| Target {
             parent: Some(job),
             ..Target::of(place, &batch.queue, &batch.items)

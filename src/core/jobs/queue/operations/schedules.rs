@@ -115,7 +115,7 @@ impl Queues {
             return Err(Rejection::SchedulesFull);
         }
         let more = Size::of_schedule(new).beyond(old.map(Size::of_schedule).unwrap_or_default());
-        self.admit(more, self.find(queue))?;
+        self.admission().admit(more, self.find(queue).as_slice())?;
         let same_times = old.filter(|old| (&old.cron, &old.zone) == (&new.cron, &new.zone));
         let (last, skips) = old.map(|old| (old.last, old.skips)).unwrap_or_default();
         let next = same_times.unwrap_or(new).next;
@@ -145,7 +145,7 @@ impl Queues {
         let id = self.find(queue).ok_or(Rejection::NameNotFound)?;
         let (mut page, mut bytes) = (Vec::new(), 0);
         for Stored { schedule, .. } in self.schedules.of(id, after) {
-            bytes += Size::of_schedule(schedule).memory;
+            bytes += Size::of_schedule(schedule).lean;
             if page.len() == most as usize || bytes > MAX_ANSWER as u64 {
                 return Ok(JobReply::Schedules(page, true));
             }

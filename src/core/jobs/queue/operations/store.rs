@@ -4,29 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::new_items::{NewBatch, Target};
+use crate::core::jobs::queue::admission::arrivals::{Beside, Commit, Load};
 use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::items::flows::{Fate, Shift};
-use crate::core::jobs::queue::memory::overdraft::Credit;
 use crate::core::jobs::queue::memory::size::Size;
 use crate::core::jobs::queue::{Queues, StoredQueue};
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::MAX_NAMES;
 use crate::model::operation::work::{Content, JobReply, Link, NewIds, State};
 use crate::model::operation::{Name, QueueId, Rejection};
-
-/// A number of items, and what they count for.
-#[derive(Clone, Copy, Default)]
-pub(in crate::core::jobs::queue) struct Load {
-    pub(in crate::core::jobs::queue) items: u64,
-    pub(in crate::core::jobs::queue) size: Size,
-}
-
-impl Load {
-    fn add(&mut self, other: Self) {
-        self.items += other.items;
-        self.size += other.size;
-    }
-}
 
 /// What a batch will store.
 struct Planned<'a> {
@@ -49,15 +35,6 @@ pub(super) struct Plan<'a> {
     replaced: Vec<(QueueId, u64)>,
     /// The bytes that the batches need.
     needed: u64,
-}
-
-/// How a call changes saved state and results, beside its items. Only the memory bounds those, not a queue's limits.
-#[derive(Default)]
-pub(super) struct Beside {
-    pub(super) more: Size,
-    /// The queues of the parents that start children or get results.
-    pub(super) queues: Vec<QueueId>,
-    pub(super) less: Option<(QueueId, Size)>,
 }
 
 /// What a call has stored.
@@ -116,8 +93,18 @@ impl Queues {
         let plan = self.plan_batches(batches, !leaving.is_empty(), last_body);
         self.check_queues(&plan, &leaving)?;
         leaving.extend(beside.less.map(|(queue, size)| (queue, Load { items: 0, size })));
-        self.check_cluster(&plan, &leaving, beside, !acks.is_empty())?;
-        let needed = self.check_growth(&plan, &leaving, beside, !acks.is_empty())?;
+        let targets = Vec::from_iter(plan.iter().filter_map(|batch| batch.new.queue));
+        let new = plan.iter().filter(|it| it.new.queue.is_none()).map(|it| it.new.target.name);
+        let needed = plan.iter().map(|it| it.load.size.lean + self.size_of_first(it).lean).sum();
+        self.admission().admit_commit(&Commit {
+            comes: plan.iter().map(|batch| batch.load).sum(),
+            needed,
+            targets: &targets,
+            new_queues: BTreeSet::from_iter(new).len() as u64,
+            leaving: &leaving,
+            beside,
+            finishes: !acks.is_empty(),
+        })?;
         Ok(Plan { batches: plan, replaced, needed })
     }
 
@@ -142,7 +129,7 @@ impl Queues {
             }
             skipped.push((target.name, item.pushed));
         }
-        let mut for_tasks = self.room_for_tasks(needed);
+        let mut for_tasks = self.admission().room_for_tasks(needed);
         for batch in plan {
             let place = usize::from(batch.new.target.place);
             let stored = u32::try_from(batch.kept.len()).unwrap_or(u32::MAX);
@@ -158,8 +145,7 @@ impl Queues {
 
     /// What the state keeps of a new item. A long one takes the number after `last_body`.
     pub(super) fn reduce(&self, pushed: &Content, last_body: &mut u64) -> Content {
-        // Stubs begin with the first limit.
-        if self.memory.is_none() {
+        if !self.admission().keeps_stubs() {
             return pushed.clone();
         }
         let kept = Bodies::reduce(pushed, *last_body + 1, self.level);
@@ -219,10 +205,10 @@ impl Queues {
                     let key = details.key.as_ref().filter(|_| has_window);
                     size += key.map(|key| Size::of_kept_key(key, true)).unwrap_or_default();
                 }
-                load.add(Load { items: 1, size });
+                load += Load { items: 1, size };
                 all.push(kept);
             }
-            // For a push, only `check_growth` counts these few bytes. But a publication can reach thousands of empty queues.
+            // For a push, only the overdraft counts these few bytes. But a publication can reach thousands of empty queues.
             if let Some(queue) = new.target.shared.and(queue)
                 && load.items > 0
             {
@@ -266,15 +252,17 @@ impl Queues {
         let mut loads = BTreeMap::<QueueId, [Load; 2]>::new();
         for (batch, (id, _)) in plan.iter().filter_map(|it| Some((it, limited(it)?))) {
             let [comes, _] = loads.entry(*id).or_default();
-            comes.add(batch.load);
+            *comes += batch.load;
         }
         for (id, load) in leaving {
-            loads.get_mut(id).into_iter().for_each(|[_, goes]| goes.add(*load));
+            loads.get_mut(id).into_iter().for_each(|[_, goes]| *goes += *load);
         }
         let refused = plan.iter().filter(|_| !loads.is_empty()).find_map(|batch| {
-            let (id, queue) = limited(batch)?;
+            let (id, _) = limited(batch)?;
             let [comes, goes] = *loads.get(id)?;
-            Some((*id, comes, queue.admit(comes, goes, batch.new.target.place).err()?))
+            let admitted =
+                self.admission().admit_to_queue(*id, [comes, goes], batch.new.target.place);
+            Some((*id, comes, admitted.err()?))
         });
         let Some((id, comes, refusal)) = refused else { return Ok(()) };
         if !plan.iter().any(|batch| batch.new.target.is_lossy) {
@@ -283,81 +271,17 @@ impl Queues {
         Err(refusal)
     }
 
-    fn check_cluster(
-        &self,
-        plan: &[Planned<'_>],
-        leaving: &[(QueueId, Load)],
-        beside: &Beside,
-        finishes: bool,
-    ) -> Result<(), Rejection> {
-        let mut comes = sum(plan.iter().map(|batch| batch.load));
-        comes.size += beside.more;
-        let goes = sum(leaving.iter().map(|(_, load)| *load));
-        if grows_beyond(self.items, comes.items, goes.items, self.limits.items) {
-            return Err(Rejection::ItemsFull { limit: self.limits.items });
-        }
-        // The flows of a full queue must go on, or it would never drain. A child pays for its result.
-        if let Some(queue) = beside.queues.iter().find(|queue| self.is_large(**queue)) {
-            self.admit_saved(comes.size.beyond(goes.size), *queue)?;
-        }
-        let targets = || plan.iter().filter_map(|batch| batch.new.queue);
-        // Otherwise commits could move the last tenth from small queues into a large one.
-        let fills_large = targets().any(|queue| self.is_large(queue));
-        let freed = leaving.iter().filter(|(queue, _)| !fills_large || self.is_large(*queue));
-        // A stage of a pipeline can make more than it takes. `check_growth` bounds that.
-        if !self.is_bounded() || !finishes || fills_large {
-            self.admit(comes.size.beyond(freed.map(|(_, load)| load.size).sum()), targets())?;
-        }
-        let new: BTreeSet<_> =
-            plan.iter().filter(|it| it.new.queue.is_none()).map(|it| it.new.target.name).collect();
-        self.admit_queues(new.len() as u64, Size::default())
-    }
-
-    /// Counts what queues take for their first jobs too. A call that finishes jobs can take that from the overdraft.
-    /// Gives the bytes that the batches need.
-    fn check_growth(
-        &self,
-        plan: &[Planned<'_>],
-        leaving: &[(QueueId, Load)],
-        beside: &Beside,
-        finishes: bool,
-    ) -> Result<u64, Rejection> {
-        if !self.is_bounded() {
-            return Ok(0);
-        }
-        let of_queue = |Planned { new, load, .. }: &Planned<'_>| {
-            let has_options = new.items.iter().any(|it| it.options.is_some() && !it.is_skipped());
-            match new.queue.and_then(|id| self.queues.get(&id)) {
-                Some(_) if load.items == 0 || new.target.shared.is_some() => Size::default(),
-                Some(queue) => queue.size_of_first(has_options),
-                None => {
-                    let queue = StoredQueue::new(Name::from(new.target.name), 1);
-                    queue.size() + queue.size_of_first(has_options)
-                }
+    /// What a batch's queue takes more besides the items: all of it if it is new, or its tables for the first jobs.
+    fn size_of_first(&self, Planned { new, load, .. }: &Planned<'_>) -> Size {
+        let has_options = new.items.iter().any(|it| it.options.is_some() && !it.is_skipped());
+        match new.queue.and_then(|id| self.queues.get(&id)) {
+            Some(_) if load.items == 0 || new.target.shared.is_some() => Size::default(),
+            Some(queue) => queue.size_of_first(has_options),
+            None => {
+                let queue = StoredQueue::new(Name::from(new.target.name), 1);
+                queue.size() + queue.size_of_first(has_options)
             }
-        };
-        let needed: u64 =
-            plan.iter().map(|batch| batch.load.size.lean + of_queue(batch).lean).sum();
-        let comes = needed + beside.more.lean;
-        if comes <= self.room_with(Credit::None) {
-            return Ok(needed);
         }
-        let mut sources = BTreeMap::<QueueId, Load>::new();
-        leaving.iter().for_each(|(id, load)| sources.entry(*id).or_default().add(*load));
-        let freed = |(id, load): (&QueueId, &Load)| {
-            let emptied = self.queues.get(id).filter(|queue| {
-                queue.counts().iter().sum::<u64>() == load.items
-                    && plan.iter().all(|batch| batch.new.queue != Some(*id))
-            });
-            load.size.lean + emptied.map_or(0, |queue| queue.freed_by_last().lean)
-        };
-        let credit = match sources.keys().map(|id| self.is_large(*id)).max().filter(|_| finishes) {
-            None => Credit::None,
-            Some(true) => Credit::Backlog,
-            Some(false) => Credit::Full,
-        };
-        let more = comes.saturating_sub(sources.iter().map(freed).sum());
-        if more <= self.room_with(credit) { Ok(needed) } else { Err(self.full()) }
     }
 
     /// Gives the id of the first item; 0 if there is none.
@@ -369,7 +293,7 @@ impl Queues {
         let id = new.queue.or_else(|| self.find(new.target.name));
         let id = id.unwrap_or_else(|| self.make(Name::from(new.target.name)));
         self.note(id, |events| events.pushed += load.items);
-        let (how, clock) = ((self.least_id, self.is_lean()), self.clock);
+        let (how, clock) = ((self.least_id, self.admission().saves_runs()), self.clock);
         let first = self.change(id, |queue, shared| {
             let items = new.items.into_iter().filter(|item| !item.is_skipped());
             let ids = items.zip(kept).map(|(mut item, mut kept)| {
@@ -399,41 +323,10 @@ impl Queues {
     }
 }
 
-impl StoredQueue {
-    /// Refuses a change that makes the queue grow beyond one of its limits. `batch` is for the refusal.
-    pub(in crate::core::jobs::queue) fn admit(
-        &self,
-        comes: Load,
-        goes: Load,
-        batch: u8,
-    ) -> Result<(), Rejection> {
-        let (items, bytes) = (self.settings().max_items, self.settings().max_bytes);
-        if items > 0 && grows_beyond(self.counts().iter().sum(), comes.items, goes.items, items) {
-            return Err(Rejection::QueueAtLimit { batch, of_bytes: false, limit: items });
-        }
-        if bytes > 0
-            && grows_beyond(self.size().payload, comes.size.payload, goes.size.payload, bytes)
-        {
-            return Err(Rejection::QueueAtLimit { batch, of_bytes: true, limit: bytes });
-        }
-        Ok(())
-    }
-}
-
 /// What so many new items of a queue take more as children.
 fn size_of_links(queue: Option<&StoredQueue>, parent: Link, count: u64) -> Size {
     let is_first = queue.is_none_or(|queue| !queue.has_child_of(parent));
     (0..count).map(|_| Size::of_link(parent)).sum::<Size>()
         + Size::of_parents(is_first.into())
         + queue.map_or(Size::FLOWS, StoredQueue::size_of_first_flow)
-}
-
-fn grows_beyond(total: u64, comes: u64, goes: u64, limit: u64) -> bool {
-    comes > goes && total + (comes - goes) > limit
-}
-
-fn sum(loads: impl Iterator<Item = Load>) -> Load {
-    let mut all = Load::default();
-    loads.for_each(|load| all.add(load));
-    all
 }

@@ -131,7 +131,7 @@ impl Queues {
             if self.subscriptions.len() >= MAX_SUBSCRIPTIONS {
                 return Err(Rejection::SubscriptionsFull);
             }
-            self.admit(Size::of_subscription(pattern), id)?;
+            self.admission().admit(Size::of_subscription(pattern), id.as_slice())?;
             // SQS clients take it for a FIFO queue by its name, and publishers never pass their port.
             // The keys of an existing queue keep their meaning.
             if self.level >= Level::SNOOZE && id.is_none() && queue.ends_with(FIFO) {

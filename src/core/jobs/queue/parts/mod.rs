@@ -144,7 +144,7 @@ impl Queues {
         if self.level > Level::WORK {
             writer.u8(self.level.0);
         }
-        if let Some(memory) = self.memory {
+        if let Some(memory) = self.budget.memory {
             writer.varint(memory);
             writer.varint(self.bodies.last);
         }
@@ -190,7 +190,8 @@ impl Queues {
 
     /// The numbers of the part `room`, if the state has that.
     pub(super) fn room_numbers(&self) -> Option<[u64; 2]> {
-        Some([self.disk_limit.unwrap_or(0), self.overdraft.taken]).filter(|it| *it != [0; 2])
+        Some([self.budget.disk_limit.unwrap_or(0), self.budget.overdraft.taken])
+            .filter(|it| *it != [0; 2])
     }
 
     /// Reads the next part of the state that this one becomes.
@@ -245,9 +246,9 @@ impl Queues {
                 self.schedules.last_version = counted(reader)?
             }
             ROOM => {
-                self.disk_limit = Some(reader.varint()?).filter(|memory| *memory > 0);
-                self.overdraft.taken = counted(reader)?;
-                self.set_memory(self.memory);
+                self.budget.disk_limit = Some(reader.varint()?).filter(|memory| *memory > 0);
+                self.budget.overdraft.taken = counted(reader)?;
+                self.limit_answers();
             }
             UPLOAD => self.uploads.take_part(reader)?,
             BODY => {
@@ -316,7 +317,8 @@ impl Queues {
             if memory == 0 || self.bodies.last >= MOST_BODIES {
                 return Err(Malformed("the state's limit or its last body is impossible"));
             }
-            self.set_memory(Some(memory));
+            self.budget.memory = Some(memory);
+            self.limit_answers();
         }
         let numbers = [self.sequence, self.clock, self.last_lease, self.first_id, self.least_id];
         if numbers.into_iter().any(|number| number >= MOST) || self.first_id.min(self.least_id) == 0

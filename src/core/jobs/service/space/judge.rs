@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::core::jobs::queue::Queues;
+use crate::core::jobs::queue::largest_state;
 use crate::core::jobs::service::{Cluster, Service};
 use crate::core::messages::event::{Reason, Refusal, Space};
 use crate::core::messages::wire::SpaceReport;
@@ -160,14 +160,14 @@ impl Service {
             cluster.sources(now).iter().filter_map(|id| self.known_space_report(cluster, id));
         let (ahead, is_member) =
             (sources.max_by_key(|report| report.state).unwrap_or(own), cluster.rank().is_some());
-        let holds = |memory: u64, slack: u64| ahead.state <= Queues::largest_state(memory) + slack;
+        let holds = |memory: u64, slack: u64| ahead.state <= largest_state(memory) + slack;
         let has_capacity = |report: SpaceReport| !report.is_short && holds(report.memory, 0);
         let others = cluster.able(now) - ReplicaSet::of(self.me.id);
         let others =
             others.filter(|id| self.known_space_report(cluster, id).is_some_and(has_capacity));
         let slack = if self.space_usage.aside.is_some() { 0 } else { slack(own.memory) };
         // A copy is read beside the state that it replaces.
-        let largest = Queues::largest_state(own.memory);
+        let largest = largest_state(own.memory);
         let is_crowded = !is_member && own.state > largest + slack && ahead.state > largest / 2;
         let lack = match holds(own.memory, slack) && !is_crowded {
             true => own.is_short.then_some(Reason::StorageFull),

@@ -298,7 +298,7 @@ fn a_full_queue_of_parents_drains_and_leaves_room_for_small_queues() {
 fn results_stop_at_full_memory_and_their_parent_is_named() {
     let mut queues = lean_at(Level::SNOOZE, 2 << 20);
     spawn(&mut queues, ["flows", PARTS], &vec![content(""); 3_000]);
-    assert_eq!(finish_all(&mut queues, PARTS, 250), Err(queues.full()));
+    assert_eq!(finish_all(&mut queues, PARTS, 250), Err(queues.admission().full()));
     let holder = again(&queues).holder_of_memory().unwrap();
     assert!(holder.parent.is_some_and(|(id, bytes)| id == 1 && bytes > holder.bytes / 2));
     // Counting and waking need no memory.

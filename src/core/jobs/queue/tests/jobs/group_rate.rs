@@ -129,7 +129,7 @@ fn a_full_queue_keeps_its_rate_and_drains_without_growing() {
     let mut queues = rated(0, 5, 1 << 20);
     fill(&mut queues);
     let set = JobOp::Set { queue: "q".into(), changes: rate(1, 5), texts: Default::default() };
-    assert_eq!(call(&mut queues, set), Err(queues.full()));
+    assert_eq!(call(&mut queues, set), Err(queues.admission().full()));
 }
 
 #[test]

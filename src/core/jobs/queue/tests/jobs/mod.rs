@@ -32,7 +32,7 @@ mod topics;
 mod versions;
 mod windows;
 
-use crate::core::jobs::queue::{Limits, Queues};
+use crate::core::jobs::queue::{Limits, Queues, largest_state};
 use crate::model::codec::Reader;
 use crate::model::operation::Name;
 use crate::model::operation::work::limits::MAX_TOUCHED;

@@ -120,7 +120,7 @@ fn a_full_memory_loses_no_job_to_its_dead_queue() {
     let (_, jobs) = queues.counts();
     assert_eq!(fail_each(&mut queues, "q", Released::Dead, 9), jobs);
     assert_eq!(queues.counts().1, jobs);
-    assert!(queues.state_memory() <= Queues::largest_state(MEMORY));
+    assert!(queues.state_memory() <= largest_state(MEMORY));
     let [stayed, moved] = ["q", "dead"].map(|name| queues.summary(name).unwrap().counts);
     assert!(moved[0] > 0 && moved[0] + stayed[3] == jobs, "{stayed:?} {moved:?}");
 }

@@ -69,7 +69,7 @@ fn workers_that_hold_all_they_can_leave_some_for_small_queues() {
             Err(refusal) => break refusal,
         }
     };
-    assert_eq!(refusal, queues.full());
+    assert_eq!(refusal, queues.admission().full());
     assert!((100..1_000).contains(&held.len()), "{}", held.len());
     mail_passes(&mut queues);
 
@@ -182,7 +182,8 @@ fn snapshots_and_forks_of_a_full_state_go_on_alike() {
             let executed = queues.deliver(ORIGIN, &operation);
             assert_eq!(executed, other.deliver(ORIGIN, &operation), "seed {seed}, step {step}");
             assert_eq!(queues.size, other.size);
-            refused += u32::from(executed.is_some_and(|it| it.result == Err(queues.full())));
+            refused +=
+                u32::from(executed.is_some_and(|it| it.result == Err(queues.admission().full())));
             most_notes = queues.size.notes.max(most_notes);
             if step % 50 == 0 {
                 other = if step % 100 == 0 { again(&other) } else { queues.fork() };

@@ -127,7 +127,7 @@ impl Driver {
         // A wiped replica copies no state beyond this. Leases, notes and answers can take their shares at any time.
         let state = queues.items_memory().max(queues.size.lean + MEMORY / 16)
             + queues.answers_memory().max(MEMORY / 16);
-        (state > Queues::largest_state(MEMORY) + MEMORY / 32).then_some(Passed::Memory(kind))
+        (state > largest_state(MEMORY) + MEMORY / 32).then_some(Passed::Memory(kind))
     }
 
     fn snapshot_length(&self) -> u64 {

@@ -1,0 +1,174 @@
+//! Whether jobs fit that come by a push, a commit or a move. What the same call removes makes room for them.
+
+use std::collections::BTreeMap;
+use std::iter::Sum;
+use std::ops::AddAssign;
+
+use super::overdraft::Credit;
+use super::{Admission, FOR_ITEMS, LAST};
+use crate::core::jobs::queue::memory::size::Size;
+use crate::model::operation::{QueueId, Rejection};
+
+/// A number of items, and what they count for.
+#[derive(Clone, Copy, Default)]
+pub(in crate::core::jobs::queue) struct Load {
+    pub(in crate::core::jobs::queue) items: u64,
+    pub(in crate::core::jobs::queue) size: Size,
+}
+
+impl AddAssign for Load {
+    fn add_assign(&mut self, other: Self) {
+        self.items += other.items;
+        self.size += other.size;
+    }
+}
+
+impl Sum for Load {
+    fn sum<I: Iterator<Item = Self>>(loads: I) -> Self {
+        let mut all = Self::default();
+        loads.for_each(|load| all += load);
+        all
+    }
+}
+
+/// How a call changes saved state and results, beside its items. Only the memory bounds those, not a queue's limits.
+#[derive(Default)]
+pub(in crate::core::jobs::queue) struct Beside {
+    pub(in crate::core::jobs::queue) more: Size,
+    /// The queues of the parents that start children or get results.
+    pub(in crate::core::jobs::queue) queues: Vec<QueueId>,
+    pub(in crate::core::jobs::queue) less: Option<(QueueId, Size)>,
+}
+
+/// What a push or a commit would change.
+pub(in crate::core::jobs::queue) struct Commit<'a> {
+    /// The new items of all queues.
+    pub(in crate::core::jobs::queue) comes: Load,
+    /// The bytes that those need, with the new queues and with what queues take for their first jobs.
+    pub(in crate::core::jobs::queue) needed: u64,
+    /// The queues that get them and exist, and how many others there are.
+    pub(in crate::core::jobs::queue) targets: &'a [QueueId],
+    pub(in crate::core::jobs::queue) new_queues: u64,
+    pub(in crate::core::jobs::queue) leaving: &'a [(QueueId, Load)],
+    pub(in crate::core::jobs::queue) beside: &'a Beside,
+    /// Whether it acks jobs.
+    pub(in crate::core::jobs::queue) finishes: bool,
+}
+
+impl Admission<'_> {
+    /// Refuses a change that makes a queue grow beyond its own `max_items` or `max_bytes`. `batch` is for the refusal.
+    pub(in crate::core::jobs::queue) fn admit_to_queue(
+        &self,
+        queue: QueueId,
+        [comes, goes]: [Load; 2],
+        batch: u8,
+    ) -> Result<(), Rejection> {
+        let Some(queue) = self.contents.queues.get(&queue) else { return Ok(()) };
+        let (items, bytes) = (queue.settings().max_items, queue.settings().max_bytes);
+        if items > 0 && grows_beyond(queue.counts().iter().sum(), comes.items, goes.items, items) {
+            return Err(Rejection::QueueAtLimit { batch, of_bytes: false, limit: items });
+        }
+        if bytes > 0
+            && grows_beyond(queue.size().payload, comes.size.payload, goes.size.payload, bytes)
+        {
+            return Err(Rejection::QueueAtLimit { batch, of_bytes: true, limit: bytes });
+        }
+        Ok(())
+    }
+
+    /// Refuses more items than all queues together can have.
+    pub(in crate::core::jobs::queue) fn admit_items(
+        &self,
+        comes: u64,
+        goes: u64,
+    ) -> Result<(), Rejection> {
+        let limit = self.limits.items;
+        match grows_beyond(self.contents.items, comes, goes, limit) {
+            true => Err(Rejection::ItemsFull { limit }),
+            false => Ok(()),
+        }
+    }
+
+    /// Refuses a push or a commit that does not fit the cluster.
+    pub(in crate::core::jobs::queue) fn admit_commit(
+        &self,
+        commit: &Commit<'_>,
+    ) -> Result<(), Rejection> {
+        let Commit { targets, leaving, beside, .. } = *commit;
+        let comes = commit.comes.size + beside.more;
+        let goes: Load = leaving.iter().map(|(_, load)| *load).sum();
+        self.admit_items(commit.comes.items, goes.items)?;
+        // The flows of a full queue must go on, or it would never drain. A child pays for its result.
+        if let Some(queue) = beside.queues.iter().find(|queue| self.is_large(**queue)) {
+            self.admit_saved(comes.beyond(goes.size), *queue)?;
+        }
+        // Otherwise commits could move the last tenth from small queues into a large one.
+        let fills_large = targets.iter().any(|queue| self.is_large(*queue));
+        let freed = leaving.iter().filter(|(queue, _)| !fills_large || self.is_large(*queue));
+        // A stage of a pipeline can make more than it takes. The overdraft bounds that.
+        if !self.has_overdraft() || !commit.finishes || fills_large {
+            self.admit(comes.beyond(freed.map(|(_, load)| load.size).sum()), targets)?;
+        }
+        self.admit_queues(commit.new_queues, Size::default())?;
+        if self.has_overdraft() && !self.fits_overdraft(commit) { Err(self.full()) } else { Ok(()) }
+    }
+
+    /// Counts what queues take for their first jobs too. Only a call that finishes jobs can add to the overdraft.
+    fn fits_overdraft(&self, commit: &Commit<'_>) -> bool {
+        let comes = commit.needed + commit.beside.more.lean;
+        if comes <= self.room_with(Credit::None) {
+            return true;
+        }
+        let mut sources = BTreeMap::<QueueId, Load>::new();
+        commit.leaving.iter().for_each(|(id, load)| *sources.entry(*id).or_default() += *load);
+        let freed = |(id, load): (&QueueId, &Load)| {
+            let emptied = self.contents.queues.get(id).filter(|queue| {
+                queue.counts().iter().sum::<u64>() == load.items && !commit.targets.contains(id)
+            });
+            load.size.lean + emptied.map_or(0, |queue| queue.freed_by_last().lean)
+        };
+        let from_large = sources.keys().map(|id| self.is_large(*id)).max();
+        let credit = match from_large.filter(|_| commit.finishes) {
+            None => Credit::None,
+            Some(true) => Credit::Backlog,
+            Some(false) => Credit::Full,
+        };
+        comes.saturating_sub(sources.iter().map(freed).sum()) <= self.room_with(credit)
+    }
+
+    /// Refuses more saved state in a queue if it does not fit. A job with steps must save before it can finish, so even a large queue
+    /// has half of the last tenth for that. Otherwise a full one could never drain.
+    pub(in crate::core::jobs::queue) fn admit_saved(
+        &self,
+        more: Size,
+        queue: QueueId,
+    ) -> Result<(), Rejection> {
+        let most = self.limit() + self.memory() / FOR_ITEMS / LAST / 2;
+        let drains = self.has_overdraft()
+            && more.lean <= self.room_with(Credit::Lasting)
+            && (self.contents.size.lean + more.lean <= most || !self.is_large(queue));
+        if drains { Ok(()) } else { self.admit(more, &[queue]) }
+    }
+
+    /// Refuses items that do not fit the queue to which they move. They free so much in the one that they leave.
+    pub(in crate::core::jobs::queue) fn admit_move(
+        &self,
+        [from, to]: [QueueId; 2],
+        comes: Load,
+        freed: Size,
+    ) -> Result<(), Rejection> {
+        self.admit_to_queue(to, [comes, Load::default()], 0)?;
+        // As in a commit, the last tenth must not go from small queues into a large one.
+        let counts_as_freed = self.is_large(from) || !self.is_large(to);
+        let more = if counts_as_freed { comes.size.beyond(freed) } else { comes.size };
+        // The workers of the other queue may be the only ones that can make room.
+        let drains = self.has_overdraft()
+            && !self.is_large(to)
+            && more.lean <= self.room_with(Credit::Lasting);
+        if drains { Ok(()) } else { self.admit(more, &[to]) }
+    }
+}
+
+fn grows_beyond(total: u64, comes: u64, goes: u64, limit: u64) -> bool {
+    comes > goes && total + (comes - goes) > limit
+}
