@@ -20,6 +20,19 @@ const LAYERS: &[(&str, &[&str])] = &[
             "jobs::packed jobs::tree blocks counters panics planted",
         ],
     ),
+    (
+        "core::jobs::queue::",
+        &[
+            "observe parts",
+            "operations",
+            "state",
+            "admission",
+            "tables requests events",
+            "items",
+            "bodies",
+            "size limits digest",
+        ],
+    ),
     ("core::messages::", &["event", "wire", "entry"]),
     ("model::", &["operation", "codec", "types", "text"]),
 ];
@@ -222,6 +235,18 @@ fn code_of(folder: &str) -> BTreeMap<String, String> {
         &mut modules,
     );
     modules
+}
+
+/// An import from the folder's list of exports would pass the check of the layers, wherever it leads.
+#[test]
+fn the_state_machine_names_the_module_of_each_import() {
+    for (module, code) in code_of("core/jobs/queue") {
+        let module = module.replace('/', "::");
+        for path in paths_in(&module, &code).iter().filter(|_| module != "core::jobs::queue") {
+            let name = path.strip_prefix("core::jobs::queue::").unwrap_or_default();
+            assert!(!name.starts_with(char::is_uppercase), "{module} imports {path}");
+        }
+    }
 }
 
 #[test]

@@ -11,8 +11,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::Queues;
-use super::items::fresh::Value;
 use crate::core::jobs::packed::Table;
 use crate::core::jobs::tree::Tree;
 use crate::core::planted::{PlantedBug, planted};
@@ -99,9 +97,9 @@ impl Bodies {
         }
     }
 
-    /// An item has left its queue. Its body lives on while another item has it.
-    pub(super) fn leave(&mut self, value: &Value) {
-        value.stub().into_iter().for_each(|stub| self.free(stub));
+    /// An item has left its queue, with its stub if it had one. Its body lives on while another item has it.
+    pub(super) fn leave(&mut self, stub: Option<Stub>) {
+        stub.into_iter().for_each(|stub| self.free(stub));
     }
 
     /// The same for any stub, also that of a checkpoint or a result.
@@ -138,6 +136,37 @@ impl Bodies {
             self.saved_bytes += u64::from(stub.length);
         }
         is_new
+    }
+
+    /// Each of these stubs once.
+    pub(super) fn each_once(&self, all: impl Iterator<Item = Stub>) -> impl Iterator<Item = Stub> {
+        let mut seen = Tree::default();
+        all.filter(move |it| self.others_with(it.number) == 0 || set_bit(&mut seen, it.number))
+    }
+
+    /// These bodies are missing, and no others.
+    pub(super) fn set_missing(&mut self, missing: BTreeMap<u64, Stub>) {
+        self.missing_bytes = missing.values().map(|stub| u64::from(stub.length)).sum();
+        self.missing = missing;
+    }
+
+    /// All items of a snapshot have these stubs. With `can_share`, several can have the same one.
+    pub(super) fn count(
+        &mut self,
+        stubs: impl Iterator<Item = Stub>,
+        can_share: bool,
+    ) -> Result<(), Malformed> {
+        for stub in stubs {
+            let is_other = self.loose.get(&stub.number).is_some_and(|(its, _)| *its != stub);
+            if stub.number > self.last || !(self.note_live(stub) || can_share) || is_other {
+                return Err(Malformed("an item's stub contradicts the rest of the state"));
+            }
+        }
+        // A deleted queue frees its items late.
+        let loose = self.all_loose().map(|(stub, _)| stub);
+        let left: Vec<Stub> = loose.filter(|stub| !self.is_live(stub.number)).collect();
+        left.into_iter().for_each(|stub| self.drop_loose(stub));
+        Ok(())
     }
 
     /// How many items have a body besides the first.
@@ -319,54 +348,6 @@ fn runs_in(index: u64, mut word: u64) -> impl Iterator<Item = Range<u64>> {
         word &= u64::MAX.checked_shl(end).unwrap_or(0);
         Some(index * 64 + u64::from(first)..index * 64 + u64::from(end))
     })
-}
-
-impl Queues {
-    /// What is known about the long bodies.
-    pub fn bodies(&self) -> &Bodies {
-        &self.bodies
-    }
-
-    pub(crate) fn bodies_mut(&mut self) -> &mut Bodies {
-        &mut self.bodies
-    }
-
-    /// The stub of each live body, once. It reads every item.
-    pub fn stubs(&self) -> impl Iterator<Item = Stub> {
-        let (all, mut seen) = (self.queues.values().flat_map(|it| it.stubs()), Tree::default());
-        all.filter(move |it| {
-            self.bodies.others_with(it.number) == 0 || set_bit(&mut seen, it.number)
-        })
-    }
-
-    /// The stubs whose bodies are neither loose nor stored. It reads every item.
-    pub fn without_bodies<'a>(&'a self, stored: &'a Stored) -> impl Iterator<Item = Stub> + 'a {
-        self.stubs().filter(|stub| self.bodies.loose(*stub).is_none() && !stored.has(*stub))
-    }
-
-    /// Notes that those bodies are missing.
-    pub(crate) fn find_missing(&mut self, stored: &Stored) {
-        let missing: BTreeMap<_, _> =
-            self.without_bodies(stored).map(|stub| (stub.number, stub)).collect();
-        self.bodies.missing_bytes = missing.values().map(|stub| u64::from(stub.length)).sum();
-        self.bodies.missing = missing;
-    }
-
-    /// All parts of a state were read: its stubs say which bodies are live.
-    pub(super) fn count_bodies(&mut self) -> Result<(), Malformed> {
-        let (bodies, can_share) = (&mut self.bodies, self.level >= Level::RATES);
-        for stub in self.queues.values().flat_map(|queue| queue.stubs()) {
-            let is_other = bodies.loose.get(&stub.number).is_some_and(|(its, _)| *its != stub);
-            if stub.number > bodies.last || !(bodies.note_live(stub) || can_share) || is_other {
-                return Err(Malformed("an item's stub contradicts the rest of the state"));
-            }
-        }
-        // A deleted queue frees its items late.
-        let loose = bodies.all_loose().map(|(stub, _)| stub);
-        let left: Vec<Stub> = loose.filter(|stub| !bodies.is_live(stub.number)).collect();
-        left.into_iter().for_each(|stub| bodies.drop_loose(stub));
-        Ok(())
-    }
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use std::ops::AddAssign;
 
 use super::overdraft::Credit;
 use super::{Admission, FOR_ITEMS, LAST};
-use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::queue::size::Size;
 use crate::model::operation::{QueueId, Rejection};
 
 /// A number of items, and what they count for.

@@ -3,7 +3,7 @@
 use super::overdraft::Credit;
 use super::released::Release;
 use super::{Admission, FOR_ITEMS, FOR_LEASES};
-use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::queue::size::Size;
 use crate::model::operation::QueueId;
 
 /// A queue has few leases while they take at most this part of the leases' share.

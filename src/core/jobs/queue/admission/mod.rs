@@ -17,9 +17,9 @@ mod released;
 
 use self::overdraft::Overdraft;
 use self::released::Release;
-use crate::core::jobs::queue::Limits;
-use crate::core::jobs::queue::memory::size::Size;
-use crate::core::jobs::queue::table::QueueTable;
+use crate::core::jobs::queue::limits::Limits;
+use crate::core::jobs::queue::size::Size;
+use crate::core::jobs::queue::tables::queues::QueueTable;
 use crate::model::operation::{QueueId, Rejection};
 use crate::model::types::Level;
 

@@ -3,7 +3,7 @@
 //! A new cluster does not come here with a call: it sets its level and its limit first (`service/upgrade.rs`).
 
 use super::Admission;
-use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::queue::size::Size;
 use crate::model::operation::QueueId;
 use crate::model::types::Level;
 

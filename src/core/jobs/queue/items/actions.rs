@@ -1,8 +1,8 @@
 //! What an operator does to one item: retries it, runs it now, or cancels it. Each says whether it changed the item.
 
+use super::StoredQueue;
 use super::fresh::Value;
 use super::record::ItemState;
-use crate::core::jobs::queue::StoredQueue;
 use crate::model::operation::work::State;
 
 impl StoredQueue {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::line::Rank;
 use crate::core::jobs::queue::digest::Digest;
-use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::queue::size::Size;
 use crate::model::codec::Writer;
 use crate::model::operation::work::{Content, Flow, Past};
 

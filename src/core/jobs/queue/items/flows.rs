@@ -1,13 +1,13 @@
 //! What a queue has only while its jobs take part in flows. [`Flows::shift`] is told of every change of such a job's record, so
 //! no ending of a child escapes its parent.
 
+use super::StoredQueue;
 use super::lists::shift_entry;
 use super::record::{ItemState, Record};
 use super::results::Results;
 use crate::core::jobs::packed::{Buffer, Pack, Table};
-use crate::core::jobs::queue::StoredQueue;
 use crate::core::jobs::queue::bodies::Bodies;
-use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::queue::size::Size;
 use crate::model::operation::work::{Children, Content, Link, State};
 use crate::model::types::Stub;
 

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use crate::core::blocks::Blocks;
 use crate::core::jobs::queue::digest::Digest;
-use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::tree::Tree;
 use crate::model::operation::work::Content;
 use crate::model::types::Stub;

@@ -13,7 +13,7 @@ use super::lists::shift_entry;
 use super::records::Records;
 use super::slots::{Rate, Slots, Taken};
 use crate::core::jobs::queue::digest::Digest;
-use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::queue::size::Size;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::{QueueId, RatedGroup, SlotBatch};
 

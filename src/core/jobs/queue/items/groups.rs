@@ -10,7 +10,7 @@ use super::group_slots::Held;
 use super::line::{NO_PLACE, Place, Rank};
 use crate::core::jobs::packed::{Buffer, Pack, Table};
 use crate::core::jobs::queue::digest::Digest;
-use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::queue::size::Size;
 use crate::model::types::Level;
 
 /// The lowest one is served next: the rank of its first item, then its leases, then its turn.

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::StoredQueue;
 use super::keys::Keys;
 use super::record::end_of;
-use crate::core::jobs::queue::StoredQueue;
 use crate::model::operation::work::KeyStatus;
 
 impl StoredQueue {

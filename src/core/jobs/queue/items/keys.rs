@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::record::{ItemState, Record};
 use crate::core::jobs::packed::Table;
 use crate::core::jobs::queue::digest::Digest;
-use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::queue::size::Size;
 
 /// How an item holds its key.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

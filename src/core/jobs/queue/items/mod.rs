@@ -5,6 +5,7 @@
 
 mod actions;
 pub(super) mod dead;
+pub(super) mod deadlines;
 pub(super) mod details;
 pub(super) mod error;
 pub(super) mod flows;
@@ -41,19 +42,25 @@ use self::lists::Position;
 use self::record::{ItemState, Record, end_of, short};
 use self::records::Records;
 use self::tasks::Tasks;
-use crate::core::jobs::queue::Now;
 use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::digest::Digest;
-use crate::core::jobs::queue::memory::size::Size;
-use crate::core::jobs::queue::memory::totals::Shared;
+use crate::core::jobs::queue::size::Size;
 use crate::model::codec::{Malformed, Writer};
 use crate::model::operation::Name;
 use crate::model::operation::options::Options as _;
 use crate::model::operation::work::{Content, Item, Released, Settings, State, Texts};
-use crate::model::types::Stub;
+use crate::model::types::{Level, Stub};
 
 /// A run of at most so many contents is not worth its own memory.
 const SHORT_RUN: u64 = 64;
+
+/// Where in the order an operation is executed. An effect that a release changes looks at the level, and keeps its old form
+/// below that release's level: old logs and replicas that are not upgraded yet depend on it.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::core::jobs::queue) struct Now {
+    pub(in crate::core::jobs::queue) clock: u64,
+    pub(in crate::core::jobs::queue) level: Level,
+}
 
 /// A queue.
 #[derive(Clone, Debug)]
@@ -278,7 +285,7 @@ impl StoredQueue {
         let with_record = self.records().and_then(|work| work.records.any_id());
         let id = with_record.or_else(|| self.line.fresh().first_id());
         match id.and_then(|id| self.remove(id, leases)) {
-            Some(value) => bodies.leave(&value),
+            Some(value) => bodies.leave(value.stub()),
             None if self
                 .work
                 .as_mut()
@@ -366,20 +373,21 @@ impl StoredQueue {
         record.pushed_size() + group.map(|name| self.size_of_group(name)).unwrap_or_default()
     }
 
-    /// An item is done. Gives its record, unless the lease does not count any more, or a child is live.
+    /// An item is done. Gives its record, unless the lease does not count any more, or a child is live. `note` sees it leave.
     pub(in crate::core::jobs::queue) fn ack(
         &mut self,
         (id, lease): (u64, u64),
         clock: u64,
-        shared: &mut Shared<'_>,
+        leases: &mut Leases,
+        note: impl FnOnce(&Self, &Record),
     ) -> Option<Record> {
         if !self.can_ack(id, lease) {
             return None;
         }
         self.keep_key(id, clock);
-        let record = self.remove_record(id, Fate::Done, shared.leases)?;
+        let record = self.remove_record(id, Fate::Done, leases)?;
         // The name of a task leaves with its last job, so the event comes first.
-        shared.recorder.done(self, id, &record);
+        note(self, &record);
         self.line.tasks.shift(id, &record.value, [Some(record.state()), None]);
         Some(record)
     }

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use super::StoredQueue;
 use super::fresh::Value;
 use super::line::Rank;
 use super::record::Record;
 use super::slots::Rate;
-use crate::core::jobs::queue::StoredQueue;
-use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::queue::size::Size;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 
 /// A ready item, and what its hand-out takes.

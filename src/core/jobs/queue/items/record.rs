@@ -8,7 +8,7 @@ use super::error::{Error, Streak};
 use super::fresh::Value;
 use super::line::{Place, Rank};
 use crate::core::jobs::queue::digest::Digest;
-use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::queue::size::Size;
 use crate::model::operation::Name;
 use crate::model::operation::work::filter::Cause;
 use crate::model::operation::work::{Children, Flow, Item, Link, Past, Saved, Source, State};

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::Now;
 use super::error::Error;
 use super::flows::{Fate, Flows, Shift, Standing};
 use super::group_slots::GroupRate;
@@ -12,9 +13,8 @@ use super::rate::Debt;
 use super::record::{ItemState, Record, end_of};
 use super::rows::Rows;
 use super::slots::{Rate, Slots};
-use crate::core::jobs::queue::Now;
 use crate::core::jobs::queue::digest::Digest;
-use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::queue::size::Size;
 use crate::model::codec::Writer;
 use crate::model::operation::work::{Released, Settings, Texts};
 use crate::model::types::Level;

@@ -2,7 +2,7 @@
 
 use crate::core::jobs::packed::{Pages, Table, packed, split_key};
 use crate::core::jobs::queue::digest::Digest;
-use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::queue::size::Size;
 use crate::model::operation::work::Content;
 use crate::model::types::Stub;
 

@@ -2,12 +2,24 @@
 
 use std::time::Duration;
 
-use crate::core::jobs::queue::StoredQueue;
+use super::StoredQueue;
+use crate::model::operation::QueueId;
+use crate::model::operation::work::QueueSummary;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::work::{By, Item, State};
 use crate::model::types::Level;
 
 impl StoredQueue {
+    /// The queue as callers see it.
+    pub(in crate::core::jobs::queue) fn report(&self, id: QueueId) -> QueueSummary {
+        let (name, settings, counts) = (self.name.clone(), *self.settings(), self.counts());
+        let texts = self.texts().cloned();
+        let (children, waiting_parents) =
+            self.flows().map_or((0, 0), |it| (it.children, it.waiting.len()));
+        let bytes = self.size().payload;
+        QueueSummary { name, id, settings, texts, counts, bytes, children, waiting_parents }
+    }
+
     /// The ids of the first items in a state: of ready ones those that stand first in the line, of leased and delayed ones
     /// those that are due first, of dead ones the lowest. Items with a group or a due time come after the others, and
     /// waiting parents last.

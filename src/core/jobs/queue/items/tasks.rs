@@ -5,7 +5,7 @@
 
 use super::fresh::Value;
 use crate::core::jobs::queue::digest::Digest;
-use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::queue::size::Size;
 use crate::model::operation::work::limits::{MAX_NAME, MAX_TASKS};
 use crate::model::operation::work::task::{TaskHash, TaskMark};
 use crate::model::operation::work::{Content, OTHER_TASKS, State};

@@ -4,8 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::find::BlockedGroup;
+use super::lookup::Pattern;
+use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::record::{ItemState, short};
-use crate::core::jobs::queue::{Pattern, Queues, StoredQueue};
+use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::{JobReply, QueueSummary};
 use crate::model::operation::{Name, QueueId};
 

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::error::Error;
 use crate::core::jobs::queue::items::line::NO_PLACE;
-use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::Name;
 use crate::model::operation::work::filter::{Death, Filter};
 use crate::model::operation::work::limits::MAX_ANSWER;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::core::jobs::queue::Queues;
-use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::queue::size::Size;
+use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::{Name, QueueId};
 
 /// About how many queues a search for a prefix looks at.

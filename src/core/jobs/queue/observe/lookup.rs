@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::ops::RangeInclusive;
 
-use crate::core::jobs::queue::Queues;
+use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::QueueId;
 use crate::model::operation::work::JobReply;
 use crate::model::operation::{Name, integer};

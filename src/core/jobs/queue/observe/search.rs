@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::core::jobs::queue::Queues;
+use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::QueueId;
 use crate::model::operation::work::{By, Item, Source};
 

@@ -1,13 +1,13 @@
-//! What operators watch: how much is in the queues, and what happened to items. No part of the state: no answer depends on
-//! it.
+//! What operators watch: how much is in the queues.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::held::HeldSearch;
+use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::fresh::Value;
 use crate::core::jobs::queue::items::record::Record;
-use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::{Name, QueueId};
 
 /// How many queues [`QueueStats`] has by name for each measure: items, dead items, waiting time, holding time and blocked time.
@@ -19,59 +19,6 @@ const WOKEN: usize = 16;
 
 /// In milliseconds since 1970: the year 2020. A clock that shows an earlier time was never set.
 const FIRST_TIME: u64 = 1_577_836_800_000;
-
-/// What happened to items, counted.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct ItemEvents {
-    /// They were pushed, by either service.
-    pub pushed: u64,
-    /// They were acked, or popped.
-    pub done: u64,
-    /// An attempt failed, and its worker said so.
-    pub failed: u64,
-    /// A lease ended that nobody had renewed.
-    pub leases_ended: u64,
-    /// They became dead.
-    pub died: u64,
-    /// Their time to live ended while they waited, and they count as dead too. Or `max_age` or `max_idle` removed them.
-    pub expired: u64,
-    /// They were not stored, because their keys were taken.
-    pub skipped: u64,
-    /// They were not stored, because their queue was at a limit.
-    pub refused: u64,
-    /// They were published, and a lossy subscription lost them.
-    pub dropped: u64,
-    /// A schedule pushed them.
-    pub fired: u64,
-}
-
-impl ItemEvents {
-    /// Adds what happened since.
-    pub fn add(&mut self, since: Self) {
-        let Self {
-            pushed,
-            done,
-            failed,
-            leases_ended,
-            died,
-            expired,
-            skipped,
-            refused,
-            dropped,
-            fired,
-        } = since;
-        self.pushed += pushed;
-        self.done += done;
-        self.failed += failed;
-        self.leases_ended += leases_ended;
-        self.died += died;
-        self.expired += expired;
-        self.skipped += skipped;
-        self.refused += refused;
-        self.dropped += dropped;
-        self.fired += fired;
-    }
-}
 
 /// What is in the queues, as far as they were looked at: `Queues::look` does that in steps.
 #[derive(Clone, Debug, Default)]
@@ -208,17 +155,12 @@ impl Queues {
         }
         true
     }
-
-    /// What happened to items since this was asked last.
-    pub(crate) fn take_events(&mut self) -> ItemEvents {
-        std::mem::take(&mut self.events)
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::jobs::queue::Limits;
+    use crate::core::jobs::queue::{ItemEvents, Limits};
     use crate::model::operation::work::{Content, JobOp, JobReply, Released, SettingChanges};
     use crate::model::operation::{IntegerOp, Operation, Reply};
 

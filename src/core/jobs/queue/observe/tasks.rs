@@ -1,6 +1,6 @@
 //! How many jobs of each task a queue has.
 
-use crate::core::jobs::queue::Queues;
+use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::Name;
 
 /// The stored jobs of one task in one queue.

@@ -1,12 +1,12 @@
 //! A worker reports on items by their ids. That acts on the latest hand-out of each, even if its lease no longer counts.
 
-use crate::core::jobs::queue::Queues;
 use crate::core::jobs::queue::items::record::ItemState;
+use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::{JobReply, Report};
 use crate::model::operation::{QueueId, Rejection};
 
 impl Queues {
-    pub(in crate::core::jobs::queue) fn report_by_id(
+    pub(super) fn report_by_id(
         &mut self,
         name: &str,
         items: &[u64],

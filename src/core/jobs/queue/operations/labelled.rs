@@ -1,17 +1,15 @@
 //! The seven calls of `FTQueue`: queues by label and id, items that are integers.
 
 use crate::core::jobs::queue::admission::arrivals::Load;
+use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::fresh::Value;
-use crate::core::jobs::queue::memory::size::Size;
-use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::core::jobs::queue::size::Size;
+use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::{Answer, IntegerOp, Name, QueueId, Rejection};
 
 impl Queues {
-    pub(in crate::core::jobs::queue) fn act(
-        &mut self,
-        action: IntegerOp,
-    ) -> Result<Answer, Rejection> {
+    pub(super) fn act(&mut self, action: IntegerOp) -> Result<Answer, Rejection> {
         match action {
             IntegerOp::Create { label } => self.find_or_make(Name::Label(label)).map(Answer::Queue),
             IntegerOp::Destroy { queue } if self.delete(queue) => Ok(Answer::Destroyed),
@@ -63,7 +61,7 @@ impl Queues {
             if let Value::Content(_) = value {
                 shared.recorder.leaving(EventKind::Done, queue, first);
             }
-            queue.pop(first, now, shared.leases).inspect(|value| shared.bodies.leave(value))
+            queue.pop(first, now, shared.leases).inspect(|value| shared.bodies.leave(value.stub()))
         });
         self.note(id, |events| events.done += 1);
         Ok(Answer::Item(Some(item)))

@@ -1,8 +1,8 @@
 //! What happens to items after their push: they are handed out on leases, and done.
 
-use crate::core::jobs::queue::Queues;
 use crate::core::jobs::queue::items::Lease;
-use crate::core::jobs::queue::memory::totals::Shared;
+use crate::core::jobs::queue::state::Queues;
+use crate::core::jobs::queue::state::totals::Shared;
 use crate::core::planted::{planted, planted_panic};
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::MAX_ANSWER;
@@ -26,7 +26,7 @@ struct HandOut<'a> {
 
 impl Queues {
     /// Gives the leases that do not count, by bit. So do [`Self::renew`] and [`Self::release`].
-    pub(in crate::core::jobs::queue) fn ack(&mut self, leases: &[u64]) -> u128 {
+    pub(super) fn ack(&mut self, leases: &[u64]) -> u128 {
         let (mut lost, mut rest) = (0, leases.iter().copied().enumerate().peekable());
         let (clock, needs_running) = (self.clock, planted!(in self.planted, EndedLeaseIsLost));
         while let Some((first, lease)) = rest.next() {
@@ -40,9 +40,12 @@ impl Queues {
                 while let Some((place, lease, item)) = next {
                     let is_refused =
                         needs_running && !matches!(queue.state_of(item), Some((State::Leased, _)));
-                    match (!is_refused).then(|| queue.ack((item, lease), clock, shared)) {
+                    let note = |queue: &_, record: &_| shared.recorder.done(queue, item, record);
+                    match (!is_refused)
+                        .then(|| queue.ack((item, lease), clock, shared.leases, note))
+                    {
                         Some(Some(record)) => {
-                            shared.bodies.leave(&record.value);
+                            shared.bodies.leave(record.value.stub());
                             done += 1;
                         }
                         _ => lost |= 1 << place,
@@ -68,11 +71,7 @@ impl Queues {
         lost
     }
 
-    pub(in crate::core::jobs::queue) fn renew(
-        &mut self,
-        leases: &[u64],
-        seconds: Option<u32>,
-    ) -> u128 {
+    pub(super) fn renew(&mut self, leases: &[u64], seconds: Option<u32>) -> u128 {
         self.each_lease(leases, |state, lease, (queue, id)| {
             let (now, skips) = (state.now(), planted!(in state.planted, RenewKeepsTimer));
             let has_memory = state.admission().room_for_hand_outs(queue).is_some();
@@ -85,13 +84,13 @@ impl Queues {
     }
 
     /// Acks what rides on a receive, and then hands out items.
-    pub(in crate::core::jobs::queue) fn receive(
+    pub(super) fn receive(
         &mut self,
         names: &[Box<str>],
         (most, seconds): (u32, Option<u32>),
         ReceiveExtras { acks, worker, runs, time }: &ReceiveExtras,
     ) -> Result<JobReply, Rejection> {
-        self.note_ask(names, worker.as_ref());
+        self.noted.iter_mut().for_each(|noted| noted.ask(names, worker.as_ref()));
         let lost = self.ack(acks);
         self.tell_parents();
         let worker = worker.as_ref().filter(|name| self.admission().admits_worker(name, most));
@@ -185,12 +184,7 @@ impl Queues {
         lost
     }
 
-    pub(in crate::core::jobs::queue) fn release(
-        &mut self,
-        leases: &[u64],
-        as_what: Released,
-        error: &str,
-    ) -> u128 {
+    pub(super) fn release(&mut self, leases: &[u64], as_what: Released, error: &str) -> u128 {
         self.each_lease(leases, |state, lease, (id, item)| {
             let (now, room) = (state.now(), state.admission().room_for_notes());
             let has_failed = as_what.is_failure();
@@ -209,7 +203,7 @@ impl Queues {
     }
 
     /// Items were handed out to callers that are gone.
-    pub(in crate::core::jobs::queue) fn give_back(&mut self, leases: &[u64]) {
+    pub(super) fn give_back(&mut self, leases: &[u64]) {
         self.release(leases, Released::Untried(0), "");
     }
 }

@@ -6,26 +6,15 @@ use std::ops::Bound::Included;
 use super::moves::Moving;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::items::record::{ItemState, Record};
-use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::limits::{MAX_IDS, MAX_TOUCHED};
 use crate::model::operation::work::{Source, State};
 use crate::model::operation::{QueueId, Rejection};
 use crate::model::types::Level;
 
-impl StoredQueue {
-    /// The first dead item that waits to move to the dead queue.
-    pub(in crate::core::jobs::queue) fn first_letter(&self) -> Option<u64> {
-        self.letter_from(0)
-    }
-
-    fn letter_from(&self, id: u64) -> Option<u64> {
-        self.records()?.lists.dead.letter_from(id)
-    }
-}
-
 impl Queues {
     /// An attempt has failed. If the item died of that, it moves to its queue's dead queue. It can have to wait for that.
-    pub(in crate::core::jobs::queue) fn pass_on_dead(&mut self, id: QueueId, item: u64) {
+    pub(super) fn pass_on_dead(&mut self, id: QueueId, item: u64) {
         if self.could_overtake(id, item) && self.dead_letter(id, item).is_some() {
             return self.set_waiting(id, item, true);
         }
@@ -38,7 +27,7 @@ impl Queues {
     }
 
     /// Moves dead letters that wait, with each tick. Each tick begins at another queue, so that none holds up the others.
-    pub(in crate::core::jobs::queue) fn pass_on_waiting(&mut self) {
+    pub(super) fn pass_on_waiting(&mut self) {
         let mut hash = Digest::new();
         hash.add(self.clock);
         let start = (0, (hash.finish() % (self.last_id.cast_unsigned() + 1)).cast_signed());

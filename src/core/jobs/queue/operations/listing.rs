@@ -1,21 +1,9 @@
 //! The calls of `Queues` that only look.
 
-use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::limits::{MAX_ANSWER, MAX_TOUCHED};
 use crate::model::operation::work::{self, By, JobOp, JobReply, State};
 use crate::model::operation::{Name, QueueId, Rejection};
-
-impl StoredQueue {
-    /// The queue as callers see it.
-    pub(in crate::core::jobs::queue) fn report(&self, id: QueueId) -> work::QueueSummary {
-        let (name, settings, counts) = (self.name.clone(), *self.settings(), self.counts());
-        let texts = self.texts().cloned();
-        let (children, waiting_parents) =
-            self.flows().map_or((0, 0), |it| (it.children, it.waiting.len()));
-        let bytes = self.size().payload;
-        work::QueueSummary { name, id, settings, texts, counts, bytes, children, waiting_parents }
-    }
-}
 
 impl Queues {
     /// The queue with this name, as callers see it.
@@ -34,7 +22,7 @@ impl Queues {
     }
 
     /// How many queues, items or schedules a call looks at, at most. A short page can take as long to find as a full one.
-    pub(in crate::core::jobs::queue) fn listed_by(&self, work: &JobOp) -> u64 {
+    pub(super) fn listed_by(&self, work: &JobOp) -> u64 {
         let all = match work {
             JobOp::ListQueues { .. } => self.queues.len() as u64,
             JobOp::ListItems { .. } => self.items,
@@ -46,12 +34,7 @@ impl Queues {
     }
 
     /// A page of queues, of those whose names begin with `prefix` and come after `after`.
-    pub(in crate::core::jobs::queue) fn list_queues(
-        &self,
-        prefix: &str,
-        after: Option<&str>,
-        most: u32,
-    ) -> JobReply {
+    pub(super) fn list_queues(&self, prefix: &str, after: Option<&str>, most: u32) -> JobReply {
         use std::ops::Bound::{Excluded, Included, Unbounded};
         let after = after.map(Name::from);
         let from = match &after {
@@ -96,18 +79,14 @@ impl Queues {
     }
 
     /// One item, as a page.
-    pub(in crate::core::jobs::queue) fn get_item(
-        &self,
-        name: &str,
-        by: &By,
-    ) -> Result<JobReply, Rejection> {
+    pub(super) fn get_item(&self, name: &str, by: &By) -> Result<JobReply, Rejection> {
         let queue = self.find(name).and_then(|id| self.queues.get(&id));
         let item = queue.ok_or(Rejection::NameNotFound)?.find(by, self.clock);
         Ok(JobReply::Items(vec![item.ok_or(Rejection::ItemNotFound)?], None))
     }
 
     /// A page of a queue's items: in a state, or in any.
-    pub(in crate::core::jobs::queue) fn list_items(
+    pub(super) fn list_items(
         &self,
         id: QueueId,
         state: Option<State>,

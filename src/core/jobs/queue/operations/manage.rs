@@ -1,7 +1,8 @@
 //! What an operator does to a queue: changes its settings, retries, cancels or removes items, and frees keys.
 
-use crate::core::jobs::queue::memory::size::Size;
-use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::core::jobs::queue::items::StoredQueue;
+use crate::core::jobs::queue::size::Size;
+use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::{HOUR, MAX_TOUCHED};
 use crate::model::operation::work::{
@@ -10,7 +11,7 @@ use crate::model::operation::work::{
 use crate::model::operation::{Name, QueueId, Rejection};
 
 impl Queues {
-    pub(in crate::core::jobs::queue) fn set(
+    pub(super) fn set(
         &mut self,
         name: &str,
         changes: &SettingChanges,
@@ -53,11 +54,7 @@ impl Queues {
             .map_err(|_| Rejection::QueuesFull { limit })
     }
 
-    pub(in crate::core::jobs::queue) fn remove(
-        &mut self,
-        name: &str,
-        which: &Which,
-    ) -> Result<JobReply, Rejection> {
+    pub(super) fn remove(&mut self, name: &str, which: &Which) -> Result<JobReply, Rejection> {
         let (id, queue) = self.named_queue(name)?;
         let ids = match which {
             Which::Ids(ids) => return self.remove_by_id(id, ids),
@@ -77,19 +74,14 @@ impl Queues {
     }
 
     /// Gives how many of them the queue had. `why` is for the journal.
-    pub(in crate::core::jobs::queue) fn remove_items(
-        &mut self,
-        id: QueueId,
-        items: &[u64],
-        why: EventKind,
-    ) -> usize {
+    pub(super) fn remove_items(&mut self, id: QueueId, items: &[u64], why: EventKind) -> usize {
         let saves_runs = self.admission().saves_runs();
         let removed = self.change(id, |queue, shared| {
             let mut removed = 0;
             for item in items {
                 shared.recorder.leaving(why, queue, *item);
                 if let Some(value) = queue.remove(*item, shared.leases) {
-                    shared.bodies.leave(&value);
+                    shared.bodies.leave(value.stub());
                     removed += 1;
                 }
             }
@@ -99,17 +91,13 @@ impl Queues {
         removed.unwrap_or(0)
     }
 
-    pub(in crate::core::jobs::queue) fn retry(
-        &mut self,
-        name: &str,
-        ids: &[u64],
-    ) -> Result<JobReply, Rejection> {
+    pub(super) fn retry(&mut self, name: &str, ids: &[u64]) -> Result<JobReply, Rejection> {
         let (id, queue) = self.named_queue(name)?;
         let ids = if ids.is_empty() { &queue.first_in(State::Dead, self.level) } else { ids };
         Ok(self.change_each(id, ids, EventKind::Retried, StoredQueue::retry))
     }
 
-    pub(in crate::core::jobs::queue) fn change_items(
+    pub(super) fn change_items(
         &mut self,
         name: &str,
         action: ItemAction,
@@ -160,30 +148,19 @@ impl Queues {
         changed(count.unwrap_or(0))
     }
 
-    pub(in crate::core::jobs::queue) fn get_key(
-        &self,
-        name: &str,
-        key: &str,
-    ) -> Result<JobReply, Rejection> {
+    pub(super) fn get_key(&self, name: &str, key: &str) -> Result<JobReply, Rejection> {
         let (_, queue) = self.named_queue(name)?;
         Ok(JobReply::Key(queue.key_status(&key.into(), self.clock)))
     }
 
-    pub(in crate::core::jobs::queue) fn free_key(
-        &mut self,
-        name: &str,
-        key: &str,
-    ) -> Result<JobReply, Rejection> {
+    pub(super) fn free_key(&mut self, name: &str, key: &str) -> Result<JobReply, Rejection> {
         let (id, _) = self.named_queue(name)?;
         let freed = self
             .change(id, |queue, _| queue.with_records(|work, _| work.lists.free_key(&key.into())));
         Ok(changed(usize::from(freed.flatten() == Some(true))))
     }
 
-    pub(in crate::core::jobs::queue) fn free_oldest_keys(
-        &mut self,
-        name: &str,
-    ) -> Result<JobReply, Rejection> {
+    pub(super) fn free_oldest_keys(&mut self, name: &str) -> Result<JobReply, Rejection> {
         let (id, _) = self.named_queue(name)?;
         let freed = self.change(id, |queue, _| {
             queue.with_records(|work, _| {
@@ -193,11 +170,6 @@ impl Queues {
         let freed = freed.flatten().unwrap_or(0);
         self.steps += freed as u64;
         Ok(changed(freed))
-    }
-
-    pub(super) fn named_queue(&self, name: &str) -> Result<(QueueId, &StoredQueue), Rejection> {
-        let found = self.find(name).and_then(|id| Some((id, self.queues.get(&id)?)));
-        found.ok_or(Rejection::NameNotFound)
     }
 }
 

@@ -1,11 +1,12 @@
 //! What each operation does.
 //!
 //! ```text
+//! execute        where each operation begins
 //! store          a push or a commit
 //! new_items      what their keys decide
 //! versions       which items a new one replaces, at once or after their attempts
 //! publish        a call that publishes
-//! subscriptions  which queues subscribe to which topics
+//! subscriptions  queues subscribe to topics
 //! leases         receives, acks and releases
 //! by_id          acks, renewals and releases of items that are named by their ids
 //! save           a job saves its place, starts children and waits
@@ -19,25 +20,26 @@
 //! schedules      schedules, and their firing
 //! timers         what ends by itself
 //! refills        the slots of rates
-//! uploads        operations that come in pieces
+//! actions        what the timeline shows of a call
 //! ```
 
+mod actions;
 mod by_id;
-pub(super) mod labelled;
-pub(super) mod leases;
+mod execute;
+mod labelled;
+mod leases;
 mod letters;
-pub(super) mod listing;
-pub(super) mod manage;
+mod listing;
+mod manage;
 pub(super) mod moves;
 mod new_items;
-pub(super) mod parents;
+mod parents;
 mod publish;
-pub(super) mod refills;
+mod refills;
 mod results;
 mod save;
-pub(super) mod schedules;
-pub(super) mod store;
-pub(super) mod subscriptions;
-pub(super) mod timers;
-pub(super) mod uploads;
+mod schedules;
+mod store;
+mod subscriptions;
+mod timers;
 mod versions;

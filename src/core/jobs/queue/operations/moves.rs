@@ -8,14 +8,15 @@ use std::sync::Arc;
 
 use super::manage::changed;
 use crate::core::jobs::queue::admission::arrivals::Load;
+use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::details::Details;
 use crate::core::jobs::queue::items::fresh::Value;
 use crate::core::jobs::queue::items::groups::Groups;
 use crate::core::jobs::queue::items::line::NO_PLACE;
 use crate::core::jobs::queue::items::record::{ItemState, Record};
 use crate::core::jobs::queue::items::tasks::TaskName;
-use crate::core::jobs::queue::memory::size::Size;
-use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::core::jobs::queue::size::Size;
+use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::{JobReply, Past, State, StateSet};
 use crate::model::operation::{Name, QueueId, Rejection};
 use crate::model::types::Level;
@@ -151,7 +152,7 @@ impl StoredQueue {
 
 impl Queues {
     /// See `JobOp::Move`.
-    pub(in crate::core::jobs::queue) fn move_items(
+    pub(super) fn move_items(
         &mut self,
         (name, to): (&str, Option<&str>),
         items: &[u64],

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use twox_hash::XxHash3_64;
 
 use super::versions::Version;
-use crate::core::jobs::queue::Queues;
 use crate::core::jobs::queue::items::details::Details;
+use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::QueueId;
 use crate::model::operation::work::{Content, Link};
 use crate::model::types::Level;

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use super::new_items::Target;
 use super::store::Outcome;
-use crate::core::jobs::queue::Queues;
+use crate::core::jobs::queue::state::Queues;
 use crate::core::planted::planted;
 use crate::model::operation::work::limits::MAX_COPIES;
 use crate::model::operation::work::{Batch, Content, Copies, ForParents, JobReply, Publication};
@@ -23,7 +23,7 @@ struct Route {
 
 impl Queues {
     /// A commit in its widest form.
-    pub(in crate::core::jobs::queue) fn publish(
+    pub(super) fn publish(
         &mut self,
         acks: &[u64],
         pushes: &[Batch],

@@ -1,8 +1,9 @@
 //! Tells the replica which slots of rates a call has taken, and frees them when it says so.
 
+use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::slots::{Rate, Slots, Taken};
-use crate::core::jobs::queue::memory::totals::Shared;
-use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::core::jobs::queue::state::Queues;
+use crate::core::jobs::queue::state::totals::Shared;
 use crate::model::operation::{QueueId, RatedGroup, SlotBatch};
 
 impl StoredQueue {
@@ -13,7 +14,7 @@ impl StoredQueue {
 
 impl Queues {
     /// As [`Self::change`], for a change that hands out items. Notes the slots that they take.
-    pub(in crate::core::jobs::queue) fn serve<T>(
+    pub(super) fn serve<T>(
         &mut self,
         id: QueueId,
         change: impl FnOnce(&mut StoredQueue, &mut Shared<'_>) -> T,
@@ -41,19 +42,14 @@ impl Queues {
     }
 
     /// See `InternalOp::RefillGroup`.
-    pub(in crate::core::jobs::queue) fn refill_group(
-        &mut self,
-        group: &RatedGroup,
-        batch: SlotBatch,
-        count: u64,
-    ) {
+    pub(super) fn refill_group(&mut self, group: &RatedGroup, batch: SlotBatch, count: u64) {
         self.change(batch.queue, |queue, _| {
             queue.with_records(|work, _| work.refill_group(group, batch, count))
         });
     }
 
     /// See `InternalOp::Refill`.
-    pub(in crate::core::jobs::queue) fn refill(&mut self, batch: SlotBatch, count: u64) {
+    pub(super) fn refill(&mut self, batch: SlotBatch, count: u64) {
         self.change(batch.queue, |queue, _| {
             queue.with_records(|work, _| work.slots.refill(batch, count))
         });

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 
 use super::store::Acked;
 use crate::core::jobs::queue::admission::arrivals::Beside;
+use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::record::Record;
-use crate::core::jobs::queue::memory::size::Size;
-use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::core::jobs::queue::size::Size;
+use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::Rejection;
 use crate::model::operation::work::limits::MAX_ANSWER;
 use crate::model::operation::work::{Content, JobReply, Link, ResultPage, Whose};
@@ -87,7 +88,7 @@ impl Queues {
     }
 
     /// See `JobOp::ListResults`.
-    pub(in crate::core::jobs::queue) fn list_results(
+    pub(super) fn list_results(
         &self,
         whose: &Whose,
         after: u64,

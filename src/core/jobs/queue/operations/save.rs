@@ -2,9 +2,10 @@
 
 use super::new_items::Target;
 use crate::core::jobs::queue::admission::arrivals::Beside;
+use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::record::{ItemState, Record};
-use crate::core::jobs::queue::memory::size::Size;
-use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::core::jobs::queue::size::Size;
+use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::Rejection;
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::MAX_TOUCHED;
@@ -14,10 +15,7 @@ const LOST: Rejection = Rejection::LeaseLost { place: 0 };
 
 impl Queues {
     /// See [`Save`].
-    pub(in crate::core::jobs::queue) fn save(
-        &mut self,
-        save: &Save,
-    ) -> Result<JobReply, Rejection> {
+    pub(super) fn save(&mut self, save: &Save) -> Result<JobReply, Rejection> {
         let (job, queue, record) = self.last_leased(save.lease).ok_or(LOST)?;
         let before = record.saved();
         if before.is_some_and(|it| (it.lease, it.version) == (save.lease, save.version)) {

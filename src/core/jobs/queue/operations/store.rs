@@ -6,9 +6,10 @@ use std::sync::Arc;
 use super::new_items::{NewBatch, Target};
 use crate::core::jobs::queue::admission::arrivals::{Beside, Commit, Load};
 use crate::core::jobs::queue::bodies::Bodies;
+use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::flows::{Fate, Shift};
-use crate::core::jobs::queue::memory::size::Size;
-use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::core::jobs::queue::size::Size;
+use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::MAX_NAMES;
 use crate::model::operation::work::{Content, JobReply, Link, NewIds, State};
@@ -48,7 +49,7 @@ pub(super) struct Outcome {
 
 impl Queues {
     /// Acks the leases, then stores the items that are not skipped. Makes the queues.
-    pub(in crate::core::jobs::queue) fn store<'a>(
+    pub(super) fn store<'a>(
         &mut self,
         acks: &[u64],
         batches: impl Iterator<Item = (&'a str, &'a [Content])> + Clone,

@@ -6,40 +6,17 @@
 //! The removal of results, kept keys, dead items and idle queues is *cleaning*. One changed setting can make millions of those overdue.
 //! So from [`Level::SNOOZE`] on, cleaning has a budget of its own, and the clock does not wait for it.
 
+use crate::core::jobs::queue::items::deadlines::End;
 use crate::core::jobs::queue::items::line::ReadyList;
-use crate::core::jobs::queue::items::record::end_of;
-use crate::core::jobs::queue::items::records::{Records, Wait};
-use crate::core::jobs::queue::memory::rankings::Ranking;
-use crate::core::jobs::queue::{Now, Queues, StoredQueue};
+use crate::core::jobs::queue::items::records::Records;
+use crate::core::jobs::queue::items::{Now, StoredQueue};
+use crate::core::jobs::queue::state::Queues;
+use crate::core::jobs::queue::tables::rankings::Ranking;
 use crate::core::planted::{planted, planted_panic};
 use crate::model::operation::work::job_event::{EventKind, KEEP_DEAD};
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::{Name, QueueId};
 use crate::model::types::Level;
-
-/// What a tick ends, with the item's id. At the same tick they end in this order.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(in crate::core::jobs::queue) enum End {
-    Lease(u64),
-    Delay(u64),
-    Debt,
-    Slots,
-    /// A result whose parent has left.
-    Result,
-    GroupSlots,
-    /// The slots of a group under an earlier `rate_per_group`.
-    EarlierEra,
-    KeptKey,
-    Dead(u64),
-    Idle,
-}
-
-/// What the calendar ends.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(in crate::core::jobs::queue) enum Timer {
-    Due,
-    Expiry,
-}
 
 /// How much more one operation can do.
 struct Budget {
@@ -47,110 +24,9 @@ struct Budget {
     cleanings: usize,
 }
 
-impl Records {
-    /// What the clock ends next, and at which tick. Cleaning is left out.
-    pub(in crate::core::jobs::queue) fn next_end(&self) -> Option<(u64, End)> {
-        let (lists, settings) = (&self.lists, &self.settings);
-        let ends = [
-            lists.leased.first().map(|&(until, id)| (until, End::Lease(id))),
-            lists.delayed.first().map(|((until, id), ())| (until, End::Delay(id))),
-            self.debt.next_payment(settings.max_per_period).map(|tick| (tick, End::Debt)),
-            self.slots.next_end().map(|tick| (tick, End::Slots)),
-            self.next_group_end().map(|(tick, _)| (tick, End::GroupSlots)),
-            // This only starts the time again. If it came late, the lease could be gone, and the queue would be deleted.
-            self.idle_end().filter(|_| !lists.leased.is_empty()),
-        ];
-        ends.into_iter().flatten().min()
-    }
-
-    /// What is cleaned next, and from which tick on.
-    pub(in crate::core::jobs::queue) fn next_cleaning(&self) -> Option<(u64, End)> {
-        let (lists, settings) = (&self.lists, &self.settings);
-        let key = lists.keys().and_then(|keys| keys.oldest_tick());
-        let dead = if settings.keep_dead > 0 { lists.dead.oldest() } else { None };
-        let removal = |died: u64| end_of(died.max(self.keeps_dead_since), settings.keep_dead);
-        let ends = [
-            self.flows
-                .as_ref()
-                .and_then(|it| it.results.first_abandoned())
-                .map(|_| (0, End::Result)),
-            self.has_earlier_era().then_some((0, End::EarlierEra)),
-            key.map(|tick| (end_of(tick, settings.key_time()), End::KeptKey)),
-            dead.map(|(died, id)| (removal(died), End::Dead(id))),
-            self.idle_end().filter(|_| lists.leased.is_empty()),
-        ];
-        ends.into_iter().flatten().min()
-    }
-
-    fn idle_end(&self) -> Option<(u64, End)> {
-        let seconds = self.settings.max_idle;
-        (seconds > 0).then(|| (end_of(self.used_at, seconds), End::Idle))
-    }
-
-    /// Ends what is due, unless that removes results, a dead item or the queue: the caller does that.
-    pub(in crate::core::jobs::queue) fn end(
-        &mut self,
-        line: &mut ReadyList,
-        (tick, end): (u64, End),
-        now: Now,
-    ) {
-        match end {
-            End::Lease(id) => {
-                self.change(line, id, |record| record.error = record.error.after_lease(now.level));
-                self.fail(line, id, Wait::Not { claimed: true }, now);
-            }
-            End::Delay(id) => self.end_delay(line, id),
-            End::Debt => self.debt.pay(self.settings.max_per_period, tick),
-            End::Slots => self.slots.end(tick),
-            End::GroupSlots => self.end_group_slots(),
-            End::EarlierEra => drop(self.free_oldest_group()),
-            End::KeptKey => drop(self.lists.forget_key()),
-            End::Result | End::Dead(_) => {}
-            End::Idle => self.used_at = now.clock,
-        }
-    }
-
-    /// The calendar's next time here, with its item.
-    pub(in crate::core::jobs::queue) fn next_timer(&self) -> Option<(u64, u64, Timer)> {
-        let indexes = self.lists.indexes.as_ref()?;
-        let due = indexes.due_times.first().map(|((time, id), ())| (time, id, Timer::Due));
-        let expiry = indexes.expiries.first().map(|((time, id), ())| (time, id, Timer::Expiry));
-        due.into_iter().chain(expiry).min()
-    }
-
-    /// That time has come. Gives the id of the item, if it expired.
-    fn end_timer(&mut self, line: &mut ReadyList, now: Now) -> Option<u64> {
-        let (_, id, timer) = self.next_timer()?;
-        if timer == Timer::Due {
-            self.join(line, id, false);
-            return None;
-        }
-        self.change(line, id, |record| record.details.get_or_insert_default().has_expired = true);
-        // A leased item can still finish.
-        let dies = self.records.leased(id).is_none();
-        if dies {
-            self.bury_expired(line, id, now);
-        }
-        dies.then_some(id)
-    }
-}
-
-impl StoredQueue {
-    /// When `max_age` removes the item with the lowest id, and that id. Later items wait for it, so they need no index. An
-    /// integer has no push time, and stays.
-    pub(in crate::core::jobs::queue) fn next_removal(&self) -> Option<(u64, u64)> {
-        let work = self.records().filter(|work| work.settings.max_age > 0)?;
-        let fresh = self.line().fresh();
-        let id = fresh.first_id().into_iter().chain(work.records.first_id()).min()?;
-        let since =
-            fresh.get(id).map_or_else(|| work.records.ages_from(id), |it| it.push_time())?;
-        Some((since.saturating_add(u64::from(work.settings.max_age) * 1_000), id))
-    }
-}
-
 impl Queues {
     /// A worker asks for a queue's items, or reports on one. So that queue is not idle.
-    pub(in crate::core::jobs::queue) fn note_use(&mut self, id: QueueId) {
+    pub(super) fn note_use(&mut self, id: QueueId) {
         let (work, clock) = (self.queues.get(&id).and_then(StoredQueue::records), self.clock);
         if work.is_some_and(|work| work.settings.max_idle > 0 && work.used_at != clock) {
             self.change(id, |queue, _| queue.with_records(|work, _| work.used_at = clock));
@@ -175,7 +51,7 @@ impl Queues {
     }
 
     /// Ends some more of what has ended by now.
-    pub(in crate::core::jobs::queue) fn sweep(&mut self, at: u64) {
+    pub(super) fn sweep(&mut self, at: u64) {
         if at == self.clock {
             self.end_due();
         }
@@ -244,7 +120,7 @@ impl Queues {
     }
 
     /// The calendar shows this, in milliseconds since 1970.
-    pub(in crate::core::jobs::queue) fn reach(&mut self, calendar: u64) {
+    pub(super) fn reach(&mut self, calendar: u64) {
         let now = self.now();
         for _ in 0..MAX_TOUCHED {
             let Some(id) = first_until(&self.timers, calendar) else {

@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 
+use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::record::ItemState;
-use crate::core::jobs::queue::memory::totals::Shared;
-use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::core::jobs::queue::state::Queues;
+use crate::core::jobs::queue::state::totals::Shared;
 use crate::model::operation::QueueId;
 use crate::model::operation::work::job_event::EventKind;
 
@@ -60,7 +61,7 @@ impl StoredQueue {
     fn remove_version(&mut self, id: u64, shared: &mut Shared<'_>) {
         shared.recorder.leaving(EventKind::Replaced, self, id);
         if let Some(value) = self.remove(id, shared.leases) {
-            shared.bodies.leave(&value);
+            shared.bodies.leave(value.stub());
         }
     }
 }

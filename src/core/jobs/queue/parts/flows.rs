@@ -2,7 +2,8 @@
 
 use super::queues::{content, counted, encode_content, small};
 use super::{DELETED_CHILDREN, Each, FULL, RESULTS};
-use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::core::jobs::queue::items::StoredQueue;
+use crate::core::jobs::queue::state::Queues;
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::work::{Content, Link};
 

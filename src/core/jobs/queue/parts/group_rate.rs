@@ -2,10 +2,11 @@
 
 use super::queues::{counted, small};
 use super::{Each, FULL, GROUP_RATE, unsigned};
+use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::group_slots::Held;
 use crate::core::jobs::queue::items::records::Records;
 use crate::core::jobs::queue::items::slots::Slots;
-use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::core::jobs::queue::state::Queues;
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::RatedGroup;
 

@@ -2,8 +2,9 @@
 
 use super::queues::counted;
 use super::{Each, KEPT_KEY, SCHEDULE, SUBSCRIPTION, TASK, TEXTS, text, unsigned};
-use crate::core::jobs::queue::operations::schedules::Stored;
-use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::core::jobs::queue::items::StoredQueue;
+use crate::core::jobs::queue::state::Queues;
+use crate::core::jobs::queue::tables::schedules::Stored;
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::QueueId;
 use crate::model::operation::work::limits::{MAX_NAME, MAX_SUBSCRIPTIONS};

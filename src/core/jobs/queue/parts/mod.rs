@@ -51,10 +51,11 @@ use self::clients::{decode_client, encode_client};
 use self::queues::{
     content, counted, decode_queue, decode_record, encode_queue, encode_records, encode_run,
 };
+use super::items::StoredQueue;
 use super::items::fresh::Value;
 use super::items::leases::Leases;
-use super::memory::totals::Tally;
-use super::{Queues, StoredQueue};
+use super::state::Queues;
+use super::state::totals::Tally;
 use crate::model::codec::{MAX_VARINT_LEN, Malformed, Reader, Writer};
 use crate::model::operation::work::limits::{MAX_ERROR, MAX_NAME, MAX_SAVED};
 use crate::model::operation::work::{Content, MAX_CONTENT};
@@ -188,12 +189,6 @@ impl Queues {
         self.uploads.encode(UPLOAD, each)
     }
 
-    /// The numbers of the part `room`, if the state has that.
-    pub(super) fn room_numbers(&self) -> Option<[u64; 2]> {
-        Some([self.budget.disk_limit.unwrap_or(0), self.budget.overdraft.taken])
-            .filter(|it| *it != [0; 2])
-    }
-
     /// Reads the next part of the state that this one becomes.
     ///
     /// # Errors
@@ -280,7 +275,8 @@ impl Queues {
         }
         // The dead items of a snapshot did not die now.
         self.take_events();
-        self.count_bodies()
+        let stubs = self.queues.values().flat_map(StoredQueue::stubs);
+        self.bodies.count(stubs, self.level >= Level::RATES)
     }
 
     fn take_counts(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {

@@ -3,7 +3,7 @@
 use super::{
     CONTENTS, Each, FULL, INTEGERS, INTEGERS_OF_PART, MOST, RECORD, RECORDS, signed, text, unsigned,
 };
-use crate::core::jobs::queue::StoredQueue;
+use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::details::Details;
 use crate::core::jobs::queue::items::error::Error;
 use crate::core::jobs::queue::items::fresh::{Run, Value, Values};

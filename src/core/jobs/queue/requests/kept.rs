@@ -1,7 +1,7 @@
 //! One answer that is kept for its request's name, in 40 bytes.
 
-use crate::core::jobs::queue::Limits;
 use crate::core::jobs::queue::digest::Digest;
+use crate::core::jobs::queue::limits::Limits;
 use crate::model::operation::work::{JobOp, JobReply, NewIds, Report};
 use crate::model::operation::{Answer, Command, IntegerOp, Rejection, Reply};
 use crate::model::types::Level;

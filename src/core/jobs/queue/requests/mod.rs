@@ -24,7 +24,8 @@ use std::sync::Arc;
 
 use self::kept::Kept;
 use self::one_time::OneTime;
-use super::{Digest, Limits};
+use super::digest::Digest;
+use super::limits::Limits;
 use crate::core::jobs::tree::Tree;
 use crate::core::planted::{PlantedBug, planted};
 use crate::model::codec::Malformed;

@@ -3,7 +3,7 @@
 mod jobs;
 
 use super::*;
-use crate::model::operation::{Answer, IntegerOp, Reply};
+use crate::model::operation::{Answer, IntegerOp, Operation, Rejection, Reply};
 use crate::test_tools::Random;
 
 const SMALL: Limits = Limits { queues: 3, items: 5, ..Limits::DEFAULT };

@@ -1,8 +1,8 @@
 //! Executes one operation. A push goes through `deliver`, `apply`, `execute` and `work`, and then to `store.rs`.
 
-use super::Queues;
-use super::digest::Digest;
-use super::requests::{Asked, Judgement};
+use crate::core::jobs::queue::digest::Digest;
+use crate::core::jobs::queue::requests::{Asked, Judgement};
+use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::{ForParents, JobOp, JobReply};
 use crate::model::operation::{
     Command, Condition, Executed, InternalOp, Operation, Rejection, Reply, decode_operations,

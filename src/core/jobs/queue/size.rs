@@ -84,42 +84,40 @@ mod released {
 
 /// What something counts for, in bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(in crate::core::jobs::queue) struct Size {
+pub(super) struct Size {
     /// What releases 0.2.0 and 0.3.0 counted. Only `admission/released.rs` decides by these two.
-    pub(in crate::core::jobs::queue) prepaid: u64,
-    pub(in crate::core::jobs::queue) memory: u64,
+    pub(super) prepaid: u64,
+    pub(super) memory: u64,
     /// What it takes in any state but leased, without notes.
-    pub(in crate::core::jobs::queue) lean: u64,
+    pub(super) lean: u64,
     /// The part of that for the rows of integers, which no push has paid for.
-    pub(in crate::core::jobs::queue) integers: u64,
+    pub(super) integers: u64,
     /// What it takes besides while it is leased.
-    pub(in crate::core::jobs::queue) leases: u64,
+    pub(super) leases: u64,
     /// What the texts of errors and the names of workers take besides, at other times.
-    pub(in crate::core::jobs::queue) notes: u64,
+    pub(super) notes: u64,
     /// Towards its queue's `max_bytes`.
-    pub(in crate::core::jobs::queue) payload: u64,
+    pub(super) payload: u64,
 }
 
 impl Size {
     const ZERO: Self =
         Self { prepaid: 0, memory: 0, lean: 0, integers: 0, leases: 0, notes: 0, payload: 0 };
-    pub(in crate::core::jobs::queue) const INTEGER: Self =
+    pub(super) const INTEGER: Self =
         Self { memory: released::PLACE, lean: INTEGER, payload: 8, ..Self::ZERO };
-    pub(in crate::core::jobs::queue) const INDEXES: Self =
+    pub(super) const INDEXES: Self =
         Self { memory: released::FIRST_INDEX, lean: INDEXES, ..Self::ZERO };
     /// A queue pays this for its first job or its settings.
-    pub(in crate::core::jobs::queue) const IN_USE: Self = Self { lean: IN_USE, ..Self::ZERO };
+    pub(super) const IN_USE: Self = Self { lean: IN_USE, ..Self::ZERO };
     /// A queue pays this for `rate_per_group`, besides [`Self::of_slots`].
-    pub(in crate::core::jobs::queue) const GROUP_RATE: Self =
-        Self { lean: GROUP_RATE, ..Self::ZERO };
+    pub(super) const GROUP_RATE: Self = Self { lean: GROUP_RATE, ..Self::ZERO };
     /// What a removal from the middle of a run adds.
-    pub(in crate::core::jobs::queue) const CUT: Self = Self { lean: RUN, ..Self::ZERO };
+    pub(super) const CUT: Self = Self { lean: RUN, ..Self::ZERO };
     /// A queue before its name is known.
-    pub(in crate::core::jobs::queue) const QUEUE: Self =
-        Self { memory: released::QUEUE, lean: QUEUE, ..Self::ZERO };
+    pub(super) const QUEUE: Self = Self { memory: released::QUEUE, lean: QUEUE, ..Self::ZERO };
 
     /// A queue pays this for its first job in a flow.
-    pub(in crate::core::jobs::queue) const FLOWS: Self = Self::same(FLOWS);
+    pub(super) const FLOWS: Self = Self::same(FLOWS);
 
     /// So many bytes in each measure.
     const fn same(bytes: u64) -> Self {
@@ -127,41 +125,41 @@ impl Size {
     }
 
     /// What a job takes more as a child.
-    pub(in crate::core::jobs::queue) fn of_link(parent: Link) -> Self {
+    pub(super) fn of_link(parent: Link) -> Self {
         Self::same(memory_for(LINK + zigzag_len(parent.queue) + varint_len(parent.id)))
     }
 
     /// What a queue takes to count the children, or the results, of so many parents.
-    pub(in crate::core::jobs::queue) fn of_parents(count: u64) -> Self {
+    pub(super) fn of_parents(count: u64) -> Self {
         Self::same(count * memory_for(PARENT))
     }
 
-    pub(in crate::core::jobs::queue) fn of_saved(saved: &Saved) -> Self {
+    pub(super) fn of_saved(saved: &Saved) -> Self {
         let (length, payload) =
             saved.checkpoint.as_ref().map_or((0, 0), |it| (it.len(), it.payload_len() as u64));
         Self { payload, ..Self::same(memory_for(SAVED + length)) }
     }
 
     /// Of a result that holds this, or a stub for it.
-    pub(in crate::core::jobs::queue) fn of_result(result: &Content) -> Self {
+    pub(super) fn of_result(result: &Content) -> Self {
         Self {
             payload: result.payload_len() as u64,
             ..Self::same(memory_for(RESULT + result.len()))
         }
     }
 
-    pub(in crate::core::jobs::queue) fn of_leased_flow(flow: &Flow) -> Self {
+    pub(super) fn of_leased_flow(flow: &Flow) -> Self {
         Self { leases: LEASED_FLOW + u64::from(flow.saved.is_some()) * LEASED_SAVED, ..Self::ZERO }
     }
 
     /// Of a queue with so many further runs, without its items.
-    pub(in crate::core::jobs::queue) fn of_queue(name: &Name, runs: u64) -> Self {
+    pub(super) fn of_queue(name: &Name, runs: u64) -> Self {
         let name = if let Name::Text(text) = name { allocated(text.len()) } else { 0 };
         Self::QUEUE + Self { memory: RUN * runs, lean: RUN * runs + name, ..Self::ZERO }
     }
 
     /// [`Self::IN_USE`], if a queue with these items in runs and these records pays it. No push of an integer has.
-    pub(in crate::core::jobs::queue) fn of_use(in_runs: Self, records: Option<Self>) -> Self {
+    pub(super) fn of_use(in_runs: Self, records: Option<Self>) -> Self {
         match records {
             None if in_runs.prepaid == 0 => Self::ZERO,
             Some(records) if records.integers > 0 => Self { integers: IN_USE, ..Self::IN_USE },
@@ -170,13 +168,13 @@ impl Size {
     }
 
     /// What a queue's stores add while it has any records, and any leased ones.
-    pub(in crate::core::jobs::queue) fn of_stores(has_records: bool, has_leases: bool) -> Self {
+    pub(super) fn of_stores(has_records: bool, has_leases: bool) -> Self {
         let (memory, leases) = (u64::from(has_records), u64::from(has_leases));
         Self { memory: memory * released::FIRST_RECORD, leases: leases * FIRST_LEASE, ..Self::ZERO }
     }
 
     /// Of an item that holds this, or a stub for it.
-    pub(in crate::core::jobs::queue) fn of(content: &Content) -> Self {
+    pub(super) fn of(content: &Content) -> Self {
         let (stub, payload) = content.lengths();
         let (length, catalog) =
             stub.map_or((content.len() as u64, 0), |it| (it.length.into(), released::CATALOG));
@@ -190,7 +188,7 @@ impl Size {
     }
 
     /// What a record adds to an item without options.
-    pub(in crate::core::jobs::queue) fn of_record(is_integer: bool) -> Self {
+    pub(super) fn of_record(is_integer: bool) -> Self {
         let size = Self { memory: released::RECORD, ..Self::ZERO };
         if is_integer {
             Self { prepaid: released::PREPAID, lean: ITEM, integers: ITEM, ..size }
@@ -200,16 +198,12 @@ impl Size {
     }
 
     /// The [`Self::memory`] of so many such records in one queue.
-    pub(in crate::core::jobs::queue) fn of_handed_out(records: u64) -> u64 {
+    pub(super) fn of_handed_out(records: u64) -> u64 {
         if records == 0 { 0 } else { released::FIRST_RECORD + records * released::RECORD }
     }
 
     /// What options add to an item.
-    pub(in crate::core::jobs::queue) fn of_options(
-        group: Option<&str>,
-        key: Option<&str>,
-        has_ttl: bool,
-    ) -> Self {
+    pub(super) fn of_options(group: Option<&str>, key: Option<&str>, has_ttl: bool) -> Self {
         let memory = released::RECORD
             + released::DETAILS
             + released::EXPIRY
@@ -222,25 +216,22 @@ impl Size {
     }
 
     /// Of so many names of tasks.
-    pub(in crate::core::jobs::queue) fn of_tasks(count: usize) -> Self {
+    pub(super) fn of_tasks(count: usize) -> Self {
         Self { lean: TASK * count as u64, ..Self::ZERO }
     }
 
     /// Of a group, once for all its items.
-    pub(in crate::core::jobs::queue) fn of_group(name: &str) -> Self {
+    pub(super) fn of_group(name: &str) -> Self {
         Self { lean: memory_for(GROUP + name.len()), ..Self::ZERO }
     }
 
     /// What `rate_per_group` adds to a group, whether it holds slots or not.
-    pub(in crate::core::jobs::queue) fn of_slots(name: &str) -> Self {
+    pub(super) fn of_slots(name: &str) -> Self {
         Self { lean: memory_for(SLOTS + 2 * name.len()), ..Self::ZERO }
     }
 
     /// Of the text of an error and the name of a worker, in a row.
-    pub(in crate::core::jobs::queue) fn of_notes(
-        error: Option<&str>,
-        worker: Option<&str>,
-    ) -> Self {
+    pub(super) fn of_notes(error: Option<&str>, worker: Option<&str>) -> Self {
         let prepaid = error.map_or(0, |text| text.len() as u64);
         let memory = prepaid + worker.map_or(0, |name| released::DETAILS + allocated(name.len()));
         let texts = error.into_iter().chain(worker).map(str::len).reduce(usize::add);
@@ -253,16 +244,13 @@ impl Size {
     }
 
     /// The same with the time of the first hand-out.
-    pub(in crate::core::jobs::queue) fn of_notes_with_time(
-        error: Option<&str>,
-        worker: Option<&str>,
-    ) -> Self {
+    pub(super) fn of_notes_with_time(error: Option<&str>, worker: Option<&str>) -> Self {
         let texts: usize = error.into_iter().chain(worker).map(str::len).sum();
         Self { notes: memory_for(NOTES + FIRST_TIME + texts), ..Self::of_notes(error, worker) }
     }
 
     /// [`Self::of_notes`] in a leased record, with all else that it takes more than a row. `names` are its group and its key.
-    pub(in crate::core::jobs::queue) fn of_lease(
+    pub(super) fn of_lease(
         error: Option<&str>,
         worker: Option<&str>,
         names: [Option<&Arc<str>>; 2],
@@ -273,7 +261,7 @@ impl Size {
     }
 
     /// What an item with this past takes more because it was moved, if it was.
-    pub(in crate::core::jobs::queue) fn of_move(past: &Past) -> Self {
+    pub(super) fn of_move(past: &Past) -> Self {
         let source = past.source.as_ref().map(|source| source.queue.len());
         let was_moved = source.is_some() || past.move_time > 0;
         let lean = if was_moved { memory_for(MOVE + source.unwrap_or(0)) } else { 0 };
@@ -281,13 +269,13 @@ impl Size {
     }
 
     /// What a past takes more in a leased record than in a row.
-    pub(in crate::core::jobs::queue) fn of_leased_past(past: &Past) -> Self {
+    pub(super) fn of_leased_past(past: &Past) -> Self {
         let source = past.source.as_ref().map_or(0, |source| allocated(source.queue.len()));
         Self { leases: allocated(size_of::<Past>()) + source, ..Self::ZERO }
     }
 
     /// A window keeps the id of the key's item too.
-    pub(in crate::core::jobs::queue) fn of_kept_key(key: &str, has_id: bool) -> Self {
+    pub(super) fn of_kept_key(key: &str, has_id: bool) -> Self {
         let packed = KEPT_KEY + 2 * key.len() + usize::from(has_id) * KEPT_ID;
         Self {
             memory: released::KEPT_KEY + allocated(key.len()),
@@ -296,7 +284,7 @@ impl Size {
         }
     }
 
-    pub(in crate::core::jobs::queue) fn of_texts(texts: &Texts) -> Self {
+    pub(super) fn of_texts(texts: &Texts) -> Self {
         let each = texts.annotations.iter().map(|(key, value)| allocated(key.len() + value.len()));
         let name = texts.dead_queue.as_ref().map(|name| allocated(name.len()));
         let all = each.map(|bytes| ANNOTATION + bytes).chain(name).reduce(u64::add);
@@ -304,24 +292,24 @@ impl Size {
         Self { prepaid: memory, memory, lean: memory, ..Self::ZERO }
     }
 
-    pub(in crate::core::jobs::queue) fn of_schedule(schedule: &Schedule) -> Self {
+    pub(super) fn of_schedule(schedule: &Schedule) -> Self {
         let Schedule { name, cron, zone, item, .. } = schedule;
         let memory = SCHEDULE + (name.len() + cron.len() + zone.len() + item.len()) as u64;
         Self { memory, lean: memory, ..Self::ZERO }
     }
 
-    pub(in crate::core::jobs::queue) fn of_subscription(pattern: &TopicPattern) -> Self {
+    pub(super) fn of_subscription(pattern: &TopicPattern) -> Self {
         let memory = SUBSCRIPTION + 2 * allocated(pattern.as_str().len());
         Self { memory, lean: memory, ..Self::ZERO }
     }
 
     /// What it takes now, without notes.
-    pub(in crate::core::jobs::queue) fn with_leases(self) -> u64 {
+    pub(super) fn with_leases(self) -> u64 {
         self.lean + self.leases
     }
 
     /// By how much it is greater than another one, in each measure.
-    pub(in crate::core::jobs::queue) fn beyond(self, other: Self) -> Self {
+    pub(super) fn beyond(self, other: Self) -> Self {
         self.combine(other, u64::saturating_sub)
     }
 

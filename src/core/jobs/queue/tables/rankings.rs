@@ -2,7 +2,7 @@
 
 use std::ops::Bound::Included;
 
-use super::size::Size;
+use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::tree::TreeSet;
 use crate::model::operation::QueueId;
 

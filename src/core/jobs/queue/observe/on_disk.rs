@@ -1,8 +1,8 @@
 //! What the state takes in a snapshot, and which M follows from the room for one (docs/internals/backlog.md, B8). Nothing here
 //! decides what an operation does.
 
-use crate::core::jobs::queue::Queues;
 use crate::core::jobs::queue::requests::Asked;
+use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::JobOp;
 use crate::model::operation::{Command, IntegerOp, Operation};
 

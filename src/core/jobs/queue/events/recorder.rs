@@ -1,16 +1,17 @@
 //! Notes what happens to items, for the journal. No part of the state: it notes nothing until the runtime asks, and no answer
 //! depends on it.
 
+use std::ops::Range;
 use std::sync::Arc;
 
-use super::actions::Action;
+use super::action::Action;
 use crate::core::jobs::queue::digest::Digest;
+use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::details::Details;
 use crate::core::jobs::queue::items::error::Error;
 use crate::core::jobs::queue::items::fresh::Value;
 use crate::core::jobs::queue::items::record::Record;
 use crate::core::jobs::queue::items::tasks::bounded;
-use crate::core::jobs::queue::{Queues, StoredQueue};
 use crate::model::codec::Writer;
 use crate::model::operation::work::job_event::{EventKind, JobEvent, Position, QueueTag, Subject};
 use crate::model::operation::work::limits::MAX_HEADER_BYTES;
@@ -31,7 +32,7 @@ pub(crate) struct Recording {
 
 #[derive(Debug, Default)]
 pub(in crate::core::jobs::queue) struct Recorder {
-    pub(super) recording: Option<Recording>,
+    pub(in crate::core::jobs::queue) recording: Option<Recording>,
     /// All events from the position `from` on.
     bytes: Vec<u8>,
     from: Position,
@@ -43,12 +44,36 @@ pub(in crate::core::jobs::queue) struct Recorder {
     /// The last task since the subject. A batch mostly has one, whose name would be half of its events' bytes.
     task: Vec<u8>,
     /// What waits for the timeline.
-    pub(super) actions: Vec<Action>,
+    pub(in crate::core::jobs::queue) actions: Vec<Action>,
     /// The error of the items that leave now.
     pub(in crate::core::jobs::queue) cause: &'static str,
 }
 
 impl Recorder {
+    /// The operations of this entry follow, in a view of this round.
+    pub(in crate::core::jobs::queue) fn begin_entry(&mut self, round: u64, entry: u64) {
+        self.next = self.recording.map(|_| Position { round, entry, index: 0 });
+        self.is_subject_written = false;
+    }
+
+    pub(in crate::core::jobs::queue) fn end_entry(&mut self) {
+        self.next = None;
+    }
+
+    /// Gives `take` the events since the last call. Between entries, they end before `next_entry`.
+    pub(in crate::core::jobs::queue) fn drain(
+        &mut self,
+        recording: Recording,
+        next_entry: Position,
+        take: impl FnOnce(Range<Position>, &[u8]),
+    ) {
+        let until = self.next.unwrap_or(next_entry);
+        if self.recording.replace(recording).is_some() && self.from < until {
+            take(self.from..until, &self.bytes);
+        }
+        self.begin_at(until);
+    }
+
     /// The next events are of this call and this queue.
     pub(in crate::core::jobs::queue) fn aim(&mut self, sequence: u64, queue: QueueId) {
         self.is_subject_written &= self.subject == (sequence, queue);
@@ -244,7 +269,8 @@ fn with_attempt<'a>(event: JobEvent<'a>, record: &'a Record) -> JobEvent<'a> {
     JobEvent { lease, attempt, worker, ..event }
 }
 
-fn tag_of(id: QueueId, name: &Name) -> QueueTag {
+/// How events name a queue.
+pub(in crate::core::jobs::queue) fn tag_of(id: QueueId, name: &Name) -> QueueTag {
     let mut digest = Digest::new();
     match name {
         Name::Label(label) => digest.add(label.cast_unsigned()),
@@ -252,44 +278,4 @@ fn tag_of(id: QueueId, name: &Name) -> QueueTag {
     }
     let [a, b, c, d, ..] = digest.finish().to_le_bytes();
     QueueTag { id, check: u32::from_le_bytes([a, b, c, d]) }
-}
-
-impl Queues {
-    /// The operations of this entry of the log follow.
-    pub(crate) fn begin_entry(&mut self, entry: u64) {
-        let recorder = &mut self.recorder;
-        recorder.next = recorder.recording.map(|_| Position { round: self.round, entry, index: 0 });
-        recorder.is_subject_written = false;
-    }
-
-    /// They are all executed.
-    pub(crate) fn end_entry(&mut self) {
-        self.recorder.next = None;
-    }
-
-    /// Gives `take` the events since the last call, and the positions that they cover. `begun` is the last entry whose execution
-    /// has begun. The first call only starts the recording, so a state from a snapshot leaves a gap.
-    pub(crate) fn drain_events(
-        &mut self,
-        recording: Recording,
-        begun: u64,
-        take: impl FnOnce(std::ops::Range<Position>, &[u8]),
-    ) {
-        let (recorder, round) = (&mut self.recorder, self.round);
-        let until = recorder.next.unwrap_or(Position { round, entry: begun + 1, index: 0 });
-        if recorder.recording.replace(recording).is_some() && recorder.from < until {
-            take(recorder.from..until, &recorder.bytes);
-        }
-        recorder.begin_at(until);
-    }
-
-    /// How events name the queue that had this id and this name.
-    pub(crate) fn tag_of_deleted(id: QueueId, name: &Name) -> QueueTag {
-        tag_of(id, name)
-    }
-
-    /// How events name the queue that now has this name.
-    pub(crate) fn tag_of(&self, name: &Name) -> Option<QueueTag> {
-        self.id_of(name).map(|id| tag_of(id, name))
-    }
 }

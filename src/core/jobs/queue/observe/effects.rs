@@ -1,7 +1,7 @@
 //! The running hash of what operations did. Replicas of two releases compare it, so it can only change with a new level.
 
-use super::Queues;
-use super::digest::Digest;
+use crate::core::jobs::queue::digest::Digest;
+use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::{Item, JobReply};
 use crate::model::operation::{Answer, Executed, Reply};
 use crate::model::types::Level;
@@ -21,12 +21,6 @@ impl Queues {
             }
         }
         digest.finish()
-    }
-
-    /// Changes the state in a way that no response shows, unless there are schedules.
-    #[cfg(feature = "planted-bugs")]
-    pub(crate) fn plant_difference(&mut self) {
-        self.schedules.last_version += 1;
     }
 }
 

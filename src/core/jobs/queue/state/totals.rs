@@ -2,12 +2,14 @@
 //!
 //! Operations do not update these. They reach a queue through [`Queues::change`], which compares it before and after.
 
-use super::rankings::shift;
-use super::size::Size;
+use super::Queues;
+use crate::core::jobs::queue::bodies::Bodies;
+use crate::core::jobs::queue::events::recorder::Recorder;
+use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::leases::Leases;
 use crate::core::jobs::queue::items::records::Records;
-use crate::core::jobs::queue::observe::recorder::Recorder;
-use crate::core::jobs::queue::{Bodies, ItemEvents, Queues, StoredQueue};
+use crate::core::jobs::queue::size::Size;
+use crate::core::jobs::queue::tables::rankings::shift;
 use crate::model::operation::{Name, QueueId};
 use crate::model::text::shown;
 
@@ -122,18 +124,6 @@ impl Queues {
             && woken.last() != Some(&id)
         {
             woken.push(id);
-        }
-    }
-
-    /// Counts what happened to items of a queue.
-    pub(in crate::core::jobs::queue) fn note(
-        &mut self,
-        queue: QueueId,
-        count: impl Fn(&mut ItemEvents),
-    ) {
-        count(&mut self.events);
-        if let Some(noted) = &mut self.noted {
-            noted.count(queue, count);
         }
     }
 

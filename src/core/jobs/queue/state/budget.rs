@@ -1,8 +1,8 @@
 //! How much memory the state takes, and what keeps its budget up to date. `admission` has the rules.
 
-use super::size::Size;
-use crate::core::jobs::queue::Queues;
+use super::Queues;
 use crate::core::jobs::queue::admission::{Admission, Contents};
+use crate::core::jobs::queue::size::Size;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 
 /// How many notes an operation drops at most. That makes space for all that it can add.
@@ -29,6 +29,12 @@ impl Queues {
     /// The lower M that the disks allow, in bytes; none while they have room for all that fits the memory.
     pub(crate) fn disk_limit(&self) -> Option<u64> {
         self.budget.disk_limit
+    }
+
+    /// The disks' limit and the overdraft, as snapshots and the digest have them. None while both are 0.
+    pub(in crate::core::jobs::queue) fn room_numbers(&self) -> Option<[u64; 2]> {
+        Some([self.budget.disk_limit.unwrap_or(0), self.budget.overdraft.taken])
+            .filter(|it| *it != [0; 2])
     }
 
     /// The queues, with their schedules and subscriptions.

@@ -3,60 +3,17 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::core::jobs::queue::events::action::Action;
+use crate::core::jobs::queue::items::StoredQueue;
+use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::job_event::Position;
 use crate::model::operation::work::{
     ItemAction, JobOp, JobReply, QueueSummary, Settings, Texts, Which,
 };
-use crate::model::operation::{Actor, Command, IntegerOp, Operation, QueueId, Reply, is_internal};
+use crate::model::operation::{Actor, Command, IntegerOp, Operation, QueueId, Reply};
 
-/// How many actions can wait at each step on their way.
-const WAITING: usize = 4_000;
 /// How many changed annotations an action names.
 const ANNOTATIONS: usize = 3;
-
-/// What one call did to a queue. `QueueAction` in the API explains the fields.
-#[derive(Debug, Default)]
-pub(crate) struct Action {
-    /// It has the sequence in place of the entry, so that it follows from the state alone.
-    pub position: Position,
-    pub kind: &'static str,
-    pub queue: String,
-    pub queue_id: QueueId,
-    pub count: u64,
-    pub detail: String,
-    pub ids: Range<u64>,
-    pub actor: Option<Actor>,
-    /// Whether it creates or deletes a queue that has `max_idle`.
-    pub is_temporary: bool,
-}
-
-impl Action {
-    /// Whether programs do this all day. A purge has a detail if it is of a single id or key.
-    pub(crate) fn is_routine(&self) -> bool {
-        self.is_temporary
-            || is_internal(&self.queue)
-            || self.kind == "purged" && !self.detail.is_empty()
-    }
-
-    /// Whether somebody may want its jobs back.
-    pub(crate) fn is_loss(&self) -> bool {
-        matches!(self.kind, "purged" | "deleted") && self.count > 0 && !self.is_routine()
-    }
-
-    /// Once too many wait, keeps only the newest quarter, and what matters most before it.
-    pub(crate) fn thin_out<T>(waiting: &mut Vec<T>, action: fn(&T) -> &Self) {
-        if waiting.len() >= WAITING {
-            let newest = waiting.split_off(waiting.len() - WAITING / 4);
-            waiting.retain(|it| !action(it).is_routine());
-            if waiting.len() > WAITING / 2 {
-                waiting.retain(|it| action(it).is_loss());
-            }
-            waiting.drain(..waiting.len().saturating_sub(WAITING / 2));
-            waiting.extend(newest);
-        }
-    }
-}
 
 /// An action before its call is executed, and its queue at that time.
 type Begun = (Action, Option<QueueSummary>);
@@ -73,10 +30,7 @@ impl StoredQueue {
 
 impl Queues {
     /// What an operation is about to do. None unless the timeline shows that.
-    pub(in crate::core::jobs::queue) fn action_of(
-        &self,
-        operation: &Operation,
-    ) -> Option<Box<Begun>> {
+    pub(super) fn action_of(&self, operation: &Operation) -> Option<Box<Begun>> {
         // A start reads the log before the recording begins. That gives back what a crash took, if an actor has its time.
         let has_time = self.recorder.recording.is_some() || operation.actor().is_some();
         if !has_time || !Actor::suits(&operation.command) {
@@ -110,11 +64,7 @@ impl Queues {
     }
 
     /// Notes an action, unless its call has changed nothing.
-    pub(in crate::core::jobs::queue) fn note_outcome(
-        &mut self,
-        (mut action, before): Begun,
-        reply: &Reply,
-    ) {
+    pub(super) fn note_outcome(&mut self, (mut action, before): Begun, reply: &Reply) {
         match reply {
             Reply::Job(JobReply::Changed(0)) => return,
             Reply::Job(JobReply::Changed(count)) => action.count = (*count).into(),
@@ -132,7 +82,7 @@ impl Queues {
     }
 
     /// A queue is about to be deleted because of `max_idle`.
-    pub(in crate::core::jobs::queue) fn note_idle(&mut self, id: QueueId) {
+    pub(super) fn note_idle(&mut self, id: QueueId) {
         if self.recorder.recording.is_some() {
             let action =
                 Action { detail: "max-idle".to_owned(), ..self.action_on(Some(id), "deleted") };
@@ -146,11 +96,6 @@ impl Queues {
         let position = Position { round: self.round, entry: self.sequence, index };
         self.recorder.actions.push(Action { position, ..action });
         Action::thin_out(&mut self.recorder.actions, |it| it);
-    }
-
-    /// The actions since the last call.
-    pub(crate) fn take_actions(&mut self) -> Vec<Action> {
-        std::mem::take(&mut self.recorder.actions)
     }
 }
 

@@ -1,8 +1,8 @@
 //! The memory of deleted queues is freed item by item, after the operation that deleted them. When that happens differs between
 //! replicas, and never decides what an operation does.
 
-use super::size::Size;
-use crate::core::jobs::queue::Queues;
+use super::Queues;
+use crate::core::jobs::queue::size::Size;
 use crate::core::planted::planted_panic;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 
