@@ -9,9 +9,9 @@ use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::details::Details;
 use crate::core::jobs::queue::items::error::Error;
-use crate::core::jobs::queue::items::fresh::Value;
-use crate::core::jobs::queue::items::record::Record;
+use crate::core::jobs::queue::items::item_record::ItemRecord;
 use crate::core::jobs::queue::items::tasks::bounded;
+use crate::core::jobs::queue::items::value::Value;
 use crate::model::codec::Writer;
 use crate::model::operation::work::job_event::{EventKind, JobEvent, Position, QueueTag, Subject};
 use crate::model::operation::work::limits::MAX_HEADER_BYTES;
@@ -112,7 +112,7 @@ impl Recorder {
         &mut self,
         queue: &StoredQueue,
         id: u64,
-        record: &Record,
+        record: &ItemRecord,
     ) {
         if self.next.is_some() {
             let event = named_by(JobEvent::new(EventKind::Done, id, None), queue, record);
@@ -155,8 +155,8 @@ impl Recorder {
         }
         if let Some(record) = queue.record(event.id) {
             self.write(&queue.name, &named_by(event, queue, &record));
-        } else if let Some(value) = queue.line().fresh().get(event.id) {
-            let task = queue.line().tasks.name_of(event.id, &value);
+        } else if let Some(value) = queue.ready().plain_runs().get(event.id) {
+            let task = queue.ready().tasks.name_of(event.id, &value);
             self.write(&queue.name, &named(event, task, None));
         }
     }
@@ -188,7 +188,7 @@ impl Recorder {
         }
     }
 
-    fn of_record(&mut self, kind: EventKind, queue: &StoredQueue, id: u64, record: &Record) {
+    fn of_record(&mut self, kind: EventKind, queue: &StoredQueue, id: u64, record: &ItemRecord) {
         use EventKind::{Cancelled, Dead, Expired, Failed, HandedOut, Released, Saved};
         let mut event = named_by(JobEvent::new(kind, id, Some(record.state())), queue, record);
         if matches!(kind, HandedOut | Failed | Released | Saved | Dead | Cancelled) {
@@ -253,8 +253,12 @@ fn bytes_of(text: Option<&Arc<str>>) -> &[u8] {
     text.map_or(&[], |text| text.as_bytes())
 }
 
-fn named_by<'a>(event: JobEvent<'a>, queue: &'a StoredQueue, record: &'a Record) -> JobEvent<'a> {
-    named(event, queue.line().tasks.name_of(event.id, &record.value), record.details.as_deref())
+fn named_by<'a>(
+    event: JobEvent<'a>,
+    queue: &'a StoredQueue,
+    record: &'a ItemRecord,
+) -> JobEvent<'a> {
+    named(event, queue.ready().tasks.name_of(event.id, &record.value), record.details.as_deref())
 }
 
 fn named<'a>(event: JobEvent<'a>, task: &'a [u8], details: Option<&'a Details>) -> JobEvent<'a> {
@@ -263,7 +267,7 @@ fn named<'a>(event: JobEvent<'a>, task: &'a [u8], details: Option<&'a Details>) 
     JobEvent { group: bytes_of(group.as_ref()), key: bytes_of(key.as_ref()), ..event }
 }
 
-fn with_attempt<'a>(event: JobEvent<'a>, record: &'a Record) -> JobEvent<'a> {
+fn with_attempt<'a>(event: JobEvent<'a>, record: &'a ItemRecord) -> JobEvent<'a> {
     let (lease, attempt, worker) =
         (record.lease, record.attempts.into(), bytes_of(record.worker()));
     JobEvent { lease, attempt, worker, ..event }

@@ -1,8 +1,8 @@
 //! What ends next in one queue: by a tick, by cleaning, or by the calendar.
 
-use super::line::ReadyList;
-use super::record::end_of;
-use super::records::{Records, Wait};
+use super::item_record::end_of;
+use super::ready_list::ReadyList;
+use super::work_state::{Wait, WorkState};
 use super::{Now, StoredQueue};
 
 /// What a tick ends, with the item's id. At the same tick they end in this order.
@@ -29,27 +29,27 @@ pub(in crate::core::jobs::queue) enum Timer {
     Expiry,
 }
 
-impl Records {
+impl WorkState {
     /// What the clock ends next, and at which tick. Cleaning is left out.
     pub(in crate::core::jobs::queue) fn next_end(&self) -> Option<(u64, End)> {
-        let (lists, settings) = (&self.lists, &self.settings);
+        let (indexes, settings) = (&self.indexes, &self.settings);
         let ends = [
-            lists.leased.first().map(|&(until, id)| (until, End::Lease(id))),
-            lists.delayed.first().map(|((until, id), ())| (until, End::Delay(id))),
+            indexes.leased.first().map(|&(until, id)| (until, End::Lease(id))),
+            indexes.delayed.first().map(|((until, id), ())| (until, End::Delay(id))),
             self.debt.next_payment(settings.max_per_period).map(|tick| (tick, End::Debt)),
             self.slots.next_end().map(|tick| (tick, End::Slots)),
             self.next_group_end().map(|(tick, _)| (tick, End::GroupSlots)),
             // This only starts the time again. If it came late, the lease could be gone, and the queue would be deleted.
-            self.idle_end().filter(|_| !lists.leased.is_empty()),
+            self.idle_end().filter(|_| !indexes.leased.is_empty()),
         ];
         ends.into_iter().flatten().min()
     }
 
     /// What is cleaned next, and from which tick on.
     pub(in crate::core::jobs::queue) fn next_cleaning(&self) -> Option<(u64, End)> {
-        let (lists, settings) = (&self.lists, &self.settings);
-        let key = lists.keys().and_then(|keys| keys.oldest_tick());
-        let dead = if settings.keep_dead > 0 { lists.dead.oldest() } else { None };
+        let (indexes, settings) = (&self.indexes, &self.settings);
+        let key = indexes.keys().and_then(|keys| keys.oldest_tick());
+        let dead = if settings.keep_dead > 0 { indexes.dead.oldest() } else { None };
         let removal = |died: u64| end_of(died.max(self.keeps_dead_since), settings.keep_dead);
         let ends = [
             self.flows
@@ -59,7 +59,7 @@ impl Records {
             self.has_earlier_era().then_some((0, End::EarlierEra)),
             key.map(|tick| (end_of(tick, settings.key_time()), End::KeptKey)),
             dead.map(|(died, id)| (removal(died), End::Dead(id))),
-            self.idle_end().filter(|_| lists.leased.is_empty()),
+            self.idle_end().filter(|_| indexes.leased.is_empty()),
         ];
         ends.into_iter().flatten().min()
     }
@@ -72,21 +72,21 @@ impl Records {
     /// Ends what is due, unless that removes results, a dead item or the queue: the caller does that.
     pub(in crate::core::jobs::queue) fn end(
         &mut self,
-        line: &mut ReadyList,
+        ready: &mut ReadyList,
         (tick, end): (u64, End),
         now: Now,
     ) {
         match end {
             End::Lease(id) => {
-                self.change(line, id, |record| record.error = record.error.after_lease(now.level));
-                self.fail(line, id, Wait::Not { claimed: true }, now);
+                self.change(ready, id, |record| record.error = record.error.after_lease(now.level));
+                self.fail(ready, id, Wait::Not { claimed: true }, now);
             }
-            End::Delay(id) => self.end_delay(line, id),
+            End::Delay(id) => self.end_delay(ready, id),
             End::Debt => self.debt.pay(self.settings.max_per_period, tick),
             End::Slots => self.slots.end(tick),
             End::GroupSlots => self.end_group_slots(),
             End::EarlierEra => drop(self.free_oldest_group()),
-            End::KeptKey => drop(self.lists.forget_key()),
+            End::KeptKey => drop(self.indexes.forget_key()),
             End::Result | End::Dead(_) => {}
             End::Idle => self.used_at = now.clock,
         }
@@ -94,28 +94,28 @@ impl Records {
 
     /// The calendar's next time here, with its item.
     pub(in crate::core::jobs::queue) fn next_timer(&self) -> Option<(u64, u64, Timer)> {
-        let indexes = self.lists.indexes.as_ref()?;
-        let due = indexes.due_times.first().map(|((time, id), ())| (time, id, Timer::Due));
-        let expiry = indexes.expiries.first().map(|((time, id), ())| (time, id, Timer::Expiry));
+        let of_options = self.indexes.of_options.as_ref()?;
+        let due = of_options.due_times.first().map(|((time, id), ())| (time, id, Timer::Due));
+        let expiry = of_options.expiries.first().map(|((time, id), ())| (time, id, Timer::Expiry));
         due.into_iter().chain(expiry).min()
     }
 
     /// That time has come. Gives the id of the item, if it expired.
     pub(in crate::core::jobs::queue) fn end_timer(
         &mut self,
-        line: &mut ReadyList,
+        ready: &mut ReadyList,
         now: Now,
     ) -> Option<u64> {
         let (_, id, timer) = self.next_timer()?;
         if timer == Timer::Due {
-            self.join(line, id, false);
+            self.join(ready, id, false);
             return None;
         }
-        self.change(line, id, |record| record.details.get_or_insert_default().has_expired = true);
+        self.change(ready, id, |record| record.details.get_or_insert_default().has_expired = true);
         // A leased item can still finish.
         let dies = self.records.leased(id).is_none();
         if dies {
-            self.bury_expired(line, id, now);
+            self.bury_expired(ready, id, now);
         }
         dies.then_some(id)
     }
@@ -125,11 +125,11 @@ impl StoredQueue {
     /// When `max_age` removes the item with the lowest id, and that id. Later items wait for it, so they need no index. An
     /// integer has no push time, and stays.
     pub(in crate::core::jobs::queue) fn next_removal(&self) -> Option<(u64, u64)> {
-        let work = self.records().filter(|work| work.settings.max_age > 0)?;
-        let fresh = self.line().fresh();
-        let id = fresh.first_id().into_iter().chain(work.records.first_id()).min()?;
+        let work = self.work().filter(|work| work.settings.max_age > 0)?;
+        let plain_runs = self.ready().plain_runs();
+        let id = plain_runs.first_id().into_iter().chain(work.records.first_id()).min()?;
         let since =
-            fresh.get(id).map_or_else(|| work.records.ages_from(id), |it| it.push_time())?;
+            plain_runs.get(id).map_or_else(|| work.records.ages_from(id), |it| it.push_time())?;
         Some((since.saturating_add(u64::from(work.settings.max_age) * 1_000), id))
     }
 
@@ -139,6 +139,6 @@ impl StoredQueue {
     }
 
     pub(in crate::core::jobs::queue) fn letter_from(&self, id: u64) -> Option<u64> {
-        self.records()?.lists.dead.letter_from(id)
+        self.work()?.indexes.dead.letter_from(id)
     }
 }

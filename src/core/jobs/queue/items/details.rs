@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::line::Rank;
+use super::ready_list::Rank;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
 use crate::model::codec::Writer;

@@ -2,8 +2,8 @@
 //! no ending of a child escapes its parent.
 
 use super::StoredQueue;
-use super::lists::shift_entry;
-use super::record::{ItemState, Record};
+use super::indexes::shift_entry;
+use super::item_record::{ItemRecord, ItemState};
 use super::results::Results;
 use crate::core::jobs::packed::{Buffer, Pack, Table};
 use crate::core::jobs::queue::bodies::Bodies;
@@ -70,7 +70,7 @@ pub(super) struct Standing {
 impl Standing {
     /// None for a job outside flows.
     #[inline]
-    pub(super) fn of(record: &Record) -> Option<Self> {
+    pub(super) fn of(record: &ItemRecord) -> Option<Self> {
         let flow = record.flow()?;
         let fate = if record.state() == State::Dead { Fate::Dead } else { Fate::Live };
         Some(Self {
@@ -150,7 +150,7 @@ impl Flows {
 
 impl StoredQueue {
     pub(in crate::core::jobs::queue) fn flows(&self) -> Option<&Flows> {
-        self.records()?.flows.as_deref()
+        self.work()?.flows.as_deref()
     }
 
     /// Ends a change of the queue. Frees the long checkpoints and results that are gone, and tells what parents must learn.
@@ -187,7 +187,7 @@ impl StoredQueue {
     pub(in crate::core::jobs::queue) fn if_saved<T>(
         &self,
         id: u64,
-        read: impl FnOnce(&Record) -> Option<T>,
+        read: impl FnOnce(&ItemRecord) -> Option<T>,
     ) -> Option<T> {
         self.flows()?.saved.get(&id)?;
         read(&*self.record(id)?)

@@ -9,15 +9,15 @@ use std::sync::Arc;
 
 use super::group_slots::Held;
 use super::groups::Groups;
-use super::lists::shift_entry;
-use super::records::Records;
+use super::indexes::shift_entry;
 use super::slots::{Rate, Slots, Taken};
+use super::work_state::WorkState;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::{QueueId, RatedGroup, SlotBatch};
 
-impl Records {
+impl WorkState {
     /// Whether groups count for the memory of their slots.
     pub(in crate::core::jobs::queue) fn rates_groups(&self) -> bool {
         self.group_rate
@@ -118,8 +118,8 @@ impl Records {
         name: &Arc<str>,
         held: Option<Held>,
     ) -> Option<Held> {
-        let before = self.lists.indexes.get_or_insert_default().groups.hold(name, held);
-        self.lists.tidy();
+        let before = self.indexes.of_options.get_or_insert_default().groups.hold(name, held);
+        self.indexes.tidy();
         let end = |it: Option<Held>| Some((it?.era, (it?.slots.next_end()?, name.clone())));
         shift_entry(
             &mut self.group_rate.get_or_insert_default().ends,
@@ -158,6 +158,6 @@ impl Records {
 
     /// Also if none of them takes turns.
     fn all_groups(&self) -> Option<&Groups> {
-        self.lists.indexes.as_ref().map(|indexes| &indexes.groups)
+        self.indexes.of_options.as_ref().map(|of_options| &of_options.groups)
     }
 }

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use super::group_slots::Held;
-use super::line::{NO_PLACE, Place, Rank};
+use super::ready_list::{NO_PLACE, Place, Rank};
 use crate::core::jobs::packed::{Buffer, Pack, Table};
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;

@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::StoredQueue;
+use super::item_record::end_of;
 use super::keys::Keys;
-use super::record::end_of;
 use crate::model::operation::work::KeyStatus;
 
 impl StoredQueue {
     fn keys(&self) -> Option<&Keys> {
-        self.records()?.lists.keys()
+        self.work()?.indexes.keys()
     }
 
     /// Whether a new item with this key is skipped, unless it replaces another.
@@ -47,8 +47,8 @@ impl StoredQueue {
         id: u64,
         clock: u64,
     ) {
-        self.with_records(|work, _| {
-            work.lists.indexes.get_or_insert_default().keys.keep(key, clock, id)
+        self.with_work(|work, _| {
+            work.indexes.of_options.get_or_insert_default().keys.keep(key, clock, id)
         });
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::record::{ItemState, Record};
+use super::item_record::{ItemRecord, ItemState};
 use crate::core::jobs::packed::Table;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
@@ -19,7 +19,7 @@ pub(super) enum Hold {
 }
 
 impl Hold {
-    pub(super) fn of(record: &Record) -> Self {
+    pub(super) fn of(record: &ItemRecord) -> Self {
         match record.state {
             ItemState::Dead { .. } => Self::Dead,
             ItemState::Leased { .. } | ItemState::Ready { claimed: true } | ItemState::Waiting => {

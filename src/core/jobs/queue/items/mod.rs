@@ -1,7 +1,23 @@
 //! One queue: its items, and where each of them stands.
 //!
-//! Plain items that were never handed out stand in the line by their ids, in runs, and are nowhere else. Any other has a
-//! record until it is done, removed or deleted. So a queue of integers that the seven calls use has no records.
+//! A plain item that was never handed out takes one place in a run, and is nowhere else. Any other has a record until it is
+//! done, removed or deleted. So a queue of integers that the seven calls use has no records.
+//!
+//! ```text
+//! StoredQueue
+//!   ready_list        the line: the order of the ready items that have no group
+//!     plain_runs      those of them that have no record, with their values
+//!     tasks           how many jobs each task has
+//!   work_state        only while workers use the queue: its settings, and all that follows
+//!     record_table    the records, by id
+//!       item_record   one item: its value, state, lease, attempts, error and details
+//!     indexes         the records by what ends next, with those for options: groups, keys, dead
+//!     flows           its children and waiting parents, and their results
+//!     slots           its rate; group_rate has that of its groups, and rate that of release 0.3.0
+//! ```
+//!
+//! The other files answer one question about a queue each: `order` which item is next, `deadlines` what ends next, `search`
+//! where an item is, `key_holders` who has a key. `actions` has what operators do to one item.
 
 mod actions;
 pub(super) mod dead;
@@ -9,24 +25,25 @@ pub(super) mod deadlines;
 pub(super) mod details;
 pub(super) mod error;
 pub(super) mod flows;
-pub(super) mod fresh;
 mod group_rate;
 pub(super) mod group_slots;
 pub(super) mod groups;
+pub(super) mod indexes;
+pub(super) mod item_record;
 mod key_holders;
 pub(super) mod keys;
 pub(super) mod leases;
-pub(super) mod line;
-pub(super) mod lists;
 pub(super) mod order;
+pub(super) mod plain_runs;
 pub(super) mod rate;
-pub(super) mod record;
-pub(super) mod records;
+pub(super) mod ready_list;
+pub(super) mod record_table;
 mod results;
-pub(super) mod rows;
 pub(super) mod search;
 pub(super) mod slots;
 pub(super) mod tasks;
+pub(super) mod value;
+pub(super) mod work_state;
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -34,14 +51,14 @@ use std::sync::Arc;
 use self::details::Details;
 use self::error::Error;
 use self::flows::Fate;
-use self::fresh::Value;
 use self::groups::{Groups, Role};
+use self::indexes::Position;
+use self::item_record::{ItemRecord, ItemState, end_of, short};
 use self::leases::Leases;
-use self::line::{NO_PLACE, ReadyList};
-use self::lists::Position;
-use self::record::{ItemState, Record, end_of, short};
-use self::records::Records;
+use self::ready_list::{NO_PLACE, ReadyList};
 use self::tasks::Tasks;
+use self::value::Value;
+use self::work_state::WorkState;
 use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
@@ -66,10 +83,10 @@ pub(in crate::core::jobs::queue) struct Now {
 #[derive(Clone, Debug)]
 pub(in crate::core::jobs::queue) struct StoredQueue {
     pub(in crate::core::jobs::queue) name: Name,
-    line: ReadyList,
+    ready: ReadyList,
     /// Of the items without a record.
     size: Size,
-    work: Option<Box<Records>>,
+    work: Option<Box<WorkState>>,
 }
 
 /// The terms of a hand-out.
@@ -85,13 +102,13 @@ pub(in crate::core::jobs::queue) struct Lease<'a> {
 impl StoredQueue {
     /// An empty queue whose first item has this id.
     pub(in crate::core::jobs::queue) fn new(name: Name, next_id: u64) -> Self {
-        Self { name, line: ReadyList::new(next_id, 0), size: Size::default(), work: None }
+        Self { name, ready: ReadyList::new(next_id, 0), size: Size::default(), work: None }
     }
 
     /// Appends an item. Gives its id, which is at least `least_id`.
     pub(in crate::core::jobs::queue) fn push(&mut self, value: Value, least_id: u64) -> u64 {
         self.size += value.size();
-        self.line.push(value, least_id)
+        self.ready.push(value, least_id)
     }
 
     /// As [`Self::push`]. An item with `options` gets a record, and can wait for the due time that comes with them. With
@@ -103,22 +120,24 @@ impl StoredQueue {
         (least_id, saves_runs): (u64, bool),
     ) -> u64 {
         let value = Value::Content(content);
-        if options.is_none() && !(saves_runs && self.line.would_begin_run(least_id)) {
+        if options.is_none() && !(saves_runs && self.ready.would_begin_run(least_id)) {
             return self.push(value, least_id);
         }
-        let (id, (details, due)) = (self.line.new_id(least_id), options.unzip());
+        let (id, (details, due)) = (self.ready.new_id(least_id), options.unzip());
         let (state, place) = match due.flatten() {
             Some(due) => (ItemState::NotDue { due }, NO_PLACE),
             None => (ItemState::Ready { claimed: false }, (id, 0)),
         };
-        self.add_record(id, Record::unleased(value, place, state, details));
+        self.add_record(id, ItemRecord::unleased(value, place, state, details));
         id
     }
 
     /// The removal of this item may have cut a run. Short runs beside it become rows, so that removals do not add memory.
     pub(in crate::core::jobs::queue) fn dissolve_runs_beside(&mut self, id: u64) {
         for beside in [id.saturating_sub(1), id.saturating_add(1)] {
-            for id in self.line.fresh().short_run_with(beside, SHORT_RUN).into_iter().flatten() {
+            for id in
+                self.ready.plain_runs().short_run_with(beside, SHORT_RUN).into_iter().flatten()
+            {
                 self.leave_run(id);
             }
         }
@@ -127,75 +146,75 @@ impl StoredQueue {
     /// Appends a ready or delayed item that comes from another queue. Gives its id, which is at least `least_id`.
     pub(in crate::core::jobs::queue) fn push_record(
         &mut self,
-        record: Record,
+        record: ItemRecord,
         least_id: u64,
     ) -> u64 {
-        let id = self.line.new_id(least_id);
+        let id = self.ready.new_id(least_id);
         let place = match record.state {
             ItemState::Ready { .. } => (id, 0),
             ItemState::Delayed { .. } if record.group().is_some() => (id, 0),
             _ => NO_PLACE,
         };
-        self.add_record(id, Record { place, ..record });
+        self.add_record(id, ItemRecord { place, ..record });
         id
     }
 
     /// An item that stands in a run gets a record instead.
     fn leave_run(&mut self, id: u64) {
-        let Some((place, value)) = self.line.take_fresh(id) else { return };
+        let Some((place, value)) = self.ready.take_from_run(id) else { return };
         self.size -= value.size();
         self.add_record(
             id,
-            Record::unleased(value, place, ItemState::Ready { claimed: false }, None),
+            ItemRecord::unleased(value, place, ItemState::Ready { claimed: false }, None),
         );
     }
 
     /// The ready items that have no group.
-    pub(in crate::core::jobs::queue) fn line(&self) -> &ReadyList {
-        &self.line
+    pub(in crate::core::jobs::queue) fn ready(&self) -> &ReadyList {
+        &self.ready
     }
 
     /// A job from a push or a move must enter these before it is appended. From then on, the queue keeps its count.
     pub(in crate::core::jobs::queue) fn tasks_mut(&mut self) -> &mut Tasks {
-        &mut self.line.tasks
+        &mut self.ready.tasks
     }
 
     /// What it has only while workers use it.
-    pub(in crate::core::jobs::queue) fn records(&self) -> Option<&Records> {
+    pub(in crate::core::jobs::queue) fn work(&self) -> Option<&WorkState> {
         self.work.as_deref()
     }
 
     /// Changes the records, if there are any.
-    pub(in crate::core::jobs::queue) fn with_records<T>(
+    pub(in crate::core::jobs::queue) fn with_work<T>(
         &mut self,
-        change: impl FnOnce(&mut Records, &mut ReadyList) -> T,
+        change: impl FnOnce(&mut WorkState, &mut ReadyList) -> T,
     ) -> Option<T> {
-        let changed = change(self.work.as_mut()?, &mut self.line);
+        let changed = change(self.work.as_mut()?, &mut self.ready);
         self.tidy();
         Some(changed)
     }
 
     /// Its groups, if it has any.
     pub(in crate::core::jobs::queue) fn groups(&self) -> Option<&Groups> {
-        self.records()?.lists.groups()
+        self.work()?.indexes.groups()
     }
 
     /// What it counts for towards the limits, with all that it holds.
     pub(in crate::core::jobs::queue) fn size(&self) -> Size {
-        let own =
-            Size::of_queue(&self.name, self.line.fresh().further_runs()) + self.line.tasks.size();
-        let records = self.records().map(Records::size);
+        let own = Size::of_queue(&self.name, self.ready.plain_runs().further_runs())
+            + self.ready.tasks.size();
+        let records = self.work().map(WorkState::size);
         self.size + own + Size::of_use(self.size, records) + records.unwrap_or_default()
     }
 
     /// Whether it has paid for settings.
     pub(in crate::core::jobs::queue) fn is_in_use(&self) -> bool {
-        Size::of_use(self.size, self.records().map(Records::size)) != Size::default()
+        Size::of_use(self.size, self.work().map(WorkState::size)) != Size::default()
     }
 
     /// What it would take more with an item, besides that item.
     pub(in crate::core::jobs::queue) fn size_of_first(&self, has_options: bool) -> Size {
-        let has_indexes = self.records().is_some_and(|work| work.lists.indexes.is_some());
+        let has_indexes = self.work().is_some_and(|work| work.indexes.of_options.is_some());
         let parts =
             [(self.is_in_use(), Size::IN_USE), (has_indexes || !has_options, Size::INDEXES)];
         parts.into_iter().filter(|(is_paid, _)| !is_paid).map(|(_, size)| size).sum()
@@ -203,28 +222,28 @@ impl StoredQueue {
 
     /// What it is sure to take less once its last item is acked, besides that item.
     pub(in crate::core::jobs::queue) fn freed_by_last(&self) -> Size {
-        let Some(Records { lists, settings, group_rate, .. }) = self.records() else {
+        let Some(WorkState { indexes, settings, group_rate, .. }) = self.work() else {
             return Size::default();
         };
         if settings.keeps_acked_keys()
             || group_rate.is_some()
-            || lists.keys().is_some_and(|it| it.oldest_tick().is_some())
+            || indexes.keys().is_some_and(|it| it.oldest_tick().is_some())
         {
             return Size::default();
         }
         let is_plain = *settings == Settings::DEFAULT
             && self.texts().is_none()
             && self.flows().is_none_or(|it| it.results.is_empty());
-        let parts = [(is_plain, Size::IN_USE), (lists.indexes.is_some(), Size::INDEXES)];
+        let parts = [(is_plain, Size::IN_USE), (indexes.of_options.is_some(), Size::INDEXES)];
         parts.into_iter().filter(|(goes, _)| *goes).map(|(_, size)| size).sum()
     }
 
     /// The stubs of its long bodies.
     pub(in crate::core::jobs::queue) fn stubs(&self) -> impl Iterator<Item = Stub> {
-        self.records()
+        self.work()
             .into_iter()
             .flat_map(|work| work.records.stubs())
-            .chain(self.line.fresh().stubs())
+            .chain(self.ready.plain_runs().stubs())
             .chain(self.flows().into_iter().flat_map(|flows| flows.results.stubs()))
     }
 
@@ -247,32 +266,32 @@ impl StoredQueue {
 
     /// Its settings that are texts, if it has any.
     pub(in crate::core::jobs::queue) fn texts(&self) -> Option<&Arc<Texts>> {
-        self.records()?.texts()
+        self.work()?.texts()
     }
 
     /// How many items are ready, leased, delayed and dead.
     pub(in crate::core::jobs::queue) fn counts(&self) -> [u64; 4] {
-        let ready = self.line.len();
-        self.records().map_or([ready, 0, 0, 0], |Records { lists, flows, .. }| {
+        let ready = self.ready.len();
+        self.work().map_or([ready, 0, 0, 0], |WorkState { indexes, flows, .. }| {
             let waiting = flows.as_ref().map_or(0, |flows| flows.waiting.len());
-            let indexes = lists.indexes.as_ref();
+            let of_options = indexes.of_options.as_ref();
             let (grouped, not_due) =
-                indexes.map_or((0, 0), |it| (it.groups.ready(), it.due_times.len()));
-            let [leased, delayed] = [lists.leased.len() as u64, lists.delayed.len() + not_due];
-            [ready + grouped, leased, delayed + waiting, lists.dead.len()]
+                of_options.map_or((0, 0), |it| (it.groups.ready(), it.due_times.len()));
+            let [leased, delayed] = [indexes.leased.len() as u64, indexes.delayed.len() + not_due];
+            [ready + grouped, leased, delayed + waiting, indexes.dead.len()]
         })
     }
 
     /// How many of its items name this group.
     pub(in crate::core::jobs::queue) fn items_of_group(&self, name: &Arc<str>) -> u32 {
-        let indexes = self.records().and_then(|work| work.lists.indexes.as_ref());
-        indexes.map_or(0, |indexes| indexes.groups.items_of(name))
+        let of_options = self.work().and_then(|work| work.indexes.of_options.as_ref());
+        of_options.map_or(0, |of_options| of_options.groups.items_of(name))
     }
 
     /// What comes with the first item of a group, and goes with its last one. Slots that it holds outlast its items.
     pub(in crate::core::jobs::queue) fn size_of_group(&self, name: &Arc<str>) -> Size {
         let with_slots =
-            self.records().is_some_and(|it| it.rates_groups() && it.held_by(name).is_none());
+            self.work().is_some_and(|it| it.rates_groups() && it.held_by(name).is_none());
         Size::of_group(name) + if with_slots { Size::of_slots(name) } else { Size::default() }
     }
 
@@ -282,8 +301,8 @@ impl StoredQueue {
         leases: &mut Leases,
         bodies: &mut Bodies,
     ) -> bool {
-        let with_record = self.records().and_then(|work| work.records.any_id());
-        let id = with_record.or_else(|| self.line.fresh().first_id());
+        let with_record = self.work().and_then(|work| work.records.any_id());
+        let id = with_record.or_else(|| self.ready.plain_runs().first_id());
         match id.and_then(|id| self.remove(id, leases)) {
             Some(value) => bodies.leave(value.stub()),
             None if self
@@ -295,7 +314,7 @@ impl StoredQueue {
                 return self
                     .work
                     .as_mut()
-                    .is_some_and(|work| work.lists.forget_key() || work.free_oldest_group());
+                    .is_some_and(|work| work.indexes.forget_key() || work.free_oldest_group());
             }
         }
         // The deletion has told the parents.
@@ -318,9 +337,9 @@ impl StoredQueue {
             since: short(clock),
             is_outdated: false,
         };
-        let Some((place, value)) = self.line.take_fresh(id) else {
+        let Some((place, value)) = self.ready.take_from_run(id) else {
             let mut handed_out = None;
-            work.change(&mut self.line, id, |record| {
+            work.change(&mut self.ready, id, |record| {
                 leases.remove(std::mem::replace(&mut record.lease, lease.number));
                 (record.state, record.seconds) = (state, seconds);
                 record.note_hand_out(lease.time);
@@ -335,9 +354,9 @@ impl StoredQueue {
         };
         work.serve(None, now);
         self.size -= value.size();
-        self.line.tasks.shift(id, &value, [Some(State::Ready), Some(State::Leased)]);
+        self.ready.tasks.shift(id, &value, [Some(State::Ready), Some(State::Leased)]);
         let (error, details) = (Error::None, None);
-        let mut record = Record {
+        let mut record = ItemRecord {
             value,
             lease: lease.number,
             seconds,
@@ -354,21 +373,21 @@ impl StoredQueue {
     }
 
     /// Adds an item with a record. False if another item has its id or its place.
-    pub(in crate::core::jobs::queue) fn add_record(&mut self, id: u64, record: Record) -> bool {
-        self.work.get_or_insert_default().add(&mut self.line, id, record)
+    pub(in crate::core::jobs::queue) fn add_record(&mut self, id: u64, record: ItemRecord) -> bool {
+        self.work.get_or_insert_default().add(&mut self.ready, id, record)
     }
 
     /// By how much an ack would undo the push of its item.
     ///
     /// What the hand-out added is left out. Otherwise commits could fill the room that is kept for workers.
-    pub(in crate::core::jobs::queue) fn freed_by_ack(&self, record: &Record) -> Size {
+    pub(in crate::core::jobs::queue) fn freed_by_ack(&self, record: &ItemRecord) -> Size {
         let kept = record.key().filter(|_| self.settings().keeps_acked_keys());
         let kept = kept.map(|key| Size::of_kept_key(key, false)).unwrap_or_default();
         self.freed_by_removal(record).beyond(kept)
     }
 
     /// The same for the removal of an item.
-    pub(in crate::core::jobs::queue) fn freed_by_removal(&self, record: &Record) -> Size {
+    pub(in crate::core::jobs::queue) fn freed_by_removal(&self, record: &ItemRecord) -> Size {
         let group = record.group().filter(|name| self.items_of_group(name) == 1);
         record.pushed_size() + group.map(|name| self.size_of_group(name)).unwrap_or_default()
     }
@@ -379,8 +398,8 @@ impl StoredQueue {
         (id, lease): (u64, u64),
         clock: u64,
         leases: &mut Leases,
-        note: impl FnOnce(&Self, &Record),
-    ) -> Option<Record> {
+        note: impl FnOnce(&Self, &ItemRecord),
+    ) -> Option<ItemRecord> {
         if !self.can_ack(id, lease) {
             return None;
         }
@@ -388,7 +407,7 @@ impl StoredQueue {
         let record = self.remove_record(id, Fate::Done, leases)?;
         // The name of a task leaves with its last job, so the event comes first.
         note(self, &record);
-        self.line.tasks.shift(id, &record.value, [Some(record.state()), None]);
+        self.ready.tasks.shift(id, &record.value, [Some(record.state()), None]);
         Some(record)
     }
 
@@ -408,7 +427,7 @@ impl StoredQueue {
         if let Some(work) = self.work.as_mut().filter(|work| work.settings.keeps_acked_keys())
             && let Some(key) = work.records.get(id).and_then(|record| record.key().cloned())
         {
-            work.lists.indexes.get_or_insert_default().keys.keep(&key, clock, 0);
+            work.indexes.of_options.get_or_insert_default().keys.keep(&key, clock, 0);
         }
     }
 
@@ -432,8 +451,8 @@ impl StoredQueue {
         };
         let seconds = seconds.unwrap_or(record.seconds);
         let state = ItemState::Leased { until: end_of(clock, seconds), since, is_outdated };
-        self.with_records(|work, line| {
-            work.change(line, id, |it| {
+        self.with_work(|work, ready| {
+            work.change(ready, id, |it| {
                 if !matches!(it.state, ItemState::Leased { .. }) {
                     it.error.note_late_renewal(level);
                 }
@@ -455,12 +474,12 @@ impl StoredQueue {
         let claimed = self.claimed(id, lease);
         if let Some(work) = self.work.as_mut().filter(|_| claimed) {
             if as_what.is_failure() || !error.is_empty() {
-                work.change(&mut self.line, id, |record| {
+                work.change(&mut self.ready, id, |record| {
                     let replaced = record.error.told_text().map_or(0, |text| text.len() as u64);
                     record.error = Error::told(error, room.saturating_add(replaced));
                 });
             }
-            work.release(&mut self.line, id, as_what, now);
+            work.release(&mut self.ready, id, as_what, now);
         }
         claimed
     }
@@ -476,17 +495,17 @@ impl StoredQueue {
 
     fn remove_as(&mut self, id: u64, ending: Fate, leases: &mut Leases) -> Option<Value> {
         if let Some(record) = self.remove_record(id, ending, leases) {
-            self.line.tasks.shift(id, &record.value, [Some(record.state()), None]);
+            self.ready.tasks.shift(id, &record.value, [Some(record.state()), None]);
             return Some(record.value);
         }
-        let (_, value) = self.line.take_fresh(id)?;
+        let (_, value) = self.ready.take_from_run(id)?;
         self.size -= value.size();
-        self.line.tasks.shift(id, &value, [Some(State::Ready), None]);
+        self.ready.tasks.shift(id, &value, [Some(State::Ready), None]);
         Some(value)
     }
 
-    fn remove_record(&mut self, id: u64, ending: Fate, leases: &mut Leases) -> Option<Record> {
-        let record = self.work.as_mut()?.take(&mut self.line, id, ending)?;
+    fn remove_record(&mut self, id: u64, ending: Fate, leases: &mut Leases) -> Option<ItemRecord> {
+        let record = self.work.as_mut()?.take(&mut self.ready, id, ending)?;
         leases.remove(record.lease);
         self.tidy();
         Some(record)
@@ -494,16 +513,16 @@ impl StoredQueue {
 
     /// The items, which are integers that were never handed out, get the ids from 1 on.
     pub(in crate::core::jobs::queue) fn renumber(&mut self) {
-        self.line.renumber();
+        self.ready.renumber();
     }
 
     /// A queue from a snapshot that workers use. Its items follow.
     pub(in crate::core::jobs::queue) fn restored(
         name: Name,
-        line: ReadyList,
-        work: Records,
+        ready: ReadyList,
+        work: WorkState,
     ) -> Self {
-        Self { name, line, size: Size::default(), work: Some(Box::new(work)) }
+        Self { name, ready, size: Size::default(), work: Some(Box::new(work)) }
     }
 
     /// Appends an item from a snapshot that was never handed out.
@@ -516,22 +535,22 @@ impl StoredQueue {
         value: Value,
     ) -> Result<(), Malformed> {
         self.size += value.size();
-        self.line.tasks.shift(id, &value, [None, Some(State::Ready)]);
-        self.line.restore(id, value)
+        self.ready.tasks.shift(id, &value, [None, Some(State::Ready)]);
+        self.ready.restore(id, value)
     }
 
     /// As [`Self::add_record`], for an item from a snapshot whose group has this turn.
     pub(in crate::core::jobs::queue) fn restore_record(
         &mut self,
         id: u64,
-        record: Record,
+        record: ItemRecord,
         turn: u64,
     ) -> bool {
         if let Some(name) = record.group().filter(|_| Position::of(&record).role() != Role::Idle) {
-            let lists = &mut self.work.get_or_insert_default().lists;
-            lists.indexes.get_or_insert_default().groups.restore(name, turn);
+            let indexes = &mut self.work.get_or_insert_default().indexes;
+            indexes.of_options.get_or_insert_default().groups.restore(name, turn);
         }
-        self.line.tasks.shift(id, &record.value, [None, Some(record.state())]);
+        self.ready.tasks.shift(id, &record.value, [None, Some(record.state())]);
         self.add_record(id, record)
     }
 
@@ -541,19 +560,19 @@ impl StoredQueue {
             Name::Label(label) => digest.add(label.cast_unsigned()),
             Name::Text(text) => digest.add_bytes(text.as_bytes()),
         }
-        self.line.tasks.add_to(digest);
-        digest.add(self.line.fresh().len());
+        self.ready.tasks.add_to(digest);
+        digest.add(self.ready.plain_runs().len());
         let (mut next, mut is_plain) = (1, true);
-        for (id, value) in self.line.fresh().after(0) {
+        for (id, value) in self.ready.plain_runs().after(0) {
             is_plain &= id == next;
             next = id + 1;
             value.add_to(digest);
         }
-        if !with_ids || is_plain && next == self.line.next_id() && self.work.is_none() {
+        if !with_ids || is_plain && next == self.ready.next_id() && self.work.is_none() {
             return;
         }
-        digest.add(self.line.next_id());
-        self.line.fresh().after(0).for_each(|(id, _)| digest.add(id));
+        digest.add(self.ready.next_id());
+        self.ready.plain_runs().after(0).for_each(|(id, _)| digest.add(id));
         let Some(work) = &self.work else {
             return;
         };
@@ -565,11 +584,11 @@ impl StoredQueue {
         } else {
             work.settings.untagged().into_iter().for_each(|word| digest.add(word));
         }
-        digest.add(self.line.joined());
+        digest.add(self.ready.joined());
         work.add_to(digest);
     }
 
-    pub(in crate::core::jobs::queue) fn record(&self, id: u64) -> Option<Cow<'_, Record>> {
+    pub(in crate::core::jobs::queue) fn record(&self, id: u64) -> Option<Cow<'_, ItemRecord>> {
         self.work.as_ref()?.records.get(id)
     }
 
@@ -585,7 +604,7 @@ impl StoredQueue {
     fn tidy(&mut self) {
         if self.work.as_ref().is_some_and(|work| work.is_unused()) {
             self.work = None;
-            self.line.forget_places();
+            self.ready.forget_places();
         }
     }
 }

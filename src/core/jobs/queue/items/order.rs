@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use super::StoredQueue;
-use super::fresh::Value;
-use super::line::Rank;
-use super::record::Record;
+use super::item_record::ItemRecord;
+use super::ready_list::Rank;
 use super::slots::Rate;
+use super::value::Value;
 use crate::core::jobs::queue::size::Size;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 
@@ -22,8 +22,8 @@ pub(in crate::core::jobs::queue) struct Offer {
 impl StoredQueue {
     /// The id of the item that is next, and what it holds. Limits of the whole queue do not count here.
     pub(in crate::core::jobs::queue) fn first(&self) -> Option<(u64, Value)> {
-        let id = self.choose(self.line().first())?;
-        let value = self.line().fresh().get(id).or_else(|| self.records()?.records.value(id))?;
+        let id = self.choose(self.ready().first())?;
+        let value = self.ready().plain_runs().get(id).or_else(|| self.work()?.records.value(id))?;
         Some((id, value))
     }
 
@@ -36,26 +36,26 @@ impl StoredQueue {
         if id.is_none() {
             *run = None;
         }
-        self.offer(id.or_else(|| self.choose(self.line().first()))?)
+        self.offer(id.or_else(|| self.choose(self.ready().first()))?)
     }
 
     fn offer(&self, id: u64) -> Option<Offer> {
-        let (bytes, needs) = match self.line().fresh().get(id) {
-            Some(value) => (value.full_len(), Record::overhead(&value)),
-            None => (self.records()?.records.full_len(id)?, Size::default()),
+        let (bytes, needs) = match self.ready().plain_runs().get(id) {
+            Some(value) => (value.full_len(), ItemRecord::overhead(&value)),
+            None => (self.work()?.records.full_len(id)?, Size::default()),
         };
         Some(Offer { id, bytes, needs })
     }
 
     /// The group of an item that was just handed out, if the group had no lease before.
     pub(in crate::core::jobs::queue) fn run_begun_by(&self, id: u64) -> Option<Arc<str>> {
-        let name = self.records()?.records.group_of(id)?;
+        let name = self.work()?.records.group_of(id)?;
         (self.groups()?.leases_of(&name) == 1).then_some(name)
     }
 
     /// As [`Self::first`], among the items that have a record.
     pub(in crate::core::jobs::queue) fn first_with_record(&self) -> Option<Offer> {
-        self.offer(self.choose(self.line().first_returned())?)
+        self.offer(self.choose(self.ready().first_returned())?)
     }
 
     /// The items without a group compete as one group that always has room.
@@ -69,7 +69,7 @@ impl StoredQueue {
 
     /// How many hand-outs the limits of the whole queue allow now.
     pub(in crate::core::jobs::queue) fn allowance(&self) -> u64 {
-        match self.records() {
+        match self.work() {
             None => u64::MAX,
             Some(work) if work.settings.paused => 0,
             Some(work) => self.free_leases().min(work.allowed_by_rate()),
@@ -88,22 +88,23 @@ impl StoredQueue {
         let (allowance, limit) = (self.allowance(), self.settings().max_leased_per_group);
         let most = allowance.min(MAX_TOUCHED as u64);
         let slots = Rate::of_group(self.settings()).map_or(u32::MAX, Rate::slots);
-        allowance
-            .min(self.line().len() + self.groups().map_or(0, |it| it.available(limit, slots, most)))
+        allowance.min(
+            self.ready().len() + self.groups().map_or(0, |it| it.available(limit, slots, most)),
+        )
     }
 
     /// [`Self::available`], unless that takes a look at groups.
     pub(in crate::core::jobs::queue) fn available_at_a_glance(&self) -> Option<u64> {
         let allowance = self.allowance();
         let is_plain = allowance == 0 || self.groups().is_none_or(|groups| groups.ready() == 0);
-        is_plain.then(|| allowance.min(self.line().len()))
+        is_plain.then(|| allowance.min(self.ready().len()))
     }
 
     /// Whether an item whose lease has ended can be leased again by a renewal.
     pub(in crate::core::jobs::queue) fn admits_late_renewal(
         &self,
         id: u64,
-        record: &Record,
+        record: &ItemRecord,
     ) -> bool {
         let (group, limit) =
             (record.group().zip(self.groups()), self.settings().max_leased_per_group);
@@ -111,6 +112,6 @@ impl StoredQueue {
     }
 
     fn leased(&self) -> u64 {
-        self.records().map_or(0, |work| work.lists.leased.len() as u64)
+        self.work().map_or(0, |work| work.indexes.leased.len() as u64)
     }
 }

@@ -120,7 +120,7 @@ impl Results {
         let old = self.held.get(&id).unwrap_or(0);
         let new = old + self.size.lean - before.lean;
         let ranks = [old, new].map(|bytes| (bytes >= STEP).then_some((!(bytes / STEP), id)));
-        super::lists::shift_entry(&mut self.ranking, ranks, &());
+        super::indexes::shift_entry(&mut self.ranking, ranks, &());
         if new > 0 {
             self.held.insert(&id, &new);
         } else {

@@ -24,30 +24,34 @@ impl StoredQueue {
     /// those that are due first, of dead ones the lowest. Items with a group or a due time come after the others, and
     /// waiting parents last.
     pub(in crate::core::jobs::queue) fn first_in(&self, state: State, level: Level) -> Vec<u64> {
-        let lists = self.records().map(|work| &work.lists);
-        let indexes = lists.and_then(|lists| lists.indexes.as_deref());
+        let indexes = self.work().map(|work| &work.indexes);
+        let of_options = indexes.and_then(|indexes| indexes.of_options.as_deref());
         let first = |ids: &mut dyn Iterator<Item = u64>| ids.take(MAX_TOUCHED).collect();
         match state {
             State::Ready => {
-                let grouped = indexes.into_iter().flat_map(|indexes| indexes.groups.ids(level));
-                first(&mut self.line().ids().map(|(_, id)| id).chain(grouped))
+                let grouped =
+                    of_options.into_iter().flat_map(|of_options| of_options.groups.ids(level));
+                first(&mut self.ready().ids().map(|(_, id)| id).chain(grouped))
             }
             State::Leased => {
-                first(&mut lists.into_iter().flat_map(|it| it.leased.iter()).map(|(_, id)| *id))
+                first(&mut indexes.into_iter().flat_map(|it| it.leased.iter()).map(|(_, id)| *id))
             }
             State::Delayed => {
-                let not_due = indexes.into_iter().flat_map(|indexes| indexes.due_times.keys());
-                let delayed = lists.into_iter().flat_map(|lists| lists.delayed.keys());
+                let not_due =
+                    of_options.into_iter().flat_map(|of_options| of_options.due_times.keys());
+                let delayed = indexes.into_iter().flat_map(|indexes| indexes.delayed.keys());
                 let waiting = self.flows().into_iter().flat_map(|flows| flows.waiting.keys());
                 first(&mut delayed.chain(not_due).map(|(_, id)| id).chain(waiting))
             }
-            State::Dead => first(&mut lists.into_iter().flat_map(|lists| lists.dead.ids_from(0))),
+            State::Dead => {
+                first(&mut indexes.into_iter().flat_map(|indexes| indexes.dead.ids_from(0)))
+            }
         }
     }
 
     /// The ids of the first items with this key.
     pub(in crate::core::jobs::queue) fn with_key(&self, key: &str) -> Vec<u64> {
-        let keys = self.records().and_then(|work| work.lists.keys());
+        let keys = self.work().and_then(|work| work.indexes.keys());
         keys.map(|keys| keys.ids(&key.into()).take(MAX_TOUCHED).collect()).unwrap_or_default()
     }
 
@@ -55,7 +59,7 @@ impl StoredQueue {
     pub(in crate::core::jobs::queue) fn find(&self, by: &By, clock: u64) -> Option<Item> {
         let id = match by {
             By::Id(id) => *id,
-            By::Key(key) => self.records()?.lists.keys()?.newest(&(&**key).into())?,
+            By::Key(key) => self.work()?.indexes.keys()?.newest(&(&**key).into())?,
         };
         self.item(id, clock)
     }
@@ -67,19 +71,19 @@ impl StoredQueue {
         state: Option<State>,
     ) -> (Vec<u64>, Option<u64>) {
         let from = after.saturating_add(1);
-        let work = self.records();
+        let work = self.work();
         let records = work.into_iter().flat_map(|work| work.records.states_from(from));
-        let fresh = self.line().fresh().after(after).map(|(id, _)| (id, State::Ready));
+        let plain_runs = self.ready().plain_runs().after(after).map(|(id, _)| (id, State::Ready));
         let mut seen: Vec<(u64, State)> = match state {
             // There may be many others before the next dead one.
             Some(State::Dead) => {
-                let dead = work.into_iter().flat_map(|work| work.lists.dead.ids_from(from));
+                let dead = work.into_iter().flat_map(|work| work.indexes.dead.ids_from(from));
                 dead.map(|id| (id, State::Dead)).collect()
             }
             Some(State::Leased | State::Delayed) => records.take(MAX_TOUCHED + 1).collect(),
             Some(State::Ready) | None => {
                 let records = records.take(MAX_TOUCHED + 1);
-                let mut both: Vec<_> = records.chain(fresh.take(MAX_TOUCHED + 1)).collect();
+                let mut both: Vec<_> = records.chain(plain_runs.take(MAX_TOUCHED + 1)).collect();
                 both.sort_unstable_by_key(|(id, _)| *id);
                 both
             }
@@ -95,7 +99,7 @@ impl StoredQueue {
     pub(in crate::core::jobs::queue) fn item(&self, id: u64, clock: u64) -> Option<Item> {
         let queue = self.name.clone();
         let Some(record) = self.record(id) else {
-            let content = self.line().fresh().get(id)?.content();
+            let content = self.ready().plain_runs().get(id)?.content();
             let (lease, attempts, last_error, state) = (0, 0, None, State::Ready);
             return Some(Item {
                 queue,

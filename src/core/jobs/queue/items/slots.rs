@@ -8,7 +8,7 @@
 
 use std::time::Duration;
 
-use super::record::end_of;
+use super::item_record::end_of;
 use crate::core::jobs::packed::{Buffer, Pack};
 use crate::model::operation::work::Settings;
 use crate::model::operation::{QueueId, RatedGroup, SlotBatch};

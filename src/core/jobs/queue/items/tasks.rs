@@ -3,7 +3,7 @@
 //! No job notes where it is counted. That follows from its content and its id: an entry counts the jobs with its name from its
 //! first id on. So a job that came while its name had no place stays among the others, also when the name gets one.
 
-use super::fresh::Value;
+use super::value::Value;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
 use crate::model::operation::work::limits::{MAX_NAME, MAX_TASKS};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::find::BlockedGroup;
 use super::lookup::Pattern;
 use crate::core::jobs::queue::items::StoredQueue;
-use crate::core::jobs::queue::items::record::{ItemState, short};
+use crate::core::jobs::queue::items::item_record::{ItemState, short};
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::{JobReply, QueueSummary};
 use crate::model::operation::{Name, QueueId};
@@ -117,11 +117,11 @@ impl Queues {
 
     /// The names of the workers that hold a queue's first leases.
     pub(crate) fn holders(&self, name: &Name) -> BTreeSet<Arc<str>> {
-        let Some(work) = self.named(name).and_then(StoredQueue::records) else {
+        let Some(work) = self.named(name).and_then(StoredQueue::work) else {
             return BTreeSet::new();
         };
         let records =
-            work.lists.leased.iter().take(HOLDERS).filter_map(|(_, id)| work.records.leased(*id));
+            work.indexes.leased.iter().take(HOLDERS).filter_map(|(_, id)| work.records.leased(*id));
         records.map(|record| record.worker().cloned().unwrap_or_default()).collect()
     }
 
@@ -136,7 +136,7 @@ impl Queues {
         let leased = queues.flat_map(|(id, queue)| {
             let after = if *id == first { after } else { 0 };
             let records =
-                queue.records().into_iter().flat_map(move |it| it.records.leased_after(after));
+                queue.work().into_iter().flat_map(move |it| it.records.leased_after(after));
             records.map(move |(item, record)| (*id, queue, item, record))
         });
         let (mut holdings, mut last) = (Vec::new(), None);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::error::Error;
-use crate::core::jobs::queue::items::line::NO_PLACE;
+use crate::core::jobs::queue::items::ready_list::NO_PLACE;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::Name;
 use crate::model::operation::work::filter::{Death, Filter};
@@ -28,13 +28,13 @@ impl StoredQueue {
     /// Whether an item has the filter's task. None if only its long body can tell.
     fn has_task(&self, item: &Item, filter: &Filter) -> Option<bool> {
         let Some(wanted) = &filter.task else { return Some(true) };
-        self.line().tasks.has((item.id, &item.content), wanted.as_bytes())
+        self.ready().tasks.has((item.id, &item.content), wanted.as_bytes())
     }
 
     /// Among the first blocked groups, the one whose items have waited longest.
     pub(in crate::core::jobs::queue) fn blocked_group(&self) -> Option<BlockedGroup> {
         let limit = self.settings().max_leased_per_group;
-        let (groups, work) = (self.groups().filter(|_| limit == 1)?, self.records()?);
+        let (groups, work) = (self.groups().filter(|_| limit == 1)?, self.work()?);
         let since = |id| Some((self.waits_since(id, &work.records.value(id)?)?, id));
         let (waits_since, id) = groups.behind_retries().take(BLOCKED).filter_map(since).min()?;
         let name = work.records.group_of(id)?;

@@ -4,8 +4,8 @@
 
 use std::ops::Bound::Excluded;
 
-use crate::core::jobs::queue::items::record::{ItemState, short};
-use crate::core::jobs::queue::items::records::Records;
+use crate::core::jobs::queue::items::item_record::{ItemState, short};
+use crate::core::jobs::queue::items::work_state::WorkState;
 
 /// A search that goes on in steps, because a queue can have millions of leases.
 #[derive(Clone, Debug, Default)]
@@ -21,13 +21,13 @@ impl HeldSearch {
     /// Looks at up to `budget` more leases, and subtracts them from it. True once the search is over.
     pub(in crate::core::jobs::queue) fn go_on(
         &mut self,
-        records: &Records,
+        records: &WorkState,
         clock: u64,
         budget: &mut usize,
     ) -> bool {
         // A renewed lease comes up again further on. That must not keep the search going for ever.
-        let most = (2 * records.lists.leased.len()).saturating_sub(self.seen);
-        for &(until, id) in records.lists.leased.iter_from(Excluded(&self.last)).take(most) {
+        let most = (2 * records.indexes.leased.len()).saturating_sub(self.seen);
+        for &(until, id) in records.indexes.leased.iter_from(Excluded(&self.last)).take(most) {
             if *budget == 0 {
                 return false;
             }

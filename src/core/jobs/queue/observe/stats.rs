@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use super::held::HeldSearch;
 use crate::core::jobs::queue::items::StoredQueue;
-use crate::core::jobs::queue::items::fresh::Value;
-use crate::core::jobs::queue::items::record::Record;
+use crate::core::jobs::queue::items::item_record::ItemRecord;
+use crate::core::jobs::queue::items::value::Value;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::{Name, QueueId};
 
@@ -118,9 +118,10 @@ impl QueueStats {
 impl StoredQueue {
     /// See [`QueueLength::pushed_at`].
     pub(in crate::core::jobs::queue) fn next_pushed_at(&self) -> Option<u64> {
-        let value = |id| self.line().fresh().get(id).or_else(|| self.records()?.records.value(id));
+        let value =
+            |id| self.ready().plain_runs().get(id).or_else(|| self.work()?.records.value(id));
         let behind =
-            || self.line().ids().take(WOKEN).find_map(|(_, id)| self.waits_since(id, &value(id)?));
+            || self.ready().ids().take(WOKEN).find_map(|(_, id)| self.waits_since(id, &value(id)?));
         let (id, first) = self.first()?;
         self.waits_since(id, &first).or_else(behind).filter(|time| *time >= FIRST_TIME)
     }
@@ -129,7 +130,7 @@ impl StoredQueue {
     /// for its children, not for a worker. If no job runs, it counts all the same, so that missing workers raise an alert.
     pub(super) fn waits_since(&self, id: u64, value: &Value) -> Option<u64> {
         let [_, leased, ..] = self.counts();
-        (leased == 0 || self.if_saved(id, Record::children).is_none()).then(|| match value {
+        (leased == 0 || self.if_saved(id, ItemRecord::children).is_none()).then(|| match value {
             Value::Integer(_) => 0,
             Value::Content(it) => it.waits_since(),
         })
@@ -144,8 +145,7 @@ impl Queues {
         for (id, queue) in self.queues.after(stats.last) {
             let begun = stats.search.take().filter(|(of, _)| of == id);
             let mut search = begun.map(|(_, search)| search).unwrap_or_default();
-            let is_over =
-                queue.records().is_none_or(|it| search.go_on(it, self.clock, &mut budget));
+            let is_over = queue.work().is_none_or(|it| search.go_on(it, self.clock, &mut budget));
             if !is_over || budget == 0 {
                 stats.search = Some((*id, search));
                 return false;

@@ -19,7 +19,7 @@ impl Queues {
     pub fn task_counts(&self, queue: &Name) -> Option<Vec<TaskCounts>> {
         let queue = self.named(queue)?;
         let (mut rows, mut rest) = (Vec::new(), queue.counts());
-        for task in queue.line().tasks.iter() {
+        for task in queue.ready().tasks.iter() {
             let counts = task.counts.map(u64::from);
             rest.iter_mut().zip(counts).for_each(|(rest, count)| *rest -= count);
             rows.push(TaskCounts { task: String::from_utf8_lossy(task.name()).into(), counts });

@@ -21,9 +21,10 @@ type Begun = (Action, Option<QueueSummary>);
 impl StoredQueue {
     /// The ids from that of its oldest item to the next one.
     fn id_range(&self) -> Range<u64> {
-        let record = self.records().and_then(|work| work.records.states_from(0).next());
-        let firsts = record.map(|(id, _)| id).into_iter().chain(self.line().fresh().first_id());
-        let next = self.line().next_id();
+        let record = self.work().and_then(|work| work.records.states_from(0).next());
+        let firsts =
+            record.map(|(id, _)| id).into_iter().chain(self.ready().plain_runs().first_id());
+        let next = self.ready().next_id();
         firsts.min().unwrap_or(next)..next
     }
 }

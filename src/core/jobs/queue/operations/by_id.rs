@@ -1,6 +1,6 @@
 //! A worker reports on items by their ids. That acts on the latest hand-out of each, even if its lease no longer counts.
 
-use crate::core::jobs::queue::items::record::ItemState;
+use crate::core::jobs::queue::items::item_record::ItemState;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::{JobReply, Report};
 use crate::model::operation::{QueueId, Rejection};
@@ -59,7 +59,7 @@ impl Queues {
     fn set_claimed(&mut self, id: QueueId, item: u64, claimed: bool) {
         self.change(id, |queue, _| {
             queue.end_delay(item);
-            queue.with_records(|work, line| work.put(line, item, ItemState::Ready { claimed }))
+            queue.with_work(|work, ready| work.put(ready, item, ItemState::Ready { claimed }))
         });
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::core::jobs::queue::admission::arrivals::Load;
 use crate::core::jobs::queue::items::StoredQueue;
-use crate::core::jobs::queue::items::fresh::Value;
+use crate::core::jobs::queue::items::value::Value;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::job_event::EventKind;

@@ -5,7 +5,7 @@ use std::ops::Bound::Included;
 
 use super::moves::Moving;
 use crate::core::jobs::queue::digest::Digest;
-use crate::core::jobs::queue::items::record::{ItemState, Record};
+use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState};
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::limits::{MAX_IDS, MAX_TOUCHED};
 use crate::model::operation::work::{Source, State};
@@ -77,7 +77,7 @@ impl Queues {
                 .filter_map(|it| self.leases.get(it))
                 .filter(|(of, other)| *of == id && *other < item);
             others
-                .filter_map(|(_, other)| queue.records()?.records.leased(other))
+                .filter_map(|(_, other)| queue.work()?.records.leased(other))
                 .find(|it| it.group() == Some(name))
         };
         earlier().is_some()
@@ -91,12 +91,12 @@ impl Queues {
     }
 
     fn set_waiting(&mut self, id: QueueId, item: u64, waits: bool) {
-        let set = |record: &mut Record| {
+        let set = |record: &mut ItemRecord| {
             if let ItemState::Dead { since, .. } = record.state {
                 record.state = ItemState::Dead { since, waits };
             }
         };
-        self.change(id, |queue, _| queue.with_records(|work, line| work.change(line, item, set)));
+        self.change(id, |queue, _| queue.with_work(|work, ready| work.change(ready, item, set)));
     }
 
     fn dead_letter(&self, id: QueueId, item: u64) -> Option<(QueueId, Moving)> {

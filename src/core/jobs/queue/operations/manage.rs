@@ -19,7 +19,7 @@ impl Queues {
     ) -> Result<JobReply, Rejection> {
         let found = self.named_queue(name).ok();
         let (texts, more) = changed_texts(found.map(|(_, queue)| queue), texts)?;
-        let more = match found.and_then(|(_, queue)| queue.records()) {
+        let more = match found.and_then(|(_, queue)| queue.work()) {
             _ if changes.max_per_group.unwrap_or(0) == 0 => more,
             Some(work) if work.rates_groups() => more,
             Some(work) => more + work.size_of_group_rate(),
@@ -67,8 +67,8 @@ impl Queues {
     /// A removal from the middle of integers begins a run, which takes far more memory than an integer frees. It can use the
     /// last tenth for that.
     fn remove_by_id(&mut self, id: QueueId, items: &[u64]) -> Result<JobReply, Rejection> {
-        let fresh = self.queues.get(&id).ok_or(Rejection::NameNotFound)?.line().fresh();
-        let cuts = items.iter().filter(|item| fresh.is_between_integers(**item));
+        let plain_runs = self.queues.get(&id).ok_or(Rejection::NameNotFound)?.ready().plain_runs();
+        let cuts = items.iter().filter(|item| plain_runs.is_between_integers(**item));
         self.admission().admit(cuts.map(|_| Size::CUT).sum(), &[])?;
         Ok(changed(self.remove_items(id, items, EventKind::Removed)))
     }
@@ -156,15 +156,15 @@ impl Queues {
     pub(super) fn free_key(&mut self, name: &str, key: &str) -> Result<JobReply, Rejection> {
         let (id, _) = self.named_queue(name)?;
         let freed = self
-            .change(id, |queue, _| queue.with_records(|work, _| work.lists.free_key(&key.into())));
+            .change(id, |queue, _| queue.with_work(|work, _| work.indexes.free_key(&key.into())));
         Ok(changed(usize::from(freed.flatten() == Some(true))))
     }
 
     pub(super) fn free_oldest_keys(&mut self, name: &str) -> Result<JobReply, Rejection> {
         let (id, _) = self.named_queue(name)?;
         let freed = self.change(id, |queue, _| {
-            queue.with_records(|work, _| {
-                (0..MAX_TOUCHED).take_while(|_| work.lists.forget_key()).count()
+            queue.with_work(|work, _| {
+                (0..MAX_TOUCHED).take_while(|_| work.indexes.forget_key()).count()
             })
         });
         let freed = freed.flatten().unwrap_or(0);

@@ -10,11 +10,11 @@ use super::manage::changed;
 use crate::core::jobs::queue::admission::arrivals::Load;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::details::Details;
-use crate::core::jobs::queue::items::fresh::Value;
 use crate::core::jobs::queue::items::groups::Groups;
-use crate::core::jobs::queue::items::line::NO_PLACE;
-use crate::core::jobs::queue::items::record::{ItemState, Record};
+use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState};
+use crate::core::jobs::queue::items::ready_list::NO_PLACE;
 use crate::core::jobs::queue::items::tasks::TaskName;
+use crate::core::jobs::queue::items::value::Value;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::{JobReply, Past, State, StateSet};
@@ -25,7 +25,7 @@ use crate::model::types::Level;
 const MOST_PASSED: usize = 20_000;
 
 /// An item's id and record in the queue that it leaves.
-type Leaving<'a> = (u64, Cow<'a, Record>);
+type Leaving<'a> = (u64, Cow<'a, ItemRecord>);
 
 /// An item that is about to move.
 pub(super) struct Moving {
@@ -35,22 +35,27 @@ pub(super) struct Moving {
     /// A stub does not have the name, and its queue can forget it when the item leaves.
     task: TaskName,
     /// Its record in the other queue, without a place.
-    pub(super) arriving: Record,
+    pub(super) arriving: ItemRecord,
 }
 
 impl Moving {
     /// The item keeps its delay, has no attempts, and never expires. None for an integer, which stays with the seven calls.
-    pub(super) fn of(queue: &StoredQueue, id: u64, record: &Record, past: Past) -> Option<Self> {
+    pub(super) fn of(
+        queue: &StoredQueue,
+        id: u64,
+        record: &ItemRecord,
+        past: Past,
+    ) -> Option<Self> {
         let Value::Content(content) = &record.value else { return None };
         let details = Details::of(content).map(|(it, _)| Box::new(Details { expires: None, ..it }));
         let state = match record.state() {
             State::Delayed => record.state,
             _ => ItemState::Ready { claimed: false },
         };
-        let mut arriving = Record::unleased(record.value.clone(), NO_PLACE, state, details);
+        let mut arriving = ItemRecord::unleased(record.value.clone(), NO_PLACE, state, details);
         arriving.set_past(past);
         record.flow().into_iter().for_each(|flow| arriving.flow_mut().clone_from(flow));
-        let task = TaskName::new(queue.line().tasks.name_of(id, &record.value));
+        let task = TaskName::new(queue.ready().tasks.name_of(id, &record.value));
         Some(Self {
             id,
             task,
@@ -62,10 +67,12 @@ impl Moving {
 
 impl StoredQueue {
     /// An item's record, or the one that it would have.
-    fn any_record(&self, id: u64) -> Option<Cow<'_, Record>> {
+    fn any_record(&self, id: u64) -> Option<Cow<'_, ItemRecord>> {
         let ready = ItemState::Ready { claimed: false };
-        let fresh = || Some(Record::unleased(self.line().fresh().get(id)?, NO_PLACE, ready, None));
-        self.record(id).or_else(|| fresh().map(Cow::Owned))
+        let plain_runs = || {
+            Some(ItemRecord::unleased(self.ready().plain_runs().get(id)?, NO_PLACE, ready, None))
+        };
+        self.record(id).or_else(|| plain_runs().map(Cow::Owned))
     }
 
     /// Its groups, if each runs one item at a time, in order.
@@ -86,11 +93,11 @@ impl StoredQueue {
                 None => ordered.extend([(slot, (id, record))]),
             }
         }
-        for (name, (slots, mut line)) in lines {
-            let retries = line.iter().filter(|(_, it)| it.state() == State::Delayed);
+        for (name, (slots, mut ready)) in lines {
+            let retries = ready.iter().filter(|(_, it)| it.state() == State::Delayed);
             if retries.count() == groups.begun_of(&name) {
-                line.sort_by_key(|(_, it)| it.place);
-                ordered.extend(slots.into_iter().zip(line));
+                ready.sort_by_key(|(_, it)| it.place);
+                ordered.extend(slots.into_iter().zip(ready));
             }
         }
         ordered.into_values().collect()
@@ -107,15 +114,15 @@ impl StoredQueue {
         for id in ids {
             let ready = self.record(*id).filter(|it| it.state() == State::Ready);
             match ready.and_then(|it| Some((Arc::clone(it.group()?), it.rank()))) {
-                Some(line) => *lines.entry(line).or_default() += 1,
+                Some(ready) => *lines.entry(ready).or_default() += 1,
                 None => kept.push(*id),
             }
         }
         let mut passes = if to_one { 0 } else { MOST_PASSED };
         for ((name, rank), mut left) in lines {
-            let (mut line, mut held) = (groups.line_of(&name, rank), BTreeSet::new());
+            let (mut ready, mut held) = (groups.line_of(&name, rank), BTreeSet::new());
             while left > 0
-                && let Some(id) = line.next()
+                && let Some(id) = ready.next()
             {
                 let source = self.record(id).and_then(|it| Some(Arc::clone(&it.source()?.queue)));
                 if ids.binary_search(&id).is_ok() {
@@ -136,13 +143,13 @@ impl StoredQueue {
     /// What these items add to this queue.
     fn load_of(&self, moving: &[Moving]) -> Load {
         let records = || moving.iter().map(|it| &it.arriving);
-        let groups: BTreeSet<_> = records().filter_map(Record::group).collect();
+        let groups: BTreeSet<_> = records().filter_map(ItemRecord::group).collect();
         let new_groups = groups.into_iter().filter(|name| self.items_of_group(name) == 0);
         let mut size: Size = records()
-            .map(Record::size)
+            .map(ItemRecord::size)
             .chain(new_groups.map(|name| self.size_of_group(name)))
             .sum();
-        size += self.size_of_first(records().any(Record::has_options));
+        size += self.size_of_first(records().any(ItemRecord::has_options));
         if records().any(|record| record.flow().is_some()) {
             size += self.size_of_first_flow();
         }
@@ -201,7 +208,7 @@ impl Queues {
         let comes = target.load_of(&moving);
         self.admission().admit_move([from, to], comes, moving.iter().map(|it| it.freed).sum())?;
 
-        let (first, name) = (target.line().next_id().max(self.least_id), target.name.to_string());
+        let (first, name) = (target.ready().next_id().max(self.least_id), target.name.to_string());
         let saves_runs = self.admission().saves_runs();
         self.change(from, |queue, shared| {
             for (Moving { id, arriving, .. }, new_id) in moving.iter().zip(first..) {
@@ -262,7 +269,7 @@ impl Queues {
         let (queue, mut sources) = (self.named(name), BTreeMap::<Box<str>, Vec<u64>>::new());
         for id in ids {
             if let Some(source) =
-                queue.and_then(|it| it.record(*id)).as_deref().and_then(Record::source)
+                queue.and_then(|it| it.record(*id)).as_deref().and_then(ItemRecord::source)
             {
                 sources.entry((*source.queue).into()).or_default().push(*id);
             }

@@ -18,7 +18,7 @@ impl Queues {
     pub(super) fn tell_parents(&mut self) {
         while let Some((Link { queue, id }, shift)) = self.untold.take_shift() {
             self.change(queue, |queue, shared| {
-                if queue.with_records(|work, line| work.count_children(line, id, shift))
+                if queue.with_work(|work, ready| work.count_children(ready, id, shift))
                     == Some(true)
                 {
                     shared.recorder.of_item(EventKind::Woken, queue, id);

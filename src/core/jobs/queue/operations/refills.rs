@@ -8,7 +8,7 @@ use crate::model::operation::{QueueId, RatedGroup, SlotBatch};
 
 impl StoredQueue {
     fn slots(&self) -> Slots {
-        self.records().map(|work| work.slots).unwrap_or_default()
+        self.work().map(|work| work.slots).unwrap_or_default()
     }
 }
 
@@ -25,7 +25,7 @@ impl Queues {
             change(queue, shared);
             taken.extend(queue.slots().taken_since(before, Rate::of_queue(queue.settings()), id));
             if queue.settings().max_per_group > 0 {
-                queue.with_records(|work, _| work.drain_taken(id, &mut taken));
+                queue.with_work(|work, _| work.drain_taken(id, &mut taken));
             }
         });
         self.taken = taken;
@@ -44,14 +44,14 @@ impl Queues {
     /// See `InternalOp::RefillGroup`.
     pub(super) fn refill_group(&mut self, group: &RatedGroup, batch: SlotBatch, count: u64) {
         self.change(batch.queue, |queue, _| {
-            queue.with_records(|work, _| work.refill_group(group, batch, count))
+            queue.with_work(|work, _| work.refill_group(group, batch, count))
         });
     }
 
     /// See `InternalOp::Refill`.
     pub(super) fn refill(&mut self, batch: SlotBatch, count: u64) {
         self.change(batch.queue, |queue, _| {
-            queue.with_records(|work, _| work.slots.refill(batch, count))
+            queue.with_work(|work, _| work.slots.refill(batch, count))
         });
     }
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::store::Acked;
 use crate::core::jobs::queue::admission::arrivals::Beside;
 use crate::core::jobs::queue::items::StoredQueue;
-use crate::core::jobs::queue::items::record::Record;
+use crate::core::jobs::queue::items::item_record::ItemRecord;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::Rejection;
@@ -17,12 +17,15 @@ use crate::model::operation::work::{Content, JobReply, Link, ResultPage, Whose};
 pub(super) type NewResults<'a> = BTreeMap<Link, Vec<(&'a Content, Content)>>;
 
 impl Queues {
-    pub(super) fn record_of(&self, job: Link) -> Option<Cow<'_, Record>> {
+    pub(super) fn record_of(&self, job: Link) -> Option<Cow<'_, ItemRecord>> {
         self.queues.get(&job.queue)?.record(job.id)
     }
 
     /// The job whose last lease this is, whether that still counts or not.
-    pub(super) fn last_leased(&self, lease: u64) -> Option<(Link, &StoredQueue, Cow<'_, Record>)> {
+    pub(super) fn last_leased(
+        &self,
+        lease: u64,
+    ) -> Option<(Link, &StoredQueue, Cow<'_, ItemRecord>)> {
         let (queue, id) = self.leases.get(lease)?;
         let its = self.queues.get(&queue)?;
         Some((Link { queue, id }, its, its.record(id)?))
@@ -30,7 +33,8 @@ impl Queues {
 
     /// The parent of the one job that a commit acks. One that is gone does not object: its children go on.
     pub(super) fn parent_of_siblings(&self, acks: &[Acked]) -> Result<Link, Rejection> {
-        let allows = |parent: Cow<'_, Record>| parent.saved().is_some_and(|it| it.allows_siblings);
+        let allows =
+            |parent: Cow<'_, ItemRecord>| parent.saved().is_some_and(|it| it.allows_siblings);
         let parent = acks
             .first()
             .and_then(|it| it.parent)
@@ -52,7 +56,8 @@ impl Queues {
             };
             if !new.contains_key(&parent) {
                 let queue = self.queues.get(&parent.queue);
-                let queue = queue.filter(|it| it.if_saved(parent.id, Record::children).is_some());
+                let queue =
+                    queue.filter(|it| it.if_saved(parent.id, ItemRecord::children).is_some());
                 let Some(flows) = queue.and_then(StoredQueue::flows) else { continue };
                 beside.more += Size::of_parents((!flows.results.has(parent.id)).into());
                 beside.queues.push(parent.queue);
@@ -73,9 +78,9 @@ impl Queues {
                 {
                     shared.bodies.add(stub, sent.clone());
                 }
-                queue.with_records(|work, line| {
+                queue.with_work(|work, ready| {
                     let mut first = 0;
-                    work.change(line, id, |record| {
+                    work.change(ready, id, |record| {
                         let saved = record.flow_mut().saved.get_or_insert_default();
                         first = saved.last_result + 1;
                         saved.last_result += results.len() as u64;
@@ -104,7 +109,7 @@ impl Queues {
             Whose::Job(name, id) => (self.named_queue(name)?.1, *id),
         };
         queue.state_of(id).ok_or(Rejection::ItemNotFound)?;
-        let children = queue.if_saved(id, Record::children).unwrap_or_default();
+        let children = queue.if_saved(id, ItemRecord::children).unwrap_or_default();
         let (mut page, mut bytes) = (ResultPage { children, ..ResultPage::default() }, 0);
         for (number, result) in queue.flows().into_iter().flat_map(|it| it.results.of(id, after)) {
             bytes += result.full_len();

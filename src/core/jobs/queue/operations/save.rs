@@ -3,7 +3,7 @@
 use super::new_items::Target;
 use crate::core::jobs::queue::admission::arrivals::Beside;
 use crate::core::jobs::queue::items::StoredQueue;
-use crate::core::jobs::queue::items::record::{ItemState, Record};
+use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState};
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::Rejection;
@@ -50,8 +50,8 @@ impl Queues {
         // The job is a parent before its children come, so that none of them can replace it.
         self.change(job.queue, |queue, shared| {
             long_body.into_iter().for_each(|(stub, body)| shared.bodies.add(stub, body));
-            queue.with_records(|work, line| {
-                work.change(line, job.id, |record| keep(record, after));
+            queue.with_work(|work, ready| {
+                work.change(ready, job.id, |record| keep(record, after));
                 work.flows.get_or_insert_default().drop_results(job.id, dropped);
             });
             // Progress can come many times a second, and would push all else out of the journal.
@@ -76,10 +76,10 @@ impl Queues {
         let now = self.now();
         self.change(queue, |queue, shared| {
             queue.end_attempt((id, EventKind::Saved), shared, |queue| {
-                queue.with_records(|work, line| work.wait(line, id, most, now)).is_some()
+                queue.with_work(|work, ready| work.wait(ready, id, most, now)).is_some()
             });
             // Afterwards, because the event has the attempt.
-            queue.with_records(|work, line| work.change(line, id, |record| record.attempts = 0));
+            queue.with_work(|work, ready| work.change(ready, id, |record| record.attempts = 0));
         });
     }
 }
@@ -109,7 +109,7 @@ fn saved_by(save: &Save, checkpoint: Option<Content>, before: Saved) -> Saved {
     }
 }
 
-fn keep(record: &mut Record, saved: Saved) {
+fn keep(record: &mut ItemRecord, saved: Saved) {
     // No later version replaces a parent.
     if let ItemState::Leased { is_outdated, .. } = &mut record.state {
         *is_outdated &= saved.children.is_none();

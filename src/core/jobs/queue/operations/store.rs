@@ -301,7 +301,7 @@ impl Queues {
                 if let Some(stub) = kept.stub() {
                     shared.bodies.add(stub, item.pushed.clone());
                 }
-                let id = queue.line().next_id().max(how.0);
+                let id = queue.ready().next_id().max(how.0);
                 let (state, details) = match &item.options {
                     Some((details, Some(_))) => (State::Delayed, Some(&**details)),
                     options => (State::Ready, options.as_ref().map(|(details, _)| &**details)),

@@ -7,8 +7,8 @@
 //! So from [`Level::SNOOZE`] on, cleaning has a budget of its own, and the clock does not wait for it.
 
 use crate::core::jobs::queue::items::deadlines::End;
-use crate::core::jobs::queue::items::line::ReadyList;
-use crate::core::jobs::queue::items::records::Records;
+use crate::core::jobs::queue::items::ready_list::ReadyList;
+use crate::core::jobs::queue::items::work_state::WorkState;
 use crate::core::jobs::queue::items::{Now, StoredQueue};
 use crate::core::jobs::queue::state::Queues;
 use crate::core::jobs::queue::tables::rankings::Ranking;
@@ -27,16 +27,16 @@ struct Budget {
 impl Queues {
     /// A worker asks for a queue's items, or reports on one. So that queue is not idle.
     pub(super) fn note_use(&mut self, id: QueueId) {
-        let (work, clock) = (self.queues.get(&id).and_then(StoredQueue::records), self.clock);
+        let (work, clock) = (self.queues.get(&id).and_then(StoredQueue::work), self.clock);
         if work.is_some_and(|work| work.settings.max_idle > 0 && work.used_at != clock) {
-            self.change(id, |queue, _| queue.with_records(|work, _| work.used_at = clock));
+            self.change(id, |queue, _| queue.with_work(|work, _| work.used_at = clock));
         }
     }
 
     /// A queue's id, if half of its `max_idle` has passed without a worker.
     pub(crate) fn half_idle(&self, name: &Name) -> Option<QueueId> {
         let id = self.id_of(name)?;
-        let Records { settings, used_at, .. } = self.queues.get(&id)?.records()?;
+        let WorkState { settings, used_at, .. } = self.queues.get(&id)?.work()?;
         let half = u64::from(settings.max_idle.div_ceil(2));
         (half > 0 && self.clock.saturating_sub(*used_at) >= half).then_some(id)
     }
@@ -59,12 +59,12 @@ impl Queues {
 
     /// The first thing that is due and that the budget allows: by tick, queue and kind. Takes it from the budget.
     fn next_due(&self, clock: u64, budget: &mut Budget) -> Option<(QueueId, (u64, End))> {
-        let first = |ticks: &Ranking, left: usize, next: fn(&Records) -> Option<(u64, End)>| {
+        let first = |ticks: &Ranking, left: usize, next: fn(&WorkState) -> Option<(u64, End)>| {
             let id = first_until(ticks, clock).filter(|_| left > 0)?;
-            next(self.queues.get(&id)?.records()?).map(|(tick, end)| (tick, id, end))
+            next(self.queues.get(&id)?.work()?).map(|(tick, end)| (tick, id, end))
         };
-        let other = first(&self.due, budget.ends, Records::next_end);
-        let cleaning = first(&self.cleanings, budget.cleanings, Records::next_cleaning);
+        let other = first(&self.due, budget.ends, WorkState::next_end);
+        let cleaning = first(&self.cleanings, budget.cleanings, WorkState::next_cleaning);
         let next @ (tick, id, end) = other.into_iter().chain(cleaning).min()?;
         let (is_cleaning, is_shared) = (cleaning == Some(next), self.level < Level::SNOOZE);
         budget.ends -= usize::from(is_shared || !is_cleaning);
@@ -77,22 +77,22 @@ impl Queues {
         let now = Now { clock, ..self.now() };
         let mut budget = Budget { ends: MAX_TOUCHED, cleanings: MAX_TOUCHED };
         while let Some((id, next)) = self.next_due(clock, &mut budget) {
-            let Some(work) = self.queues.get(&id).and_then(StoredQueue::records) else { return };
+            let Some(work) = self.queues.get(&id).and_then(StoredQueue::work) else { return };
             if let (_, End::Dead(item)) = next {
                 self.recorder.cause = KEEP_DEAD;
                 self.remove_items(id, &[item], EventKind::Removed);
                 self.recorder.cause = "";
             } else if let (_, End::Result) = next {
                 // The budget has paid for the first one.
-                let sweep = |work: &mut Records, _: &mut ReadyList| {
+                let sweep = |work: &mut WorkState, _: &mut ReadyList| {
                     Some(work.flows.as_mut()?.sweep(budget.cleanings + 1) - 1)
                 };
                 let further =
-                    self.change(id, |queue, _| queue.with_records(sweep)?).flatten().unwrap_or(0);
+                    self.change(id, |queue, _| queue.with_work(sweep)?).flatten().unwrap_or(0);
                 budget.cleanings -= further;
                 self.steps += further as u64;
             } else if matches!(next, (_, End::Idle))
-                && (work.lists.leased.is_empty() || planted!(in self.planted, IdleWhileLeased))
+                && (work.indexes.leased.is_empty() || planted!(in self.planted, IdleWhileLeased))
             {
                 let items = self.items;
                 self.note_idle(id);
@@ -102,7 +102,7 @@ impl Queues {
                 self.change(id, |queue, shared| {
                     planted_panic("tick", &queue.name);
                     let end = |queue: &mut StoredQueue| {
-                        queue.with_records(|work, line| work.end(line, next, now)).is_some()
+                        queue.with_work(|work, ready| work.end(ready, next, now)).is_some()
                     };
                     match next {
                         (_, End::Lease(item)) => {
@@ -130,7 +130,7 @@ impl Queues {
                 continue;
             };
             let expired = self.change(id, |queue, shared| {
-                let item = queue.with_records(|work, line| work.end_timer(line, now))??;
+                let item = queue.with_work(|work, ready| work.end_timer(ready, now))??;
                 shared.recorder.of_item(EventKind::Expired, queue, item);
                 Some(())
             });
@@ -186,8 +186,9 @@ impl Queues {
 
     /// The first expiry in a queue, in milliseconds since 1970.
     pub fn next_expiry(&self, name: &Name) -> Option<u64> {
-        let indexes = self.queues.get(&self.id_of(name)?)?.records()?.lists.indexes.as_ref()?;
-        indexes.expiries.first_prefix()
+        let of_options =
+            self.queues.get(&self.id_of(name)?)?.work()?.indexes.of_options.as_ref()?;
+        of_options.expiries.first_prefix()
     }
 }
 

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use crate::core::jobs::queue::items::StoredQueue;
-use crate::core::jobs::queue::items::record::ItemState;
+use crate::core::jobs::queue::items::item_record::ItemState;
 use crate::core::jobs::queue::state::Queues;
 use crate::core::jobs::queue::state::totals::Shared;
 use crate::model::operation::QueueId;
@@ -24,7 +24,7 @@ impl StoredQueue {
     ///
     /// A publisher has no right on the queue. So it reaches only the items of the topic to which it publishes.
     pub(super) fn versions_before(&self, new: &Version, runs: bool) -> impl Iterator<Item = u64> {
-        let keys = self.records().and_then(|work| work.lists.keys());
+        let keys = self.work().and_then(|work| work.indexes.keys());
         let ids = keys.into_iter().flat_map(move |keys| keys.newest_first(&new.key, runs));
         ids.take(MOST_VERSIONS).filter(move |id| {
             let record = self.record(*id).filter(|record| record.children().is_none());
@@ -55,7 +55,7 @@ impl StoredQueue {
     }
 
     fn leased_state(&self, id: u64) -> Option<ItemState> {
-        Some(self.records()?.records.leased(id)?.state)
+        Some(self.work()?.records.leased(id)?.state)
     }
 
     fn remove_version(&mut self, id: u64, shared: &mut Shared<'_>) {
@@ -77,7 +77,7 @@ impl Queues {
             self.change(id, |queue, shared| match queue.leased_state(item) {
                 Some(ItemState::Leased { until, since, .. }) => {
                     let state = ItemState::Leased { until, since, is_outdated: true };
-                    queue.with_records(|work, line| work.put(line, item, state));
+                    queue.with_work(|work, ready| work.put(ready, item, state));
                 }
                 _ => queue.remove_version(item, shared),
             });

@@ -77,11 +77,11 @@ impl Queues {
 /// Adds results of one parent: each has its id and a number. False if the queue can have no such results.
 fn restore(queue: &mut StoredQueue, rows: &[(u64, u64, Content)]) -> bool {
     let Some(&(id, ..)) = rows.first() else { return true };
-    let has_left = queue.state_of(id).is_none() && id < queue.line().next_id();
+    let has_left = queue.state_of(id).is_none() && id < queue.ready().next_id();
     let last = queue.if_saved(id, |record| Some(record.saved()?.last_result));
     let numbers = 1..=if has_left { u64::MAX } else { last.unwrap_or(0) };
     rows.iter().all(|(_, number, _)| numbers.contains(number))
-        && queue.with_records(|work, _| {
+        && queue.with_work(|work, _| {
             let results = &mut work.flows.get_or_insert_default().results;
             let are_new = results.add(id, rows.iter().map(|(_, number, it)| (*number, it)));
             if has_left {

@@ -4,8 +4,8 @@ use super::queues::{counted, small};
 use super::{Each, FULL, GROUP_RATE, unsigned};
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::group_slots::Held;
-use crate::core::jobs::queue::items::records::Records;
 use crate::core::jobs::queue::items::slots::Slots;
+use crate::core::jobs::queue::items::work_state::WorkState;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::RatedGroup;
@@ -17,7 +17,7 @@ pub(super) fn encode<E>(
     part: &mut Vec<u8>,
     each: Each<'_, E>,
 ) -> Result<(), E> {
-    let Some(work @ Records { group_rate: Some(rate), .. }) = queue.records() else {
+    let Some(work @ WorkState { group_rate: Some(rate), .. }) = queue.work() else {
         return Ok(());
     };
     part.clear();
@@ -36,7 +36,7 @@ pub(super) fn encode<E>(
     each(part)
 }
 
-fn decode(work: &mut Records, reader: &mut Reader<'_>) -> Result<(), Malformed> {
+fn decode(work: &mut WorkState, reader: &mut Reader<'_>) -> Result<(), Malformed> {
     let present = counted(reader)?;
     let known = std::mem::replace(&mut work.group_rate.get_or_insert_default().era, present);
     if present == 0 || ![0, present].contains(&known) {
@@ -63,7 +63,7 @@ fn decode(work: &mut Records, reader: &mut Reader<'_>) -> Result<(), Malformed> 
 impl Queues {
     pub(super) fn take_group_rate(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
         self.fill_last(|_, queue, _| {
-            queue.with_records(|work, _| decode(work, reader)).ok_or(IMPOSSIBLE)?
+            queue.with_work(|work, _| decode(work, reader)).ok_or(IMPOSSIBLE)?
         })
     }
 }

@@ -15,7 +15,7 @@ pub(super) fn encode_tasks<E>(
     part: &mut Vec<u8>,
     each: Each<'_, E>,
 ) -> Result<(), E> {
-    queue.line().tasks.iter().try_for_each(|task| {
+    queue.ready().tasks.iter().try_for_each(|task| {
         part.clear();
         let mut writer = Writer::new(part);
         unsigned(TASK, task.first_id, &mut writer);
@@ -38,7 +38,7 @@ impl Queues {
             texts.changes().encode(&mut Writer::new(part));
             each(part)?;
         }
-        let keys = queue.records().and_then(|work| work.lists.keys());
+        let keys = queue.work().and_then(|work| work.indexes.keys());
         for ((tick, key), item) in keys.into_iter().flat_map(|keys| keys.kept()) {
             part.clear();
             let mut writer = Writer::new(part);
@@ -86,7 +86,7 @@ impl Queues {
         let (first_id, name) = (reader.varint()?, text(reader, MAX_NAME)?);
         self.fill_last(|_, queue, _| {
             let fits = queue.counts() == [0; 4]
-                && first_id < queue.line().next_id()
+                && first_id < queue.ready().next_id()
                 && queue.tasks_mut().restore(name.as_bytes(), first_id);
             fits.then_some(()).ok_or(Malformed("a task contradicts the rest of its queue"))
         })
@@ -96,7 +96,7 @@ impl Queues {
         let texts = Texts::default().with(&TextChanges::decode(reader)?);
         let texts = texts.ok_or(Malformed("a queue has too many annotations"))?;
         self.fill_last(|_, queue, _| {
-            let kept = queue.with_records(|work, _| work.set_texts(texts));
+            let kept = queue.with_work(|work, _| work.set_texts(texts));
             kept.ok_or(Malformed("a queue without settings has texts"))
         })
     }
@@ -105,8 +105,8 @@ impl Queues {
         let (tick, key) = (counted(reader)?, text(reader, MAX_NAME)?);
         let item = if reader.is_empty() { 0 } else { counted(reader)? };
         self.fill_last(|_, queue, _| {
-            let kept = queue.with_records(|work, _| {
-                work.lists.indexes.get_or_insert_default().keys.keep(&key, tick, item);
+            let kept = queue.with_work(|work, _| {
+                work.indexes.of_options.get_or_insert_default().keys.keep(&key, tick, item);
             });
             kept.ok_or(Malformed("a queue without settings keeps a key"))
         })

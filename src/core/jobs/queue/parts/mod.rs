@@ -52,8 +52,8 @@ use self::queues::{
     content, counted, decode_queue, decode_record, encode_queue, encode_records, encode_run,
 };
 use super::items::StoredQueue;
-use super::items::fresh::Value;
 use super::items::leases::Leases;
+use super::items::value::Value;
 use super::state::Queues;
 use super::state::totals::Tally;
 use crate::model::codec::{MAX_VARINT_LEN, Malformed, Reader, Writer};
@@ -170,7 +170,7 @@ impl Queues {
             encode_queue(queue, &mut writer);
             each(&part)?;
             jobs::encode_tasks(queue, &mut part, each)?;
-            for run in queue.line().fresh().runs() {
+            for run in queue.ready().plain_runs().runs() {
                 encode_run(run, &mut part, each)?;
             }
             encode_records(queue, self.level, &mut part, each)?;
@@ -269,7 +269,7 @@ impl Queues {
         if std::mem::take(&mut self.announced) != present {
             return Err(Malformed("parts of the state are missing"));
         }
-        if self.queues.values().flat_map(|it| it.line().tasks.iter()).any(|it| it.counts == [0; 4])
+        if self.queues.values().flat_map(|it| it.ready().tasks.iter()).any(|it| it.counts == [0; 4])
         {
             return Err(Malformed("a task has no job"));
         }
@@ -400,15 +400,15 @@ impl Queues {
                 if !bytes.is_empty() {
                     return Err(Malformed("bytes follow a part of the state"));
                 }
-                let (line, lease) = (queue.line(), record.lease);
-                let known = line.fresh().get(id).is_some()
-                    || queue.records().is_some_and(|it| it.records.contains(id));
+                let (ready, lease) = (queue.ready(), record.lease);
+                let known = ready.plain_runs().get(id).is_some()
+                    || queue.work().is_some_and(|it| it.records.contains(id));
                 let can_be_new = record.has_options()
                     || record.past().is_some()
                     || record.flow().is_some()
                     || any_can_be_new;
                 let leases_given = u64::from(!can_be_new || record.has_notes())..=last_lease;
-                if known || !(1..line.next_id()).contains(&id) || !leases_given.contains(&lease) {
+                if known || !(1..ready.next_id()).contains(&id) || !leases_given.contains(&lease) {
                     return Err(Malformed("an item that was handed out has impossible numbers"));
                 }
                 if !queue.restore_record(id, record, turn) {

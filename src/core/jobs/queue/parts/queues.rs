@@ -6,11 +6,12 @@ use super::{
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::details::Details;
 use crate::core::jobs::queue::items::error::Error;
-use crate::core::jobs::queue::items::fresh::{Run, Value, Values};
-use crate::core::jobs::queue::items::line::ReadyList;
-use crate::core::jobs::queue::items::record::{ItemState, Record, short};
-use crate::core::jobs::queue::items::records::Records;
+use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState, short};
+use crate::core::jobs::queue::items::plain_runs::{Run, Values};
+use crate::core::jobs::queue::items::ready_list::ReadyList;
 use crate::core::jobs::queue::items::slots::Slots;
+use crate::core::jobs::queue::items::value::Value;
+use crate::core::jobs::queue::items::work_state::WorkState;
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::Name;
 use crate::model::operation::options::Options as _;
@@ -51,8 +52,8 @@ fn decode_name(reader: &mut Reader<'_>) -> Result<Name, Malformed> {
 
 pub(super) fn encode_queue(queue: &StoredQueue, writer: &mut Writer<'_>) {
     encode_name(&queue.name, writer);
-    writer.varint(queue.line().next_id());
-    let Some(work) = queue.records() else {
+    writer.varint(queue.ready().next_id());
+    let Some(work) = queue.work() else {
         return writer.u8(NO_SETTINGS);
     };
     let changes = work.settings.changes();
@@ -63,7 +64,7 @@ pub(super) fn encode_queue(queue: &StoredQueue, writer: &mut Writer<'_>) {
         writer.u8(UNTAGGED);
         work.settings.untagged().into_iter().for_each(|number| writer.varint(number));
     }
-    writer.varint(queue.line().joined());
+    writer.varint(queue.ready().joined());
     if work.settings.max_idle > 0 {
         writer.varint(work.used_at);
     }
@@ -99,7 +100,7 @@ pub(super) fn decode_queue(reader: &mut Reader<'_>) -> Result<StoredQueue, Malfo
             }
         }
     }
-    let mut work = Records::restored(settings, counters);
+    let mut work = WorkState::restored(settings, counters);
     (work.slots, work.used_at) = (Slots::restored(slots), used_at);
     Ok(StoredQueue::restored(name, ReadyList::new(next_id, joined), work))
 }
@@ -171,7 +172,7 @@ pub(super) fn encode_records<E>(
 ) -> Result<(), E> {
     let (are_joined, mut bytes) = (level >= Level::RATES, Vec::new());
     part.clear();
-    for (id, record) in queue.records().into_iter().flat_map(|work| work.records.iter()) {
+    for (id, record) in queue.work().into_iter().flat_map(|work| work.records.iter()) {
         let turn =
             record.group().zip(queue.groups()).map_or(0, |(name, groups)| groups.turn_of(name));
         bytes.clear();
@@ -192,8 +193,8 @@ pub(super) fn encode_records<E>(
 }
 
 /// `turn` is that of the item's group; 0 if it stands in none.
-fn encode_record(id: u64, record: &Record, turn: u64, writer: &mut Writer<'_>) {
-    let Record { value, lease, seconds, attempts, place, state, error, details } = record;
+fn encode_record(id: u64, record: &ItemRecord, turn: u64, writer: &mut Writer<'_>) {
+    let ItemRecord { value, lease, seconds, attempts, place, state, error, details } = record;
     if let Some(flow) = record.flow() {
         writer.varint(FLOW_FOLLOWS);
         flow.encode(writer);
@@ -232,7 +233,7 @@ fn encode_record(id: u64, record: &Record, turn: u64, writer: &mut Writer<'_>) {
 }
 
 /// Reads the end of a record's part, and gives the turn of its group.
-fn decode_details(record: &mut Record, reader: &mut Reader<'_>) -> Result<u64, Malformed> {
+fn decode_details(record: &mut ItemRecord, reader: &mut Reader<'_>) -> Result<u64, Malformed> {
     if let Value::Content(content) = &record.value {
         record.details = Details::of(content).map(|(details, _)| Box::new(details));
     }
@@ -259,7 +260,7 @@ fn decode_details(record: &mut Record, reader: &mut Reader<'_>) -> Result<u64, M
 pub(super) fn decode_record(
     reader: &mut Reader<'_>,
     clock: u64,
-) -> Result<(u64, Record, u64), Malformed> {
+) -> Result<(u64, ItemRecord, u64), Malformed> {
     let (flow, id) = match reader.varint()? {
         FLOW_FOLLOWS => (Some(Flow::decode(reader)?), reader.varint()?),
         id => (None, id),
@@ -288,7 +289,8 @@ pub(super) fn decode_record(
         1 => Value::Content(content(reader)?),
         _ => return Err(Malformed("an item's kind is unknown")),
     };
-    let mut record = Record { value, lease, seconds, attempts, place, state, error, details: None };
+    let mut record =
+        ItemRecord { value, lease, seconds, attempts, place, state, error, details: None };
     let turn = decode_details(&mut record, reader)?;
     flow.into_iter().for_each(|flow| *record.flow_mut() = flow);
     if state == ItemState::Waiting && !record.must_wait()

@@ -78,7 +78,7 @@ impl Queues {
                 return;
             };
             self.change(id, |queue, _| {
-                queue.with_records(|work, line| work.drop_oldest_notes(line))
+                queue.with_work(|work, ready| work.drop_oldest_notes(ready))
             });
         }
     }

@@ -357,7 +357,7 @@ impl Queues {
         self.settle(id, Tally::of(&queue), Tally::default());
         self.steps =
             steps + self.schedules.remove_all_of(id) + self.subscriptions.remove_all_of(id);
-        self.first_id = self.first_id.max(queue.line().next_id());
+        self.first_id = self.first_id.max(queue.ready().next_id());
         self.untold.add_deleted(id, &queue);
         self.deleted.insert(id, queue);
         true

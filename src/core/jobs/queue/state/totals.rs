@@ -7,7 +7,7 @@ use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::events::recorder::Recorder;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::leases::Leases;
-use crate::core::jobs::queue::items::records::Records;
+use crate::core::jobs::queue::items::work_state::WorkState;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::tables::rankings::shift;
 use crate::model::operation::{Name, QueueId};
@@ -39,16 +39,16 @@ pub(in crate::core::jobs::queue) struct Tally {
 
 impl Tally {
     pub(in crate::core::jobs::queue) fn of(queue: &StoredQueue) -> Self {
-        let (counts @ [.., dead], work) = (queue.counts(), queue.records());
+        let (counts @ [.., dead], work) = (queue.counts(), queue.work());
         Self {
             items: counts.iter().sum(),
             dead,
             counts,
-            records: work.map_or(0, Records::handed_out_memory),
+            records: work.map_or(0, WorkState::handed_out_memory),
             size: queue.size(),
-            due: work.and_then(Records::next_end).map(|(tick, _)| tick),
-            cleaning: work.and_then(Records::next_cleaning).map(|(tick, _)| tick),
-            timer: work.and_then(Records::next_timer).map(|(time, ..)| time),
+            due: work.and_then(WorkState::next_end).map(|(tick, _)| tick),
+            cleaning: work.and_then(WorkState::next_cleaning).map(|(tick, _)| tick),
+            timer: work.and_then(WorkState::next_timer).map(|(time, ..)| time),
             removal: queue.next_removal().map(|(time, _)| time),
             has_letters: queue.first_letter().is_some(),
             available: queue.available_at_a_glance(),

@@ -232,7 +232,7 @@ fn results_are_dropped_and_swept_in_steps() {
         queues = again(&queues);
         sweep(&mut queues);
     }
-    assert!(queues.queues.values().all(|queue| queue.records().is_none()));
+    assert!(queues.queues.values().all(|queue| queue.work().is_none()));
 }
 
 #[test]

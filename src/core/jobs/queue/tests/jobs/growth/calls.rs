@@ -279,7 +279,7 @@ impl Driver {
 
     /// Ids of a queue's items, more or less far apart.
     fn ids(&mut self, queue: &str) -> Vec<u64> {
-        let end = self.queues.named(&Name::from(queue)).map_or(1, |it| it.line().next_id());
+        let end = self.queues.named(&Name::from(queue)).map_or(1, |it| it.ready().next_id());
         let first = end - self.random.below(end.min(3_000));
         (first..).step_by(self.pick([1, 2, 66])).take(self.shape.batch).collect()
     }

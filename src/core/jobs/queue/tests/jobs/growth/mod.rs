@@ -173,7 +173,7 @@ fn work_off(queues: &mut Queues) {
             configure(queues, queue, open);
         }
     }
-    while queues.queues.values().filter_map(|it| it.records()).any(|it| it.has_earlier_era()) {
+    while queues.queues.values().filter_map(|it| it.work()).any(|it| it.has_earlier_era()) {
         internal(queues, InternalOp::Sweep { at: queues.clock() });
     }
     while queues.counts().1 > 0 {

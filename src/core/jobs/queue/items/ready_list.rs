@@ -1,10 +1,11 @@
 //! The order of a queue's ready items that have no group: by priority, then by place.
 //!
-//! The line has two stores. Plain items that were never handed out stand in [`Fresh`], by their ids. All others have
+//! The line has two stores. Plain items that were never handed out stand in [`PlainRuns`], by their ids. All others have
 //! a record, so the line keeps only their places. [`ReadyList::ids`] merges the two.
 
-use super::fresh::{Fresh, Value};
+use super::plain_runs::PlainRuns;
 use super::tasks::Tasks;
+use super::value::Value;
 use crate::core::jobs::packed::Table;
 use crate::model::codec::Malformed;
 
@@ -18,7 +19,7 @@ pub(in crate::core::jobs::queue) type Rank = i8;
 /// The place of a delayed item that will join the end of the line.
 pub(in crate::core::jobs::queue) const NO_PLACE: Place = (0, 0);
 
-/// The entry that a fresh item would have among those with a record.
+/// The entry that an item of a run would have among those with a record.
 fn as_returned(id: u64) -> ((Rank, Place), u64) {
     ((0, (id, 0)), id)
 }
@@ -28,7 +29,7 @@ fn as_returned(id: u64) -> ((Rank, Place), u64) {
 pub(in crate::core::jobs::queue) struct ReadyList {
     /// Ids below this one were given out.
     next_id: u64,
-    fresh: Fresh,
+    plain_runs: PlainRuns,
     /// Boxed, because queues of integers never need it.
     returned: Option<Box<Returned>>,
     /// Of all items, in any state. They are here because each change of an item has the line at hand.
@@ -46,28 +47,29 @@ impl ReadyList {
     /// An empty line. Its next item gets this id, and so many items have joined its end again.
     pub(in crate::core::jobs::queue) fn new(next_id: u64, joined: u64) -> Self {
         let returned = (joined > 0).then(|| Box::new(Returned { joined, ..Returned::default() }));
-        Self { next_id, fresh: Fresh::default(), returned, tasks: Tasks::default() }
+        Self { next_id, plain_runs: PlainRuns::default(), returned, tasks: Tasks::default() }
     }
 
     /// How many items stand in it.
     pub(in crate::core::jobs::queue) fn len(&self) -> u64 {
-        self.fresh.len() + self.returned.as_ref().map_or(0, |it| it.ids.len())
+        self.plain_runs.len() + self.returned.as_ref().map_or(0, |it| it.ids.len())
     }
 
     /// The ranks and ids of its items, in their order.
     pub(in crate::core::jobs::queue) fn ids(&self) -> impl Iterator<Item = (Rank, u64)> {
         let mut returned = self.returned.iter().flat_map(|returned| returned.ids.iter()).peekable();
-        let mut fresh = self.fresh.ids().map(as_returned).peekable();
+        let mut plain_runs = self.plain_runs.ids().map(as_returned).peekable();
         std::iter::from_fn(move || {
-            let earlier = returned.next_if(|first| fresh.peek().is_none_or(|other| first < other));
-            earlier.or_else(|| fresh.next()).map(|((rank, _), id)| (rank, id))
+            let earlier =
+                returned.next_if(|first| plain_runs.peek().is_none_or(|other| first < other));
+            earlier.or_else(|| plain_runs.next()).map(|((rank, _), id)| (rank, id))
         })
     }
 
     /// Its first item.
     pub(in crate::core::jobs::queue) fn first(&self) -> Option<(Rank, u64)> {
         let returned = self.returned.as_ref().and_then(|returned| returned.ids.first());
-        let first = returned.into_iter().chain(self.fresh.first_id().map(as_returned)).min();
+        let first = returned.into_iter().chain(self.plain_runs.first_id().map(as_returned)).min();
         first.map(|((rank, _), id)| (rank, id))
     }
 
@@ -83,21 +85,24 @@ impl ReadyList {
         id
     }
 
-    /// Whether a new content would begin a further run in [`Fresh`].
+    /// Whether a new content would begin a further run in [`PlainRuns`].
     pub(in crate::core::jobs::queue) fn would_begin_run(&self, least_id: u64) -> bool {
-        self.fresh.would_begin_run(self.next_id.max(least_id))
+        self.plain_runs.would_begin_run(self.next_id.max(least_id))
     }
 
     /// Appends a new item without options. Gives its id, which is at least `least_id`.
     pub(in crate::core::jobs::queue) fn push(&mut self, value: Value, least_id: u64) -> u64 {
         let id = self.new_id(least_id);
-        self.fresh.push(id, value);
+        self.plain_runs.push(id, value);
         id
     }
 
     /// Takes out an item that was never handed out. Gives the place that it had, too.
-    pub(in crate::core::jobs::queue) fn take_fresh(&mut self, id: u64) -> Option<(Place, Value)> {
-        self.fresh.remove(id).map(|value| ((id, 0), value))
+    pub(in crate::core::jobs::queue) fn take_from_run(
+        &mut self,
+        id: u64,
+    ) -> Option<(Place, Value)> {
+        self.plain_runs.remove(id).map(|value| ((id, 0), value))
     }
 
     /// A new place behind all others.
@@ -131,13 +136,13 @@ impl ReadyList {
 
     /// The items, which are integers that were never handed out, get the ids from 1 on.
     pub(in crate::core::jobs::queue) fn renumber(&mut self) {
-        self.fresh.renumber();
-        self.next_id = self.fresh.len() + 1;
+        self.plain_runs.renumber();
+        self.next_id = self.plain_runs.len() + 1;
     }
 
     /// The items that were never handed out, to be read by id.
-    pub(in crate::core::jobs::queue) fn fresh(&self) -> &Fresh {
-        &self.fresh
+    pub(in crate::core::jobs::queue) fn plain_runs(&self) -> &PlainRuns {
+        &self.plain_runs
     }
 
     /// Ids below this one were given out.
@@ -159,13 +164,13 @@ impl ReadyList {
         id: u64,
         value: Value,
     ) -> Result<(), Malformed> {
-        if id <= self.fresh.last_id().unwrap_or(0) {
+        if id <= self.plain_runs.last_id().unwrap_or(0) {
             return Err(Malformed("items are out of order"));
         }
         if id >= self.next_id {
             return Err(Malformed("an item's id was not given out"));
         }
-        self.fresh.push(id, value);
+        self.plain_runs.push(id, value);
         Ok(())
     }
 }

@@ -1,17 +1,17 @@
-//! The lists in which a queue's records stand. They follow from the records: [`Lists::shift`] is told of every move.
+//! The indexes of a queue's records. They follow from the records: [`Indexes::shift`] is told of every move.
 
 use std::sync::Arc;
 
 use super::dead::Dead;
 use super::groups::{Groups, Role};
+use super::item_record::{ItemRecord, ItemState};
 use super::keys::{Hold, Keys};
-use super::line::{Place, ReadyList};
-use super::record::{ItemState, Record};
+use super::ready_list::{Place, ReadyList};
 use crate::core::jobs::packed::{Pack, Table};
 use crate::core::jobs::tree::TreeSet;
 
 #[derive(Clone, Debug, Default)]
-pub(in crate::core::jobs::queue) struct Lists {
+pub(in crate::core::jobs::queue) struct Indexes {
     /// The items that are leased, and those whose retry is delayed: by the tick at which that ends, and id.
     pub(in crate::core::jobs::queue) leased: TreeSet<(u64, u64)>,
     pub(in crate::core::jobs::queue) delayed: Table<(u64, u64)>,
@@ -19,12 +19,12 @@ pub(in crate::core::jobs::queue) struct Lists {
     /// The items that have notes, by their last leases: the oldest come first.
     pub(in crate::core::jobs::queue) noted: Table<u64, u64>,
     /// Only while there are items with options, kept keys, or groups that hold slots.
-    pub(in crate::core::jobs::queue) indexes: Option<Box<Indexes>>,
+    pub(in crate::core::jobs::queue) of_options: Option<Box<OptionIndexes>>,
 }
 
-/// The lists that options need.
+/// The indexes that options need.
 #[derive(Clone, Debug, Default)]
-pub(in crate::core::jobs::queue) struct Indexes {
+pub(in crate::core::jobs::queue) struct OptionIndexes {
     /// How many items have options.
     pub(in crate::core::jobs::queue) items: u64,
     pub(in crate::core::jobs::queue) groups: Groups,
@@ -34,7 +34,7 @@ pub(in crate::core::jobs::queue) struct Indexes {
     pub(in crate::core::jobs::queue) expiries: Table<(u64, u64)>,
 }
 
-/// All that can change of a record and that the lists depend on.
+/// All that can change of a record and that the indexes depend on.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::core::jobs::queue) struct Position {
     state: ItemState,
@@ -48,10 +48,10 @@ pub(in crate::core::jobs::queue) struct Position {
 }
 
 impl Position {
-    pub(in crate::core::jobs::queue) fn of(record: &Record) -> Self {
+    pub(in crate::core::jobs::queue) fn of(record: &ItemRecord) -> Self {
         let is_over = record.has_expired() || matches!(record.state, ItemState::Dead { .. });
         let expires = record.details.as_ref().and_then(|it| it.expires).filter(|_| !is_over);
-        let Record { state, place, lease, .. } = *record;
+        let ItemRecord { state, place, lease, .. } = *record;
         Self { state, place, expires, lease, has_notes: record.has_notes(), hold: Hold::of(record) }
     }
 
@@ -74,12 +74,12 @@ impl Position {
     }
 }
 
-impl Lists {
+impl Indexes {
     /// An item moves from one position to another; None is outside the queue. False if another item has its new place.
     pub(in crate::core::jobs::queue) fn shift(
         &mut self,
-        line: &mut ReadyList,
-        (id, record): (u64, &Record),
+        ready: &mut ReadyList,
+        (id, record): (u64, &ItemRecord),
         positions @ [before, after]: [Option<Position>; 2],
     ) -> bool {
         if before == after {
@@ -89,7 +89,7 @@ impl Lists {
         let is_in_line = record.group().is_none();
         match before.map(|before| (before.state, before.place)) {
             Some((ItemState::Ready { .. }, place)) if is_in_line => {
-                line.leave(record.rank(), place)
+                ready.leave(record.rank(), place)
             }
             Some((ItemState::Leased { until, .. }, _)) => drop(self.leased.remove(&(until, id))),
             Some((ItemState::Delayed { until }, _)) => drop(self.delayed.remove(&(until, id))),
@@ -97,12 +97,12 @@ impl Lists {
             _ => {}
         }
         if record.has_options() {
-            self.indexes.get_or_insert_default().shift(id, record, positions);
+            self.of_options.get_or_insert_default().shift(id, record, positions);
             self.tidy();
         }
         match after.map(|after| (after.state, after.place)) {
             Some((ItemState::Ready { .. }, place)) if is_in_line => {
-                line.enter(record.rank(), place, id)
+                ready.enter(record.rank(), place, id)
             }
             Some((ItemState::Leased { until, .. }, _)) => self.leased.insert((until, id)),
             Some((ItemState::Delayed { until }, _)) => self.delayed.insert(&(until, id), &()),
@@ -113,39 +113,46 @@ impl Lists {
 
     /// The groups, if there are any.
     pub(in crate::core::jobs::queue) fn groups(&self) -> Option<&Groups> {
-        self.indexes.as_ref().map(|indexes| &indexes.groups).filter(|groups| !groups.is_empty())
+        self.of_options
+            .as_ref()
+            .map(|of_options| &of_options.groups)
+            .filter(|groups| !groups.is_empty())
     }
 
     pub(in crate::core::jobs::queue) fn keys(&self) -> Option<&Keys> {
-        self.indexes.as_ref().map(|indexes| &indexes.keys)
+        self.of_options.as_ref().map(|of_options| &of_options.keys)
     }
 
     /// Forgets the oldest kept key. False if there is none.
     pub(in crate::core::jobs::queue) fn forget_key(&mut self) -> bool {
-        let had_one = self.indexes.as_mut().is_some_and(|indexes| indexes.keys.forget_oldest());
+        let had_one =
+            self.of_options.as_mut().is_some_and(|of_options| of_options.keys.forget_oldest());
         self.tidy();
         had_one
     }
 
     /// Forgets a kept key. False if it is not kept.
     pub(in crate::core::jobs::queue) fn free_key(&mut self, key: &Arc<str>) -> bool {
-        let was_kept = self.indexes.as_mut().is_some_and(|indexes| indexes.keys.forget(key));
+        let was_kept =
+            self.of_options.as_mut().is_some_and(|of_options| of_options.keys.forget(key));
         self.tidy();
         was_kept
     }
 
     pub(super) fn tidy(&mut self) {
-        self.indexes.take_if(|indexes| {
-            indexes.items == 0 && indexes.keys.oldest_tick().is_none() && !indexes.groups.has_rows()
+        self.of_options.take_if(|of_options| {
+            of_options.items == 0
+                && of_options.keys.oldest_tick().is_none()
+                && !of_options.groups.has_rows()
         });
     }
 }
 
-impl Indexes {
+impl OptionIndexes {
     fn shift(
         &mut self,
         id: u64,
-        record: &Record,
+        record: &ItemRecord,
         positions @ [before, after]: [Option<Position>; 2],
     ) {
         self.items = self.items + u64::from(after.is_some()) - u64::from(before.is_some());

@@ -15,8 +15,8 @@ use std::sync::Arc;
 
 use super::details::Details;
 use super::error::Error;
-use super::fresh::Value;
-use super::record::{ItemState, Record};
+use super::item_record::{ItemRecord, ItemState};
+use super::value::Value;
 use crate::core::jobs::packed::{Pages, packed, split_key, unpacked};
 use crate::core::jobs::tree::Tree;
 use crate::model::codec::{Malformed, Reader, Writer};
@@ -35,12 +35,12 @@ const PAST_FOLLOWS: u8 = STATE;
 const FLOW_FOLLOWS: u8 = STATE | 8;
 
 #[derive(Clone, Debug, Default)]
-pub(in crate::core::jobs::queue) struct Rows {
-    leased: Tree<u64, Record>,
+pub(in crate::core::jobs::queue) struct RecordTable {
+    leased: Tree<u64, ItemRecord>,
     waiting: Pages,
 }
 
-impl Rows {
+impl RecordTable {
     pub(in crate::core::jobs::queue) fn len(&self) -> u64 {
         self.leased.len() as u64 + self.waiting.len()
     }
@@ -53,14 +53,14 @@ impl Rows {
         self.leased.contains_key(&id) || self.row(id).is_some()
     }
 
-    pub(in crate::core::jobs::queue) fn get(&self, id: u64) -> Option<Cow<'_, Record>> {
+    pub(in crate::core::jobs::queue) fn get(&self, id: u64) -> Option<Cow<'_, ItemRecord>> {
         self.leased(id)
             .map(Cow::Borrowed)
             .or_else(|| self.row(id).map(|row| Cow::Owned(Row::of(row).record())))
     }
 
     /// A record, if it is leased.
-    pub(in crate::core::jobs::queue) fn leased(&self, id: u64) -> Option<&Record> {
+    pub(in crate::core::jobs::queue) fn leased(&self, id: u64) -> Option<&ItemRecord> {
         self.leased.get(&id)
     }
 
@@ -68,7 +68,7 @@ impl Rows {
     pub(in crate::core::jobs::queue) fn leased_after(
         &self,
         id: u64,
-    ) -> impl Iterator<Item = (u64, &Record)> {
+    ) -> impl Iterator<Item = (u64, &ItemRecord)> {
         self.leased.iter_from(Excluded(&id)).map(|(id, record)| (*id, record))
     }
 
@@ -122,14 +122,14 @@ impl Rows {
     }
 
     /// Adds or replaces a record. It is new only if this returns true and no record of the other store has its id.
-    pub(in crate::core::jobs::queue) fn put(&mut self, id: u64, record: Record) -> bool {
+    pub(in crate::core::jobs::queue) fn put(&mut self, id: u64, record: ItemRecord) -> bool {
         match record.state {
             ItemState::Leased { .. } => self.leased.insert(id, record).is_none(),
             _ => self.waiting.insert(&packed(&id), &encode(&record)),
         }
     }
 
-    pub(in crate::core::jobs::queue) fn take(&mut self, id: u64) -> Option<Record> {
+    pub(in crate::core::jobs::queue) fn take(&mut self, id: u64) -> Option<ItemRecord> {
         self.leased
             .remove(&id)
             .or_else(|| self.waiting.take(&packed(&id), |row| Row::of(row).record()))
@@ -139,9 +139,9 @@ impl Rows {
     pub(in crate::core::jobs::queue) fn change<T>(
         &mut self,
         id: u64,
-        change: impl FnOnce(&mut Record) -> T,
+        change: impl FnOnce(&mut ItemRecord) -> T,
     ) -> Option<T> {
-        let is_leased = |record: &Record| matches!(record.state, ItemState::Leased { .. });
+        let is_leased = |record: &ItemRecord| matches!(record.state, ItemState::Leased { .. });
         if let Some(record) = self.leased.get_mut(&id) {
             let changed = change(record);
             if !is_leased(record) {
@@ -166,7 +166,7 @@ impl Rows {
     /// All records, by rising id.
     pub(in crate::core::jobs::queue) fn iter(
         &self,
-    ) -> impl Iterator<Item = (u64, Cow<'_, Record>)> {
+    ) -> impl Iterator<Item = (u64, Cow<'_, ItemRecord>)> {
         self.merged(0, Cow::Borrowed, |row| Cow::Owned(row.record()))
     }
 
@@ -175,13 +175,13 @@ impl Rows {
         &self,
         from: u64,
     ) -> impl Iterator<Item = (u64, State)> {
-        self.merged(from, Record::state, |row| row.state.for_callers())
+        self.merged(from, ItemRecord::state, |row| row.state.for_callers())
     }
 
     /// The stubs of the long bodies and checkpoints.
     pub(in crate::core::jobs::queue) fn stubs(&self) -> impl Iterator<Item = Stub> {
         let of_flow = |flow: Option<&Flow>| flow?.checkpoint()?.stub();
-        let of_record = move |record: &Record| [record.value.stub(), of_flow(record.flow())];
+        let of_record = move |record: &ItemRecord| [record.value.stub(), of_flow(record.flow())];
         self.merged(0, of_record, move |row| [row.stub(), of_flow(row.flow.as_ref())])
             .flat_map(|(_, stubs)| stubs)
             .flatten()
@@ -190,7 +190,7 @@ impl Rows {
     fn merged<'a, T>(
         &'a self,
         from: u64,
-        of_record: impl Fn(&'a Record) -> T,
+        of_record: impl Fn(&'a ItemRecord) -> T,
         of_row: impl Fn(Row<'a>) -> T,
     ) -> impl Iterator<Item = (u64, T)> {
         let mut leased = self.leased.iter_from(Included(&from)).peekable();
@@ -208,8 +208,8 @@ impl Rows {
     }
 }
 
-fn encode(record: &Record) -> Vec<u8> {
-    let Record { value, lease, seconds, attempts, place, state, error, details } = record;
+fn encode(record: &ItemRecord) -> Vec<u8> {
+    let ItemRecord { value, lease, seconds, attempts, place, state, error, details } = record;
     let (kind, time) = match *state {
         ItemState::Ready { claimed } => (u8::from(claimed), None),
         ItemState::Delayed { until } => (2, Some(until)),
@@ -326,7 +326,7 @@ impl<'a> Row<'a> {
         }
     }
 
-    fn record(self) -> Record {
+    fn record(self) -> ItemRecord {
         let ([lease, seconds, attempts, first, second], value) = (self.numbers, self.value());
         let [seconds, attempts] = [seconds, attempts].map(|it| u32::try_from(it).expect(WRITTEN));
         let error = match self.error {
@@ -338,7 +338,8 @@ impl<'a> Row<'a> {
             Value::Integer(_) => None,
         };
         let (place, state) = ((first, second), self.state);
-        let mut record = Record { value, lease, seconds, attempts, place, state, error, details };
+        let mut record =
+            ItemRecord { value, lease, seconds, attempts, place, state, error, details };
         if self.flags & HAS_WORKER != 0 {
             record.set_worker(Some(Arc::from(str::from_utf8(self.worker).expect(WRITTEN))));
         }

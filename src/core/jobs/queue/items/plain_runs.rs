@@ -4,79 +4,11 @@
 use std::ops::Bound::Included;
 use std::ops::Range;
 
+use super::value::Value;
 use crate::core::blocks::Blocks;
-use crate::core::jobs::queue::digest::Digest;
-use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::tree::Tree;
 use crate::model::operation::work::Content;
 use crate::model::types::Stub;
-
-/// What an item holds.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(in crate::core::jobs::queue) enum Value {
-    /// Pushed by `QPush`.
-    Integer(i64),
-    /// Pushed by `Push`.
-    Content(Content),
-}
-
-impl Value {
-    /// The integer that it is for the seven calls, if it is one.
-    pub(in crate::core::jobs::queue) fn integer(&self) -> Option<i64> {
-        match self {
-            Self::Integer(item) => Some(*item),
-            Self::Content(content) => content.integer(),
-        }
-    }
-
-    /// The same for the calls of `Queues`.
-    pub(in crate::core::jobs::queue) fn content(&self) -> Content {
-        match self {
-            Self::Integer(item) => Content::new(0, Vec::new(), item.to_string().as_bytes()),
-            Self::Content(content) => content.clone(),
-        }
-    }
-
-    /// How many bytes that content has with its whole body.
-    pub(in crate::core::jobs::queue) fn full_len(&self) -> usize {
-        match self {
-            Self::Integer(_) => self.content().len(),
-            Self::Content(content) => content.full_len(),
-        }
-    }
-
-    /// When it was pushed, in milliseconds since 1970. An integer does not know that.
-    pub(in crate::core::jobs::queue) fn push_time(&self) -> Option<u64> {
-        match self {
-            Self::Integer(_) => None,
-            Self::Content(content) => Some(content.push_time()),
-        }
-    }
-
-    /// Adds all of it.
-    pub(in crate::core::jobs::queue) fn add_to(&self, digest: &mut Digest) {
-        match self {
-            Self::Integer(item) => digest.add(item.cast_unsigned()),
-            Self::Content(content) => digest.add_bytes(content.bytes()),
-        }
-    }
-
-    /// What it counts for towards the limits.
-    pub(in crate::core::jobs::queue) fn size(&self) -> Size {
-        match self {
-            Self::Integer(_) => Size::INTEGER,
-            Self::Content(content) => Size::of(content),
-        }
-    }
-
-    /// The stub of its body, if that is long.
-    pub(in crate::core::jobs::queue) fn stub(&self) -> Option<Stub> {
-        match self {
-            Self::Integer(_) => None,
-            Self::Content(content) => content.stub(),
-        }
-    }
-}
 
 /// Items of one kind whose ids follow each other.
 #[derive(Clone, Debug)]
@@ -153,7 +85,7 @@ impl Run {
 
 /// The items, in the order of their ids.
 #[derive(Clone, Debug)]
-pub(in crate::core::jobs::queue) struct Fresh {
+pub(in crate::core::jobs::queue) struct PlainRuns {
     /// How many there are.
     count: u64,
     /// Empty only where there are no others.
@@ -162,14 +94,14 @@ pub(in crate::core::jobs::queue) struct Fresh {
     more: Tree<u64, Run>,
 }
 
-impl Default for Fresh {
+impl Default for PlainRuns {
     fn default() -> Self {
         let head = Run { first: 0, values: Values::Integers(Blocks::default()) };
         Self { count: 0, head, more: Tree::default() }
     }
 }
 
-impl Fresh {
+impl PlainRuns {
     /// Appends an item whose id is above all others.
     pub(in crate::core::jobs::queue) fn push(&mut self, id: u64, value: Value) {
         self.count += 1;
@@ -338,27 +270,27 @@ mod tests {
     /// Callers choose after which id they go on.
     #[test]
     fn nothing_follows_the_last_ids() {
-        let mut fresh = Fresh::default();
+        let mut plain_runs = PlainRuns::default();
         for _ in 0..2 {
             for after in [u64::MAX, u64::MAX - 1] {
-                assert_eq!(fresh.after(after).next(), None);
+                assert_eq!(plain_runs.after(after).next(), None);
             }
-            fresh.push(7, Value::Integer(7));
+            plain_runs.push(7, Value::Integer(7));
         }
     }
 
     #[test]
     fn runs_do_not_show() {
         let mut random = Random::new(1);
-        let (mut fresh, mut model, mut next) = (Fresh::default(), BTreeMap::new(), 1);
+        let (mut plain_runs, mut model, mut next) = (PlainRuns::default(), BTreeMap::new(), 1);
         for _ in 0..60_000 {
             match random.below(12) {
                 0 => next += random.below(3),
                 1 => {
                     let id = random.below(next + 1);
-                    assert_eq!(fresh.remove(id), model.remove(&id), "removing {id}");
+                    assert_eq!(plain_runs.remove(id), model.remove(&id), "removing {id}");
                 }
-                2..5 => assert_eq!(fresh.pop_front(), model.pop_first()),
+                2..5 => assert_eq!(plain_runs.pop_front(), model.pop_first()),
                 kind => {
                     let item = random.next().cast_signed();
                     let value = if kind < 11 {
@@ -366,19 +298,19 @@ mod tests {
                     } else {
                         Value::Content(Content::new(1, Vec::new(), &item.to_le_bytes()))
                     };
-                    fresh.push(next, value.clone());
+                    plain_runs.push(next, value.clone());
                     model.insert(next, value);
                     next += 1;
                 }
             }
-            assert_eq!(fresh.len(), model.len() as u64);
-            assert_eq!(fresh.first_id(), model.first_key_value().map(|(id, _)| *id));
-            assert!(fresh.ids().take(50).eq(model.keys().copied().take(50)));
+            assert_eq!(plain_runs.len(), model.len() as u64);
+            assert_eq!(plain_runs.first_id(), model.first_key_value().map(|(id, _)| *id));
+            assert!(plain_runs.ids().take(50).eq(model.keys().copied().take(50)));
             if random.below(50) == 0 {
                 let after = random.below(next + 1);
                 let expected = model.range(after + 1..).map(|(id, value)| (*id, value.clone()));
-                assert!(fresh.after(after).eq(expected), "after {after}");
-                assert!(fresh.runs().skip(1).all(|run| run.len() > 0));
+                assert!(plain_runs.after(after).eq(expected), "after {after}");
+                assert!(plain_runs.runs().skip(1).all(|run| run.len() > 0));
             }
         }
     }

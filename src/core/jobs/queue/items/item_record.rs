@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::details::Details;
 use super::error::{Error, Streak};
-use super::fresh::Value;
-use super::line::{Place, Rank};
+use super::ready_list::{Place, Rank};
+use super::value::Value;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
 use crate::model::operation::Name;
@@ -15,7 +15,7 @@ use crate::model::operation::work::{Children, Flow, Item, Link, Past, Saved, Sou
 
 /// An item that was handed out, or has options.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(in crate::core::jobs::queue) struct Record {
+pub(in crate::core::jobs::queue) struct ItemRecord {
     pub(in crate::core::jobs::queue) value: Value,
     /// Its last hand-out; 0 before the first.
     pub(in crate::core::jobs::queue) lease: u64,
@@ -63,7 +63,7 @@ impl ItemState {
     }
 }
 
-impl Record {
+impl ItemRecord {
     /// Of an item that was never handed out.
     pub(in crate::core::jobs::queue) fn unleased(
         value: Value,

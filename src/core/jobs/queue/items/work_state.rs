@@ -7,11 +7,11 @@ use super::error::Error;
 use super::flows::{Fate, Flows, Shift, Standing};
 use super::group_slots::GroupRate;
 use super::groups::Turns;
-use super::line::{NO_PLACE, ReadyList};
-use super::lists::{Lists, Position};
+use super::indexes::{Indexes, Position};
+use super::item_record::{ItemRecord, ItemState, end_of};
 use super::rate::Debt;
-use super::record::{ItemState, Record, end_of};
-use super::rows::Rows;
+use super::ready_list::{NO_PLACE, ReadyList};
+use super::record_table::RecordTable;
 use super::slots::{Rate, Slots};
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
@@ -20,13 +20,13 @@ use crate::model::operation::work::{Released, Settings, Texts};
 use crate::model::types::Level;
 
 #[derive(Clone, Debug, Default)]
-pub(in crate::core::jobs::queue) struct Records {
+pub(in crate::core::jobs::queue) struct WorkState {
     pub(in crate::core::jobs::queue) settings: Settings,
     /// Never the default.
     texts: Option<Arc<Texts>>,
     /// By id. Change one only through [`Self::change`].
-    pub(in crate::core::jobs::queue) records: Rows,
-    pub(in crate::core::jobs::queue) lists: Lists,
+    pub(in crate::core::jobs::queue) records: RecordTable,
+    pub(in crate::core::jobs::queue) indexes: Indexes,
     /// Only while it has jobs in flows, or results.
     pub(in crate::core::jobs::queue) flows: Option<Box<Flows>>,
     pub(in crate::core::jobs::queue) debt: Debt,
@@ -45,21 +45,22 @@ pub(in crate::core::jobs::queue) enum Wait {
     Not { claimed: bool },
 }
 
-impl Records {
+impl WorkState {
     /// Those of a snapshot, before its items: with these settings, and what [`Self::counters`] gave.
     pub(in crate::core::jobs::queue) fn restored(settings: Settings, counters: [u64; 5]) -> Self {
         let [owed, at, keeps_dead_since, last, ungrouped] = counters;
         let mut work =
             Self { settings, debt: Debt { owed, at }, keeps_dead_since, ..Self::default() };
         if last > 0 {
-            work.lists.indexes.get_or_insert_default().groups.turns = Turns { last, ungrouped };
+            work.indexes.of_options.get_or_insert_default().groups.turns =
+                Turns { last, ungrouped };
         }
         work
     }
 
     /// The numbers that follow from no record. All are 0 in a queue that release 0.2.0 could have.
     pub(in crate::core::jobs::queue) fn counters(&self) -> [u64; 5] {
-        let turns = self.lists.groups().map(|groups| groups.turns).unwrap_or_default();
+        let turns = self.indexes.groups().map(|groups| groups.turns).unwrap_or_default();
         [self.debt.owed, self.debt.at, self.keeps_dead_since, turns.last, turns.ungrouped]
     }
 
@@ -93,12 +94,12 @@ impl Records {
     /// What the texts, the records, their items, their groups and the kept keys count for.
     pub(in crate::core::jobs::queue) fn size(&self) -> Size {
         let mut size =
-            self.size + Size::of_stores(!self.records.is_empty(), !self.lists.leased.is_empty());
+            self.size + Size::of_stores(!self.records.is_empty(), !self.indexes.leased.is_empty());
         if let Some(flows) = &self.flows {
             size += flows.size();
         }
-        if let Some(indexes) = &self.lists.indexes {
-            size += Size::INDEXES + indexes.keys.kept_size() + indexes.groups.size();
+        if let Some(of_options) = &self.indexes.of_options {
+            size += Size::INDEXES + of_options.keys.kept_size() + of_options.groups.size();
         }
         if self.rates_groups() {
             size += self.size_of_group_rate();
@@ -108,43 +109,45 @@ impl Records {
 
     /// The memory of the records that hand-outs made, without their items.
     pub(in crate::core::jobs::queue) fn handed_out_memory(&self) -> u64 {
-        let with_options = self.lists.indexes.as_ref().map_or(0, |indexes| indexes.items);
+        let with_options =
+            self.indexes.of_options.as_ref().map_or(0, |of_options| of_options.items);
         Size::of_handed_out(self.records.len() - with_options)
     }
 
     /// Adds an item. False if another item has its id or its place.
     pub(in crate::core::jobs::queue) fn add(
         &mut self,
-        line: &mut ReadyList,
+        ready: &mut ReadyList,
         id: u64,
-        record: Record,
+        record: ItemRecord,
     ) -> bool {
         self.size += record.size();
         shift_flows(&mut self.flows, id, [None, Standing::of(&record)], Fate::Removed);
-        let has_place = self.lists.shift(line, (id, &record), [None, Some(Position::of(&record))]);
+        let has_place =
+            self.indexes.shift(ready, (id, &record), [None, Some(Position::of(&record))]);
         self.records.put(id, record) && has_place
     }
 
     /// Takes an item away. A child meets this `ending`.
     pub(in crate::core::jobs::queue) fn take(
         &mut self,
-        line: &mut ReadyList,
+        ready: &mut ReadyList,
         id: u64,
         ending: Fate,
-    ) -> Option<Record> {
+    ) -> Option<ItemRecord> {
         let record = self.records.take(id)?;
         self.size -= record.size();
         shift_flows(&mut self.flows, id, [Standing::of(&record), None], ending);
-        self.lists.shift(line, (id, &record), [Some(Position::of(&record)), None]);
+        self.indexes.shift(ready, (id, &record), [Some(Position::of(&record)), None]);
         Some(record)
     }
 
-    /// Changes a record, and its size and lists with it.
+    /// Changes a record, and its size and indexes with it.
     pub(in crate::core::jobs::queue) fn change(
         &mut self,
-        line: &mut ReadyList,
+        ready: &mut ReadyList,
         id: u64,
-        change: impl FnOnce(&mut Record),
+        change: impl FnOnce(&mut ItemRecord),
     ) {
         self.records.change(id, |record| {
             let (before, size) = (Position::of(record), record.changing_size());
@@ -155,16 +158,16 @@ impl Records {
                 (record.state, record.place) = (ItemState::Waiting, NO_PLACE);
             }
             shift_flows(&mut self.flows, id, [standing, Standing::of(record)], Fate::Removed);
-            line.tasks.shift(id, &record.value, [Some(state), Some(record.state())]);
+            ready.tasks.shift(id, &record.value, [Some(state), Some(record.state())]);
             self.size = self.size - size + record.changing_size();
-            self.lists.shift(line, (id, record), [Some(before), Some(Position::of(record))]);
+            self.indexes.shift(ready, (id, record), [Some(before), Some(Position::of(record))]);
         });
     }
 
     /// Drops the notes of the item that failed longest ago.
-    pub(in crate::core::jobs::queue) fn drop_oldest_notes(&mut self, line: &mut ReadyList) {
-        let Some((_, id)) = self.lists.noted.first() else { return };
-        self.change(line, id, |record| {
+    pub(in crate::core::jobs::queue) fn drop_oldest_notes(&mut self, ready: &mut ReadyList) {
+        let Some((_, id)) = self.indexes.noted.first() else { return };
+        self.change(ready, id, |record| {
             record.error = record.error.without_text();
             record.set_worker(None);
             record.set_first_time(0);
@@ -174,31 +177,31 @@ impl Records {
     /// Moves an item to where it stands now.
     pub(in crate::core::jobs::queue) fn put(
         &mut self,
-        line: &mut ReadyList,
+        ready: &mut ReadyList,
         id: u64,
         state: ItemState,
     ) {
-        self.change(line, id, |record| record.state = state);
+        self.change(ready, id, |record| record.state = state);
     }
 
     /// The item joins the end of its line.
     pub(in crate::core::jobs::queue) fn join(
         &mut self,
-        line: &mut ReadyList,
+        ready: &mut ReadyList,
         id: u64,
         claimed: bool,
     ) {
-        let place = line.place_at_end();
-        self.change(line, id, |record| {
+        let place = ready.place_at_end();
+        self.change(ready, id, |record| {
             (record.state, record.place) = (ItemState::Ready { claimed }, place)
         });
     }
 
     /// A delayed item gets ready: in its old place if it has kept that, or else at the end.
-    pub(in crate::core::jobs::queue) fn end_delay(&mut self, line: &mut ReadyList, id: u64) {
+    pub(in crate::core::jobs::queue) fn end_delay(&mut self, ready: &mut ReadyList, id: u64) {
         match self.records.get(id).is_some_and(|record| record.place == NO_PLACE) {
-            true => self.join(line, id, false),
-            false => self.put(line, id, ItemState::Ready { claimed: false }),
+            true => self.join(ready, id, false),
+            false => self.put(ready, id, ItemState::Ready { claimed: false }),
         }
     }
 
@@ -222,15 +225,15 @@ impl Records {
         }
         match group {
             Some(name) => self.take_group_slot(name, now.clock),
-            None => self.lists.indexes.iter_mut().for_each(|it| it.groups.serve(None)),
+            None => self.indexes.of_options.iter_mut().for_each(|it| it.groups.serve(None)),
         }
     }
 
     /// The same for an item that gets no lease.
     pub(in crate::core::jobs::queue) fn serve_unleased(&mut self, id: u64, now: Now) {
-        let group = self.lists.groups().and_then(|_| self.records.group_of(id));
-        if let Some((indexes, name)) = self.lists.indexes.as_mut().zip(group.as_ref()) {
-            indexes.groups.serve(Some(name));
+        let group = self.indexes.groups().and_then(|_| self.records.group_of(id));
+        if let Some((of_options, name)) = self.indexes.of_options.as_mut().zip(group.as_ref()) {
+            of_options.groups.serve(Some(name));
         }
         self.serve(group, now);
     }
@@ -238,24 +241,24 @@ impl Records {
     /// A job's attempt ends with a save. It runs again once no more than `most` children are live.
     pub(in crate::core::jobs::queue) fn wait(
         &mut self,
-        line: &mut ReadyList,
+        ready: &mut ReadyList,
         id: u64,
         most: u64,
         now: Now,
     ) {
-        self.change(line, id, |record| {
+        self.change(ready, id, |record| {
             record.error = Error::None;
             record.flow_mut().saved.get_or_insert_default().wait = Some(most);
         });
         match self.records.get(id).is_some_and(|record| record.has_expired()) {
-            true => self.bury_expired(line, id, now),
-            false => self.wake(line, id),
+            true => self.bury_expired(ready, id, now),
+            false => self.wake(ready, id),
         }
     }
 
     /// A parent returns to the place of its push. At the end of the line, no flow of a backlog would end before all had begun.
-    fn wake(&mut self, line: &mut ReadyList, id: u64) {
-        self.change(line, id, |record| {
+    fn wake(&mut self, ready: &mut ReadyList, id: u64) {
+        self.change(ready, id, |record| {
             (record.state, record.place) = (ItemState::Ready { claimed: false }, (id, 0));
         });
     }
@@ -263,19 +266,19 @@ impl Records {
     /// Changes the counts of a parent, if it is still there. Gives whether that wakes it.
     pub(in crate::core::jobs::queue) fn count_children(
         &mut self,
-        line: &mut ReadyList,
+        ready: &mut ReadyList,
         id: u64,
         shift: Shift,
     ) -> bool {
         let mut wakes = false;
-        self.change(line, id, |record| {
+        self.change(ready, id, |record| {
             let Some(mut children) = record.children() else { return };
             shift.apply(&mut children);
             record.flow_mut().saved.get_or_insert_default().children = Some(children);
             wakes = record.state == ItemState::Waiting && !record.must_wait();
         });
         if wakes {
-            self.wake(line, id);
+            self.wake(ready, id);
         }
         wakes
     }
@@ -283,7 +286,7 @@ impl Records {
     /// A worker gives an item back.
     pub(in crate::core::jobs::queue) fn release(
         &mut self,
-        line: &mut ReadyList,
+        ready: &mut ReadyList,
         id: u64,
         as_what: Released,
         now: Now,
@@ -291,30 +294,30 @@ impl Records {
         let clock = now.clock;
         let Some(record) = self.records.get(id) else { return };
         let (delay, keeps_place) = match as_what {
-            Released::Dead => return self.bury(line, id, clock),
+            Released::Dead => return self.bury(ready, id, clock),
             Released::Failed(Some(0)) => {
-                return self.fail(line, id, Wait::Not { claimed: false }, now);
+                return self.fail(ready, id, Wait::Not { claimed: false }, now);
             }
             Released::Failed(delay) => {
                 let delay = delay.unwrap_or_else(|| retry_delay(&self.settings, &record));
-                return self.fail(line, id, Wait::Until(end_of(clock, delay)), now);
+                return self.fail(ready, id, Wait::Until(end_of(clock, delay)), now);
             }
             Released::Untried(delay) => (delay, true),
             Released::Snoozed(delay) => (delay, record.group().is_some()),
         };
         let has_expired = record.has_expired();
-        self.change(line, id, |record| record.attempts = record.attempts.saturating_sub(1));
+        self.change(ready, id, |record| record.attempts = record.attempts.saturating_sub(1));
         match delay {
-            _ if has_expired => self.bury_expired(line, id, now),
-            0 => self.put_back(line, id, Wait::Not { claimed: false }, keeps_place),
-            _ => self.put_back(line, id, Wait::Until(end_of(clock, delay)), keeps_place),
+            _ if has_expired => self.bury_expired(ready, id, now),
+            0 => self.put_back(ready, id, Wait::Not { claimed: false }, keeps_place),
+            _ => self.put_back(ready, id, Wait::Until(end_of(clock, delay)), keeps_place),
         }
     }
 
     /// An attempt has failed: the item is dead after its last one, waits, or is ready. Only in a group does it keep its place.
     pub(in crate::core::jobs::queue) fn fail(
         &mut self,
-        line: &mut ReadyList,
+        ready: &mut ReadyList,
         id: u64,
         wait: Wait,
         now: Now,
@@ -322,56 +325,56 @@ impl Records {
         let Some(record) = self.records.get(id) else { return };
         let (most, keeps_place) = (self.settings.max_attempts, record.group().is_some());
         if record.has_expired() {
-            self.bury_expired(line, id, now);
+            self.bury_expired(ready, id, now);
         } else if most > 0 && record.attempts >= most {
-            self.bury(line, id, now.clock);
+            self.bury(ready, id, now.clock);
         } else {
-            self.put_back(line, id, wait, keeps_place);
+            self.put_back(ready, id, wait, keeps_place);
         }
     }
 
     /// An item waits for its next attempt: in its old place, or at the end of its line.
-    fn put_back(&mut self, line: &mut ReadyList, id: u64, wait: Wait, keeps_place: bool) {
+    fn put_back(&mut self, ready: &mut ReadyList, id: u64, wait: Wait, keeps_place: bool) {
         match wait {
-            Wait::Until(until) => self.change(line, id, |record| {
+            Wait::Until(until) => self.change(ready, id, |record| {
                 record.state = ItemState::Delayed { until };
                 record.place = if keeps_place { record.place } else { NO_PLACE };
             }),
             Wait::Not { claimed } if keeps_place => {
-                self.put(line, id, ItemState::Ready { claimed })
+                self.put(ready, id, ItemState::Ready { claimed })
             }
-            Wait::Not { claimed } => self.join(line, id, claimed),
+            Wait::Not { claimed } => self.join(ready, id, claimed),
         }
     }
 
     pub(in crate::core::jobs::queue) fn bury_expired(
         &mut self,
-        line: &mut ReadyList,
+        ready: &mut ReadyList,
         id: u64,
         now: Now,
     ) {
-        self.change(line, id, |record| record.error = record.error.after_expiry(now.level));
-        self.bury(line, id, now.clock);
+        self.change(ready, id, |record| record.error = record.error.after_expiry(now.level));
+        self.bury(ready, id, now.clock);
     }
 
     pub(in crate::core::jobs::queue) fn cancel(
         &mut self,
-        line: &mut ReadyList,
+        ready: &mut ReadyList,
         id: u64,
         clock: u64,
     ) {
-        self.change(line, id, |record| record.error = Error::Cancelled);
-        self.bury(line, id, clock);
+        self.change(ready, id, |record| record.error = Error::Cancelled);
+        self.bury(ready, id, clock);
     }
 
-    fn bury(&mut self, line: &mut ReadyList, id: u64, clock: u64) {
+    fn bury(&mut self, ready: &mut ReadyList, id: u64, clock: u64) {
         let since = if self.settings.keep_dead > 0 { clock } else { 0 };
-        self.put(line, id, ItemState::Dead { since, waits: false });
+        self.put(ready, id, ItemState::Dead { since, waits: false });
     }
 
     pub(in crate::core::jobs::queue) fn is_unused(&self) -> bool {
         self.records.is_empty()
-            && self.lists.indexes.is_none()
+            && self.indexes.of_options.is_none()
             && self.settings == Settings::DEFAULT
             && self.group_rate.is_none()
             && self.texts.is_none()
@@ -391,9 +394,9 @@ impl Records {
             digest.add(self.used_at);
         }
         self.slots.numbers().into_iter().flatten().flatten().for_each(|word| digest.add(word));
-        if let Some(indexes) = &self.lists.indexes {
-            indexes.groups.add_to(digest);
-            indexes.keys.add_to(digest);
+        if let Some(of_options) = &self.indexes.of_options {
+            of_options.groups.add_to(digest);
+            of_options.keys.add_to(digest);
         }
         self.flows.iter().for_each(|flows| flows.results.add_to(digest));
         self.add_group_rate_to(digest);
@@ -418,7 +421,7 @@ fn shift_flows(
 }
 
 /// How many seconds an item waits after a failed attempt, unless its worker says so.
-fn retry_delay(settings: &Settings, record: &Record) -> u32 {
+fn retry_delay(settings: &Settings, record: &ItemRecord) -> u32 {
     let doubled =
         settings.retry_delay.saturating_mul(1 << record.attempts.saturating_sub(1).min(30));
     // A long first delay is meant as it is, also if the maximum was left at its default.
