@@ -106,6 +106,10 @@ impl Cluster for Replica {
         })
     }
 
+    fn is_caught_up(&self) -> bool {
+        self.status.view().is_some_and(|view| self.log.delivered_through() >= view.start)
+    }
+
     fn levels(&self) -> impl Iterator<Item = (ReplicaId, Level)> {
         self.replicas().map(|id| (id, self.level_of(id)))
     }
@@ -145,8 +149,7 @@ impl Cluster for Replica {
     }
 
     fn calendar(&self, now: Instant) -> Option<u64> {
-        self.status.view().filter(|view| self.log.delivered_through() >= view.start)?;
-        self.calendar_time(now)
+        self.is_caught_up().then(|| self.calendar_time(now))?
     }
 
     fn time_of_call(&self, now: Instant) -> Option<u64> {

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, HashMap};
 
 use ftqueue::testing::{
-    Answer, Body, Command, Entry, Executed, IntegerOp, InternalOp, Member, Operation, Rejection,
-    Reply, RequestName, decode_operations, history,
+    Answer, Body, Command, Entry, Executed, IntegerOp, InternalOp, Level, Member, Operation,
+    Rejection, Reply, RequestName, decode_operations, history,
 };
 
 use super::flows::check_flows;
@@ -233,6 +233,28 @@ fn take_together(one: &mut history::Call, other: history::Call) {
     }
 }
 
+/// A new cluster executes no call before it has a level and a limit. Runs with an upgrade begin at the previous level.
+fn check_opening(entries: &[Entry]) {
+    let (mut level, mut has_limit) = (Level::INTEGERS, false);
+    for (entry, operation) in operations(entries) {
+        match &operation.command {
+            Command::Internal(internal) => match **internal {
+                InternalOp::Raise { level: raised } => level = level.max(raised),
+                InternalOp::Limit { .. } => has_limit = true,
+                _ => {}
+            },
+            Command::Configure(_) | Command::InForce(_) => {}
+            Command::Integer(_) | Command::Job(_) => {
+                let seq = entry.seq;
+                return assert!(
+                    level >= Level::PREVIOUS && has_limit,
+                    "a call in {seq:?}, at {level:?}"
+                );
+            }
+        }
+    }
+}
+
 /// Checks all calls of a run, those of `Queues` too, against the agreed order. Returns how often rare things happened.
 pub(crate) fn check_answers(
     calls: &[Call],
@@ -240,6 +262,9 @@ pub(crate) fn check_answers(
     ledger: &Ledger,
     options: &Options,
 ) -> BTreeMap<&'static str, u64> {
+    if options.max_message.is_some() && options.earlier.is_empty() {
+        check_opening(ledger.entries());
+    }
     let mut table = Table::new(options.limits);
     let places = replay(ledger.entries(), &mut table);
     if options.jobs.is_some() || options.topics && options.pushes > 0 {

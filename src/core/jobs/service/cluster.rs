@@ -21,6 +21,8 @@ pub(crate) trait Cluster {
     fn sources(&self, now: Instant) -> ReplicaSet;
     /// Whether all replicas are members, and have the first entry of the view.
     fn all_take_part(&self) -> bool;
+    /// Whether it is a member, and has executed all that earlier views ordered.
+    fn is_caught_up(&self) -> bool;
     /// Each replica, with the highest level that it is known to know.
     fn levels(&self) -> impl Iterator<Item = (ReplicaId, Level)>;
 
@@ -43,8 +45,7 @@ pub(crate) trait Cluster {
     /// add work.
     fn waits_for_slice(&self, local: LocalSeq) -> bool;
 
-    /// The time that a majority of the clocks has reached, in milliseconds since 1970. None unless this replica can act on
-    /// it: it is a member, and has executed all that earlier views ordered.
+    /// The time that a majority of the clocks has reached, in milliseconds since 1970. None unless this replica is caught up.
     fn calendar(&self, now: Instant) -> Option<u64>;
     /// The time from which a call counts, in the same unit. None unless a majority of the clocks agrees.
     fn time_of_call(&self, now: Instant) -> Option<u64>;

@@ -19,7 +19,7 @@ use crate::model::types::{Instant, LocalSeq, MessageName, ReplicaId, Seq};
 /// What the service waits for.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pending {
-    /// How many bytes wait to be multicast.
+    /// How many bytes wait to be multicast, and can leave.
     pub(crate) bytes: usize,
     /// How long a message must be to take one of the short operations among them, in bytes. None if there is none.
     pub(crate) least_message: Option<usize>,
@@ -56,7 +56,7 @@ impl Service {
     /// What waits.
     pub(crate) fn pending(&self) -> Pending {
         Pending {
-            bytes: self.calls.unsent.bytes(),
+            bytes: if self.awaits_opening() { 0 } else { self.calls.unsent.bytes() },
             least_message: self.calls.unsent.least_message(),
             messages: self.calls.sent_messages(),
             is_called: self.calls.open() > self.parked.len(),
@@ -131,6 +131,7 @@ impl Service {
         if cluster.all_take_part() {
             self.raise_level(cluster);
         }
+        self.open_cluster(cluster, now);
         self.compare(cluster, now);
         self.keep_calendar(cluster, now);
     }

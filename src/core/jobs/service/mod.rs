@@ -16,7 +16,7 @@
 //! execute   a delivered message, while it is executed
 //! calendar  due times, expiries and schedules
 //! space     memory and disk, before they run out
-//! upgrade   the level of the state
+//! upgrade   the level of the state; how a new cluster begins
 //! compare   whether the replicas have the same state
 //! freeing   the memory of deleted queues
 //! report    what the runtime and people can ask
@@ -82,6 +82,8 @@ pub struct Service {
     voter: Voter,
     /// The level to which this replica has asked to raise the state.
     asked_level: Option<Level>,
+    /// Whether it has sent the level and the limit of a new cluster.
+    has_opened: bool,
 
     refused: Refused,
     /// What this replica's messages did to items.
@@ -114,6 +116,7 @@ impl Service {
             freeing: Freeing::default(),
             voter: Voter::default(),
             asked_level: None,
+            has_opened: false,
             refused: Refused::default(),
             item_events: ItemEvents::default(),
         }

@@ -48,6 +48,9 @@ impl Cluster for Alone {
     fn all_take_part(&self) -> bool {
         true
     }
+    fn is_caught_up(&self) -> bool {
+        true
+    }
     fn levels(&self) -> impl Iterator<Item = (ReplicaId, Level)> {
         [(ME.id, self.0)].into_iter()
     }
@@ -110,6 +113,23 @@ fn internal(service: &mut Service) -> Vec<InternalOp> {
         other => panic!("{other:?}"),
     };
     operations.into_iter().map(internal).collect()
+}
+
+#[test]
+fn the_first_call_of_a_new_cluster_follows_its_level_and_its_limit() {
+    let (mut service, deadline) = (service(), START + Duration::from_secs(1));
+    let call = Call { id: CallId(1), operation: push(), deadline, wait_until: None };
+    service.call(ALONE, START, call, &mut Vec::new());
+    assert_eq!(service.pending().bytes, 0, "nothing leaves yet");
+    service.begin_turn(ALONE, START);
+    assert_ne!(service.pending().bytes, 0);
+    let sent = decode_operations(&service.pack(START, LocalSeq(1), 1_000, false)).unwrap();
+    let expected = [
+        InternalOp::Raise { level: Level::HIGHEST }.into(),
+        InternalOp::Limit { memory: service.config.memory }.into(),
+        push().command,
+    ];
+    assert_eq!(Vec::from_iter(sent.into_iter().map(|it| it.command)), expected);
 }
 
 /// An operation with more leases would be unreadable.

@@ -187,7 +187,7 @@ impl Service {
     }
 
     /// The most of something that a majority of the voters has, among those that are connected.
-    pub(super) fn of_majority(
+    pub(in crate::core::jobs::service) fn of_majority(
         &self,
         cluster: &impl Cluster,
         now: Instant,
