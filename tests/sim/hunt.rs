@@ -1,9 +1,6 @@
 //! Many seeds, on all cores; those that fail are told, with the command that repeats the first of them.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::thread::available_parallelism;
 
 use ftqueue::testing::PlantedBug;
 
@@ -11,6 +8,7 @@ use crate::options::{
     EVERY_SIZE_FROM, HUNTS_FROM, MILLISECOND, Options, seed_with_changes, seed_with_short_slices,
 };
 use crate::probes::Probes;
+use crate::threads::{each_on_all_cores, panic_of};
 use crate::world::{Report, SCRIPTS, World, run_bulk};
 
 /// How many seeds a full run has.
@@ -37,18 +35,9 @@ pub(crate) fn run(seed: u64, planted: Option<PlantedBug>) -> Result<Report, Stri
     panic_of(|| World::new(Options::of_seed(seed), planted).run())
 }
 
-/// Does something; when a check fails, gives what it said.
-pub(crate) fn panic_of<T>(work: impl FnOnce() -> T) -> Result<T, String> {
-    catch_unwind(AssertUnwindSafe(work)).map_err(|panic| {
-        let said = panic.downcast_ref::<String>().cloned();
-        said.or_else(|| panic.downcast_ref::<&str>().map(|said| (*said).to_owned()))
-            .unwrap_or_default()
-    })
-}
-
 /// How a person repeats the run of a seed.
 fn repeat(seed: u64) -> String {
-    format!("repeat it with: FTQ_SEED={seed} cargo test --test sim -- replay")
+    format!("repeat it with: FTQ_SEED={seed} cargo test --profile optimised --test sim -- replay")
 }
 
 /// A number of the environment.
@@ -61,25 +50,6 @@ pub(crate) fn from_environment(name: &str) -> Option<u64> {
 /// How many seeds of a kind are run: all with `FTQ_FULL=1`, and otherwise a tenth.
 pub(crate) fn share_of(full: u64) -> u64 {
     if from_environment("FTQ_FULL") == Some(1) { full } else { full.div_ceil(10) }
-}
-
-/// Calls `work` with each number below `count`, on as many threads as there are cores, until one says to stop.
-pub(crate) fn each_on_all_cores(count: u64, work: impl Fn(u64) -> bool + Sync) {
-    let next = AtomicU64::new(0);
-    let threads = available_parallelism().map_or(1, usize::from);
-    std::thread::scope(|scope| {
-        for _ in 0..threads {
-            scope.spawn(|| {
-                loop {
-                    let number = next.fetch_add(1, Ordering::Relaxed);
-                    if number >= count || !work(number) {
-                        next.store(count, Ordering::Relaxed);
-                        return;
-                    }
-                }
-            });
-        }
-    });
 }
 
 /// So many of the seeds that took longest to recover are told.
@@ -347,7 +317,9 @@ fn sqs() {
 /// Workers run parents, nested children and siblings, while an operator disturbs them and replicas lose processes and disks.
 #[test]
 fn flows() {
-    println!("repeat a seed with: FTQ_FLOWS=1 FTQ_SEED=… cargo test --test sim -- replay");
+    println!(
+        "repeat a seed with: FTQ_FLOWS=1 FTQ_SEED=… cargo test --profile optimised --test sim -- replay"
+    );
     let total = run_all(FLOWS, |seed| Some(World::new(Options::of_flows(seed), None).run()));
     assert_eq!(total.reached.forbidden(), [""; 0], "what never is to happen");
     let paths = [

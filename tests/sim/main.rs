@@ -1,12 +1,14 @@
 //! The simulator: N replicas, their network, disks and clocks, and clients, all from one seed.
 //!
-//! `FTQ_RUNS=10000 cargo test --release --test sim` hunts; `FTQ_SEED=… cargo test --test sim -- replay` repeats a run.
+//! `cargo test --profile optimised --test sim` runs it. `FTQ_RUNS=10000` hunts further, and `FTQ_SEED=…` with `-- replay` repeats a run.
 
+mod carrier;
 mod check;
 #[cfg(feature = "planted-bugs")]
 mod differences;
 mod disk;
 mod flows;
+mod histories;
 mod hunt;
 mod jobs;
 mod links;
@@ -21,6 +23,7 @@ mod random;
 mod sqs;
 mod storage;
 mod story;
+mod threads;
 mod topics;
 mod trace;
 mod workers;

@@ -10,11 +10,10 @@ use std::sync::Mutex;
 
 use ftqueue::testing::PlantedBug;
 
-use crate::hunt::{
-    JOBS, PUNCTUAL, TOPICS, each_on_all_cores, from_environment, panic_of, run_script,
-};
+use crate::hunt::{JOBS, PUNCTUAL, TOPICS, from_environment, run_script};
 use crate::options::{Options, seed_with_changes};
 use crate::story::{changes_list, play_with, quick_stories};
+use crate::threads::{each_on_all_cores, panic_of};
 use crate::world::{SCRIPTS, World, run_bulk};
 
 /// Within how many seeds each bug is caught at the latest. The tests without bugs run all of these, too.

@@ -27,6 +27,11 @@ impl Random {
         self.next() % bound
     }
 
+    /// An index into something of this length.
+    pub(crate) fn index(&mut self, length: usize) -> usize {
+        usize::try_from(self.below(length as u64)).expect("small")
+    }
+
     /// From `low` to `high`, both included.
     pub(crate) fn between(&mut self, low: u64, high: u64) -> u64 {
         low + self.below(high - low + 1)
@@ -39,6 +44,6 @@ impl Random {
 
     /// One of these.
     pub(crate) fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
-        choices[usize::try_from(self.below(choices.len() as u64)).expect("small")]
+        choices[self.index(choices.len())]
     }
 }

@@ -1,7 +1,7 @@
 //! Stories: situations as scripts with golden traces, from which a reader can learn the protocol.
 //!
 //! A file in `stories/` has a situation in words, commands, a line `---`, and the trace that they give.
-//! `UPDATE=1 cargo test --test sim stories` writes the traces again; look at the difference before you keep it.
+//! `UPDATE=1 cargo test --test stories` writes the traces again; look at the difference before you keep it.
 //!
 //! Every link takes 1 ms, a sync none, clocks agree. Commands, times in milliseconds:
 //!
@@ -409,7 +409,7 @@ pub(crate) fn play_with(name: &str, bug: PlantedBug) {
 fn difference(path: &Path) -> Option<String> {
     let text = std::fs::read_to_string(path).expect("a story");
     let (script, golden) = text.split_once("---\n").expect("a script and its trace");
-    let trace = match crate::hunt::panic_of(|| play(script, None)) {
+    let trace = match crate::threads::panic_of(|| play(script, None)) {
         Ok(trace) if trace == golden => return None,
         Ok(trace) => trace,
         Err(said) => return Some(format!("{} fails a check: {said}", path.display())),
@@ -440,7 +440,7 @@ fn long_stories() {
 
 fn play_all(paths: Vec<PathBuf>) {
     let changed = Mutex::new(BTreeSet::new());
-    crate::hunt::each_on_all_cores(paths.len() as u64, |index| {
+    crate::threads::each_on_all_cores(paths.len() as u64, |index| {
         let found = difference(&paths[index as usize]);
         changed.lock().expect("no story runs under the lock").extend(found);
         true

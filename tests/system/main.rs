@@ -1,6 +1,6 @@
 //! The tests that run the real program. They are one binary, so that the gRPC clients and the helpers are compiled once.
 //!
-//! `cargo test --all-features --test system secure::` runs one module.
+//! `cargo test --profile optimised --all-features --test system secure::` runs one module.
 
 mod backlog;
 mod cluster;

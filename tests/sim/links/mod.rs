@@ -39,7 +39,7 @@ pub(crate) fn run(name: &str, planted: Planted) {
 fn the_ring_uses_what_links_and_disks_can_carry() {
     let fails = |name: &&str| {
         println!("{name}");
-        crate::hunt::panic_of(|| run(name, None)).is_err()
+        crate::threads::panic_of(|| run(name, None)).is_err()
     };
     assert_eq!(Vec::from_iter(CASES.iter().map(|(name, _)| *name).filter(fails)), [""; 0]);
 }

@@ -19,7 +19,7 @@ pub(crate) use jobs::{Jobs, RIGHT_WITHIN};
 use stalls::Stalls;
 use swarm::Swarm;
 
-use crate::paths::Paths;
+use crate::carrier::Paths;
 use crate::random::Random;
 
 /// Nanoseconds.

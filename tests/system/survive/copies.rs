@@ -5,7 +5,7 @@ use ftqueue::testing::IntegerOp;
 use ftqueue::testing::proto::{QCreateRequest, QSizeRequest};
 use tonic_health::pb::health_check_response::ServingStatus;
 
-use super::rounds;
+use super::rounds::rounds;
 use crate::cluster::Cluster;
 use crate::load::{Load, now};
 use crate::long_log::{LongLog, payload};
@@ -35,7 +35,7 @@ async fn one_that_was_away_for_long_copies_what_a_member_holds() {
     let mut load = Load::start(&cluster).await;
     for round in 0..rounds() {
         let away = round % SIZE;
-        let present = super::others(SIZE, away);
+        let present = super::rounds::others(SIZE, away);
         cluster.replicas[away].kill().await;
         let last: Vec<_> = present.iter().map(|id| log_of(&cluster, *id).0).collect();
         let is_past = |(id, last): (&usize, &u64)| log_of(&cluster, *id).1 > last + 1;

@@ -7,7 +7,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use super::{others, rounds};
+use super::rounds::{others, rounds};
 use crate::cluster::{Cluster, LIMIT, Replica, STORAGE_FAILED};
 use crate::load::{Load, now};
 use crate::random::Random;

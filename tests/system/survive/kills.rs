@@ -2,7 +2,7 @@
 
 use tonic_health::pb::health_check_response::ServingStatus;
 
-use super::{others, rounds};
+use super::rounds::{others, rounds};
 use crate::cluster::Cluster;
 use crate::load::{Load, now};
 

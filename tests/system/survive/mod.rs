@@ -11,20 +11,7 @@ mod kills;
 mod partitions;
 mod pauses;
 mod pipeline;
+mod rounds;
 mod starts;
 mod stops;
 mod workers;
-
-/// How often a test does what it does.
-fn rounds() -> usize {
-    let set = std::env::var("FTQ_ROUNDS").ok();
-    let is_full = std::env::var("FTQ_FULL").is_ok_and(|full| full == "1");
-    set.map_or(if is_full { 2 } else { 1 }, |rounds| {
-        rounds.parse().expect("FTQ_ROUNDS is a number")
-    })
-}
-
-/// The replicas of a cluster but for one.
-fn others(size: usize, but: usize) -> Vec<usize> {
-    (0..size).filter(|id| *id != but).collect()
-}

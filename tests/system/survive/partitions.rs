@@ -1,7 +1,7 @@
 //! Replicas whose datagrams do not reach each other. A majority goes on, the others say that they cannot, and when all
 //! reach each other again there is one history, without anybody's help.
 
-use super::{others, rounds};
+use super::rounds::{others, rounds};
 use crate::behind::start;
 use crate::cluster::Cluster;
 use crate::load::{Load, now};

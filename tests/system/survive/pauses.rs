@@ -6,7 +6,7 @@ use std::time::Duration;
 use rustix::process::Signal;
 use tokio::time::sleep;
 
-use super::{others, rounds};
+use super::rounds::{others, rounds};
 use crate::cluster::Cluster;
 use crate::load::{Load, now};
 

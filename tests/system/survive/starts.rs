@@ -7,7 +7,7 @@ use bytes::Bytes;
 use ftqueue::testing::proto::QCreateRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
 
-use super::others;
+use super::rounds::others;
 use crate::cluster::{Cluster, LIMIT, Replica};
 use crate::load::{Load, now};
 use crate::long_log::{LongLog, pushes_and_pops};

@@ -1,6 +1,6 @@
 //! Replicas that are told to stop (SIGTERM) and started again, one after the other, as an upgrade does.
 
-use super::{others, rounds};
+use super::rounds::{others, rounds};
 use crate::calls::Call;
 use crate::cluster::Cluster;
 use crate::load::{Load, now, tell};

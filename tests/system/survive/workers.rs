@@ -17,7 +17,7 @@ use tokio::time::sleep;
 use tonic_health::pb::health_check_response::ServingStatus;
 
 use super::pipeline::client;
-use super::rounds;
+use super::rounds::rounds;
 use crate::cluster::{Cluster, LIMIT, ftqueue};
 use crate::load::tell;
 use crate::random::Random;

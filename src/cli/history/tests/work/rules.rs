@@ -1,10 +1,11 @@
 //! Each rule by itself: a right history, and what becomes of it by one change.
 
 use super::classes;
-use super::service::SECOND;
 use crate::cli::history::work::{Asked, Back, Body, Call, Item, ListedQueue, Told};
 use crate::cli::history::{Call as IntegerCall, Checks, Class, History, Outcome, Tries};
 use crate::model::operation::{Answer, IntegerOp, Name};
+
+const SECOND: u64 = 1_000_000_000;
 
 fn mail() -> Name {
     Name::from("mail")

@@ -1,15 +1,17 @@
 //! A cluster of one: the state machine itself, its clock, and callers whose calls overlap. It can be wrong in one way.
 
-use crate::cli::history::work::{Asked, Call as WorkCall, Told};
-use crate::cli::history::{Call, History, Outcome, Tries};
-use crate::core::jobs::queue::{Limits, Queues};
-use crate::model::operation::work::{Content, JobOp, Released, SettingChanges, State, Which};
-use crate::model::operation::{Answer, IntegerOp, InternalOp, Operation, Reply, RequestName};
-use crate::model::types::{Incarnation, Member, ReplicaId};
-use crate::test_tools::Random;
+use ftqueue::testing::history::work::{Asked, Call as WorkCall, Told};
+use ftqueue::testing::history::{Call, History, Outcome, Tries};
+use ftqueue::testing::work::{Content, JobOp, Released, SettingChanges, State, Which};
+use ftqueue::testing::{
+    Answer, Incarnation, IntegerOp, InternalOp, Limits, Member, Operation, Queues, ReplicaId,
+    Reply, RequestName,
+};
+
+use crate::random::Random;
 
 const ORIGIN: Member = Member { id: ReplicaId(0), incarnation: Incarnation(7) };
-pub(super) const SECOND: u64 = 1_000_000_000;
+const SECOND: u64 = 1_000_000_000;
 /// Both services use the last one.
 const QUEUES: [&str; 3] = ["mail", "jobs", "7"];
 
