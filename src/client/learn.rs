@@ -13,6 +13,7 @@ use super::retry::Round;
 use super::{Failure, FailureCause};
 use crate::model::types::MAX_SLOTS;
 use crate::net::proto::Place;
+use crate::net::tasks;
 
 /// The reason with which a removed replica refuses calls.
 pub(super) const REMOVED: &str = "REMOVED";
@@ -40,7 +41,7 @@ impl Learner {
     pub(super) fn follow(&self, replicas: &Arc<Replicas>, at_once: bool) {
         let mut task = self.task.lock().unwrap_or_else(PoisonError::into_inner);
         if task.as_ref().is_none_or(JoinHandle::is_finished) {
-            *task = Some(tokio::spawn(follow(Arc::downgrade(replicas), self.hurry.clone())));
+            *task = Some(tasks::spawn(follow(Arc::downgrade(replicas), self.hurry.clone())));
         }
         if at_once {
             self.hurry.notify_one();

@@ -31,6 +31,7 @@ use super::credentials::{Contents, Credentials};
 use super::endpoint::Endpoint;
 use super::failure::{Failure, deepest};
 use crate::net::proto::{StatusRequest, StatusResponse};
+use crate::net::tasks;
 use crate::net::tls::Stream;
 
 /// How long a connection with calls in flight can be silent before the peer is pinged, and how long the reply can take.
@@ -123,7 +124,7 @@ impl Link {
                 .await
                 .map_err(|error| failed(&error))?;
             // The calls on the connection get the reason if it ends.
-            drop(tokio::spawn(connection));
+            tasks::spawn(async { drop(connection.await) });
             let opened = Arc::new(Opened {
                 origin: endpoint.origin(scheme),
                 credentials,

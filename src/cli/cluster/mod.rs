@@ -34,6 +34,7 @@ use super::serve::secret::new_key;
 use super::stop::signals::{Signals, ignores_hangup};
 use crate::core::config::Config;
 use crate::model::types::ReplicaId;
+use crate::net::tasks::erased;
 use crate::server::runtime::Address;
 
 /// The arguments of `cluster`.
@@ -306,7 +307,7 @@ impl Cluster {
             let process = self.starter.start(id)?;
             let endpoint = self.starter.layout.endpoint(id);
             let back = events::return_of(id, process.pid, endpoint, lost);
-            self.returns[usize::from(id)] = Some(self.news.spawn(back));
+            self.returns[usize::from(id)] = Some(self.news.spawn(erased(back)));
             self.processes[usize::from(id)] = process;
         }
         Ok(())
@@ -373,7 +374,7 @@ impl Cluster {
             // End the wait before the replica is restarted.
             let timeout = RESTART_DELAY - HEALTH_INTERVAL;
             let admin = self.starter.certs.as_ref().map(Folder::admin).unwrap_or_default();
-            self.news.spawn(events::after_loss(what, left, admin, replicas, timeout));
+            self.news.spawn(erased(events::after_loss(what, left, admin, replicas, timeout)));
             if may_run_again(status) {
                 self.restarts.push((now + RESTART_DELAY, id, now));
             } else {

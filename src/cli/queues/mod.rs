@@ -35,6 +35,7 @@ mod workers;
 
 use std::future::Future;
 use std::io::{self, Write as _};
+use std::pin::Pin;
 
 use clap::Subcommand;
 use serde::Serialize;
@@ -186,6 +187,12 @@ pub(crate) async fn run(command: QueuesCommand) -> io::Result<Exit> {
 
 /// Runs calls until a signal comes.
 async fn interruptible(calls: impl Future<Output = io::Result<Exit>>) -> io::Result<Exit> {
+    until_signal(Box::pin(calls)).await
+}
+
+async fn until_signal(
+    calls: Pin<Box<dyn Future<Output = io::Result<Exit>> + '_>>,
+) -> io::Result<Exit> {
     let mut signals = Signals::new()?;
     tokio::select! {
         result = calls => result,

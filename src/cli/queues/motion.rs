@@ -1,6 +1,6 @@
 //! How queues move, for `ftqueue queues`: their ages and rates, and why they stand still.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use serde::Serialize;
 
@@ -35,7 +35,7 @@ struct Blocked {
 pub(super) async fn of_page(
     client: &Client,
     request: ListQueueStatusesRequest,
-) -> BTreeMap<String, Motion> {
+) -> HashMap<String, Motion> {
     let queues = client.read(request).await.map(|page| page.queues).unwrap_or_default();
     let motion = |status: QueueStatus| {
         let QueueStatus {

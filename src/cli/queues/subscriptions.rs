@@ -1,6 +1,6 @@
 //! `ftqueue subscribe`, `unsubscribe` and `subscriptions`: which queues get the items of which topics.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap};
 use std::io::{self, Write as _};
 
 use bytesize::ByteSize;
@@ -235,9 +235,9 @@ pub(super) async fn all(
 async fn fills(
     client: &Client,
     subscriptions: &[Subscription],
-) -> Result<BTreeMap<String, Fill>, CallError> {
+) -> Result<HashMap<String, Fill>, CallError> {
     let names: BTreeSet<_> = subscriptions.iter().map(|it| it.queue.clone()).collect();
-    let mut fills = BTreeMap::new();
+    let mut fills = HashMap::new();
     for names in Vec::from_iter(names).chunks(AT_ONCE) {
         let calls = names.iter().map(|name| tokio::spawn(fill(client.clone(), name.clone())));
         for (name, call) in names.iter().zip(calls.collect::<Vec<_>>()) {

@@ -1,6 +1,6 @@
 //! `ftqueue queues`: what queues hold.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::time::Duration;
 
@@ -92,7 +92,7 @@ struct QueueJson<'a> {
 
 async fn show_queues(caller: &Caller, arguments: &QueuesArguments) -> io::Result<Exit> {
     let (mut next, mut after) = (None, String::new());
-    let (mut queues, mut moving, mut internal) = (Vec::new(), BTreeMap::new(), 0);
+    let (mut queues, mut moving, mut internal) = (Vec::new(), HashMap::new(), 0);
     loop {
         let page = caller.client.describe_queues(&arguments.prefix, MOST, next.as_deref()).await;
         let page = match page {
@@ -138,7 +138,7 @@ async fn show_queues(caller: &Caller, arguments: &QueuesArguments) -> io::Result
     }
 }
 
-fn queues_table(queues: &[Queue], motions: &BTreeMap<String, Motion>) -> Table {
+fn queues_table(queues: &[Queue], motions: &HashMap<String, Motion>) -> Table {
     let header = ["name", "ready", "leased", "delayed", "dead", "age", "in/s", "out/s", "note"];
     let mut table = table(&header, 1..8);
     // If the width does not suffice, names and notes are wrapped, never numbers.
@@ -190,13 +190,12 @@ mod tests {
             dead: items,
         };
         let long = "n".repeat(100);
-        let shown = queues_table(&[queue(&long, 100_000_000)], &BTreeMap::new())
-            .set_width(WIDTH)
-            .trim_fmt();
+        let shown =
+            queues_table(&[queue(&long, 100_000_000)], &HashMap::new()).set_width(WIDTH).trim_fmt();
         assert!(shown.lines().all(|line| line.chars().count() <= usize::from(WIDTH)), "{shown}");
         assert_eq!(shown.matches('n').count(), 100 + 3, "{shown}");
         assert_eq!(shown.matches("100000000").count(), 4, "{shown}");
-        let shown = queues_table(&[queue("\x1b[2J\n日本", 0)], &BTreeMap::new()).trim_fmt();
+        let shown = queues_table(&[queue("\x1b[2J\n日本", 0)], &HashMap::new()).trim_fmt();
         assert!(shown.contains("\\u{1b}[2J\\n日本") && !shown.contains('\x1b'), "{shown}");
     }
 }

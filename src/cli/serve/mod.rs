@@ -37,6 +37,7 @@ use crate::core::config::{ComparePace, Config};
 use crate::core::messages::wire::{ClusterId, ClusterKey};
 use crate::core::storage::{self, DataDirectory, Owner};
 use crate::model::types::{Incarnation, ReplicaId};
+use crate::net::tasks;
 use crate::net::watched::{Watcher, Watching};
 use crate::server::api::Security;
 use crate::server::runtime::{Backups, Start};
@@ -84,7 +85,7 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
     let pool = api_threads::pool(api_threads).map_err(no_runtime)?;
     let result = tokio.block_on(async {
         let hangups = signal(SignalKind::hangup()).map_err(no_signals)?;
-        tokio::spawn(read_at_hangups(hangups, security.files.clone()));
+        tasks::spawn(read_at_hangups(hangups, security.files.clone()));
         let sockets = Sockets {
             cluster: arguments.cluster_name.clone(),
             history_step: arguments.http.history_step,

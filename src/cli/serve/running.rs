@@ -14,6 +14,7 @@ use crate::cli::memory::{Memory, trim};
 use crate::cli::stop::signals::Signals;
 use crate::cli::stop::stdin;
 use crate::core::messages::wire::ClusterKey;
+use crate::net::tasks::erased;
 use crate::server::api::{self, Security};
 use crate::server::metrics;
 use crate::server::monitor::Monitor;
@@ -73,9 +74,9 @@ pub(super) async fn run_until_told(
         .chain([&sockets.grpc])
         .any(Socket::is_exposed);
     security.exposures().for_each(|warning| warn!("{warning}"));
-    tokio::spawn(handle.clone().follow(key));
+    tokio::spawn(erased(handle.clone().follow(key)));
     let callers = sockets.runtime;
-    callers.spawn(trim::follow_queues(handle.clone()));
+    callers.spawn(erased(trim::follow_queues(handle.clone())));
     let listen = |socket| listen(socket, &callers);
     let http = sockets
         .http
@@ -94,16 +95,16 @@ pub(super) async fn run_until_told(
     let calls = api::CallStats::new();
     let monitor =
         Monitor::new(handle.clone(), calls.slowest.clone(), sockets.cluster, sockets.history_step);
-    callers.spawn(monitor.clone().run());
+    callers.spawn(erased(monitor.clone().run()));
     let observers = api::Observers { calls, monitor, last_backup: api::LastBackup::default() };
     if let Some(listener) = metrics {
-        callers.spawn(metrics::serve(
+        callers.spawn(erased(metrics::serve(
             listener,
             handle.clone(),
             observers.clone(),
             durability,
             security.clone(),
-        ));
+        )));
     }
     let api =
         api::serve(ports, observers, handle, backups, settings, security, told_to_stop(stopping));

@@ -35,6 +35,7 @@ use self::results::{Child, Committer};
 use self::saver::Stop;
 pub use self::trouble::Trouble;
 use super::{CallError, Client, Commit, Item, Job, Receive, ReceiveOptions, Received, Release};
+use crate::net::tasks::erased;
 
 /// The most items of one receive.
 const MOST: usize = 100;
@@ -299,8 +300,8 @@ impl Worker {
         });
         let Shared { pace, cancellations, is_stopping, is_wary, .. } = &**shared;
         let mut watching = JoinSet::new();
-        watching.spawn(cancellations.clone().watch());
-        watching.spawn(committing);
+        watching.spawn(erased(cancellations.clone().watch()));
+        watching.spawn(erased(committing));
         // Owns `job`, which need not be `Sync`. `alive` is dropped with the job's future.
         let start = move |jobs: &mut Attempts,
                           (item, since): (Job, Asked),

@@ -1,6 +1,6 @@
 //! The interface to a disk: a flat folder of files. The simulator has its own implementation, which loses unsynced writes.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, MetadataExt as _};
@@ -69,7 +69,7 @@ pub struct Folder {
     /// Whether it is made with its first file. Until then it counts as empty.
     is_lazy: bool,
     /// The files that were written to.
-    open: BTreeMap<String, File>,
+    open: HashMap<String, File>,
     quota: Option<Arc<Quota>>,
     removal: Option<Removal>,
 }
@@ -80,7 +80,7 @@ impl Folder {
         Self {
             path: path.to_owned(),
             is_lazy: false,
-            open: BTreeMap::new(),
+            open: HashMap::new(),
             quota: None,
             removal: None,
         }

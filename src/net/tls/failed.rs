@@ -1,6 +1,6 @@
 //! Logs handshakes that fail. Many clients report only that their connection was closed.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Mutex, PoisonError};
@@ -14,7 +14,7 @@ const INTERVAL: Duration = Duration::from_secs(60);
 
 /// When each cause was last logged.
 #[derive(Default)]
-pub(super) struct FailedHandshakes(Mutex<BTreeMap<&'static str, Instant>>);
+pub(super) struct FailedHandshakes(Mutex<HashMap<&'static str, Instant>>);
 
 impl FailedHandshakes {
     pub(super) fn log(&self, peer: SocketAddr, error: &io::Error) {

@@ -99,8 +99,12 @@ pub(super) fn timeout(header: Option<&str>) -> Duration {
 
 /// The time that a call has left to wait for its answer.
 pub(super) fn timeout_of<T>(request: &Request<T>) -> Duration {
-    let header = request.metadata().get(HEADER);
-    let since = request.extensions().get::<Arrived>().map_or(Duration::ZERO, |at| at.elapsed());
+    time_left(request.metadata(), request.extensions())
+}
+
+fn time_left(metadata: &tonic::metadata::MetadataMap, extensions: &tonic::Extensions) -> Duration {
+    let header = metadata.get(HEADER);
+    let since = extensions.get::<Arrived>().map_or(Duration::ZERO, |at| at.elapsed());
     timeout(header.and_then(|value| value.to_str().ok())).saturating_sub(since)
 }
 

@@ -46,9 +46,12 @@ pub(super) struct Call {
 impl Call {
     /// What the headers of a request say.
     pub(super) fn of<T>(request: &Request<T>) -> Self {
-        let pass = request.extensions().get().cloned();
-        let (timeout, terms) = (timeout_of(request), Terms::default());
-        let address = request.extensions().get::<Arc<Origin>>().map(|it| it.address.ip());
+        Self::new(timeout_of(request), request.extensions())
+    }
+
+    fn new(timeout: Duration, extensions: &tonic::Extensions) -> Self {
+        let (pass, terms) = (extensions.get().cloned(), Terms::default());
+        let address = extensions.get::<Arc<Origin>>().map(|it| it.address.ip());
         Self { timeout, wait: None, request: None, terms, method: None, pass, address }
     }
 

@@ -42,6 +42,7 @@ use self::transport::{compression, connections, refusals};
 use crate::net::proto::ft_queue_admin_server::FtQueueAdminServer;
 use crate::net::proto::ft_queue_server::FtQueueServer;
 use crate::net::proto::monitor_server::MonitorServer;
+use crate::net::tasks;
 use crate::net::tls::Protocol;
 use crate::server::monitor::Monitor;
 use crate::server::runtime::{Backups, Durability, Handle};
@@ -146,15 +147,15 @@ pub(crate) async fn serve(
     let bridge = Arc::new(http::Bridge::new(grpc.clone(), &capacity));
     let connect = http::grpc_port::router(bridge.clone(), ports.has_connect, &capacity);
     let (http_1, http_2) = connections::by_version(accept(ports.grpc, Protocol::Grpc));
-    others.push(tokio::spawn(http::serve(http_1, connect.clone(), http::IDLE, stopping.clone())));
+    others.push(tasks::spawn(http::serve(http_1, connect.clone(), http::IDLE, stopping.clone())));
     if let Some(HttpPort { listener, hosts }) = ports.http {
         let (incoming, router) = (accept(listener, Protocol::Http), http::router(bridge, hosts));
-        others.push(tokio::spawn(http::serve(incoming, router, http::IDLE, stopping.clone())));
+        others.push(tasks::spawn(http::serve(incoming, router, http::IDLE, stopping.clone())));
     }
     if let Some(SqsPort { listener, settings }) = ports.sqs {
         let router = sqs::router(settings, grpc, replica, gate.clone(), &capacity)?;
         let incoming = accept(listener, Protocol::Http);
-        others.push(tokio::spawn(http::serve(incoming, router, sqs::IDLE, stopping)));
+        others.push(tasks::spawn(http::serve(incoming, router, sqs::IDLE, stopping)));
     }
     let stop = Box::pin(async {
         stop.await;

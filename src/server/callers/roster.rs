@@ -1,6 +1,6 @@
 //! All callers, and how each is recognised.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use super::access_key::AccessKey;
@@ -17,9 +17,9 @@ pub(crate) struct Roster {
     /// The first 16 digits of the file's SHA-256.
     pub hash: String,
     /// Indexes into `named`, by [`TokenHash::key`].
-    pub(super) tokens: BTreeMap<u64, (TokenHash, usize)>,
+    pub(super) tokens: HashMap<u64, (TokenHash, usize)>,
     /// Indexes into `named`, by a URI or a DNS name in lower case.
-    pub(super) certificates: BTreeMap<Box<str>, usize>,
+    pub(super) certificates: HashMap<Box<str>, usize>,
     /// Indexes into `named`.
     pub(super) access_keys: BTreeMap<AccessKey, usize>,
 }

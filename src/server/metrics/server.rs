@@ -21,6 +21,7 @@ use super::families::Scrape;
 use super::format::Format;
 use crate::core::jobs::queue::{Lookup, Queues};
 use crate::model::operation::{Name, QueueId};
+use crate::net::tasks;
 use crate::net::tls::Protocol;
 use crate::server::api::{Denial, Observers, Origin, Purpose, Security};
 use crate::server::callers::Right;
@@ -138,7 +139,7 @@ pub(crate) async fn serve(
             continue;
         };
         let source = Arc::clone(&source);
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             if timeout(TIMEOUT, talk(stream, peer, &source)).await.is_err() {
                 debug!("a connection for metrics took too long");
             }

@@ -1,7 +1,7 @@
 //! The dead items or dead letters of a queue, grouped by the patterns of their errors.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -31,7 +31,7 @@ type Subject = (Name, Option<Box<str>>);
 
 /// The last results, and until when each counts.
 #[derive(Default)]
-pub(super) struct RecentDeaths(BTreeMap<Subject, (Instant, Deaths)>);
+pub(super) struct RecentDeaths(HashMap<Subject, (Instant, Deaths)>);
 
 impl RecentDeaths {
     /// Those of a queue that has at most so many now.

@@ -1,6 +1,6 @@
 //! The states of the replicas and how full they are, as this one sees them.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
 use super::diagnosis::is_memory_full;
@@ -26,7 +26,7 @@ const DOWN: &str = "down";
 /// What was seen so far.
 #[derive(Default)]
 pub(super) struct Replicas {
-    seen: BTreeMap<u32, Seen>,
+    seen: HashMap<u32, Seen>,
     was_full: &'static str,
     was_backing_up: bool,
     /// What the queues took at the end of the last steps, oldest first.

@@ -1,5 +1,6 @@
 //! What the API holds of a running replica.
 
+use std::any::Any;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::{Acquire, Release};
 use std::sync::{Arc, OnceLock};
@@ -17,6 +18,7 @@ use crate::core::messages::wire::ClusterKey;
 use crate::core::replica::{BodyStatus, Image, Readiness, Refusal, Report, Unavailable};
 use crate::model::operation::{Executed, Operation};
 use crate::model::types::Stub;
+use crate::net::tasks::erased;
 use crate::server::callers::{AccessCheck, Blocked};
 
 /// An operation on its way to the event loop.
@@ -90,6 +92,8 @@ impl WaitsSince {
         self.0.get().copied()
     }
 }
+
+type Reader = Box<dyn FnOnce(&Queues) -> Box<dyn Any + Send> + Send>;
 
 /// What is asked of the replica besides operations.
 pub(crate) enum Query {
@@ -223,7 +227,13 @@ impl Handle {
         &self,
         read: impl FnOnce(&Queues) -> T + Send + 'static,
     ) -> Result<T, Refusal> {
-        let query = |answer: oneshot::Sender<T>| {
+        let found = self.read_any(Box::new(|queues| Box::new(read(queues)))).await?;
+        Ok(*found.downcast().expect("it is what `read` returned"))
+    }
+
+    /// One copy of the channel and the wait serves all types of results.
+    async fn read_any(&self, read: Reader) -> Result<Box<dyn Any + Send>, Refusal> {
+        let query = |answer: oneshot::Sender<_>| {
             Query::Read(Box::new(move |queues| drop(answer.send(read(queues)))))
         };
         self.ask_in_turn(query).await.ok_or_else(|| shutting_down(false))
@@ -252,7 +262,7 @@ impl Handle {
         let queries = self.queries.clone();
         // If the replica stops first, the leases end by themselves.
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
-            runtime.spawn(async move { queries.send(Query::GiveBack(leases)).await.ok() });
+            runtime.spawn(erased(async move { drop(queries.send(Query::GiveBack(leases)).await) }));
         }
     }
 

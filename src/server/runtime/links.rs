@@ -23,6 +23,7 @@ use super::socket::KERNEL_BUFFER;
 use crate::core::messages::wire::{MAX_DATAGRAM, MAX_RUN};
 use crate::core::replica::Unreached;
 use crate::model::types::{Instant, MAX_SLOTS, ReplicaId};
+use crate::net::tasks;
 
 /// How often the link to a peer that is not reached gets a new source port. Each port leaves an entry in the tables of NAT
 /// devices and firewalls, for 30 s on Linux.
@@ -175,7 +176,7 @@ impl Link {
         report: &mpsc::Sender<ReplicaId>,
     ) -> io::Result<Self> {
         let socket = Arc::new(connect(from, target)?);
-        let watcher = tokio::spawn(watch(to, Arc::clone(&socket), report.clone())).abort_handle();
+        let watcher = tasks::spawn(watch(to, Arc::clone(&socket), report.clone())).abort_handle();
         let sends_runs = offload::can_send_runs(socket.get_ref());
         Ok(Self { target, socket, watcher, sends_runs })
     }

@@ -12,6 +12,7 @@ use tracing::{debug, warn};
 use super::address::Address;
 use crate::core::replica::Unreached;
 use crate::model::types::{Instant, MAX_SLOTS, ReplicaId};
+use crate::net::tasks;
 
 /// How often the name of a replica is resolved again while it seems unreachable.
 const UNREACHED_INTERVAL: Duration = Duration::from_secs(1);
@@ -140,7 +141,7 @@ impl Peers {
             let lost = peer.target.is_none() || unreached.is_some();
             if peer.named && (every || lost) {
                 peer.asking = true;
-                tokio::spawn(resolve(replica, move_on, peer.address.clone(), self.report.clone()));
+                tasks::spawn(resolve(replica, move_on, peer.address.clone(), self.report.clone()));
             }
         }
     }

@@ -10,7 +10,7 @@ mod gaps;
 mod open;
 mod queue;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use self::gaps::Gaps;
 use self::open::Open;
@@ -55,7 +55,7 @@ struct Replay<'a> {
     refused: HashMap<(QueueId, i64), usize>,
     /// Pops that took an item.
     taken: HashMap<(QueueId, i64), usize>,
-    destroyed: BTreeSet<QueueId>,
+    destroyed: HashSet<QueueId>,
 }
 
 impl<'a> Replay<'a> {
@@ -77,7 +77,7 @@ impl<'a> Replay<'a> {
             from_start: order.first().is_none_or(|first| first.sequence == 1),
             refused: refused.collect(),
             taken: HashMap::new(),
-            destroyed: BTreeSet::new(),
+            destroyed: HashSet::new(),
             findings,
         }
     }

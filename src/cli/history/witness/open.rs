@@ -1,6 +1,6 @@
 //! What the calls of unknown outcome leave open.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use crate::cli::history::Call;
 use crate::cli::history::work::Shared;
@@ -11,12 +11,12 @@ use crate::model::operation::{Answer, IntegerOp, QueueId};
 pub(super) struct Open {
     /// Pushes, by queue and item: when each began.
     pushes: HashMap<(QueueId, i64), Vec<u64>>,
-    pushes_of: BTreeMap<QueueId, usize>,
+    pushes_of: HashMap<QueueId, usize>,
     /// How many pops, by queue, and when the first began.
-    pops: BTreeMap<QueueId, (usize, u64)>,
+    pops: HashMap<QueueId, (usize, u64)>,
     /// Labels and queues that may have been created or destroyed. The correct answers for them are not known.
-    labels: BTreeSet<i64>,
-    queues: BTreeSet<QueueId>,
+    labels: HashSet<i64>,
+    queues: HashSet<QueueId>,
     /// Whether the calls of `Queues` may have made any.
     others_make_queues: bool,
 }
@@ -77,7 +77,7 @@ impl Open {
 
     /// If an item is pushed twice and a call's outcome is unknown, it is not clear which of the two was returned.
     fn leave_repeated_items_open(&mut self, calls: &[Call]) {
-        let mut pushed = BTreeSet::new();
+        let mut pushed = HashSet::new();
         for call in calls {
             if let IntegerOp::Push { queue, item } = call.action
                 && (self.pushes_of.contains_key(&queue) || self.pops.contains_key(&queue))

@@ -1,6 +1,6 @@
 //! Which jobs of a backup the journals show as purged, or as deleted with their queue.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
@@ -49,7 +49,7 @@ pub(super) struct Purged {
     /// The names of the backup's cluster and of the one that answered, if they differ.
     clusters: Option<[String; 2]>,
     /// For those that died or were retried after the backup: the sequence of the last such event, and whether it left them dead.
-    fates: BTreeMap<u64, (u64, bool)>,
+    fates: HashMap<u64, (u64, bool)>,
     /// Those that died after the backup, and so lost their places in their groups.
     died: Ids,
 }

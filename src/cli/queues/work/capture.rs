@@ -13,6 +13,7 @@ use tokio::time::timeout;
 
 use super::messages::End;
 use crate::model::operation::work::limits::MAX_BODY;
+use crate::net::tasks::erased;
 
 /// How long a finished job's children can keep its output open. One of them may be a filter, as in `> >(gzip)`.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -27,10 +28,10 @@ impl Capture {
         command.stdout(writer);
         let mut reading = JoinSet::new();
         // Past the limit the pipe is closed, which ends a job that writes for ever.
-        reading.spawn(async move {
+        reading.spawn(erased(async move {
             let mut output = Vec::new();
             reader.take(MAX_BODY as u64 + 1).read_to_end(&mut output).await.map(|_| output)
-        });
+        }));
         Ok(Self(reading))
     }
 

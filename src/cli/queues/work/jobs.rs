@@ -20,6 +20,7 @@ use super::stopping::Phase;
 use crate::cli::queues::{named, variables};
 use crate::client::{self, BATCH, Endpoint, Flow, LABEL, NewItem, NewJob, Release};
 use crate::model::operation::work::task::SQS_TASK;
+use crate::net::tasks;
 
 /// How long a permit stays taken after its job could not start.
 const RETRY: Duration = Duration::from_secs(1);
@@ -96,7 +97,7 @@ impl Jobs {
             .priority(item.priority());
         let (mut tell, ended) = oneshot::channel();
         let (jobs, flow) = (self.clone(), item.clone());
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             let progress = |done, total| flow.set_progress(done, total);
             let end = jobs.guards.run(job, &flow.body, &jobs.phase, tell.closed(), progress).await;
             drop((permit, tell.send(end)));

@@ -1,6 +1,6 @@
 //! The exit codes 126 and 127: a shell could not start some program. Either the job or the worker's command is to blame.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap};
 use std::ffi::OsString;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -37,7 +37,7 @@ pub(super) fn never_began(command: &[OsString], said: &str) -> Option<String> {
 
 /// For each queue, the jobs that have exited with 126 or 127 since one ended in another way, and when the first did.
 #[derive(Default)]
-pub(super) struct Streaks(Mutex<BTreeMap<String, (BTreeSet<u64>, Instant)>>);
+pub(super) struct Streaks(Mutex<HashMap<String, (BTreeSet<u64>, Instant)>>);
 
 impl Streaks {
     /// Notes the end of a job. If the command is to blame, gives how long the job should wait.

@@ -35,6 +35,7 @@ use super::{failed, names};
 use crate::cli::exit::Exit;
 use crate::client::{Flow, Trouble, Worker};
 use crate::model::operation::work::limits::MAX_NAMES;
+use crate::net::tasks;
 
 /// How often an idle worker checks that its output is open.
 const LOOK: Duration = Duration::from_secs(1);
@@ -63,14 +64,14 @@ async fn work(arguments: WorkArguments, log: &Log) -> io::Result<Exit> {
     }
     let signals = StopSignals::new()?;
     // Its children are guards and, if it is process 1, all orphans.
-    tokio::spawn(keep_reaping(signal(SignalKind::child())?));
+    tasks::spawn(keep_reaping(signal(SignalKind::child())?));
     tell_of_missing_queues(&arguments, log.clone());
 
     let (client, grace) = (arguments.connection.client(), arguments.grace_period);
     let parallel = affordable(arguments.parallel, log);
     let worker = worker(&arguments, log).parallel(parallel.into());
     let jobs = Arc::new(Jobs::new(arguments, parallel, log.clone()));
-    tokio::spawn(watch(signals, jobs.clone(), log.clone()));
+    tasks::spawn(watch(signals, jobs.clone(), log.clone()));
     let working = async {
         let job = {
             let (jobs, worker) = (jobs.clone(), worker.clone());
@@ -131,7 +132,7 @@ fn affordable(wanted: u16, log: &Log) -> u16 {
 
 fn tell_of_missing_queues(arguments: &WorkArguments, log: Log) {
     let (client, queues) = (arguments.connection.client(), arguments.queues.clone());
-    tokio::spawn(async move {
+    tasks::spawn(async move {
         for queue in &queues {
             names::tell_if_missing(&client, queue, |text| log.tell(text)).await;
         }

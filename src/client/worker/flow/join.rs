@@ -1,6 +1,6 @@
 //! Waits for children, and reads their results: all at once, or folded into one value as they arrive.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::ops::Range;
 
 use serde::Serialize;
@@ -130,7 +130,7 @@ impl Run {
         let (end, got) =
             if replays { (turn.entry.through, Some(turn.entry.got)) } else { (u64::MAX, None) };
         (turn.entry.through, turn.entry.got) = (turn.log.through, 0);
-        let (mut values, mut siblings, mut more) = (BTreeMap::new(), Vec::new(), true);
+        let (mut values, mut siblings, mut more) = (HashMap::new(), Vec::new(), true);
         while more && turn.entry.through < end {
             let page = turn.results_after(turn.entry.through).await?;
             for result in page.entries.iter().filter(|it| it.number <= end) {

@@ -1,6 +1,6 @@
 //! The audit log: who was refused, and who managed what. It never has tokens, keys or bodies.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -13,6 +13,7 @@ use crate::model::operation::work::{JobOp, JobReply, Which};
 use crate::model::operation::{Command, Executed, QueueId, Reply};
 use crate::model::text::beginning;
 use crate::model::types::ReplicaId;
+use crate::net::tasks;
 use crate::server::callers::{Caller, needs};
 
 const TARGET: &str = "ftqueue::audit";
@@ -34,7 +35,7 @@ struct Refusals {
     /// Since the start, by reason.
     totals: BTreeMap<&'static str, u64>,
     /// The keys that had a line within the interval, and their next line.
-    recent: BTreeMap<Key, Option<FirstRefusal>>,
+    recent: HashMap<Key, Option<FirstRefusal>>,
 }
 
 /// The first of `count` refusals.
@@ -60,7 +61,7 @@ impl Audit {
         } else {
             log(&key, &line(1));
             refusals.recent.insert(key.clone(), None);
-            tokio::spawn(self.clone().log_further(key));
+            tasks::spawn(self.clone().log_further(key));
         }
     }
 

@@ -1,6 +1,6 @@
 //! The unary calls of the Connect protocol (connectrpc.com/docs/protocol), in JSON or protobuf.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::convert::Infallible;
 use std::sync::{Arc, LazyLock};
 
@@ -42,7 +42,7 @@ pub(in crate::server::api) type Grpc =
 pub(in crate::server::api) struct Bridge {
     grpc: Grpc,
     /// The unary methods, by path. A replica that gets only gRPC never needs their memory.
-    methods: LazyLock<BTreeMap<String, MethodDescriptor>>,
+    methods: LazyLock<HashMap<String, MethodDescriptor>>,
     budget: Budget,
 }
 
@@ -98,12 +98,12 @@ impl Bridge {
     }
 }
 
-fn methods() -> BTreeMap<String, MethodDescriptor> {
+fn methods() -> HashMap<String, MethodDescriptor> {
     let mut pool = DescriptorPool::new();
     for files in [proto::DESCRIPTORS, tonic_health::pb::FILE_DESCRIPTOR_SET] {
         pool.decode_file_descriptor_set(files).expect("the build has made these descriptors");
     }
-    let mut methods = BTreeMap::new();
+    let mut methods = HashMap::new();
     for service in pool.services() {
         let unary = |it: &MethodDescriptor| !it.is_client_streaming() && !it.is_server_streaming();
         for method in service.methods().filter(unary) {

@@ -23,6 +23,7 @@ use tower::ServiceExt as _;
 use tracing::debug;
 
 use super::heartbeat::{self, Heartbeat};
+use crate::net::tasks::erased;
 use crate::server::api::MAX_HEADERS;
 use crate::server::api::bounds::long_answers::owning;
 use crate::server::api::transport::connections::{self, Connection};
@@ -47,7 +48,7 @@ pub(in crate::server::api) async fn serve(
     loop {
         tokio::select! {
             Some(Ok(connection)) = incoming.next() => {
-                open.spawn(talk(connection, router.clone(), idle, stopping.clone()));
+                open.spawn(erased(talk(connection, router.clone(), idle, stopping.clone())));
             }
             Some(_) = open.join_next() => {}
             () = &mut stop => break,

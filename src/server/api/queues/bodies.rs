@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::model::operation::Operation;
 use crate::model::operation::work::{Content, Item, JobOp, Released};
+use crate::net::tasks;
 use crate::server::api::errors::Failure;
 use crate::server::runtime::{BodyStatus, Handle};
 
@@ -116,7 +117,7 @@ pub(super) fn release_incomplete(
             let release =
                 Operation::new(JobOp::Release { leases, as_what, error: error.into() }, None);
             let replica = replica.clone();
-            tokio::spawn(async move { replica.submit(release, RELEASE_TIMEOUT).await.ok() });
+            tasks::spawn(async move { drop(replica.submit(release, RELEASE_TIMEOUT).await) });
         }
     }
     if items.is_empty() { Err(Failure::BodyUnavailable { is_late }) } else { Ok(()) }

@@ -3,7 +3,7 @@
 //! Rights go by name. A replica cannot know whether a deleted queue's name has a new owner, so the right on that name does
 //! not open its past.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 
 use crate::core::jobs::queue::Queues;
 use crate::model::operation::{Name, QueueId, is_internal};
@@ -66,7 +66,7 @@ async fn visible(
     lines.retain(|it| !(is_of_all && it.rank == Rank::Routine && it.action.count == 0));
     if let Some(caller) = viewer.limited(Right::Read) {
         let deletions = lines.iter().map(|it| &it.action).filter(|it| it.kind == "deleted");
-        let own: BTreeSet<_> =
+        let own: HashSet<_> =
             deletions.filter(|it| caller.is(&it.caller)).map(|it| it.queue_id).collect();
         let keep = move |queues: &Queues| {
             lines.retain(|line| {

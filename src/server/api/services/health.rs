@@ -14,6 +14,7 @@ use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 
 use super::spare::is_needed;
 use crate::net::proto::{ft_queue_admin_server, ft_queue_server, monitor_server, queues_server};
+use crate::net::tasks::erased;
 use crate::server::api::errors::Failure;
 use crate::server::runtime::{self, Readiness};
 
@@ -81,7 +82,7 @@ impl Health {
     async fn reach_replication(&self) {
         let turn = Arc::clone(&self.turn).lock_owned().await;
         // An error means that the process is ending.
-        self.replication.spawn(async move { drop(turn) }).await.ok();
+        self.replication.spawn(erased(async move { drop(turn) })).await.ok();
     }
 }
 

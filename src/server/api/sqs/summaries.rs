@@ -9,6 +9,7 @@ use tokio::time::timeout;
 
 use super::fault::{Fault, Kind};
 use crate::model::operation::work::QueueSummary;
+use crate::net::tasks;
 use crate::server::runtime::Handle;
 
 /// The most lookups of one query. As many can wait in the channel, and the others wait in their requests.
@@ -24,7 +25,7 @@ impl Summaries {
     /// Starts a task, which ends when this is dropped.
     pub(super) fn of(replica: Handle) -> Self {
         let (ask, asked) = mpsc::channel(AT_ONCE);
-        tokio::spawn(look_up(asked, replica));
+        tasks::spawn(look_up(asked, replica));
         Self(ask)
     }
 

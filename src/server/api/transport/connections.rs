@@ -20,6 +20,7 @@ use tracing::{debug, warn};
 
 use super::origin::Origin;
 use super::pace::Pace;
+use crate::net::tasks;
 use crate::net::tls::{HANDSHAKE, Protocol, Stream};
 use crate::server::api::access::gate::Gate;
 
@@ -107,7 +108,7 @@ fn accept_within(
     permits: Permits,
 ) -> Incoming {
     let (ready, incoming) = mpsc::unbounded_channel();
-    tokio::spawn(async move {
+    tasks::spawn(async move {
         loop {
             let (stream, peer, permit) = tokio::select! {
                 () = ready.closed() => return,
@@ -116,7 +117,7 @@ fn accept_within(
             let is_crowded = permits.free.available_permits() < permits.limit / 2;
             let (gate, ready) = (Arc::clone(&gate), ready.clone());
             // A task for each, so that a slow handshake holds up nobody else.
-            tokio::spawn(async move {
+            tasks::spawn(async move {
                 match begin(stream, peer, permit, is_crowded, &gate, limits).await {
                     Ok(connection) => drop(ready.send(Ok(connection))),
                     Err(error) => debug!(%peer, %error, "a connection failed before it began"),
@@ -131,14 +132,14 @@ fn accept_within(
 pub(in crate::server::api) fn by_version(mut incoming: Incoming) -> (Incoming, Incoming) {
     let ((to_first, first), (to_second, second)) =
         (mpsc::unbounded_channel(), mpsc::unbounded_channel());
-    tokio::spawn(async move {
+    tasks::spawn(async move {
         loop {
             let mut connection = tokio::select! {
                 () = to_second.closed() => return,
                 Some(Ok(connection)) = incoming.next() => connection,
             };
             let (to_first, to_second) = (to_first.clone(), to_second.clone());
-            tokio::spawn(async move {
+            tasks::spawn(async move {
                 match connection.is_http_1().await {
                     Ok(true) => drop(to_first.send(Ok(connection))),
                     Ok(false) => drop(to_second.send(Ok(connection))),

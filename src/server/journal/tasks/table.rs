@@ -1,6 +1,6 @@
 //! Which tasks have a row of their own.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use twox_hash::XxHash3_64;
 
@@ -21,7 +21,7 @@ const OTHER: &[u8] = OTHER_TASKS.as_bytes();
 #[derive(Default)]
 pub(super) struct Table {
     pub(super) rows: Vec<Row>,
-    places: BTreeMap<(u64, QueueId, u32), usize>,
+    places: HashMap<(u64, QueueId, u32), usize>,
     /// The place of the last event's row: events come in runs.
     last: usize,
     /// For both kinds of rows: how many there are, and whether one was refused.

@@ -158,7 +158,7 @@ impl StoredQueue {
     pub(in crate::core::jobs::queue) fn settle_flows(
         &mut self,
         bodies: &mut Bodies,
-        mut tell: impl FnMut(Link, Shift),
+        tell: &mut dyn FnMut(Link, Shift),
     ) {
         let Some(work) = &mut self.work else { return };
         let Some(flows) = &mut work.flows else { return };

@@ -318,7 +318,7 @@ impl StoredQueue {
             }
         }
         // The deletion has told the parents.
-        self.settle_flows(bodies, |_, _| {});
+        self.settle_flows(bodies, &mut |_, _| {});
         true
     }
 

@@ -149,6 +149,19 @@ impl WorkState {
         id: u64,
         change: impl FnOnce(&mut ItemRecord),
     ) {
+        let mut change = Some(change);
+        self.change_by(ready, id, &mut |record| {
+            change.take().into_iter().for_each(|it| it(record))
+        });
+    }
+
+    /// Not generic, so that the tables' code behind it is compiled once.
+    fn change_by(
+        &mut self,
+        ready: &mut ReadyList,
+        id: u64,
+        change: &mut dyn FnMut(&mut ItemRecord),
+    ) {
         self.records.change(id, |record| {
             let (before, size) = (Position::of(record), record.changing_size());
             let (state, standing) = (record.state(), Standing::of(record));

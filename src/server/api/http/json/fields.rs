@@ -1,6 +1,6 @@
 //! Walks the messages, lists and maps of a request. An error is a sentence that begins with the path of the field.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MapKey, MessageDescriptor, Value};
 use serde_json::{Map, Value as Json};
@@ -14,7 +14,7 @@ pub(super) fn message(
     path: &str,
 ) -> Result<DynamicMessage, String> {
     let mut message = DynamicMessage::new(kind.clone());
-    let mut given = BTreeMap::new();
+    let mut given = HashMap::new();
     let whole = if path.is_empty() { "the body" } else { path };
     for (key, json) in object(json).map_err(|json| wrong(whole, &json, &form(&kind)))? {
         let path = format!("{path}{}{}", if path.is_empty() { "" } else { "." }, short(&key));

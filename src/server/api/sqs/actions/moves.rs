@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::move_task::{Task, as_json};
 use super::{Outcome, lists};
+use crate::net::tasks;
 use crate::server::api::sqs::fault::{Fault, Kind};
 use crate::server::api::sqs::names;
 use crate::server::api::sqs::queue::Queue;
@@ -52,7 +53,8 @@ pub(super) async fn start(visit: &Visit<'_>, given: StartMove) -> Outcome {
     task.advance(visit, &source.name).await?;
     let result = Record::default().with("TaskHandle", handle_of(&task, &given.source_arn));
     if let Some(turn) = turn {
-        tokio::spawn(task.go_on(visit.detach(), source.name, turn));
+        let moving = task.go_on(visit.detach(), source.name, turn);
+        tasks::spawn(async { drop(moving.await) });
     }
     Ok(Some(result))
 }
