@@ -1,4 +1,4 @@
-//! The simulator's stories, without its seeds: they are quick also without optimisation. `sim/story.rs` explains them.
+//! The simulator's short stories, without its seeds: they are quick also without optimisation. `sim/story.rs` explains them.
 
 #[allow(dead_code, unused_imports, reason = "the seeds use the rest of the simulator")]
 #[path = "sim"]

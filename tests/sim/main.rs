@@ -34,6 +34,11 @@ use crate::hunt::from_environment;
 use crate::options::{Options, SECOND};
 use crate::world::World;
 
+#[test]
+fn long_stories() {
+    story::play_long_stories();
+}
+
 /// Without losses, nothing is asked for or sent twice. If a fifth is lost, the load takes at most three times as long.
 #[test]
 fn losses_cost_little() {

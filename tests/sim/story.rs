@@ -1,7 +1,7 @@
 //! Stories: situations as scripts with golden traces, from which a reader can learn the protocol.
 //!
 //! A file in `stories/` has a situation in words, commands, a line `---`, and the trace that they give.
-//! `UPDATE=1 cargo test --test stories` writes the traces again; look at the difference before you keep it.
+//! `UPDATE=1 cargo test --profile optimised --test sim stories` writes the traces again; look at the difference before you keep it.
 //!
 //! Every link takes 1 ms, a sync none, clocks agree. Commands, times in milliseconds:
 //!
@@ -420,7 +420,7 @@ fn difference(path: &Path) -> Option<String> {
     Some(format!("{}:\n{trace}", path.display()))
 }
 
-/// Whether a story has a load, or lasts for ten seconds or more. Those take most of the time, so `.ci/quick` leaves them out.
+/// Whether a story has a load, or lasts for ten seconds or more. Those take most of the time, so `cargo test` leaves them out.
 fn is_long(path: &Path) -> bool {
     let text = std::fs::read_to_string(path).expect("a story");
     text.lines().filter_map(|line| line.split_once(' ')).any(|(command, rest)| {
@@ -433,8 +433,8 @@ fn short_stories() {
     play_all(paths().into_iter().filter(|path| !is_long(path)).collect());
 }
 
-#[test]
-fn long_stories() {
+/// They need optimisation, so only `main.rs` makes a test of this.
+pub(crate) fn play_long_stories() {
     play_all(paths().into_iter().filter(|path| is_long(path)).collect());
 }
 
