@@ -7,16 +7,22 @@ use crate::core::jobs::service::{Cluster, Service};
 use crate::core::messages::event::Unavailable;
 use crate::core::planted::planted;
 use crate::model::operation::{InternalOp, Operation};
-use crate::model::types::{Instant, Level};
+use crate::model::types::{Instant, Level, ReplicaId};
 
 impl Service {
-    /// Asks to raise the level of the state, if all replicas know a higher one.
+    /// Asks to raise the level of the state, if all replicas know a higher one. That leaves before all operations that wait, so
+    /// it is in every log before those that need it.
     pub(super) fn raise_level(&mut self, cluster: &impl Cluster) {
-        if self.reached_level() >= self.config.level || !self.config.raises_level {
+        let reached = self.reached_level();
+        if reached >= self.config.level || !self.config.raises_level {
             return;
         }
-        let of_all = cluster.levels().map(|(_, level)| level).fold(self.config.level, Level::min);
-        self.raise_to(if planted!(self, WidenEarly) { self.config.level } else { of_all });
+        let of_all = self.levels(cluster).map(|(_, it)| it).fold(self.config.level, Level::min);
+        let level = if planted!(self, WidenEarly) { self.config.level } else { of_all };
+        if level > reached {
+            self.asked_level = Some(level);
+            self.calls.unsent.add_internal(InternalOp::Raise { level });
+        }
     }
 
     fn reached_level(&self) -> Level {
@@ -24,40 +30,39 @@ impl Service {
         self.asked_level.unwrap_or(Level::WORK).max(self.state.level())
     }
 
-    /// The operation leaves before all that wait, so it is in every log before those that need it.
-    fn raise_to(&mut self, level: Level) {
-        if level > self.reached_level() {
-            self.asked_level = Some(level);
-            self.calls.unsent.add_internal(InternalOp::Raise { level });
-        }
+    /// The replicas that the level waits for, with theirs. A new cluster does not wait for one that is away and has not told its
+    /// level: a majority must serve, and there is no upgrade to undo.
+    fn levels(&self, cluster: &impl Cluster) -> impl Iterator<Item = (ReplicaId, Level)> {
+        // Until the earlier views are executed, an old cluster can look new.
+        let (is_new, members) = (self.looks_new() && cluster.is_caught_up(), cluster.members());
+        let counts = move |id, level| !is_new || members.contains(id) || level >= Level::PREVIOUS;
+        cluster.levels().filter(move |(id, level)| counts(*id, *level))
+    }
+
+    fn looks_new(&self) -> bool {
+        let queues = &self.state.queues;
+        queues.sequence() == 0 && queues.memory_limit().is_none() && self.config.raises_level
     }
 
     /// Whether calls wait for [`Self::open_cluster`]. Without that, they would run under the memory rules of release 0.2.0.
     pub(super) fn awaits_opening(&self) -> bool {
-        let queues = &self.state.queues;
-        let is_new = queues.sequence() == 0 && queues.memory_limit().is_none();
-        is_new && self.config.raises_level && !self.has_opened && self.calls.waiting() > 0
+        self.looks_new() && !self.has_opened && self.calls.waiting() > 0
     }
 
-    /// Puts the level and the limit ahead of this replica's first calls, once the members have told theirs. It does not wait for
-    /// a replica that is away: a majority must serve, and a cluster that never had a call has no upgrade to undo.
+    /// Puts the level and the limit ahead of this replica's first calls, once the members have told theirs.
     pub(super) fn open_cluster(&mut self, cluster: &impl Cluster, now: Instant) {
-        // Until the earlier views are executed, an old cluster can look new.
-        if !self.awaits_opening() || !cluster.is_caught_up() {
-            return;
-        }
         let has_told = |id| self.known_space_report(cluster, id).is_some();
-        let memory = self.of_majority(cluster, now, |report| report.memory);
-        let Some(memory) = memory.filter(|_| cluster.members().iter().all(has_told)) else {
-            return;
-        };
-        let told = cluster.levels().filter(|(id, _)| has_told(*id));
-        let level = told.map(|(_, level)| level).fold(self.config.level, Level::min);
-        self.raise_to(level);
-        if level >= Level::WIDE && memory > 0 {
-            self.calls.unsent.add_internal(InternalOp::Limit { memory });
+        if self.awaits_opening()
+            && cluster.is_caught_up()
+            && cluster.members().iter().all(has_told)
+            && let Some(memory) = self.of_majority(cluster, now, |report| report.memory)
+        {
+            self.raise_level(cluster);
+            if self.reached_level() >= Level::WIDE && memory > 0 {
+                self.calls.unsent.add_internal(InternalOp::Limit { memory });
+            }
+            self.has_opened = true;
         }
-        self.has_opened = true;
     }
 
     /// Why an operation has to wait for an upgrade, if it does.
@@ -71,7 +76,7 @@ impl Service {
             return None;
         }
         let waiting_for: Vec<_> =
-            cluster.levels().filter(|(_, level)| *level < needed).map(|(id, _)| id).collect();
+            self.levels(cluster).filter(|(_, level)| *level < needed).map(|(id, _)| id).collect();
         let names: Vec<String> = waiting_for.iter().map(|id| id.0.to_string()).collect();
         let detail = format!(
             "this call needs all replicas to run a version that knows it, and {} did not say so yet",

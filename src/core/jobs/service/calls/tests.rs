@@ -18,7 +18,7 @@ use crate::model::types::{
 const START: Instant = Instant(1);
 const ME: Member = Member { id: ReplicaId(0), incarnation: Incarnation(7) };
 
-/// One member that knows this level, in a view that works.
+/// One member that knows this level, in a view that works. Another replica is away, and has told no level.
 struct Alone(Level);
 
 const ALONE: &Alone = &Alone(Level::HIGHEST);
@@ -52,7 +52,7 @@ impl Cluster for Alone {
         true
     }
     fn levels(&self) -> impl Iterator<Item = (ReplicaId, Level)> {
-        [(ME.id, self.0)].into_iter()
+        [(ME.id, self.0), (ReplicaId(1), Level::INTEGERS)].into_iter()
     }
     fn cannot_answer(&self, _: Instant) -> Option<(Unavailable, String)> {
         None
@@ -130,6 +130,14 @@ fn the_first_call_of_a_new_cluster_follows_its_level_and_its_limit() {
         push().command,
     ];
     assert_eq!(Vec::from_iter(sent.into_iter().map(|it| it.command)), expected);
+}
+
+#[test]
+fn a_cluster_that_has_had_a_call_waits_for_the_level_of_a_replica_that_is_away() {
+    let mut service = service();
+    service.state.queues.deliver(ME, &push());
+    service.raise_level(ALONE);
+    assert_eq!(internal(&mut service), []);
 }
 
 /// An operation with more leases would be unreadable.
