@@ -9,8 +9,10 @@ failed=0
 skipped=0
 summary=()
 failed_logs=()
-# The background steps that are not collected yet, in their order: "PID NAME MINUTES COUNTS COMMAND".
-lane=()
+# The queued steps that are not collected yet, in their order: "LANE PID NAME MINUTES COUNTS COMMAND".
+queued=()
+# The process of each lane's last step.
+declare -A last_in_lane
 
 begin_steps() {
     mkdir -p "$logs"
@@ -41,18 +43,26 @@ step() {
 
 # background NAME MINUTES COUNTS COMMAND: queues a step that only computes. Such steps run one after the other, at the lowest
 # priority, on the cores that other steps leave idle. They can starve meanwhile, so MINUTES count from when `collect` waits.
-background() {
-    local name=$1 command=$4 previous=
-    chosen "$name" || return 0
-    printf '\n=== %s, in the background: %s\n' "$name" "$command"
+background() { queue background 19 "$@"; }
 
-    if [ "${#lane[@]}" != 0 ] && is_running "${lane[-1]%% *}"; then previous=${lane[-1]%% *}; fi
+# beside NAME MINUTES COUNTS COMMAND: the same for a step that mostly waits, and so needs the usual priority. These have a lane of
+# their own.
+beside() { queue beside 0 "$@"; }
+
+# queue LANE NICENESS NAME MINUTES COUNTS COMMAND
+queue() {
+    local lane=$1 niceness=$2 name=$3 command=$6 previous=${last_in_lane[$1]:-}
+    chosen "$name" || return 0
+    printf '\n=== %s, queued in the lane %s: %s\n' "$name" "$lane" "$command"
+
+    is_running "$previous" || previous=
     rm -f "$logs/$name.result"
     # setpriv ends the step even if this script is killed. timeout sets no limit here: it passes a signal on to all that the
     # step started. A new session would not do for that, because Linux can share the cores among sessions whatever their priority.
-    setpriv --pdeathsig TERM timeout --kill-after=10 0 nice -n 19 \
+    setpriv --pdeathsig TERM timeout --kill-after=10 0 nice -n "$niceness" \
         bash -c 'run_in_turn "$@"' "$name" "$previous" "$logs/$name.result" "$command" </dev/null >"$logs/$name.log" 2>&1 &
-    lane+=("$! $*")
+    last_in_lane[$lane]=$!
+    queued+=("$lane $! ${*:3}")
 }
 
 # run_in_turn PREVIOUS_PID FILE COMMAND: writes the command's exit code and seconds to the file.
@@ -66,14 +76,22 @@ run_in_turn() {
 }
 export -f run_in_turn
 
-# collect [NAME]: waits for the background steps, or for those up to this one. Shows their logs, and adds them up.
+# collect [NAME]: waits for all queued steps, or for those of one lane up to this one. Shows their logs, and adds them up.
 collect() {
-    local last=${1:-} pid name minutes counts command limit started code seconds is_late
-    if [ -n "$last" ] && ! chosen "$last"; then return 0; fi
-    while [ "${#lane[@]}" != 0 ]; do
-        read -r pid name minutes counts command <<<"${lane[0]}"
-        lane=("${lane[@]:1}")
-        printf '\n=== %s, from the background: %s\n' "$name" "$command"
+    local last=${1:-} only='' entry all=("${queued[@]}") lane pid name minutes counts command limit started code seconds is_late
+    for entry in "${all[@]}"; do
+        read -r lane pid name minutes <<<"$entry"
+        if [ "$name" = "$last" ]; then only=$lane; fi
+    done
+    if [ -n "$last" ] && [ -z "$only" ]; then return 0; fi
+    queued=()
+    for entry in "${all[@]}"; do
+        read -r lane pid name minutes counts command <<<"$entry"
+        if [ -n "$last" ] && [ "$lane" != "$only" ]; then
+            queued+=("$entry")
+            continue
+        fi
+        printf '\n=== %s, from the lane %s: %s\n' "$name" "$lane" "$command"
 
         started=$SECONDS is_late=
         limit=$(awk -v minutes="$minutes" 'BEGIN { print int(minutes * 60) }')
@@ -90,14 +108,14 @@ collect() {
         code=1 seconds=$((SECONDS - started))
         if [ -s "$logs/$name.result" ]; then read -r code seconds <"$logs/$name.result"; fi
         if [ -n "$is_late" ]; then code=124; fi
-        record "$name" "$minutes" "$counts" "$code" "$seconds" "  in the background, waited for $((SECONDS - started)) s"
-        if [ "$name" = "$last" ]; then break; fi
+        record "$name" "$minutes" "$counts" "$code" "$seconds" "  $lane, waited for $((SECONDS - started)) s"
+        if [ "$name" = "$last" ]; then only=; fi
     done
 }
 
 # Asks bash, not the system: the id of a step that ended long ago can belong to another process by now.
 is_running() {
-    [[ $'\n'$(jobs -pr)$'\n' == *$'\n'$1$'\n'* ]]
+    [ -n "$1" ] && [[ $'\n'$(jobs -pr)$'\n' == *$'\n'$1$'\n'* ]]
 }
 
 # record NAME MINUTES COUNTS CODE SECONDS [REMARK]: judges a step that has ended.
