@@ -1,4 +1,4 @@
-# Runs .ci/run for each change, and .ci/run --all each night.
+# Runs the steps of .ci/run for each change, as parallel jobs with one optimised build. Runs .ci/run --all each night.
 name: ci
 
 on:
@@ -25,7 +25,75 @@ defaults:
     shell: bash
 
 jobs:
-  run:
+  build:
+    if: github.event_name != 'schedule' && !inputs.all
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+      - run: .ci/run tools program compile
+      # An artifact alone would lose the files' modes.
+      - run: tar --create --file built.tar target/optimised/{ftqueue,examples/worker,tests}
+      - uses: actions/upload-artifact@v4
+        with:
+          name: built
+          path: built.tar
+
+  # These need no optimised build.
+  source:
+    if: github.event_name != 'schedule' && !inputs.all
+    strategy:
+      fail-fast: false
+      matrix:
+        steps: [hygiene format scripts manual runner proto clippy client docs, test]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # Some tests compare with released commits.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+      - run: sudo env "PATH=$PATH" "RUSTUP_HOME=$(rustup show home)" CI=true .ci/run tools ${{ matrix.steps }} clean
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: logs-source-${{ strategy.job-index }}
+          path: target/ci/*.log
+
+  suites:
+    needs: build
+    strategy:
+      fail-fast: false
+      matrix:
+        steps: [system, fuzz seeds, python, typescript go, workers, outside clients, django console, sqs]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # Some tests compare with released commits.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+      - uses: actions/download-artifact@v4
+        with:
+          name: built
+      - run: tar --extract --file built.tar && rm built.tar
+      # Only root can cut the power of file systems, and make networks.
+      - run: sudo env "PATH=$PATH" "RUSTUP_HOME=$(rustup show home)" CI=true FTQ_BUILT=1 .ci/run tools ${{ matrix.steps }} clean
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: logs-suites-${{ strategy.job-index }}
+          path: target/ci/*.log
+
+  all:
+    if: github.event_name == 'schedule' || inputs.all
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     steps:
@@ -34,19 +102,8 @@ jobs:
           # Some tests compare with released commits.
           fetch-depth: 0
           persist-credentials: false
-      - name: Install the Rust of Cargo.toml
-        run: |
-          rust=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
-          rustup toolchain install "$rust" --profile minimal --component clippy,rustfmt
-          rustup default "$rust"
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
-      - name: Run
-        env:
-          ALL: ${{ (github.event_name == 'schedule' || inputs.all) && 'yes' || '' }}
-        # Only root can cut the power of file systems, and make networks.
-        run: sudo env "PATH=$PATH" "RUSTUP_HOME=$(rustup show home)" CI=true .ci/run ${ALL:+--all}
+      - uses: ./.github/actions/setup
+      - run: sudo env "PATH=$PATH" "RUSTUP_HOME=$(rustup show home)" CI=true .ci/run --all
       - uses: actions/upload-artifact@v4
         if: failure()
         with:

@@ -50,4 +50,5 @@ def refusals(checks, release):
 
 
 def workflow(checks, _release):
-    checks.equal("actionlint accepts the workflow", objections("actionlint", CHECKOUT / ".github/workflows/release.yml"), 0)
+    for file in sorted((CHECKOUT / ".github/workflows").glob("*.yml")):
+        checks.equal(f"actionlint accepts {file.name}", objections("actionlint", file), 0)
