@@ -9,17 +9,9 @@ set -euo pipefail
 
 package=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 root=$(cd "$package/../.." && pwd)
-work=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}/python")
 : "${1:?the path of the program ftqueue, or --generate}"
-export PYTHONDONTWRITEBYTECODE=1 PIP_DISABLE_PIP_VERSION_CHECK=1 PATH=$work/venv/bin:$PATH
-
-wanted() { echo "$package" && cat "$package/requirements.txt" "$package/pyproject.toml"; }
-if ! wanted | cmp --silent - "$work/installed"; then
-    rm -rf "$work"
-    python3 -m venv "$work/venv"
-    "$work/venv/bin/pip" install --quiet --requirement "$package/requirements.txt" --editable "$package"
-    wanted >"$work/installed"
-fi
+source "$package/install.sh"
+work=${python_work:?}
 if [ "$1" = --generate ]; then exec python "$package/tools/generate.py"; fi
 
 FTQUEUE_BINARY=$(realpath "$1")

@@ -3,7 +3,7 @@
 #
 #   tests/scripted/workers/run.sh BINARY RUST_SAMPLE [ARGUMENT OF PYTEST…]
 #
-# RUST_SAMPLE is target/debug/examples/worker, which `cargo test` builds. `-k rust` chooses one sample.
+# RUST_SAMPLE is examples/worker.rs, built. `-k rust` chooses one sample.
 # Installs what it needs into target/workers. Ends with `N passed, N failed`.
 set -euo pipefail
 
