@@ -110,6 +110,8 @@ pub struct Config {
     pub level: Level,
     /// Whether it raises the cluster's level once all replicas know a higher one. Stories are easier to read without that.
     pub raises_level: bool,
+    /// Whether the first calls of a new cluster wait for its level and its limit. Tests imitate release 0.5.0 without that.
+    pub opens_cluster: bool,
     /// None if it does not compare its state, and ignores verdicts. Otherwise its driver must serve `Service::take_unhashed`.
     pub compare: Option<ComparePace>,
     /// A bug that tests must catch. It has no effect without the feature `planted-bugs`.
@@ -162,6 +164,7 @@ impl Config {
             limits: Limits::DEFAULT,
             level: Level::HIGHEST,
             raises_level: true,
+            opens_cluster: true,
             compare: None,
             planted: None,
         })

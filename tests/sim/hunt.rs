@@ -363,10 +363,11 @@ fn an_outdated_disk_whose_witness_is_silent_ends_the_run() {
     assert!(World::new(Options::of_flows(14_920), None).run().hopeless);
 }
 
-/// A job is cancelled, and a snapshot is made, before a new cluster has agreed on its memory limit.
+/// A job is cancelled, and a snapshot is made, before a new cluster has agreed on its memory limit. Logs of 0.5.0 can have that.
 #[test]
 fn a_snapshot_after_an_early_cancel_is_read_back() {
-    World::new(Options::of_seed(202_612_300_008_906), None).run();
+    let options = Options { opens: false, ..Options::of_seed(202_612_300_008_906) };
+    assert_eq!(World::new(options, None).run().probes.of("early_call"), 1);
 }
 
 /// Runs of [`jobs`] that once failed: a joiner beside a view of the first list, a disk that stays slow, a retried dead item, and

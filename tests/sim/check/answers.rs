@@ -233,10 +233,10 @@ fn take_together(one: &mut history::Call, other: history::Call) {
     }
 }
 
-/// A new cluster executes no call before it has a level and a limit. Runs with an upgrade begin at the previous level.
-fn check_opening(entries: &[Entry]) {
+/// Whether a call came before the cluster had a level and a limit. Runs with an upgrade begin at the previous level.
+fn has_early_call(entries: &[Entry]) -> bool {
     let (mut level, mut has_limit) = (Level::INTEGERS, false);
-    for (entry, operation) in operations(entries) {
+    for (_, operation) in operations(entries) {
         match &operation.command {
             Command::Internal(internal) => match **internal {
                 InternalOp::Raise { level: raised } => level = level.max(raised),
@@ -244,15 +244,10 @@ fn check_opening(entries: &[Entry]) {
                 _ => {}
             },
             Command::Configure(_) | Command::InForce(_) => {}
-            Command::Integer(_) | Command::Job(_) => {
-                let seq = entry.seq;
-                return assert!(
-                    level >= Level::PREVIOUS && has_limit,
-                    "a call in {seq:?}, at {level:?}"
-                );
-            }
+            Command::Integer(_) | Command::Job(_) => return level < Level::PREVIOUS || !has_limit,
         }
     }
+    false
 }
 
 /// Checks all calls of a run, those of `Queues` too, against the agreed order. Returns how often rare things happened.
@@ -262,10 +257,12 @@ pub(crate) fn check_answers(
     ledger: &Ledger,
     options: &Options,
 ) -> BTreeMap<&'static str, u64> {
-    if options.max_message.is_some() && options.earlier.is_empty() {
-        check_opening(ledger.entries());
-    }
     let mut table = Table::new(options.limits);
+    let raises = options.max_message.is_some() && options.earlier.is_empty();
+    if raises && has_early_call(ledger.entries()) {
+        assert!(!options.opens, "a new cluster took a call before its level and its limit");
+        table.seen.insert("early_call", 1);
+    }
     let places = replay(ledger.entries(), &mut table);
     if options.jobs.is_some() || options.topics && options.pushes > 0 {
         let mut promises = Promises::new(options.limits);

@@ -118,6 +118,8 @@ pub(crate) struct Options {
     pub(crate) max_datagram: Vec<usize>,
     /// The longest message, in bytes. None where the level is not raised, so that it is one datagram.
     pub(crate) max_message: Option<usize>,
+    /// Whether the first calls wait for the level and the limit, if the level is raised.
+    pub(crate) opens: bool,
     /// What bounds the windows, in bytes.
     pub(crate) receive_buffer: usize,
     /// How many calls bring a burst of long operations along, in thousandths.
@@ -236,6 +238,7 @@ impl Options {
             },
             names: random.pick(&[Names::None, Names::Short, Names::Short, Names::Long]),
             max_datagram: datagram_sizes(&mut wide, random.pick(&DATAGRAM_SIZES), replicas),
+            opens: true,
             max_message: wide.pick(&[
                 None,
                 Some(2_500),
@@ -383,6 +386,7 @@ impl Options {
             names: Names::None,
             max_datagram: vec![1_400; replicas],
             max_message: None,
+            opens: true,
             receive_buffer: SMALL_BUFFER,
             ballast: 0,
             segment: 16 << 10,

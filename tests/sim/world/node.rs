@@ -280,6 +280,7 @@ pub(super) fn new_replica(
         config.level = Level::INTEGERS;
     }
     config.raises_level = options.max_message.is_some();
+    config.opens_cluster = config.raises_level && options.opens;
     // The checks must catch a planted bug before a repair hides it.
     config.compare = options.hashing.filter(|_| planted.is_none()).map(|_| ComparePace {
         effects: Duration::from_millis(100),

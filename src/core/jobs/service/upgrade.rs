@@ -41,7 +41,7 @@ impl Service {
 
     fn looks_new(&self) -> bool {
         let queues = &self.state.queues;
-        queues.sequence() == 0 && queues.memory_limit().is_none() && self.config.raises_level
+        queues.sequence() == 0 && queues.memory_limit().is_none() && self.config.opens_cluster
     }
 
     /// Whether calls wait for [`Self::open_cluster`]. Without that, they would run under the memory rules of release 0.2.0.
