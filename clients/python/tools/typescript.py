@@ -23,7 +23,7 @@ def files(all_calls: list[Any], header: str) -> dict[str, str]:
     types += "".join(f"  {it.name}: [{it.input_type.name}, {it.output_type.name}];\n" for it in calls) + "}\n"
     types += "".join(_interface(message, is_input=True) for message in inputs.values())
     types += "".join(_interface(message, is_input=False) for message in outputs.values())
-    tables = 'import type { Call, Field } from "../client/codec.js";\nimport type { Calls } from "./api.js";\n'
+    tables = 'import type { Call, Field } from "../schema.js";\nimport type { Calls } from "./api.js";\n'
     tables += _table("CALLS: Record<keyof Calls, Call>", {call.name: _call(call) for call in calls})
     messages = {name: {it.json_name: _field(it) for it in of.fields} for name, of in (inputs | outputs).items()}
     tables += _table("MESSAGES: Record<string, Record<string, Field>>", messages)

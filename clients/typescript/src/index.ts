@@ -1,12 +1,13 @@
+export { App, type AppOptions, type QueueSettings } from "./app.js";
 export { type Caller, type CallOptions, Client } from "./client/client.js";
 export { CallError, type Outcome } from "./client/errors.js";
 export type { ClientOptions } from "./client/settings.js";
 export type * as api from "./generated/api.js";
-export { App, type AppOptions, type Hook, type Logger, type QueueSettings, type Send } from "./tasks/app.js";
 export { isWait, Reject, Retry, Snooze } from "./tasks/endings.js";
 export type { Inputs, Joined, JoinOptions, SpawnOptions } from "./tasks/flow.js";
 export type { JobOptions, SendOptions } from "./tasks/items.js";
 export type { Job } from "./tasks/job.js";
+export type { Hook, Logger, Send } from "./tasks/registry.js";
 export { JobFailed, type JobRef, NoResult, type ResultOptions, type Status } from "./tasks/results.js";
 export type { Handler, Task, TaskOptions } from "./tasks/task.js";
 export type { Duration } from "./time.js";

@@ -1,7 +1,8 @@
 import type { Calls } from "../generated/api.js";
 import { CALLS } from "../generated/tables.js";
+import type { Call } from "../schema.js";
 import { clamp, type Duration, MINUTE, millis, sleep } from "../time.js";
-import { type Call, encode, type Fields } from "./codec.js";
+import { encode, type Fields } from "./codec.js";
 import { CallError, is, isOutage } from "./errors.js";
 import type { Link } from "./link.js";
 import { Names, newName } from "./names.js";

@@ -3,18 +3,7 @@
 import { MESSAGES } from "../generated/tables.js";
 import { type Duration, millis } from "../time.js";
 
-type Repeat = "REPEAT_SAFE" | "REPEAT_WITH_NAME" | "REPEAT_UNSAFE";
-export type Field = [kind: string, form: "plain" | "optional" | "list"];
 export type Fields = Record<string, unknown>;
-
-export interface Call {
-  path: string;
-  input: string;
-  output: string;
-  named: boolean;
-  repeat: Repeat;
-  overrides: [field: string, value: string | null, repeat: Repeat][];
-}
 
 const FIELDS = new Map(Object.entries(MESSAGES).map(([name, fields]) => [name, Object.entries(fields)]));
 

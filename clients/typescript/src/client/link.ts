@@ -1,8 +1,9 @@
 import dns from "node:dns";
 import http2 from "node:http2";
 import { checkServerIdentity } from "node:tls";
+import type { Call } from "../schema.js";
 import { onAbort, within } from "../time.js";
-import { type Call, decode } from "./codec.js";
+import { decode } from "./codec.js";
 import { CallError, ofResponse } from "./errors.js";
 import { authorization, pem, type Settings } from "./settings.js";
 

@@ -1,5 +1,5 @@
 // Generated from proto/ by clients/python/tools/generate.py. Do not edit.
-import type { Call, Field } from "../client/codec.js";
+import type { Call, Field } from "../schema.js";
 import type { Calls } from "./api.js";
 
 export const CALLS: Record<keyof Calls, Call> = {

@@ -3,10 +3,10 @@
 
 import { sha256 } from "../client/names.js";
 import type { ChildResult, Item, SaveRequest } from "../generated/api.js";
-import type { App } from "./app.js";
 import { isWait, nextOffer, Reject, refused, Snooze, storable, Wait } from "./endings.js";
 import { type JobOptions, LABEL, MAX_BYTES, MAX_SAVED, type Outgoing, Parcel } from "./items.js";
 import { isPlain, read, readObject, write } from "./json.js";
+import type { Registry } from "./registry.js";
 import { Saver } from "./saver.js";
 
 export type Inputs<A> = Iterable<A> | AsyncIterable<A>;
@@ -70,7 +70,7 @@ export class Flow {
   #ending?: unknown;
 
   constructor(
-    private readonly app: App,
+    private readonly app: Registry,
     private readonly item: Item,
     private readonly signal: AbortSignal,
   ) {

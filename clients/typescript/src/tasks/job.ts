@@ -1,9 +1,18 @@
 import type { Item } from "../generated/api.js";
-import type { Attempt } from "../worker/attempt.js";
 import { Reject } from "./endings.js";
-import type { Inputs, Joined, JoinOptions, Source, SpawnOptions } from "./flow.js";
-import { type JobOptions, LABEL, newEvent } from "./items.js";
-import type { Task } from "./task.js";
+import type { Flow, Inputs, Joined, JoinOptions, Source, SpawnOptions } from "./flow.js";
+import { type JobOptions, LABEL, newEvent, type Outgoing } from "./items.js";
+import type { AnyTask, Task } from "./task.js";
+
+/** What a `Job` needs of the worker's attempt. */
+interface Run {
+  readonly item: Item;
+  readonly task?: AnyTask;
+  readonly label?: string;
+  readonly signal: AbortSignal;
+  readonly flow: Flow;
+  follow(encode: () => Outgoing): void;
+}
 
 /** One attempt of a job, as its handler sees it. */
 export class Job {
@@ -14,10 +23,10 @@ export class Job {
   readonly task: string;
   /** All that the cluster has delivered, such as `queue`, `headers`, `topic` and `lastError`. */
   readonly item: Readonly<Item>;
-  readonly #run: Attempt;
+  readonly #run: Run;
 
   /** @internal */
-  constructor(run: Attempt) {
+  constructor(run: Run) {
     this.#run = run;
     this.item = run.item;
     this.id = run.item.id;

@@ -3,11 +3,11 @@ import { chosenName } from "../client/names.js";
 import { checkOptions } from "../client/settings.js";
 import type { JobId } from "../generated/api.js";
 import { type Duration, millis } from "../time.js";
-import type { App } from "./app.js";
 import { asBatch } from "./batch.js";
 import type { JoinOptions } from "./flow.js";
 import { JOB_OPTIONS, type JobOptions, newItem, type Outgoing, Parcel, type SendOptions } from "./items.js";
 import type { Job } from "./job.js";
+import type { Registry } from "./registry.js";
 import { type JobRef, type ResultOptions, Results, type Status } from "./results.js";
 import { cancelFlow, retryFlow } from "./tree.js";
 
@@ -47,10 +47,10 @@ export function matches(pattern: string, topic: string): boolean {
 export class Task<A extends object, R = void> {
   /** @internal */
   handler?: Handler<A, R>;
-  readonly #app: App;
+  readonly #app: Registry;
 
   constructor(
-    app: App,
+    app: Registry,
     readonly name: string,
     readonly queue: string,
     readonly options: Readonly<TaskOptions<A>>,

@@ -1,5 +1,5 @@
+import type { App } from "../app.js";
 import type { Caller } from "../client/client.js";
-import type { App } from "../tasks/app.js";
 import { Retry, Snooze } from "../tasks/endings.js";
 import { BATCH } from "../tasks/items.js";
 import { read, readObject } from "../tasks/json.js";

@@ -1,11 +1,11 @@
 import type { Item } from "../generated/api.js";
-import type { App } from "../tasks/app.js";
 import { partsOf } from "../tasks/batch.js";
 import { Misfit, Reject, storable, Wait } from "../tasks/endings.js";
 import { Flow } from "../tasks/flow.js";
 import { BATCH, LABEL, MAX_SAVED, type Outgoing, Parcel } from "../tasks/items.js";
 import { Job } from "../tasks/job.js";
 import { readObject, write } from "../tasks/json.js";
+import type { Registry } from "../tasks/registry.js";
 import { resultItems } from "../tasks/results.js";
 import type { AnyTask } from "../tasks/task.js";
 import { after, millis } from "../time.js";
@@ -46,7 +46,7 @@ export class Attempt {
   #onStop?: () => void;
 
   constructor(
-    private readonly app: App,
+    private readonly app: Registry,
     readonly item: Item,
   ) {
     this.task = app.taskOf(item);

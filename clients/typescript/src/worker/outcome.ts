@@ -2,9 +2,9 @@
 
 import { inspect, types } from "node:util";
 import type { ReleaseRequest } from "../generated/api.js";
-import type { Logger } from "../tasks/app.js";
 import { causes, Misfit, nextOffer, Reject, Retry, Snooze } from "../tasks/endings.js";
 import { cut } from "../tasks/items.js";
+import type { Logger } from "../tasks/registry.js";
 import { LONGEST_DELAY } from "../time.js";
 import { type Attempt, Stop } from "./attempt.js";
 

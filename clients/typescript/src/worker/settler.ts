@@ -1,8 +1,8 @@
 import { is, isOutage } from "../client/errors.js";
 import type { CommitRequest, ReceiveResponse, ReleaseRequest } from "../generated/api.js";
-import type { App } from "../tasks/app.js";
 import { Reject, refused, Wait } from "../tasks/endings.js";
 import { MAX_BYTES, MAX_JOBS } from "../tasks/items.js";
+import type { Registry } from "../tasks/registry.js";
 import { keepResults } from "../tasks/results.js";
 import { MINUTE, millis, sleep } from "../time.js";
 import { type Attempt, Stop } from "./attempt.js";
@@ -29,7 +29,7 @@ export class Settler {
   #warned = -Infinity;
 
   constructor(
-    private readonly app: App,
+    private readonly app: Registry,
     private readonly draining: AbortSignal,
     private readonly ended: AbortSignal,
     private readonly onChange: () => void,

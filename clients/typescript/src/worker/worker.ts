@@ -5,9 +5,9 @@ import { Client } from "../client/client.js";
 import { ignore, is, isOutage } from "../client/errors.js";
 import { checkOptions } from "../client/settings.js";
 import type { Item } from "../generated/api.js";
-import type { App } from "../tasks/app.js";
 import { causes, refused, Wait } from "../tasks/endings.js";
 import { chunks, MAX_JOBS, MAX_QUEUES } from "../tasks/items.js";
+import type { Registry } from "../tasks/registry.js";
 import { type Duration, millis, onAbort, within } from "../time.js";
 import { Attempt, GRACE, Stop } from "./attempt.js";
 import { Keeper } from "./keeper.js";
@@ -70,7 +70,7 @@ export class Worker {
   #failure?: unknown;
 
   constructor(
-    private readonly app: App,
+    private readonly app: Registry,
     private readonly options: WorkOptions,
     private readonly onError?: (error: unknown) => void,
   ) {

@@ -1,16 +1,13 @@
-import { type Caller, Client } from "../client/client.js";
-import { chosenName } from "../client/names.js";
-import type { ClientOptions } from "../client/settings.js";
-import type { Item, PolicyInput, ScheduleInput } from "../generated/api.js";
-import { type Duration, millis } from "../time.js";
-import { Worker, type WorkOptions } from "../worker/worker.js";
-import { newEvent, type Outgoing, type SendOptions } from "./items.js";
-import type { Job } from "./job.js";
-import { keepResults } from "./results.js";
-import { type AnyTask, type Handler, Task, type TaskOptions } from "./task.js";
-
-/** `console`, pino and winston all fit. */
-export type Logger = Record<"info" | "warn" | "error", (message: string) => void>;
+import { type Caller, Client } from "./client/client.js";
+import { chosenName } from "./client/names.js";
+import type { ClientOptions } from "./client/settings.js";
+import type { Item, PolicyInput, ScheduleInput } from "./generated/api.js";
+import { newEvent, type Outgoing, type SendOptions } from "./tasks/items.js";
+import type { Hook, Logger } from "./tasks/registry.js";
+import { keepResults } from "./tasks/results.js";
+import { type AnyTask, type Handler, Task, type TaskOptions } from "./tasks/task.js";
+import { type Duration, millis } from "./time.js";
+import { Worker, type WorkOptions } from "./worker/worker.js";
 
 export interface AppOptions extends ClientOptions {
   /** The queue of tasks that name none. Default: `default`. */
@@ -26,21 +23,6 @@ export interface QueueSettings extends PolicyInput {
   /** After how many failed attempts a job is dead; 0 for never; 20 in a new queue. */
   maxAttempts?: number;
   paused?: boolean;
-}
-
-/** A job or an event that is about to be sent. */
-export interface Send {
-  readonly task?: string;
-  readonly queue?: string;
-  readonly topic?: string;
-  readonly headers: Record<string, string>;
-}
-
-export interface Hook {
-  /** Can add headers to each job, follow-up, child and event. With an `idempotencyKey` they are left out. */
-  onSend?(send: Send): void;
-  /** Encloses each attempt, and must call `next`. It can throw another error than the job's, but cannot hide it. */
-  aroundJob?(job: Job, next: () => Promise<void>): Promise<unknown>;
 }
 
 /** The tasks of an application, for its senders and its workers. */
