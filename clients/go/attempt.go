@@ -46,6 +46,9 @@ func (w *Worker) handlerOf(item *api.Item) *handler {
 	return found[0]
 }
 
+// isSpent is true if the task's last attempt ended without a release, as in a crash. The cluster knows only the queue's limit.
+func (h *handler) isSpent(attempt uint32) bool { return h.maxAttempts > 0 && attempt > h.maxAttempts }
+
 var unknownTask = handler{run: func(_ context.Context, job *Job) (any, error) {
 	if job.Topic != "" {
 		return nil, job.misfit(fmt.Errorf("this worker has no task for the topic %q", job.Topic))
@@ -79,10 +82,18 @@ func (j *Job) supervise(ctx context.Context) (err error) {
 		err := errors.New("its function called runtime.Goexit")
 		defer func() {
 			// The slot is free before the report is confirmed, so the next jobs do not wait for that.
-			w.update(func() { w.running--; w.pace(j, err) })
+			w.update(func() {
+				w.running--
+				w.pace(j, err)
+				j.hasReturned = true
+				w.hung = slices.DeleteFunc(w.hung, func(other *Job) bool { return other == j })
+			})
 			ended <- err
 		}()
 		err = recovering(func() error {
+			if err := j.obstacle(); err != nil {
+				return err
+			}
 			err := j.runMiddleware(ctx)
 			// The methods of an error are the job's code too. Those of a nil pointer often panic.
 			IsFailure(err)
@@ -95,7 +106,7 @@ func (j *Job) supervise(ctx context.Context) (err error) {
 		select {
 		case err = <-ended:
 		case <-time.After(grace):
-			err = errors.New("its function ignores its context, and still runs")
+			err = j.abandon()
 			j.log(slog.LevelError, err.Error(), "cause", context.Cause(ctx))
 		}
 	}

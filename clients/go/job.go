@@ -24,6 +24,8 @@ type Job struct {
 	saver   saver
 	// Whether the function has returned or was given up. The worker's mutex guards it.
 	hasEnded bool
+	// Whether the function has returned. The same mutex guards it.
+	hasReturned bool
 
 	mu sync.Mutex
 	// How the run ends, whatever the function returns.

@@ -60,6 +60,7 @@ func (w *Worker) renewLeases() {
 		for due := range slices.Chunk(w.keeper.find(func(l *lease) bool { return time.Since(l.renewed) > l.length/3 }), maxItems) {
 			asked := time.Now()
 			response, err := w.client.API.Renew(w.reporting, api.RenewRequest{Leases: due})
+			w.heard(err)
 			if err != nil {
 				// Leases do not run out while the cluster is down.
 				w.pause(w.reporting, err)

@@ -24,7 +24,11 @@ const (
 // receiveAll starts jobs until the worker stops.
 func (w *Worker) receiveAll(queues []string, untilEmpty bool) error {
 	for hadSuspect := false; ; {
-		w.await(w.accepting, forever, func() bool { return w.free() > 0 })
+		w.await(w.accepting, forever, func() bool { return w.free() > 0 || w.isStuck() })
+		if err := w.whyStuck(); err != nil && w.accepting.Err() == nil {
+			w.config.Logger.Error("the worker ends", "error", err)
+			return err
+		}
 		w.mu.Lock()
 		free, wasIdle, settled, rest := min(w.free(), maxItems), w.held == 0, w.settled, time.Until(w.rest)
 		// Suspects come in a row, and all but one of a Receive would go back.
@@ -43,7 +47,8 @@ func (w *Worker) receiveAll(queues []string, untilEmpty bool) error {
 			continue
 		case untilEmpty:
 			wait = 0
-		case len(open) < len(queues) || len(open) > maxQueues:
+		// After an outage, a short wait lets the probe show the recovery soon.
+		case w.isCutOff.Load() || len(open) < len(queues) || len(open) > maxQueues:
 			wait = poll
 		}
 		if len(w.config.Queues) == 0 {
@@ -84,6 +89,7 @@ func (w *Worker) receive(queues []string, most int, wait time.Duration) ([]api.I
 	}
 	asked := time.Now()
 	response, err := w.client.API.Receive(w.receiving, request)
+	w.heard(err)
 	if err != nil {
 		w.acks.add(acks...)
 		return nil, err
@@ -103,7 +109,7 @@ func (w *Worker) receive(queues []string, most int, wait time.Duration) ([]api.I
 
 // take starts the jobs of a Receive, and reports whether one was a suspect.
 func (w *Worker) take(items []api.Item) bool {
-	suspect := slices.IndexFunc(items, func(item api.Item) bool { return item.Suspect })
+	suspect := slices.IndexFunc(items, func(item api.Item) bool { return item.Suspect && !w.handlerOf(&item).isSpent(item.Attempts) })
 	switch {
 	case w.accepting.Err() != nil:
 		w.giveBack(items...)

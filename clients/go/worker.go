@@ -37,6 +37,11 @@ type WorkerConfig struct {
 	Middleware []Middleware
 	// NoDeclare leaves the subscriptions of its tasks to an operator.
 	NoDeclare bool
+	// ShutdownTimeout is how long jobs have to finish in a graceful shutdown. Then the worker stops them, as [Worker.Abort] does.
+	// Default: no limit.
+	ShutdownTimeout time.Duration
+	// Health is the HOST:PORT at which the worker answers /livez and /readyz over HTTP. By default it does not listen.
+	Health string
 }
 
 // Middleware calls next once, and returns its error. It gets a panic as a [PanicError]. See also [IsFailure].
@@ -53,6 +58,8 @@ type Worker struct {
 	// The cancel function of working, while the worker runs.
 	abort  atomic.Pointer[context.CancelCauseFunc]
 	warned atomic.Int64
+	// For the probe.
+	hasStarted, isCutOff atomic.Bool
 	// At a stop, these end in this order.
 	accepting, receiving, working, reporting context.Context
 
@@ -60,6 +67,8 @@ type Worker struct {
 	changed chan struct{}
 	// How many functions run, how many jobs are not reported yet, and how many have been.
 	running, held, settled int
+	// The attempts that are over, but whose functions still run.
+	hung []*Job
 	// By queue, how many held jobs wait for space for their follow-ups.
 	blocked map[string]int
 	// The different jobs that have failed in a row, and until when the worker pauses for that.
@@ -81,13 +90,17 @@ func NewWorker(client *Client, config WorkerConfig) *Worker {
 }
 
 // Run works until ctx ends. Then it lets its jobs finish, and returns nil. Jobs get the values of ctx, but do not end with it.
-// It waits through outages, and returns an error if the cluster refuses the worker.
+// It waits through outages, and returns an error if the cluster refuses the worker. See also [ErrStuck].
 func (w *Worker) Run(ctx context.Context) error { return w.run(ctx, false) }
 
 // RunUntilEmpty is [Worker.Run], but also returns once no job runs and none is ready.
 func (w *Worker) RunUntilEmpty(ctx context.Context) error { return w.run(ctx, true) }
 
-// RunUntilSignal is [Worker.Run] for a main function. At SIGINT or SIGTERM its jobs finish. A second signal aborts them.
+// A wrapper, such as a task runner, passes on a signal that its whole process group got. So one Ctrl-C can arrive twice.
+const echo = time.Second
+
+// RunUntilSignal is [Worker.Run] for a main function. At SIGINT or SIGTERM its jobs finish.
+// Another signal aborts them, unless it comes within 1 s of the first.
 func (w *Worker) RunUntilSignal(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -95,14 +108,15 @@ func (w *Worker) RunUntilSignal(ctx context.Context) error {
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	defer signal.Stop(signals)
 	go func() { ended <- w.Run(ctx) }()
-	for first := true; ; first = false {
+	for first := (time.Time{}); ; {
 		select {
 		case err := <-ended:
 			return err
 		case <-signals:
-			if stop(); first {
+			if stop(); first.IsZero() {
+				first = time.Now()
 				w.config.Logger.Info("finishing the running jobs; another signal stops them")
-			} else {
+			} else if time.Since(first) > echo {
 				w.Abort()
 			}
 		}
@@ -137,13 +151,21 @@ func (w *Worker) run(ctx context.Context, untilEmpty bool) error {
 	})()
 	// A response that is on its way must arrive. Otherwise its jobs would stay leased, and lose an attempt.
 	defer context.AfterFunc(accepting, func() { time.AfterFunc(time.Second, endReceives) })()
+	w.hasStarted.Store(false)
+	stopHealth, err := w.serveHealth()
+	if err != nil {
+		return err
+	}
+	defer stopHealth()
 
 	var helpers sync.WaitGroup
+	helpers.Go(w.limitShutdown)
 	helpers.Go(w.renewLeases)
 	helpers.Go(w.watchCancels)
 	helpers.Go(w.sendAcks)
 	queues, err := w.declare()
 	if err == nil {
+		w.hasStarted.Store(true)
 		w.config.Logger.Info("worker started", "name", w.config.Name, "queues", slices.Clone(queues), "concurrency", w.config.Concurrency)
 		err = w.receiveAll(queues, untilEmpty)
 	}
@@ -156,6 +178,14 @@ func (w *Worker) run(ctx context.Context, untilEmpty bool) error {
 	endReports()
 	helpers.Wait()
 	return err
+}
+
+func (w *Worker) limitShutdown() {
+	<-w.accepting.Done()
+	if limit := w.config.ShutdownTimeout; limit > 0 && sleep(w.reporting, limit) {
+		w.config.Logger.Warn("the shutdown timeout has passed: stopping the running jobs", "timeout", limit)
+		w.Abort()
+	}
 }
 
 // declare stores what the tasks need, and returns the worker's queues.
@@ -223,6 +253,7 @@ func notify(signal chan struct{}) {
 func (w *Worker) persist(ctx context.Context, function func() error) error {
 	for {
 		err := function()
+		w.heard(err)
 		// After a forgotten request, the next call has a new name.
 		if isTemporary := errors.Is(err, ErrUnavailable) || reason(err) == "REQUEST_FORGOTTEN"; !isTemporary || !w.pause(ctx, err) {
 			return err

@@ -22,9 +22,13 @@ func main() {
 	concurrency, _ := strconv.Atoi(os.Getenv("CONCURRENCY"))
 	worker = ftqueue.NewWorker(client, ftqueue.WorkerConfig{
 		Concurrency: concurrency, TimeLimit: seconds(os.Getenv("TIME_LIMIT")), MaxBackoff: seconds(os.Getenv("MAX_BACKOFF")),
+		ShutdownTimeout: seconds(os.Getenv("SHUTDOWN_TIMEOUT")), Health: os.Getenv("HEALTH"),
 	})
 	plain("sleep", func(ctx context.Context, _ *ftqueue.Job, duration time.Duration) error { return sleep(ctx, duration) })
 	plain("hold", hold)
+	plain("deaf", func(ctx context.Context, job *ftqueue.Job, _ time.Duration) error {
+		return hold(context.WithoutCancel(ctx), job, 0)
+	})
 	plain("fail", func(context.Context, *ftqueue.Job, time.Duration) error {
 		return fmt.Errorf("cannot deliver %s: %w", strings.Repeat("x", 2000), errors.New("HTTP 503"))
 	})
@@ -53,7 +57,8 @@ func main() {
 }
 
 func task[A any](name string, function func(context.Context, *ftqueue.Job, A) (any, error)) {
-	ftqueue.NewResultTask[A, any](name, ftqueue.Queue("jobs")).Handle(worker, func(ctx context.Context, job *ftqueue.Job, args A) (any, error) {
+	attempts, _ := strconv.Atoi(os.Getenv("MAX_ATTEMPTS"))
+	ftqueue.NewResultTask[A, any](name, ftqueue.Queue("jobs"), ftqueue.MaxAttempts(uint32(attempts))).Handle(worker, func(ctx context.Context, job *ftqueue.Job, args A) (any, error) {
 		note("begin", job)
 		result, err := function(ctx, job, args)
 		if err == nil {

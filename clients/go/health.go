@@ -1,0 +1,92 @@
+package ftqueue
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	maxProbes, maxProbeBytes = 16, 8 << 10
+	probeTimeout             = 5 * time.Second
+)
+
+// serveHealth answers the probes at the address of the configuration, until stop is called.
+func (w *Worker) serveHealth() (stop func(), err error) {
+	if w.config.Health == "" {
+		return func() {}, nil
+	}
+	listener, err := net.Listen("tcp", w.config.Health)
+	if err != nil {
+		return nil, fmt.Errorf("ftqueue: cannot serve the health probe at %s: %w", w.config.Health, err)
+	}
+	var connections atomic.Int32
+	server := &http.Server{
+		Handler: http.HandlerFunc(w.answerProbe), ReadTimeout: probeTimeout, WriteTimeout: probeTimeout, MaxHeaderBytes: maxProbeBytes,
+		ConnState: func(connection net.Conn, state http.ConnState) {
+			if state == http.StateClosed {
+				connections.Add(-1)
+			} else if state == http.StateNew && connections.Add(1) > maxProbes {
+				_ = connection.Close()
+			}
+		},
+	}
+	server.SetKeepAlivesEnabled(false)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
+			w.config.Logger.Error("the health probe has failed", "error", err)
+		}
+	}()
+	w.config.Logger.Info("health probe at http://" + listener.Addr().String())
+	return func() {
+		_ = server.Close()
+		<-ended
+	}, nil
+}
+
+func (w *Worker) answerProbe(response http.ResponseWriter, request *http.Request) {
+	var problem string
+	switch request.URL.Path {
+	case "/livez":
+		problem = w.whyNotLive()
+	case "/readyz":
+		problem = w.whyNotReady()
+	default:
+		http.Error(response, "use /livez or /readyz", http.StatusNotFound)
+		return
+	}
+	if problem != "" {
+		http.Error(response, problem, http.StatusServiceUnavailable)
+		return
+	}
+	_, _ = fmt.Fprintln(response, "ok")
+}
+
+func (w *Worker) whyNotLive() string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.isStuck() {
+		return "all its jobs hang, and cannot be stopped"
+	}
+	return ""
+}
+
+func (w *Worker) whyNotReady() string {
+	switch {
+	case w.accepting.Err() != nil:
+		return "it is stopping"
+	case w.isCutOff.Load():
+		return "no replica answers"
+	case !w.hasStarted.Load():
+		return "it is starting"
+	}
+	return w.whyNotLive()
+}
+
+// heard notes for the probe how the worker's latest call has ended.
+func (w *Worker) heard(err error) { w.isCutOff.Store(errors.Is(err, ErrUnavailable)) }
