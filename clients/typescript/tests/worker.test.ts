@@ -1,32 +1,11 @@
 // What tests/scripted/workers does not check, because it is special to Node or to this package.
 
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
 import { test } from "node:test";
 import { CallError, JobFailed, Reject } from "ftqueue";
-import { newApp, owned, startCluster, until } from "./support.ts";
+import { newApp, startCluster, until } from "./support.ts";
 
 const cluster = await startCluster(1);
-
-test("a job that blocks the event loop keeps its lease, until it is past its time limit", async () => {
-  const { app } = newApp(cluster.options);
-  const send = (queue: string) => app.client.call("Push", { queue, items: [{ text: "{}" }] });
-  const states = async (queue: string) =>
-    (await app.client.call("ListItems", { queue })).items.map((it) => it.state + it.attempts);
-  for (const [queue, timeLimit] of Object.entries({ patient: 0, limited: 1 })) {
-    const program = `
-      const app = new (require("ftqueue").App)({ endpoints: "${cluster.endpoints}", queue: "${queue}" });
-      app.task("block", () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0), { timeLimit: ${timeLimit} });
-      app.run({ lease: "4s" });`;
-    await send(queue);
-    await send(queue);
-    owned(spawn(process.execPath, ["--eval", program], { stdio: "ignore" }));
-    await until("it runs", async () => (await states(queue)).includes("STATE_LEASED1"));
-  }
-  // That takes several times as long as a lease.
-  await until("the leases have ended", async () => !(await states("limited")).includes("STATE_LEASED1"));
-  assert.deepEqual(await states("patient"), ["STATE_LEASED1", "STATE_LEASED1"]);
-});
 
 test("a job that ignores its signal fails, and ends the worker once no slot is left", async () => {
   const { app } = newApp(cluster.options);

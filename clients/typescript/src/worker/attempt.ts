@@ -67,6 +67,20 @@ export class Attempt {
     return this.#flow !== undefined;
   }
 
+  get isSingle(): boolean {
+    return this.task?.options.maxAttempts === 1 || this.item.maxAttempts === 1;
+  }
+
+  /** The task's last attempt ended without a release, as in a crash. The cluster knows only the queue's limit. */
+  get isSpent(): boolean {
+    return this.item.attempts > (this.task?.options.maxAttempts || Infinity);
+  }
+
+  /** Whether its success stores nothing but the ack. */
+  get isPlain(): boolean {
+    return !this.followUps.count && !this.hasFlow && !this.result;
+  }
+
   toString(): string {
     const { headers, id, queue, attempts } = this.item;
     return `task ${this.task?.name ?? headers.task ?? "(none)"}: item ${id} of ${queue}, attempt ${attempts}`;

@@ -2,9 +2,20 @@ import { Worker as Thread } from "node:worker_threads";
 import { CallError } from "../client/errors.js";
 import type { Settings } from "../client/settings.js";
 import type { ReceiveRequest, ReceiveResponse } from "../generated/api.js";
+import { followPromises, LIMIT, type Mark, now, runAs, STATE } from "./marks.js";
+import { inspector, type Watch } from "./watchdog.js";
 
-export type Order = { receive?: ReceiveRequest; drop?: bigint[]; giveUpIn?: number };
-export type Report = { received: ReceiveResponse } | { error: CallError } | { stop: bigint[]; why: "lost" | "cancelled" };
+/** What the probe and the watchdog know of the worker. `stopAt` is a time by `now`. */
+export type Condition = { hasStarted?: boolean; isStopping?: boolean; isStuck?: boolean; stopAt?: number };
+export type Order = { watch?: Watch; health?: string; condition?: Condition; receive?: ReceiveRequest; drop?: bigint[] };
+export type Report =
+  | { received: ReceiveResponse; marks: Mark[] }
+  | { error: CallError }
+  | { stop: bigint[]; why: "lost" | "cancelled" }
+  | { probe: string }
+  | { noProbe: string };
+
+const PULSE_EVERY = 100;
 
 /**
  * Renews leases on a thread, where no job can block it. That thread also receives: otherwise a response could wait
@@ -14,7 +25,10 @@ export class Keeper {
   readonly #thread: Thread;
   #receiving?: PromiseWithResolvers<ReceiveResponse>;
   #dropped: bigint[] = [];
-  #giveUpAt = Infinity;
+  #serving?: PromiseWithResolvers<string>;
+  readonly #marks = new Map<bigint, Mark | undefined>();
+  readonly #pulse = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT));
+  #unwatch?: () => void;
 
   constructor(settings: Settings, onStop: (lease: bigint, why: "lost" | "cancelled") => void, onCrash: (error: Error) => void) {
     // The process's flags can load instrumentation or a test runner, which the thread has no use for.
@@ -24,9 +38,50 @@ export class Keeper {
     });
     this.#thread.on("message", (report: Report) => {
       if ("stop" in report) for (const lease of report.stop) onStop(lease, report.why);
-      else if ("received" in report) this.#receiving?.resolve(report.received);
+      else if ("received" in report) {
+        for (const [n, { lease }] of report.received.items.entries()) this.#marks.set(lease, report.marks[n]);
+        this.#receiving?.resolve(report.received);
+      } else if ("probe" in report) this.#serving?.resolve(report.probe);
+      else if ("noProbe" in report) this.#serving?.reject(new Error(report.noProbe));
       else this.#receiving?.reject(Object.assign(new CallError(report.error.message, "", ""), report.error));
     });
+  }
+
+  /** From now on, the thread ends the process if the event loop stays blocked. */
+  watch(maxBlock: number): void {
+    const timer = setInterval(() => this.#beat(), PULSE_EVERY).unref();
+    const unfollow = followPromises();
+    this.#unwatch = () => {
+      clearInterval(timer);
+      unfollow();
+    };
+    const isDebugged = Boolean(inspector()?.url());
+    this.#order({ watch: { pulse: this.#pulse, maxBlock, isDebugged } });
+  }
+
+  /** Returns the probe's URL. */
+  serveHealth(address: string): Promise<string> {
+    this.#serving = Promise.withResolvers();
+    this.#order({ health: address });
+    return this.#serving.promise;
+  }
+
+  tell(condition: Condition): void {
+    this.#order({ condition });
+  }
+
+  /** Runs a job's function so that the watchdog knows when it blocks. */
+  run<T>(lease: bigint, timeLimit: number, run: () => T): T {
+    // Jobs that begin in one turn of the event loop let no timer run between them.
+    this.#beat();
+    const mark = this.#marks.get(lease);
+    if (mark) mark[LIMIT] = now() + timeLimit;
+    return runAs(mark, run);
+  }
+
+  mark(lease: bigint, state: number): void {
+    const mark = this.#marks.get(lease);
+    if (mark) mark[STATE] = state;
   }
 
   /** One at a time. The leases are renewed until they are dropped. */
@@ -37,17 +92,17 @@ export class Keeper {
   }
 
   drop(lease: bigint): void {
+    this.#marks.delete(lease);
     if (this.#dropped.push(lease) === 1) setTimeout(() => this.#dropped.length && this.#order({}), 50).unref();
   }
 
-  /** Unless this is called again by then, the thread takes the process for hung, and lets all its leases end. */
-  giveUpAt(time: number): void {
-    if (time !== this.#giveUpAt) this.#order({ giveUpIn: time - performance.now() });
-    this.#giveUpAt = time;
+  async close(): Promise<void> {
+    this.#unwatch?.();
+    await this.#thread.terminate();
   }
 
-  async close(): Promise<void> {
-    await this.#thread.terminate();
+  #beat(): void {
+    this.#pulse[0] = performance.now();
   }
 
   #order(order: Order): void {

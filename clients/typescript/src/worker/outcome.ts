@@ -11,6 +11,7 @@ import { type Attempt, Stop } from "./attempt.js";
 // In bytes. With the separators they fit into a job's last error.
 const ROOM_FOR_CAUSES = 720;
 const ROOM_FOR_PLACE = 180;
+export const HUNG = "its function ignores job.signal, and still runs";
 
 /** Logs the error, and returns how to release the job, if its lease still counts. */
 export function judge(attempt: Attempt, thrown: unknown, logger: Logger): ReleaseRequest | undefined {
@@ -26,7 +27,7 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
     return { error, delay, untried: true, snooze: true };
   }
 
-  const error = describe(thrown);
+  const error = describe(thrown) + (attempt.running ? `; ${HUNG}` : "");
   const offer = nextOffer(item);
   if (thrown instanceof Misfit && offer) {
     if (item.lastError !== error) log("warn", `waits for another worker: ${error}`);
@@ -35,7 +36,7 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
   const [ofTask, ofQueue] = [task?.options.maxAttempts || Infinity, item.maxAttempts || Infinity];
   const stop = thrown instanceof Stop ? thrown.why : undefined;
   if (stop === "lost" || stop === "cancelled") return void log("warn", `was ${error}`);
-  if (stop === "forced" && Math.min(ofTask, ofQueue) > 1) {
+  if (stop === "forced" && !attempt.isSingle) {
     log("warn", `does not count: ${error}`);
     return { error, untried: true };
   }

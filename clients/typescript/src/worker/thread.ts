@@ -1,19 +1,48 @@
 // The keeper's thread: see keeper.ts.
 
-import { writeSync } from "node:fs";
 import { parentPort, workerData } from "node:worker_threads";
 import { Client } from "../client/client.js";
+import { isOutage } from "../client/errors.js";
 import type { ReceiveRequest, ReceiveResponse } from "../generated/api.js";
 import { chunks, MAX_JOBS } from "../tasks/items.js";
-import { sleep } from "../time.js";
-import type { Order, Report } from "./keeper.js";
+import { sleep, within } from "../time.js";
+import { serveHealth } from "./health.js";
+import type { Condition, Order, Report } from "./keeper.js";
+import { type Watch, Watchdog } from "./watchdog.js";
 
 const TICK = 100;
 const CHECK_EVERY = 1000;
+const LAST_RECEIVE = 3000;
 
 const client = new Client(workerData);
 const held = new Map<bigint, { every: number; renewed: number }>();
-let giveUpAt = Infinity;
+const watchdog = new Watchdog(client);
+const condition: Condition = {};
+let isCutOff = false;
+let isEnding = false;
+let receiving: Promise<void> | undefined;
+
+/** Notes for the probe how a call has ended. */
+async function heard<T>(call: Promise<T>): Promise<T> {
+  try {
+    const response = await call;
+    isCutOff = false;
+    return response;
+  } catch (error) {
+    isCutOff = isOutage(error);
+    throw error;
+  }
+}
+
+function whyNotLive(): string {
+  return condition.isStuck ? "all its jobs hang, and cannot be stopped" : watchdog.whyNotLive;
+}
+
+function whyNotReady(): string {
+  if (condition.isStopping) return "it is stopping";
+  if (isCutOff) return "no replica answers";
+  return condition.hasStarted ? whyNotLive() : "it is starting";
+}
 
 function report(message: Report): void {
   parentPort?.postMessage(message);
@@ -26,7 +55,7 @@ function stop(leases: bigint[], why: "lost" | "cancelled"): void {
 
 async function receive(request: ReceiveRequest): Promise<ReceiveResponse> {
   const asked = performance.now();
-  const response = await client.call("Receive", request);
+  const response = await heard(client.call("Receive", request));
   for (const item of response.items) {
     held.set(item.lease, { every: (item.timeLeft ?? 0) / 3, renewed: asked });
     // A short Buffer is a view of a pool, and a message would copy all of that.
@@ -45,7 +74,7 @@ async function renew(candidates: bigint[]): Promise<void> {
     return times && now >= times.renewed + times.every;
   });
   await inParts(due, async (leases) => {
-    stop((await client.call("Renew", { leases })).lost, "lost");
+    stop((await heard(client.call("Renew", { leases }))).lost, "lost");
     for (const times of leases.map((lease) => held.get(lease))) if (times) times.renewed = now;
   });
 }
@@ -55,30 +84,48 @@ function inParts(leases: bigint[], call: (leases: bigint[]) => Promise<void>): P
 }
 
 async function keepRenewing(): Promise<void> {
-  for (; ; await sleep(TICK)) {
-    if (held.size && performance.now() > giveUpAt) {
-      stop([...held.keys()], "lost");
-      // The logger and `console` both need the blocked thread.
-      writeSync(2, "a job blocks the event loop beyond its time limit: this worker lets all its leases end\n");
-    }
-    await renew([...held.keys()]);
-  }
+  for (; ; await sleep(TICK)) await renew([...held.keys()]);
+}
+
+async function keepWatching(watch: Watch): Promise<void> {
+  const { why, culprit } = await watchdog.watch(watch);
+  // Otherwise a Receive would get the released jobs again, and cost them an attempt.
+  isEnding = true;
+  await within(LAST_RECEIVE, receiving);
+  await watchdog.end(why, culprit);
 }
 
 async function keepChecking(): Promise<void> {
   for (; ; await sleep(CHECK_EVERY)) {
     await inParts([...held.keys()], async (leases) =>
-      stop((await client.call("CheckLeases", { leases })).cancelled, "cancelled"),
+      stop((await heard(client.call("CheckLeases", { leases }))).cancelled, "cancelled"),
     );
   }
 }
 
 parentPort?.on("message", (order: Order) => {
-  for (const lease of order.drop ?? []) held.delete(lease);
-  if (order.giveUpIn !== undefined) giveUpAt = performance.now() + order.giveUpIn;
-  if (!order.receive) return;
-  receive(order.receive).then(
-    (received) => report({ received }),
+  for (const lease of order.drop ?? []) {
+    held.delete(lease);
+    watchdog.drop(lease);
+  }
+  Object.assign(condition, order.condition);
+  watchdog.stopAt = Math.min(watchdog.stopAt, condition.stopAt ?? Infinity);
+  if (order.watch) void keepWatching(order.watch);
+  if (order.health) {
+    serveHealth(
+      order.health,
+      new Map([
+        ["/livez", whyNotLive],
+        ["/readyz", whyNotReady],
+      ]),
+    ).then(
+      (probe) => report({ probe }),
+      (error) => report({ noProbe: error.message }),
+    );
+  }
+  if (!order.receive || isEnding) return;
+  receiving = receive(order.receive).then(
+    (received) => report({ received, marks: watchdog.add(received.items) }),
     // A cloned Error loses its own fields.
     (error) => report({ error: { ...error, message: error.message } }),
   );

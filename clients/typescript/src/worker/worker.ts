@@ -5,15 +5,17 @@ import { Client } from "../client/client.js";
 import { ignore, is, isOutage } from "../client/errors.js";
 import { checkOptions } from "../client/settings.js";
 import type { Item } from "../generated/api.js";
-import { causes, refused, Wait } from "../tasks/endings.js";
+import { causes, Reject, refused, Wait } from "../tasks/endings.js";
 import { chunks, MAX_JOBS, MAX_QUEUES } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
-import { type Duration, millis, onAbort, within } from "../time.js";
+import { after, type Duration, MINUTE, millis, onAbort, within } from "../time.js";
 import { Attempt, GRACE, Stop } from "./attempt.js";
 import { Keeper } from "./keeper.js";
-import { isFault, judge, oneLine } from "./outcome.js";
+import { DONE, NOT_BEGUN, now, ONCE, RUNNING } from "./marks.js";
+import { HUNG, isFault, judge, oneLine } from "./outcome.js";
 import { Pace } from "./pace.js";
 import { Settler } from "./settler.js";
+import { onSignals } from "./signals.js";
 
 // A stopping worker lets its Receive end, because a response that crosses a cancel would cost its jobs an attempt.
 const WAIT = 2000;
@@ -22,7 +24,8 @@ const LAST_CALL = 3000;
 const POLL = 500;
 // How long a suspect waits for other jobs. One of them may never end.
 const CLEARING = 30_000;
-const SIGNALS = ["SIGTERM", "SIGINT"];
+// How many slots the attempts of one job can take. The second lets a job succeed that has hung only once.
+const SLOTS_OF_ONE_JOB = 2;
 
 export interface WorkOptions {
   /** How many jobs run at once. Default: 8. */
@@ -43,29 +46,49 @@ export interface WorkOptions {
   signal?: AbortSignal;
   /** Also stops the running jobs, as a second SIGTERM does. */
   force?: AbortSignal;
+  /** How long jobs have to finish in a graceful shutdown. Then they are stopped, as by `force`. Default: no limit. */
+  shutdownTimeout?: Duration;
+  /** How long a job without a `timeLimit` can block the event loop before the process ends: from 1 s, or 0 for ever. Default: 10 minutes. */
+  maxBlock?: Duration;
+  /** The `HOST:PORT` at which it answers `/livez` and `/readyz` over HTTP. By default it does not listen. */
+  health?: string;
 }
 
-const OPTIONS = ["concurrency", "queues", "lease", "name", "maxBackoff", "declare", "untilEmpty", "signal", "force"];
+const OPTIONS = [
+  "concurrency",
+  "queues",
+  "lease",
+  "name",
+  "maxBackoff",
+  "declare",
+  "untilEmpty",
+  "signal",
+  "force",
+  "shutdownTimeout",
+  "maxBlock",
+  "health",
+];
 
 /** When to receive, and how to end. */
 export class Worker {
   readonly #queues: string[];
   readonly #concurrency: number;
   readonly #name: string;
+  readonly #shutdownTimeout: number;
+  readonly #maxBlock: number;
   readonly #pace: Pace;
   readonly #settler: Settler;
   /** The fake has no leases to keep. */
   readonly #keeper?: Keeper;
   /** By lease, from the delivery until the ending is stored. */
   readonly #held = new Map<bigint, Attempt>();
-  /** The running jobs, and when their time limits pass. */
-  readonly #limits = new Map<Attempt, number>();
   /** Functions that go on although their attempts are over. */
   readonly #stuck = new Set<Attempt>();
   readonly #draining = new AbortController();
   readonly #ended = new AbortController();
   #changed = Promise.withResolvers<void>();
   #receiving?: Promise<unknown>;
+  #cancelDeadline?: () => void;
   #isForced = false;
   #failure?: unknown;
 
@@ -82,6 +105,9 @@ export class Worker {
     if (!app.handled().length || !this.#queues.length) throw new TypeError("a worker needs a task with a handler, and a queue");
     if (!Number.isInteger(this.#concurrency) || this.#concurrency < 1)
       throw new RangeError("concurrency is a whole number from 1");
+    this.#shutdownTimeout = millis(options.shutdownTimeout ?? Infinity);
+    this.#maxBlock = millis(options.maxBlock ?? 10 * MINUTE) || Infinity;
+    if (this.#maxBlock < 1000) throw new RangeError('maxBlock is at least "1s", or 0 for no limit');
     setMaxListeners(0, this.#ended.signal);
     this.#pace = new Pace(millis(options.maxBackoff ?? 0), app.logger);
     this.#settler = new Settler(app, this.#draining.signal, this.#ended.signal, () => this.#wake());
@@ -96,12 +122,13 @@ export class Worker {
   async run(): Promise<void> {
     const { signal, force } = this.options;
     const onSignal = () => {
-      if (this.#isDraining) return this.#force();
-      this.app.logger.info(`waiting for ${this.#limits.size} jobs; another signal stops them`);
+      this.app.logger.info(`waiting for ${this.#held.size} jobs; another signal stops them`);
       this.#drain();
     };
-    if (!signal) for (const name of SIGNALS) process.on(name, onSignal);
-    const listeners = [onAbort(signal, () => this.#drain()), onAbort(force, () => this.#force())];
+    const listeners = [
+      signal ? onAbort(signal, () => this.#drain()) : onSignals(onSignal, () => this.#force()),
+      onAbort(force, () => this.#force()),
+    ];
 
     const work = this.#work()
       .catch((error) => {
@@ -115,10 +142,15 @@ export class Worker {
 
     this.#ended.abort(new Error("the worker has ended"));
     for (const forget of listeners) forget();
-    for (const name of SIGNALS) process.off(name, onSignal);
+    this.#cancelDeadline?.();
     await this.#keeper?.close();
     if (this.#failure) throw this.#failure;
-    if (this.#stuck.size) throw new Error(`${this.#stuck.size} jobs ignore job.signal: only the end of the process stops them`);
+    if (this.#stuck.size) throw this.#stuckError();
+  }
+
+  #stuckError(): Error {
+    const tasks = [...new Set(Array.from(this.#stuck, ({ task }) => task?.name))].join(", ");
+    return new Error(`${this.#stuck.size} jobs ignore job.signal, in the tasks ${tasks}: only the end of the process stops them`);
   }
 
   get #isDraining(): boolean {
@@ -126,7 +158,15 @@ export class Worker {
   }
 
   #drain(): void {
+    if (this.#isDraining) return;
     this.#draining.abort();
+    this.#keeper?.tell({ isStopping: true, stopAt: now() + this.#shutdownTimeout });
+    if (this.#shutdownTimeout < Infinity) {
+      this.#cancelDeadline = after(this.#shutdownTimeout, () => {
+        if (this.#held.size) this.app.logger.warn("the shutdown timeout has passed: stopping the running jobs");
+        this.#force();
+      });
+    }
     this.#wake();
   }
 
@@ -134,6 +174,8 @@ export class Worker {
     this.#isForced = true;
     this.#drain();
     for (const attempt of this.#held.values()) attempt.stop("forced");
+    this.#keeper?.tell({ stopAt: now() });
+    this.#wake();
   }
 
   #wake(): void {
@@ -161,9 +203,17 @@ export class Worker {
 
   async #work(): Promise<void> {
     const { acks, blocked } = this.#settler;
+    this.#keeper?.watch(this.#maxBlock);
+    if (this.#keeper && this.options.health)
+      this.app.logger.info(`health probe at ${await this.#keeper.serveHealth(this.options.health)}`);
     await this.#settler.persist(() => this.#begin(), this.#draining.signal);
+    this.#keeper?.tell({ hasStarted: true });
     // The turn lets all jobs that end together share the next Receive.
-    for (let suspect: Attempt | undefined; !this.#isDraining && this.#stuck.size < this.#concurrency; await nextTurn()) {
+    for (let suspect: Attempt | undefined; !this.#isDraining; await nextTurn()) {
+      if (this.#stuck.size >= this.#concurrency) {
+        this.#keeper?.tell({ isStuck: true });
+        throw this.#stuckError();
+      }
       // A job that waits for space lends its slot to other queues: this can be the full one's only worker.
       const stalled = new Set(Array.from(blocked, ({ item }) => item.queue));
       const spare = this.#concurrency - this.#held.size - this.#stuck.size + acks.length;
@@ -180,7 +230,7 @@ export class Worker {
       const items = await receiving;
       const attempts = (items ?? []).map((item) => new Attempt(this.app, item));
       for (const attempt of attempts) this.#held.set(attempt.item.lease, attempt);
-      suspect = attempts.find(({ item }) => item.suspect);
+      suspect = attempts.find(({ item, isSpent }) => item.suspect && !isSpent);
       if (suspect) await this.#isolate(suspect, attempts);
       else for (const attempt of attempts) void this.#start(attempt);
       if (items?.length === 0 && this.options.untilEmpty) {
@@ -222,7 +272,7 @@ export class Worker {
   }
 
   async #giveBack(attempts: Attempt[]): Promise<void> {
-    await this.#settler.release(attempts, { untried: true });
+    await this.#settler.release(attempts, NOT_BEGUN);
     for (const attempt of attempts) this.#forget(attempt);
   }
 
@@ -238,7 +288,13 @@ export class Worker {
       const error = attempt.stopped ?? (isLost ? new Stop("lost") : thrown);
       this.onError?.(error);
       if (isFault(error)) this.#pace.failed(attempt.item);
-      const release = judge(attempt, error, this.app.logger);
+      // Each attempt of such a job would end another worker.
+      const hangsAgain = attempt.running && this.#concurrency === 1 && attempt.item.lastError.includes(HUNG);
+      const release = judge(
+        attempt,
+        hangsAgain && isFault(error) ? new Reject("it hung twice", { cause: error }) : error,
+        this.app.logger,
+      );
       // Otherwise this worker's last Receive would get the job again.
       if (this.#isDraining) await within(WAIT, this.#receiving);
       if (release) await this.#settler.release([attempt], release);
@@ -249,8 +305,11 @@ export class Worker {
 
   async #finish(attempt: Attempt): Promise<void> {
     try {
-      this.#limit(attempt, performance.now() + attempt.timeLimit);
-      await attempt.run().finally(() => this.#limit(attempt));
+      const { lease } = attempt.item;
+      this.#admit(attempt);
+      this.#keeper?.mark(lease, attempt.isSingle ? ONCE : RUNNING);
+      await (this.#keeper?.run(lease, attempt.timeLimit, () => attempt.run()) ?? attempt.run());
+      if (attempt.isPlain) this.#keeper?.mark(lease, DONE);
       this.#pace.succeeded();
       await this.#settler.succeed(attempt);
     } catch (error) {
@@ -261,17 +320,13 @@ export class Worker {
     }
   }
 
-  /** The keeper cannot tell which job blocks the event loop, so it waits until all running ones are past their limits. */
-  #limit(attempt: Attempt, end?: number): void {
-    if (end) this.#limits.set(attempt, end);
-    else this.#limits.delete(attempt);
-    let latest = 0;
-    for (const each of this.#limits.values()) {
-      latest = Math.max(latest, each);
-      if (latest === Infinity) break;
-    }
-    // This thread runs now, so jobs that are overdue still get their grace.
-    this.#keeper?.giveUpAt(Math.max(latest || Infinity, performance.now()) + 2 * GRACE);
+  /** Throws why the job's function must not begin. */
+  #admit({ item, isSpent }: Attempt): void {
+    if (isSpent) throw new Reject(item.lastError || "no attempt is left");
+    if (!this.#stuck.size) return;
+    const earlier = [...this.#stuck].filter((other) => other.item.queue === item.queue && other.item.id === item.id);
+    if (earlier.length && earlier.length >= Math.min(SLOTS_OF_ONE_JOB, this.#concurrency - 1))
+      throw new Error("not begun, because an earlier attempt ignores job.signal, and still runs in this worker");
   }
 
   #forget(attempt: Attempt): void {

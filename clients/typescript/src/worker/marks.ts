@@ -1,0 +1,57 @@
+// What the watchdog must know of each job while the event loop is blocked. No message can tell it then, so this is shared memory.
+
+import { promiseHooks } from "node:v8";
+
+/** One delivery's cells. */
+export type Mark = Float64Array;
+export const [STATE, LIMIT, ACTIVE] = [0, 1, 2];
+const CELLS = 3;
+
+/** The values of `STATE`. A job that is `ONCE` runs, and must not begin again. One that is `DONE` lacks only a plain ack. */
+export const [WAITING, RUNNING, ONCE, DONE] = [0, 1, 2, 3];
+
+/** How both threads give back a delivery that never began. */
+export const NOT_BEGUN = { untried: true };
+
+export function newMarks(count: number): Mark[] {
+  if (!count) return [];
+  const all = new Float64Array(new SharedArrayBuffer(count * CELLS * Float64Array.BYTES_PER_ELEMENT));
+  return Array.from({ length: count }, (_, n) => all.subarray(n * CELLS, (n + 1) * CELLS));
+}
+
+/** Milliseconds on a clock that all threads share. `LIMIT` is such a time. */
+export function now(): number {
+  return performance.timeOrigin + performance.now();
+}
+
+const OWNER = Symbol("ftqueue");
+type Owned = Promise<unknown> & { [OWNER]?: Mark };
+let active: Mark | undefined;
+
+function activate(mark?: Mark): void {
+  if (active) active[ACTIVE] = 0;
+  active = mark;
+  if (active) active[ACTIVE] = 1;
+}
+
+/** Sets `ACTIVE` while the function runs, and whenever it goes on after an `await`. */
+export function runAs<T>(mark: Mark | undefined, run: () => T): T {
+  const outer = active;
+  activate(mark);
+  try {
+    return run();
+  } finally {
+    activate(outer);
+  }
+}
+
+/** Lets `runAs` follow promises, until the returned function is called. Not callbacks: jobs can share the socket that calls them. */
+export function followPromises(): () => void {
+  return promiseHooks.createHook({
+    init(promise: Owned) {
+      if (active) promise[OWNER] = active;
+    },
+    before: (promise: Owned) => activate(promise[OWNER]),
+    after: () => activate(),
+  }) as () => void;
+}

@@ -1,0 +1,153 @@
+// Runs on the keeper's thread, and ends a process whose event loop stays blocked.
+
+import { writeSync } from "node:fs";
+import type { Client } from "../client/client.js";
+import type { Item, ReleaseRequest } from "../generated/api.js";
+import { chunks, MAX_JOBS } from "../tasks/items.js";
+import { sleep, within } from "../time.js";
+import { ACTIVE, DONE, LIMIT, type Mark, NOT_BEGUN, newMarks, now, ONCE, RUNNING, STATE, WAITING } from "./marks.js";
+
+const TICK = 100;
+// After this time of a block, the liveness probe fails.
+const NOT_LIVE = 5000;
+// How long a job can block the event loop beyond its time limit.
+const PATIENCE = 10_000;
+const LAST_CALL = 3000;
+const LAST_WORDS = 1000;
+
+export interface Watch {
+  /** Changes while the event loop runs. */
+  pulse: Float64Array;
+  maxBlock: number;
+  /** A debugger's breakpoint blocks the event loop too. */
+  isDebugged: boolean;
+}
+
+interface Watched {
+  lease: bigint;
+  title: string;
+  isSuspect: boolean;
+  mark: Mark;
+}
+
+export class Watchdog {
+  /** When a worker that shuts down has to stop its jobs. */
+  stopAt = Infinity;
+  readonly #jobs = new Map<bigint, Watched>();
+  /** It counts ticks, so a pause of the whole process is no block. */
+  #blocked = 0;
+  /** Whose code ran at the latest ticks of this block. */
+  #samples: (Watched | undefined)[] = [];
+
+  constructor(private readonly client: Client) {}
+
+  get whyNotLive(): string {
+    return this.#blocked < NOT_LIVE ? "" : `a job has blocked the event loop for ${Math.floor(this.#blocked / 1000)} s`;
+  }
+
+  add(items: Item[]): Mark[] {
+    const marks = newMarks(items.length);
+    for (const [n, { lease, topic, headers, id, queue, attempts, suspect }] of items.entries()) {
+      const title = `task ${topic ? `for ${topic}` : (headers.task ?? "(none)")}: item ${id} of ${queue}, attempt ${attempts}`;
+      this.#jobs.set(lease, { lease, title, isSuspect: suspect, mark: marks[n] as Mark });
+    }
+    return marks;
+  }
+
+  drop(lease: bigint): void {
+    this.#jobs.delete(lease);
+  }
+
+  /** Returns once the process has to end, with the job that is to blame, if that is known. */
+  async watch({ pulse, maxBlock, isDebugged }: Watch): Promise<{ why: string; culprit?: Watched }> {
+    for (let last = pulse[0]; ; await sleep(TICK)) {
+      if (last !== pulse[0]) {
+        [last, this.#blocked, this.#samples] = [pulse[0], 0, []];
+        continue;
+      }
+      this.#blocked += TICK;
+      const running = this.#withState(RUNNING, ONCE);
+      const culprit = this.#sample(running);
+      if (this.#blocked === NOT_LIVE)
+        say(`${culprit?.title ?? "a callback"} has blocked the event loop for 5 s: other jobs and signals wait for it`);
+      if (isDebugged) continue;
+
+      if (this.#blocked >= NOT_LIVE && now() > this.stopAt + NOT_LIVE) return { why: "during a forced stop" };
+      // If no job is known to block, any can be the one.
+      const limits = (culprit ? [culprit] : running).map(({ mark }) => mark[LIMIT] as number);
+      const isOverdue = (limit: number) =>
+        limit < Infinity ? this.#blocked >= PATIENCE && now() > limit + PATIENCE : this.#blocked >= maxBlock;
+      if (!(limits.length ? limits : [Infinity]).every(isOverdue)) continue;
+      const why = limits.length && !limits.includes(Infinity) ? "beyond its time limit" : `for ${maxBlock / 1000} s (maxBlock)`;
+      return { why, culprit: culprit ?? (running.length === 1 ? running.find((job) => job.isSuspect) : undefined) };
+    }
+  }
+
+  /** Settles the jobs, and ends the process. The caller must have stopped receiving. */
+  async end(why: string, culprit?: Watched): Promise<void> {
+    // Another attempt would end another worker.
+    const error = `blocked the event loop ${why}, and ended its worker`;
+    if (culprit) say(`${culprit.title} failed: ${error}; no attempt follows`);
+    else say(`the event loop is blocked ${why}, so this worker ends`);
+
+    const calls: Promise<unknown>[] = [];
+    const leasesOf = (jobs: Watched[]) =>
+      chunks(
+        jobs.filter((job) => job !== culprit).map((job) => job.lease),
+        MAX_JOBS,
+      );
+    const release = (state: number, request: ReleaseRequest) => {
+      for (const leases of leasesOf(this.#withState(state))) calls.push(this.client.call("Release", { ...request, leases }));
+    };
+    if (culprit) calls.push(this.client.call("Release", { leases: [culprit.lease], error, dead: true }));
+    for (const leases of leasesOf(this.#withState(DONE))) calls.push(this.client.call("Ack", { leases }));
+    release(WAITING, NOT_BEGUN);
+    // Otherwise the leases end as in a crash. That makes suspects, which run alone and so show the culprit.
+    if (culprit || now() > this.stopAt) {
+      const stopped = "stopped, because its worker had to end: the event loop was blocked";
+      release(RUNNING, { error: stopped, untried: true });
+      release(ONCE, { error: stopped, dead: true });
+    }
+    await within(LAST_CALL, Promise.allSettled(calls));
+    exitOnMainThread();
+    await sleep(LAST_WORDS);
+    // A native call, such as execSync, cannot be interrupted.
+    process.kill(process.pid, "SIGKILL");
+  }
+
+  #withState(...states: number[]): Watched[] {
+    return [...this.#jobs.values()].filter(({ mark }) => states.includes(mark[STATE] as number));
+  }
+
+  /** Returns the job that ran most. One sample is too few: jobs can block in turn, or in an endless chain of promises. */
+  #sample(running: Watched[]): Watched | undefined {
+    this.#samples = [...this.#samples.slice(1 - PATIENCE / TICK), running.find(({ mark }) => mark[ACTIVE])];
+    const counts = [...Map.groupBy(this.#samples, (job) => job)].filter(([job]) => job);
+    const [job, samples = []] = counts.sort(([, one], [, other]) => other.length - one.length)[0] ?? [];
+    return samples.length >= this.#samples.length / 10 ? job : undefined;
+  }
+}
+
+/** The logger and `console` both need the blocked thread. */
+function say(line: string): void {
+  try {
+    writeSync(2, `${line}\n`);
+  } catch {
+    // A full or closed pipe must not keep the worker from ending.
+  }
+}
+
+/** Interrupts the blocking code, and prints its stack. Unlike SIGKILL, this also ends process 1 of a container. It opens no port. */
+function exitOnMainThread(): void {
+  const { Session } = inspector() ?? {};
+  if (!Session) return;
+  const session = Object(new Session());
+  session.connectToMainThread();
+  session.post("Runtime.evaluate", { expression: 'console.trace("the event loop is blocked here"); process.exit(1)' });
+  session.disconnect();
+}
+
+/** Some builds of Node lack it, and Node's permission model forbids it. */
+export function inspector(): typeof import("node:inspector") | undefined {
+  if (process.features.inspector && !Object(process).permission) return Object(process).getBuiltinModule("node:inspector");
+}

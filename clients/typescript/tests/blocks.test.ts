@@ -1,0 +1,114 @@
+// Jobs that block the event loop, and signals under npm. Each worker is a process.
+
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, test } from "node:test";
+import { newApp, owned, scratch, startCluster, until } from "./support.ts";
+
+// Each process and folder adds a listener for the exit.
+process.setMaxListeners(0);
+const cluster = await startCluster(1);
+
+/** Sends one job of each task, in order, and writes a worker for them. */
+async function prepare(handlers: Record<string, string>, options: object) {
+  const { app, queue } = newApp(cluster.options);
+  for (const name of Object.keys(handlers)) await app.task(name).send({});
+  const cwd = scratch();
+  const program = `
+    const { App } = await import(${JSON.stringify(new URL("../dist/index.js", import.meta.url))});
+    const { execSync } = await import("node:child_process");
+    const { setTimeout: sleep } = await import("node:timers/promises");
+    const app = new App({ endpoints: "${cluster.endpoints}", queue: "${queue}" });
+    const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+    const hold = (_, { signal }) => sleep(1e6, null, { signal });
+    ${Object.entries(handlers).map(([name, rest]) => `app.task("${name}", ${rest})`)};
+    await app.run(${JSON.stringify(options)});`;
+  writeFileSync(join(cwd, "worker.mjs"), program);
+  const jobs = async () => {
+    const { items } = await app.client.call("ListItems", { queue });
+    return Object.fromEntries(items.map((it) => [it.headers.task, `${it.state.replace("STATE_", "")} ${it.attempts}`]));
+  };
+  const start = () => owned(spawn(process.execPath, ["worker.mjs"], { cwd, stdio: "ignore" }));
+  return { cwd, jobs, start, run: () => once(start(), "exit") };
+}
+
+describe("a worker", { concurrency: true }, () => {
+  test("lets a job block for longer than its lease, and than maxBlock if its time limit allows that", async () => {
+    const options = { lease: "3s", maxBlock: "1s", untilEmpty: true };
+    const { jobs, run } = await prepare({ long: "() => block(7000), { timeLimit: '1h', maxAttempts: 1 }" }, options);
+    assert.deepEqual(await run(), [0, null]);
+    assert.deepEqual(await jobs(), {});
+  });
+
+  test("settles each other job as far as it has come, before it ends at maxBlock", async () => {
+    const handlers = {
+      runs: "hold",
+      single: "hold, { maxAttempts: 1 }",
+      done: "() => {}, { maxAttempts: 1 }",
+      culprit: "() => block()",
+      waits: "hold, { maxAttempts: 1 }",
+    };
+    const { jobs, run } = await prepare(handlers, { maxBlock: "2s" });
+    assert.deepEqual(await run(), [1, null]);
+    assert.deepEqual(await jobs(), { runs: "READY 0", single: "DEAD 1", culprit: "DEAD 1", waits: "READY 0" });
+  });
+
+  for (const [what, culprit, exit] of [
+    ["an endless chain of promises", "async () => { await sleep(1); for (;;) await block(5); }", [1, null]],
+    ["a native call", "async () => { await sleep(1); execSync('while kill -0 $PPID; do sleep 1; done'); }", [null, "SIGKILL"]],
+  ] as const) {
+    test(`finds the job that blocks in ${what}`, async () => {
+      const { jobs, run } = await prepare({ runs: "hold", culprit }, { maxBlock: "2s" });
+      assert.deepEqual(await run(), exit);
+      assert.deepEqual(await jobs(), { runs: "READY 0", culprit: "DEAD 1" });
+    });
+  }
+
+  test("blames no job for a callback that blocks, until it runs alone", async () => {
+    const culprit = "() => new Promise(() => setTimeout(block, 50))";
+    const { jobs, run } = await prepare({ culprit, other: "() => sleep(500)" }, { maxBlock: "1s", lease: "2s" });
+    for (const attempts of [1, 2]) {
+      await run();
+      await until(
+        "the leases have ended",
+        async () =>
+          !Object.values(await jobs())
+            .join()
+            .includes("LEASED"),
+      );
+      assert.deepEqual(await jobs(), { culprit: `READY ${attempts}`, other: `READY ${attempts}` });
+    }
+    await run();
+    assert.equal((await jobs()).culprit, "DEAD 3");
+  });
+
+  test("keeps its shutdown timeout although a job begins to block", async () => {
+    const late = "async () => { await new Promise((go) => process.on('SIGTERM', go) && process.kill(process.pid)); block(); }";
+    const { jobs, run } = await prepare({ late }, { shutdownTimeout: "1s" });
+    assert.deepEqual(await run(), [1, null]);
+    assert.deepEqual(await jobs(), { late: "READY 0" });
+  });
+
+  test("finishes its job at one Ctrl-C under npm start", async () => {
+    const job = `async (_, job) => {
+      await new Promise((go) => process.on("SIGINT", go) && console.log("begun"));
+      await sleep(1500, null, job);
+    }`;
+    const { cwd, jobs } = await prepare({ job }, {});
+    writeFileSync(join(cwd, "package.json"), JSON.stringify({ scripts: { start: "exec node worker.mjs" } }));
+    const env = { PATH: process.env.PATH, HOME: cwd, npm_config_offline: "true", npm_config_update_notifier: "false" };
+    const npm = owned(spawn("npm", ["start"], { cwd, env, detached: true, stdio: ["ignore", "pipe", "inherit"] }));
+    let output = "";
+    npm.stdout?.on("data", (data) => {
+      output += data;
+    });
+    await until("the job runs", () => output.includes("begun"));
+    // As a terminal does: to the whole process group.
+    process.kill(-Number(npm.pid), "SIGINT");
+    await once(npm, "close");
+    assert.deepEqual(await jobs(), {});
+  });
+});
