@@ -1,7 +1,9 @@
 """The sample workers, and the bench on which a test runs one."""
 
 import contextlib
+import http.client
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -10,6 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import ftqueue
+import pytest
 
 QUEUE = "jobs"
 DAY = 86_400
@@ -22,17 +25,19 @@ class Sample(NamedTuple):
     place: str  # a pattern for where the task `fail` fails
     stopping: str = "signal stops them"  # in the log after the first signal
     parents: bool = True  # whether it has steps and children
+    ignores_echo: bool = False  # whether a signal just after the first one has no effect
 
 
 SAMPLES = {
     "supervisor": Sample(
-        '"$PYTHON" -m ftqueue tasks --concurrency $CONCURRENCY ${MAX_BACKOFF:+--max-backoff $MAX_BACKOFF}',
+        '"$PYTHON" -m ftqueue tasks --concurrency $CONCURRENCY ${MAX_BACKOFF:+--max-backoff $MAX_BACKOFF}'
+        " ${HEALTH:+--health $HEALTH}",
         r"tasks\.py\D+\d+",
     ),
     "python": Sample('"$PYTHON" "$SAMPLES/tasks.py"', r"tasks\.py\D+\d+"),
     "rust": Sample('"$RUST_SAMPLE"', r"examples/worker\.rs:\d+"),
-    "go": Sample('"$GO_SAMPLE"', r"sample/main\.go:\d+"),
-    "typescript": Sample('node "$SAMPLES/tasks.mjs"', r"tasks\.mjs:\d+"),
+    "go": Sample('"$GO_SAMPLE"', r"sample/main\.go:\d+", ignores_echo=True),
+    "typescript": Sample('node "$SAMPLES/tasks.mjs"', r"tasks\.mjs:\d+", ignores_echo=True),
     "shell": Sample(
         'env WORKER=$$ "$FTQUEUE_BINARY" work jobs --parallel $CONCURRENCY ${TIME_LIMIT:+--time-limit ${TIME_LIMIT}s}'
         ' ${MAX_BACKOFF:+--max-backoff ${MAX_BACKOFF}s} -- "$SAMPLES/job.sh"',
@@ -41,6 +46,11 @@ SAMPLES = {
         parents=False,
     ),
 }
+
+
+def only(*samples):
+    """Marks a test of a rule that the other workers cannot meet."""
+    return pytest.mark.parametrize("bench", samples, indirect=True)
 
 
 class Note(NamedTuple):
@@ -53,7 +63,7 @@ class Bench:
     """One queue, and one worker at a time."""
 
     def __init__(self, sample, cluster, folder):
-        self.sample, self.folder = sample, folder
+        self.sample, self.cluster, self.folder = sample, cluster, folder
         self.client = cluster.client(timeout=30)
         self.worker = None
         samples = str(Path(__file__).parent / "samples")
@@ -85,7 +95,19 @@ class Bench:
         # Two signals that arrive together count as one.
         self.until("it has the first signal", lambda: self.sample.stopping in self.log())
         self.worker.terminate()
+        deadline = time.monotonic() + PATIENCE
+        while self.sample.ignores_echo and self.worker.poll() is None and time.monotonic() < deadline:
+            time.sleep(0.1)
+            self.worker.terminate()
         self.worker.wait(PATIENCE)
+
+    def probe(self, path):
+        """The status and the text of a health probe."""
+        ports = self.until("it listens", lambda: re.findall(r"health probe at http://127.0.0.1:(\d+)", self.log()))
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", int(ports[-1]), timeout=PATIENCE)) as connection:
+            connection.request("GET", path)
+            response = connection.getresponse()
+            return response.status, response.read().decode()
 
     def close(self):
         self.open()

@@ -1,7 +1,10 @@
 """Only the job that crashes a process dies of it."""
 
+import os
+import signal
+
 import pytest
-from bench import QUEUE
+from bench import QUEUE, only
 
 
 def take(bench, count, lease):
@@ -72,3 +75,17 @@ def test_a_single_attempt_is_not_repeated_after_a_crash(bench):
     ids += bench.send("crash")
     assert [job.id for job in bench.until_settled(restart=True)] == ids
     assert bench.begun() == ids
+
+
+@only("python", "go", "typescript", "supervisor")
+def test_the_single_attempt_of_a_task_is_not_repeated_after_a_kill(bench):
+    bench.set(lease=3)
+    [id] = bench.send("hold")
+    bench.start(max_attempts=1)
+    bench.until("it runs", bench.begun)
+    os.killpg(bench.worker.pid, signal.SIGKILL)
+    bench.worker.wait()
+    bench.open()
+    bench.start(max_attempts=1)
+    assert [(job.id, "lease ended" in job.last_error) for job in bench.until_settled()] == [(id, True)]
+    assert bench.begun() == [id]

@@ -1,8 +1,9 @@
 """Jobs that the worker stops."""
 
+import signal
 from itertools import groupby
 
-from bench import PATIENCE, QUEUE
+from bench import PATIENCE, QUEUE, only
 
 
 def runs_in_turn(bench):
@@ -60,3 +61,32 @@ def test_a_cancel_ends_the_job_and_the_worker_goes_on(bench):
     bench.open()
     assert [(job.id, job.last_error) for job in bench.until_settled()] == [(cancelled, "cancelled")]
     assert runs_in_turn(bench) == [(cancelled, 1), (other, 1)]
+
+
+@only("go", "typescript")
+def test_a_signal_that_a_wrapper_repeats_does_not_force_the_stop(bench):
+    [id] = bench.send("hold")
+    bench.start()
+    bench.until("it runs", bench.begun)
+    bench.worker.send_signal(signal.SIGINT)
+    # The system would merge two that are pending together.
+    bench.until("it has the signal", lambda: bench.sample.stopping in bench.log())
+    bench.worker.send_signal(signal.SIGINT)
+    ticks = len(bench.notes("tick"))
+    bench.until("the job goes on", lambda: len(bench.notes("tick")) > ticks + 5)
+    bench.open()
+    assert bench.worker.wait(PATIENCE) == 0
+    assert bench.done() == [id]
+
+
+@only("go", "typescript")
+def test_the_shutdown_timeout_stops_only_the_jobs_that_outlast_it(bench):
+    [short] = bench.send("sleep", seconds=1)
+    [long] = bench.send("hold")
+    bench.start(shutdown_timeout=3)
+    bench.until("both run", lambda: len(bench.begun()) == 2)
+    bench.worker.terminate()
+    assert bench.worker.wait(PATIENCE) == 0
+    assert bench.done() == [short]
+    assert [(job.id, job.state, job.attempts) for job in bench.jobs()] == [(long, "ready", 0)]
+    assert "shutdown timeout" in bench.log()

@@ -20,6 +20,11 @@ const handlers = {
       await sleep(100, null, { signal: job.signal });
     }
   },
+  deaf: (args, { id, attempt }) => handlers.hold(args, { id, attempt }),
+  async block(_, job) {
+    await sleep(time(job));
+    while (!isOpen()) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
+  },
   fail() {
     throw new Error(`cannot deliver ${"x".repeat(2000)}`, { cause: new Error("HTTP 503") });
   },
@@ -77,6 +82,11 @@ for (const [name, handler] of Object.entries(handlers)) {
     const value = await handler(args, job);
     note("end", job);
     return value;
-  }, { timeLimit: setting("TIME_LIMIT"), batch: name === "total" });
+  }, { timeLimit: setting("TIME_LIMIT"), maxAttempts: Number(process.env.MAX_ATTEMPTS ?? 0), batch: name === "total" });
 }
-await app.run({ concurrency: Number(process.env.CONCURRENCY), maxBackoff: setting("MAX_BACKOFF") });
+await app.run({
+  concurrency: Number(process.env.CONCURRENCY),
+  maxBackoff: setting("MAX_BACKOFF"),
+  shutdownTimeout: setting("SHUTDOWN_TIMEOUT"),
+  health: process.env.HEALTH,
+});

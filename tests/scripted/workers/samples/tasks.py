@@ -23,7 +23,7 @@ def note(what, job):
 
 
 def task(function):
-    @app.task(name=function.__name__, **setting("TIME_LIMIT"))
+    @app.task(name=function.__name__, **setting("TIME_LIMIT"), **setting("MAX_ATTEMPTS"))
     def noted(job):
         note("begin", job)
         function(job, float(job.item.headers["seconds"]))
@@ -140,4 +140,4 @@ def mistake(job, kind):
 
 if __name__ == "__main__":
     logging.basicConfig(level=logging.INFO)
-    app.run(**setting("CONCURRENCY"), **setting("MAX_BACKOFF"))
+    app.run(**setting("CONCURRENCY"), **setting("MAX_BACKOFF"), health=os.environ.get("HEALTH"))
