@@ -104,7 +104,8 @@ class Bench:
     def probe(self, path):
         """The status and the text of a health probe."""
         ports = self.until("it listens", lambda: re.findall(r"health probe at http://127.0.0.1:(\d+)", self.log()))
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", int(ports[-1]), timeout=PATIENCE)) as connection:
+        connection = http.client.HTTPConnection("127.0.0.1", int(ports[-1]), timeout=PATIENCE)
+        with contextlib.closing(connection):
             connection.request("GET", path)
             response = connection.getresponse()
             return response.status, response.read().decode()

@@ -89,3 +89,5 @@ def test_the_single_attempt_of_a_task_is_not_repeated_after_a_kill(bench):
     bench.start(max_attempts=1)
     assert [(job.id, "lease ended" in job.last_error) for job in bench.until_settled()] == [(id, True)]
     assert bench.begun() == [id]
+    bench.client.retry_items(QUEUE)
+    bench.until("it has run at the operator's wish", bench.done)
