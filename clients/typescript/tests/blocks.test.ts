@@ -94,21 +94,15 @@ describe("a worker", { concurrency: true }, () => {
 
   test("finishes its job at one Ctrl-C under npm start", async () => {
     const job = `async (_, job) => {
-      await new Promise((go) => process.on("SIGINT", go) && console.log("begun"));
+      // A terminal signals both this process and npm. Here they come in turn, or the system could merge the two.
+      for (const pid of [process.pid, process.ppid])
+        await new Promise((go) => process.once("SIGINT", go) && process.kill(pid, "SIGINT"));
       await sleep(1500, null, job);
     }`;
     const { cwd, jobs } = await prepare({ job }, {});
     writeFileSync(join(cwd, "package.json"), JSON.stringify({ scripts: { start: "exec node worker.mjs" } }));
     const env = { PATH: process.env.PATH, HOME: cwd, npm_config_offline: "true", npm_config_update_notifier: "false" };
-    const npm = owned(spawn("npm", ["start"], { cwd, env, detached: true, stdio: ["ignore", "pipe", "inherit"] }));
-    let output = "";
-    npm.stdout?.on("data", (data) => {
-      output += data;
-    });
-    await until("the job runs", () => output.includes("begun"));
-    // As a terminal does: to the whole process group.
-    process.kill(-Number(npm.pid), "SIGINT");
-    await once(npm, "close");
+    await once(owned(spawn("npm", ["start"], { cwd, env, stdio: "ignore" })), "close");
     assert.deepEqual(await jobs(), {});
   });
 });
