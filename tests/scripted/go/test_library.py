@@ -56,6 +56,9 @@ def test_the_readme_installs_the_last_commit_and_works_on_a_secured_cluster(tmp_
     }
     [install] = blocks("sh")
     run(f"go mod init shop\n{install}", shop, **variables)
+    module = Path(run("go list -m -f {{.Dir}} ftqueue", shop, **variables).strip())
+    for licence in ("LICENSE-MIT", "LICENSE-APACHE"):
+        assert (module / licence).read_text() == (ROOT / licence).read_text()
 
     first, *rest, test = blocks("go")
     tour = first.replace("check(worker.RunUntilSignal(ctx))", "".join(rest))
