@@ -8,6 +8,8 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"maps"
+	"regexp"
 	"slices"
 
 	"ftqueue/api"
@@ -49,8 +51,12 @@ func (c *Client) Close() { c.close() }
 func (c *Client) Send(ctx context.Context, jobs ...NewJob) (ids []uint64, err error) {
 	jobs = slices.Clone(jobs)
 	for i := range jobs {
+		given := maps.Clone(jobs[i].Headers)
 		if err := c.prepare(ctx, &jobs[i]); err != nil {
 			return nil, err
+		}
+		if jobs[i].once != "" {
+			untrace(jobs[i].Headers, given)
 		}
 	}
 	parts := map[string]int{}
@@ -73,6 +79,20 @@ func (c *Client) Send(ctx context.Context, jobs ...NewJob) (ids []uint64, err er
 		ids = append(ids, stored...)
 	}
 	return ids, nil
+}
+
+// The headers of W3C, Zipkin, Jaeger, OpenTracing, X-Ray, Google, Datadog and Sentry.
+var traceHeader = regexp.MustCompile(`(?i)trace|baggage|^b3$|^x-b3-|^uberctx-|^x-datadog-`)
+
+// untrace undoes what a hook did to the headers of traces. They differ at each send, but a repeat must be the same request.
+// Other headers stay, because a job can depend on them.
+func untrace(headers, given map[string]string) {
+	maps.DeleteFunc(headers, func(name, _ string) bool { return traceHeader.MatchString(name) })
+	for name, text := range given {
+		if traceHeader.MatchString(name) {
+			headers[name] = text
+		}
+	}
 }
 
 func (c *Client) store(ctx context.Context, batch api.Batch, name *api.RequestName) ([]uint64, error) {

@@ -193,9 +193,49 @@ func TestACallEndsWithItsContextOrItsClient(t *testing.T) {
 	}})))
 	err := s.client.Publish(ctx, "news", nil)
 	s.is(err, context.Canceled)
+	s.equal(errors.Is(err, ftqueue.ErrUnavailable), false)
+	s.equal(errors.Is(s.client.Publish(ctx, "news", nil), ftqueue.ErrUnavailable), false)
 	s.equal(outcome(err), ftqueue.OutcomeUnknown)
 	s.client.Close()
 	s.equal(outcome(s.client.Publish(s.ctx, "news", nil)), ftqueue.OutcomeNotExecuted)
+}
+
+// down is a cluster in an outage.
+type down func()
+
+func (d down) Call(context.Context, api.Call, any) error {
+	d()
+	return &ftqueue.Error{Code: "unavailable", Reason: "NO_MAJORITY"}
+}
+
+func TestACancelledWaitForAResultIsNoOutage(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	s := newSite(t, must(ftqueue.NewClient(ftqueue.Config{Caller: down(cancel)})))
+	err := failure(s.task("square", square, keep).Result(ctx, s.client, 1))
+	s.is(err, context.Canceled)
+	s.equal(errors.Is(err, ftqueue.ErrUnavailable), false)
+}
+
+func TestASendWithATracingHookCanBeRepeated(t *testing.T) {
+	s := onCluster(t)
+	traces := 0
+	s.client = must(ftqueue.NewClient(ftqueue.Config{Caller: s.client.API.Caller, OnSend: func(_ context.Context, job *ftqueue.NewJob) error {
+		traces++
+		for _, name := range []string{"traceparent", "baggage", "X-B3-SpanId", "trace", "tracestate"} {
+			job.Headers[name] = fmt.Sprint(traces)
+		}
+		job.Headers["tenant"] = "acme"
+		if job.IdempotencyKey() == "" {
+			job.Headers["request"] = fmt.Sprint(traces)
+		}
+		return nil
+	}}))
+	task := s.task("square", square, ftqueue.Headers(map[string]string{"tracestate": "given"}))
+	first := s.send(task, 1, ftqueue.IdempotencyKey(s.queue))
+	again, err := task.Send(s.ctx, s.client, number{1}, ftqueue.IdempotencyKey(s.queue))
+	s.equal([]any{again, err}, []any{first, nil})
+	s.equal(s.job(first).Headers, map[string]string{"task": "square", "tenant": "acme", "tracestate": "given"})
+	s.equal(s.job(s.send(task, 1)).Headers["traceparent"], "3")
 }
 
 func TestOptionsArrive(t *testing.T) {

@@ -33,6 +33,7 @@ type Config struct {
 	// Token or TokenFile identifies the caller. Default: FTQUEUE_TOKEN or FTQUEUE_TOKEN_FILE.
 	Token, TokenFile string
 	// OnSend can change or refuse each job before it is sent, published or spawned. Its Headers are not nil.
+	// A send with an [IdempotencyKey] leaves out the hook's trace headers, such as all with "trace" or "baggage" in their names.
 	OnSend func(ctx context.Context, job *NewJob) error
 	// Caller replaces the cluster. The package ftqueuetest has one.
 	Caller api.Caller

@@ -1,6 +1,7 @@
 package ftqueue
 
 import (
+	"context"
 	"errors"
 	"fmt"
 )
@@ -40,6 +41,7 @@ const (
 )
 
 // Error is the failure of a call. If the context ended the call, it wraps the context's error.
+// After a cancel it does not match [ErrUnavailable], but after a deadline it does.
 type Error struct {
 	// Code is Connect's, such as "not_found".
 	Code string
@@ -62,6 +64,10 @@ func (e *Error) Unwrap() error { return e.cause }
 
 // Is reports whether the error is of this kind.
 func (e *Error) Is(kind error) bool {
+	// A caller that gives up has learnt nothing about the cluster.
+	if kind == ErrUnavailable && errors.Is(e.cause, context.Canceled) {
+		return false
+	}
 	// These concern only one replica, unless they name several.
 	if (e.Reason == "OVERLOADED" || e.Reason == "STORAGE_FULL") && e.Metadata["replicas"] == "" {
 		return kind == ErrUnavailable

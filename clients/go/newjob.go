@@ -45,6 +45,9 @@ func Event(topic string, args any, options ...Option) NewJob {
 	return NewJob{Topic: topic}.with(args, options)
 }
 
+// IdempotencyKey returns the key that the job was given, if any. A hook must then do the same at each repeat.
+func (j NewJob) IdempotencyKey() string { return j.once }
+
 func (j NewJob) with(args any, options []Option) NewJob {
 	j.Args = args
 	for _, option := range options {

@@ -111,6 +111,9 @@ func (t ResultTask[A, R]) wait(ctx context.Context, client *Client, id uint64, k
 			id = item.ID
 		}
 		if !sleep(ctx, min(max(time.Since(began)/5, 10*time.Millisecond), time.Second)) {
+			if ctx.Err() == context.Canceled {
+				return none, ctx.Err()
+			}
 			return none, errors.Join(ctx.Err(), f.err)
 		}
 	}

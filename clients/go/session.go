@@ -51,7 +51,9 @@ func (s *session) Call(ctx context.Context, call api.Call, response any) error {
 		execute = s.tryNamed
 	}
 	if err := execute(limited, call, response); err != nil {
-		err.cause = ctx.Err()
+		if err.cause = ctx.Err(); err.cause == context.Canceled {
+			err.Message = "context canceled: " + err.Message
+		}
 		return err
 	}
 	return nil
