@@ -28,6 +28,15 @@ if [ ! -d node_modules/@types/node ]; then
     cp -r "$scratch/nodejs/usr/share/nodejs/@types" node_modules
 fi
 
+# Users' tools, which the package must work with. Debian's Jest can be installed only with Debian's Node.
+export OLD_TOOLS=${node_tools:?}/../old DEBIAN_NODE=$node_tools/../debian/usr/share/nodejs
+conda_install "$OLD_TOOLS" nodejs=18 esbuild=0.28.0
+if [ ! -f "$node_tools/../debian/installed" ]; then
+    apt-get update -qq
+    mapfile -t jest < <(apt-cache depends --recurse --important jest | grep -E '^(jest$|node-)')
+    apt_unpack "$node_tools/../debian" "${jest[@]}"
+fi
+
 passed=0
 failed=0
 check() {

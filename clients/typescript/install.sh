@@ -8,4 +8,4 @@ conda_install "$node_tools" nodejs=22.22.3 biome=2.4.10 typescript=5.9.3
 # The `tsc` in bin/ works only in an activated environment.
 export PATH=$node_tools/lib/node_modules/typescript/bin:$node_tools/bin:$PATH
 
-tsc --project "$root/clients/typescript" --noCheck
+node "$root/clients/typescript/build.mjs" "$root/clients/typescript/dist"

@@ -12,7 +12,7 @@ cd "$scratch"
 
 cp "$package"/{package.json,README.md} "$package"/../../LICENSE-* .
 # check.sh checks the types, which needs those of Node.
-tsc --project "$package" --noCheck --outDir dist >&2
+node "$package/build.mjs" dist
 name=$(npm pack --offline --no-update-notifier --loglevel=error)
 # The Helm chart has npm's name for it.
 archive=$folder/ftqueue-typescript-${name#ftqueue-}

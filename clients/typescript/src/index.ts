@@ -1,3 +1,5 @@
+import "./runtime.js";
+
 export { App, type AppOptions, type QueueSettings } from "./app.js";
 export { type Caller, type CallOptions, Client } from "./client/client.js";
 export { CallError, type Outcome } from "./client/errors.js";

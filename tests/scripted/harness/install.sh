@@ -15,6 +15,19 @@ apt_install() {
     fi
 }
 
+# apt_unpack FOLDER PACKAGE…: for Debian's libraries whose dependencies are not needed, or conflict with what is installed.
+apt_unpack() {
+    local archive
+    if [ "$(cat "$1/installed" 2>/dev/null)" != "${*:2}" ]; then
+        rm -rf "$1"
+        mkdir -p "$1"
+        apt-get update -qq
+        (cd "$1" && apt-get download -qq -o APT::Sandbox::User="$(id -un)" "${@:2}")
+        for archive in "$1"/*.deb; do dpkg-deb --extract "$archive" "$1" && rm "$archive"; done
+        echo "${*:2}" >"$1/installed"
+    fi
+}
+
 # conda_install FOLDER PACKAGE…
 conda_install() {
     if [ "$(cat "$1/installed" 2>/dev/null)" != "${*:2}" ]; then

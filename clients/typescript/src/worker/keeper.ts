@@ -3,6 +3,7 @@ import { CallError } from "../client/errors.js";
 import type { Settings } from "../client/settings.js";
 import type { ReceiveRequest, ReceiveResponse } from "../generated/api.js";
 import { followPromises, LIMIT, type Mark, now, runAs, STATE } from "./marks.js";
+import { THREAD_CODE } from "./thread-code.js";
 import { inspector, type Watch } from "./watchdog.js";
 
 /** What the probe and the watchdog know of the worker. `stopAt` is a time by `now`. */
@@ -32,9 +33,9 @@ export class Keeper {
 
   constructor(settings: Settings, onStop: (lease: bigint, why: "lost" | "cancelled") => void, onCrash: (error: Error) => void) {
     // The process's flags can load instrumentation or a test runner, which the thread has no use for.
-    this.#thread = new Thread(new URL("./thread.js", import.meta.url), { workerData: settings, execArgv: [] });
+    this.#thread = new Thread(THREAD_CODE, { eval: true, workerData: settings, execArgv: [] });
     this.#thread.on("error", (cause) => {
-      onCrash(new Error("the thread that renews leases has failed; a bundler must leave 'ftqueue' external", { cause }));
+      onCrash(new Error("the thread that renews leases has failed", { cause }));
     });
     this.#thread.on("message", (report: Report) => {
       if ("stop" in report) for (const lease of report.stop) onStop(lease, report.why);

@@ -74,11 +74,13 @@ function summary(error: unknown): string {
   return error instanceof Error || types.isNativeError(error) ? `${error.name}: ${error.message}` : inspect(error);
 }
 
+// This package's folder, as stacks spell it. In a bundle it has none.
+const OWN = /([^ (]+)worker[\\/]outcome\.[jt]s:/.exec(new Error().stack ?? "")?.[1];
+
 /** The lines of the stack, without those of Node and of this package. */
 function frames(error: unknown): string[] {
   const { stack, message } = Object(error);
   if (typeof stack !== "string" || error instanceof Stop) return [];
-  const own = new URL("..", import.meta.url).href;
   const lines = stack.replace(typeof message === "string" ? message : "", "").split("\n");
-  return lines.filter((line) => /^ +at .*:\d/.test(line) && !line.includes("node:") && !line.includes(own));
+  return lines.filter((line) => /^ +at .*:\d/.test(line) && !line.includes("node:") && !(OWN && line.includes(OWN)));
 }
