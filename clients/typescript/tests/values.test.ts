@@ -6,6 +6,7 @@ import { decode, encode } from "../dist/client/codec.js";
 import { MESSAGES } from "../dist/generated/tables.js";
 import { partsOf } from "../dist/tasks/batch.js";
 import { bytes, read, write } from "../dist/tasks/json.js";
+import { pack, unpack, unwrap, wrap } from "../dist/tasks/values.js";
 import { describe } from "../dist/worker/outcome.js";
 import { newApp } from "./support.ts";
 
@@ -39,16 +40,43 @@ test("seeded messages survive the codec", () => {
   }
 });
 
-test("seeded arguments arrive equal", () => {
-  const scalars = [text, () => null, () => (below(999) - 500) * 10 ** (below(40) - 9), () => 2n ** 53n + BigInt(below(99))];
-  const draw = (): unknown =>
-    [...scalars, () => some(draw), () => Object.fromEntries(some(() => [text(), draw()]))][below(6)]?.();
-  for (const value of Array.from({ length: 2000 }, draw)) assert.deepEqual(read(write(value)), value);
+test("seeded values arrive equal", () => {
+  const scalars = [
+    text,
+    () => null,
+    () => (below(999) - 500) * 10 ** (below(40) - 9),
+    () => [Number.NaN, Infinity, -Infinity][below(3)],
+    () => (below(2) ? -1n : 1n) * (2n ** BigInt([0, 53, 64][below(3)] ?? 0) - BigInt(below(3))),
+    () => new Date((below(2 ** 31) - 2 ** 30) * 10 ** below(7)),
+    () => new URL(`https://example.com/${below(9)}`),
+    () => Buffer.from(some(() => below(256))),
+    () => Uint8Array.from(some(() => below(256))),
+  ];
+  const containers = [
+    () => some(() => (below(9) ? draw() : undefined)),
+    () => Object.fromEntries(some(() => [below(9) ? text() : "__proto__", draw()])),
+    () => new Map(some(() => [draw(), draw()])),
+    () => new Set(some(draw)),
+  ];
+  const draw = (): unknown => [...scalars, ...containers][below(13)]?.();
+  for (const value of Array.from({ length: 3000 }, draw)) {
+    assert.deepEqual(unwrap(read(write(wrap(value))) as object), value);
+  }
 });
 
-test("values that JSON would change are refused", () => {
-  for (const value of [new Date(), new Map(), Number.NaN, 7n, [undefined], () => {}, Buffer.alloc(1), new (class {})()]) {
-    assert.throws(() => write({ value }), /JSON would change/);
+test("what cannot arrive equal is refused, with its place", () => {
+  for (const odd of [() => {}, Symbol(), /a/, new (class Money {})(), new (class Cache extends Map {})()]) {
+    assert.throws(() => pack({ list: [{ odd }] }), /^TypeError: 'list.0.odd' is a/);
+  }
+  const ring = new Set();
+  assert.throws(() => pack({ ring: ring.add(ring) }), /contains itself/);
+});
+
+test("notes that do not fit the body change nothing", () => {
+  const plain = { a: "text", b: 1.5, c: [1] };
+  const notes = { a: "date", b: "bigint", c: ["map"], d: "date" };
+  for (const typed of [JSON.stringify([{ js: notes }]), '["a", {"notes": {}}]', '{"names": []}', "[", 7]) {
+    assert.deepEqual(unpack(plain, typed), plain);
   }
 });
 

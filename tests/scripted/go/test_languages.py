@@ -2,6 +2,7 @@
 
 import subprocess
 from collections.abc import Iterator
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import ftqueue
@@ -12,6 +13,7 @@ from test_library import LIBRARY
 
 CHILDREN = Path(__file__).parent / "children"
 WORDS = [f"<é🙂{number}>" for number in range(120)]
+arrived: list[tuple[datetime, int, set[str]]] = []
 app = ftqueue.App(queue="python")
 # It only has signatures, and never runs.
 foreign = ftqueue.App()
@@ -66,3 +68,21 @@ def test_a_python_parent_gets_the_results_of_children_in_go_and_typescript(clust
 def test_python_sends_a_batch_that_go_runs_with_children_in_typescript() -> None:
     id = sentence.after(reverse, [{"text": "olleh"}, {"text": "dlrow"}]).send(end="!")
     assert sentence.result(id, timeout=90) == "hello world!"
+
+
+@foreign.task(name="later", queue="node", keep_result=3600)
+def later(job, at: datetime, id: int) -> None:
+    raise NotImplementedError
+
+
+@app.task
+def arrival(job, at: datetime, id: int, tags: set[str]) -> None:
+    arrived.append((at, id, tags))
+
+
+def test_dates_and_integers_cross_between_python_and_typescript(cluster: Cluster) -> None:
+    at = datetime(2001, 9, 9, 1, 46, 40, tzinfo=UTC)
+    for id in (7, 2**63):
+        assert later.result(later.send(at, id), timeout=90) is None
+    cluster.run(app, queues=["python"])
+    assert sorted(arrived) == [(at + timedelta(seconds=1), id + 1, {"a"}) for id in (7, 2**63)]

@@ -2,7 +2,7 @@
 
 import { millis } from "../time.js";
 import { Misfit, Reject } from "./endings.js";
-import { BATCH, MAX_BYTES, type Outgoing } from "./items.js";
+import { BATCH, MAX_BYTES, type Outgoing, TYPED } from "./items.js";
 import { bytes, isPlain, read, readObject, readVerbatim, write } from "./json.js";
 
 interface Jobs {
@@ -16,14 +16,21 @@ interface Jobs {
   groups?: string[];
 }
 
-/** The parts are of one task, and differ only in body, key and group. */
+/** The parts are of one task, and differ only in body, key, group and the notes of their types. */
 export function asBatch(last: Outgoing, parts: Outgoing[], allowFailures: boolean): Outgoing {
-  const column = (name: "key" | "group") =>
-    parts.some(({ item }) => item[name]) ? parts.map(({ item }) => item[name] ?? "") : undefined;
-  const jobs = parts.slice(0, 1).map(({ queue, item }): Jobs => {
+  const runs: [Outgoing, ...Outgoing[]][] = [];
+  for (const part of parts) {
+    const run = runs.at(-1);
+    if (run && run[0].item.headers[TYPED] === part.item.headers[TYPED]) run.push(part);
+    else runs.push([part]);
+  }
+  const jobs = runs.map((run): Jobs => {
+    const { queue, item } = run[0];
+    const column = (name: "key" | "group") =>
+      run.some(({ item }) => item[name]) ? run.map(({ item }) => item[name] ?? "") : undefined;
     if (item.dueTime || item.replace) throw new TypeError("the jobs of a batch cannot have dueTime or replace");
     const [delay, ttl] = [item.delay, item.ttl].map((time) => time && millis(time) / 1000);
-    const bodies = parts.map((part) => read(part.item.body));
+    const bodies = run.map((part) => read(part.item.body));
     return {
       queue,
       headers: item.headers,

@@ -3,11 +3,13 @@
 
 import { sha256 } from "../client/names.js";
 import type { ChildResult, Item, SaveRequest } from "../generated/api.js";
+import { clamp } from "../time.js";
 import { isWait, nextOffer, Reject, refused, Snooze, storable, Wait } from "./endings.js";
 import { type JobOptions, LABEL, MAX_BYTES, MAX_SAVED, type Outgoing, Parcel } from "./items.js";
 import { isPlain, read, readObject, write } from "./json.js";
 import type { Registry } from "./registry.js";
 import { Saver } from "./saver.js";
+import { type Fields, pack, unwrap, wrap } from "./values.js";
 
 export type Inputs<A> = Iterable<A> | AsyncIterable<A>;
 
@@ -37,6 +39,7 @@ interface Entry {
   call: "step" | "spawn" | "join" | "fold";
   name: string;
   value?: unknown;
+  typed?: string;
   sent?: number;
   checked?: number;
   head?: string;
@@ -82,21 +85,25 @@ export class Flow {
   }
 
   progress(done: number, total: number): void {
-    if (![done, total].every((count) => Number.isSafeInteger(count) && count >= 0)) {
-      throw new RangeError(`progress takes whole numbers from 0, not ${done} of ${total}`);
-    }
-    if (this.#cursor >= this.#log.length) this.saver.report({ done, total });
+    // A report such as 0 / 0 must not fail the job.
+    if (!Number.isFinite(done) || !Number.isFinite(total) || this.#cursor < this.#log.length) return;
+    // The cluster stores whole numbers, so 0.5 of 1 becomes 50 of 100.
+    const isWhole = Number.isInteger(done) && Number.isInteger(total);
+    const scale = isWhole || total <= 0 || total >= 100 ? 1 : 100 / total;
+    const whole = (count: number) => clamp(Math.floor(count * scale + 1e-9) || 0, 0, Number.MAX_SAFE_INTEGER);
+    this.saver.report({ done: whole(done), total: whole(total) });
   }
 
   step<T>(name: string, run: () => T | Promise<T>): Promise<T> {
     return this.#call({ call: "step", name }, async (entry) => {
       if (this.#cursor === this.#log.length) {
         this.#failedStep = entry;
-        entry.value = await run();
+        const value = await run();
         this.#failedStep = undefined;
+        keep(entry, value);
         await this.#save(entry);
       }
-      return structuredClone(this.#log[this.#cursor]?.value) as T;
+      return kept(entry) as T;
     });
   }
 
@@ -138,15 +145,18 @@ export class Flow {
     return this.#call({ call: "fold", name }, async (entry) => {
       if (this.#hasUnjoined) throw new Reject(`join the earlier children before ${title(entry)}`);
       if (entry.through === undefined) {
-        Object.assign(entry, { value: initial, through: this.#joined.through });
+        keep(entry, initial);
+        entry.through = this.#joined.through;
         if (this.#mustKeepResults) this.app.logger.warn(`${title(entry)} follows a join, so its results stay until the job ends`);
       }
       const { sent = 0, through = 0, failed } = entry;
       for await (const page of failed === undefined ? this.saver.results(through) : []) {
+        let folded = kept(entry) as T;
         for (const { value, siblings } of this.#covered(page, this.#nextLabel + sent)) {
-          entry.value = reduce(entry.value as T, value as R);
+          folded = reduce(folded, value as R);
           entry.got = (entry.got ?? 0) + 1 - siblings;
         }
+        keep(entry, folded);
         entry.through = Number(page.at(-1)?.number ?? entry.through);
         if (page.length) await this.#save(entry, { dropResultsThrough: this.#mustKeepResults ? 0 : entry.through });
       }
@@ -154,7 +164,7 @@ export class Flow {
       if (entry.sent !== sent) throw new Wait(0);
       if (failed === undefined) await this.#judge(entry, sent - (entry.got ?? 0), allowFailures);
       this.#pass(entry);
-      return structuredClone(entry.value) as T;
+      return kept(entry) as T;
     });
   }
 
@@ -241,8 +251,7 @@ export class Flow {
   }
 
   #checkpoint(entry: Entry): Uint8Array {
-    // A copy, because the function can go on to change its value.
-    this.#log[this.#cursor] = storable(title(entry), () => read(write(entry)) as Entry);
+    this.#log[this.#cursor] = { ...entry };
     const checkpoint = write({ flow: 1, log: this.#log });
     if (checkpoint.length > MAX_SAVED) this.#mistake(`with ${title(entry)}, the checkpoint has over 64 KiB`);
     return checkpoint;
@@ -285,7 +294,7 @@ export class Flow {
         while (!parcel.add(child)) await flush(false);
       }
       now.sent = index + 1;
-      now.last = hash(`${child.item.headers.task} ${Buffer.from(child.item.body)}`);
+      now.last = hash(`${child.item.headers.task} ${Buffer.from(identity(child))}`);
       if (index < checked) now.head = hash(now.head + now.last);
       if (index >= sent) taken.push({ child, entry: { ...entry, ...now } });
       if (now.sent === sent && (now.head !== entry.head || now.last !== entry.last)) differs();
@@ -299,11 +308,11 @@ export class Flow {
   /** The results whose labels lie between the previous join and `end`. That of a sibling has no index. */
   *#covered(page: ChildResult[], end: number): Generator<{ index?: number; value: unknown; siblings: number }> {
     for (const { body } of page) {
-      const { child, value = null, siblings = 0 } = readObject(body) ?? {};
+      const { child, value = null, typed, siblings = 0 } = readObject(body) ?? {};
       const [, digits, isSibling] = (typeof child === "string" && /^(\d+)(\+?)$/.exec(child)) || [];
       const label = Number(digits);
       if (label >= this.#joined.label && label < end && typeof siblings === "number") {
-        yield { index: isSibling ? undefined : label - this.#joined.label, value, siblings };
+        yield { index: isSibling ? undefined : label - this.#joined.label, value: unwrap({ value, typed }), siblings };
       }
     }
   }
@@ -330,6 +339,26 @@ export class Flow {
 
 function title({ call, name }: Entry): string {
   return call === "join" ? call : `${call} '${name}'`;
+}
+
+function keep(entry: Entry, value: unknown): void {
+  // An entry without a value reads as `undefined`, and is shorter.
+  const wrapped = value === undefined ? { value, typed: undefined } : storable(title(entry), () => wrap(value));
+  Object.assign(entry, wrapped);
+}
+
+/** A copy, because the function can go on to change it. */
+function kept({ value, typed }: Entry): unknown {
+  return unwrap(read(write({ value, typed })) as Entry);
+}
+
+/** Release 0.5.0 stored the fields that `parse` strips, so the hashes in its checkpoints cover them. */
+function identity({ item, unstripped }: Outgoing): Uint8Array {
+  try {
+    return unstripped ? write(pack(unstripped as Fields).plain) : item.body;
+  } catch {
+    return item.body;
+  }
 }
 
 function hash(text: string): string {

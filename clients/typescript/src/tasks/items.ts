@@ -3,9 +3,10 @@
 import type { CallOptions } from "../client/client.js";
 import { sha256 } from "../client/names.js";
 import { checkOptions } from "../client/settings.js";
-import type { BatchInput, NewItemInput } from "../generated/api.js";
+import type { BatchInput, Item, NewItemInput } from "../generated/api.js";
 import { type Duration, millis } from "../time.js";
-import { isPlain, write } from "./json.js";
+import { isPlain, readObject, write } from "./json.js";
+import { type Fields, pack, unpack } from "./values.js";
 
 export const MAX_JOBS = 100;
 export const MAX_QUEUES = 8;
@@ -14,6 +15,7 @@ export const MAX_BYTES = 1 << 20;
 export const MAX_SAVED = 64 << 10;
 export const LABEL = "ftqueue-child";
 export const BATCH = "ftqueue-batch";
+export const TYPED = "ftqueue-typed";
 const EVENT_OPTIONS = ["delay", "dueTime", "ttl", "priority", "key", "replace", "group", "headers"];
 export const JOB_OPTIONS = ["queue", ...EVENT_OPTIONS];
 
@@ -45,9 +47,12 @@ export interface SendOptions<A> extends JobOptions<A>, CallOptions {
 
 export interface Outgoing extends Omit<BatchInput, "items"> {
   item: NewItemInput & { body: Uint8Array; headers: Record<string, string> };
+  /** The arguments, if the body lacks some of their fields. */
+  unstripped?: object;
 }
 
-export function newItem<A>(args: A, options: JobOptions<A>): Outgoing["item"] {
+/** `stored` is the part of the arguments that goes into the body. */
+export function newItem<A>(args: A, options: JobOptions<A>, stored = args): Outgoing["item"] {
   if (!isPlain(args)) throw new TypeError("the arguments must be a plain object, such as { user: 7 }");
   const { dueTime, priority, replace } = options;
   const [delay, ttl] = [options.delay, options.ttl].map((time) => (time === undefined ? time : millis(time)));
@@ -56,8 +61,16 @@ export function newItem<A>(args: A, options: JobOptions<A>): Outgoing["item"] {
   );
   const headers = { ...options.headers };
   // A job can pass on its own headers, but these describe only itself.
-  for (const own of ["task", LABEL, BATCH, "ftqueue-typed"]) delete headers[own];
-  return { body: write(args), headers, delay, dueTime, ttl, priority, key, replace, group };
+  for (const own of ["task", LABEL, BATCH, TYPED]) delete headers[own];
+  const { plain, typed } = pack(stored as Fields);
+  if (typed) headers[TYPED] = typed;
+  return { body: write(plain), headers, delay, dueTime, ttl, priority, key, replace, group };
+}
+
+/** The arguments of a job; for a batch, those of its last task. `undefined` unless the body is a JSON object. */
+export function argumentsOf({ body, headers, topic }: Pick<Item, "body" | "headers" | "topic">): Fields | undefined {
+  const fields = body.length ? readObject(body) : {};
+  return fields && unpack(headers[BATCH] && !topic ? { ...(fields.arguments as Fields) } : fields, headers[TYPED]);
 }
 
 export function newEvent<A>(topic: string, args: A, options: JobOptions<A>): Outgoing {

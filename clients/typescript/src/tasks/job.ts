@@ -59,7 +59,7 @@ export class Job {
     });
   }
 
-  /** Reports progress in whole units of your choice. It is stored in the background, at most once a second. */
+  /** Reports progress in units of your choice. Fractions are rounded down, with a total below 100 to percent. It is stored in the background, at most once a second. */
   progress(done: number, total = 0): void {
     this.#run.flow.progress(done, total);
   }

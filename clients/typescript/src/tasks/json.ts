@@ -3,9 +3,9 @@
 const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };
 const decoder = new TextDecoder("utf-8", { fatal: true });
 
-/** Throws `TypeError` for a value that would arrive as something else. */
+/** Takes what `pack` or `read` has returned. A large `number` gets an exponent, so that it is not read as a `bigint`. */
 export function write(value: unknown): Uint8Array {
-  return bytes(JSON.stringify(value, checked));
+  return bytes(JSON.stringify(value, spelt));
 }
 
 export function bytes(text: string): Uint8Array {
@@ -40,18 +40,15 @@ export function isPlain(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Object.getPrototypeOf(Object.getPrototypeOf(value) ?? value);
 }
 
+export function isLarge(number: number | bigint): boolean {
+  return Math.abs(Number(number)) > Number.MAX_SAFE_INTEGER;
+}
+
 function exact(_: string, value: unknown, { source = "" } = {}): unknown {
   return /^-?\d+$/.test(source) && !Number.isSafeInteger(value) ? BigInt(source) : value;
 }
 
-function checked(this: Record<string, unknown>, key: string): unknown {
-  // The second argument has been through `toJSON`.
-  const value = this[key];
-  const isLarge = (number: number | bigint) => Math.abs(Number(number)) > Number.MAX_SAFE_INTEGER;
-  if (typeof value === "number" && Number.isFinite(value)) return isLarge(value) ? rawJSON(value.toExponential()) : value;
-  if (typeof value === "bigint" && isLarge(value)) return rawJSON(String(value));
-  if (typeof value === "string" || typeof value === "boolean" || value === null) return value;
-  if (Array.isArray(value) || isPlain(value) || (value === undefined && !Array.isArray(this))) return value;
-  const what = typeof value === "number" || value === undefined ? value : `a ${Object(value).constructor?.name}`;
-  throw new TypeError(`'${key}' is ${what}, which JSON would change: convert it to a string, a number or a plain object`);
+function spelt(_: string, value: unknown): unknown {
+  if (typeof value === "bigint") return rawJSON(String(value));
+  return typeof value === "number" && isLarge(value) ? rawJSON(value.toExponential()) : value;
 }

@@ -4,8 +4,9 @@ import type { Caller } from "../client/client.js";
 import { ignore, is, isOutage } from "../client/errors.js";
 import type { Children, Item, ItemFilterInput } from "../generated/api.js";
 import { clamp, type Duration, LONGEST_DELAY, sleep } from "../time.js";
-import { type Outgoing, shortened } from "./items.js";
+import { type Outgoing, shortened, TYPED } from "./items.js";
 import { bytes, readObject, write } from "./json.js";
+import { unwrap, wrap } from "./values.js";
 
 // How many dead-letter queues in a row are followed.
 const DEPTH = 4;
@@ -59,8 +60,11 @@ function resultsOf(queue: string): string {
   return shortened(`ftqueue.results.${queue}`);
 }
 
-export function resultItems(job: Item, task: string, value: unknown): Outgoing[] {
-  const items: Outgoing["item"][] = [{ body: write({ value }), headers: { task }, key: `id/${job.id}` }];
+export function resultItems(job: Item, task: string, result: unknown): Outgoing[] {
+  const { value, typed } = wrap(result);
+  const items: Outgoing["item"][] = [
+    { body: write({ value }), headers: { task, ...(typed && { [TYPED]: typed }) }, key: `id/${job.id}` },
+  ];
   if (job.key) items.push({ body: bytes(`${job.id}`), headers: {}, key: shortened(`key/${job.key}`), replace: true });
   // Ready items would look like a backlog.
   return items.map((item) => ({ queue: resultsOf(job.queue), item: { ...item, delay: LONGEST_DELAY } }));
@@ -94,7 +98,7 @@ export class Results {
         // It stays with the job that it has seen, or it would never end for a key that is sent again and again.
         const found = (seen && (await this.#find(seen))) || (await this.#find(job, seen));
         if (!found) throw new NoResult(`${this.queue} has neither this job nor its result: does the task have keepResult?`);
-        if (found.queue !== this.queue) return readObject(found.body)?.value;
+        if (found.queue !== this.queue) return unwrap({ value: readObject(found.body)?.value, typed: found.headers[TYPED] });
         if (found.state === "STATE_DEAD") throw new JobFailed(found);
         const message = `job ${found.id} of ${this.queue} is still ${STATES[found.state]} after ${timeout} ms`;
         if (waited() >= timeout) throw Object.assign(new Error(message), { name: "TimeoutError" });

@@ -9,7 +9,9 @@ import { JOB_OPTIONS, type JobOptions, newItem, type Outgoing, Parcel, type Send
 import type { Job } from "./job.js";
 import type { Registry } from "./registry.js";
 import { type JobRef, type ResultOptions, Results, type Status } from "./results.js";
+import { stripped } from "./strip.js";
 import { cancelFlow, retryFlow } from "./tree.js";
+import { type Revive, revived } from "./values.js";
 
 /** Runs one attempt. If it returns, the job is done. If it throws, the job gets another attempt. */
 export type Handler<A, R> = (args: A, job: Job) => R | Promise<R>;
@@ -33,11 +35,13 @@ export interface TaskOptions<A> extends JobOptions<A> {
   batch?: boolean;
   /** Further queues in which its batches can start any job, with the worker's permissions. */
   batchQueues?: readonly string[];
-  /** Checks the arguments at each send and before each attempt, such as a Zod schema's `parse`. */
+  /** Checks the arguments at each send and before each attempt, such as a Zod schema's `parse`. Fields that it strips are not stored. */
   parse?: (args: unknown) => A;
+  /** For arguments and results from other languages: fields with these names always get these types, at any depth. A result itself is named `result`. */
+  revive?: Revive;
 }
 
-const TASK_OPTIONS = ["maxAttempts", "timeLimit", "keepResult", "topics", "lossy", "batch", "batchQueues", "parse"];
+const TASK_OPTIONS = ["maxAttempts", "timeLimit", "keepResult", "topics", "lossy", "batch", "batchQueues", "parse", "revive"];
 
 export function matches(pattern: string, topic: string): boolean {
   return pattern.endsWith("*") ? topic.startsWith(pattern.slice(0, -1)) : topic === pattern;
@@ -58,6 +62,9 @@ export class Task<A extends object, R = void> {
     checkOptions(options, [...JOB_OPTIONS, ...TASK_OPTIONS]);
     if (typeof options.topics === "string") throw new TypeError("topics must be an array");
     if (typeof options.batchQueues === "string") throw new TypeError("batchQueues must be an array");
+    if (Object.values(options.revive ?? {}).some((kind) => kind !== "bigint" && kind !== "date")) {
+      throw new TypeError('revive takes "bigint" or "date" for each name');
+    }
     for (const time of [options.timeLimit, options.keepResult]) millis(time ?? 0);
     this.#app = app;
   }
@@ -113,7 +120,8 @@ export class Task<A extends object, R = void> {
 
   /** Waits for a job's kept result. Throws `JobFailed`, `NoResult`, `CallError`, or an error with the name `TimeoutError`. */
   async result(job: JobRef, { queue = this.queue, timeout = "60s", signal }: ResultOptions = {}): Promise<R> {
-    return (await new Results(this.#app.client, queue, signal).wait(job, millis(timeout))) as R;
+    const result = await new Results(this.#app.client, queue, signal).wait(job, millis(timeout));
+    return revived(result, this.options.revive, "result") as R;
   }
 
   /** A job's state and progress. Throws `CallError`. */
@@ -134,12 +142,12 @@ export class Task<A extends object, R = void> {
   /** @internal */
   outgoing(args: A, options: JobOptions<A>): Outgoing {
     checkOptions(options, JOB_OPTIONS);
-    this.options.parse?.(args);
+    const stored = this.options.parse ? stripped(args, this.options.parse) : args;
     const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
     const defaults = options.dueTime ? { ...this.options, delay: undefined } : this.options;
-    const item = newItem(args, { ...defaults, ...given, headers: { ...defaults.headers, ...options.headers } });
+    const item = newItem(args, { ...defaults, ...given, headers: { ...defaults.headers, ...options.headers } }, stored);
     item.headers.task = this.name;
-    return { queue: options.queue ?? this.queue, item };
+    return { queue: options.queue ?? this.queue, item, unstripped: stored === args ? undefined : args };
   }
 
   /** @internal */

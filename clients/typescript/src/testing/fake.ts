@@ -1,8 +1,8 @@
+import "../runtime.js";
 import type { App } from "../app.js";
 import type { Caller } from "../client/client.js";
 import { Retry, Snooze } from "../tasks/endings.js";
-import { BATCH } from "../tasks/items.js";
-import { read, readObject } from "../tasks/json.js";
+import { argumentsOf } from "../tasks/items.js";
 import type { Task } from "../tasks/task.js";
 import { type Duration, millis } from "../time.js";
 import { Worker } from "../worker/worker.js";
@@ -32,12 +32,12 @@ export class Fake {
   /** The arguments of all jobs of the task that were stored so far, in order. */
   sent<A extends object, R>(task: Task<A, R>): A[] {
     const items = this.#store.sent.filter((item) => this.#app.taskOf(item) === task);
-    return items.map(({ headers, body }) => (headers[BATCH] ? readObject(body)?.arguments : read(body)) as A);
+    return items.map((item) => argumentsOf(item) as A);
   }
 
   /** The same for the events of a topic. */
   published(topic: string): unknown[] {
-    return this.#store.published.filter((item) => item.topic === topic).map(({ body }) => read(body));
+    return this.#store.published.filter((item) => item.topic === topic).map(argumentsOf);
   }
 
   /** Runs jobs one at a time until none is ready. It throws a job's first error, except `Retry` and `Snooze`. */

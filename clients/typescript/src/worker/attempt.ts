@@ -2,12 +2,13 @@ import type { Item } from "../generated/api.js";
 import { partsOf } from "../tasks/batch.js";
 import { Misfit, Reject, storable, Wait } from "../tasks/endings.js";
 import { Flow } from "../tasks/flow.js";
-import { BATCH, LABEL, MAX_SAVED, type Outgoing, Parcel } from "../tasks/items.js";
+import { argumentsOf, BATCH, LABEL, MAX_SAVED, type Outgoing, Parcel } from "../tasks/items.js";
 import { Job } from "../tasks/job.js";
 import { readObject, write } from "../tasks/json.js";
 import type { Registry } from "../tasks/registry.js";
 import { resultItems } from "../tasks/results.js";
 import type { AnyTask } from "../tasks/task.js";
+import { revived, wrap } from "../tasks/values.js";
 import { after, millis } from "../time.js";
 
 /** How long a function has to end after its signal has aborted. */
@@ -149,7 +150,7 @@ export class Attempt {
     // A checkpoint must be checked even if today's code makes no call of a flow. That of a dead letter can be another task's.
     if (this.item.saved && !this.item.source) this.#flow = this.flow;
     try {
-      const value = (await task.handler?.(await this.#arguments(task), job)) ?? null;
+      const value = await task.handler?.(await this.#arguments(task), job);
       await this.#flow?.returned();
       if (this.stopped) throw this.stopped;
       storable("the result", () => this.#keep(task, value));
@@ -160,7 +161,7 @@ export class Attempt {
 
   async #arguments({ options }: AnyTask): Promise<object> {
     const { body, headers } = this.item;
-    let args = body.length ? readObject(body) : {};
+    let args = argumentsOf(this.item);
     if (!args) throw new Reject("the body is not a JSON object");
     if (headers[BATCH] && !this.item.topic) {
       if (!options.batch) throw new Misfit("the job is a batch, but its task lacks { batch: true }");
@@ -169,8 +170,9 @@ export class Attempt {
       const allows = (queue = "", name?: string) =>
         queues.includes(queue) || this.app.handled().some((task) => task.name === name && task.queue === queue);
       await this.flow.spawn(BATCH, { inputs: partsOf(body, allows), encode: (part) => part(), siblings: true });
-      args = { ...(args.arguments as object), results: await this.flow.join(args.allow_failures === true) };
+      args.results = await this.flow.join(readObject(body)?.allow_failures === true);
     }
+    args = revived(args, options.revive) as typeof args;
     try {
       return options.parse ? options.parse(args) : args;
     } catch (cause) {
@@ -181,7 +183,7 @@ export class Attempt {
   #keep({ name, options }: AnyTask, value: unknown): void {
     if (options.keepResult) for (const kept of resultItems(this.item, name, value)) this.#add(kept);
     if (this.label === undefined) return;
-    this.result = write({ child: this.label, value, siblings: this.#siblings || undefined });
+    this.result = write({ child: this.label, ...wrap(value), siblings: this.#siblings || undefined });
     if (this.result.length > MAX_SAVED) throw new RangeError("a child's result can have 64 KiB");
   }
 

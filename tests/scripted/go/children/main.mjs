@@ -3,4 +3,10 @@ import { App } from "../../../../clients/typescript/dist/index.js";
 
 const app = new App();
 app.task("reverse", async ({ text }) => [...text].reverse().join(""), { queue: "node" });
+const arrival = app.task("arrival", { queue: "python" });
+app.task("later", ({ at, id }, job) => job.followUp(arrival, { at: new Date(at.getTime() + 1000), id: id + 1n, tags: new Set("a") }), {
+  queue: "node",
+  revive: { at: "date", id: "bigint" },
+  keepResult: "1h",
+});
 await app.run();
