@@ -14,6 +14,8 @@ shift
 export FTQUEUE_BINARY
 
 go_install
+apt_unpack "$work/debian" golang-opentelemetry-otel-dev golang-golang-x-sys-dev
+export DEBIAN_GO=$work/debian/usr/share/gocode/src
 source "$root/clients/typescript/install.sh"
 cd "$root/tests/scripted/go"
 venv_install "$work/venv" requirements.txt

@@ -18,6 +18,8 @@ def read(language: str) -> tuple[str, dict[str, str]]:
     pages = {
         page.stem: re.findall(rf"(?ms)^```{language}\n(.*?)^```$", page.read_text())
         for page in sorted(ROOT.glob("docs/guide/*.md"))
+        # It has whole files: see test_tracing.py.
+        if page.stem != "tracing"
     }
     program = pages["languages"].pop(0)
     assert PLACE in program
