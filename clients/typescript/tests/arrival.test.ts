@@ -82,9 +82,10 @@ const user = { id: 1, password: "secret" };
 const STRIPS: Record<string, [parse: Parse, given: object, stored: object]> = {
   "picks, also in lists": [
     (a) => ({ users: a.users.map(({ id }: typeof user) => ({ id })) }),
-    { users: [user], db: new (class {})() },
+    { users: [user], db: new WeakMap() },
     { users: [{ id: 1 }] },
   ],
+  "gets an instance without methods": [(a) => ({ id: a.id }), Object.assign(new (class User {})(), user), { id: 1 }],
   omits: [({ password: _, ...rest }) => rest, user, { id: 1 }],
   "adds a random default": [(a) => ({ id: a.id, token: randomUUID() }), user, { id: 1 }],
   transforms: [(a) => ({ id: a.id * 100 }), user, { id: 1 }],

@@ -145,7 +145,7 @@ onBoth("mistakes in a flow make the job dead, and leave the process alive", asyn
     [/one at a time/, (job) => void job.spawn("forgotten", child, [{}, {}], { window: 1 })],
     [/inside the step/, (job) => job.step("a", assert.fail).catch(() => job.step("b", () => 2))],
     [/outside the step/, (job) => job.step("a", () => job.followUp(child, {}))],
-    [/step 'now'.*Date/, (job) => job.step("now", () => new Date()).catch(() => {})],
+    [/step 'now'.*WeakMap/, (job) => job.step("now", () => new WeakMap()).catch(() => {})],
     [/step 'long'.*64 KiB/, (job) => job.step("long", () => "x".repeat(70_000))],
     [/caught the wait/, (job) => job.spawn("a", child, [{}, {}], { window: 1 }).catch((error) => assert(!isWait(error)))],
     [/100 follow-ups/, (job) => numbers(101).map((args) => job.followUp(child, args))],

@@ -65,7 +65,16 @@ test("seeded values arrive equal", () => {
 });
 
 test("what cannot arrive equal is refused, with its place", () => {
-  for (const odd of [() => {}, Symbol(), /a/, new (class Money {})(), new (class Cache extends Map {})()]) {
+  for (const odd of [
+    () => {},
+    Symbol(),
+    /a/,
+    new (class Euro extends class {
+      add() {}
+    } {})(),
+    new Error(),
+    new (class Cache extends Map {})(),
+  ]) {
     assert.throws(() => pack({ list: [{ odd }] }), /^TypeError: 'list.0.odd' is a/);
   }
   const ring = new Set();

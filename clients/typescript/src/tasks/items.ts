@@ -5,8 +5,8 @@ import { sha256 } from "../client/names.js";
 import { checkOptions } from "../client/settings.js";
 import type { BatchInput, Item, NewItemInput } from "../generated/api.js";
 import { type Duration, millis } from "../time.js";
-import { isPlain, readObject, write } from "./json.js";
-import { type Fields, pack, unpack } from "./values.js";
+import { readObject, write } from "./json.js";
+import { type Fields, isData, pack, unpack } from "./values.js";
 
 export const MAX_JOBS = 100;
 export const MAX_QUEUES = 8;
@@ -53,7 +53,7 @@ export interface Outgoing extends Omit<BatchInput, "items"> {
 
 /** `stored` is the part of the arguments that goes into the body. */
 export function newItem<A>(args: A, options: JobOptions<A>, stored = args): Outgoing["item"] {
-  if (!isPlain(args)) throw new TypeError("the arguments must be a plain object, such as { user: 7 }");
+  if (!isData(args)) throw new TypeError("the arguments must be a plain object, such as { user: 7 }");
   const { dueTime, priority, replace } = options;
   const [delay, ttl] = [options.delay, options.ttl].map((time) => (time === undefined ? time : millis(time)));
   const [key, group] = [options.key, options.group].map(

@@ -1,7 +1,7 @@
 // A send stores the input of `parse` and not its output, because the worker parses again: a transform would apply twice.
 
-import { isPlain, write } from "./json.js";
-import { type Fields, mapFields, pack } from "./values.js";
+import { write } from "./json.js";
+import { type Fields, isData, mapFields, pack } from "./values.js";
 
 // Each costs a call of `parse`. Only a `parse` that turns a record into something else reads more.
 const MOST_TRIALS = 100;
@@ -41,7 +41,7 @@ export function stripped<A>(args: A, parse: (args: unknown) => unknown): A {
 function copy(given: unknown, parsed: unknown, change: (fields: Fields, keys: string[]) => Fields): unknown {
   if (given === parsed) return given;
   if (Array.isArray(given) && Array.isArray(parsed)) return given.map((each, at) => copy(each, parsed[at] ?? parsed[0], change));
-  if (!isPlain(given) || !isPlain(parsed)) return given;
+  if (!isData(given) || !isData(parsed)) return given;
   const fields = mapFields(given, (each, key) => copy(each, parsed[key], change));
   const keys = Object.keys(given).filter((key) => !Object.hasOwn(parsed, key));
   return keys.length ? change(fields, keys) : fields;

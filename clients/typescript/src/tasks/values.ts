@@ -69,6 +69,15 @@ export function mapFields(fields: Fields, change: (value: unknown, key: string) 
   return Object.fromEntries(Object.entries(fields).map(([key, value]) => [key, change(value, key)]));
 }
 
+/** A plain object, or an instance of a class without methods. The compiler does not tell those apart. */
+export function isData(value: unknown): value is Fields {
+  if (typeof value !== "object" || value === null) return false;
+  for (let at = value; !isPlain(at); at = Object.getPrototypeOf(at)) {
+    if (Reflect.ownKeys(Object.getPrototypeOf(at)).some((key) => key !== "constructor")) return false;
+  }
+  return true;
+}
+
 function isText(value: unknown): value is string {
   return typeof value === "string";
 }
@@ -79,7 +88,7 @@ function flatten(value: unknown, path: string[], parents: Set<unknown>): [plain:
   if (typeof value === "number") return Number.isFinite(value) ? [value] : [String(value), "number"];
   // Its size alone makes a large one a `bigint` again.
   if (typeof value === "bigint") return isLarge(value) ? [value] : [Number(value), "bigint"];
-  if (Array.isArray(value) || isPlain(value)) return flattenAll(value, path, parents);
+  if (Array.isArray(value) || isData(value)) return flattenAll(value, path, parents);
   if (types.isDate(value)) return [value.toJSON() ?? "Invalid Date", "date"];
   // By name, because Jest has classes of its own. A subclass would lose its methods.
   const kind = Object(value).constructor?.name;
