@@ -5,11 +5,14 @@ import contextlib
 import ctypes
 import enum
 import fcntl
+import functools
+import hashlib
 import logging
 import os
 import re
 import resource
 import signal
+import socket
 import subprocess
 import threading
 import time
@@ -17,6 +20,7 @@ from datetime import datetime, timedelta, tzinfo
 from pathlib import Path
 
 import ftqueue
+from ftqueue._tasks import local
 
 
 class App(ftqueue.App):
@@ -46,6 +50,13 @@ def locked(name):
     return file
 
 
+def with_lock(command, **options):
+    """Only the command keeps the lock."""
+    process = subprocess.Popen(command, pass_fds=[lock := locked("lock")], **options)
+    os.close(lock)
+    process.wait()
+
+
 def sleep_with_lock():
     locked("lock")
     time.sleep(600)
@@ -70,12 +81,12 @@ app.task(regex.function, name="unlimited_regex")
 
 @app.task(time_limit=2)
 def command(job):
-    subprocess.run(["sleep", "600"], pass_fds=[locked("lock")], check=True)
+    with_lock(["sleep", "600"])
 
 
 @app.task(time_limit=2)
 def orphan(job):
-    subprocess.run("sleep 600 &", shell=True, pass_fds=[locked("lock")], start_new_session=True, check=True)
+    with_lock("sleep 600 &", shell=True, start_new_session=True)
     wait_until("never")
 
 
@@ -98,7 +109,51 @@ async def own_timeout(job):
 
 @app.task(time_limit=2)
 async def async_command(job):
-    await (await asyncio.create_subprocess_exec("sleep", "600", pass_fds=[locked("lock")])).wait()
+    process = await asyncio.create_subprocess_exec("sleep", "600", pass_fds=[lock := locked("lock")])
+    os.close(lock)
+    await process.wait()
+
+
+@app.task(time_limit=0.5)
+def wait(job):
+    note("bad")
+    time.sleep(600)
+
+
+@app.task(time_limit=0.5)
+def burn(job):
+    note("bad")
+    # It gives the GIL up, so its process still answers.
+    hashlib.pbkdf2_hmac("sha256", b"", b"", 2**31 - 1)
+
+
+@app.task(time_limit=0.5)
+async def listen(job):
+    note("bad")
+    ours, _theirs = socket.socketpair()
+    ours.recv(1)
+
+
+@app.task
+async def async_neighbour(job):
+    await asyncio.to_thread(neighbour.function, job)
+
+
+@app.task(time_limit=2)
+def stubborn_command(job):
+    with_lock("trap '' TERM; sleep 600", shell=True)
+
+
+@functools.cache
+def browser():
+    note("browser", (process := subprocess.Popen(["sleep", "600"])).pid)
+    return process
+
+
+@app.task(time_limit=1)
+def browse(job, file="."):
+    assert browser().poll() is None
+    wait_until(file)
 
 
 @app.task(time_limit=2)
@@ -137,6 +192,11 @@ def family(job):
     note("pid", int(subprocess.check_output("sleep 600 >/dev/null & echo $!", shell=True, start_new_session=True)))
     note("pid")
     regex.function(job)
+
+
+@app.task
+def background(job):
+    note("pid", int(subprocess.check_output("sleep 0.2 >/dev/null & echo $!", shell=True)))
 
 
 @app.task
@@ -182,6 +242,24 @@ def start_sentry():
     sentry_sdk.init("http://key@127.0.0.1/1", transport=File, integrations=integrations, default_integrations=False)
 
 
+@app.on_start
+def start_browser():
+    if Path("shared").exists():
+        browser()
+
+
+@app.on_stop
+async def stop_browser():
+    note("stopped")
+    if Path("shared").exists():
+        browser().kill()
+
+
+if Path("hasty").exists():
+    local.GRACE = 0.5
+if Path("changed").exists():
+    app.task(pid.function, name="added", queue="other", cron="@yearly")
+    del app.tasks["nap"]
 if Path("sentry").exists():
     start_sentry()
 app.add_hook(Noting())
@@ -189,6 +267,7 @@ logging.basicConfig(filename="log", level=logging.INFO, format="%(levelname)s|%(
 signal.signal(signal.SIGUSR1, lambda *_: note("signal"))
 assert not Path("broken").exists(), "a broken deploy"
 if Path("hang").exists():
+    note("hanging")
     wait_until("go")
 if Path("port").exists():
     locked("port")

@@ -61,10 +61,11 @@ def lives(pid):
     return False
 
 
-@pytest.mark.parametrize("task", ["regex", "command", "orphan", "thread", "to_thread", "async_command"])
+@pytest.mark.parametrize("task", ["regex", "thread", "to_thread"])
 def test_a_job_that_ignores_its_time_limit_ends_with_all_that_it_has_started(site, task):
+    site.touch("hasty")
     site.send("neighbour", 3)
-    with site.worker():
+    with site.worker("--kill-after", "1"):
         until(lambda: len(site.noted("neighbour")) == 3)
         site.send(task, group="ordered")
         until(lambda: counts(site.client, "default")[3])
@@ -72,6 +73,20 @@ def test_a_job_that_ignores_its_time_limit_ends_with_all_that_it_has_started(sit
         # An attempt that overlapped the one before would have failed on the lock.
         assert site.settle() == [("dead", 2, KILLED)]
     assert site.noted("done") == [1, 1, 1]
+
+
+@pytest.mark.parametrize("task", ["command", "orphan", "async_command", "stubborn_command"])
+def test_a_time_limit_ends_the_subprocesses_of_a_job_and_costs_no_child(site, task):
+    site.send("neighbour")
+    site.send(task)
+    with site.worker():
+        until(lambda: counts(site.client, "default")[3])
+        site.touch("go")
+        [(_, attempts, error)] = site.settle()
+    assert (attempts, error, site.noted("neighbour")) == (2, "stopped at its time limit of 2 s", [1])
+    # SIGKILL comes late, so a busy machine can see the job as stuck for a moment.
+    assert len(site.noted("import")) == 1 or task == "stubborn_command"
+    assert re.search(r"is stopped, so this ends too: .*process \d+ \('sleep'\)", site.log())
 
 
 def test_no_attempt_overlaps_the_thread_that_a_failed_one_has_left(site):
@@ -82,12 +97,18 @@ def test_no_attempt_overlaps_the_thread_that_a_failed_one_has_left(site):
 
 
 def test_a_kill_waits_for_a_neighbour_with_a_single_attempt(site):
+    site.touch("hasty")
     site.send("single")
-    site.send("thread")
+    site.send("burn")
     with site.worker():
-        until(lambda: len(site.noted("import")) == 2)
+        until(lambda: "retiring process" in site.log())
+        # Beside other jobs, the kill comes once it has computed for 2 s.
+        site.send("nap", 8, group="in turn")
+        until(lambda: len(site.noted("done")) == 8)
+        assert (site.left()[0][0], len(site.noted("bad"))) == ("leased", 1)
         site.touch("go")
-        until(lambda: site.noted("done"))
+        until(lambda: len(site.noted("bad")) == 2)
+        assert site.left()[0][:2] == ("leased", 2)
 
 
 def test_a_worker_whose_new_child_hangs_is_not_ready(site):

@@ -8,6 +8,7 @@ note begin
 case $FTQUEUE_HEADER_TASK in
 sleep) sleep "$seconds" ;;
 hold) until [ -e open ]; do note tick && sleep 0.1; done ;;
+command) (until [ -e open ]; do note tick && sleep 0.1; done) ;;
 progress)
     printf 'ftqueue-progress %d 3\n' 1 2 >&2
     until [ -e open ]; do note tick && sleep 0.1; done

@@ -6,6 +6,8 @@ import logging
 import operator
 import os
 import signal
+import socket
+import subprocess
 import time
 
 import ftqueue
@@ -64,6 +66,43 @@ def snooze(job, seconds):
 @task
 def retry(job, seconds):
     raise ftqueue.Retry("busy", delay=seconds)
+
+
+@task
+def listen(job, seconds):
+    ours, theirs = socket.socketpair()
+    with ours, theirs:
+        ours.settimeout(seconds)
+        try:
+            # The stop arrives when the call returns.
+            with contextlib.suppress(TimeoutError):
+                ours.recv(1)
+        finally:
+            note("left", job)
+
+
+@task
+def command(job, seconds):
+    script = f"until [ -e open ]; do echo tick {job.id} {job.attempts} >>notes; sleep 0.1; done"
+    subprocess.run(["sh", "-c", script], check=True)
+
+
+@functools.cache
+def browser():
+    return subprocess.Popen(["sh", "-c", "until [ -e open ]; do echo helper $$ 0 >>notes; sleep 0.1; done"])
+
+
+@task
+def browse(job, seconds):
+    browser()
+    raise RuntimeError("no such page")
+
+
+@app.task
+def patient(job):
+    note("begin", job)
+    hold(job, 0)
+    note("end", job)
 
 
 def flow_task(function):

@@ -100,10 +100,12 @@ class FakeCluster:
             raise TypeError(f"the fake cluster has no option {min(unknown)!r}")
         app = await self._caller.run(lambda: self._prepare(app))
         queues, limit, attempts = options.get("queues") or app._queues(), options.get("limit", 1000), 0
-        while entry := self._next(queues, options.get("skip_delays", False)):
-            if (attempts := attempts + 1) > limit:
-                raise RuntimeError(f"jobs are left after {limit} attempts (the option limit): {view(entry, 'ready')}")
-            await self._attempt(app, entry, options.get("raise_errors", True), options.get("retry_at_once", True))
+        async with app._lifespan.running(self._caller):
+            while entry := self._next(queues, options.get("skip_delays", False)):
+                if (attempts := attempts + 1) > limit:
+                    left = view(entry, "ready")
+                    raise RuntimeError(f"jobs are left after {limit} attempts (the option limit): {left}")
+                await self._attempt(app, entry, options.get("raise_errors", True), options.get("retry_at_once", True))
 
     async def work_one(self, app: App | None = None, task: Any = None, *, raise_errors: bool = True) -> Sent:
         """`run_one` for asyncio."""
@@ -112,7 +114,8 @@ class FakeCluster:
         of_task = (each for each in self._store.waiting(queues) if is_for(task, each))
         if not (entry := next(of_task, None) if task else self._store.next_ready(app._queues())):
             raise LookupError(f"no job of {task.name} waits" if task else "no job of this app is ready")
-        await self._attempt(app, entry, raise_errors, retry_at_once=False)
+        async with app._lifespan.running(self._caller):
+            await self._attempt(app, entry, raise_errors, retry_at_once=False)
         return view(entry, self._store.state(entry), task)
 
     def _prepare(self, app: App | None) -> App:

@@ -20,31 +20,46 @@ def mark_of(leader: int, supervisor: int) -> str:
     return f"{supervisor}.{leader}"
 
 
-def kill(leader: int, supervisor: int) -> set[int]:
-    """Returns their ids when they have ended. Without Linux's /proc, it reaches only the leader's process group."""
+def kill(leader: int, supervisor: int) -> None:
+    """Returns when they have ended. Without Linux's /proc, it reaches only the leader's process group."""
     found: set[int] = set()
     deadline = time.monotonic() + _WAIT
     # Stopped processes neither fork nor make orphans while the search goes on.
     while (new := _members(_living(), leader, mark_of(leader, supervisor)) - found) and time.monotonic() < deadline:
         found |= new
-        _signal(new, signal.SIGSTOP)
+        send_signal(new, signal.SIGSTOP)
     found |= new
-    _signal([-leader, *found], signal.SIGKILL)
+    send_signal([-leader, *found], signal.SIGKILL)
     deadline = time.monotonic() + _WAIT
     while any(map(_status, found)) and time.monotonic() < deadline:
         time.sleep(0.005)
-    return found
 
 
-def any_is_child(pids: Iterable[int]) -> bool:
-    return any(status[0] == os.getpid() for status in map(_status, pids) if status)
+def descendants(pids: set[int], variable: str) -> set[int]:
+    """Those that live: these processes, those whose environment has this `NAME=VALUE`, and the descendants of both."""
+    living, entry = _living(), f"{variable}\0".encode()
+    return _with_descendants(living, {pid for pid in living if pid in pids or entry in _read(pid, "environ")})
 
 
-def may_live_on(children: Iterable[int]) -> bool:
-    """For a leader: whether one of these children runs, or an orphan that can be from them."""
-    living, me = _living(), os.getpid()
-    members = _members(living, me, os.environ.get(MARK, ""))
-    return not living or not members.isdisjoint(children) or bool(members - _with_descendants(living, {me}))
+def start_time(pid: int) -> int | None:
+    """In ticks since the boot. None if there is no such process."""
+    return int(fields[19]) if (fields := _stat(pid)) else None
+
+
+def name_of(pid: int) -> str:
+    """Without its arguments, which can have secrets."""
+    return f"process {pid} ({_read(pid, 'comm').decode(errors='replace').strip()!r})"
+
+
+def computes(pid: int, thread: int) -> bool:
+    """Whether the thread runs or waits for a core just now. Unlike its processor time, that holds on a busy machine."""
+    return _stat(pid, f"task/{thread}/stat")[:1] == [b"R"]
+
+
+def send_signal(pids: Iterable[int], number: int) -> None:
+    for pid in pids:
+        with contextlib.suppress(OSError):
+            os.kill(pid, number)
 
 
 def _members(living: dict[int, tuple[int, int]], leader: int, mark: str) -> set[int]:
@@ -66,20 +81,18 @@ def _living() -> dict[int, tuple[int, int]]:
 
 def _status(pid: int) -> tuple[int, int] | None:
     """Its parent and its session, unless it has ended."""
-    fields = _read(pid, "stat").rpartition(b") ")[2].split()
+    fields = _stat(pid)
     return (int(fields[1]), int(fields[3])) if fields and fields[0] not in b"ZX" else None
+
+
+def _stat(pid: int, name: str = "stat") -> list[bytes]:
+    return _read(pid, name).rpartition(b") ")[2].split()
 
 
 def _read(pid: int, name: str) -> bytes:
     with contextlib.suppress(OSError), open(f"/proc/{pid}/{name}", "rb") as file:
         return file.read()
     return b""
-
-
-def _signal(pids: Iterable[int], number: int) -> None:
-    for pid in pids:
-        with contextlib.suppress(OSError):
-            os.kill(pid, number)
 
 
 def _stand_guard() -> None:

@@ -1,4 +1,4 @@
-"""Memory in which a child notes when each job begins. Its supervisor can read that even after a crash.
+"""Memory in which a child notes when and on which thread each job begins. Its supervisor can read that even after a crash.
 
 A message says the same, but it wakes the supervisor and hands the GIL over, which costs more than a short job.
 """
@@ -8,7 +8,7 @@ import os
 import sys
 
 _PLACES = 1024
-_BYTES = 8 * _PLACES
+_BYTES = 16 * _PLACES
 
 
 def new_file() -> int | None:
@@ -22,7 +22,10 @@ def new_file() -> int | None:
 
 
 def times_in(file: int | None) -> "memoryview[float]":
-    """For each place, the monotonic time at which its job began, or 0. The file can be closed afterwards."""
+    """At each place, the monotonic time at which its job began, or 0. Its thread's id follows.
+
+    The file can be closed afterwards.
+    """
     if file is None:
         return memoryview(b"").cast("d")
     os.ftruncate(file, _BYTES)
@@ -34,7 +37,7 @@ class Board:
 
     def __init__(self, file: int | None) -> None:
         self._times = times_in(file)
-        self._free = list(range(len(self._times)))
+        self._free = list(range(0, len(self._times), 2))
         self._places: dict[int, int] = {}
 
     def assign(self, lease: int) -> int | None:
@@ -47,6 +50,9 @@ class Board:
 
     def began(self, lease: int) -> float:
         return self._times[self._places[lease]] if lease in self._places else 0
+
+    def thread(self, lease: int) -> int | None:
+        return int(self._times[self._places[lease] + 1]) if self.began(lease) else None
 
     def free(self, lease: int) -> None:
         """Only once the child has ended the job. Until then it can write, even if the job has gone back to its queue."""

@@ -9,20 +9,22 @@ import os
 import signal
 import socket
 import sys
+import threading
 import time
 import traceback
 from collections.abc import Callable
 
 from .._plain import family
-from .._tasks import offshoots
+from .._tasks import offshoots, remains
 from .._tasks.app import App
+from .._tasks.call import Call
 from .._tasks.job import Job
 from .._tasks.local import Local
 from .._tasks.outcome import CANCELLED, GiveBack
 from .._tasks.worker import WorkOptions
 from . import board, messages
 from .channel import Channel
-from .messages import Beat, Began, Done, Ended, Exit, Leave, Log, Logged, Ready, Run, Stop, TaskSummary
+from .messages import Beat, Began, Blocker, Closed, Done, Ended, Exit, Leave, Log, Logged, Ready, Run, Stop, Stuck
 
 log = logging.getLogger("ftqueue")
 # Seconds between two heartbeats.
@@ -42,9 +44,7 @@ def serve(load: Callable[[], App], options: WorkOptions, *, measures: bool) -> N
     # What a job has printed must not be lost with its process.
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(line_buffering=True)
-    with contextlib.suppress(OSError, ValueError, RuntimeError, AttributeError):
-        faulthandler.enable()
-        faulthandler.register(messages.dump_signal())
+    _answer_dump_signal(channel)
     for number in (signal.SIGUSR1, signal.SIGUSR2):
         # The supervisor always passes these on, because Python cannot see a handler that C code has set.
         if signal.getsignal(number) == signal.SIG_DFL:
@@ -71,16 +71,44 @@ def serve(load: Callable[[], App], options: WorkOptions, *, measures: bool) -> N
         app.run(**options)
 
 
+def _answer_dump_signal(channel: Channel) -> None:
+    def name_blocker(*_: object) -> None:
+        # Python runs a handler on the main thread, in the context of the code that it interrupts.
+        if (lease := offshoots.current_lease()) is not None:
+            channel.send(Blocker(lease))
+
+    signal.signal(messages.dump_signal(), name_blocker)
+    with contextlib.suppress(OSError, ValueError, RuntimeError, AttributeError):
+        faulthandler.enable()
+        faulthandler.register(messages.dump_signal(), chain=True)
+    # Otherwise the kernel would resume a call that waits for a socket, and the handler would not run.
+    signal.siginterrupt(messages.dump_signal(), True)
+
+
 class _Killable(Local):
-    def does_not_stop(self, job: Job) -> GiveBack:
-        """The supervisor judges and logs that, once it has killed this process."""
-        return GiveBack()
+    def __init__(self, app: App, channel: Channel) -> None:
+        super().__init__(app.tasks)
+        self._channel = channel
+
+    def threads_to_stop(self) -> dict[int, list[int]]:
+        return {call.job.item.lease: [it.native_id or 0 for it in remains.threads(call)] for call in self.stopping}
+
+    async def does_not_stop(self, call: Call, ending: asyncio.Task[None], failure: GiveBack | None) -> None:
+        """Keeps the job, so that no retry overlaps it. The supervisor decides when to kill this process."""
+        self._channel.send(Stuck(call.job.item.lease, failure, remains.describe(call), time.monotonic()))
+        await ending
+
+    def has_stopped(self, call: Call) -> None:
+        if call.offshoots.processes and call.offshoots.processes.has_ended_a_helper():
+            message = "replacing process %d: later jobs may need what ended with %r. Start helpers in app.on_start"
+            log.warning(message, os.getpid(), call.job)
+            self._channel.send(Leave())
 
 
 class _Child:
     def __init__(self, app: App, channel: Channel, began: "memoryview[float]", measures: bool) -> None:
         self._app, self._channel, self._began, self._measures = app, channel, began, measures
-        self._host = _Killable(app.tasks)
+        self._host = _Killable(app, channel)
         self._jobs: dict[int, tuple[Job, asyncio.Future[str], asyncio.Task[None]]] = {}
         self._done: list[int] = []
         self._exits = asyncio.Event()
@@ -88,19 +116,23 @@ class _Child:
     async def run(self, options: WorkOptions) -> None:
         loop = asyncio.get_running_loop()
         self._handle_signals(loop)
-        self._channel.send(self._ready(options))
-        loop.add_reader(self._channel.socket, self._read)
-        while not self._exits.is_set():
-            self._channel.send(Beat())
-            with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(self._exits.wait(), _BEAT)
+        async with self._app._lifespan.running():
+            self._channel.send(self._ready(options))
+            loop.add_reader(self._channel.socket, self._read)
+            while not self._exits.is_set():
+                self._channel.send(Beat(self._host.threads_to_stop()))
+                with contextlib.suppress(TimeoutError):
+                    await asyncio.wait_for(self._exits.wait(), _BEAT)
+        if self._host.stopping:
+            self._channel.send(Closed())
+            await loop.create_future()
         self._host.close()
 
     def _ready(self, options: WorkOptions) -> Ready:
         app = self._app
         tasks = {
-            name: TaskSummary(name, task.queue, task.topics, task.max_attempts, task.keep_result, task.time_limit)
-            for name, task in app.tasks.items()
+            name: messages.TaskSummary(name, it.queue, it.topics, it.max_attempts, it.keep_result, it.time_limit)
+            for name, it in app.tasks.items()
         }
         settings, takes_hangup = app.client._session.shared.settings, signal.getsignal(signal.SIGHUP) != signal.SIG_DFL
         return Ready(settings, tasks, app._queues(), app._declared, options, takes_hangup)
@@ -150,6 +182,7 @@ class _Child:
             if place is None:
                 self._channel.send(Began(job.item.lease, self._app.tasks[job.task].time_limit))
             else:
+                self._began[place + 1] = threading.current_thread().native_id or 0
                 self._began[place] = time.monotonic()
             return time.monotonic() < deadline
 

@@ -12,7 +12,8 @@ import time
 from collections.abc import Callable
 
 from .._plain import family
-from .process import Process, ending
+from .attempt import ending
+from .process import Process
 
 log = logging.getLogger("ftqueue")
 # The longest pause after a start that failed, in seconds.
@@ -79,6 +80,7 @@ class Children:
             if not child.ready and not child.is_ending and time.monotonic() > child.started + self._longest_start:
                 log.warning("killing process %d: it hangs while it loads the application", child.pid)
                 child.kill(dump=True)
+        self._reap_orphans()
         self._note()
 
     def kill(self) -> None:
@@ -91,6 +93,15 @@ class Children:
         for child in self.all:
             (child.kill if child.attempts else child.exit)()
         await self.until(lambda: not self.all)
+
+    def _reap_orphans(self) -> None:
+        """As process 1 of a container, the supervisor inherits what jobs leave behind. Each child has its own waiter."""
+        if sys.platform == "linux":
+            with contextlib.suppress(ChildProcessError):
+                while ended := os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT):
+                    if any(child.pid == ended.si_pid for child in self.all):
+                        return
+                    os.waitpid(ended.si_pid, 0)
 
     def _note(self) -> None:
         for child in self.all.copy():

@@ -23,6 +23,8 @@ _FRESH = (
     f"import json, os, sys; sys.path[:], *plan = json.loads(os.environ.pop('{_PLAN}')); "
     f"import {__name__} as it; it.resume(*plan)"
 )
+_KILL_AFTER = 600.0
+_RETIRED_EACH = 4
 _UNITS = {"MB": 10**6, "GB": 10**9, "MIB": 1 << 20, "GIB": 1 << 30}
 
 
@@ -35,6 +37,10 @@ def add_flags(parser: argparse.ArgumentParser) -> None:
     add("--name", help="how operators see this worker (host:pid)")
     add("--recycle-jobs", type=_count, metavar="N", help="replace a process after so many jobs (never)")
     add("--recycle-memory", type=_bytes, metavar="SIZE", help="replace a process that has used this, as 512MiB (never)")
+    add(
+        "--kill-after", type=_seconds, metavar="SECONDS", help="kill a process whose job does not stop after this (600)"
+    )
+    add("--max-retired", type=_count, metavar="N", help="how many such processes can wait (4 for each of --processes)")
     add("--max-backoff", type=float, metavar="SECONDS", help="slow down a failing task, by up to this pause (off)")
     add("--health", metavar="HOST:PORT", help="answer /livez and /readyz over HTTP")
 
@@ -58,11 +64,15 @@ def work(load: Callable[[], App], flags: Mapping[str, Any], module: str, *, is_l
         return
     can_supervise = os.name == "posix" and not getattr(sys, "frozen", False)
     processes = int(can_supervise) if flags["processes"] is None else flags["processes"]
-    size = Size(processes, flags["recycle_jobs"], flags["recycle_memory"])
+    kill_after = _KILL_AFTER if flags["kill_after"] is None else flags["kill_after"]
+    max_retired = _RETIRED_EACH * processes if flags["max_retired"] is None else flags["max_retired"]
+    size = Size(processes, flags["recycle_jobs"], flags["recycle_memory"], kill_after, max_retired)
     command, watched = _command_line(), module if flags["reload"] else None
     if not processes:
         if size.recycle_jobs or size.recycle_memory:
             raise ValueError("--recycle-jobs and --recycle-memory need the supervisor")
+        if flags["kill_after"] is not None or flags["max_retired"] is not None:
+            raise ValueError("--kill-after and --max-retired need the supervisor")
         _work_here(load, options, command, watched)
     elif not can_supervise:
         raise ValueError("--processes needs a Unix system, and a program that is not frozen")
@@ -110,6 +120,12 @@ def _count(text: str) -> int:
     if not text.isdecimal():
         raise argparse.ArgumentTypeError(f"expected a whole number, not {text!r}")
     return int(text)
+
+
+def _seconds(text: str) -> float:
+    if not re.fullmatch(r"\d{1,9}(\.\d+)?", text):
+        raise argparse.ArgumentTypeError(f"expected a number of seconds, not {text!r}")
+    return float(text)
 
 
 def _bytes(text: str) -> int:

@@ -61,7 +61,11 @@ class Log:
 
 
 class Exit:
-    """From the parent, to a child without jobs."""
+    """From the parent, to a child that has no jobs, or only stuck ones."""
+
+
+class Closed:
+    """The child has run its stop hooks. It cannot exit, because of its stuck jobs."""
 
 
 @dataclass
@@ -116,8 +120,33 @@ class Done:
     memory: int
 
 
+@dataclass
+class Stuck:
+    """The job's work goes on although it must stop. `Ended` follows if it ends after all.
+
+    Attributes:
+        failure: Set if the job had failed by itself.
+        remains: What goes on, for the log.
+    """
+
+    lease: int
+    failure: GiveBack | None
+    remains: str
+    since: float
+
+
+@dataclass
+class Blocker:
+    """The answer to the dump signal: this job's code runs on the event loop."""
+
+    lease: int
+
+
+@dataclass
 class Beat:
-    """The child's event loop runs."""
+    """The child's event loop runs. `threads` has the system's ids of the threads of jobs that must stop, by lease."""
+
+    threads: dict[int, list[int]]
 
 
 class Logged:
@@ -125,4 +154,4 @@ class Logged:
 
 
 class Leave:
-    """A signal has asked the child to end."""
+    """The child asks to be replaced: a signal has told it to end, or it has lost a helper."""

@@ -13,7 +13,6 @@ from .._tasks.app import App
 from .._tasks.worker import CONCURRENCY, Worker
 from ..errors import Error
 from . import logs
-from .messages import Ready
 from .pool import Pool, Size
 
 # Seconds after the third signal in which jobs can still be given back.
@@ -61,7 +60,7 @@ class _Supervisor:
                     lambda: self._stop.is_set() or children.all and all(it.ready for it in children.all)
                 )
                 if not self._stop.is_set():
-                    await self._work(next(child.ready for child in children.all if child.ready))
+                    await self._work()
         finally:
             if watching:
                 watching.cancel()
@@ -69,16 +68,18 @@ class _Supervisor:
             await children.end()
         return children.gave_up.result() if children.gave_up.done() and not self.signals else 0
 
-    async def _work(self, ready: Ready) -> None:
-        loop = asyncio.get_running_loop()
+    async def _work(self) -> None:
+        loop, ready = asyncio.get_running_loop(), self._pool.code.newest
+        assert ready
         # Under `nohup`, later children must inherit that SIGHUP is ignored.
         hangup = [signal.SIGHUP] if ready.takes_hangup and signal.getsignal(signal.SIGHUP) == signal.SIG_DFL else []
         for number in (signal.SIGUSR1, signal.SIGUSR2, *hangup):
             loop.add_signal_handler(number, self._pass_on, number)
         loop.add_signal_handler(signal.SIGTSTP, self._suspend)
-        self._pool.tasks, self._pool.concurrency = ready.tasks, ready.options.get("concurrency", CONCURRENCY)
+        self._pool.concurrency = ready.options.get("concurrency", CONCURRENCY)
         clients = App(**dataclasses.asdict(ready.settings))._clients
         self._worker = Worker(clients, self._pool, ready.queues, ready.declared, ready.options)
+        self._pool.on_slots, self._pool.code.on_change = self._worker.wake, self._worker.adopt
         await self._worker.run(self._stop)
 
     def _drain(self) -> None:

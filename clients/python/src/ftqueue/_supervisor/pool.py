@@ -2,16 +2,19 @@
 
 import asyncio
 import logging
+import math
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from .._tasks import outcome
 from .._tasks.job import Job
 from .._tasks.outcome import NOT_BEGUN, GiveBack
 from ..values import Item
+from .attempt import Attempt
 from .children import Children
-from .messages import TaskSummary
-from .process import BEGIN_WITHIN, Attempt, Process
+from .code import Code
+from .process import BEGIN_WITHIN, Process
 
 log = logging.getLogger("ftqueue")
 # In seconds: how often the children are checked, and after which silence of one the worker is not live.
@@ -23,41 +26,54 @@ _TURN_WITHIN = 30.0
 
 @dataclass(frozen=True)
 class Size:
-    """How many children there are, and after how many jobs or bytes each is replaced."""
+    """How many children there are, and when each is replaced. The fields are the flags of the same names."""
 
     processes: int
     recycle_jobs: int | None
     recycle_memory: int | None
+    kill_after: float
+    max_retired: int
 
 
 class Pool:
-    """A `Host`. Suspects run one after the other in a child that is set aside, while other jobs go on."""
+    """A `Host`. The oldest sound children take the jobs. Any further one is a spare, which is ready to replace them.
+
+    Suspects run one after the other in a child that is set aside, while other jobs go on.
+
+    Attributes:
+        concurrency: How many jobs a child runs at once; 0 until the worker has begun.
+        on_slots: Called when other children take the jobs.
+    """
 
     isolates = True
 
     def __init__(self, command: list[str], size: Size) -> None:
-        self.tasks: dict[str, TaskSummary] = {}
-        # How many jobs a child runs at once.
+        self.code = Code()
+        self.tasks = self.code.tasks
         self.concurrency = 0
+        self.on_slots: Callable[[], None] = lambda: None
         self.children = Children(command, self._arrange)
         self._size = size
         # The jobs that wait for a child.
         self._ordinary: list[Attempt] = []
         self._suspects: list[Attempt] = []
         self._aside: Process | None = None
+        self._last_takers: list[Process] = []
         self._is_draining = self._will_arrange = False
         self._tick()
 
     def slots(self) -> int:
-        each = self.concurrency
-        late = time.monotonic() - BEGIN_WITHIN
-        # Jobs can wait for a child that has just started.
-        unsound = [it for it in self._regular() if not it.is_sound() and (it.ready or it.started < late)]
-        unusable = sum(each - len(child.attempts) for child in unsound)
+        each, processes, children = self.concurrency, self._size.processes, self.children.all
+        # A job that no child can take now is left to other workers.
+        free = sum(each - len(child.attempts) for child in self._takers())
+        if self._aside:
+            # The child in its place starts only when a job needs it.
+            free += each * max(processes - len(self._regular()), 0)
+        stuck = sum(len(child.stuck) for child in children)
+        healthy = sum(len(child.attempts) for child in children) - stuck
         # All suspects share one slot.
         suspects = len(self._suspects) + bool(self._aside and self._aside.attempts)
-        processes = self._size.processes
-        return min(max(processes, len(self._regular())) * each - unusable, processes * each) + max(suspects - 1, 0)
+        return min(healthy + free, processes * each) + stuck + max(suspects - 1, 0)
 
     def admits(self, item: Item) -> bool:
         # No crash makes more suspects. Further ones are left to other workers.
@@ -111,7 +127,10 @@ class Pool:
         if self._is_draining:
             for attempt in self._ordinary + self._suspects:
                 self._withdraw(attempt)
+            self._retire()
             return
+        self.code.follow(self.children.all)
+        self._retire()
         for child in self.children.all:
             self._recycle(child)
         self._place_suspect()
@@ -119,14 +138,60 @@ class Pool:
         self._resize()
 
     def _regular(self) -> list[Process]:
-        return [it for it in self.children.all if it is not self._aside and not it.is_leaving and not it.is_ending]
+        return [
+            it for it in self.children.all if not (it is self._aside or it.is_leaving or it.is_retired or it.is_ending)
+        ]
+
+    def _takers(self) -> list[Process]:
+        return [child for child in self._regular() if child.is_sound()][: self._size.processes]
+
+    def _must_stand_in(self, child: Process) -> bool:
+        """Whether it must take jobs for a little longer, because its replacement is on the way."""
+        if self._is_draining or self.children.failures or not (self.children.is_starting() or self._has_room()):
+            return False
+        sound = [it for it in self._regular() if it.is_sound()]
+        return child in sound and len(sound) <= self._size.processes
+
+    def _has_room(self) -> bool:
+        """Whether another child can start. Retired ones have their own bound."""
+        return sum(not child.is_retired for child in self.children.all) <= 2 * self._size.processes
+
+    def _retire(self) -> None:
+        """A stuck job must not cost its neighbours their work. But it can hold locks and its group, so there are bounds."""
+        size, troubled = self._size, [child for child in self.children.all if child.stuck and not child.is_ending]
+        if not troubled:
+            return
+        troubled.sort(key=_stuck_since)
+        for child in troubled:
+            others = len(child.attempts) - len(child.stuck)
+            if not child.is_retired and (len(child.stuck) >= self.concurrency or not self._must_stand_in(child)):
+                child.is_retired = True
+                message = "retiring process %d: it ends after its %d other jobs, or in %g s at most"
+                log.info(message, child.pid, others, size.kill_after)
+            if child.is_retired and not others:
+                child.exit()
+            elif _stuck_since(child) + size.kill_after < time.monotonic():
+                child.kill_for(child.stuck[0], f"has not stopped within {size.kill_after:g} s (--kill-after)")
+        retired = [child for child in troubled if child.is_retired and not child.is_ending]
+        if len(retired) > size.max_retired:
+            # Jobs with a single attempt could not run again.
+            oldest = min(retired, key=Process.has_single_attempts)
+            oldest.kill_for(oldest.stuck[0], f"does not stop, and {len(retired)} processes are retired (--max-retired)")
+
+    def _is_spent(self, child: Process) -> bool:
+        return child.jobs_so_far >= (self._size.recycle_jobs or math.inf) or self._is_full(child)
+
+    def _is_full(self, child: Process) -> bool:
+        return child.memory >= (self._size.recycle_memory or math.inf)
 
     def _recycle(self, child: Process) -> None:
-        uses = ((child.jobs_so_far, self._size.recycle_jobs), (child.memory, self._size.recycle_memory))
-        if not child.is_leaving and any(most and used >= most for used, most in uses) and self._may_leave(child):
-            peak = f", at {child.memory >> 20} MiB" if child.memory else ""
-            log.info("replacing process %d after %d jobs%s", child.pid, child.jobs_so_far, peak)
-            child.is_leaving = True
+        if not child.is_leaving and self._is_spent(child) and self._may_leave(child):
+            # More jobs could exhaust the memory, or undo the isolation that the flags ask for.
+            is_strict = self._is_full(child) or 1 in (self.concurrency, self._size.recycle_jobs)
+            if is_strict or not self._must_stand_in(child):
+                peak = f", at {child.memory >> 20} MiB" if child.memory else ""
+                log.info("replacing process %d after %d jobs%s", child.pid, child.jobs_so_far, peak)
+                child.is_leaving = True
         if child.is_leaving and not child.attempts:
             child.exit()
 
@@ -141,7 +206,7 @@ class Pool:
         if not self._suspects:
             return
         regular = self._regular()
-        if not self._aside and (child := _least_busy(regular)):
+        if not self._aside and (child := min(filter(Process.is_sound, regular), key=_load, default=None)):
             is_spare = not child.attempts and (not self._ordinary or len(regular) > self._size.processes)
             # If no further process can start, the suspect waits until this one is empty.
             if is_spare or self.children.failures:
@@ -150,26 +215,41 @@ class Pool:
             self._aside.run(self._suspects.pop(0))
 
     def _place_ordinary(self) -> None:
-        while self._ordinary and (child := _least_busy(self._regular())):
-            if len(child.attempts) >= self.concurrency:
-                return
+        takers = self._takers()
+        while self._ordinary and takers and len((child := min(takers, key=_load)).attempts) < self.concurrency:
             child.run(self._ordinary.pop(0))
-            self._recycle(child)
+            if self._size.recycle_jobs:
+                self._recycle(child)
+                takers = self._takers()
+        if takers != self._last_takers:
+            self._last_takers = takers
+            self.on_slots()
 
     def _resize(self) -> None:
-        regular, wanted = self._regular(), self._size.processes
+        size, children, regular = self._size, self.children, self._regular()
         # A further process costs memory, so it starts only if suspects and other jobs both need one.
         if self._aside:
-            needed = wanted - (not self._ordinary)
+            needed = size.processes - (not self._ordinary)
         else:
-            needed = wanted + bool(self._suspects and not self.children.is_starting())
+            needed = size.processes + bool(self._suspects and not children.is_starting())
+        # After a failed start, the application may be one that cannot be loaded twice.
+        if self.concurrency and not children.failures:
+            replaced = sum(bool(child.stuck) or self._is_spent(child) for child in regular)
+            if spares := max(replaced, bool(size.recycle_jobs or size.recycle_memory)):
+                needed = max(needed, size.processes + spares)
         # A child that ends can still hold a port or a lock that its replacement needs.
-        ending = sum(child.is_about_to_end() for child in self.children.all)
-        if len(regular) + ending < needed and len(self.children.all) <= 2 * wanted:
-            self.children.start()
-        elif len(regular) > wanted and not self._suspects and not self.children.is_starting():
-            min(reversed(regular), key=lambda child: len(child.attempts)).is_leaving = True
+        ending = sum(child.is_about_to_end() for child in children.all)
+        is_calm = not self._suspects and not children.is_starting()
+        if len(regular) + ending < needed and self._has_room():
+            children.start()
+        elif len(regular) > max(needed, size.processes) and is_calm:
+            for child in [it for it in regular if not it.attempts][-1:]:
+                child.is_leaving = True
 
 
-def _least_busy(children: list[Process]) -> Process | None:
-    return min(filter(Process.is_sound, children), key=lambda child: len(child.attempts), default=None)
+def _stuck_since(child: Process) -> float:
+    return min(it.stuck.since for it in child.stuck if it.stuck)
+
+
+def _load(child: Process) -> int:
+    return len(child.attempts)

@@ -15,6 +15,7 @@ from .events import new_event
 from .hooks import Hook, Send, around_send
 from .job import Job
 from .keys import TaskKeys
+from .lifespan import Lifespan
 from .result_task import ResultDecorator, ResultTask
 from .results import Bounds
 from .signals import handle_signals
@@ -24,6 +25,7 @@ from .worker import Worker, WorkOptions
 
 P = ParamSpec("P")
 R = TypeVar("R")
+H = TypeVar("H", bound=Callable[[], object])
 
 
 class App:
@@ -60,6 +62,7 @@ class App:
         self._declared = Declared(name or "")
         self._keys = TaskKeys()
         self._hooks: list[Hook] = []
+        self._lifespan = Lifespan()
         self._clients = _both(Client(endpoints, **options))
 
     @property
@@ -167,6 +170,25 @@ class App:
         if hook not in self._hooks:
             self._hooks.append(hook)
 
+    def on_start(self, hook: H) -> H:
+        """A decorator for a function without arguments, which each process of a worker calls before its first job.
+
+        Start shared helpers here, such as a browser or a pool of connections. They belong to no job, so no job's time
+        limit ends them. `async def` runs on the jobs' event loop, and `def` on a thread. If it raises, the process does
+        not start, and no stop hook runs.
+        """
+        self._lifespan.starts.append(hook)
+        return hook
+
+    def on_stop(self, hook: H) -> H:
+        """The same after a process's last job. The hook that was added last runs first. An exception is only logged.
+
+        Under the supervisor, all have 30 s together, or 5 s beside a job that does not stop. They do not run if the
+        process crashes, or is killed while other jobs run.
+        """
+        self._lifespan.stops.append(hook)
+        return hook
+
     def queue(self, name: str, *, work: bool | None = None, **settings: Unpack[QueueSettings]) -> None:
         """Declares settings of a queue. `declare` stores them.
 
@@ -205,8 +227,9 @@ class App:
         if App._as_child and await App._as_child(self, options):
             return
         worker = self._worker(options)
-        with contextlib.nullcontext() if stop else handle_signals(worker):
-            await worker.run(stop)
+        async with self._lifespan.running():
+            with contextlib.nullcontext() if stop else handle_signals(worker):
+                await worker.run(stop)
 
     def run(self, **options: Unpack[WorkOptions]) -> None:
         """`work` for a program without an event loop."""

@@ -6,6 +6,7 @@ import contextvars
 import functools
 import inspect
 import json
+import threading
 import time
 import traceback
 from collections.abc import Awaitable, Callable, Iterator
@@ -27,11 +28,12 @@ from .time_limit import TimeLimit
 
 
 class Call:
-    """One call. It does nothing if `may_begin` says no."""
+    """One call. It does nothing if `may_begin` says no. `thread` is set while a plain function runs."""
 
     def __init__(self, task: Task[Any], job: Job, limit: TimeLimit | None, may_begin: Callable[[], bool]) -> None:
         self.task, self.job, self.limit, self._may_begin = task, job, limit, may_begin
-        self.offshoots = Offshoots()
+        self.offshoots = Offshoots(job.item.lease)
+        self.thread: threading.Thread | None = None
         job.endpoints = task._app.client._endpoints
         job._hooked = functools.partial(follow_up_event, task._app._hooks, job.endpoints)
 
@@ -42,11 +44,19 @@ class Call:
                 return await self._finish(*rest) if (rest := self._begin()) else None
             context = contextvars.copy_context()
             # A plain function can return an awaitable too, such as a decorator's wrapper around an async one.
-            if rest := await threads.run(lambda: context.run(self._begin)):
+            try:
+                rest = await threads.run(lambda: self._begin_on_thread(context))
+            finally:
+                self.thread = None
+            if rest:
                 return await asyncio.create_task(self._finish(*rest), context=context)
         except BaseException as error:  # noqa: BLE001 - not even sys.exit in a job may end the worker
             return error
         return None
+
+    def _begin_on_thread(self, context: contextvars.Context) -> tuple[Awaitable[object], contextlib.ExitStack] | None:
+        self.thread = threading.current_thread()
+        return context.run(self._begin)
 
     def _begin(self) -> tuple[Awaitable[object], contextlib.ExitStack] | None:
         """Leaves the hooks, unless the job goes on in an awaitable."""

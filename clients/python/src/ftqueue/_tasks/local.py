@@ -1,14 +1,12 @@
 """Runs attempts in this process, and stops them."""
 
 import asyncio
-import dataclasses
-import functools
 import logging
 from collections.abc import Callable, Mapping
 from typing import Any
 
 from ..values import Item
-from . import outcome
+from . import outcome, remains
 from .call import Call
 from .causes import free_frames, only_retries
 from .host import GRACE
@@ -23,8 +21,8 @@ from .time_limit import Stalls, TimeLimit, reached
 log = logging.getLogger("ftqueue")
 # A job can block the process in ways that are not traced to it. So its limit moves only this often.
 _EXTENSIONS = 3
-# Seconds between two looks at what a stopped job has left running.
-_POLL = 0.1
+# The share of the grace period that a stopped job's processes have. In the rest, the job notices their end.
+_FOR_PROCESSES = 0.8
 # The most seconds for what a failed job has left running.
 _LINGER = 60.0
 
@@ -35,6 +33,9 @@ class Local:
     Args:
         on_error: For tests. It gets each exception that ends a job, except a `Retry`, with its local variables.
         on_limit: Gets a job with a time limit, and the seconds within which it must end; None once it has.
+
+    Attributes:
+        stopping: The calls that were stopped, and have not ended.
     """
 
     isolates = False
@@ -55,6 +56,7 @@ class Local:
         self._started = self._running = 0
         # The jobs that go on although they were stopped, each with its queue and id.
         self._stuck: dict[asyncio.Task[None], tuple[str, int]] = {}
+        self.stopping: set[Call] = set()
         follow_pools()
 
     def slots(self) -> int:
@@ -140,33 +142,41 @@ class Local:
 
     async def _failed(self, call: Call, back: GiveBack, stop: asyncio.Future[str]) -> GiveBack:
         """Keeps the job while its work goes on, as after a timeout around `to_thread`. A retry would overlap that."""
-        # A job that asks to run again may have started a process in order to check on it then.
-        works = functools.partial(call.offshoots.any_works, processes=back.is_fault)
-        if not works():
+        if not call.offshoots.any_works():
             return back
-        ending = asyncio.create_task(_until_not(works))
+        ending = asyncio.create_task(remains.end_of_work(call))
         either: list[asyncio.Future[Any]] = [ending, stop]
         left = min(call.limit.left() + GRACE, _LINGER) if call.limit else _LINGER
         await asyncio.wait(either, timeout=left, return_when=asyncio.FIRST_COMPLETED)
-        return back if ending.done() else self._stuck_until(ending, call.job, back)
+        if not ending.done():
+            self._note_stopping(call, ending)
+            await self.does_not_stop(call, ending, back)
+        return back
 
     async def _stopped(self, call: Call, running: asyncio.Task[BaseException | None]) -> GiveBack:
-        job, ending = call.job, asyncio.create_task(_end_of(call, running))
+        job, ending = call.job, asyncio.create_task(remains.end(call, running, _FOR_PROCESSES * GRACE))
+        self._note_stopping(call, ending)
         await asyncio.wait([ending], timeout=GRACE)
         if self._on_error and not job.cancelled:
             self._on_error(job, JobStopped(job._stopped))
-        if ending.done():
-            return outcome.stopped(job, job._stopped)
-        return self._stuck_until(ending, job, self.does_not_stop(job))
-
-    def _stuck_until(self, ending: asyncio.Task[None], job: Job, back: GiveBack) -> GiveBack:
-        self._stuck[ending] = (job.item.queue, job.id)
-        ending.add_done_callback(self._stuck.pop)
-        return dataclasses.replace(back, is_stuck=True)
-
-    def does_not_stop(self, job: Job) -> GiveBack:
-        log.error("%r does not stop, and keeps its slot. Only `python -m ftqueue` can kill a job", job)
+        if not ending.done():
+            await self.does_not_stop(call, ending, None)
+        self.has_stopped(call)
         return outcome.stopped(job, job._stopped)
+
+    def _note_stopping(self, call: Call, ending: asyncio.Task[None]) -> None:
+        self.stopping.add(call)
+        ending.add_done_callback(lambda _: self.stopping.discard(call))
+
+    async def does_not_stop(self, call: Call, ending: asyncio.Task[None], failure: GiveBack | None) -> None:
+        """The job goes back to its queue when this returns. `failure` is set if the job had failed by itself."""
+        message = "%r does not stop, and keeps its slot: %s. Only `python -m ftqueue` can kill a job"
+        log.log(logging.WARNING if failure else logging.ERROR, message, call.job, remains.describe(call))
+        self._stuck[ending] = (call.job.item.queue, call.job.id)
+        ending.add_done_callback(self._stuck.pop)
+
+    def has_stopped(self, call: Call) -> None:
+        """A subclass can look at what the stop has ended."""
 
     def _raised(self, job: Job, error: BaseException) -> GiveBack:
         back = outcome.raised(job, error)
@@ -175,15 +185,3 @@ class Local:
         else:
             free_frames(error)
         return back
-
-
-async def _end_of(call: Call, running: asyncio.Task[BaseException | None]) -> None:
-    """Waits until nothing is left of a stopped job. It is cancelled too if the job never began."""
-    if (error := await running) is not None:
-        free_frames(error)
-    await _until_not(call.offshoots.any_runs)
-
-
-async def _until_not(goes_on: Callable[[], bool]) -> None:
-    while goes_on():
-        await asyncio.sleep(_POLL)

@@ -12,22 +12,24 @@ import multiprocessing.process
 import subprocess
 import threading
 import weakref
-from collections import deque
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from .._plain import family
+from .subprocesses import Subprocesses
 
-_MOST_PROCESSES = 10_000
+# `env` is the next parameter of `Popen`.
+_BEFORE_ENV = 10
 
 
 class Offshoots:
-    """Those of one job."""
+    """Those of the job with this lease. `processes` is None until it has started one."""
 
-    def __init__(self) -> None:
+    def __init__(self, lease: int) -> None:
+        self.lease = lease
+        self.processes: Subprocesses | None = None
         self._futures: set[Any] = set()
         self._threads: set[weakref.ref[threading.Thread]] = set()
-        self._processes: deque[int] = deque(maxlen=_MOST_PROCESSES)
+        self._borrowed: set[threading.Thread] = set()
 
     @contextlib.contextmanager
     def collecting(self) -> Iterator[None]:
@@ -37,61 +39,108 @@ class Offshoots:
         finally:
             _current.set(None)
 
-    def any_works(self, *, processes: bool) -> bool:
-        """Leaves out threads and asyncio tasks, which are often a library's idle helpers."""
-        if any(isinstance(future, concurrent.futures.Future) for future in self._futures.copy()):
-            return True
-        return processes and family.any_is_child(self._processes.copy())
+    def any_works(self) -> bool:
+        """Leaves out threads, asyncio tasks and processes, which are often idle helpers that later jobs use too."""
+        return any(isinstance(future, concurrent.futures.Future) for future in self._futures.copy())
 
     def any_runs(self) -> bool:
-        if self._futures or any((thread := each()) and thread.is_alive() for each in self._threads.copy()):
-            return True
-        return bool(self._processes) and family.may_live_on(self._processes.copy())
+        return bool(self._futures or self.threads() or (self.processes and self.processes.may_run()))
 
-    def _add_future(self, _: object, future: Any) -> None:
+    def threads(self) -> list[threading.Thread]:
+        """Its own, and those of pools that work for it now."""
+        own = [thread for each in self._threads.copy() if (thread := each()) and thread.is_alive()]
+        return [*own, *self._borrowed.copy()]
+
+    def tasks(self) -> list[asyncio.Task[Any]]:
+        return [future for future in self._futures.copy() if isinstance(future, asyncio.Task)]
+
+    def _run_in_pool(self, function: Callable[..., object], /, *args: object, **kwargs: object) -> object:
+        self._borrowed.add(thread := threading.current_thread())
+        try:
+            with self.collecting():
+                return function(*args, **kwargs)
+        finally:
+            self._borrowed.discard(thread)
+
+    def _add_future(self, future: Any) -> Any:
         self._futures.add(future)
         future.add_done_callback(self._futures.discard)
+        return future
 
-    def _add_thread(self, thread: threading.Thread, _: object) -> None:
-        self._threads.add(weakref.ref(thread, self._threads.discard))
-
-    def _add_process(self, process: Any, _: object) -> None:
-        self._processes.append(process.pid)
+    def _subprocesses(self) -> Subprocesses:
+        self.processes = self.processes or Subprocesses(self.lease)
+        return self.processes
 
 
 _current: contextvars.ContextVar[Offshoots | None] = contextvars.ContextVar("ftqueue_offshoots", default=None)
 
 
+def current_lease() -> int | None:
+    """That of the job whose code runs in this thread now."""
+    return offshoots.lease if (offshoots := _current.get()) else None
+
+
 @functools.cache
 def follow_pools() -> None:
     """Follows calls in pools of threads or processes. Such a call is always work of the job that makes it."""
-    for pool in (concurrent.futures.ThreadPoolExecutor, concurrent.futures.ProcessPoolExecutor):
-        _follow(pool, "submit", Offshoots._add_future, is_pool=True)
+    _follow(concurrent.futures.ThreadPoolExecutor, "submit", _submit_to_thread)
+    _follow(concurrent.futures.ProcessPoolExecutor, "submit", _submit)
 
 
 @functools.cache
 def follow_all() -> None:
     """Also follows what can be a library's helper, and never end. So this is only for a process that can be replaced."""
-    _follow(asyncio.BaseEventLoop, "create_task", Offshoots._add_future)
-    _follow(threading.Thread, "start", Offshoots._add_thread)
-    _follow(subprocess.Popen, "__init__", Offshoots._add_process)
-    _follow(multiprocessing.process.BaseProcess, "start", Offshoots._add_process)
+    _follow(asyncio.BaseEventLoop, "create_task", _create_task)
+    _follow(threading.Thread, "start", _start_thread)
+    _follow(subprocess.Popen, "__init__", _open_process)
+    _follow(multiprocessing.process.BaseProcess, "start", _start_process)
 
 
-def _follow(owner: type, name: str, add: Callable[[Offshoots, Any, Any], None], *, is_pool: bool = False) -> None:
+def _follow(owner: type, name: str, in_job: Callable[..., object]) -> None:
     original = getattr(owner, name)
 
     @functools.wraps(original)
-    def start(self: object, /, *args: object, **kwargs: object) -> object:
+    def start(*args: object, **kwargs: object) -> object:
         if (offshoots := _current.get()) is None:
-            return original(self, *args, **kwargs)
-        # The threads and processes of a pool belong to no job.
-        token = _current.set(None if is_pool else offshoots)
-        try:
-            result = original(self, *args, **kwargs)
-        finally:
-            _current.reset(token)
-        add(offshoots, self, result)
-        return result
+            return original(*args, **kwargs)
+        return in_job(offshoots, original, *args, **kwargs)
 
     setattr(owner, name, start)
+
+
+def _submit(offshoots: Offshoots, submit: Any, /, *args: object, **kwargs: object) -> object:
+    # The threads and processes of a pool belong to no job.
+    token = _current.set(None)
+    try:
+        return offshoots._add_future(submit(*args, **kwargs))
+    finally:
+        _current.reset(token)
+
+
+def _submit_to_thread(offshoots: Offshoots, submit: Any, pool: Any, call: Any, /, *args: Any, **kwargs: Any) -> object:
+    # A subclass can send the call to another interpreter.
+    if type(pool) is concurrent.futures.ThreadPoolExecutor:
+        call = functools.partial(offshoots._run_in_pool, call)
+    return _submit(offshoots, submit, pool, call, *args, **kwargs)
+
+
+def _create_task(offshoots: Offshoots, create: Any, /, *args: object, **kwargs: object) -> object:
+    return offshoots._add_future(create(*args, **kwargs))
+
+
+def _start_thread(offshoots: Offshoots, start: Any, thread: threading.Thread) -> None:
+    start(thread)
+    offshoots._threads.add(weakref.ref(thread, offshoots._threads.discard))
+
+
+def _open_process(offshoots: Offshoots, start: Any, process: object, /, *args: object, **kwargs: object) -> None:
+    processes = offshoots._subprocesses()
+    if len(args) <= _BEFORE_ENV:
+        kwargs["env"] = processes.marked(kwargs.get("env"))
+    start(process, *args, **kwargs)
+    processes.add(process)
+
+
+def _start_process(offshoots: Offshoots, start: Any, process: object) -> None:
+    start(process)
+    offshoots._subprocesses().add(process)

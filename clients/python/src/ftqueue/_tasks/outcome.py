@@ -20,15 +20,15 @@ _ALONE = "; it runs alone next time"
 # The cluster's own errors.
 _LEASE_ENDED = "lease ended"
 _NOT_KEPT = "the error was not kept"
+_ERROR_BYTES = 1000
 
 
 @dataclasses.dataclass(frozen=True)
 class GiveBack:
-    """The arguments of a job's `Client.release`, and two facts for the worker.
+    """The arguments of a job's `Client.release`, and a fact for the worker.
 
     Attributes:
         is_fault: It counts towards slowing the task down.
-        is_stuck: The attempt is over, but some of its work goes on.
     """
 
     error: str = ""
@@ -37,7 +37,6 @@ class GiveBack:
     snooze: bool = False
     dead: bool = False
     is_fault: bool = False
-    is_stuck: bool = False
 
 
 NOT_BEGUN = GiveBack(untried=True)
@@ -110,6 +109,12 @@ def excused(job: Job, why: str, mark: str = "") -> GiveBack:
 def ended_process(job: Job, why: str) -> GiveBack:
     """The job has crashed its process, or had to be killed with it."""
     return failed(job, why if _is_last(job) else why + _ALONE)
+
+
+def alone_next(back: GiveBack) -> GiveBack:
+    """The job had failed by itself, and then had to be killed with other jobs. The cause matters more than the mark."""
+    fits = len((back.error + _ALONE).encode(errors="replace")) <= _ERROR_BYTES
+    return dataclasses.replace(back, error=back.error + _ALONE) if fits and not back.dead else back
 
 
 def shared_process(job: Job, why: str, *, is_likely: bool) -> GiveBack:

@@ -58,6 +58,10 @@ class Pace:
         self._last_return = min(max(self._last_return, now) + items * _SPACING, now + _LONGEST_DELAY)
         return max(delay, self._last_return - now)
 
+    def forget(self) -> None:
+        """The tasks have changed."""
+        self._streaks.clear()
+
     def started(self, job: Job) -> None:
         self._streak(job).since = time.monotonic()
 

@@ -57,8 +57,9 @@ async def work_until_change(app: App, options: WorkOptions, sources: Sources) ->
     worker = app._worker(options)
     watching = asyncio.create_task(sources.watch(worker.drain))
     try:
-        with handle_signals(worker) as signals:
-            await worker.run(None)
+        async with app._lifespan.running():
+            with handle_signals(worker) as signals:
+                await worker.run(None)
     finally:
         watching.cancel()
     return not signals

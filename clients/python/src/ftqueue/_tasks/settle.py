@@ -39,7 +39,7 @@ class Settler:
     def __init__(
         self, client: AsyncClient, declared: Declared, draining: asyncio.Event, *, retry_at_once: bool
     ) -> None:
-        self._declared = declared
+        self.declared = declared
         self._retry_at_once = retry_at_once
         self._hurried: Counter[tuple[str, int]] = Counter()
         self._client = client
@@ -198,6 +198,6 @@ class Settler:
         if "queue" in error.metadata:
             return [error.metadata["queue"]]
         if "topic" in error.metadata:
-            return self._declared.subscribers(error.metadata["topic"])
+            return self.declared.subscribers(error.metadata["topic"])
         # The cluster is full. Jobs of the next stages can free space.
-        return [*job.follow_ups, *(queue for topic in job.events for queue in self._declared.subscribers(topic))]
+        return [*job.follow_ups, *(queue for topic in job.events for queue in self.declared.subscribers(topic))]

@@ -42,6 +42,7 @@ _GATHER = 0.002
 _LAST_CALL = 1.0
 # Seconds that a suspect waits for other jobs to end. One of them may never end, or wait for the suspect.
 _CLEARING = 30.0
+_NEEDS = "a worker needs a task, a queue, and a concurrency of at least 1"
 
 
 class WorkOptions(TypedDict, total=False):
@@ -82,27 +83,21 @@ class Worker:
     ) -> None:
         if unknown := options.keys() - WorkOptions.__annotations__.keys():
             raise TypeError(f"a worker has no option {min(unknown)!r}")
-        chosen = options.get("queues")
-        self._queues = queues if chosen is None else [chosen] if isinstance(chosen, str) else list(chosen)
         concurrency = options.get("concurrency", CONCURRENCY)
-        tasks = runs if isinstance(runs, Mapping) else runs.tasks
-        if not tasks or not self._queues or concurrency < 1:
-            raise ValueError("a worker needs a task, a queue, and a concurrency of at least 1")
-        if chosen is None:
-            declared.warn_of_reruns({task.queue for task in tasks.values()})
+        if concurrency < 1:
+            raise ValueError(_NEEDS)
+        self._tasks = tasks = runs if isinstance(runs, Mapping) else runs.tasks
         self._client = client = clients[1]
         self._options = options
+        self._serve(queues, declared)
+        self._next_code: tuple[list[str], Declared] | None = None
         self._name = options.get("name") or f"{socket.gethostname()[:80]}:{os.getpid()}"
         self._loop = asyncio.get_running_loop()
         self._draining, self._aborting = asyncio.Event(), asyncio.Event()
         max_backoff = seconds(options.get("max_backoff", 0))
         if not max_backoff >= 0:
             raise ValueError("max_backoff cannot be negative")
-        self._tasks = tasks
         self._pace = Pace(max_backoff, tasks)
-        self._declared = declared if options.get("declare", True) else None
-        # Only a name tells an earlier release from another app, whose schedules must stay.
-        self._release = Release(client._session, declared, self._queues) if self._declared and declared.app else None
         self._rounds: asyncio.Task[None] | None = None
         self._host, self._keeper = (
             self._in_this_process(runs, concurrency)
@@ -121,6 +116,18 @@ class Worker:
         # Suspects come in a row, and all but one of a Receive would go back.
         self._had_suspect = False
 
+    def _serve(self, queues: list[str], declared: Declared) -> None:
+        chosen = self._options.get("queues")
+        self._queues = list(queues) if chosen is None else [chosen] if isinstance(chosen, str) else list(chosen)
+        if not self._tasks or not self._queues:
+            raise ValueError(_NEEDS)
+        if chosen is None:
+            declared.warn_of_reruns({task.queue for task in self._tasks.values()})
+        self._declared = declared if self._options.get("declare", True) else None
+        # Only a name tells an earlier release from another app, whose schedules must stay.
+        has_releases = self._declared and declared.app
+        self._release = Release(self._client._session, declared, self._queues) if has_releases else None
+
     def _in_this_process(self, tasks: Mapping[str, Task[Any]], concurrency: int) -> tuple[Host, Keeper]:
         keeper = LeaseKeeper(self._client, self._lost, on_cancelled=self._cancelled)
 
@@ -131,6 +138,16 @@ class Worker:
 
         on_error = self._job_failed if self._options.get("raise_errors") else None
         return Local(tasks, concurrency, on_error=on_error, on_limit=on_limit), keeper
+
+    def adopt(self, queues: list[str], declared: Declared) -> None:
+        """The host has loaded other code, and has changed its tasks. This takes effect before the next Receive."""
+        self._next_code = (queues, declared)
+        self._pace.forget()
+        self.wake()
+
+    def wake(self) -> None:
+        """The host may have more slots."""
+        self._runner.changed.set()
 
     def drain(self) -> None:
         """Receives no more items, and ends when the jobs have."""
@@ -185,7 +202,6 @@ class Worker:
             self._keeper.close()
 
     async def _begin(self) -> None:
-        await asyncio.to_thread(self._keeper.start)
         if release := self._release:
             await self._settler.persist(lambda: run_async(release.begin()))
             self._rounds = asyncio.create_task(release.keep())
@@ -220,8 +236,16 @@ class Worker:
             await _complete(run_async(release.leave(self._client.with_timeout(2 * _LAST_CALL)._session)))
 
     async def _receive_all(self) -> None:
+        await asyncio.to_thread(self._keeper.start)
         await self._begin()
         while not self._draining.is_set():
+            if code := self._next_code:
+                self._next_code, self._settler.declared = None, code[1]
+                self._piggyback.close()
+                await self._leave()
+                self._serve(*code)
+                await self._begin()
+                continue
             self._runner.changed.clear()
             rests = {queue: self._pace.rest_of_queue(queue) for queue in self._queues}
             queues = [queue for queue, rest in rests.items() if not rest]

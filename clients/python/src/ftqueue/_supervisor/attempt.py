@@ -1,0 +1,82 @@
+"""A job in the supervisor's care, and what the end of its process means for it."""
+
+import asyncio
+import math
+import signal
+import time
+from dataclasses import dataclass, field
+
+from .._tasks import outcome
+from .._tasks.job import Job
+from .._tasks.outcome import GiveBack
+from .._tasks.time_limit import reached
+from .messages import Stuck
+
+_FOR_ANOTHER = "its process was killed to stop another job"
+
+
+@dataclass(eq=False)
+class Attempt:
+    """One run of a job.
+
+    Attributes:
+        deadline: By when it must begin.
+        due: When it must stop, for the reason `why`.
+        stuck: Set once the child has said that its work goes on.
+        is_culprit: It is known to block or burn its process.
+    """
+
+    job: Job
+    deadline: float
+    result: asyncio.Future[GiveBack | None] = field(default_factory=asyncio.Future)
+    due: float = math.inf
+    why: str = ""
+    stuck: Stuck | None = None
+    is_culprit: bool = False
+
+    def begin(self, when: float, limit: float | None) -> None:
+        self.job._has_begun = True
+        if limit and not self.why:
+            self.due, self.why = when + limit, reached(limit)
+
+    def end(self, back: GiveBack | None) -> None:
+        if not self.result.done():
+            self.result.set_result(back)
+
+
+def judge(attempts: list[Attempt], code: int, *, is_killed: bool, is_blocked: bool) -> None:
+    """Ends the attempts of a process that has ended. `is_blocked` says that it was killed because a job blocked it."""
+    begun = [it for it in attempts if it.job._has_begun]
+    has_victims = is_killed and any(not it.stuck for it in begun)
+    is_unclear = is_blocked and not any(it.is_culprit for it in begun)
+    for attempt in attempts:
+        job, why = attempt.job, f"{attempt.why}, by killing its process"
+        is_overdue = attempt.due < time.monotonic()
+        if attempt.stuck and attempt.stuck.failure:
+            back = outcome.alone_next(attempt.stuck.failure) if has_victims else attempt.stuck.failure
+        elif not job._has_begun or attempt.why in (outcome.CANCELLED, outcome.FORCED, outcome.LOST):
+            back = outcome.stopped(job, attempt.why)
+        elif attempt.stuck:
+            # A job that only waits has harmed nobody, so it need not take turns with the suspects.
+            back = (outcome.ended_process if has_victims or attempt.is_culprit else outcome.failed)(job, why)
+        elif not is_killed:
+            why = f"its process {ending(code)}"
+            is_alone = len(begun) == 1
+            back = outcome.ended_process(job, why) if is_alone else outcome.shared_process(job, why, is_likely=False)
+        elif is_overdue and (attempt.is_culprit or len(begun) == 1):
+            back = outcome.ended_process(job, why)
+        elif attempt.is_culprit:
+            back = outcome.shared_process(job, "it blocked its process while another job had to stop", is_likely=True)
+        elif is_unclear:
+            # In a blocked process all jobs are late, and only a run alone shows which one blocks.
+            back = outcome.shared_process(job, why if is_overdue else _FOR_ANOTHER, is_likely=is_overdue)
+        else:
+            back = outcome.excused(job, _FOR_ANOTHER)
+        attempt.end(back)
+
+
+def ending(code: int) -> str:
+    if code >= 0:
+        return f"exited with code {code}"
+    name = next((f" ({each.name})" for each in signal.Signals if each == -code), "")
+    return f"was killed by signal {-code}{name}" + (", perhaps for lack of memory" if -code == signal.SIGKILL else "")

@@ -1,0 +1,39 @@
+"""Hooks that run when a process begins and ends its work on jobs."""
+
+import contextlib
+import inspect
+import logging
+from collections.abc import AsyncIterator, Callable
+
+from .threads import Threads
+
+log = logging.getLogger("ftqueue")
+
+
+class Lifespan:
+    """Those of one app."""
+
+    def __init__(self) -> None:
+        self.starts: list[Callable[[], object]] = []
+        self.stops: list[Callable[[], object]] = []
+
+    @contextlib.asynccontextmanager
+    async def running(self, runner: Threads | None = None) -> AsyncIterator[None]:
+        # One thread runs all plain hooks, because some helpers must be closed by the thread that has opened them.
+        with contextlib.closing(runner or Threads()) as thread:
+            for hook in self.starts:
+                await _call(hook, thread)
+            try:
+                yield
+            finally:
+                for hook in reversed(self.stops):
+                    try:
+                        await _call(hook, thread)
+                    except Exception:
+                        log.exception("the stop hook %s failed", getattr(hook, "__qualname__", hook))
+
+
+async def _call(hook: Callable[[], object], thread: Threads) -> None:
+    result = hook() if inspect.iscoroutinefunction(hook) else await thread.run(hook)
+    if inspect.isawaitable(result):
+        await result

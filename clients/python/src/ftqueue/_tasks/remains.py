@@ -1,0 +1,74 @@
+"""What is left of a job that was stopped or has failed: how it is ended, and how the log names it."""
+
+import asyncio
+import logging
+import signal
+import sys
+import sysconfig
+import threading
+import time
+import traceback
+
+from .._plain import family
+from .call import Call
+from .causes import free_frames
+
+log = logging.getLogger("ftqueue")
+# Seconds between two looks.
+_POLL = 0.1
+_MOST_NAMES = 5
+
+
+async def end(call: Call, running: asyncio.Task[BaseException | None], patience: float) -> None:
+    """Waits until nothing is left of a stopped job. Its processes get SIGTERM, and SIGKILL after `patience` seconds."""
+    kill_at = time.monotonic() + patience
+    _signal(call, signal.SIGTERM)
+    try:
+        while not running.done() or call.offshoots.any_runs():
+            await (asyncio.sleep(_POLL) if running.done() else asyncio.wait([running], timeout=_POLL))
+            if call.offshoots.processes and time.monotonic() > kill_at:
+                _signal(call, signal.SIGKILL)
+    finally:
+        # A worker that ends leaves the job behind.
+        running.cancel()
+    if not running.cancelled() and (error := running.result()) is not None:
+        free_frames(error)
+
+
+async def end_of_work(call: Call) -> None:
+    """Waits for the calls that a failed job has left in pools. It ends nothing."""
+    while call.offshoots.any_works():
+        await asyncio.sleep(_POLL)
+
+
+def threads(call: Call) -> list[threading.Thread]:
+    return [*filter(None, [call.thread]), *call.offshoots.threads()]
+
+
+def describe(call: Call) -> str:
+    offshoots = call.offshoots
+    parts = [f"thread {thread.name!r}{_place(thread)}" for thread in threads(call)]
+    parts += [f"asyncio task {getattr(it.get_coro(), '__qualname__', it.get_name())!r}" for it in offshoots.tasks()]
+    if call.job._stopped and offshoots.processes:
+        parts += map(family.name_of, offshoots.processes.living())
+    return _listed(parts) or ("a call in a pool" if offshoots.any_works() else "its function or a process of it")
+
+
+def _signal(call: Call, number: int) -> None:
+    if call.offshoots.processes and (names := call.offshoots.processes.send_signal(number)):
+        log.warning("%r is stopped, so this ends too: %s", call.job, _listed(names))
+
+
+def _place(thread: threading.Thread) -> str:
+    """Its innermost frame, and the innermost one that is in no library."""
+    if not (top := sys._current_frames().get(thread.ident or 0)):
+        return ""
+    libraries = tuple(sysconfig.get_path(name) for name in ("stdlib", "purelib", "platlib"))
+    places = [f"{it.f_code.co_filename}:{line} in {it.f_code.co_name}" for it, line in traceback.walk_stack(top)]
+    own = next((place for place in places if not place.startswith(libraries)), places[0])
+    return f" at {own}" if own == places[0] else f" at {places[0]}, called from {own}"
+
+
+def _listed(names: list[str]) -> str:
+    more = [f"{len(names) - _MOST_NAMES} more"] if len(names) > _MOST_NAMES else []
+    return "; ".join(names[:_MOST_NAMES] + more)

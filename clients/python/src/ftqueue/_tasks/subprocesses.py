@@ -1,0 +1,52 @@
+"""The processes that one job has started, with their descendants. Only Linux lets it find and end them."""
+
+import os
+import sys
+import weakref
+from collections import deque
+from typing import Any
+
+from .._plain import family
+
+# Descendants inherit this variable, so they are found even if they lose their parent.
+_MARK = "_FTQUEUE_JOB"
+_MOST = 10_000
+
+
+class Subprocesses:
+    def __init__(self, lease: int) -> None:
+        self._mark = f"{os.getpid()}.{lease}"
+        # Each with the time of its start, because a later process can get the same id.
+        self._known: deque[tuple[int, int | None]] = deque(maxlen=_MOST)
+        self._handles = weakref.WeakSet[Any]()
+        self._signalled: set[int] = set()
+
+    def marked(self, variables: Any) -> Any:
+        """The `env` for a `Popen`. One that the job has built from nothing stays as it is."""
+        variables = os.environ if variables is None else variables
+        return {**variables, _MARK: self._mark} if family.MARK in dict(variables) else variables
+
+    def add(self, handle: Any) -> None:
+        self._known.append((handle.pid, family.start_time(handle.pid)))
+        self._handles.add(handle)
+
+    def may_run(self) -> bool:
+        return sys.platform != "linux" or bool(self.living())
+
+    def living(self) -> set[int]:
+        known = {pid for pid, began in self._known.copy() if began is not None and family.start_time(pid) == began}
+        found = family.descendants(known, f"{_MARK}={self._mark}")
+        self._known.extend((pid, family.start_time(pid)) for pid in found - known)
+        return found
+
+    def send_signal(self, number: int) -> list[str]:
+        """Returns the names of those that get their first signal."""
+        living = self.living()
+        names = [family.name_of(pid) for pid in sorted(living - self._signalled)]
+        self._signalled |= living
+        family.send_signal(living, number)
+        return names
+
+    def has_ended_a_helper(self) -> bool:
+        """Whether the application still refers to a signalled process, and has not seen its end."""
+        return any(it.pid in self._signalled and getattr(it, "returncode", None) is None for it in self._handles)

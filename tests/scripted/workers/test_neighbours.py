@@ -1,0 +1,76 @@
+"""Another job's timeout, error or cancel does not restart a healthy job."""
+
+import pytest
+from bench import QUEUE
+from test_stops import runs_in_turn
+
+# A worker gives a stopped job 5 s. A job that ticks this often has outlasted that.
+TICKS = 65
+
+
+def only(*samples):
+    return pytest.mark.parametrize("bench", samples, indirect=True)
+
+
+def until_it_has_ticked(bench, id, times):
+    def ticks():
+        return sum(note.id == id for note in bench.notes("tick"))
+
+    wanted = ticks() + times
+    bench.until("the neighbour goes on", lambda: ticks() >= wanted)
+
+
+def test_a_cancel_in_a_long_call_restarts_no_other_job(bench):
+    [cancelled] = bench.send("sleep", seconds=60)
+    neighbours = bench.send("hold", 3)
+    bench.start()
+    bench.until("all run", lambda: len(bench.begun()) == 4)
+    bench.client.change_items(QUEUE, "cancel", [cancelled])
+    # The worker takes up to 2 s to learn of the cancel.
+    until_it_has_ticked(bench, neighbours[0], TICKS + 20)
+    bench.open()
+    assert [job.id for job in bench.until_settled()] == [cancelled]
+    assert sorted(bench.done()) == neighbours and sorted(bench.begun()) == [cancelled, *neighbours]
+
+
+# In the others, one time limit holds for all tasks, or no call can ignore a stop.
+@only("supervisor", "python")
+def test_a_job_that_waits_past_its_time_limit_restarts_no_other_and_is_retried_after_its_call(bench):
+    bench.set(max_attempts=2)
+    neighbours = bench.send("patient", 3)
+    [stuck] = bench.send("listen", seconds=9)
+    bench.start(time_limit=1)
+    bench.until("the log says where it waits", lambda: "does not stop" in bench.log())
+    later = bench.send("sleep", 20)
+    bench.until("later jobs are done", lambda: sorted(bench.done()) == later)
+    bench.until("its retry begins", lambda: ("begin", stuck, 2) in bench.notes("begin"))
+    runs = [(note.what, note.attempt) for note in bench.notes("begin", "left") if note.id == stuck]
+    assert runs == [("begin", 1), ("left", 1), ("begin", 2)]
+    bench.open()
+    bench.until("the neighbours are done", lambda: set(neighbours) <= set(bench.done()))
+    assert sorted(id for id in bench.begun() if id != stuck) == neighbours + later
+    assert "tasks.py:" in bench.log().partition("does not stop")[2].partition("\n")[0]
+
+
+# The others do not know which processes a job has started.
+@only("supervisor", "shell")
+def test_a_time_limit_ends_the_subprocess_before_the_next_attempt(bench):
+    bench.set(max_attempts=2)
+    [id] = bench.send("command")
+    bench.start(time_limit=2)
+    [job] = bench.until_settled()
+    assert "time limit" in job.last_error and "killing its process" not in job.last_error
+    assert runs_in_turn(bench) == [(id, 1), (id, 2)]
+
+
+@only("supervisor", "python")
+def test_an_error_ends_no_helper_process(bench):
+    bench.set(max_attempts=2)
+    [neighbour] = bench.send("patient")
+    bench.send("browse")
+    bench.start(time_limit=1)
+    [job] = bench.until("it is dead", lambda: bench.jobs("dead"))
+    assert "no such page" in job.last_error and bench.begun().count(neighbour) == 1
+    before = len(bench.notes("helper"))
+    bench.until("the helper goes on", lambda: len(bench.notes("helper")) > before + 2)
+    assert len(set(bench.notes("helper"))) == 1
