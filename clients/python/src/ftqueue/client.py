@@ -5,7 +5,7 @@ import functools
 from collections.abc import Callable, Coroutine
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar, Unpack
 
-from ._plain import convert, find, flows, integers, items, queues, topics
+from ._plain import convert, find, flows, integers, items, merge, queues, topics
 from ._plain.session import Session, Shared
 from ._plain.settings import ClientOptions, Endpoints, Settings
 from ._plain.steps import Steps, run, run_async
@@ -71,6 +71,16 @@ def _awaited(
     @functools.wraps(call)
     async def method(self: BaseClient, /, *args: P.args, **kwargs: P.kwargs) -> T:
         return await run_async(call(self._session, *args, **kwargs))
+
+    return method
+
+
+def _with_session(
+    call: Callable[Concatenate[Session, P], Coroutine[Any, Any, T]],
+) -> Callable[Concatenate[BaseClient, P], Coroutine[Any, Any, T]]:
+    @functools.wraps(call)
+    async def method(self: BaseClient, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return await call(self._session, *args, **kwargs)
 
     return method
 
@@ -141,8 +151,8 @@ class AsyncClient(BaseClient):
     async def __aexit__(self, *_: object) -> None:
         self.close()
 
-    send = _awaited(items.send)
-    push = _awaited(items.push)
+    send = _with_session(merge.send)
+    push = _with_session(merge.push)
     commit = _awaited(items.commit)
     receive = _awaited(items.receive)
     ack = _awaited(items.ack)

@@ -113,18 +113,22 @@ def has_options(item: pb.NewItem) -> bool:
     return any(field.name not in ("body", "headers") for field, _ in item.ListFields())
 
 
+def size(item: pb.NewItem) -> int:
+    """Its bytes in a request. Its tag and its length take up to 4."""
+    return item.ByteSize() + 4
+
+
 def batches(items: list[pb.NewItem]) -> Iterator[list[pb.NewItem]]:
     """Splits items into as few requests as the replicas' limits allow."""
     batch: list[pb.NewItem] = []
-    size = 0
+    total = 0
     for item in items:
-        # Its tag and its length take up to 4 bytes.
-        more = item.ByteSize() + 4
-        if batch and (len(batch) == MAX_ITEMS or size + more > MAX_BYTES):
+        more = size(item)
+        if batch and (len(batch) == MAX_ITEMS or total + more > MAX_BYTES):
             yield batch
-            batch, size = [], 0
+            batch, total = [], 0
         batch.append(item)
-        size += more
+        total += more
     if batch:
         yield batch
 

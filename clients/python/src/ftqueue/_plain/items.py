@@ -37,22 +37,28 @@ def push(
     Returns:
         The items' ids; None for an item that was skipped because of its key.
     """
+    return push_messages(session, queue, convert.new_items(items), request_id)
+
+
+def push_messages(
+    session: Session, queue: str, items: list[pb.NewItem], request_id: str | None
+) -> Steps[list[int | None]]:
     ids: list[int | None] = []
-    for part, batch in enumerate(convert.batches(convert.new_items(items))):
+    for part, batch in enumerate(convert.batches(items)):
         try:
-            if any(map(convert.has_options, batch)):
-                # A replica of release 0.2.0 would accept a Push and ignore the options. It refuses a Commit.
-                request = pb.CommitRequest(pushes=[pb.Batch(queue=queue, items=batch)])
-                answer = yield from session.call_once("Commit", request, request_id, part)
-            else:
-                answer = yield from session.call_once(
-                    "Push", pb.PushRequest(queue=queue, items=batch), request_id, part
-                )
+            answer = yield from session.call_once(*push_request(queue, batch), request_id, part)
         except Error as error:
             error.ids = ids
             raise
         ids += [id or None for id in answer.ids]
     return ids
+
+
+def push_request(queue: str, items: list[pb.NewItem]) -> tuple[str, pb.PushRequest | pb.CommitRequest]:
+    if any(map(convert.has_options, items)):
+        # A replica of release 0.2.0 would accept a Push and ignore the options. It refuses a Commit.
+        return "Commit", pb.CommitRequest(pushes=[pb.Batch(queue=queue, items=items)])
+    return "Push", pb.PushRequest(queue=queue, items=items)
 
 
 def commit(

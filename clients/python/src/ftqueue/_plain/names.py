@@ -40,6 +40,10 @@ class Names:
         self._unmade = MAX_NAMES
         self._waiting: deque[Future[Name]] = deque()
 
+    def has_free(self) -> bool:
+        """Whether `take` would return at once, unless another thread comes first."""
+        return bool(self._idle or self._unmade)
+
     def take(self, deadline: float) -> Steps[Name]:
         with self._lock:
             if self._idle:

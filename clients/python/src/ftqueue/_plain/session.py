@@ -59,9 +59,13 @@ class Session:
             request.request.client, request.request.number = Name.chosen(request_id, part)
             return (yield from self.call(method, request))
 
-        names, deadline = self.shared.connections().names, time.monotonic() + self.timeout
-        name = yield from names.take(deadline)
-        is_executed = False
+        deadline = time.monotonic() + self.timeout
+        name = yield from self.shared.connections().names.take(deadline)
+        return (yield from self.call_as(name, method, request, deadline))
+
+    def call_as(self, name: Name, method: str, request: Any, deadline: float) -> Steps[Any]:
+        """Makes the request under a name that was taken from the pool, and gives one back."""
+        names, is_executed = self.shared.connections().names, False
         try:
             while True:
                 request.request.client, request.request.number = name
