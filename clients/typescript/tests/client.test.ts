@@ -186,7 +186,9 @@ test("300 senders and a pipeline lose and double nothing when their replica is k
   };
   // They outnumber the request names, and all have a send in progress at the kill.
   await Promise.all(Array.from({ length: 300 }, (_, n) => sender(n)));
-  await until("all are done", async () => !(await app.client.call("ListItems", { queue, pageSize: 1 })).items.length);
+  // The faster the senders were, the longer the backlog is. So it waits for as long as there is progress.
+  const oldest = async () => (await app.client.call("ListItems", { queue, pageSize: 1 })).items[0]?.id;
+  for (let id = await oldest(); id; id = await oldest()) await until(`job ${id} is done`, async () => (await oldest()) !== id);
   stop.abort();
   await working;
   assert.equal(new Set(ids).size, ids.length);

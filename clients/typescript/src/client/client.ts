@@ -1,11 +1,12 @@
-import type { Calls } from "../generated/api.js";
+import type { Calls, PushRequest, PushResponse } from "../generated/api.js";
 import { CALLS } from "../generated/tables.js";
 import type { Call } from "../schema.js";
 import { clamp, type Duration, MINUTE, millis, sleep } from "../time.js";
 import { encode, type Fields } from "./codec.js";
 import { CallError, is, isOutage } from "./errors.js";
 import type { Link } from "./link.js";
-import { Names, newName } from "./names.js";
+import { Merger } from "./merge.js";
+import { type Name, Names, newName } from "./names.js";
 import { Replicas } from "./replicas.js";
 import { type ClientOptions, type Settings, settingsOf } from "./settings.js";
 
@@ -32,6 +33,10 @@ export interface Caller {
 export class Client implements Caller {
   readonly #replicas: Replicas;
   readonly #names = new Names();
+  readonly #merger = new Merger(
+    this.#names,
+    (name, request, ...limits) => this.#callAs(name, CALLS.Push, { ...request }, ...limits) as Promise<PushResponse>,
+  );
 
   constructor(options: ClientOptions = {}) {
     this.#replicas = new Replicas(settingsOf(options));
@@ -46,6 +51,8 @@ export class Client implements Caller {
     const call = CALLS[method];
     if (!call) throw new TypeError(`there is no call '${method}'`);
     const timeout = millis(options.timeout ?? this.settings.timeout);
+    const merged = method === "Push" && this.#merger.join(request as PushRequest, timeout, options.signal);
+    if (merged) return (await merged) as Calls[M][1];
     const fields = request as Fields;
     const send = call.named && !fields.request ? this.#named : this.#tries;
     return (await send.call(this, call, fields, timeout, options.signal)) as Calls[M][1];
@@ -57,9 +64,13 @@ export class Client implements Caller {
 
   async #named(call: Call, request: Fields, timeout: number, signal?: AbortSignal): Promise<unknown> {
     const began = performance.now();
-    let name = await this.#names.take(timeout, signal);
+    const name = await this.#names.take(timeout, signal);
     // The caller's own code can have blocked the event loop meanwhile.
-    const left = Math.max(timeout - (performance.now() - began), timeout / 4);
+    return this.#callAs(name, call, request, Math.max(timeout - (performance.now() - began), timeout / 4), signal);
+  }
+
+  /** Makes the request under a name that was taken from the pool, and gives one back. */
+  async #callAs(name: Name, call: Call, request: Fields, left: number, signal?: AbortSignal): Promise<unknown> {
     let isExecuted = false;
     try {
       for (; ; name = newName()) {

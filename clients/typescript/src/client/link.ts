@@ -72,8 +72,13 @@ export class Link {
     this.#calls++;
     this.#watch ??= this.#startWatch();
     try {
-      const end = performance.now() + timeout;
+      let end = performance.now() + timeout;
       if (this.#state !== "ready") await within(timeout, this.#ready.promise, signal);
+      // While the event loop was blocked, as by a burst of sends, the connection could not be made.
+      if (performance.now() > end + this.#beat) {
+        end = performance.now() + timeout;
+        await within(timeout, this.#ready.promise, signal);
+      }
       signal?.throwIfAborted();
       const left = end - performance.now();
       if (this.#state === "ready" && this.isOpen && left > 0) return await this.#exchange(call, body, left, signal);

@@ -29,6 +29,11 @@ export class Names {
   readonly #idle = Array.from({ length: MAX_NAMES }, newName);
   readonly #waiting = new Set<(name: Name) => void>();
 
+  /** Whether `take` would return at once. */
+  get hasFree(): boolean {
+    return this.#idle.length > 0;
+  }
+
   async take(timeout: number, signal?: AbortSignal): Promise<Name> {
     let name = this.#idle.pop();
     if (name) return name;

@@ -1,6 +1,7 @@
 // Jobs on their way to the cluster, and its limits.
 
 import type { CallOptions } from "../client/client.js";
+import { MAX_BYTES, MAX_JOBS } from "../client/merge.js";
 import { sha256 } from "../client/names.js";
 import { checkOptions } from "../client/settings.js";
 import type { BatchInput, Item, NewItemInput } from "../generated/api.js";
@@ -8,9 +9,8 @@ import { type Duration, millis } from "../time.js";
 import { readObject, write } from "./json.js";
 import { type Fields, isData, pack, unpack } from "./values.js";
 
-export const MAX_JOBS = 100;
+export { MAX_BYTES, MAX_JOBS };
 export const MAX_QUEUES = 8;
-export const MAX_BYTES = 1 << 20;
 /** Of a checkpoint, and of a child's result. */
 export const MAX_SAVED = 64 << 10;
 export const LABEL = "ftqueue-child";
