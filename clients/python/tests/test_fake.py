@@ -10,7 +10,7 @@ from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 
 import pytest
-from support import ROOT, counts, python
+from support import ROOT, TIMEOUT, counts, python
 
 import ftqueue
 from ftqueue.testing import FakeCluster
@@ -165,17 +165,88 @@ def test_a_failed_job_fails_the_test(fake, app, function, limit, error):
         fake.run(app)
 
 
+def test_a_rate_per_group_follows_the_clock(fake, app):
+    ran = []
+    app.queue("default", rate_per_group=(1, 3600))
+    sms = app.task(lambda job, to: ran.append(to), group="{to}")
+    sms.send_many({"to": to} for to in ("ada", "ada", "ada", "bob"))
+    for pause in (0, 3599, 1):
+        fake.advance(pause)
+        fake.run(app)
+        ran.append("|")
+    fake.run(app, skip_delays=True)
+    assert ran == ["ada", "bob", "|", "|", "ada", "|", "ada"]
+
+
+def test_a_cancel_stops_a_flow_and_its_running_child_and_a_retry_resumes_them(fake, app):
+    began, runs = asyncio.Event(), []
+
+    @app.task
+    async def child(job):
+        runs.append(job)
+        if not began.is_set():
+            began.set()
+            await asyncio.sleep(TIMEOUT)
+
+    id = app.task(lambda job: job.spawn("two", child, [{}, {}], results=False), name="parent").send()
+
+    async def main():
+        working = asyncio.create_task(fake.work(app))
+        await asyncio.wait_for(began.wait(), TIMEOUT)
+        assert await app.async_client.cancel_flow("default", id) == 3
+        await asyncio.wait_for(working, TIMEOUT / 2)
+
+    asyncio.run(main())
+    assert [job.cancelled for job in runs] == [True] and {job.last_error for job in fake.sent()} == {"cancelled"}
+    assert app.client.retry_flow("default", id) == 3
+    fake.run(app)
+    assert len(runs) == 3 and {job.state for job in fake.sent()} == {"done"}
+
+
+def test_a_plain_job_that_is_cancelled_sends_no_follow_up(fake, app):
+    @app.task
+    def task(job):
+        app.client.change_items("default", "cancel", ftqueue.Filter(task="task"))
+        assert job.cancelled
+        job.then(task)
+
+    task.send()
+    fake.run(app)
+    assert [(job.state, job.last_error) for job in fake.sent()] == [("dead", "cancelled")]
+
+
+def test_a_dead_letter_moves_and_is_listed_where_it_died(fake, app):
+    app.queue("default", dead_queue="failed", max_attempts=1)
+    app.queue("failed", work=False)
+    task = app.task(lambda job: 1 / 0, keep_result=60)
+    id = task.send()
+    fake.run(app, raise_errors=False)
+    assert [(job.queue, job.state) for job in fake.sent(task)] == [("default", "dead")]
+    assert counts(app.client, "failed") == (1, 0, 0, 0)
+    with pytest.raises(ftqueue.JobFailed, match="ZeroDivisionError"):
+        task.result(id)
+
+
+def test_a_job_waits_for_room_for_its_follow_up(fake, app):
+    app.queue("narrow", max_items=1)
+    second = app.task(lambda job: None, name="second", queue="narrow")
+    app.task(lambda job: job.then(second), name="first").send_many([{}] * 3)
+    with pytest.raises(ftqueue.Full):
+        fake.run(app, queues=["default"])
+    fake.run(app)
+    assert [(job.state, job.attempts) for job in fake.sent()] == [("done", 1)] * 6
+
+
 def test_what_it_cannot_do_raises(fake, app):
     @app.task(keep_result=60)
     def poll(job):
         raise ftqueue.Snooze(60)
 
-    app.queue("default", max_items=1)
     with pytest.raises(RuntimeError, match="before you wait"):
         poll.result(poll.send())
     with pytest.raises(RuntimeError, match="after 30 attempts.*poll"):
         fake.run(app, skip_delays=True, limit=30)
-    for call in (app.run, poll.send, lambda: app.client.with_timeout(1).delete_queue("default")):
+    for call in (app.run, lambda: app.client.with_timeout(1).delete_queue("default")):
         with pytest.raises(NotImplementedError, match="ftqueue_cluster"):
             call()
     with pytest.raises(RuntimeError, match="inside `with`"):

@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import dataclasses
 import sys
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 from typing import Any, Self, TypedDict, Unpack
 
 from .._flows.values import Ending
@@ -16,11 +16,12 @@ from .._tasks.job import FlowError, Job
 from .._tasks.local import Local
 from .._tasks.runner import task_of
 from .._tasks.settle import _MOST_AT_ONCE
+from ..errors import Error, Full, LeaseLost
 from ..values import Seconds
 from .caller import Caller
 from .replica import Replica
 from .sent import Sent, is_for, view
-from .store import Entry, unsupported
+from .store import Entry
 from .wire import FakeClient
 
 
@@ -48,6 +49,8 @@ class FakeCluster:
         self._client = FakeClient(self._replica)
         self._cleanup = contextlib.ExitStack()
         self._caller = Caller()
+        # The jobs that have succeeded, and wait for room for their follow-ups.
+        self._blocked: dict[Job, Full] = {}
         if "ftqueue.django.apps" in sys.modules:
             from ..django._testing import DjangoCaller
 
@@ -62,26 +65,29 @@ class FakeCluster:
         self._cleanup.close()
 
     def sent(self, task: Any = None) -> list[Sent]:
-        """The jobs of a task, ours or Django's, or of all. Done ones are listed; skipped and replaced ones are not."""
+        """The jobs of a task, ours or Django's, or of all. Done ones are listed; skipped, replaced and removed ones are not."""
         if not (task is None or hasattr(task, "using")):
             raise TypeError(f"expected a task, not {task!r}")
         self._caller.flush()
         if getattr(task, "topics", None):
             task._app.declare()
         jobs = [each for each in self._store.entries if not each.item.queue.startswith(results.queue_of(""))]
+        # A dead letter is listed where it died.
+        jobs = [each for each in jobs if not each.item.HasField("source")]
         return [view(each, self._store.state(each), task) for each in jobs if task is None or is_for(task, each)]
 
     def published(self, pattern: str = "*") -> list[Sent]:
         """The events of the topics that match, whether a task handles them or not."""
         self._caller.flush()
-        return [view(each, "done") for each in self._replica.events if matches(pattern, each.item.topic)]
+        return [view(each, "done") for each in self._replica.pushes.events if matches(pattern, each.item.topic)]
 
     def advance(self, time: Seconds) -> None:
-        """Moves the clock of delays, retries, ttls and kept keys. It runs no job, and Python's clocks stay as they are."""
+        """Moves the clock of delays, retries, rates and all that expires. It runs no job, and Python's clocks stay as they are."""
         if not convert.seconds(time) >= 0:
             raise ValueError(f"the clock can only move forward, not by {time!r}")
         self._caller.flush()
-        self._store.now += convert.seconds(time)
+        with self._replica.lock:
+            self._store.advance(self._store.now + convert.seconds(time))
 
     def run(self, app: App | None = None, **options: Unpack[RunOptions]) -> None:
         """Runs jobs, one at a time, until none is ready. In a Django project, `app` is by default the project's."""
@@ -106,6 +112,8 @@ class FakeCluster:
                     left = view(entry, "ready")
                     raise RuntimeError(f"jobs are left after {limit} attempts (the option limit): {left}")
                 await self._attempt(app, entry, options.get("raise_errors", True), options.get("retry_at_once", True))
+        if self._blocked and options.get("raise_errors", True):
+            raise next(iter(self._blocked.values()))
 
     async def work_one(self, app: App | None = None, task: Any = None, *, raise_errors: bool = True) -> Sent:
         """`run_one` for asyncio."""
@@ -124,25 +132,28 @@ class FakeCluster:
             raise RuntimeError("the app does not send to this fake cluster: use it inside `with`, and no other cluster")
         app.declare()
         self._caller.flush()
+        self._unblock()
         return app
 
     def _next(self, queues: Collection[str], skip_delays: bool) -> Entry | None:
         store = self._store
         while not (entry := store.next_ready(queues)) and skip_delays:
-            if not (later := [each.due for each in store.waiting(queues) if each.due > store.now]):
+            if not (later := [time for time in map(store.allowed_at, store.waiting(queues)) if time > store.now]):
                 break
-            store.now = min(later)
+            store.advance(min(later), polled=queues)
         return entry
 
     async def _attempt(self, app: App, entry: Entry, raise_errors: bool, retry_at_once: bool) -> None:
-        self._store.lease(entry)
-        item = convert.item(self._replica.show(entry))
+        item = convert.item(self._store.lease(entry))
         task = task_of(app.tasks, item)
         job = Job(item, task=task.name if task else "")
         errors: list[BaseException] = []
-        with contextlib.closing(Local(app.tasks, on_error=lambda _, error: errors.append(error))) as local:
+        with (
+            contextlib.closing(Local(app.tasks, on_error=lambda _, error: errors.append(error))) as local,
+            self._stopping(job) as stop,
+        ):
             local._threads = self._caller
-            back = await local.run(job, asyncio.get_running_loop().create_future())
+            back = await local.run(job, stop)
         await self._caller.run(self._caller.flush)
         with self._replica.lock:
             # A worker saves only once a second, which a test must not depend on.
@@ -151,23 +162,64 @@ class FakeCluster:
             if back is None and job._siblings and entry.parent and not entry.parent.allows_siblings:
                 errors.append(FlowError("its parent does not allow siblings: spawn with siblings=True"))
                 back = outcome.raised(job, errors[0])
-            if back is None:
-                self._succeeded(entry, job)
-            else:
+            if back is not None:
                 is_at_once = retry_at_once and (back.snooze or not back.untried) and entry.deliveries < _MOST_AT_ONCE
-                self._store.release(entry, dataclasses.replace(back, delay=0) if is_at_once else back)
+                self._release(job, dataclasses.replace(back, delay=0) if is_at_once else back)
+            elif refusal := self._succeeded(job):
+                errors.append(refusal)
+            self._unblock()
         if errors and (raise_errors or isinstance(errors[0], KeyboardInterrupt)):
             raise errors[0]
-        if entry.status == "dead" and self._store.queues[item.queue].policy.dead_queue in app._queues():
-            raise unsupported(f"move a job of {item.queue!r} to a dead-letter queue for this app to run")
 
-    def _succeeded(self, entry: Entry, job: Job) -> None:
+    @contextlib.contextmanager
+    def _stopping(self, job: Job) -> Iterator[asyncio.Future[str]]:
+        """Gives a future that ends when the job is cancelled, from any thread."""
+        loop = asyncio.get_running_loop()
+        stop: asyncio.Future[str] = loop.create_future()
+
+        def check() -> None:
+            if job.item.lease in self._store.cancelled and not job.cancelled:
+                job.cancelled = True
+                loop.call_soon_threadsafe(stop.set_result, outcome.CANCELLED)
+
+        with self._replica.lock:
+            self._replica.on_cancel.append(check)
+        try:
+            yield stop
+        finally:
+            with self._replica.lock:
+                self._replica.on_cancel.remove(check)
+
+    def _release(self, job: Job, back: outcome.GiveBack) -> None:
+        self._client.release(
+            [job.item], error=back.error, delay=back.delay, untried=back.untried, snooze=back.snooze, dead=back.dead
+        )
+
+    def _succeeded(self, job: Job) -> Error | None:
+        """Returns the refusal of its follow-ups, if that is final."""
         ending = job._ending or Ending()
-        if ending.wait is not None:
-            self._client.save(job.item, ending.version + 1, wait=ending.wait)
-            return
-        self._store.ack(entry)
-        self._client.commit((), job.follow_ups, publishes=job.events)
-        self._replica.push(convert.for_queues(job._siblings), entry.parent)
-        if entry.parent and ending.result:
-            entry.parent.results.append(ending.result)
+        results = {job.item.lease: ending.result} if ending.result else {}
+        try:
+            if ending.wait is not None:
+                self._client.save(job.item, ending.version + 1, wait=ending.wait)
+            else:
+                self._client.commit(
+                    [job.item], job.follow_ups, publishes=job.events, siblings=job._siblings, results=results
+                )
+        except LeaseLost:
+            pass
+        except Full as error:
+            self._blocked[job] = error
+        except Error as error:
+            self._release(job, outcome.failed(job, f"its follow-ups were refused: {error}", is_final=True))
+            return error
+        return None
+
+    def _unblock(self) -> None:
+        """One job's end can make room for the follow-ups of another."""
+        while blocked := list(self._blocked):
+            self._blocked.clear()
+            for job in blocked:
+                self._succeeded(job)
+            if len(self._blocked) == len(blocked):
+                return

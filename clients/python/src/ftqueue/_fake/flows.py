@@ -1,19 +1,19 @@
 """The fake's answers to `Save` and `ListResults`."""
 
-from collections.abc import Callable, Iterable
 from typing import Any
 
 from .._plain import pb
-from ..errors import LeaseLost
+from ..errors import NotFound
+from .pushes import Pushes
 from .store import Entry, Store, unsupported
 
 
-def save(store: Store, request: pb.SaveRequest, push: Callable[[Iterable[pb.Batch], Entry], object]) -> dict[str, Any]:
-    entry = _leased(store, request.lease)
+def save(store: Store, pushes: Pushes, request: pb.SaveRequest) -> dict[str, Any]:
+    entry = store.leased(request.lease)
     saved = entry.item.saved
     if request.version != saved.version + 1:
         raise unsupported("repeat a save, or skip a version")
-    push(request.children, entry)
+    pushes.push(request.children, parent=entry)
     saved.version = request.version
     if request.HasField("checkpoint"):
         saved.checkpoint = request.checkpoint
@@ -27,16 +27,15 @@ def save(store: Store, request: pb.SaveRequest, push: Callable[[Iterable[pb.Batc
 
 
 def list_results(store: Store, request: pb.ListResultsRequest) -> dict[str, Any]:
-    if request.HasField("job"):
-        raise unsupported("list results without a lease")
-    entry, end = _leased(store, request.lease), request.after + request.page_size
+    entry = _job(store, request.job) if request.HasField("job") else store.leased(request.lease)
+    end = request.after + (request.page_size or 100)
     page = enumerate(entry.results[request.after : end], request.after + 1)
     results = [{"number": number, "body": body} for number, body in page]
     return {"results": results, "more": end < len(entry.results), "children": store.children(entry)}
 
 
-def _leased(store: Store, lease: int) -> Entry:
-    for entry in store.entries:
-        if entry.status == "leased" and entry.item.lease == lease:
+def _job(store: Store, job: pb.JobId) -> Entry:
+    for entry in store.of_queue(job.queue):
+        if entry.item.id == job.id:
             return entry
-    raise LeaseLost("the lease no longer counts", code="ABORTED", reason="LEASE_LOST", outcome="executed")
+    raise NotFound("there is no such item", code="NOT_FOUND", reason="ITEM_NOT_FOUND", outcome="executed")

@@ -1,65 +1,80 @@
-"""Answers the calls of senders, of `App.declare` and of results."""
+"""Answers the calls of senders, of `App.declare` and of results, and those that lease, find or change jobs."""
 
-import copy
+import math
 import threading
 from collections.abc import Callable, Iterable
-from datetime import UTC
 from typing import Any
 
-from .._plain import convert, pb
-from .._tasks import events, limits
-from ..errors import InvalidRequest, NotFound
-from ..values import NewItem
-from . import flows
+from .._plain import convert, older, pb
+from ..errors import Error, InvalidRequest, NotFound
+from . import checks, flows, search
+from .pushes import Pushes
 from .store import Entry, Store, unsupported
 
 # `ResultTask.result` looks this often within about a second.
 _MOST_LOOKS = 22
+_ACTIONS = ("", "retry", "retry_now", "cancel", "remove")
 
 
 class Replica:
     def __init__(self) -> None:
-        self.store = Store()
+        self.store = store = Store()
+        self.pushes = Pushes(store)
         self.lock = threading.RLock()
-        # Each event, with the queues that have got it.
-        self.events: dict[Entry, set[str]] = {}
-        self._subscriptions: dict[tuple[str, str], None] = {}
+        # These run after each call that can have cancelled a running job.
+        self.on_cancel: list[Callable[[], None]] = []
         self._answers: dict[tuple[str, int], tuple[Any, Any]] = {}
         self._looks: tuple[object, int] = (None, 0)
         self._calls: dict[str, Callable[[Any], Any]] = {
-            "Push": lambda it: {"ids": self.push([pb.Batch(queue=it.queue, items=it.items)])["ids"]},
-            "Publish": lambda it: {"stored": self.push([pb.Batch(topic=it.topic, items=it.items)])["stored"]},
+            "Push": self._push,
+            "Publish": self._publish,
             "Commit": self._commit,
-            "Save": lambda it: flows.save(self.store, it, self.push),
-            "ListResults": lambda it: flows.list_results(self.store, it),
+            "Receive": self._receive,
+            "Ack": lambda it: {"lost": self._each(_leases(it), store.ack)},
+            "Renew": lambda it: {"lost": self._each(_leases(it), lambda _: None)},
+            "Release": self._release,
+            "CheckLeases": lambda it: {"cancelled": [lease for lease in it.leases if lease in store.cancelled]},
+            "Save": lambda it: flows.save(store, self.pushes, it),
+            "ListResults": lambda it: flows.list_results(store, it),
             "GetItem": self._get_item,
-            "GetQueue": self._get_queue,
+            "ListItems": lambda it: search.page(store, it, search.in_state(it.state)),
+            "FindItems": lambda it: search.find(store, it),
+            "ChangeItems": self._change_items,
+            "RetryItems": lambda it: {
+                "retried": search.change(store, it.queue, "retry", it.ids, search.in_state("STATE_DEAD"))
+            },
+            "RemoveItems": lambda it: {
+                "removed": search.change(store, it.queue, "remove", it.ids, search.in_state(it.state, it.key))
+            },
+            "GetQueue": lambda it: {"queue": self._counted(it.queue)},
             "SetQueue": self._set_queue,
-            "ListQueues": self._list_queues,
-            "Subscribe": self._subscribe,
-            "SetSchedule": lambda it: {"schedule": it.schedule},
-            # The client asks this before it sends `replace`.
-            "CheckLeases": lambda _: {},
+            "ListQueues": lambda it: {
+                "queues": [self._counted(name) for name in sorted(store.queues) if name.startswith(it.prefix)]
+            },
+            "Subscribe": lambda it: {"created": self.pushes.subscribe(it.subscription)},
+            "SetSchedule": self._set_schedule,
+            "ListSchedules": lambda it: {
+                "schedules": [schedule for _, schedule in sorted(store.existing(it.queue).schedules.items())]
+            },
         }
 
     def answer(self, method: str, data: bytes) -> bytes:
         if method not in self._calls:
+            # Before it sends a new field, the client asks whether the replica is new enough.
+            if (method, data) in older.PROBES.values():
+                return b""
             raise unsupported(f"answer {method}")
         request = getattr(pb, f"{method}Request").FromString(data)
         with self.lock:
-            fields = self._once(method, request) if hasattr(request, "request") else self._calls[method](request)
-            return bytes(pb.METHODS[method][1](**fields).SerializeToString())
-
-    def show(self, entry: Entry) -> pb.Item:
-        state = convert.state(self.store.state(entry))  # type: ignore[arg-type]
-        item = pb.Item(state=state)
-        item.MergeFrom(entry.item)
-        if entry.children:
-            item.saved.children.CopyFrom(self.store.children(entry))
-        return item
+            return bytes(pb.METHODS[method][1](**self._once(method, request)).SerializeToString())
 
     def _once(self, method: str, request: Any) -> Any:
-        name = (request.request.client, request.request.number)
+        if hasattr(request, "request") and request.HasField("request"):
+            name = (request.request.client, request.request.number)
+        elif getattr(request, "one_time_name", ""):
+            name = (request.one_time_name, 0)
+        else:
+            return self._calls[method](request)
         if name not in self._answers:
             self._answers[name] = (request, self._calls[method](request))
         if self._answers[name][0] != request:
@@ -67,96 +82,106 @@ class Replica:
             raise InvalidRequest(message, code="INVALID_ARGUMENT", reason="REQUEST_REUSED", outcome="executed")
         return self._answers[name][1]
 
+    def _push(self, request: pb.PushRequest) -> dict[str, Any]:
+        pushes = [pb.Batch(queue=request.queue, items=request.items)]
+        return {"ids": self._commit(pb.CommitRequest(pushes=pushes, must_exist=request.must_exist))["ids"]}
+
+    def _publish(self, request: pb.PublishRequest) -> dict[str, Any]:
+        checks.name("topic", request.topic)
+        fields = self.pushes.push([pb.Batch(topic=request.topic, items=request.items)])
+        return {name: fields[name] for name in ("stored", "dropped")}
+
     def _commit(self, request: pb.CommitRequest) -> dict[str, Any]:
-        if request.acks:
-            raise unsupported("ack a lease")
-        return self.push(request.pushes)
+        acks = {lease: self.store.leased(lease) for lease in request.acks}
+        parent = next((entry.parent for entry in acks.values()), None)
+        for batch in request.pushes:
+            if request.must_exist and batch.queue:
+                self.store.existing(batch.queue)
+            if batch.siblings and not (parent and parent.allows_siblings):
+                message = "the job has no parent that allows siblings"
+                raise Error(message, code="FAILED_PRECONDITION", reason="SIBLINGS_NOT_ALLOWED", outcome="executed")
+        fields = self.pushes.push(request.pushes, acks=acks.values(), parent=parent)
+        for result in request.results:
+            if parent := acks[result.lease].parent:
+                parent.results.append(result.body)
+        return fields
 
-    def push(self, batches: Iterable[pb.Batch], parent: Entry | None = None) -> dict[str, Any]:
-        checked = [(batch, _checked(batch, new)) for batch in batches for new in batch.items]
-        ids, stored = [], 0
-        for batch, new in checked:
-            entry = self.store.new_entry(new, batch.topic)
-            if parent:
-                entry.parent, entry.item.child = parent, True
-                parent.children.append(entry)
-            if batch.topic:
-                self.events[entry] = set()
-                stored += self._deliver(entry)
+    def _receive(self, request: pb.ReceiveRequest) -> dict[str, Any]:
+        if request.runs:
+            raise unsupported("deliver runs")
+        checks.ranges(request)
+        lost, items = self._each(request.acks, self.store.ack), list[pb.Item]()
+        for name in request.queues:
+            while len(items) < (request.max_items or 1) and (entry := self.store.next_ready([name])):
+                items.append(self.store.lease(entry, math.ceil(convert._length(request.lease_duration))))
+        return {"items": items, "lost": lost, "acks_done": True}
+
+    def _release(self, request: pb.ReleaseRequest) -> dict[str, Any]:
+        checks.ranges(request)
+        return {"lost": self._each(_leases(request), lambda entry: self.store.release(entry, request))}
+
+    def _each(self, leases: Iterable[int], visit: Callable[[Entry], None]) -> list[int]:
+        """Returns the leases that no longer count."""
+        lost = []
+        for lease in leases:
+            if entry := self.store.holder(lease):
+                visit(entry)
             else:
-                ids.append(self.store.add(batch.queue, entry))
-        return {"ids": ids, "stored": stored}
+                lost.append(lease)
+        return lost
 
-    def _deliver(self, event: Entry) -> int:
-        stored = 0
-        for queue, pattern in self._subscriptions:
-            if queue not in self.events[event] and events.matches(pattern, event.item.topic):
-                self.events[event].add(queue)
-                stored += bool(self.store.add(queue, copy.deepcopy(event)))
-        return stored
-
-    def _subscribe(self, request: pb.SubscribeRequest) -> dict[str, Any]:
-        which = (request.subscription.queue, request.subscription.pattern)
-        is_new, self._subscriptions[which] = which not in self._subscriptions, None
-        # In production the workers have subscribed long ago, but a test publishes first and runs them afterwards.
-        for event in self.events:
-            self._deliver(event)
-        return {"created": is_new}
+    def _change_items(self, request: pb.ChangeItemsRequest) -> dict[str, Any]:
+        checks.require(request.action, "action", "must be an action, such as ACTION_RETRY")
+        checks.require(1 <= len(request.ids) <= 1000, "ids", "must have 1 to 1,000 numbers")
+        wanted, action = pb.ItemFilter(states=request.states), _ACTIONS[request.action]
+        changed = search.change(self.store, request.queue, action, request.ids, wanted, request.before_lease)
+        for check in self.on_cancel:
+            check()
+        return {"changed": changed}
 
     def _get_item(self, request: pb.GetItemRequest) -> dict[str, Any]:
         for entry in reversed(self.store.of_queue(request.queue)):
             if entry.item.key == request.key if request.key else entry.item.id == request.id:
                 self._count_look(entry)
-                return {"item": self.show(entry)}
+                return {"item": self.store.show(entry)}
         self._looks = (None, 0)
+        self.store.existing(request.queue)
         raise NotFound("there is no such item", code="NOT_FOUND", reason="ITEM_NOT_FOUND", outcome="executed")
 
     def _count_look(self, entry: Entry) -> None:
         """Otherwise a test that has forgotten to run its jobs would hang."""
         is_idle = entry.status == "waiting" and all(each.status != "leased" for each in self.store.entries)
-        seen = (entry, max(each.item.lease for each in self.store.entries))
+        seen = (entry, self.store.last_lease)
         self._looks = (seen, self._looks[1] + 1 if is_idle and self._looks[0] == seen else 0)
         if self._looks[1] > _MOST_LOOKS:
             raise RuntimeError("the fake cluster runs no job by itself: call its run() before you wait for a result")
 
-    def _get_queue(self, request: pb.GetQueueRequest) -> dict[str, Any]:
-        if request.queue not in self.store.queues:
-            raise NotFound("there is no such queue", code="NOT_FOUND", reason="QUEUE_NOT_FOUND", outcome="executed")
-        return {"queue": self._counted(self.store.queues[request.queue])}
-
     def _set_queue(self, request: pb.SetQueueRequest) -> dict[str, Any]:
-        queue = self.store.queue(request.queue)
-        for field, value in request.ListFields():
-            if field.name not in ("queue", "paused", "max_attempts", "lease_duration", "policy"):
-                raise unsupported(f"set a queue with {field.name}")
-            if field.name in ("paused", "max_attempts"):
-                setattr(queue, field.name, value)
-        policy = {field.name: value for each in (queue, request) for field, value in each.policy.ListFields()}
-        queue.policy.CopyFrom(pb.Policy(**policy))
-        queue.lease_duration.MergeFrom(request.lease_duration)
-        return {"queue": self._counted(queue)}
+        checks.settings(request)
+        if request.must_exist:
+            self.store.existing(request.queue)
+        if request.must_be_new and request.queue in self.store.queues:
+            raise Error("the queue exists", code="ALREADY_EXISTS", reason="QUEUE_EXISTS", outcome="executed")
+        self.store.queue(request.queue).change(request, self.store.now)
+        self.store.advance(self.store.now)
+        return {"queue": self._counted(request.queue)}
 
-    def _list_queues(self, request: pb.ListQueuesRequest) -> dict[str, Any]:
-        names = sorted(name for name in self.store.queues if name.startswith(request.prefix))
-        return {"queues": [self._counted(self.store.queues[name]) for name in names]}
+    def _set_schedule(self, request: pb.SetScheduleRequest) -> dict[str, Any]:
+        checks.schedule(schedule := request.schedule)
+        self.store.queue(schedule.queue).schedules[schedule.name] = schedule
+        return {"schedule": schedule}
 
-    def _counted(self, queue: pb.Queue) -> pb.Queue:
-        states = [self.store.state(entry) for entry in self.store.of_queue(queue.name)]
+    def _counted(self, name: str) -> pb.Queue:
+        queue, entries = self.store.existing(name).settings, self.store.of_queue(name)
+        states = [self.store.state(entry) for entry in entries]
         queue.ready, queue.leased, queue.delayed, queue.dead = map(states.count, ("ready", "leased", "delayed", "dead"))
+        queue.bytes = sum(entry.size for entry in entries)
+        queue.children = sum(entry.item.child for entry in entries)
+        queue.waiting_parents = sum(it.status == "waiting" and self.store.waits_for_children(it) for it in entries)
         return queue
 
 
-def _checked(batch: pb.Batch, new: pb.NewItem) -> pb.NewItem:
-    options: dict[str, Any] = {field.name: value for field, value in new.ListFields() if field.name != "body"}
-    options |= {name: options[name].ToTimedelta() for name in ("delay", "ttl") if name in options}
-    options |= {"due_time": new.due_time.ToDatetime(UTC)} if "due_time" in options else {}
-    try:
-        events.check_topic(batch.topic) if batch.topic else limits.check_name("queue", batch.queue)
-        for name in options.keys() & {"key", "group"}:
-            limits.check_name(name, options[name])
-        limits.check_item(NewItem(new.body, **options))
-    except ValueError as error:
-        raise InvalidRequest(
-            f"a job is refused: {error}", code="INVALID_ARGUMENT", reason="FIELD_OUT_OF_RANGE", outcome="not_executed"
-        ) from None
-    return new
+def _leases(request: pb.AckRequest | pb.RenewRequest | pb.ReleaseRequest) -> Iterable[int]:
+    if request.ids:
+        raise unsupported("report on a job by its id")
+    return request.leases

@@ -1,14 +1,16 @@
-"""The jobs of a fake cluster. It has only the rules that decide whether a job runs, and in which order."""
+"""The jobs of a fake cluster: their states, their order, and what time does to them."""
 
 import collections
+import copy
 import dataclasses
 import itertools
 import math
 import time
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 
 from .._plain import convert, pb
-from .._tasks.outcome import GiveBack
+from ..errors import LeaseLost, NotFound
+from .queue import Queue
 
 
 def unsupported(what: str) -> NotImplementedError:
@@ -17,152 +19,258 @@ def unsupported(what: str) -> NotImplementedError:
 
 @dataclasses.dataclass(eq=False)
 class Entry:
-    """A job. `item` is what a replica would answer, except for its state. Times are those of `Store.now`."""
+    """A job. `item` is what a replica would answer, except for its state. Times are those of `Store.now`.
+
+    Attributes:
+        status: `waiting`, `leased` or `dead` in a queue. Otherwise `done`, `moved` as a dead letter, `removed` or `skipped`.
+        is_outdated: A job with `replace` has come while it ran, so it gets no further attempt.
+    """
 
     new: pb.NewItem
     item: pb.Item
     pushed: float
     delay: float
     due: float
+    expiry: float
     place: tuple[float, int]
     status: str = "waiting"
     deliveries: int = 0
+    died: float = 0
+    cause: str = ""
     is_outdated: bool = False
     parent: "Entry | None" = None
     children: "list[Entry]" = dataclasses.field(default_factory=list)
     results: list[bytes] = dataclasses.field(default_factory=list)
     allows_siblings: bool = False
 
+    @property
+    def is_stored(self) -> bool:
+        return self.status in ("waiting", "leased", "dead")
+
+    @property
+    def size(self) -> int:
+        """As `max_bytes` counts it: each text of a header comes with its length."""
+        lengths = [len(text.encode()) for header in self.item.headers.items() for text in header]
+        return len(self.item.body) + sum(it + 1 + (it >= 1 << 7) + (it >= 1 << 14) for it in lengths)
+
 
 class Store:
-    """Its clock `now` counts seconds and moves only when told to, so a slow machine changes no test."""
+    """Its clock `now` counts seconds and moves only when told to, so a slow machine changes no test.
+
+    Leases never end, as if their workers renewed them.
+    """
 
     def __init__(self) -> None:
         self.now = 0.0
         self.entries: list[Entry] = []
-        self.queues: dict[str, pb.Queue] = {}
-        self._ids: collections.Counter[str] = collections.Counter()
+        self.queues: dict[str, Queue] = {}
+        self.last_lease = 0
+        self.cancelled: set[int] = set()
+        # The highest id of a deleted queue. New queues begin above it, so no id is used twice.
+        self._used_ids = 0
         self._places = itertools.count()
-        # Until when keys stay taken, by queue and key.
-        self._kept: dict[tuple[str, str], float] = {}
 
-    def queue(self, name: str) -> pb.Queue:
-        policy = pb.Policy(max_leased_per_group=1, retry_delay={"seconds": 1}, max_retry_delay={"seconds": 600})
-        new = pb.Queue(name=name, max_attempts=20, lease_duration={"seconds": 60}, policy=policy)
-        return self.queues.setdefault(name, new)
+    def queue(self, name: str) -> Queue:
+        """Creates it if there is none."""
+        if name not in self.queues:
+            self.queues[name] = Queue(name, self.now, self._used_ids)
+        return self.queues[name]
+
+    def existing(self, name: str) -> Queue:
+        if name not in self.queues:
+            raise NotFound(
+                f"no queue is named {name!r}", code="NOT_FOUND", reason="QUEUE_NOT_FOUND", outcome="executed"
+            )
+        return self.queues[name]
 
     def of_queue(self, queue: str) -> list[Entry]:
-        return [entry for entry in self.entries if entry.item.queue == queue and entry.status != "done"]
+        return [entry for entry in self.entries if entry.is_stored and entry.item.queue == queue]
+
+    def holder(self, lease: int) -> Entry | None:
+        return next((each for each in self.entries if each.status == "leased" and each.item.lease == lease), None)
+
+    def leased(self, lease: int) -> Entry:
+        if entry := self.holder(lease):
+            return entry
+        raise LeaseLost("the lease no longer counts", code="ABORTED", reason="LEASE_LOST", outcome="executed")
 
     def new_entry(self, new: pb.NewItem, topic: str) -> Entry:
-        item = pb.Item(body=new.body, headers=new.headers, group=new.group, key=new.key, priority=new.priority)
-        item.topic, now = topic, time.time()
+        same = {name: getattr(new, name) for name in ("headers", "group", "key", "priority", "replace")}
+        item, now = pb.Item(body=new.body or new.text.encode(), topic=topic, **same), time.time()
         delay = new.due_time.ToNanoseconds() / 1e9 - now if new.HasField("due_time") else convert._length(new.delay)
         item.push_time.FromMilliseconds(round(now * 1000))
         if delay:
             item.due_time.FromMilliseconds(round((now + delay) * 1000))
         if new.HasField("ttl"):
             item.expire_time.FromMilliseconds(round((now + delay + convert._length(new.ttl)) * 1000))
-        due = self.now + max(delay, 0)
-        return Entry(new, item, self.now, delay, due, (due, next(self._places)))
+        due, expiry = self.now + max(delay, 0), self.now + delay + (convert._length(new.ttl) or math.inf)
+        return Entry(new, item, self.now, delay, due, expiry, (due, next(self._places)))
 
-    def add(self, queue: str, entry: Entry) -> int:
-        """Returns its id, or 0 if its key is taken."""
-        policy = self.queue(queue).policy
-        if entry.new.key and not self._take_key(queue, entry.new, entry.item.topic):
-            entry.status = "skipped"
-            return 0
-        if policy.max_items or policy.max_bytes:
-            sizes = [len(each.new.body) for each in [*self.of_queue(queue), entry]]
-            if 0 < policy.max_items < len(sizes) or 0 < policy.max_bytes < sum(sizes):
-                raise unsupported(f"refuse a job because queue {queue!r} is full")
-        self._ids[queue] += 1
-        entry.item.queue, entry.item.id = queue, self._ids[queue]
+    def add(self, name: str, entry: Entry) -> None:
+        queue, group = self.queue(name), entry.item.group
+        queue.last_id += 1
+        entry.item.queue, entry.item.id = name, queue.last_id
+        live = (it.item for it in reversed(self.entries) if it.status in ("waiting", "leased"))
+        if group and not any(it.queue == name and it.group == group for it in live):
+            queue.turns[group] = next(self._places)
         self.entries.append(entry)
-        return entry.item.id
+        self._expire(entry)
 
     def state(self, entry: Entry) -> str:
-        expiry = entry.pushed + entry.delay + (convert._length(entry.new.ttl) or math.inf)
-        if entry.status == "waiting" and expiry <= self.now:
-            entry.status, last = "dead", entry.item.last_error
-            entry.item.last_error = f"expired; last error: {last}" if last else "expired"
         if entry.status != "waiting":
-            return entry.status
-        return "delayed" if entry.due > self.now or self._waits_for_children(entry) else "ready"
+            return "dead" if entry.status == "moved" else entry.status
+        return "delayed" if entry.due > self.now or self.waits_for_children(entry) else "ready"
+
+    def show(self, entry: Entry) -> pb.Item:
+        item = pb.Item(state=convert.state(self.state(entry)), task=entry.item.headers.get("task"))  # type: ignore[arg-type]
+        item.MergeFrom(entry.item)
+        if entry.status == "waiting" and entry.due > self.now:
+            item.time_left.FromMilliseconds(round((entry.due - self.now) * 1000))
+        if entry.children:
+            item.saved.children.CopyFrom(self.children(entry))
+        if entry.parent:
+            item.parent.queue, item.parent.id = entry.parent.item.queue, entry.parent.item.id
+        return item
 
     def children(self, entry: Entry) -> pb.Children:
-        states = map(self.state, entry.children)
-        return pb.Children(
-            **collections.Counter("live" if it in ("ready", "leased", "delayed") else it for it in states)
-        )
+        statuses = ("live" if it.status in ("waiting", "leased") else it.status for it in entry.children)
+        return pb.Children(**collections.Counter(statuses))
 
-    def wait(self, entry: Entry, live: int) -> None:
-        entry.status, entry.item.saved.wait, entry.item.attempts = "waiting", live, 0
-        entry.due, entry.place, entry.deliveries = self.now, (self.now, next(self._places)), 0
-
-    def _waits_for_children(self, entry: Entry) -> bool:
+    def waits_for_children(self, entry: Entry) -> bool:
         saved = entry.item.saved
         return bool(entry.children) and saved.HasField("wait") and self.children(entry).live > saved.wait
 
+    def advance(self, to: float, polled: Collection[str] = ()) -> None:
+        """Moves the clock, while a worker waits at the queues in `polled`. Call it also after a change of settings."""
+        self.now = to
+        self.use(polled)
+        for name, queue in list(self.queues.items()):
+            policy, entries = queue.policy, self.of_queue(name)
+            is_idle = 0 < policy.max_idle.seconds <= to - queue.used and all(it.status != "leased" for it in entries)
+            for entry in entries:
+                self._expire(entry)
+                dead_for = to - max(entry.died, queue.keeps_dead_since) if entry.status == "dead" else 0
+                if (
+                    is_idle
+                    or 0 < policy.max_age.seconds <= to - entry.pushed
+                    or 0 < policy.keep_dead.seconds <= dead_for
+                ):
+                    self.remove(entry)
+            if is_idle:
+                self._used_ids = max(self._used_ids, self.queues.pop(name).last_id)
+
+    def use(self, queues: Iterable[str]) -> None:
+        for name in self.queues.keys() & queues:
+            self.queues[name].used = self.now
+
     def waiting(self, queues: Collection[str]) -> list[Entry]:
-        found = [each for each in self.entries if each.status == "waiting" and each.item.queue in queues]
-        found = [each for each in found if not self._waits_for_children(each)]
-        return [each for each in found if self.state(each) != "dead" and not self.queues[each.item.queue].paused]
+        """The jobs that wait only for their turn, or for a time."""
+        served = {name for name, queue in self.queues.items() if name in queues and not queue.settings.paused}
+        found = [each for each in self.entries if each.status == "waiting" and each.item.queue in served]
+        return [each for each in found if not self.waits_for_children(each)]
+
+    def allowed_at(self, entry: Entry) -> float:
+        return max(entry.due, self.queues[entry.item.queue].allows_at(entry.item.group))
 
     def next_ready(self, queues: Collection[str]) -> Entry | None:
-        waiting = self.waiting(queues)
-        blocked = {
-            (each.item.queue, each.item.group)
-            for each in waiting
-            if each.item.group and each.deliveries and each.due > self.now
-            if self.queues[each.item.queue].policy.max_leased_per_group == 1
-        }
-        ready = [each for each in waiting if each.due <= self.now and (each.item.queue, each.item.group) not in blocked]
-        return min(ready, key=lambda each: (-each.item.priority, each.place), default=None)
+        """Among the next jobs of these queues, by priority and then by time."""
+        self.use(queues)
+        firsts = (entry for name in queues if (entry := self._next_of(name)))
+        return min(firsts, key=lambda each: (-each.item.priority, each.place), default=None)
 
-    def lease(self, entry: Entry) -> None:
+    def lease(self, entry: Entry, seconds: int = 0) -> pb.Item:
         queue = self.queues[entry.item.queue]
-        if 0 < convert._length(queue.policy.max_age) <= self.now - entry.pushed:
-            raise unsupported(f"remove a job by the max_age of queue {queue.name!r}")
-        entry.status = "leased"
+        queue.spend(entry.item.group, self.now)
+        queue.turns[entry.item.group] = next(self._places)
+        self.last_lease += 1
+        entry.status, entry.item.lease = "leased", self.last_lease
         entry.deliveries += 1
         entry.item.attempts += 1
-        entry.item.lease, entry.item.max_attempts = next(self._places), queue.max_attempts
+        item = self.show(entry)
+        item.max_attempts, item.time_left.seconds = (
+            queue.settings.max_attempts,
+            seconds or queue.settings.lease_duration.seconds,
+        )
+        return item
+
+    def wait(self, entry: Entry, live: int) -> None:
+        entry.item.saved.wait, entry.item.attempts = live, 0
+        self.make_ready(entry)
 
     def ack(self, entry: Entry) -> None:
-        entry.status, policy = "done", self.queues[entry.item.queue].policy
-        if not convert._length(policy.key_window):
-            self._kept[entry.item.queue, entry.item.key] = self.now + convert._length(policy.keep_keys)
+        entry.status, queue = "done", self.queues[entry.item.queue]
+        queue.used = self.now
+        if entry.item.key and not queue.policy.key_window.seconds:
+            queue.kept[entry.item.key] = self.now + queue.policy.keep_keys.seconds
 
-    def release(self, entry: Entry, back: GiveBack) -> None:
-        item, policy = entry.item, self.queues[entry.item.queue].policy
-        item.attempts -= back.untried
-        item.last_error = back.error.encode(errors="backslashreplace")[:1000].decode(errors="ignore")
-        entry.status = "dead" if back.dead or 0 < item.max_attempts <= item.attempts else "waiting"
-        usual = min(policy.retry_delay.seconds * 2 ** max(item.attempts - 1, 0), policy.max_retry_delay.seconds)
-        entry.due = self.now + (usual if back.delay is None else back.delay)
-        if not item.group:
-            entry.place = (entry.due, next(self._places))
-        if entry.is_outdated and not entry.children:
-            entry.status = "removed" if entry.parent else "done"
-            self.entries.remove(entry)
+    def release(self, entry: Entry, request: pb.ReleaseRequest) -> None:
+        item, queue = entry.item, self.queues[entry.item.queue]
+        policy, queue.used = queue.policy, self.now
+        item.attempts -= request.untried
+        item.last_error = request.error.encode()[:1000].decode(errors="ignore") or item.last_error
+        if entry.is_outdated:
+            self.remove(entry)
+        elif request.dead or (not request.untried and 0 < queue.settings.max_attempts <= item.attempts):
+            self.kill(entry, "failed")
+            self._move_dead(entry, policy.dead_queue)
+        else:
+            # Jitter adds nothing, so that a test always goes the same way.
+            first, longest = policy.retry_delay.seconds, policy.max_retry_delay.seconds
+            usual = max(min(first << min(max(item.attempts - 1, 0), 20), longest), first)
+            delay = convert._length(request.delay) if request.HasField("delay") or request.untried else usual
+            entry.status, entry.due = "waiting", self.now + delay
+            if not item.group and (request.snooze or not request.untried):
+                entry.place = (entry.due, next(self._places))
+            self._expire(entry)
 
-    def _take_key(self, queue: str, new: pb.NewItem, topic: str) -> bool:
-        policy = self.queues[queue].policy
-        window = convert._length(policy.key_window)
-        holding = ("ready", "delayed", "leased") if convert._length(policy.keep_keys) else ("ready", "delayed")
-        holders = [each for each in self.of_queue(queue) if each.item.key == new.key and self.state(each) in holding]
-        # A parent holds its key as a running job does.
-        holders = [each for each in holders if "leased" in holding or not each.children]
-        last = holders[-1] if holders and not holders[-1].children else None
-        replaces = last and new.replace and last.new.replace and last.status == "waiting"
-        if not replaces and (self._kept.get((queue, new.key), 0) > self.now or (holders and not window)):
-            return False
-        for old in self.of_queue(queue) if new.replace else ():
-            if old.new.replace and old.item.key == new.key and topic in ("", old.item.topic) and not old.children:
-                old.is_outdated = True
-                if old.status == "waiting":
-                    old.status = "removed"
-                    self.entries.remove(old)
-        self._kept[queue, new.key] = self.now + window
-        return True
+    def make_ready(self, entry: Entry) -> None:
+        """At the end of its queue or group."""
+        entry.status, entry.deliveries, entry.is_outdated = "waiting", 0, False
+        entry.due, entry.place = self.now, (self.now, next(self._places))
+
+    def kill(self, entry: Entry, cause: str) -> None:
+        entry.status, entry.cause, entry.died = "dead", cause, self.now
+
+    def remove(self, entry: Entry) -> None:
+        entry.status = "removed"
+        self.entries.remove(entry)
+
+    def _next_of(self, name: str) -> Entry | None:
+        if not (waiting := self.waiting([name])):
+            return None
+        queue = self.queues[name]
+        leases = collections.Counter(each.item.group for each in self.of_queue(name) if each.status == "leased")
+        if 0 < queue.policy.max_leased <= leases.total():
+            return None
+        most = queue.policy.max_leased_per_group
+        closed = {group for group, count in leases.items() if 0 < most <= count}
+        # In a group that runs in order, a job that waits for its retry holds up the others.
+        closed |= {each.item.group for each in waiting if most == 1 and each.deliveries and each.due > self.now}
+        groups = {each.item.group for each in waiting} - (closed - {""})
+        groups = {group for group in groups if queue.allows_at(group) <= self.now}
+        return min(
+            (each for each in waiting if each.due <= self.now and each.item.group in groups),
+            key=lambda it: (-it.item.priority, leases[it.item.group], queue.turns[it.item.group], it.place),
+            default=None,
+        )
+
+    def _expire(self, entry: Entry) -> None:
+        if entry.status == "waiting" and entry.expiry <= self.now:
+            self.kill(entry, "expired")
+            entry.died, last = max(entry.expiry, entry.pushed), entry.item.last_error
+            entry.item.last_error = f"expired; last error: {last}" if last else "expired"
+
+    def _move_dead(self, entry: Entry, target: str) -> None:
+        if target not in self.queues or entry.parent or entry.children:
+            return
+        if self.queues[target].exceeds([each.size for each in self.of_queue(target)], 1, entry.size):
+            return
+        letter = dataclasses.replace(entry, item=copy.deepcopy(entry.item), expiry=math.inf)
+        item, entry.status = letter.item, "moved"
+        if not item.HasField("source"):
+            item.source.queue, item.source.id = item.queue, item.id
+        item.source.attempts += item.attempts
+        item.attempts = 0
+        item.ClearField("expire_time")
+        self.make_ready(letter)
+        self.add(target, letter)

@@ -1,0 +1,82 @@
+"""The fake's answers to the calls that find jobs, and that retry, cancel or remove them."""
+
+import math
+from collections.abc import Callable, Iterable
+from typing import Any
+
+from .._plain import pb
+from .store import Entry, Store, unsupported
+
+_CAUSES = ("", "failed", "expired", "cancelled")
+# By field of a filter: whether a job matches its value.
+_TESTS: dict[str, Callable[[Entry, pb.Item, Any], bool]] = {
+    "states": lambda _, item, states: item.state in states,
+    "group": lambda _, item, group: item.group == group,
+    "key": lambda _, item, key: item.key == key,
+    "task": lambda _, item, task: item.task == task,
+    "error": lambda _, item, text: text in item.last_error,
+    "body": lambda _, item, text: text.encode() in item.body,
+    "headers": lambda _, item, headers: dict(headers).items() <= dict(item.headers).items(),
+    "since_time": lambda _, item, time: item.push_time.ToMilliseconds() >= time.ToMilliseconds(),
+    "before_time": lambda _, item, time: item.push_time.ToMilliseconds() < time.ToMilliseconds(),
+    "cause": lambda entry, _, cause: entry.cause == _CAUSES[cause],
+    "source_queue": lambda _, item, queue: item.HasField("source") and queue in ("", item.source.queue),
+    "source_ids": lambda _, item, ids: item.source.id in ids,
+    "parent": lambda _, item, parent: item.parent == parent,
+    "has_children": lambda entry, *_: bool(entry.children),
+}
+
+
+def select(store: Store, queue: str, wanted: pb.ItemFilter) -> list[Entry]:
+    store.existing(queue)
+    fields = {field.name: value for field, value in wanted.ListFields()}
+    if unknown := fields.keys() - _TESTS.keys():
+        raise unsupported(f"find jobs by {min(unknown)}")
+    shown = ((entry, store.show(entry)) for entry in store.of_queue(queue))
+    return [entry for entry, item in shown if all(_TESTS[name](entry, item, it) for name, it in fields.items())]
+
+
+def in_state(state: Any, key: str = "") -> pb.ItemFilter:
+    """Without a state, it matches any."""
+    return pb.ItemFilter(states=[state] if state else [], key=key)
+
+
+def page(store: Store, request: pb.ListItemsRequest | pb.FindItemsRequest, wanted: pb.ItemFilter) -> dict[str, Any]:
+    found = [it for it in select(store, request.queue, wanted) if it.item.id > int(request.page_token or 0)]
+    size = min(request.page_size or 100, 1000)
+    token = str(found[size - 1].item.id) if len(found) > size else ""
+    return {"items": map(store.show, found[:size]), "next_page_token": token}
+
+
+def find(store: Store, request: pb.FindItemsRequest) -> dict[str, Any]:
+    if request.ids_only:
+        fields = {"ids": [it.item.id for it in select(store, request.queue, request.filter)]}
+    else:
+        fields = page(store, request, request.filter)
+    return {**fields, "next_lease": store.last_lease + 1}
+
+
+def change(
+    store: Store, queue: str, action: str, ids: Iterable[int], wanted: pb.ItemFilter, before_lease: int = 0
+) -> int:
+    """Returns how many jobs it has changed. Without ids, it takes the first 1,000 that match."""
+    chosen, changed = set(ids), 0
+    found = [it for it in select(store, queue, wanted) if not chosen or it.item.id in chosen]
+    for entry in (it for it in found[:1000] if it.item.lease < (before_lease or math.inf)):
+        if action == "remove":
+            store.remove(entry)
+        elif action == "cancel" and entry.status != "dead":
+            if entry.status == "leased":
+                store.cancelled.add(entry.item.lease)
+            store.kill(entry, "cancelled")
+            entry.item.last_error = "cancelled"
+        elif action != "cancel" and entry.status == "dead":
+            entry.item.attempts, entry.expiry, entry.cause = 0, math.inf, ""
+            entry.item.ClearField("expire_time")
+            store.make_ready(entry)
+        elif action == "retry_now" and entry.status == "waiting" and entry.due > store.now:
+            entry.due, entry.place = store.now, min(entry.place, (store.now, entry.place[1]))
+        else:
+            continue
+        changed += 1
+    return changed
