@@ -1,190 +1,223 @@
-import type { Caller } from "../client/client.js";
-import { decode, encode } from "../client/codec.js";
 import { CallError } from "../client/errors.js";
 import type * as api from "../generated/api.js";
-import { CALLS } from "../generated/tables.js";
-import { matches } from "../tasks/task.js";
-import { MINUTE, millis } from "../time.js";
+import { cut } from "../tasks/items.js";
+import { Queue, type Stored, wholeSeconds } from "./queue.js";
 
-export interface Stored {
-  item: api.Item;
-  due: number;
-  parent?: Stored;
-  results: (Uint8Array | undefined)[];
-  allowsSiblings?: boolean;
-}
-
-type Methods = { [M in keyof api.Calls]?: (request: api.Calls[M][0]) => object };
-
-/** Queues in memory, with the calls that tasks and workers make. Their clock moves only by `now`. */
-export class Store implements Caller {
+/** Jobs in memory: their states, their order, and what time does to them. Leases never end, as if workers renewed them. */
+export class Store {
+  readonly queues = new Map<string, Queue>();
+  readonly leased = new Map<unknown, Stored>();
+  readonly cancelled = new Set<unknown>();
+  lastLease = 0n;
+  /** Gets the lease of each running job that is cancelled or removed. */
+  readonly watchers = new Set<(lease: bigint, why: "cancelled" | "lost") => void>();
+  /** It moves only by `advance`. */
   now = Date.now();
-  readonly jobs = new Set<Stored>();
-  readonly sent: api.Item[] = [];
-  readonly published: api.Item[] = [];
-  readonly #leased = new Map<unknown, Stored>();
-  readonly #lastIds = new Map<string, bigint>();
-  readonly #maxAttempts = new Map<unknown, number>();
-  readonly #subscriptions: api.SubscriptionInput[] = [];
-  readonly #responses = new Map<string, unknown>();
-  #lastLease = 0n;
+  #advanced = 0;
+  #lastPlace = 0;
+  /** The highest id of a deleted queue. New queues begin above it, so no id is used twice. */
+  #usedIds = 0n;
 
-  async call<M extends keyof api.Calls>(method: M, request: api.Calls[M][0]): Promise<api.Calls[M][1]> {
-    const execute = this.#methods[method] as ((request: unknown) => object) | undefined;
-    if (!execute) throw new CallError(`the fake has no call ${method}: use a real cluster`, "UNIMPLEMENTED", "METHOD_UNKNOWN");
-    const name = (request as api.PushRequest).request?.client;
-    const response =
-      (name && this.#responses.get(name)) || copy(CALLS[method].output, execute(copy(CALLS[method].input, request)));
-    if (name) this.#responses.set(name, response);
-    return response as api.Calls[M][1];
+  /** The time of day as a test sees it, which goes on while `now` stands still. */
+  get date(): number {
+    return Date.now() + this.#advanced;
   }
 
-  close(): void {}
-
-  readonly #methods: Methods = {
-    Push: (batch) => ({ ids: this.#push(batch) }),
-    Publish: (batch) => ({ stored: this.#push(batch).filter(Boolean).length }),
-    Subscribe: ({ subscription = {} }) => ({ created: this.#subscriptions.push(subscription) > 0 }),
-    SetSchedule: ({ schedule }) => ({ schedule }),
-    SetQueue: ({ queue, maxAttempts }) => {
-      if (maxAttempts !== undefined) this.#maxAttempts.set(queue, maxAttempts);
-      return { queue: this.#queue(queue) };
-    },
-    GetQueue: ({ queue }) => ({ queue: this.#queue(queue) }),
-    GetItem: ({ queue, id, key }) => {
-      const job = this.#of(queue).findLast(({ item }) => (key ? item.key === key : item.id === id));
-      if (!job) throw new CallError("the queue has no such job", "NOT_FOUND", "ITEM_NOT_FOUND", "executed");
-      return { item: job.item };
-    },
-    Receive: ({ queues = [], acks = [] }) => {
-      for (const lease of acks) this.#end(this.#take(lease), "done");
-      const [job] = queues.flatMap((queue) => this.#ready(queue));
-      if (!job) return {};
-      const maxAttempts = this.#maxAttempts.get(job.item.queue) ?? 20;
-      Object.assign(job.item, { state: "STATE_LEASED", lease: ++this.#lastLease, attempts: job.item.attempts + 1, maxAttempts });
-      this.#leased.set(job.item.lease, job);
-      return { items: [job.item] };
-    },
-    Commit: ({ acks = [], pushes = [], results = [] }) => {
-      const parent = this.#leased.get(acks[0])?.parent;
-      if (pushes.some((batch) => batch.siblings) && !parent?.allowsSiblings) {
-        throw new CallError("the parent allows no siblings", "FAILED_PRECONDITION", "SIBLINGS_NOT_ALLOWED", "executed");
-      }
-      for (const { lease, body } of results) this.#job(lease).parent?.results.push(body);
-      for (const lease of acks) this.#end(this.#take(lease), "done");
-      return { ids: pushes.flatMap((batch) => this.#push(batch, batch.siblings ? parent : undefined)) };
-    },
-    Release: ({ leases = [], error, delay, untried, dead }) => {
-      for (const job of leases.map((lease) => this.#take(lease))) {
-        const { item } = job;
-        item.lastError = error || item.lastError;
-        if (untried) item.attempts--;
-        job.due = this.now + millis(delay ?? (untried ? 0 : Math.min(500 * 2 ** item.attempts, 10 * MINUTE)));
-        if (dead || item.attempts >= (item.maxAttempts || Infinity)) this.#end(job, "dead");
-      }
-      return {};
-    },
-    Save: ({ lease, version, checkpoint, progress, children = [], wait, allowSiblings }) => {
-      const job = this.#job(lease);
-      const before = job.item.saved;
-      [checkpoint, progress] = [checkpoint ?? before?.checkpoint, progress ?? before?.progress];
-      job.item.saved = copy<api.Saved>("Saved", { version, checkpoint, progress, wait, children: before?.children ?? {} });
-      job.allowsSiblings ||= allowSiblings;
-      for (const batch of children) this.#push(batch, job);
-      if (wait !== undefined) this.#take(lease).item.attempts = 0;
-      return { children: job.item.saved.children };
-    },
-    ListResults: ({ lease, after }) => {
-      const { item, results } = this.#job(lease);
-      return {
-        results: results.map((body, at) => ({ number: at + 1, body })).slice(Number(after)),
-        children: item.saved?.children,
-      };
-    },
-  };
-
-  #push({ queue = "", topic, items = [] }: api.BatchInput, parent?: Stored): bigint[] {
-    const subscribers = this.#subscriptions.filter(({ pattern = "" }) => matches(pattern, topic ?? ""));
-    const queues = topic ? [...new Set(subscribers.map((each) => each.queue))] : [queue];
-    return items.flatMap(({ delay, ttl: _, text, ...fields }) => {
-      if (text) fields.body = new TextEncoder().encode(text);
-      if (delay) fields.dueTime = new Date(this.now + millis(delay));
-      const item = { ...fields, topic, child: Boolean(parent), pushTime: new Date(this.now), state: "STATE_READY" };
-      if (topic) this.published.push(copy("Item", item));
-      return queues.map((queue) => this.#store(copy("Item", { ...item, queue }), parent));
-    });
+  /** Creates it if there is none. */
+  queue(name = ""): Queue {
+    if (!this.queues.has(name)) this.queues.set(name, new Queue(name, this.now, this.#usedIds));
+    return this.existing(name);
   }
 
-  #store(item: api.Item, parent?: Stored): bigint {
-    const holder = item.key && this.#of(item.queue).find((other) => other.item.key === item.key && isWaiting(other.item));
-    const isSkipped = holder && !(item.replace && holder.item.replace);
-    count(parent, isSkipped ? "skipped" : "live", 1n);
-    if (isSkipped) return 0n;
-    if (holder) this.#end(holder, "removed");
-    item.id = (this.#lastIds.get(item.queue) ?? 0n) + 1n;
-    this.#lastIds.set(item.queue, item.id);
-    this.jobs.add({ item, due: Number(item.dueTime ?? 0), parent, results: [] });
-    if (!item.queue.startsWith("ftqueue.")) this.sent.push(item);
-    return item.id;
+  existing(name = ""): Queue {
+    const queue = this.queues.get(name);
+    if (!queue) throw new CallError(`no queue is named '${name}'`, "NOT_FOUND", "QUEUE_NOT_FOUND", "executed");
+    return queue;
   }
 
-  /** The jobs of a queue, with their states as of now. */
-  #of(queue?: string): Stored[] {
-    const jobs = [...this.jobs].filter(({ item }) => item.queue === queue);
-    for (const { item, due } of jobs.filter(({ item }) => isWaiting(item))) {
-      const isDelayed = due > this.now || (item.saved?.children?.live ?? 0) > (item.saved?.wait ?? Infinity);
-      item.state = isDelayed ? "STATE_DELAYED" : "STATE_READY";
-    }
-    return jobs;
-  }
-
-  #ready(queue: string): Stored[] {
-    const jobs = this.#of(queue);
-    // A job that waits for its retry holds up its group.
-    const held = new Set(
-      jobs.map(({ item }) => item.state === "STATE_DELAYED" && item.attempts > 0 && item.group).filter(Boolean),
-    );
-    const ready = jobs.filter(({ item }) => item.state === "STATE_READY" && !held.has(item.group));
-    return ready.sort((one, other) => other.item.priority - one.item.priority);
-  }
-
-  #queue(name?: string): object {
-    const states = this.#of(name).map(({ item }) => item.state.replace("STATE_", "").toLowerCase());
-    const counts = Array.from(Map.groupBy(states, String), ([state, all]) => [state, all.length]);
-    return { name, maxAttempts: this.#maxAttempts.get(name) ?? 20, ...Object.fromEntries(counts) };
-  }
-
-  #job(lease: unknown): Stored {
-    const job = this.#leased.get(lease);
+  holder(lease: unknown): Stored {
+    const job = this.leased.get(lease);
     if (!job) throw new CallError("the lease no longer counts", "ABORTED", "LEASE_LOST", "executed");
     return job;
   }
 
-  /** Ends a lease. */
-  #take(lease: unknown): Stored {
-    const job = this.#job(lease);
-    this.#leased.delete(lease);
+  add(queue: Queue, job: Stored): void {
+    const { group } = job.item;
+    if (group && !find(queue.jobs, (it) => it.item.group === group && !isDead(it))) queue.turns.set(group, ++this.#lastPlace);
+    Object.assign(job.item, { queue: queue.name, id: ++queue.lastId });
+    job.place = [job.due, ++this.#lastPlace];
+    queue.jobs.add(job);
+    count(job, "live", 1n);
+    this.#expire(job);
+  }
+
+  state(job: Stored): api.Item["state"] {
+    return job.item.state === "STATE_READY" && (job.due > this.now || waitsForChildren(job)) ? "STATE_DELAYED" : job.item.state;
+  }
+
+  show(job: Stored): api.Item {
+    const { item, due, parent, children } = job;
+    const timeLeft = item.state === "STATE_READY" && due > this.now ? due - this.now : undefined;
+    const family = { saved: item.saved && { ...item.saved, children }, parent: parent && idOf(parent) };
+    return { ...item, ...family, timeLeft, state: this.state(job), task: item.headers.task ?? "" };
+  }
+
+  /** Call it also after a change of settings. */
+  advance(time: number): void {
+    this.now += time;
+    this.#advanced += time;
+    for (const queue of this.queues.values()) {
+      const { maxIdle, maxAge, keepDead } = queue.policy;
+      const isOver = (since: number, limit: number) => limit > 0 && since + limit <= this.now;
+      const isIdle = isOver(queue.used, maxIdle) && !find(queue.jobs, ({ item }) => item.state === "STATE_LEASED");
+      for (const job of queue.jobs) {
+        this.#expire(job);
+        const isStale = isDead(job) && isOver(Math.max(Number(job.died), queue.keepsDeadSince), keepDead);
+        if (isIdle || isStale || isOver(job.pushed, maxAge)) this.remove(job);
+      }
+      if (!isIdle) continue;
+      this.queues.delete(queue.name);
+      if (queue.lastId > this.#usedIds) this.#usedIds = queue.lastId;
+    }
+  }
+
+  /** Leases the queue's next job, if its limits allow one. */
+  deliver(queue: Queue, lease: unknown): api.Item | undefined {
+    queue.used = this.now;
+    const job = this.#next(queue);
+    if (!job) return;
+    const { item } = job;
+    queue.spend(item.group, this.now);
+    queue.turns.set(item.group, ++this.#lastPlace);
+    job.hasRun = true;
+    Object.assign(item, { state: "STATE_LEASED", lease: ++this.lastLease, attempts: item.attempts + 1 });
+    this.leased.set(item.lease, job);
+    const { maxAttempts, leaseDuration } = queue.settings;
+    return { ...this.show(job), maxAttempts, timeLeft: wholeSeconds(lease ?? leaseDuration) };
+  }
+
+  ack(job: Stored): void {
+    const queue = this.#endLease(job);
+    if (job.item.key && !queue.policy.keyWindow) queue.kept.set(job.item.key, this.now + queue.policy.keepKeys);
+    this.remove(job, "done");
+  }
+
+  release(job: Stored, { error = "", delay, untried, dead, snooze }: api.ReleaseRequest): void {
+    const { item } = job;
+    const { settings, policy } = this.#endLease(job);
+    item.lastError = cut(error, 1000) || item.lastError;
+    if (untried) item.attempts--;
+    if (job.isOutdated) {
+      this.remove(job);
+    } else if (dead || (!untried && item.attempts >= (settings.maxAttempts || Infinity))) {
+      this.kill(job, "CAUSE_FAILED");
+      this.#moveDead(job, this.queues.get(policy.deadQueue));
+    } else {
+      // Jitter adds nothing, so that a test always goes the same way.
+      const { retryDelay, maxRetryDelay } = policy;
+      const usual = untried ? 0 : Math.max(Math.min(retryDelay * 2 ** (item.attempts - 1), maxRetryDelay), retryDelay);
+      job.due = this.now + Number(delay ?? usual);
+      if (!item.group && (snooze || !untried)) job.place = [job.due, ++this.#lastPlace];
+      this.#expire(job);
+    }
+  }
+
+  /** A dead job, or a parent that begins to wait, joins the end of its queue or group without attempts. */
+  restart(job: Stored): void {
+    this.leased.delete(job.item.lease);
+    if (isDead(job)) {
+      count(job, "dead", -1n);
+      count(job, "live", 1n);
+      [job.expiry, job.item.expireTime] = [Infinity, undefined];
+    }
+    Object.assign(job.item, { state: "STATE_READY", attempts: 0 });
+    Object.assign(job, { died: undefined, cause: undefined, hasRun: false, isOutdated: false });
+    [job.due, job.place] = [this.now, [this.now, ++this.#lastPlace]];
+  }
+
+  kill(job: Stored, cause: api.ItemFilterInput["cause"], time = this.now): void {
+    this.#revoke(job, "cancelled");
+    [job.item.state, job.died, job.cause] = ["STATE_DEAD", time, cause];
+    count(job, "live", -1n);
+    count(job, "dead", 1n);
+  }
+
+  remove(job: Stored, how: "removed" | "done" = "removed"): void {
+    if (!this.existing(job.item.queue).jobs.delete(job)) return;
+    this.#revoke(job, "lost");
+    count(job, isDead(job) ? "dead" : "live", -1n);
+    count(job, how, 1n);
+  }
+
+  #endLease(job: Stored): Queue {
+    this.leased.delete(job.item.lease);
     job.item.state = "STATE_READY";
-    return job;
+    return Object.assign(this.existing(job.item.queue), { used: this.now });
   }
 
-  #end(job: Stored, how: "done" | "dead" | "removed"): void {
-    if (how === "dead") job.item.state = "STATE_DEAD";
-    else this.jobs.delete(job);
-    count(job.parent, "live", -1n);
-    count(job.parent, how, 1n);
+  #revoke({ item: { lease } }: Stored, why: "cancelled" | "lost"): void {
+    if (!this.leased.delete(lease)) return;
+    if (why === "cancelled") this.cancelled.add(lease);
+    // A job's listeners must not run in the middle of a change.
+    for (const watcher of this.watchers) queueMicrotask(() => watcher(lease, why));
+  }
+
+  #next(queue: Queue): Stored | undefined {
+    const { maxLeased, maxLeasedPerGroup } = queue.policy;
+    const running = [...this.leased.values()].filter(({ item }) => item.queue === queue.name);
+    if (queue.settings.paused || running.length >= (maxLeased || Infinity)) return;
+    const leases = Map.groupBy(running, ({ item }) => item.group);
+    let best: { job: Stored; rank: number[] } | undefined;
+    for (const [group, jobs] of Map.groupBy(queue.jobs, ({ item }) => item.group)) {
+      const waiting = jobs.filter(({ item }) => item.state === "STATE_READY");
+      const held = leases.get(group)?.length ?? 0;
+      // In a group that runs in order, a job that waits for its retry holds up the others.
+      const isBlocked = maxLeasedPerGroup === 1 && waiting.some((job) => job.hasRun && job.due > this.now);
+      if ((group && (isBlocked || held >= (maxLeasedPerGroup || Infinity))) || !queue.allows(group, this.now)) continue;
+      for (const job of waiting.filter((it) => this.state(it) === "STATE_READY")) {
+        const rank = [-job.item.priority, held, Number(queue.turns.get(group)), ...job.place];
+        const difference = rank.map((value, at) => value - (best?.rank[at] ?? Infinity)).find(Boolean) ?? 0;
+        if (difference < 0) best = { job, rank };
+      }
+    }
+    return best?.job;
+  }
+
+  #expire(job: Stored): void {
+    const { item } = job;
+    if (item.state !== "STATE_READY" || job.expiry > this.now) return;
+    item.lastError = item.lastError ? `expired; last error: ${item.lastError}` : "expired";
+    this.kill(job, "CAUSE_EXPIRED", Math.max(job.expiry, job.pushed));
+  }
+
+  #moveDead(job: Stored, target?: Queue): void {
+    if (!target || job.parent || job.children || target.exceeds([job])) return;
+    const { source = { ...idOf(job), attempts: 0 }, attempts } = job.item;
+    const letter = { ...job, item: { ...job.item, source: { ...source, attempts: source.attempts + attempts } } };
+    this.remove(job);
+    this.restart(letter);
+    this.add(target, Object.assign(letter, { cause: job.cause }));
   }
 }
 
-/** As if it had crossed the network. */
-function copy<T>(kind: string, message: object): T {
-  return decode(kind, structuredClone(encode(kind, message))) as T;
+export function isDead({ item }: Stored): boolean {
+  return item.state === "STATE_DEAD";
 }
 
-function isWaiting({ state }: api.Item): boolean {
-  return state === "STATE_READY" || state === "STATE_DELAYED";
+export function waitsForChildren({ item, children }: Stored): boolean {
+  return item.state === "STATE_READY" && (children?.live ?? 0) > (item.saved?.wait ?? Infinity);
 }
 
-function count(parent: Stored | undefined, field: keyof api.Children, change: bigint): void {
-  if (parent?.item.saved?.children) parent.item.saved.children[field] += change;
+export function count({ parent }: Stored, field: keyof api.Children, change: bigint): void {
+  if (!parent) return;
+  parent.children ??= { live: 0n, done: 0n, dead: 0n, removed: 0n, skipped: 0n };
+  parent.children[field] += change;
+}
+
+function idOf({ item: { queue, id } }: Stored): api.JobId {
+  return { queue, id };
+}
+
+function find(jobs: Iterable<Stored>, matches: (job: Stored) => boolean): Stored | undefined {
+  for (const job of jobs) if (matches(job)) return job;
 }

@@ -153,6 +153,11 @@ export class Worker {
     return new Error(`${this.#stuck.size} jobs ignore job.signal, in the tasks ${tasks}: only the end of the process stops them`);
   }
 
+  /** Stops the job that has this lease, if this worker holds it. */
+  stopJob(lease: bigint, why: "lost" | "cancelled"): void {
+    this.#held.get(lease)?.stop(why);
+  }
+
   get #isDraining(): boolean {
     return this.#draining.signal.aborted;
   }

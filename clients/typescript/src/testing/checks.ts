@@ -1,0 +1,124 @@
+// Refuses the values that a cluster refuses, with its reason and the field's name. All requests here are decoded ones.
+
+import { CallError } from "../client/errors.js";
+import type * as api from "../generated/api.js";
+import { MAX_BYTES, MAX_JOBS } from "../tasks/items.js";
+import { DAY, LONGEST_DELAY } from "../time.js";
+import { cronMistake, isZone } from "./cron.js";
+
+export const HOUR = DAY / 24;
+
+// By field, in any message. Durations are in milliseconds, which the cluster rounds up to seconds in settings. Texts are in bytes.
+const RANGES: Record<string, [least: number, most: number]> = {
+  body: [0, MAX_BYTES],
+  text: [0, MAX_BYTES],
+  headers: [0, 16],
+  group: [0, 100],
+  key: [0, 100],
+  priority: [-9, 9],
+  delay: [0, LONGEST_DELAY],
+  ttl: [1, LONGEST_DELAY],
+  leaseDuration: [1, DAY / 2],
+  maxAttempts: [0, 1_000_000],
+  maxItems: [0, 2 ** 48 - 1],
+  maxBytes: [0, 2 ** 48 - 1],
+  maxLeased: [0, 2 ** 32 - 1],
+  maxPerHour: [0, 2 ** 32 - 1],
+  maxLeasedPerGroup: [0, 2 ** 32 - 1],
+  count: [0, 2 ** 32 - 1],
+  retryDelay: [1, DAY / 2],
+  maxRetryDelay: [1, DAY / 2],
+  keepKeys: [0, LONGEST_DELAY],
+  keepDead: [0, LONGEST_DELAY],
+  maxAge: [0, LONGEST_DELAY],
+  maxIdle: [0, LONGEST_DELAY],
+  keyWindow: [0, LONGEST_DELAY],
+  deadQueue: [0, 100],
+};
+
+export function demand(holds: unknown, field: string, why: string): void {
+  const name = field.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+  if (!holds) throw new CallError(`${name} ${why}`, "INVALID_ARGUMENT", "FIELD_OUT_OF_RANGE");
+}
+
+export function checkName(field: string, text = ""): void {
+  demand(text && Buffer.byteLength(text) <= 100, field, "must have 1 to 100 bytes");
+}
+
+export function checkRanges(message: object): void {
+  for (const [field, given] of Object.entries(message)) {
+    const [least, most] = RANGES[field] ?? [];
+    if (least === undefined || most === undefined) continue;
+    const value = measure(field, given);
+    demand(Number.isInteger(value) && value >= least && value <= most, field, `is out of its range: ${least} to ${most}`);
+  }
+}
+
+function measure(field: string, value: unknown): number {
+  if (["body", "text", "group", "key", "deadQueue"].includes(field)) return Buffer.byteLength(value as string);
+  return field === "headers" ? Object.keys(value as object).length : Number(value);
+}
+
+function checkItem(item: api.NewItemInput, now: number, most = MAX_BYTES + 4096): void {
+  const { body = new Uint8Array(), text = "", headers = {}, dueTime } = item;
+  checkRanges(item);
+  const size = body.length + Buffer.byteLength(text + Object.entries(headers).flat().join(""));
+  demand(size <= most, "body", `and headers have ${size} bytes, but can have up to ${most}`);
+  demand(!(body.length && text), "text", "is set as well as body");
+  demand(item.key || !item.replace, "replace", "is set, but key is not");
+  if (!dueTime) return;
+  demand(item.delay === undefined, "dueTime", "is set as well as delay");
+  demand(+dueTime >= 0 && +dueTime <= now + LONGEST_DELAY, "dueTime", "is before 1970, or more than 366 days ahead");
+}
+
+export function checkBatch({ queue, topic, items = [] }: api.BatchInput, now: number): void {
+  checkName(topic ? "topic" : "queue", topic || queue);
+  demand(!topic?.includes("*"), "topic", "cannot have *");
+  demand(items.length && items.length <= MAX_JOBS, "items", "must have 1 to 100 items");
+  for (const item of items) checkItem(item, now);
+}
+
+export function checkSettings(request: api.SetQueueRequest): void {
+  const { queue, policy = {}, annotations = {}, removeAnnotations = [] } = request;
+  checkName("queue", queue);
+  for (const message of [request, policy, policy.rate, policy.ratePerGroup]) checkRanges(message ?? {});
+  for (const field of ["rate", "ratePerGroup"] as const) {
+    const period = Number(policy[field]?.period);
+    const isWhole = period > 0 && period <= LONGEST_DELAY && period % 1000 === 0;
+    demand(isWhole || !policy[field]?.count, `policy.${field}.period`, "must be whole seconds, from 1 s to 366 days");
+  }
+  const agrees = !policy.rate || policy.maxPerHour === undefined || policy.maxPerHour === perHour(policy.rate);
+  demand(agrees, "policy.maxPerHour", "differs from policy.rate");
+  demand(policy.deadQueue !== queue, "policy.deadQueue", "is the queue itself");
+  demand(!(request.mustExist && request.mustBeNew), "mustBeNew", "is set as well as must_exist");
+  for (const [field, keys] of Object.entries({ annotations: Object.keys(annotations), removeAnnotations })) {
+    const fits = keys.length <= 200 && keys.every((key) => key && Buffer.byteLength(key) <= 1000);
+    demand(fits, field, "can have 200 keys of 1 to 1,000 bytes");
+  }
+  demand(!removeAnnotations.some((key) => Object.hasOwn(annotations, key)), "removeAnnotations", "has a key to set");
+}
+
+export function perHour({ count = 0, period }: api.RateInput): number {
+  return count && Math.ceil((count * HOUR) / Number(period));
+}
+
+export function checkSubscription({ queue, pattern = "" }: api.SubscriptionInput): void {
+  checkName("subscription.queue", queue);
+  checkName("subscription.pattern", pattern);
+  demand(!pattern.slice(0, -1).includes("*"), "subscription.pattern", "has * before its end");
+}
+
+export function checkSchedule({ queue, name, cron = "", timeZone = "", item = {} }: api.ScheduleInput): void {
+  checkName("schedule.queue", queue);
+  checkName("schedule.name", name);
+  const [prefix = "", zone] = /^\s*(?:CRON_)?TZ=(\S*)\s*/.exec(cron) ?? [];
+  const mistake = cronMistake(cron.slice(prefix.length));
+  demand(!mistake, "schedule.cron", `${mistake}`);
+  const agrees = zone === undefined || (isZone(zone) && ["", zone.toLowerCase()].includes(timeZone.toLowerCase()));
+  demand(agrees, "schedule.cron", "has an unknown time zone, or another than time_zone");
+  demand(isZone(timeZone), "schedule.timeZone", "is not a known time zone");
+  for (const field of ["delay", "dueTime"] as const) {
+    demand(item[field] === undefined, `schedule.item.${field}`, "is set, but the schedule gives the time");
+  }
+  checkItem(item, 0, 32 << 10);
+}

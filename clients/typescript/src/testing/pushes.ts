@@ -1,0 +1,121 @@
+import { decode } from "../client/codec.js";
+import { CallError } from "../client/errors.js";
+import type * as api from "../generated/api.js";
+import { matches } from "../tasks/task.js";
+import { checkBatch } from "./checks.js";
+import type { Stored } from "./queue.js";
+import { count, isDead, type Store } from "./store.js";
+
+/** What becomes of one job in one queue. */
+interface Plan {
+  queue: string;
+  job: Stored;
+  isLossy?: boolean;
+  isSkipped?: boolean;
+  replaced?: Stored[];
+}
+
+/** Stores new jobs, all or none: their keys, their topics and the limits of their queues. */
+export class Pushes {
+  readonly sent: api.Item[] = [];
+  readonly published: api.Item[] = [];
+
+  constructor(private readonly store: Store) {}
+
+  /** Returns the fields of a `CommitResponse`. `parent` gets the siblings; without acks, all jobs. */
+  push(batches: api.BatchInput[], acks: Stored[] = [], parent?: Stored) {
+    for (const batch of batches) checkBatch(batch, this.store.date);
+    const [pushed, copies, events]: [Plan[], Plan[], api.Item[]] = [[], [], []];
+    for (const { queue = "", topic = "", items = [], siblings } of batches) {
+      for (const item of items) {
+        const job = this.#newJob(item, topic, siblings || !acks.length ? parent : undefined);
+        if (topic) events.push(job.item);
+        if (topic) copies.push(...this.#copies(job));
+        else pushed.push({ queue, job });
+      }
+    }
+    const plans = [...pushed, ...copies];
+    let dropped = 0;
+    for (const [queue, own] of Map.groupBy(plans, (plan) => plan.queue)) {
+      for (const [at, plan] of own.entries()) {
+        if (plan.job.item.key) this.#askKey(plan, own.slice(0, at));
+        if (!plan.isLossy || plan.isSkipped || !this.#overflows(queue, own.slice(0, at + 1), acks)) continue;
+        plan.isSkipped = true;
+        dropped++;
+      }
+      if (!this.#overflows(queue, own, acks)) continue;
+      const message = `the queue '${queue}' is at its maxItems or maxBytes`;
+      throw new CallError(message, "RESOURCE_EXHAUSTED", "QUEUE_AT_LIMIT", "executed", { queue });
+    }
+    for (const job of acks) this.store.ack(job);
+    for (const plan of plans) this.#add(plan);
+    this.published.push(...events);
+    const ids = pushed.map(({ job }) => job.item.id);
+    return { ids, skipped: ids.filter((id) => !id).length, stored: copies.filter((it) => !it.isSkipped).length, dropped };
+  }
+
+  #newJob({ delay, ttl, text, ...fields }: api.NewItemInput, topic: string, parent?: Stored): Stored {
+    const { now, date } = this.store;
+    const item = { ...(decode("Item", {}) as api.Item), ...fields, topic, child: Boolean(parent), pushTime: new Date(now) };
+    const due = now + (fields.dueTime ? +fields.dueTime - date : Number(delay ?? 0));
+    const expiry = due + Number(ttl ?? Infinity);
+    item.state = "STATE_READY";
+    if (text) item.body = new TextEncoder().encode(text);
+    if (delay) item.dueTime = new Date(due);
+    if (ttl) item.expireTime = new Date(Number(item.dueTime ?? now) + Number(ttl));
+    return { item, pushed: now, due: Math.max(due, now), expiry, place: [0, 0], parent, results: [] };
+  }
+
+  #copies(event: Stored): Plan[] {
+    return [...this.store.queues.values()].flatMap(({ name, subscriptions }) => {
+      const matching = [...subscriptions].filter(([pattern]) => matches(pattern, event.item.topic));
+      const job = { ...event, item: { ...event.item }, results: [] };
+      return matching.length ? [{ queue: name, job, isLossy: matching.every(([, isLossy]) => isLossy) }] : [];
+    });
+  }
+
+  #askKey(plan: Plan, before: Plan[]): void {
+    const { item } = plan.job;
+    const queue = this.store.queues.get(plan.queue);
+    const earlier = before.filter((it) => !it.isSkipped && it.job.item.key === item.key);
+    const same = [...(queue?.jobs ?? [])].filter((it) => it.item.key === item.key && !isDead(it));
+    // A job that has saved holds its key as a running one does.
+    const waiting = same.filter((it) => it.item.state === "STATE_READY" && !it.children && !it.item.saved?.checkpoint.length);
+    if (item.replace && [...waiting, ...earlier.map(({ job }) => job)].some((it) => it.item.replace)) {
+      plan.replaced = waiting.filter((it) => replaces(item, it.item));
+      for (const other of earlier) other.isSkipped = replaces(item, other.job.item);
+    } else if (earlier.length || (queue?.kept.get(item.key) ?? 0) > this.store.now) {
+      plan.isSkipped = true;
+    } else if (queue && !queue.policy.keyWindow) {
+      plan.isSkipped = (queue.policy.keepKeys ? same : waiting).length > 0;
+    }
+  }
+
+  #overflows(queue: string, plans: Plan[], acks: Stored[]): boolean {
+    const stored = plans.filter((plan) => !plan.isSkipped);
+    const come = stored.map(({ job }) => job);
+    const go = new Set([...stored.flatMap(({ replaced = [] }) => replaced), ...acks.filter(({ item }) => item.queue === queue)]);
+    return Boolean(this.store.queues.get(queue)?.exceeds(come, [...go]));
+  }
+
+  #add({ queue: name, job, isSkipped, replaced = [] }: Plan): void {
+    const { store } = this;
+    const { item } = job;
+    if (isSkipped) {
+      count(job, "skipped", 1n);
+      return;
+    }
+    const queue = store.queue(name);
+    for (const old of replaced) store.remove(old);
+    for (const old of item.replace ? store.leased.values() : []) {
+      old.isOutdated ||= old.item.queue === name && old.item.key === item.key && !old.children && replaces(item, old.item);
+    }
+    store.add(queue, job);
+    if (item.key && queue.policy.keyWindow) queue.kept.set(item.key, store.now + queue.policy.keyWindow);
+    if (!name.startsWith("ftqueue.")) this.sent.push(item);
+  }
+}
+
+function replaces(item: api.Item, old: api.Item): boolean {
+  return old.replace && ["", old.topic].includes(item.topic);
+}

@@ -1,0 +1,191 @@
+import { isDeepStrictEqual } from "node:util";
+import type { Caller } from "../client/client.js";
+import { decode, encode } from "../client/codec.js";
+import { CallError, is } from "../client/errors.js";
+import type * as api from "../generated/api.js";
+import { CALLS } from "../generated/tables.js";
+import { checkName, checkRanges, checkSchedule, checkSettings, checkSubscription, demand } from "./checks.js";
+import { Pushes } from "./pushes.js";
+import { bytesOf, type Queue, type Stored } from "./queue.js";
+import { change, page, select, unsupported } from "./search.js";
+import { Store, waitsForChildren } from "./store.js";
+
+type Methods = { [M in keyof api.Calls]?: (request: api.Calls[M][0]) => object };
+
+/** Answers the calls that tasks and workers make, and those that find or change jobs. */
+export class Replica implements Caller {
+  readonly store = new Store();
+  readonly pushes = new Pushes(this.store);
+  /** Gets each refusal of a worker's report because a queue is full. */
+  onFull?: (error: unknown, lease: unknown) => void;
+  readonly #responses = new Map<string, [request: unknown, response: object]>();
+
+  async call<M extends keyof api.Calls>(method: M, given: api.Calls[M][0]): Promise<api.Calls[M][1]> {
+    const execute = this.#methods[method] as ((request: unknown) => object) | undefined;
+    if (!execute) throw unsupported(`call ${method}`);
+    const request = copy<api.PushRequest>(CALLS[method].input, given);
+    const name = request.request ? `${request.request.number} ${request.request.client}` : request.oneTimeName;
+    try {
+      const [first, response] = (name && this.#responses.get(name)) || [request, execute(request)];
+      if (!isDeepStrictEqual(first, request)) {
+        throw new CallError(
+          "this idempotency key was used for another request",
+          "INVALID_ARGUMENT",
+          "REQUEST_REUSED",
+          "executed",
+        );
+      }
+      if (name) this.#responses.set(name, [request, response]);
+      return copy(CALLS[method].output, response);
+    } catch (error) {
+      const lease = (request as api.SaveRequest).lease ?? (request as api.CommitRequest).acks?.[0];
+      if (lease && is(error, "QUEUE_AT_LIMIT")) this.onFull?.(error, lease);
+      throw error;
+    }
+  }
+
+  close(): void {}
+
+  readonly #methods: Methods = {
+    Push: ({ queue, items, mustExist }) => ({ ids: this.#commit({ pushes: [{ queue, items }], mustExist }).ids }),
+    Publish: ({ topic, items }) => {
+      checkName("topic", topic);
+      const { stored, dropped } = this.pushes.push([{ topic, items }]);
+      return { stored, dropped };
+    },
+    Commit: (request) => this.#commit(request),
+    Receive: (request) => {
+      const { queues = [], acks, maxItems, leaseDuration, runs } = request;
+      if (runs) throw unsupported("runs");
+      checkRanges(request);
+      const lost = this.#each({ leases: acks }, (job) => this.store.ack(job));
+      const items: api.Item[] = [];
+      for (const queue of queues.flatMap((name) => this.store.queues.get(name) ?? [])) {
+        while (items.length < (maxItems || 1)) {
+          const item = this.store.deliver(queue, leaseDuration);
+          if (!item) break;
+          items.push(item);
+        }
+      }
+      return { items, lost, acksDone: true };
+    },
+    Ack: (request) => ({ lost: this.#each(request, (job) => this.store.ack(job)) }),
+    Renew: (request) => ({ lost: this.#each(request, () => {}) }),
+    Release: (request) => {
+      checkRanges(request);
+      return { lost: this.#each(request, (job) => this.store.release(job, request)) };
+    },
+    CheckLeases: ({ leases = [] }) => ({ cancelled: leases.filter((lease) => this.store.cancelled.has(lease)) }),
+    Save: ({ lease, version, checkpoint, progress, children = [], wait, allowSiblings }) => {
+      const job = this.store.holder(lease);
+      const before = job.item.saved;
+      this.pushes.push(children, [], job);
+      [checkpoint, progress] = [checkpoint ?? before?.checkpoint, progress ?? before?.progress];
+      job.item.saved = copy<api.Saved>("Saved", { version, checkpoint, progress, wait });
+      job.allowsSiblings ||= allowSiblings;
+      if (wait !== undefined) this.store.restart(job);
+      return { children: job.children ?? {} };
+    },
+    ListResults: ({ lease, job, after }) => {
+      const { children = {}, results } = job ? this.#job(job) : this.store.holder(lease);
+      return { results: results.map((body, at) => ({ number: at + 1, body })).slice(Number(after)), children };
+    },
+    GetItem: (request) => ({ item: this.store.show(this.#job(request)) }),
+    ListItems: ({ state, ...rest }) => page(this.store, { ...rest, filter: { states: state && [state] } }),
+    FindItems: (request) => {
+      const { queue, filter, idsOnly } = request;
+      const found = idsOnly ? { ids: select(this.store, queue, filter).map(({ item }) => item.id) } : page(this.store, request);
+      return { ...found, nextLease: this.store.lastLease + 1n };
+    },
+    ChangeItems: (request) => {
+      demand(request.action, "action", "must be an action, such as ACTION_RETRY");
+      demand(request.ids?.length && request.ids.length <= 1000, "ids", "must have 1 to 1,000 numbers");
+      return { changed: change(this.store, request) };
+    },
+    RetryItems: (request) => ({ retried: change(this.store, { ...request, action: "ACTION_RETRY", states: ["STATE_DEAD"] }) }),
+    RemoveItems: ({ queue, ids, state, key }) => {
+      demand([ids?.length, state, key].filter(Boolean).length === 1, "ids", "or state or key must be set, and only one of them");
+      return { removed: change(this.store, { queue, ids, action: "ACTION_REMOVE", states: state && [state] }, key) };
+    },
+    SetQueue: (request) => {
+      checkSettings(request);
+      if (request.mustExist) this.store.existing(request.queue);
+      if (request.mustBeNew && this.store.queues.has(`${request.queue}`)) {
+        throw new CallError("the queue exists", "ALREADY_EXISTS", "QUEUE_EXISTS", "executed");
+      }
+      const queue = this.store.queue(request.queue);
+      queue.change(request, this.store.now);
+      this.store.advance(0);
+      return { queue: this.#counted(queue) };
+    },
+    GetQueue: ({ queue }) => ({ queue: this.#counted(this.store.existing(queue)) }),
+    ListQueues: ({ prefix = "" }) => ({
+      queues: byName(this.store.queues).flatMap((queue) => (queue.name.startsWith(prefix) ? this.#counted(queue) : [])),
+    }),
+    Subscribe: ({ subscription = {} }) => {
+      checkSubscription(subscription);
+      const { queue, pattern = "", lossy = false } = subscription;
+      const { subscriptions } = this.store.queue(queue);
+      const created = !subscriptions.has(pattern);
+      subscriptions.set(pattern, lossy);
+      return { created };
+    },
+    SetSchedule: ({ schedule = {} }) => {
+      checkSchedule(schedule);
+      this.store.queue(schedule.queue).schedules.set(`${schedule.name}`, schedule);
+      return { schedule };
+    },
+    ListSchedules: ({ queue }) => ({ schedules: byName(this.store.existing(queue).schedules) }),
+  };
+
+  #commit({ acks = [], pushes = [], results = [], mustExist }: api.CommitRequest) {
+    const jobs = new Map<unknown, Stored>(acks.map((lease) => [lease, this.store.holder(lease)]));
+    const parent = jobs.get(acks[0])?.parent;
+    for (const { queue, siblings } of pushes) {
+      if (mustExist && queue) this.store.existing(queue);
+      if (siblings && !parent?.allowsSiblings) {
+        throw new CallError("the parent allows no siblings", "FAILED_PRECONDITION", "SIBLINGS_NOT_ALLOWED", "executed");
+      }
+    }
+    const response = this.pushes.push(pushes, [...jobs.values()], parent);
+    for (const { lease, body } of results) jobs.get(lease)?.parent?.results.push(body);
+    return response;
+  }
+
+  /** Visits the jobs of these leases, and returns the leases that no longer count. */
+  #each({ leases = [], ids }: api.AckRequest, visit: (job: Stored) => void): unknown[] {
+    if (ids?.length) throw unsupported("reports by id");
+    return leases.filter((lease) => {
+      const job = this.store.leased.get(lease);
+      if (job) visit(job);
+      return !job;
+    });
+  }
+
+  #job({ queue, id, key }: api.GetItemRequest): Stored {
+    const job = [...this.store.existing(queue).jobs].findLast(({ item }) => (key ? item.key === key : item.id === id));
+    if (!job) throw new CallError("the queue has no such job", "NOT_FOUND", "ITEM_NOT_FOUND", "executed");
+    return job;
+  }
+
+  #counted({ name, settings, policy, jobs }: Queue): object {
+    const states = Map.groupBy(jobs, (job) => this.store.state(job).replace("STATE_", "").toLowerCase());
+    const counts = Object.fromEntries(Array.from(states, ([state, all]) => [state, all.length]));
+    const [children, waitingParents] = [(job: Stored) => job.parent, waitsForChildren].map((it) => [...jobs].filter(it).length);
+    return { name, ...settings, policy, ...counts, bytes: bytesOf(jobs), children, waitingParents };
+  }
+}
+
+/** As if it had crossed the network. */
+function copy<T>(kind: string, message: object): T {
+  const encoded = structuredClone(encode(kind, message));
+  try {
+    return decode(kind, encoded) as T;
+  } catch (error) {
+    throw new CallError(`${kind} is malformed: ${error}`, "INVALID_ARGUMENT", "REQUEST_MALFORMED");
+  }
+}
+
+function byName<T>(values: Map<string, T>): T[] {
+  return [...values].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, value]) => value);
+}

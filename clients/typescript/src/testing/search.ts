@@ -1,0 +1,64 @@
+// The fake's answers to the calls that find jobs, and that retry, cancel or remove them.
+
+import { CallError } from "../client/errors.js";
+import type * as api from "../generated/api.js";
+import type { Stored } from "./queue.js";
+import { isDead, type Store } from "./store.js";
+
+const PAGE = 1000;
+
+export function unsupported(what: string): CallError {
+  return new CallError(`the fake has no ${what}: use a real cluster`, "UNIMPLEMENTED", "METHOD_UNKNOWN");
+}
+
+export function select(store: Store, queue: string | undefined, filter: api.ItemFilterInput = {}): Stored[] {
+  if (filter.errorPattern !== undefined) throw unsupported("filter by errorPattern");
+  const { states = [], headers = {}, sourceIds = [], error = "", body, sourceQueue, parent } = filter;
+  return [...store.existing(queue).jobs].filter((job) => {
+    const item = store.show(job);
+    return (
+      (!states.length || states.includes(item.state)) &&
+      (["group", "key", "task"] as const).every((field) => !filter[field] || filter[field] === item[field]) &&
+      item.lastError.includes(error) &&
+      (!body || Buffer.from(item.body).includes(body)) &&
+      Object.entries(headers).every(([name, text]) => item.headers[name] === text) &&
+      Number(item.pushTime) >= Number(filter.sinceTime ?? 0) &&
+      Number(item.pushTime) < Number(filter.beforeTime ?? Infinity) &&
+      (!filter.cause || filter.cause === job.cause) &&
+      (sourceQueue === undefined || (item.source && ["", item.source.queue].includes(sourceQueue))) &&
+      (!sourceIds.length || sourceIds.includes(item.source?.id ?? 0n)) &&
+      (!parent || (parent.queue === item.parent?.queue && parent.id === item.parent?.id)) &&
+      (!filter.hasChildren || job.children)
+    );
+  });
+}
+
+export function page(store: Store, { queue, filter, pageSize, pageToken }: api.FindItemsRequest) {
+  const found = select(store, queue, filter).filter(({ item }) => item.id > BigInt(pageToken || 0));
+  const items = found.slice(0, Math.min(pageSize || 100, PAGE)).map((job) => store.show(job));
+  return { items, nextPageToken: found.length > items.length ? `${items.at(-1)?.id}` : "" };
+}
+
+/** Returns how many jobs it has changed. Without ids, it takes the first 1,000 that match. */
+export function change(store: Store, request: api.ChangeItemsRequest, key?: string): number {
+  const { queue, action, ids = [], states, beforeLease } = request;
+  const found = select(store, queue, { states, key }).filter(({ item }) => !ids.length || ids.includes(item.id));
+  return found.slice(0, PAGE).filter((job) => job.item.lease < (beforeLease || Infinity) && act(store, job, action)).length;
+}
+
+function act(store: Store, job: Stored, action: api.ChangeItemsRequest["action"]): boolean {
+  if (action === "ACTION_REMOVE") {
+    store.remove(job);
+  } else if (action === "ACTION_CANCEL") {
+    if (isDead(job)) return false;
+    job.item.lastError = "cancelled";
+    store.kill(job, "CAUSE_CANCELLED");
+  } else if (isDead(job)) {
+    store.restart(job);
+  } else {
+    if (action !== "ACTION_RETRY_NOW" || job.due <= store.now) return false;
+    job.due = store.now;
+    job.place[0] = Math.min(job.place[0], store.now);
+  }
+  return true;
+}
