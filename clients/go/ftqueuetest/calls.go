@@ -1,16 +1,21 @@
 package ftqueuetest
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
 	"time"
 
-	"ftqueue"
 	"ftqueue/api"
 	"ftqueue/internal/wire"
 )
+
+// An exchange is a request that has an idempotency key, and its response.
+type exchange struct{ request, response []byte }
 
 // Call implements [api.Caller].
 func (f *Fake) Call(ctx context.Context, call api.Call, response any) error {
@@ -21,129 +26,230 @@ func (f *Fake) Call(ctx context.Context, call api.Call, response any) error {
 		// Otherwise an idle worker would spin.
 		time.Sleep(5 * time.Millisecond)
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	var name api.RequestName
-	if call.Name != nil && *call.Name != nil {
-		name = **call.Name
-	}
-	result, isRepeat := f.named[name]
-	if !isRepeat {
-		result = f.execute(call)
-	}
-	if err, ok := result.(error); ok || result == nil {
+	// As if it had crossed the network, so that the fake shares no memory with its caller.
+	sent, request := wire.Marshal(call.Request), reflect.New(reflect.TypeOf(call.Request).Elem()).Interface()
+	if err := wire.Unmarshal(sent, request); err != nil {
 		return err
 	}
-	if name.Client != "" {
-		f.named[name] = result
+	name := value(value(call.Name))
+	if push, ok := request.(*api.PushRequest); ok {
+		name.Client = cmp.Or(name.Client, push.OneTimeName)
 	}
-	return wire.Unmarshal(wire.Marshal(result), response)
-}
 
-func refusal(code, reason, message string) error {
-	return &ftqueue.Error{Code: code, Reason: reason, Message: message, Outcome: ftqueue.OutcomeNotExecuted}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	first, isRepeat := f.named[name]
+	if !isRepeat {
+		result, err := f.execute(call.Path, request)
+		if err != nil {
+			return err
+		}
+		if first = (exchange{sent, wire.Marshal(result)}); name.Client != "" {
+			f.named[name] = first
+		}
+	}
+	if !bytes.Equal(first.request, sent) {
+		return refusal("invalid_argument", "REQUEST_REUSED", "this idempotency key was used for another request")
+	}
+	return wire.Unmarshal(bytes.Clone(first.response), response)
 }
 
 var errLost = refusal("aborted", "LEASE_LOST", "the lease no longer counts")
 
-// execute returns a response, nil for an empty one, or an error.
-func (f *Fake) execute(call api.Call) any {
-	switch r := call.Request.(type) {
+// execute returns a pointer to the response. With an error, that has no meaning.
+func (f *Fake) execute(path string, request any) (any, error) {
+	switch r := request.(type) {
 	case *api.PushRequest:
-		return &api.PushResponse{IDs: f.store(api.Batch{Queue: r.Queue, Items: r.Items}, nil)}
+		done, err := f.commit(&api.CommitRequest{Pushes: []api.Batch{{Queue: r.Queue, Items: r.Items}}, MustExist: r.MustExist})
+		return &api.PushResponse{IDs: value(done).IDs}, err
 	case *api.PublishRequest:
-		return &api.PublishResponse{Stored: uint32(len(f.store(api.Batch{Topic: r.Topic, Items: r.Items}, nil)))}
-	case *api.ReceiveRequest:
-		return &api.ReceiveResponse{Lost: f.each(r.Acks, f.ack), Items: f.receive(r)}
-	case *api.AckRequest:
-		return &api.AckResponse{Lost: f.each(r.Leases, f.ack)}
-	case *api.ReleaseRequest:
-		return &api.ReleaseResponse{Lost: f.each(r.Leases, func(j *job) { f.release(j, r) })}
-	case *api.RenewRequest, *api.CheckLeasesRequest, *api.GetQueueRequest:
-		return nil
+		done, err := f.push([]api.Batch{{Topic: r.Topic, Items: r.Items}}, nil, nil)
+		return &api.PublishResponse{Stored: value(done).Stored, Dropped: value(done).Dropped}, cmp.Or(checkName("topic", r.Topic), err)
 	case *api.CommitRequest:
-		return f.commit(r)
+		done, err := f.commit(r)
+		return done, f.noteFull(err, r.Acks...)
 	case *api.SaveRequest:
-		return f.save(r)
+		done, err := f.save(r)
+		return done, f.noteFull(err, r.Lease)
+	case *api.ReceiveRequest:
+		return f.receive(r)
+	case *api.AckRequest:
+		return &api.AckResponse{Lost: f.each(r.Leases, f.ack)}, byLease(r.IDs)
+	case *api.RenewRequest:
+		return &api.RenewResponse{Lost: f.each(r.Leases, func(*job) {})}, byLease(r.IDs)
+	case *api.ReleaseRequest:
+		if err := cmp.Or(inRange("delay", r.Delay, 0, year), byLease(r.IDs)); err != nil {
+			return nil, err
+		}
+		return &api.ReleaseResponse{Lost: f.each(r.Leases, func(j *job) { f.release(j, r) })}, nil
+	case *api.CheckLeasesRequest:
+		return &api.CheckLeasesResponse{Cancelled: filter(r.Leases, func(lease uint64) bool { return f.cancelled[lease] })}, nil
 	case *api.ListResultsRequest:
-		if r.Lease != nil && f.leased(*r.Lease) != nil {
-			j := f.leased(*r.Lease)
-			return &api.ListResultsResponse{Results: j.results[min(int(r.After), len(j.results)):], Children: &j.children}
-		}
+		return f.listResults(r)
 	case *api.GetItemRequest:
-		for _, j := range slices.Backward(f.jobs) {
-			if j.Queue == r.Queue && ((r.ID != nil && j.ID == *r.ID) || (r.Key != nil && j.Key == *r.Key)) {
-				return &api.GetItemResponse{Item: f.view(j)}
-			}
+		j, err := f.get(r)
+		return &api.GetItemResponse{Item: f.view(cmp.Or(j, new(job)))}, err
+	case *api.FindItemsRequest:
+		return f.find(r)
+	case *api.ListItemsRequest:
+		page, err := f.find(&api.FindItemsRequest{Queue: r.Queue, Filter: &api.ItemFilter{States: inState(r.State)}, PageSize: r.PageSize, PageToken: r.PageToken})
+		return &api.ListItemsResponse{Items: page.Items, NextPageToken: page.NextPageToken}, err
+	case *api.ChangeItemsRequest:
+		if err := cmp.Or(inRange("action", &r.Action, api.ActionRetry, api.ActionRemove), inRange("ids", new(len(r.IDs)), 1, maxTouched)); err != nil {
+			return nil, err
 		}
-		return refusal("not_found", "ITEM_NOT_FOUND", "the queue has no such job")
+		changed, err := f.change(r, "")
+		return &api.ChangeItemsResponse{Changed: changed}, err
+	case *api.RetryItemsRequest:
+		changed, err := f.change(&api.ChangeItemsRequest{Queue: r.Queue, Action: api.ActionRetry, IDs: r.IDs}, "")
+		return &api.RetryItemsResponse{Retried: changed}, err
+	case *api.RemoveItemsRequest:
+		if len(r.IDs) == 0 && r.State == api.StateUnspecified && r.Key == "" {
+			return nil, demand(false, "ids", "or state or key must be set")
+		}
+		changed, err := f.change(&api.ChangeItemsRequest{Queue: r.Queue, Action: api.ActionRemove, IDs: r.IDs, States: inState(r.State)}, r.Key)
+		return &api.RemoveItemsResponse{Removed: changed}, err
 	case *api.SetQueueRequest:
-		if isForResults(r.Queue) || reflect.DeepEqual(*r, api.SetQueueRequest{Queue: r.Queue, MaxAttempts: r.MaxAttempts}) {
-			if r.MaxAttempts != nil {
-				f.maxAttempts[r.Queue] = *r.MaxAttempts
-			}
-			return nil
+		return f.setQueue(r)
+	case *api.GetQueueRequest:
+		if err := f.mustExist(r.Queue); err != nil {
+			return nil, err
 		}
+		return &api.GetQueueResponse{Queue: f.counted(f.queues[r.Queue])}, nil
+	case *api.ListQueuesRequest:
+		response := new(api.ListQueuesResponse)
+		for _, q := range filter(byName(f.queues), func(q *queue) bool { return strings.HasPrefix(q.Name, r.Prefix) }) {
+			response.Queues = append(response.Queues, f.counted(q))
+		}
+		return response, nil
 	case *api.SubscribeRequest:
-		f.subscriptions = append(f.subscriptions, *r.Subscription)
-		return nil
+		s := value(r.Subscription)
+		if err := checkSubscription(s); err != nil {
+			return nil, err
+		}
+		_, existed := f.queue(s.Queue).subscriptions[s.Pattern]
+		f.queue(s.Queue).subscriptions[s.Pattern] = s.Lossy
+		return &api.SubscribeResponse{Created: !existed}, nil
 	case *api.SetScheduleRequest:
-		isSame := func(s api.Schedule) bool { return s.Queue == r.Schedule.Queue && s.Name == r.Schedule.Name }
-		f.schedules = append(slices.DeleteFunc(f.schedules, isSame), *r.Schedule)
-		return nil
+		s := value(r.Schedule)
+		if err := checkSchedule(s); err != nil {
+			return nil, err
+		}
+		f.queue(s.Queue).schedules[s.Name] = s
+		return &api.SetScheduleResponse{Schedule: &s}, nil
 	case *api.ListSchedulesRequest:
-		return &api.ListSchedulesResponse{Schedules: slices.DeleteFunc(slices.Clone(f.schedules), func(s api.Schedule) bool { return s.Queue != r.Queue })}
+		return &api.ListSchedulesResponse{Schedules: byName(value(f.queues[r.Queue]).schedules)}, f.mustExist(r.Queue)
 	}
-	return refusal("unimplemented", "METHOD_UNKNOWN", "the fake lacks this use of "+call.Path+": test it on a real cluster")
+	return nil, unsupported("the call " + path)
 }
 
-func isForResults(queue string) bool { return strings.HasPrefix(queue, "ftqueue.results.") }
+func byLease(ids []uint64) error {
+	if len(ids) > 0 {
+		return unsupported("reports by id")
+	}
+	return nil
+}
 
-func (f *Fake) commit(r *api.CommitRequest) any {
+func byName[T any](values map[string]T) (sorted []T) {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		sorted = append(sorted, values[name])
+	}
+	return sorted
+}
+
+func (f *Fake) receive(r *api.ReceiveRequest) (*api.ReceiveResponse, error) {
+	if r.Runs {
+		return nil, unsupported("runs")
+	}
+	if err := inRange("lease_duration", r.LeaseDuration, 1, halfDay); err != nil {
+		return nil, err
+	}
+	response := &api.ReceiveResponse{Lost: f.each(r.Acks, f.ack), AcksDone: true}
+	for _, name := range r.Queues {
+		for q := f.queues[name]; q != nil && len(response.Items) < max(int(r.MaxItems), 1); {
+			q.used = f.now
+			j := f.next(q)
+			if j == nil {
+				break
+			}
+			response.Items = append(response.Items, f.deliver(q, j, r.LeaseDuration))
+		}
+	}
+	return response, nil
+}
+
+func (f *Fake) commit(r *api.CommitRequest) (*api.CommitResponse, error) {
+	var acks []*job
 	var parent *job
-	if f.each(r.Acks, func(j *job) { parent = j.parent }) != nil {
-		return errLost
+	if f.each(r.Acks, func(j *job) { acks, parent = append(acks, j), j.parent }) != nil {
+		return nil, errLost
 	}
-	if slices.ContainsFunc(r.Pushes, func(b api.Batch) bool { return b.Siblings }) && (parent == nil || !parent.allowsSiblings) {
-		return refusal("failed_precondition", "SIBLINGS_NOT_ALLOWED", "the job has no parent that allows siblings")
+	for _, batch := range r.Pushes {
+		if err := f.mustExist(batch.Queue); err != nil && r.MustExist && batch.Topic == "" {
+			return nil, err
+		}
+		if batch.Siblings && (parent == nil || !parent.allowsSiblings) {
+			return nil, refusal("failed_precondition", "SIBLINGS_NOT_ALLOWED", "the job has no parent that allows siblings")
+		}
 	}
+	response, err := f.push(r.Pushes, acks, parent)
 	for _, result := range r.Results {
-		if p := f.leased(result.Lease).parent; p != nil {
+		if at := slices.Index(r.Acks, result.Lease); err == nil && at >= 0 && acks[at].parent != nil {
+			p := acks[at].parent
 			p.results = append(p.results, api.ChildResult{Number: uint64(len(p.results) + 1), Body: result.Body})
 		}
 	}
-	f.each(r.Acks, f.ack)
-	response := new(api.CommitResponse)
-	for _, batch := range r.Pushes {
-		var owner *job
-		if batch.Siblings {
-			owner = parent
-		}
-		response.IDs = append(response.IDs, f.store(batch, owner)...)
-	}
-	return response
+	return response, err
 }
 
-func (f *Fake) save(r *api.SaveRequest) any {
-	j := f.leased(r.Lease)
+func (f *Fake) save(r *api.SaveRequest) (*api.SaveResponse, error) {
+	j := f.leased[r.Lease]
 	if j == nil {
-		return errLost
+		return nil, errLost
 	}
-	if j.Saved == nil {
-		j.Saved = new(api.Saved)
+	if _, err := f.push(r.Children, nil, j); err != nil {
+		return nil, err
 	}
-	j.Saved.Version, j.Saved.Wait, j.allowsSiblings = r.Version, r.Wait, j.allowsSiblings || r.AllowSiblings
-	if r.Checkpoint != nil {
-		j.Saved.Checkpoint = *r.Checkpoint
-	}
-	if r.Progress != nil {
-		j.Saved.Progress = r.Progress
-	}
-	for _, batch := range r.Children {
-		f.store(batch, j)
-	}
+	before := value(j.Saved)
+	j.Saved = &api.Saved{Version: r.Version, Wait: r.Wait, Checkpoint: *cmp.Or(r.Checkpoint, &before.Checkpoint), Progress: cmp.Or(r.Progress, before.Progress)}
+	j.allowsSiblings = j.allowsSiblings || r.AllowSiblings
 	if r.Wait != nil {
-		j.State, j.Attempts = api.StateReady, 0
+		f.restart(j)
 	}
-	return &api.SaveResponse{Children: &j.children}
+	return &api.SaveResponse{Children: &j.children}, nil
+}
+
+func (f *Fake) listResults(r *api.ListResultsRequest) (_ *api.ListResultsResponse, err error) {
+	j := f.leased[value(r.Lease)]
+	if r.Job != nil {
+		j, err = f.get(&api.GetItemRequest{Queue: r.Job.Queue, ID: &r.Job.ID})
+	}
+	if j == nil {
+		return nil, cmp.Or[error](err, errLost)
+	}
+	return &api.ListResultsResponse{Results: j.results[min(int(r.After), len(j.results)):], Children: &j.children}, nil
+}
+
+func (f *Fake) setQueue(r *api.SetQueueRequest) (*api.SetQueueResponse, error) {
+	switch invalid, missing := checkSettings(r), f.mustExist(r.Queue); {
+	case invalid != nil:
+		return nil, invalid
+	case r.MustExist && missing != nil:
+		return nil, missing
+	case r.MustBeNew && missing == nil:
+		return nil, refusal("already_exists", "QUEUE_EXISTS", "the queue exists")
+	}
+	q := f.queue(r.Queue)
+	err := q.change(r, f.now)
+	f.sweep()
+	return &api.SetQueueResponse{Queue: f.counted(q)}, err
+}
+
+func (f *Fake) counted(q *queue) api.Queue {
+	count := func(matches func(*job) bool) uint64 { return uint64(len(filter(q.jobs, matches))) }
+	in := func(state api.State) uint64 { return count(func(j *job) bool { return f.state(j) == state }) }
+	all := q.Queue
+	all.Ready, all.Leased, all.Delayed, all.Dead = in(api.StateReady), in(api.StateLeased), in(api.StateDelayed), in(api.StateDead)
+	all.Bytes, all.Children, all.WaitingParents = uint64(bytesOf(q.jobs)), count(func(j *job) bool { return j.Child }), count((*job).waits)
+	return all
 }

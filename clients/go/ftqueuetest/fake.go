@@ -2,7 +2,12 @@
 package ftqueuetest
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
+	"errors"
+	"maps"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -11,62 +16,99 @@ import (
 	"ftqueue/api"
 )
 
-// A Fake has jobs with all their options, retries, results, topics and flows. Its clock moves only with [Fake.Advance].
-// Its leases never end, and its schedules never fire. Calls and settings that it lacks fail with [ftqueue.ErrUnsupported].
+// A Fake has every option of a job and every setting of a queue, and refuses the values that a cluster refuses.
+// Its clock moves only with [Fake.Advance]. Its leases never end, its schedules never fire, and it checks no permissions.
+// Calls that it lacks fail with [ftqueue.ErrUnsupported].
 type Fake struct {
 	// Client calls the fake. For one with other settings, use the fake as Config.Caller.
 	Client *ftqueue.Client
 
-	t             testing.TB
-	mu            sync.Mutex
-	now           time.Time
-	lastLease     uint64
-	jobs          []*job
-	sent          []api.Item
-	maxAttempts   map[string]uint32
-	named         map[api.RequestName]any
-	subscriptions []api.Subscription
-	schedules     []api.Schedule
+	t         testing.TB
+	mu        sync.Mutex
+	now       time.Time
+	advanced  time.Duration
+	lastLease uint64
+	lastPlace int
+	queues    map[string]*queue
+	leased    map[uint64]*job
+	cancelled map[uint64]bool
+	sent      []api.Item
+	named     map[api.RequestName]exchange
+	// usedIDs is the highest id of a deleted queue. New queues begin above it, so no id is used twice.
+	usedIDs uint64
+	// onFull gets each refusal of a worker's report because a queue is full.
+	onFull func(err error, leases []uint64)
 }
 
 // New returns an empty fake.
 func New(t testing.TB) *Fake {
-	f := &Fake{t: t, now: time.Now(), maxAttempts: map[string]uint32{}, named: map[api.RequestName]any{}}
+	f := &Fake{
+		t: t, now: time.Now(), queues: map[string]*queue{}, leased: map[uint64]*job{}, cancelled: map[uint64]bool{},
+		named: map[api.RequestName]exchange{}, onFull: func(error, []uint64) {},
+	}
 	f.Client, _ = ftqueue.NewClient(ftqueue.Config{Caller: f})
 	return f
 }
 
-// Run runs the worker until no job is ready. The test fails if a job is left with an error, other than a snooze.
-// To test failures, call [ftqueue.Worker.RunUntilEmpty] instead.
+// Run runs the worker until no job is ready. The test fails if a job is left with an error, other than a snooze or a cancel.
+// It also fails if a job waits for room in a queue that no job frees. To test failures, call [ftqueue.Worker.RunUntilEmpty] instead.
 func (f *Fake) Run(worker *ftqueue.Worker) {
 	f.t.Helper()
-	if err := worker.RunUntilEmpty(f.t.Context()); err != nil {
+	ctx, stop := context.WithCancelCause(f.t.Context())
+	defer stop(nil)
+	f.watchFull(stop)
+	err := worker.RunUntilEmpty(ctx)
+	if err := cmp.Or(context.Cause(ctx), err); err != nil {
 		f.t.Fatal(err)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, j := range f.jobs {
-		if j.hasFailed {
+	for _, q := range byName(f.queues) {
+		for _, j := range filter(q.jobs, func(j *job) bool { return j.hasFailed }) {
 			f.t.Fatalf("job %d of task %s failed: %s", j.ID, j.Task, j.LastError)
 		}
 	}
 }
 
-// Advance moves the clock, so that delayed jobs and retries become due.
+// watchFull gives up when reports have been refused for a while, and no job ran meanwhile. Otherwise the test would hang.
+func (f *Fake) watchFull(giveUp func(error)) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var since time.Time
+	var lastLease uint64
+	waiting := map[uint64]bool{}
+	f.onFull = func(err error, leases []uint64) {
+		f.each(leases, func(j *job) { waiting[j.Lease] = true })
+		maps.DeleteFunc(waiting, func(lease uint64, _ bool) bool { return f.leased[lease] == nil })
+		if lastLease != f.lastLease || len(waiting) < len(f.leased) {
+			since, lastLease = time.Now(), f.lastLease
+		} else if time.Since(since) > 3*time.Second {
+			giveUp(err)
+		}
+	}
+}
+
+func (f *Fake) noteFull(err error, leases ...uint64) error {
+	if errors.Is(err, ftqueue.ErrFull) && leases != nil {
+		f.onFull(err, leases)
+	}
+	return err
+}
+
+// Advance moves the clock, for delays, retries, rates and all that expires.
 func (f *Fake) Advance(duration time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.now = f.now.Add(duration)
+	f.now, f.advanced = f.now.Add(duration), f.advanced+duration
+	f.sweep()
 }
 
 // Jobs returns the jobs that are in a queue now, in all states.
 func (f *Fake) Jobs(queue string) (items []api.Item) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, j := range f.jobs {
-		if j.Queue == queue {
-			items = append(items, f.view(j))
-		}
+	for _, j := range value(f.queues[queue]).jobs {
+		items = append(items, f.view(j))
 	}
 	return items
 }
@@ -80,7 +122,7 @@ func Sent[A any](f *Fake, task interface {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, item := range f.sent {
-		if item.Task != task.Name() || isForResults(item.Queue) {
+		if item.Task != task.Name() || strings.HasPrefix(item.Queue, "ftqueue.results.") {
 			continue
 		}
 		var batch struct{ Arguments A }

@@ -12,123 +12,163 @@ import (
 // A job's State is ready also while it is delayed: view tells them apart.
 type job struct {
 	api.Item
-	retryTime                 time.Time
-	parent                    *job
-	children                  api.Children
-	results                   []api.ChildResult
-	allowsSiblings, hasFailed bool
+	due, expiry, died time.Time
+	cause             api.Cause
+	// Its position: a time, and a number that decides among equal times.
+	joined time.Time
+	place  int
+
+	parent   *job
+	children api.Children
+	results  []api.ChildResult
+	// hasRun is whether it was delivered since it joined its queue. An outdated job was replaced while it ran.
+	hasRun, isOutdated, allowsSiblings, hasFailed bool
 }
 
 // family returns the counts in which the job appears. Without a parent, nobody reads them.
 func (j *job) family() *api.Children { return &cmp.Or(j.parent, new(job)).children }
 
+func (j *job) hasChildren() bool { return j.children != api.Children{} }
+
 func (j *job) waits() bool {
-	return j.Saved != nil && j.Saved.Wait != nil && j.children.Live > *j.Saved.Wait
+	return j.State == api.StateReady && j.Saved != nil && j.Saved.Wait != nil && j.children.Live > *j.Saved.Wait
 }
 
-func (j *job) die() {
-	j.State, j.hasFailed = api.StateDead, true
+func (j *job) die(cause api.Cause, when time.Time) {
+	j.State, j.cause, j.died, j.hasFailed = api.StateDead, cause, when, cause != api.CauseCancelled
 	j.family().Live--
 	j.family().Dead++
 }
 
-func (f *Fake) view(j *job) api.Item {
-	if j.State == api.StateReady && !j.ExpireTime.IsZero() && !j.ExpireTime.After(f.now) {
-		j.LastError = "expired"
-		j.die()
+func (f *Fake) state(j *job) api.State {
+	if j.State == api.StateReady && (j.due.After(f.now) || j.waits()) {
+		return api.StateDelayed
 	}
+	return j.State
+}
+
+func (f *Fake) view(j *job) api.Item {
 	item := j.Item
-	if j.State == api.StateReady && (j.DueTime.After(f.now) || j.retryTime.After(f.now) || j.waits()) {
-		item.State = api.StateDelayed
+	item.State = f.state(j)
+	if j.State == api.StateReady && j.due.After(f.now) {
+		item.TimeLeft = new(j.due.Sub(f.now))
 	}
 	if j.Saved != nil {
 		item.Saved = new(*j.Saved)
 		item.Saved.Children = new(j.children)
 	}
+	if j.parent != nil {
+		item.Parent = &api.JobID{Queue: j.parent.Queue, ID: j.parent.ID}
+	}
 	return item
 }
 
-func (f *Fake) store(batch api.Batch, parent *job) (ids []uint64) {
-	queues := map[string]bool{batch.Queue: batch.Topic == ""}
-	for _, s := range f.subscriptions {
-		if prefix, wild := strings.CutSuffix(s.Pattern, "*"); batch.Topic != "" && (batch.Topic == prefix || (wild && strings.HasPrefix(batch.Topic, prefix))) {
-			queues[s.Queue] = true
-		}
+// queue creates it if there is none.
+func (f *Fake) queue(name string) *queue {
+	if f.queues[name] == nil {
+		f.queues[name] = newQueue(name, f.now)
+		f.queues[name].lastID = f.usedIDs
 	}
-	for queue, gets := range queues {
-		for i := 0; gets && i < len(batch.Items); i++ {
-			ids = append(ids, f.add(queue, batch.Topic, batch.Items[i], parent))
-		}
-	}
-	return ids
+	return f.queues[name]
 }
 
-func (f *Fake) add(queue, topic string, n api.NewItem, parent *job) uint64 {
-	j := &job{parent: parent, Item: api.Item{
-		ID: uint64(len(f.sent) + 1), Queue: queue, Topic: topic, Body: slices.Concat(n.Body, []byte(n.Text)), Headers: n.Headers,
-		Task: n.Headers["task"], Group: n.Group, Key: n.Key, Replace: n.Replace, Priority: n.Priority,
-		PushTime: f.now, DueTime: n.DueTime, State: api.StateReady, Child: parent != nil,
-	}}
-	if n.Delay != nil {
-		j.DueTime = f.now.Add(*n.Delay)
-	}
-	if n.TTL != nil {
-		j.ExpireTime = cmp.Or(j.DueTime, f.now).Add(*n.TTL)
-	}
-	if i := slices.IndexFunc(f.jobs, func(o *job) bool {
-		return n.Key != "" && o.Key == n.Key && o.Queue == queue && o.State == api.StateReady && !o.waits()
-	}); i >= 0 {
-		if !n.Replace || !f.jobs[i].Replace {
-			j.family().Skipped++
-			return 0
-		}
-		f.jobs[i].family().Removed++
-		f.remove(f.jobs[i])
-	}
-	j.family().Live++
-	f.jobs, f.sent = append(f.jobs, j), append(f.sent, j.Item)
-	return j.ID
-}
-
-func (f *Fake) receive(r *api.ReceiveRequest) (items []api.Item) {
-	jobs := slices.SortedStableFunc(slices.Values(f.jobs), func(a, b *job) int { return cmp.Compare(b.Priority, a.Priority) })
-	for _, queue := range r.Queues {
-		limit, isSet := f.maxAttempts[queue]
-		if !isSet {
-			limit = 20
-		}
-		for _, j := range jobs {
-			if len(items) < max(int(r.MaxItems), 1) && j.Queue == queue && f.view(j).State == api.StateReady && !f.isHeldUp(j) {
-				f.lastLease++
-				j.State, j.Lease, j.Attempts, j.hasFailed = api.StateLeased, f.lastLease, j.Attempts+1, false
-				j.MaxAttempts, j.TimeLeft = &limit, new(time.Minute)
-				items = append(items, f.view(j))
-			}
-		}
-	}
-	return items
-}
-
-// isHeldUp reports whether another job of the group runs, or waits for its retry.
-func (f *Fake) isHeldUp(j *job) bool {
-	return j.Group != "" && slices.ContainsFunc(f.jobs, func(o *job) bool {
-		return o.Queue == j.Queue && o.Group == j.Group && (o.State == api.StateLeased || o.retryTime.After(f.now))
-	})
-}
-
-func (f *Fake) leased(lease uint64) *job {
-	for _, j := range f.jobs {
-		if j.Lease == lease && j.State == api.StateLeased {
-			return j
-		}
+func (f *Fake) mustExist(name string) error {
+	if f.queues[name] == nil {
+		return refusal("not_found", "QUEUE_NOT_FOUND", "no queue is named "+name)
 	}
 	return nil
+}
+
+func (f *Fake) nextPlace() int {
+	f.lastPlace++
+	return f.lastPlace
+}
+
+func (f *Fake) add(q *queue, j *job) {
+	if j.Group != "" && !slices.ContainsFunc(q.jobs, func(o *job) bool { return o.Group == j.Group && o.State != api.StateDead }) {
+		q.turns[j.Group] = f.nextPlace()
+	}
+	q.lastID++
+	j.Queue, j.ID, j.joined, j.place = q.Name, q.lastID, j.due, f.nextPlace()
+	q.jobs = append(q.jobs, j)
+	j.family().Live++
+	f.expire(j)
+}
+
+func (f *Fake) expire(j *job) {
+	if j.State == api.StateReady && !j.expiry.IsZero() && !j.expiry.After(f.now) {
+		j.LastError = strings.TrimSuffix("expired; last error: "+j.LastError, "; last error: ")
+		j.die(api.CauseExpired, later(j.expiry, j.PushTime))
+	}
+}
+
+// sweep applies the clock and the settings, after a change of either.
+func (f *Fake) sweep() {
+	isOver := func(since time.Time, limit *time.Duration) bool { return *limit > 0 && f.now.Sub(since) >= *limit }
+	for name, q := range f.queues {
+		isIdle := isOver(q.used, q.Policy.MaxIdle) && !slices.ContainsFunc(q.jobs, func(j *job) bool { return j.State == api.StateLeased })
+		for _, j := range slices.Clone(q.jobs) {
+			f.expire(j)
+			isStale := j.State == api.StateDead && isOver(later(j.died, q.keepsDeadSince), q.Policy.KeepDead)
+			if isIdle || isStale || isOver(j.PushTime, q.Policy.MaxAge) {
+				f.remove(j, &j.family().Removed)
+			}
+		}
+		if isIdle {
+			delete(f.queues, name)
+			f.usedIDs = max(f.usedIDs, q.lastID)
+		}
+	}
+}
+
+// next returns the job that the queue delivers next, if its limits allow one.
+func (f *Fake) next(q *queue) (best *job) {
+	p, running := q.Policy, uint32(0)
+	leases, isBlocked := map[string]uint32{}, map[string]bool{}
+	for _, j := range q.jobs {
+		if j.State == api.StateLeased {
+			running++
+			leases[j.Group]++
+		}
+		// In a group that runs in order, a job that waits for its retry holds up the others.
+		if *p.MaxLeasedPerGroup == 1 && j.State == api.StateReady && j.hasRun && j.due.After(f.now) {
+			isBlocked[j.Group] = true
+		}
+	}
+	isFull := func(count uint32, limit *uint32) bool { return *limit > 0 && count >= *limit }
+	if q.Paused || isFull(running, p.MaxLeased) {
+		return nil
+	}
+	for _, j := range q.jobs {
+		isHeldUp := j.Group != "" && (isBlocked[j.Group] || isFull(leases[j.Group], p.MaxLeasedPerGroup))
+		if isHeldUp || f.state(j) != api.StateReady || !q.allows(j.Group, f.now) {
+			continue
+		}
+		if best == nil || cmp.Or(
+			cmp.Compare(best.Priority, j.Priority), cmp.Compare(leases[j.Group], leases[best.Group]),
+			q.turns[j.Group]-q.turns[best.Group], j.joined.Compare(best.joined), j.place-best.place,
+		) < 0 {
+			best = j
+		}
+	}
+	return best
+}
+
+func (f *Fake) deliver(q *queue, j *job, lease *time.Duration) api.Item {
+	q.spend(j.Group, f.now)
+	q.turns[j.Group] = f.nextPlace()
+	f.lastLease++
+	j.State, j.Lease, j.Attempts, j.hasRun, j.hasFailed = api.StateLeased, f.lastLease, j.Attempts+1, true, false
+	f.leased[j.Lease] = j
+	item := f.view(j)
+	item.MaxAttempts, item.TimeLeft = new(q.MaxAttempts), wholeSeconds(*cmp.Or(lease, q.LeaseDuration))
+	return item
 }
 
 // each visits the jobs of these leases, and returns the leases that no longer count.
 func (f *Fake) each(leases []uint64, visit func(*job)) (lost []uint64) {
 	for _, lease := range leases {
-		if j := f.leased(lease); j != nil {
+		if j := f.leased[lease]; j != nil {
 			visit(j)
 		} else {
 			lost = append(lost, lease)
@@ -138,24 +178,84 @@ func (f *Fake) each(leases []uint64, visit func(*job)) (lost []uint64) {
 }
 
 func (f *Fake) ack(j *job) {
-	j.family().Done++
-	f.remove(j)
+	q := f.queues[j.Queue]
+	q.used = f.now
+	if j.Key != "" && *q.Policy.KeyWindow == 0 {
+		q.kept[j.Key] = f.now.Add(*q.Policy.KeepKeys)
+	}
+	f.remove(j, &j.family().Done)
 }
 
-func (f *Fake) remove(j *job) {
-	j.family().Live--
-	f.jobs = slices.DeleteFunc(f.jobs, func(other *job) bool { return other == j })
+// remove moves the job into another count of its family.
+func (f *Fake) remove(j *job, count *uint64) {
+	q := f.queues[j.Queue]
+	at := slices.Index(q.jobs, j)
+	if at < 0 {
+		return
+	}
+	q.jobs = slices.Delete(q.jobs, at, at+1)
+	delete(f.leased, j.Lease)
+	*count++
+	if j.State == api.StateDead {
+		j.family().Dead--
+	} else {
+		j.family().Live--
+	}
 }
 
 func (f *Fake) release(j *job, r *api.ReleaseRequest) {
-	j.State, j.LastError, j.hasFailed = api.StateReady, cmp.Or(r.Error, j.LastError), r.Error != "" && !r.Snooze
-	delay := min(time.Second<<min(j.Attempts-1, 10), 10*time.Minute)
+	q := f.queues[j.Queue]
+	q.used = f.now
+	delete(f.leased, j.Lease)
+	j.State, j.hasFailed = api.StateReady, r.Error != "" && !r.Snooze
+	j.LastError = cmp.Or(strings.ToValidUTF8(r.Error[:min(len(r.Error), 1000)], ""), j.LastError)
+	// Jitter adds nothing, so that a test always goes the same way.
+	delay := max(min(*q.Policy.RetryDelay<<min(j.Attempts-1, 16), *q.Policy.MaxRetryDelay), *q.Policy.RetryDelay)
 	if r.Untried {
 		j.Attempts, delay = j.Attempts-1, 0
 	}
-	if r.Dead || (*j.MaxAttempts > 0 && j.Attempts >= *j.MaxAttempts) {
-		j.die()
-	} else {
-		j.retryTime = f.now.Add(*cmp.Or(r.Delay, &delay))
+	switch {
+	case j.isOutdated:
+		f.remove(j, &j.family().Removed)
+	case r.Dead || (!r.Untried && q.MaxAttempts > 0 && j.Attempts >= q.MaxAttempts):
+		j.die(api.CauseFailed, f.now)
+		f.moveDead(j, f.queues[*q.Policy.DeadQueue])
+	default:
+		j.due = f.now.Add(*cmp.Or(r.Delay, &delay))
+		if j.Group == "" && (r.Snooze || !r.Untried) {
+			j.joined, j.place = j.due, f.nextPlace()
+		}
+		f.expire(j)
 	}
+}
+
+// restart lets a dead job, or a parent that begins to wait, join the end of its queue or group without attempts.
+func (f *Fake) restart(j *job) {
+	delete(f.leased, j.Lease)
+	if j.State == api.StateDead {
+		j.family().Dead--
+		j.family().Live++
+		j.expiry, j.ExpireTime = time.Time{}, time.Time{}
+	}
+	j.State, j.Attempts, j.cause, j.hasRun, j.isOutdated, j.hasFailed = api.StateReady, 0, api.CauseUnspecified, false, false, false
+	j.due, j.joined, j.place = f.now, f.now, f.nextPlace()
+}
+
+func (f *Fake) moveDead(j *job, target *queue) {
+	if target == nil || j.parent != nil || j.hasChildren() || target.exceeds([]*job{j}, nil) {
+		return
+	}
+	f.remove(j, new(uint64))
+	j.Source = new(*cmp.Or(j.Source, &api.Source{Queue: j.Queue, ID: j.ID}))
+	j.Source.Attempts += j.Attempts
+	f.restart(j)
+	j.cause, j.hasFailed = api.CauseFailed, true
+	f.add(target, j)
+}
+
+func later(one, other time.Time) time.Time {
+	if one.After(other) {
+		return one
+	}
+	return other
 }

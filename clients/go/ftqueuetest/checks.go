@@ -1,0 +1,149 @@
+package ftqueuetest
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"ftqueue"
+	"ftqueue/api"
+)
+
+const (
+	halfDay, year = 12 * time.Hour, 366 * 24 * time.Hour
+	maxBody       = 1 << 20
+)
+
+func refusal(code, reason, message string) *ftqueue.Error {
+	return &ftqueue.Error{Code: code, Reason: reason, Message: message, Outcome: ftqueue.OutcomeExecuted}
+}
+
+func unsupported(what string) error {
+	message := "the fake lacks " + what + ": test it on a real cluster"
+	return &ftqueue.Error{Code: "unimplemented", Reason: "METHOD_UNKNOWN", Message: message, Outcome: ftqueue.OutcomeNotExecuted}
+}
+
+// demand refuses a value as a cluster does, with its reason and the field's name. cmp.Or gives the first of several refusals.
+func demand(holds bool, field, why string) error {
+	if holds {
+		return nil
+	}
+	return &ftqueue.Error{Code: "invalid_argument", Reason: "FIELD_OUT_OF_RANGE", Message: field + " " + why, Outcome: ftqueue.OutcomeNotExecuted}
+}
+
+// inRange accepts a field that is not set. The cluster rounds durations up, so 1 ns is as good as its unit.
+func inRange[T cmp.Ordered](field string, value *T, least, most T) error {
+	if value == nil || (least <= *value && *value <= most) {
+		return nil
+	}
+	return demand(false, field, fmt.Sprintf("is out of its range: %v to %v", least, most))
+}
+
+func checkName(field, name string) error {
+	return demand(name != "" && len(name) <= 100, field, "must have 1 to 100 bytes")
+}
+
+func textBytes(texts map[string]string) (sum int) {
+	for key, text := range texts {
+		sum += len(key) + len(text)
+	}
+	return sum
+}
+
+func checkItem(n api.NewItem, now time.Time, most int) error {
+	body := len(n.Body) + len(n.Text)
+	isNear := n.DueTime.Unix() >= 0 && !n.DueTime.After(now.Add(year))
+	return cmp.Or(
+		demand(len(n.Body) == 0 || n.Text == "", "text", "is set as well as body"),
+		demand(len(n.Body) <= maxBody, "body", "has more than 1 MiB"),
+		demand(len(n.Text) <= maxBody, "text", "has more than 1 MiB"),
+		inRange("headers", new(len(n.Headers)), 0, 16),
+		demand(body+textBytes(n.Headers) <= most, "body", fmt.Sprintf("and headers can have up to %d bytes", most)),
+		demand(len(n.Group) <= 100, "group", "is longer than 100 bytes"),
+		demand(len(n.Key) <= 100, "key", "is longer than 100 bytes"),
+		inRange("priority", &n.Priority, -9, 9),
+		inRange("delay", n.Delay, 0, year),
+		inRange("ttl", n.TTL, 1, year),
+		demand(n.Key != "" || !n.Replace, "replace", "is set, but key is not"),
+		demand(n.DueTime.IsZero() || n.Delay == nil, "due_time", "is set as well as delay"),
+		demand(n.DueTime.IsZero() || isNear, "due_time", "is before 1970, or more than 366 days ahead"),
+	)
+}
+
+func checkBatch(batch api.Batch, now time.Time) error {
+	err := checkName("queue", batch.Queue)
+	if batch.Topic != "" {
+		err = cmp.Or(checkName("topic", batch.Topic), demand(!strings.Contains(batch.Topic, "*"), "topic", "cannot have *"))
+	}
+	for _, item := range batch.Items {
+		err = cmp.Or(err, checkItem(item, now, maxBody+4096))
+	}
+	return cmp.Or(err, inRange("items", new(len(batch.Items)), 1, 100))
+}
+
+func checkSettings(r *api.SetQueueRequest) error {
+	p := value(r.Policy)
+	checkRate := func(field string, rate api.Rate) error {
+		period := value(rate.Period)
+		isWhole := period > 0 && period <= year && period%time.Second == 0
+		return demand(isWhole || rate.Count == 0, field, "must be whole seconds, from 1 s to 366 days")
+	}
+	checkKeys := func(field string, keys []string) error {
+		isWrong := func(key string) bool { return key == "" || len(key) > 1000 }
+		return demand(len(keys) <= 200 && !slices.ContainsFunc(keys, isWrong), field, "can have 200 keys of 1 to 1,000 bytes")
+	}
+	isGiven := func(key string) bool { _, has := r.Annotations[key]; return has }
+	return cmp.Or(
+		checkName("queue", r.Queue),
+		inRange("lease_duration", r.LeaseDuration, 1, halfDay),
+		inRange("max_attempts", r.MaxAttempts, 0, 1_000_000),
+		inRange("policy.max_items", p.MaxItems, 0, 1<<48-1),
+		inRange("policy.max_bytes", p.MaxBytes, 0, 1<<48-1),
+		inRange("policy.retry_delay", p.RetryDelay, 1, halfDay),
+		inRange("policy.max_retry_delay", p.MaxRetryDelay, 1, halfDay),
+		inRange("policy.keep_keys", p.KeepKeys, 0, year),
+		inRange("policy.keep_dead", p.KeepDead, 0, year),
+		inRange("policy.max_age", p.MaxAge, 0, year),
+		inRange("policy.max_idle", p.MaxIdle, 0, year),
+		inRange("policy.key_window", p.KeyWindow, 0, year),
+		checkRate("policy.rate.period", value(p.Rate)),
+		checkRate("policy.rate_per_group.period", value(p.RatePerGroup)),
+		demand(p.Rate == nil || p.MaxPerHour == nil || *p.MaxPerHour == perHour(*p.Rate), "policy.max_per_hour", "differs from policy.rate"),
+		demand(len(value(p.DeadQueue)) <= 100, "policy.dead_queue", "is longer than 100 bytes"),
+		demand(value(p.DeadQueue) != r.Queue, "policy.dead_queue", "is the queue itself"),
+		demand(!r.MustExist || !r.MustBeNew, "must_be_new", "is set as well as must_exist"),
+		checkKeys("annotations", slices.Collect(maps.Keys(r.Annotations))),
+		checkKeys("remove_annotations", r.RemoveAnnotations),
+		demand(!slices.ContainsFunc(r.RemoveAnnotations, isGiven), "remove_annotations", "has a key to set"),
+	)
+}
+
+func checkSubscription(s api.Subscription) error {
+	return cmp.Or(
+		checkName("subscription.queue", s.Queue),
+		checkName("subscription.pattern", s.Pattern),
+		demand(!strings.Contains(strings.TrimSuffix(s.Pattern, "*"), "*"), "subscription.pattern", "has * before its end"),
+	)
+}
+
+func checkSchedule(s api.Schedule) error {
+	item, prefix := value(s.Item), zonePrefix.FindStringSubmatch(s.Cron)
+	mistake := cronMistake(zonePrefix.ReplaceAllString(s.Cron, ""))
+	agrees := prefix == nil || (isZone(prefix[1]) && (s.TimeZone == "" || strings.EqualFold(s.TimeZone, prefix[1])))
+	return cmp.Or(
+		checkName("schedule.queue", s.Queue),
+		checkName("schedule.name", s.Name),
+		demand(mistake == "", "schedule.cron", mistake),
+		demand(agrees, "schedule.cron", "has an unknown time zone, or another than time_zone"),
+		demand(isZone(s.TimeZone), "schedule.time_zone", "is not a known time zone"),
+		demand(item.Delay == nil, "schedule.item.delay", "is set, but the schedule gives the time"),
+		demand(item.DueTime.IsZero(), "schedule.item.due_time", "is set, but the schedule gives the time"),
+		checkItem(item, time.Time{}, 32<<10),
+	)
+}
+
+// value returns the zero value for a field that is not set.
+func value[T any](field *T) T { return *cmp.Or(field, new(T)) }

@@ -1,0 +1,109 @@
+package ftqueuetest
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ftqueue/api"
+)
+
+const maxTouched = 1000
+
+func (f *Fake) search(queue string, wanted api.ItemFilter) ([]*job, error) {
+	if wanted.ErrorPattern != nil {
+		return nil, unsupported("the filter ErrorPattern")
+	}
+	if err := f.mustExist(queue); err != nil {
+		return nil, err
+	}
+	return filter(f.queues[queue].jobs, func(j *job) bool {
+		for name, text := range wanted.Headers {
+			if present, has := j.Headers[name]; !has || present != text {
+				return false
+			}
+		}
+		return among(wanted.States, f.state(j)) && among(wanted.SourceIDs, value(j.Source).ID) &&
+			is(wanted.Group, j.Group) && is(wanted.Key, j.Key) && is(wanted.Task, j.Task) && is(wanted.Cause, j.cause) &&
+			strings.Contains(j.LastError, wanted.Error) && bytes.Contains(j.Body, []byte(wanted.Body)) &&
+			!j.PushTime.Before(wanted.SinceTime) && (wanted.BeforeTime.IsZero() || j.PushTime.Before(wanted.BeforeTime)) &&
+			(wanted.SourceQueue == nil || (j.Source != nil && is(*wanted.SourceQueue, j.Source.Queue))) &&
+			is(value(wanted.Parent), value(f.view(j).Parent)) && is(wanted.HasChildren, j.hasChildren())
+	}), nil
+}
+
+// A filter's field that is not set matches any value.
+func is[T comparable](wanted, present T) bool { return cmp.Or(wanted, present) == present }
+
+func among[T comparable](wanted []T, present T) bool {
+	return len(wanted) == 0 || slices.Contains(wanted, present)
+}
+
+func inState(state api.State) []api.State {
+	return filter([]api.State{state}, func(s api.State) bool { return s != api.StateUnspecified })
+}
+
+func (f *Fake) find(r *api.FindItemsRequest) (*api.FindItemsResponse, error) {
+	found, err := f.search(r.Queue, value(r.Filter))
+	after, _ := strconv.ParseUint(r.PageToken, 10, 64)
+	response := &api.FindItemsResponse{NextLease: f.lastLease + 1}
+	for _, j := range filter(found, func(j *job) bool { return j.ID > after }) {
+		switch size := len(response.Items); {
+		case r.IDsOnly:
+			response.IDs = append(response.IDs, j.ID)
+		case size < min(max(cmp.Or(int(r.PageSize), 100), 1), maxTouched):
+			response.Items = append(response.Items, f.view(j))
+		default:
+			response.NextPageToken = strconv.FormatUint(response.Items[size-1].ID, 10)
+		}
+	}
+	return response, err
+}
+
+// change returns how many jobs it has changed. Without ids, it takes the first 1,000 that match.
+func (f *Fake) change(r *api.ChangeItemsRequest, key string) (changed uint32, err error) {
+	found, err := f.search(r.Queue, api.ItemFilter{States: r.States, Key: key})
+	for _, j := range found {
+		if changed < maxTouched && among(r.IDs, j.ID) && (r.BeforeLease == 0 || j.Lease < r.BeforeLease) && f.act(j, r.Action) {
+			changed++
+		}
+	}
+	return changed, err
+}
+
+func (f *Fake) act(j *job, action api.Action) bool {
+	switch isDead := j.State == api.StateDead; {
+	case action == api.ActionRemove:
+		f.remove(j, &j.family().Removed)
+	case action == api.ActionCancel && !isDead:
+		if j.State == api.StateLeased {
+			f.cancelled[j.Lease] = true
+			delete(f.leased, j.Lease)
+		}
+		j.LastError = "cancelled"
+		j.die(api.CauseCancelled, f.now)
+	case action != api.ActionCancel && isDead:
+		f.restart(j)
+	case action == api.ActionRetryNow && j.due.After(f.now):
+		if j.due = f.now; j.joined.After(f.now) {
+			j.joined = f.now
+		}
+	default:
+		return false
+	}
+	return true
+}
+
+func (f *Fake) get(r *api.GetItemRequest) (*job, error) {
+	if err := f.mustExist(r.Queue); err != nil {
+		return nil, err
+	}
+	for _, j := range slices.Backward(f.queues[r.Queue].jobs) {
+		if (r.ID != nil && j.ID == *r.ID) || (r.Key != nil && j.Key == *r.Key) {
+			return j, nil
+		}
+	}
+	return nil, refusal("not_found", "ITEM_NOT_FOUND", "the queue has no such job")
+}
