@@ -56,7 +56,9 @@ def test_20_000_concurrent_sends_succeed_with_the_default_timeout(cluster, reque
     with ftqueue.testing.redirect_apps(ftqueue.Client(cluster.endpoints)):
         ids = asyncio.run(main())
     assert sorted(ids) == list(range(1, 20_001)) and counts(app.client, "q")[0] == 20_000
-    assert [len(bodies) for bodies in requests] == [1] * MAX_NAMES + [100] * 198 + [72]
+    assert ids[MAX_NAMES:] == sorted(ids[MAX_NAMES:])
+    # A request can be repeated after the burst has used up its time.
+    assert sorted(map(len, set(map(tuple, requests)))) == [1] * MAX_NAMES + [72] + [100] * 198
     assert app.client.get_item("q", id=ids[12_345]).body == task.item(12_345).body
 
 
@@ -70,19 +72,19 @@ def test_the_time_for_which_a_burst_blocks_the_event_loop_does_not_count(cluster
     assert ids == [1, 2] and counts(cluster.client(), "others")[0] == MAX_NAMES
 
 
-def test_only_neighbours_without_replace_or_request_id_share_a_request(cluster, requests):
+def test_only_sends_without_replace_or_request_id_share_a_request(cluster, requests):
     client = cluster.async_client(timeout=TIMEOUT)
     options = [{"key": "k"}, {}, {"key": "k"}, {"key": "r", "replace": True}, {}, {"delay": 9}, {"request_id": "i"}, {}]
     sends = [client.send("q", str(at), **each) for at, each in enumerate(options)]
     *ids, elsewhere = behind_others(client, *sends, client.send("p", "x"))
-    assert sorted(requests) == [[b"0", b"1", b"2"], [b"3"], [b"4", b"5"], [b"6"], [b"7"]]
+    assert sorted(requests) == [[b"0", b"1", b"2", b"4", b"5", b"7"], [b"3"], [b"6"]]
     assert (ids[1] - ids[0], ids[2], ids[5] - ids[4], elsewhere) == (1, None, 1, 1)
 
 
 def test_a_request_stays_within_1_mib(cluster, requests):
     client = cluster.async_client(timeout=TIMEOUT)
     ids = behind_others(client, *(client.send("q", bytes(size)) for size in (500_000, 500_000, 500_000, 1 << 20, 1)))
-    assert sorted(ids) == [1, 2, 3, 4, 5] and [len(bodies) for bodies in requests] == [2, 1, 1, 1]
+    assert ids == [1, 2, 3, 4, 5] and [len(bodies) for bodies in requests] == [2, 1, 1, 1]
 
 
 def test_an_invalid_send_fails_alone(cluster):
@@ -98,6 +100,18 @@ def test_a_full_queue_takes_the_sends_that_fit_and_costs_few_requests(cluster, r
     outcomes = behind_others(client, *sends, client.send("q", "x"))
     assert reasons(outcomes) == [1, 2, 3, *["QUEUE_AT_LIMIT"] * 95, None, 4]
     assert len(requests) < 20 and outcomes[3] is not outcomes[4]
+
+
+def test_a_send_waits_beyond_the_timeout_while_the_requests_before_it_get_answers():
+    def slowly(request):
+        time.sleep(request.queue == "q")
+        return pb.PushResponse(ids=[1] * len(request.items))
+
+    with Fake(Push=slowly) as replica:
+        client = ftqueue.AsyncClient(replica.endpoint, timeout=5, failover_after=TIMEOUT)
+        sends = [client.send("q", "x") for _ in range(600)]
+        outcomes = behind_others(client, *sends, client.with_timeout(5).send("q", "x"))
+    assert reasons(outcomes) == [1] * 600 + ["NOT_SENT"]
 
 
 def test_after_an_unknown_outcome_nothing_is_regrouped(cluster):

@@ -6,6 +6,7 @@ import http2 from "node:http2";
 import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { type api, type CallOptions, Client } from "ftqueue";
 import { newApp, startCluster, until } from "./support.ts";
 
@@ -31,7 +32,7 @@ async function requests(sends: Promise<api.PushResponse>[]): Promise<number[]> {
 }
 
 /** A replica that takes each job's text for its id, unless `respond` gives an error. It notes the texts for the queue `q`. */
-async function mock(respond: (queue: string) => Promise<object | undefined>) {
+async function mock(respond: (queue: string) => Promise<object | undefined>, timeout = 90_000) {
   const seen: string[][] = [];
   const server = http2.createServer(async (request, response) => {
     const { queue = "", items = [] } = (await json(request).catch(() => ({}))) as api.PushRequest;
@@ -41,7 +42,7 @@ async function mock(respond: (queue: string) => Promise<object | undefined>) {
     response.writeHead(error ? 500 : 200, { "content-type": "application/json" }).end(JSON.stringify(error ?? { ids }));
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
-  return { seen, send: busy(new Client({ endpoints: `127.0.0.1:${(server.address() as AddressInfo).port}`, timeout: "90s" })) };
+  return { seen, send: busy(new Client({ endpoints: `127.0.0.1:${(server.address() as AddressInfo).port}`, timeout })) };
 }
 
 test("20,000 concurrent sends succeed with the default timeout", async () => {
@@ -51,6 +52,7 @@ test("20,000 concurrent sends succeed with the default timeout", async () => {
   const ids = await Promise.all(Array.from({ length: 20_000 }, (_, n) => task.send({ n })));
   // There are 327 requests, and a slow one can be tried again.
   assert((await app.client.call("ListQueues", {})).sequence - before < 2000);
+  assert(ids.every((id, at) => at <= NAMES || Number(id) > Number(ids[at - 1])));
   assert.equal(new Set(ids).size, 20_000);
   assert.equal((await app.client.call("GetQueue", { queue })).queue.ready, 20_000n);
   const { item } = await app.client.call("GetItem", { queue, id: ids[12_345] ?? 0 });
@@ -64,11 +66,11 @@ test("the time for which a burst blocks the event loop does not count", async ()
   assert.deepEqual(await outcomes(sends), [1, 2]);
 });
 
-test("only neighbours without replace or an idempotency key share a request", async () => {
+test("only sends without replace or an idempotency key share a request", async () => {
   const send = busy();
   const sends = [{ key: "k" }, {}, { key: "k" }, { key: "r", replace: true }, {}, { delay: 9000 }].map((it) => send("mixed", it));
   sends.push(send("mixed", {}, { request: { client: "own", number: 1 } }), send("mixed", {}), send("elsewhere", {}));
-  assert.deepEqual(await requests(sends), [0, 0, 0, 3, 4, 4, 6, 7, 8]);
+  assert.deepEqual(await requests(sends), [0, 0, 0, 3, 0, 0, 6, 0, 8]);
   const [first, second, third] = await outcomes(sends);
   assert.deepEqual([second, third], [Number(first) + 1, 0]);
 });
@@ -95,6 +97,12 @@ test("a full queue takes the sends that fit, and costs few requests", async () =
   const errors = await Promise.all(sends.slice(3, 98).map((it) => it.catch((error) => error)));
   assert.equal(new Set(errors).size, 95);
   assert(new Set(errors.map(({ metadata }) => metadata.sequence)).size < 5);
+});
+
+test("a send waits beyond the timeout while the requests before it get responses", async () => {
+  const { send } = await mock((queue) => sleep(queue === "q" ? 1000 : 0), 5000);
+  const sends = Array.from({ length: 600 }, () => send("q", { text: "1" }));
+  assert.deepEqual(await outcomes([...sends, send("q", {}, {}, { timeout: 5000 })]), [...Array(600).fill(1), "NOT_SENT"]);
 });
 
 test("after an unknown outcome nothing is regrouped", async () => {

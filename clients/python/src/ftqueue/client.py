@@ -40,7 +40,7 @@ class BaseClient:
         if not convert.seconds(timeout) > 0:
             raise ValueError("timeout must be positive")
         view = copy.copy(self)
-        view._session = Session(self._session.shared, convert.seconds(timeout))
+        view._session = Session(self._session.shared, convert.seconds(timeout), is_strict=True)
         return view
 
     def close(self) -> None:

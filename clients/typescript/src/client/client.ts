@@ -51,7 +51,8 @@ export class Client implements Caller {
     const call = CALLS[method];
     if (!call) throw new TypeError(`there is no call '${method}'`);
     const timeout = millis(options.timeout ?? this.settings.timeout);
-    const merged = method === "Push" && this.#merger.join(request as PushRequest, timeout, options.signal);
+    const limits = { timeout, isStrict: options.timeout !== undefined, signal: options.signal };
+    const merged = method === "Push" && this.#merger.join(request as PushRequest, limits);
     if (merged) return (await merged) as Calls[M][1];
     const fields = request as Fields;
     const send = call.named && !fields.request ? this.#named : this.#tries;

@@ -1,5 +1,6 @@
 import dns from "node:dns";
 import http2 from "node:http2";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { checkServerIdentity } from "node:tls";
 import type { Call } from "../schema.js";
 import { onAbort, within } from "../time.js";
@@ -72,13 +73,10 @@ export class Link {
     this.#calls++;
     this.#watch ??= this.#startWatch();
     try {
-      let end = performance.now() + timeout;
+      // No connection is made while the caller's own code, such as a burst of sends, blocks the event loop.
+      if (this.#state !== "ready") await nextTurn();
+      const end = performance.now() + timeout;
       if (this.#state !== "ready") await within(timeout, this.#ready.promise, signal);
-      // While the event loop was blocked, as by a burst of sends, the connection could not be made.
-      if (performance.now() > end + this.#beat) {
-        end = performance.now() + timeout;
-        await within(timeout, this.#ready.promise, signal);
-      }
       signal?.throwIfAborted();
       const left = end - performance.now();
       if (this.#state === "ready" && this.isOpen && left > 0) return await this.#exchange(call, body, left, signal);

@@ -1,12 +1,14 @@
 """Async sends that would wait for a request name share one request. A send that finds a free name goes at once.
 
-A burst of sends can block the event loop for seconds, and no request can move meanwhile. So a send's timeout counts from
-the loop's next turn.
+The shared requests of a queue go one after the other, as those of a long push do. That keeps their order, and a busy
+cluster is not flooded with tries that time out. A burst of sends can block the event loop for seconds, and no request
+can move meanwhile. So a send's timeout counts from the loop's next turn.
 """
 
 import asyncio
 import copy
 import dataclasses
+import math
 import time
 from collections.abc import Iterable
 from typing import Any, Unpack
@@ -23,9 +25,24 @@ _OVERRUN = 0.25
 # Each request ends with its last send, so its wait for a name needs no limit of its own.
 _FOREVER = 366 * 86_400.0
 
-# The request that further sends can join, by the client's names, the event loop and the queue.
-_Lane = tuple[object, asyncio.AbstractEventLoop, str]
-_open: dict[_Lane, "_Merged"] = {}
+# While the requests before it get answers, a send waits for up to so many of the client's timeouts.
+_PATIENCE = 6
+
+
+@dataclasses.dataclass
+class _Lane:
+    """The shared requests of one client's names, event loop and queue."""
+
+    key: tuple[object, asyncio.AbstractEventLoop, str]
+    turn: asyncio.Lock = dataclasses.field(default_factory=asyncio.Lock)
+    requests: int = 0
+    # The one that further sends can join.
+    open: "_Merged | None" = None
+    # When the last one got an answer.
+    progress: float = -math.inf
+
+
+_lanes: dict[object, _Lane] = {}
 
 
 async def send(
@@ -40,16 +57,16 @@ async def push(
 ) -> list[int | None]:
     """`Client.push`. Single items that wait behind other calls share requests, unless they have `replace` or `request_id`."""
     new, names = convert.new_items(items), session.shared.connections().names
-    lane = (names, asyncio.get_running_loop(), queue)
     # Of several items with `replace` in one request, only the last gets an id.
     if len(new) != 1 or new[0].replace or request_id is not None:
-        _open.pop(lane, None)
         return await run_async(plain.push_messages(session, queue, new, request_id))
-    if lane not in _open and names.has_free():
+    if names.has_free():
         return [(await _at_once(session, *plain.push_request(queue, new))).ids[0] or None]
-    if lane not in _open or not _open[lane].has_room(new[0]):
-        _open[lane] = _Merged(session, lane)
-    return [await _open[lane].join(new[0], session.timeout)]
+    key = (names, asyncio.get_running_loop(), queue)
+    lane = _lanes.get(key) or _lanes.setdefault(key, _Lane(key))
+    if not (lane.open and lane.open.has_room(new[0])):
+        lane.open = _Merged(session, lane)
+    return [await lane.open.join(new[0], session)]
 
 
 async def _at_once(session: Session, method: str, request: pb.PushRequest | pb.CommitRequest) -> Any:
@@ -73,9 +90,9 @@ async def _at_once(session: Session, method: str, request: pb.PushRequest | pb.C
 @dataclasses.dataclass(eq=False)
 class _Send:
     item: pb.NewItem
-    timeout: float
-    deadline: float
+    session: Session
     outcome: asyncio.Future[int | None]
+    began: float = 0
     # The deadline of the request in flight that has it.
     sent_until: float | None = None
     error: Exception | None = None
@@ -84,6 +101,11 @@ class _Send:
     def size(self) -> int:
         """As a queue's `max_bytes` counts it."""
         return len(self.item.body) + sum(len(f"{name}{text}".encode()) + 2 for name, text in self.item.headers.items())
+
+    def deadline(self, progress: float) -> float:
+        timeout = self.session.timeout
+        since = self.began if self.session.is_strict else max(self.began, progress)
+        return min(since + timeout, self.began + _PATIENCE * timeout)
 
     def fail(self, error: Exception) -> None:
         if not self.outcome.done():
@@ -96,27 +118,29 @@ class _Merged:
 
     def __init__(self, session: Session, lane: _Lane) -> None:
         self._session, self._lane = session, lane
-        _, self._loop, self._queue = lane
+        _, self._loop, self._queue = lane.key
         self._sends: list[_Send] = []
         self._bytes = self._callers = 0
         self._task: asyncio.Task[None] | None = None
-        # The sends that have joined in this turn of the loop, by their timeouts.
-        self._untimed: dict[float, list[_Send]] = {}
-        self._timers: list[asyncio.Handle] = []
+        # The sends that have joined in this turn of the loop.
+        self._untimed: list[_Send] = []
+        self._timer: asyncio.Handle | None = None
 
     def has_room(self, item: pb.NewItem) -> bool:
         return len(self._sends) < convert.MAX_ITEMS and self._bytes + convert.size(item) <= convert.MAX_BYTES
 
-    async def join(self, item: pb.NewItem, timeout: float) -> int | None:
-        send = _Send(item, timeout, time.monotonic() + timeout, self._loop.create_future())
+    async def join(self, item: pb.NewItem, session: Session) -> int | None:
+        send = _Send(item, session, self._loop.create_future())
         self._sends.append(send)
         self._bytes += convert.size(item)
         self._callers += 1
         if not self._untimed:
-            self._timers.append(self._loop.call_soon(self._start_timers))
-        self._untimed.setdefault(timeout, []).append(send)
+            self._loop.call_soon(self._watch)
+        self._untimed.append(send)
         if not self._task:
-            self._task = self._loop.create_task(self._deliver(self._sends))
+            self._lane.requests += 1
+            self._task = self._loop.create_task(self._in_turn())
+            self._task.add_done_callback(self._ended)
         try:
             return await send.outcome
         finally:
@@ -124,38 +148,48 @@ class _Merged:
             if not self._callers:
                 self._close()
                 self._task.cancel()
-                for timer in self._timers:
-                    timer.cancel()
 
-    def _start_timers(self) -> None:
-        for timeout, sends in self._untimed.items():
-            for send in sends:
-                send.deadline = time.monotonic() + timeout
-            self._timers.append(self._loop.call_later(timeout, self._time_out, sends))
-        self._untimed = {}
-
-    def _time_out(self, sends: list[_Send]) -> None:
-        for send in sends:
-            if send.sent_until is None:
+    def _watch(self) -> None:
+        """Fails the sends whose time is over, and sets the timer for the next one."""
+        now, later = time.monotonic(), []
+        while self._untimed:
+            self._untimed.pop().began = now
+        for send in (each for each in self._sends if not each.outcome.done()):
+            if (deadline := send.deadline(self._lane.progress)) > now:
+                later.append(deadline)
+            elif send.sent_until is None:
                 send.fail(failure.not_sent())
-            elif send.sent_until > send.deadline + _OVERRUN:
+            elif send.sent_until > deadline + _OVERRUN:
                 send.fail(Unavailable("no answer came in time", code="DEADLINE_EXCEEDED", reason="NO_ANSWER"))
+        if self._timer:
+            self._timer.cancel()
+        self._timer = self._loop.call_later(min(later) - now, self._watch) if later else None
 
     def _close(self) -> None:
-        if _open.get(self._lane) is self:
-            del _open[self._lane]
+        if self._lane.open is self:
+            self._lane.open = None
+
+    def _ended(self, _: object) -> None:
+        self._close()
+        # A program that ends may cancel all tasks that it finds.
+        for send in self._sends:
+            send.outcome.cancel()
+        self._watch()
+        self._lane.requests -= 1
+        if not self._lane.requests:
+            del _lanes[self._lane.key]
+
+    async def _in_turn(self) -> None:
+        async with self._lane.turn:
+            await self._deliver(self._sends)
 
     async def _deliver(self, sends: list[_Send]) -> None:
         try:
             await self._request(sends)
-        except asyncio.CancelledError:
-            # A program that ends may cancel all tasks that it finds.
-            self._close()
-            for send in self._sends:
-                send.outcome.cancel()
-            raise
         except Exception as error:  # noqa: BLE001 - the callers raise it
-            if len(sends) > 1 and _may_concern_only_some(error):
+            if is_refusal := _may_concern_only_some(error):
+                self._lane.progress = time.monotonic()
+            if is_refusal and len(sends) > 1:
                 await self._regroup(sends, error)
             else:
                 for send in sends:
@@ -168,16 +202,17 @@ class _Merged:
         names = self._session.shared.connections().names
         name = await run_async(names.take(time.monotonic() + _FOREVER))
         self._close()
-        self._start_timers()
+        self._watch()
         sends[:] = [send for send in sends if not send.outcome.done()]
         if not sends:
             return names.give(name)
-        deadline = max(send.deadline for send in sends)
+        deadline = max(send.deadline(self._lane.progress) for send in sends)
         for send in sends:
             send.sent_until = deadline
         method, request = plain.push_request(self._queue, [send.item for send in sends])
         session = Session(self._session.shared, max(deadline - time.monotonic(), 0))
         answer = await run_async(session.call_as(name, method, request, deadline))
+        self._lane.progress = time.monotonic()
         for send, id in zip(sends, answer.ids, strict=True):
             if not send.outcome.done():
                 send.outcome.set_result(id or None)
@@ -186,9 +221,7 @@ class _Merged:
         """Sends the halves one after the other, which keeps the order."""
         for send in sends:
             send.sent_until = None
-            # Its timer may have passed while it was in flight.
-            if send.deadline <= time.monotonic():
-                send.fail(failure.not_sent())
+        self._watch()
         first, second = sends[: len(sends) // 2], sends[len(sends) // 2 :]
         await self._deliver(first[:])
         # Otherwise a full queue would cost two requests for each send. But one with a key may need no room.

@@ -50,6 +50,8 @@ class Shared:
 class Session:
     shared: Shared
     timeout: float
+    # Whether the caller chose the timeout for these calls. Then a wait behind other sends never extends it.
+    is_strict: bool = False
 
     def call_once(self, method: str, request: Any, request_id: str | None = None, part: int = 0) -> Steps[Any]:
         """Names the request, so that it is executed once."""
