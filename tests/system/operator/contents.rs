@@ -25,12 +25,16 @@ pub(super) fn as_json(name: &str, message: &impl Message) -> Value {
     serde_json::to_value(DynamicMessage::decode(kind, &*message.encode_to_vec()).unwrap()).unwrap()
 }
 
+/// The first 16 digits of the SHA-256.
+pub(super) fn hash_of(bytes: &[u8]) -> String {
+    format!("{:016x}", u64::from_be_bytes(*digest(&SHA256, bytes).as_ref().first_chunk().unwrap()))
+}
+
 /// An item as `contents.json` has it.
 fn describe(item: &Item) -> Value {
-    let hash = u64::from_be_bytes(*digest(&SHA256, &item.body).as_ref().first_chunk().unwrap());
     let mut described = as_json("Item", item);
     (described["length"], described["sha256"]) =
-        (item.body.len().into(), format!("{hash:016x}").into());
+        (item.body.len().into(), hash_of(&item.body).into());
     described
 }
 

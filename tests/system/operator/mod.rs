@@ -11,6 +11,7 @@ mod disk_full;
 mod durability;
 mod format_4;
 mod format_5;
+mod format_6;
 mod inspect;
 mod logs;
 pub(crate) mod metrics;
