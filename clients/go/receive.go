@@ -47,8 +47,8 @@ func (w *Worker) receiveAll(queues []string, untilEmpty bool) error {
 			continue
 		case untilEmpty:
 			wait = 0
-		// After an outage, a short wait lets the probe show the recovery soon.
-		case w.isCutOff.Load() || len(open) < len(queues) || len(open) > maxQueues:
+		// At the start and after an outage, a short wait lets the probe show soon that a replica answers.
+		case !w.hasStarted.Load() || w.isCutOff.Load() || len(open) < len(queues) || len(open) > maxQueues:
 			wait = poll
 		}
 		if len(w.config.Queues) == 0 {
@@ -94,6 +94,7 @@ func (w *Worker) receive(queues []string, most int, wait time.Duration) ([]api.I
 		w.acks.add(acks...)
 		return nil, err
 	}
+	w.hasStarted.Store(true)
 	confirm(acks, response.Lost, nil)
 	items := response.Items
 	if len(items) == 0 && count < len(queues) {

@@ -165,7 +165,6 @@ func (w *Worker) run(ctx context.Context, untilEmpty bool) error {
 	helpers.Go(w.sendAcks)
 	queues, err := w.declare()
 	if err == nil {
-		w.hasStarted.Store(true)
 		w.config.Logger.Info("worker started", "name", w.config.Name, "queues", slices.Clone(queues), "concurrency", w.config.Concurrency)
 		err = w.receiveAll(queues, untilEmpty)
 	}
