@@ -12,6 +12,8 @@ import (
 type keeper struct {
 	mu     sync.Mutex
 	leases map[uint64]*lease
+	// The newest held attempt of each job.
+	latest map[api.JobID]*Job
 }
 
 type lease struct {
@@ -23,7 +25,12 @@ type lease struct {
 func (k *keeper) hold(job *Job) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	now := time.Now()
+	now, id := time.Now(), api.JobID{Queue: job.Queue, ID: job.ID}
+	// A job has one lease at a time. After a cancel and a quick retry, nothing else shows the loss before the next renewal.
+	if earlier := k.latest[id]; earlier != nil {
+		earlier.stop(ErrLeaseLost)
+	}
+	k.latest[id] = job
 	k.leases[job.Lease] = &lease{job, max(value(job.TimeLeft), time.Second), now, now}
 }
 
@@ -31,6 +38,9 @@ func (k *keeper) drop(job *Job) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	delete(k.leases, job.Lease)
+	if id := (api.JobID{Queue: job.Queue, ID: job.ID}); k.latest[id] == job {
+		delete(k.latest, id)
+	}
 }
 
 func (k *keeper) find(wanted func(*lease) bool) (numbers []uint64) {

@@ -85,7 +85,8 @@ func NewWorker(client *Client, config WorkerConfig) *Worker {
 	config.Concurrency, config.Logger = cmp.Or(config.Concurrency, 8), cmp.Or(config.Logger, slog.Default())
 	return &Worker{
 		client: client, config: config, handlers: map[string]*handler{}, blocked: map[string]int{}, changed: make(chan struct{}, 1),
-		keeper: keeper{leases: map[uint64]*lease{}}, acks: acks{added: make(chan struct{}, 1)}, bounds: bounds{checked: map[string]bound{}},
+		keeper: keeper{leases: map[uint64]*lease{}, latest: map[api.JobID]*Job{}},
+		acks:   acks{added: make(chan struct{}, 1)}, bounds: bounds{checked: map[string]bound{}},
 	}
 }
 

@@ -147,3 +147,23 @@ func TestResultsByIDAndKeyAlsoOfDeadLetters(t *testing.T) {
 	s.is(failure(task.Result(s.ctx, s.client, id+1)), ftqueue.ErrNoResult)
 	s.equal(*must(s.client.API.GetQueue(s.ctx, api.GetQueueRequest{Queue: "ftqueue.results." + s.queue})).Queue.Policy.MaxAge, time.Hour)
 }
+
+func TestARetryRightAfterACancelStopsTheEarlierAttempt(t *testing.T) {
+	s := onCluster(t)
+	// No renewal comes in time to find the loss.
+	s.configure(ftqueue.WorkerConfig{Lease: time.Hour})
+	var attempts atomic.Int32
+	s.send(s.task("restart", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+		if attempts.Add(1) > 1 {
+			return 0, nil
+		}
+		for _, action := range []api.Action{api.ActionCancel, api.ActionRetry} {
+			must(s.client.API.ChangeItems(s.ctx, api.ChangeItemsRequest{Queue: s.queue, Action: action, IDs: []uint64{job.ID}}))
+		}
+		<-ctx.Done()
+		s.equal(errors.Is(context.Cause(ctx), ftqueue.ErrTimeLimit), false)
+		return 0, ctx.Err()
+	}, ftqueue.TimeLimit(20*time.Second)), 0)
+	s.drain()
+	s.equal(attempts.Load(), int32(2))
+}
