@@ -43,6 +43,33 @@ describe("a worker", { concurrency: true }, () => {
     assert.deepEqual(await jobs(), {});
   });
 
+  test("does not count one job's block against the time limit of another", async () => {
+    const handlers = {
+      healthy: "async (_, job) => { await sleep(100); await sleep(100, null, job); }, { timeLimit: '4s', maxAttempts: 1 }",
+      hangs: "hold, { timeLimit: '1s', maxAttempts: 1 }",
+      report: "() => block(5000)",
+    };
+    const { jobs, run } = await prepare(handlers, { untilEmpty: true });
+    assert.deepEqual(await run(), [0, null]);
+    assert.deepEqual(await jobs(), { hangs: "DEAD 1" });
+  });
+
+  test("outlasts a rejection that its own abort has caused, and that nobody handles", async () => {
+    const handlers = {
+      healthy: "() => sleep(1000), { maxAttempts: 1 }",
+      both: "async (_, job) => { for (const call of [hold(_, job), hold(_, job)]) await call; }, { timeLimit: 100, maxAttempts: 1 }",
+    };
+    const { jobs, run } = await prepare(handlers, { untilEmpty: true });
+    assert.deepEqual(await run(), [0, null]);
+    assert.deepEqual(await jobs(), { both: "DEAD 1" });
+  });
+
+  test("leaves any other unhandled rejection to Node, also just after an abort", async () => {
+    const bug = "(_, job) => hold(_, job).catch(() => void Promise.reject(new Error('bug'))), { timeLimit: 100, maxAttempts: 1 }";
+    const { run } = await prepare({ bug }, { untilEmpty: true });
+    assert.deepEqual(await run(), [1, null]);
+  });
+
   test("settles each other job as far as it has come, before it ends at maxBlock", async () => {
     const handlers = {
       runs: "hold",

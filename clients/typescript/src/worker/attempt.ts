@@ -10,6 +10,7 @@ import { resultItems } from "../tasks/results.js";
 import type { AnyTask } from "../tasks/task.js";
 import { revived, wrap } from "../tasks/values.js";
 import { after, millis } from "../time.js";
+import { tolerate } from "./rejections.js";
 
 /** How long a function has to end after its signal has aborted. */
 export const GRACE = 5000;
@@ -91,6 +92,7 @@ export class Attempt {
     // Once the function has ended, its own ack or wait can be what ended the lease.
     if (this.stopped || (this.#hasEnded && why !== "forced")) return;
     this.stopped = new Stop(why);
+    tolerate(this.stopped, GRACE);
     this.#abort.abort(this.stopped);
     if (!this.#hasEnded) this.#onStop?.();
   }
@@ -101,10 +103,12 @@ export class Attempt {
     this.#add(this.app.hooked(storable("a follow-up", encode)));
   }
 
-  /** Returns if the job is done. Throws `Stop`, `Wait`, or the job's error. */
-  async run(): Promise<void> {
+  /** Returns if the job is done. Throws `Stop`, `Wait`, or the job's error. `timeLeft` can put off the time limit. */
+  async run(timeLeft = () => 0): Promise<void> {
     const ended = Promise.withResolvers<void>();
-    const timers = this.timeLimit < Infinity ? [after(this.timeLimit, () => this.stop("limit"))] : [];
+    const timers: (() => void)[] = [];
+    const limit = (ms: number) => (ms > 0 ? timers.push(after(ms, () => limit(timeLeft()))) : this.stop("limit"));
+    if (this.timeLimit < Infinity) limit(this.timeLimit);
     this.#onStop = () => timers.push(after(GRACE, ended.resolve));
     this.running = this.#withHooks()
       .finally(() => {

@@ -2,7 +2,7 @@ import { Worker as Thread } from "node:worker_threads";
 import { CallError } from "../client/errors.js";
 import type { Settings } from "../client/settings.js";
 import type { ReceiveRequest, ReceiveResponse } from "../generated/api.js";
-import { followPromises, LIMIT, type Mark, now, runAs, STATE } from "./marks.js";
+import { deadline, followPromises, LIMIT, type Mark, now, runAs, STATE } from "./marks.js";
 import { THREAD_CODE } from "./thread-code.js";
 import { inspector, type Watch } from "./watchdog.js";
 
@@ -71,13 +71,13 @@ export class Keeper {
     this.#order({ condition });
   }
 
-  /** Runs a job's function so that the watchdog knows when it blocks. */
-  run<T>(lease: bigint, timeLimit: number, run: () => T): T {
+  /** Runs a job's function so that the watchdog knows when it blocks. `timeLeft` is that of its limit, in milliseconds. */
+  run<T>(lease: bigint, timeLimit: number, run: (timeLeft: () => number) => T): T {
     // Jobs that begin in one turn of the event loop let no timer run between them.
     this.#beat();
     const mark = this.#marks.get(lease);
     if (mark) mark[LIMIT] = now() + timeLimit;
-    return runAs(mark, run);
+    return runAs(mark, () => run(() => (mark ? deadline(mark) - now() : 0)));
   }
 
   mark(lease: bigint, state: number): void {

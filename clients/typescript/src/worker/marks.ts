@@ -4,8 +4,9 @@ import { promiseHooks } from "node:v8";
 
 /** One delivery's cells. */
 export type Mark = Float64Array;
-export const [STATE, LIMIT, ACTIVE] = [0, 1, 2];
-const CELLS = 3;
+/** `HELD_UP` is how long other jobs have blocked it, in milliseconds. Only the watchdog writes that. */
+export const [STATE, LIMIT, ACTIVE, HELD_UP] = [0, 1, 2, 3];
+const CELLS = 4;
 
 /** The values of `STATE`. A job that is `ONCE` runs, and must not begin again. One that is `DONE` lacks only a plain ack. */
 export const [WAITING, RUNNING, ONCE, DONE] = [0, 1, 2, 3];
@@ -22,6 +23,11 @@ export function newMarks(count: number): Mark[] {
 /** Milliseconds on a clock that all threads share. `LIMIT` is such a time. */
 export function now(): number {
   return performance.timeOrigin + performance.now();
+}
+
+/** When its time limit ends. The blocks of other jobs do not count against that. */
+export function deadline(mark: Mark): number {
+  return (mark[LIMIT] as number) + (mark[HELD_UP] as number);
 }
 
 const OWNER = Symbol("ftqueue");

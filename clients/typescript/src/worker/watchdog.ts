@@ -5,7 +5,7 @@ import type { Client } from "../client/client.js";
 import type { Item, ReleaseRequest } from "../generated/api.js";
 import { chunks, MAX_JOBS } from "../tasks/items.js";
 import { sleep, within } from "../time.js";
-import { ACTIVE, DONE, LIMIT, type Mark, NOT_BEGUN, newMarks, now, ONCE, RUNNING, STATE, WAITING } from "./marks.js";
+import { ACTIVE, DONE, deadline, HELD_UP, type Mark, NOT_BEGUN, newMarks, now, ONCE, RUNNING, STATE, WAITING } from "./marks.js";
 
 const TICK = 100;
 // After this time of a block, the liveness probe fails.
@@ -67,14 +67,16 @@ export class Watchdog {
       }
       this.#blocked += TICK;
       const running = this.#withState(RUNNING, ONCE);
-      const culprit = this.#sample(running);
+      const active = running.find(({ mark }) => mark[ACTIVE]);
+      for (const { mark } of running) if (active && mark !== active.mark) mark[HELD_UP] = (mark[HELD_UP] as number) + TICK;
+      const culprit = this.#sample(active);
       if (this.#blocked === NOT_LIVE)
         say(`${culprit?.title ?? "a callback"} has blocked the event loop for 5 s: other jobs and signals wait for it`);
       if (isDebugged) continue;
 
       if (this.#blocked >= NOT_LIVE && now() > this.stopAt + NOT_LIVE) return { why: "during a forced stop" };
       // If no job is known to block, any can be the one.
-      const limits = (culprit ? [culprit] : running).map(({ mark }) => mark[LIMIT] as number);
+      const limits = (culprit ? [culprit] : running).map(({ mark }) => deadline(mark));
       const isOverdue = (limit: number) =>
         limit < Infinity ? this.#blocked >= PATIENCE && now() > limit + PATIENCE : this.#blocked >= maxBlock;
       if (!(limits.length ? limits : [Infinity]).every(isOverdue)) continue;
@@ -120,8 +122,8 @@ export class Watchdog {
   }
 
   /** Returns the job that ran most. One sample is too few: jobs can block in turn, or in an endless chain of promises. */
-  #sample(running: Watched[]): Watched | undefined {
-    this.#samples = [...this.#samples.slice(1 - PATIENCE / TICK), running.find(({ mark }) => mark[ACTIVE])];
+  #sample(active: Watched | undefined): Watched | undefined {
+    this.#samples = [...this.#samples.slice(1 - PATIENCE / TICK), active];
     const counts = [...Map.groupBy(this.#samples, (job) => job)].filter(([job]) => job);
     const [job, samples = []] = counts.sort(([, one], [, other]) => other.length - one.length)[0] ?? [];
     return samples.length >= this.#samples.length / 10 ? job : undefined;

@@ -313,7 +313,7 @@ export class Worker {
       const { lease } = attempt.item;
       this.#admit(attempt);
       this.#keeper?.mark(lease, attempt.isSingle ? ONCE : RUNNING);
-      await (this.#keeper?.run(lease, attempt.timeLimit, () => attempt.run()) ?? attempt.run());
+      await (this.#keeper?.run(lease, attempt.timeLimit, (timeLeft) => attempt.run(timeLeft)) ?? attempt.run());
       if (attempt.isPlain) this.#keeper?.mark(lease, DONE);
       this.#pace.succeeded();
       await this.#settler.succeed(attempt);
