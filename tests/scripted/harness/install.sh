@@ -29,13 +29,17 @@ apt_unpack() {
 }
 
 # conda_install FOLDER PACKAGE…
-conda_install() {
+conda_install() (
+    # Two suites can need the same tools at once.
+    mkdir -p "$(dirname "$1")"
+    exec 9>"$1.lock"
+    flock 9
     if [ "$(cat "$1/installed" 2>/dev/null)" != "${*:2}" ]; then
         rm -rf "$1"
         micromamba create --yes --quiet --prefix "$1" --channel conda-forge "${@:2}"
         echo "${*:2}" >"$1/installed"
     fi
-}
+)
 
 # venv_install FOLDER REQUIREMENTS: also installs the package in clients/python.
 venv_install() {
