@@ -137,7 +137,7 @@ fn a_cluster_that_has_had_a_call_waits_for_the_level_of_a_replica_that_is_away()
     let mut service = service();
     service.state.queues.deliver(ME, &push());
     service.raise_level(ALONE);
-    assert_eq!(internal(&mut service), []);
+    assert!(!service.calls.unsent.has_internal());
 }
 
 /// An operation with more leases would be unreadable.
