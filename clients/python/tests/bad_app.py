@@ -156,6 +156,14 @@ def browse(job, file="."):
     wait_until(file)
 
 
+@app.task(time_limit=1)
+def read_browser(job):
+    try:
+        browser().wait()
+    finally:
+        note("code", browser().poll())
+
+
 @app.task(time_limit=2)
 async def block(job, seconds):
     time.sleep(seconds)  # noqa: ASYNC251 - the mistake that is tested

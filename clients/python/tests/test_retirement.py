@@ -109,6 +109,16 @@ def test_later_jobs_have_their_helper_after_a_time_limit(site, has_hook):
     assert site.noted("stopped") == site.noted("import")
 
 
+def test_later_jobs_have_their_helper_although_the_app_has_seen_its_end(site):
+    site.client.set_queue("default", max_attempts=1)
+    (site.folder / "hasty").unlink()
+    site.send("read_browser")
+    with site.worker():
+        dead = site.settle()
+        site.send("browse")
+        assert site.settle() == dead
+
+
 @pytest.mark.parametrize("kind", ["ftqueue_cluster", "ftqueue_fake"])
 def test_hooks_enclose_the_jobs_of_a_worker_without_a_supervisor(request, kind, caplog):
     cluster, app, calls = request.getfixturevalue(kind), ftqueue.App(), []

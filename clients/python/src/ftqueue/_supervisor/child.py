@@ -98,8 +98,8 @@ class _Killable(Local):
         self._channel.send(Stuck(call.job.item.lease, failure, remains.describe(call), time.monotonic()))
         await ending
 
-    def has_stopped(self, call: Call) -> None:
-        if call.offshoots.processes and call.offshoots.processes.has_ended_a_helper():
+    async def has_stopped(self, call: Call) -> None:
+        if call.offshoots.processes and await call.offshoots.processes.has_ended_a_helper():
             message = "replacing process %d: later jobs may need what ended with %r. Start helpers in app.on_start"
             log.warning(message, os.getpid(), call.job)
             self._channel.send(Leave())

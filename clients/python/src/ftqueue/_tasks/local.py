@@ -161,7 +161,7 @@ class Local:
             self._on_error(job, JobStopped(job._stopped))
         if not ending.done():
             await self.does_not_stop(call, ending, None)
-        self.has_stopped(call)
+        await self.has_stopped(call)
         return outcome.stopped(job, job._stopped)
 
     def _note_stopping(self, call: Call, ending: asyncio.Task[None]) -> None:
@@ -175,7 +175,7 @@ class Local:
         self._stuck[ending] = (call.job.item.queue, call.job.id)
         ending.add_done_callback(self._stuck.pop)
 
-    def has_stopped(self, call: Call) -> None:
+    async def has_stopped(self, call: Call) -> None:
         """A subclass can look at what the stop has ended."""
 
     def _raised(self, job: Job, error: BaseException) -> GiveBack:

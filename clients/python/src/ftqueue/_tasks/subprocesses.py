@@ -1,5 +1,7 @@
 """The processes that one job has started, with their descendants. Only Linux lets it find and end them."""
 
+import asyncio
+import gc
 import os
 import sys
 import weakref
@@ -11,6 +13,8 @@ from .._plain import family
 # Descendants inherit this variable, so they are found even if they lose their parent.
 _MARK = "_FTQUEUE_JOB"
 _MOST = 10_000
+# asyncio keeps a process until its watcher has reported the end. These are the seconds between looks at that.
+_PAUSES = (0.05, 0.25)
 
 
 class Subprocesses:
@@ -20,6 +24,7 @@ class Subprocesses:
         self._known: deque[tuple[int, int | None]] = deque(maxlen=_MOST)
         self._handles = weakref.WeakSet[Any]()
         self._signalled: set[int] = set()
+        self._is_on_loop = False
 
     def marked(self, variables: Any) -> Any:
         """The `env` for a `Popen`. One that the job has built from nothing stays as it is."""
@@ -29,6 +34,7 @@ class Subprocesses:
     def add(self, handle: Any) -> None:
         self._known.append((handle.pid, family.start_time(handle.pid)))
         self._handles.add(handle)
+        self._is_on_loop |= asyncio._get_running_loop() is not None
 
     def may_run(self) -> bool:
         return sys.platform != "linux" or bool(self.living())
@@ -47,6 +53,18 @@ class Subprocesses:
         family.send_signal(living, number)
         return names
 
-    def has_ended_a_helper(self) -> bool:
-        """Whether the application still refers to a signalled process, and has not seen its end."""
-        return any(it.pid in self._signalled and getattr(it, "returncode", None) is None for it in self._handles)
+    async def has_ended_a_helper(self) -> bool:
+        """Whether the application still refers to a signalled process. A cache keeps one even if a job saw its end."""
+        for pause in _PAUSES:
+            if self._is_on_loop and self._is_referred_to():
+                await asyncio.sleep(pause)
+        return self._is_referred_to()
+
+    def _is_referred_to(self) -> bool:
+        if self._has_signalled_handle():
+            # A cycle of garbage is no reason to replace a process.
+            gc.collect()
+        return self._has_signalled_handle()
+
+    def _has_signalled_handle(self) -> bool:
+        return any(it.pid in self._signalled for it in self._handles)
