@@ -49,6 +49,24 @@ def test_a_child_takes_jobs_until_its_replacement_has_loaded(site):
         until(lambda: site.noted("pid") == site.noted("bad") * 20)
 
 
+def test_a_child_without_a_replacement_takes_jobs_while_its_earlier_ones_run(site):
+    site.touch("port")
+    site.send("neighbour")
+    stuck = site.send("wait")
+    with site.worker():
+        until(lambda: "cannot load the application" in site.log())
+        site.send("pid", 20)
+        until(lambda: site.noted("pid") == site.noted("bad") * 20)
+        # Later jobs do not put off its end, which frees the port.
+        site.send("neighbour", file="later")
+        until(lambda: len(site.noted("neighbour")) == 2)
+        site.touch("go")
+        until(lambda: "retiring process" in site.log())
+        site.touch("later")
+        until(lambda: site.client.get_item("default", id=stuck).attempts == 2)
+    assert (site.noted("neighbour"), site.noted("done")) == ([1, 1], [1, 1])
+
+
 def test_too_many_retired_children_cost_the_oldest_and_its_neighbours_no_attempt(site):
     with site.worker("--max-retired", "1"):
         for number in (1, 2):

@@ -146,11 +146,19 @@ class Pool:
         return [child for child in self._regular() if child.is_sound()][: self._size.processes]
 
     def _must_stand_in(self, child: Process) -> bool:
-        """Whether it must take jobs for a little longer, because its replacement is on the way."""
-        if self._is_draining or self.children.failures or not (self.children.is_starting() or self._has_room()):
+        """Whether it must take jobs for a little longer, because its replacement is on the way or cannot start."""
+        if self._is_draining or not (self.children.is_starting() or self._has_room()):
+            return False
+        if self.children.failures and not self._stays_anyway(child):
             return False
         sound = [it for it in self._regular() if it.is_sound()]
         return child in sound and len(sound) <= self._size.processes
+
+    def _stays_anyway(self, child: Process) -> bool:
+        """Whether it must still finish jobs from before one got stuck. Later ones must have time to end before the kill."""
+        if not child.stuck or (since := _stuck_since(child)) + self._size.kill_after / 2 < time.monotonic():
+            return False
+        return any(not it.stuck and it.deadline - BEGIN_WITHIN < since for it in child.attempts.values())
 
     def _has_room(self) -> bool:
         """Whether another child can start. Retired ones have their own bound."""
