@@ -58,7 +58,7 @@ var unknownTask = handler{run: func(_ context.Context, job *Job) (any, error) {
 
 // start takes a slot, runs the job, and reports how it ended.
 func (w *Worker) start(ctx context.Context, job *Job) {
-	w.update(func() { w.running++; w.held++ })
+	w.update(func() { w.running++; w.held++; w.lastStart = time.Now() })
 	go func() {
 		defer w.update(func() { w.held--; w.settled++ })
 		defer w.keeper.drop(job)
@@ -110,18 +110,33 @@ func (j *Job) supervise(ctx context.Context) (err error) {
 			j.log(slog.LevelError, err.Error(), "cause", context.Cause(ctx))
 		}
 	}
+	return j.explain(ctx, err)
+}
+
+// explain adds why the context has ended, and what that costs. Middleware can change the error, so it applies before and after that.
+func (j *Job) explain(ctx context.Context, err error) error {
 	cause := context.Cause(ctx)
-	if cause == nil || !IsFailure(err) {
+	if cause == nil {
 		return err
 	}
-	if err = fmt.Errorf("%w: %w", cause, err); errors.Is(cause, ErrStopped) {
+	// A time limit costs the attempt, even if the function then snoozes.
+	if end, _ := errors.AsType[*ending](err); value(end).untried && errors.Is(cause, ErrTimeLimit) {
+		err = errors.New(end.Error())
+	}
+	if !IsFailure(err) {
+		return err
+	}
+	if !errors.Is(err, cause) {
+		err = fmt.Errorf("%w: %w", cause, err)
+	}
+	if errors.Is(cause, ErrStopped) {
 		return j.excused(err)
 	}
 	return err
 }
 
 func (j *Job) runMiddleware(ctx context.Context) error {
-	next := j.run
+	next := func(inner context.Context) error { return j.explain(ctx, j.run(inner)) }
 	for _, middleware := range slices.Backward(j.worker.config.Middleware) {
 		inner := next
 		next = func(ctx context.Context) error {

@@ -1,6 +1,7 @@
 package ftqueue
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -84,6 +85,8 @@ func (w *Worker) whyNotReady() string {
 		return "no replica answers"
 	case !w.hasStarted.Load():
 		return "it is starting"
+	case w.isCrowded():
+		return cmp.Or(w.whyNotLive(), "jobs hang, and no slot is free")
 	}
 	return w.whyNotLive()
 }

@@ -6,19 +6,27 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // ErrStuck ends a worker whose slots are all taken by functions that ignore their contexts.
 // Only the end of the process stops them, so let it exit.
 var ErrStuck = errors.New("ftqueue: all slots are taken by functions that ignore their contexts")
 
-var errHung = errors.New("its function ignores its context, and still runs")
+// In a job's last error, this tells the next worker that it has hung.
+const stillRuns = "ignores its context, and still runs"
 
-// How many slots the attempts of one job can take. The second lets a job succeed that has hung only once.
-const slotsOfOneJob = 2
+var errHung = errors.New("its function " + stillRuns)
 
 // isStuck needs the mutex.
 func (w *Worker) isStuck() bool { return len(w.hung) >= w.config.Concurrency }
+
+// isCrowded is true if functions hang, and no slot has become free for a while. In a worker that is only busy, one does.
+func (w *Worker) isCrowded() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.hung) > 0 && w.running >= w.config.Concurrency && time.Since(w.lastStart) > grace
+}
 
 // whyStuck returns nil while the worker has a slot that can work.
 func (w *Worker) whyStuck() error {
@@ -43,9 +51,9 @@ func (j *Job) abandon() error {
 			w.hung = append(w.hung, j)
 		}
 	})
-	// Each attempt of this job would end another worker.
-	if w.config.Concurrency == 1 && strings.Contains(j.LastError, errHung.Error()) {
-		return Reject(errHung)
+	// Each attempt of this job would take another slot, and enough of them would end worker after worker.
+	if j.Attempts > 1 && strings.Contains(j.LastError, stillRuns) {
+		return Reject(fmt.Errorf("it hung twice: %w", errHung))
 	}
 	return errHung
 }
@@ -55,16 +63,13 @@ func (j *Job) obstacle() error {
 	if j.handler.isSpent(j.Attempts) {
 		return Reject(errors.New(cmp.Or(j.LastError, "no attempt is left")))
 	}
-	w, earlier := j.worker, 0
+	w := j.worker
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, other := range w.hung {
-		if other.Queue == j.Queue && other.ID == j.ID {
-			earlier++
-		}
-	}
-	if earlier > 0 && earlier >= min(slotsOfOneJob, w.config.Concurrency-1) {
-		return errors.New("not begun, because an earlier attempt ignores its context, and still runs in this worker")
+	// A retry can succeed, but is likely to hang too. So it must leave half of the slots free.
+	isEarlier := func(other *Job) bool { return other.Queue == j.Queue && other.ID == j.ID }
+	if w.config.Concurrency-w.running < w.config.Concurrency/2 && slices.ContainsFunc(w.hung, isEarlier) {
+		return errors.New("not begun, because an earlier attempt " + stillRuns + " in this worker")
 	}
 	return nil
 }

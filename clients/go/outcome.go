@@ -35,6 +35,7 @@ func Retry(delay time.Duration, err error) error {
 }
 
 // Snooze returns an error that runs the job again after up to 366 days, at no cost of an attempt.
+// After the time limit it is an ordinary failure.
 func Snooze(delay time.Duration, reason string) error {
 	return &ending{error: errors.New("snoozed: " + reason), delay: new(max(delay, 0)), untried: true, snooze: true}
 }
@@ -43,6 +44,7 @@ func Snooze(delay time.Duration, reason string) error {
 func Reject(err error) error { return &ending{error: cmp.Or(err, errors.New("rejected")), dead: true} }
 
 // IsFailure tells middleware whether an error costs an attempt. Snoozes and waits for children do not.
+// Nor does a stop by [Worker.Abort], unless the job has a single attempt.
 func IsFailure(err error) bool {
 	end, _ := errors.AsType[*ending](err)
 	return err != nil && !errors.Is(err, ErrWaiting) && !value(end).untried

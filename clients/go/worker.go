@@ -69,6 +69,8 @@ type Worker struct {
 	running, held, settled int
 	// The attempts that are over, but whose functions still run.
 	hung []*Job
+	// When the latest job took its slot.
+	lastStart time.Time
 	// By queue, how many held jobs wait for space for their follow-ups.
 	blocked map[string]int
 	// The different jobs that have failed in a row, and until when the worker pauses for that.

@@ -13,6 +13,7 @@ import (
 
 	"ftqueue"
 	"ftqueue/api"
+	"ftqueue/ftqueuetest"
 )
 
 func TestAPanicFailsOnlyItsJob(t *testing.T) {
@@ -166,4 +167,31 @@ func TestARetryRightAfterACancelStopsTheEarlierAttempt(t *testing.T) {
 	}, ftqueue.TimeLimit(20*time.Second)), 0)
 	s.drain()
 	s.equal(attempts.Load(), int32(2))
+}
+
+func TestMiddlewareLearnsWhetherAStoppedAttemptCounts(t *testing.T) {
+	for name, c := range map[string]struct {
+		option ftqueue.TaskOption
+		counts bool
+	}{"abort": {ftqueue.MaxAttempts(2), false}, "single": {ftqueue.MaxAttempts(1), true}, "snooze": {ftqueue.TimeLimit(time.Millisecond), true}} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, ftqueuetest.New(t).Client)
+			var isFailure atomic.Bool
+			s.configure(ftqueue.WorkerConfig{Middleware: []ftqueue.Middleware{func(ctx context.Context, _ *ftqueue.Job, next func(context.Context) error) error {
+				err := next(ctx)
+				isFailure.Store(ftqueue.IsFailure(err))
+				return err
+			}}})
+			id := s.send(s.task("stopped", func(ctx context.Context, _ *ftqueue.Job, _ int) (int, error) {
+				if name == "snooze" {
+					<-ctx.Done()
+					return 0, ftqueue.Snooze(time.Hour, "too late")
+				}
+				s.worker.Abort()
+				return 0, ctx.Err()
+			}, c.option), 0)
+			s.drain()
+			s.equal([]bool{isFailure.Load(), s.job(id).Attempts == 1}, []bool{c.counts, c.counts})
+		})
+	}
 }

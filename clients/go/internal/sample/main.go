@@ -26,6 +26,11 @@ func main() {
 	})
 	plain("sleep", func(ctx context.Context, _ *ftqueue.Job, duration time.Duration) error { return sleep(ctx, duration) })
 	plain("hold", hold)
+	plain("patient", hold, ftqueue.TimeLimit(time.Hour))
+	plain("late", func(ctx context.Context, _ *ftqueue.Job, duration time.Duration) error {
+		<-ctx.Done()
+		return ftqueue.Snooze(duration, "rate limited")
+	})
 	plain("deaf", func(ctx context.Context, job *ftqueue.Job, _ time.Duration) error {
 		return hold(context.WithoutCancel(ctx), job, 0)
 	})
@@ -56,9 +61,9 @@ func main() {
 	must(worker.RunUntilSignal(context.Background()))
 }
 
-func task[A any](name string, function func(context.Context, *ftqueue.Job, A) (any, error)) {
+func task[A any](name string, function func(context.Context, *ftqueue.Job, A) (any, error), options ...ftqueue.TaskOption) {
 	attempts, _ := strconv.Atoi(os.Getenv("MAX_ATTEMPTS"))
-	ftqueue.NewResultTask[A, any](name, ftqueue.Queue("jobs"), ftqueue.MaxAttempts(uint32(attempts))).Handle(worker, func(ctx context.Context, job *ftqueue.Job, args A) (any, error) {
+	ftqueue.NewResultTask[A, any](name, ftqueue.Queue("jobs"), ftqueue.MaxAttempts(uint32(attempts))).Using(options...).Handle(worker, func(ctx context.Context, job *ftqueue.Job, args A) (any, error) {
 		note("begin", job)
 		result, err := function(ctx, job, args)
 		if err == nil {
@@ -68,10 +73,10 @@ func task[A any](name string, function func(context.Context, *ftqueue.Job, A) (a
 	})
 }
 
-func plain(name string, function func(context.Context, *ftqueue.Job, time.Duration) error) {
+func plain(name string, function func(context.Context, *ftqueue.Job, time.Duration) error, options ...ftqueue.TaskOption) {
 	task(name, func(ctx context.Context, job *ftqueue.Job, _ struct{}) (any, error) {
 		return nil, function(ctx, job, seconds(job.Headers["seconds"]))
-	})
+	}, options...)
 }
 
 func hold(ctx context.Context, job *ftqueue.Job, _ time.Duration) (err error) {
