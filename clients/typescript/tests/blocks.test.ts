@@ -24,6 +24,12 @@ async function prepare(handlers: Record<string, string>, options: object) {
     const app = new App({ endpoints: "${cluster.endpoints}", queue: "${queue}" });
     const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
     const hold = (_, { signal }) => sleep(1e6, null, { signal });
+    // As in p-limit, the job that leaves calls the function of the next.
+    const waiting = [];
+    const limit = (work) => new Promise((resolve) => {
+      const run = async () => { resolve(await work()); waiting.shift(); waiting[0]?.(); };
+      if (waiting.push(run) === 1) run();
+    });
     ${Object.entries(handlers).map(([name, rest]) => `app.task("${name}", ${rest})`)};
     await app.run(${JSON.stringify(options)});`;
   writeFileSync(join(cwd, "worker.mjs"), program);
@@ -32,7 +38,7 @@ async function prepare(handlers: Record<string, string>, options: object) {
     return Object.fromEntries(items.map((it) => [it.headers.task, `${it.state.replace("STATE_", "")} ${it.attempts}`]));
   };
   const start = () => owned(spawn(process.execPath, ["worker.mjs"], { cwd, stdio: "ignore" }));
-  return { cwd, jobs, start, run: () => once(start(), "exit") };
+  return { app, cwd, jobs, start, run: () => once(start(), "exit") };
 }
 
 describe("a worker", { concurrency: true }, () => {
@@ -53,6 +59,21 @@ describe("a worker", { concurrency: true }, () => {
     assert.deepEqual(await run(), [0, null]);
     assert.deepEqual(await jobs(), { hangs: "DEAD 1" });
   });
+
+  for (const [what, report] of [
+    ["a limiter that jobs share", "() => limit(() => block(5000))"],
+    ["a callback", "() => new Promise((done) => setTimeout(() => done(block(5000)), 100))"],
+  ] as const) {
+    test(`does not count a block in ${what} against the time limit of another job`, async () => {
+      const healthy = "async (_, job) => { await limit(() => sleep(500)); await sleep(100, null, job); }";
+      const { jobs, run } = await prepare(
+        { healthy: `${healthy}, { timeLimit: '4s', maxAttempts: 1 }`, report },
+        { untilEmpty: true },
+      );
+      assert.deepEqual(await run(), [0, null]);
+      assert.deepEqual(await jobs(), {});
+    });
+  }
 
   test("outlasts a rejection that its own abort has caused, and that nobody handles", async () => {
     const handlers = {
@@ -80,36 +101,41 @@ describe("a worker", { concurrency: true }, () => {
     };
     const { jobs, run } = await prepare(handlers, { maxBlock: "2s" });
     assert.deepEqual(await run(), [1, null]);
-    assert.deepEqual(await jobs(), { runs: "READY 0", single: "DEAD 1", culprit: "DEAD 1", waits: "READY 0" });
+    assert.deepEqual(await jobs(), { runs: "READY 0", single: "DEAD 1", culprit: "READY 0", waits: "READY 0" });
   });
 
   for (const [what, culprit, exit] of [
     ["an endless chain of promises", "async () => { await sleep(1); for (;;) await block(5); }", [1, null]],
     ["a native call", "async () => { await sleep(1); execSync('while kill -0 $PPID; do sleep 1; done'); }", [null, "SIGKILL"]],
+    ["a callback", "() => new Promise(() => setTimeout(block, 50))", [1, null]],
+    ["a limiter that it shares", "() => limit(block)", [1, null]],
   ] as const) {
     test(`finds the job that blocks in ${what}`, async () => {
-      const { jobs, run } = await prepare({ runs: "hold", culprit }, { maxBlock: "2s" });
+      const { jobs, run } = await prepare({ healthy: "() => limit(() => sleep(2000))", culprit }, { maxBlock: "2s" });
       assert.deepEqual(await run(), exit);
-      assert.deepEqual(await jobs(), { runs: "READY 0", culprit: "DEAD 1" });
+      assert.deepEqual(await jobs(), { healthy: "READY 0", culprit: "READY 0" });
+      assert.deepEqual(await run(), exit);
+      assert.deepEqual(await jobs(), { culprit: "DEAD 1" });
     });
   }
 
-  test("blames no job for a callback that blocks, until it runs alone", async () => {
-    const culprit = "() => new Promise(() => setTimeout(block, 50))";
-    const { jobs, run } = await prepare({ culprit, other: "() => sleep(500)" }, { maxBlock: "1s", lease: "2s" });
-    for (const attempts of [1, 2]) {
-      await run();
-      await until(
-        "the leases have ended",
-        async () =>
-          !Object.values(await jobs())
-            .join()
-            .includes("LEASED"),
-      );
-      assert.deepEqual(await jobs(), { culprit: `READY ${attempts}`, other: `READY ${attempts}` });
-    }
-    await run();
-    assert.equal((await jobs()).culprit, "DEAD 3");
+  test("passes on a job that was there at a block, for as long as it cannot run that alone", async () => {
+    const options = { maxBlock: "2s", lease: "10s" };
+    const { app, jobs, start } = await prepare({ long: "hold", culprit: "() => block()", short: "() => {}" }, options);
+    const { queue } = app.task("any");
+    const { items } = await app.client.call("Receive", { queues: [queue], maxItems: 3, leaseDuration: "1h" });
+    const [long, culprit, short] = items.map(({ lease }) => [lease]);
+    await app.client.call("Release", { leases: long, untried: true });
+    const exit = once(start(), "exit");
+    await until("the long job runs", async () => (await jobs()).long === "LEASED 1");
+    const error = "stopped, because the event loop was blocked: it runs alone next time";
+    await app.client.call("Release", { leases: culprit, untried: true, error });
+    await until("it is passed on", async () => (await jobs()).culprit === "DELAYED 0");
+    await app.client.call("Release", { leases: short, untried: true });
+    await until("other jobs go on", async () => !(await jobs()).short);
+    await app.client.call("RemoveItems", { queue, ids: [1] });
+    assert.deepEqual(await exit, [1, null]);
+    assert.deepEqual(await jobs(), { culprit: "DEAD 1" });
   });
 
   test("keeps its shutdown timeout although a job begins to block", async () => {

@@ -78,3 +78,13 @@ test("a follow-up's queue that stays full fails the run", async () => {
   await app.task("first", (_, job) => job.followUp(next, {})).send({});
   await assert.rejects(fake.run(), { reason: "QUEUE_AT_LIMIT" });
 });
+
+test("a job that hangs fails, and the next one runs", async () => {
+  const { app, fake } = faked();
+  const hang = app.task("hang", () => new Promise(() => {}), { timeLimit: 10 });
+  const next = app.task("next", () => {});
+  const ids = [await hang.send({}), await next.send({})] as const;
+  await fake.run({ throwErrors: false });
+  assert.match((await hang.status(ids[0])).error ?? "", /time limit/);
+  assert.equal((await next.status(ids[1])).state, "gone");
+});

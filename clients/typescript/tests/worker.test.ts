@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CallError, JobFailed, Reject } from "ftqueue";
+import { CallError, type Job, JobFailed, Reject } from "ftqueue";
 import { newApp, startCluster, until } from "./support.ts";
 
 const cluster = await startCluster(1);
@@ -33,6 +33,22 @@ test("a job whose lease is lost is stopped", async () => {
   await task.send({});
   await app.run({ untilEmpty: true, lease: "2s" });
   assert.match(log.join(), /lease was lost/);
+});
+
+test("a retry right after a cancel stops the earlier attempt", async () => {
+  const { app, queue, log } = newApp(cluster.options);
+  let runs = 0;
+  const restart = async (_: object, job: Job) => {
+    if (runs++) return;
+    for (const action of ["ACTION_CANCEL", "ACTION_RETRY"] as const)
+      await app.client.call("ChangeItems", { queue, action, ids: [job.id] });
+    await until("it is stopped", () => job.signal.aborted);
+  };
+  await app.task("task", restart, { timeLimit: "20s" }).send({});
+  // No renewal comes in time to find the loss.
+  await app.run({ untilEmpty: true, lease: "1h" });
+  assert.equal(runs, 2);
+  assert.doesNotMatch(log.join(), /time limit/);
 });
 
 test("one slot drains a pipeline whose next queue is full", async () => {

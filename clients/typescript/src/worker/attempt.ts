@@ -36,6 +36,7 @@ export class Attempt {
   /** Set if a parent wants its result. */
   readonly label?: string;
   readonly timeLimit: number;
+  readonly arrived = performance.now();
   readonly followUps = new Parcel();
   result?: Uint8Array;
   /** Ends with the function, which can ignore its signal. */
@@ -81,6 +82,10 @@ export class Attempt {
   /** Whether its success stores nothing but the ack. */
   get isPlain(): boolean {
     return !this.followUps.count && !this.hasFlow && !this.result;
+  }
+
+  isOf({ id, queue }: Item): boolean {
+    return this.item.id === id && this.item.queue === queue;
   }
 
   toString(): string {

@@ -2,12 +2,18 @@ import { Worker as Thread } from "node:worker_threads";
 import { CallError } from "../client/errors.js";
 import type { Settings } from "../client/settings.js";
 import type { ReceiveRequest, ReceiveResponse } from "../generated/api.js";
-import { deadline, followPromises, LIMIT, type Mark, now, runAs, STATE } from "./marks.js";
+import { abortTime, followPromises, LIMIT, type Mark, now, runAs, STATE } from "./marks.js";
 import { THREAD_CODE } from "./thread-code.js";
 import { inspector, type Watch } from "./watchdog.js";
 
-/** What the probe and the watchdog know of the worker. `stopAt` is a time by `now`. */
-export type Condition = { hasStarted?: boolean; isStopping?: boolean; isStuck?: boolean; stopAt?: number };
+/** What the probe and the watchdog know of the worker. The numbers are times by `now`. */
+export type Condition = {
+  isStopping?: boolean;
+  isStuck?: boolean;
+  /** From when it has been without a free slot for too long, while jobs hang. */
+  crowdedAt?: number;
+  stopAt?: number;
+};
 export type Order = { watch?: Watch; health?: string; condition?: Condition; receive?: ReceiveRequest; drop?: bigint[] };
 export type Report =
   | { received: ReceiveResponse; marks: Mark[] }
@@ -77,7 +83,7 @@ export class Keeper {
     this.#beat();
     const mark = this.#marks.get(lease);
     if (mark) mark[LIMIT] = now() + timeLimit;
-    return runAs(mark, () => run(() => (mark ? deadline(mark) - now() : 0)));
+    return runAs(mark, () => run(() => (mark ? abortTime(mark, timeLimit) - now() : 0)));
   }
 
   mark(lease: bigint, state: number): void {

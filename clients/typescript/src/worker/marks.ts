@@ -1,18 +1,32 @@
 // What the watchdog must know of each job while the event loop is blocked. No message can tell it then, so this is shared memory.
 
 import { promiseHooks } from "node:v8";
+import type { Item } from "../generated/api.js";
 
 /** One delivery's cells. */
 export type Mark = Float64Array;
-/** `HELD_UP` is how long other jobs have blocked it, in milliseconds. Only the watchdog writes that. */
-export const [STATE, LIMIT, ACTIVE, HELD_UP] = [0, 1, 2, 3];
-const CELLS = 4;
+/**
+ * `HELD_UP` is how long other jobs seem to have blocked it, in milliseconds. `DOUBT` is how long the other blocks lasted
+ * while it had neighbours. Only the watchdog writes these.
+ */
+export const [STATE, LIMIT, ACTIVE, HELD_UP, DOUBT] = [0, 1, 2, 3, 4];
+const CELLS = 5;
+/** How long a job can block the event loop beyond its time limit. */
+export const PATIENCE = 10_000;
 
 /** The values of `STATE`. A job that is `ONCE` runs, and must not begin again. One that is `DONE` lacks only a plain ack. */
 export const [WAITING, RUNNING, ONCE, DONE] = [0, 1, 2, 3];
 
 /** How both threads give back a delivery that never began. */
 export const NOT_BEGUN = { untried: true };
+
+/** The last error of each job that ran when a block ended its worker. */
+export const BLOCKED = "stopped, because the event loop was blocked: it runs alone next time";
+
+/** Whether the job may end its worker, by a crash or a block. */
+export function isSuspect({ suspect, lastError }: Item): boolean {
+  return suspect || lastError === BLOCKED;
+}
 
 export function newMarks(count: number): Mark[] {
   if (!count) return [];
@@ -28,6 +42,11 @@ export function now(): number {
 /** When its time limit ends. The blocks of other jobs do not count against that. */
 export function deadline(mark: Mark): number {
   return (mark[LIMIT] as number) + (mark[HELD_UP] as number);
+}
+
+/** When its signal aborts. A block that seems its own can be another job's, so it gets the benefit of the doubt, within a bound. */
+export function abortTime(mark: Mark, timeLimit: number): number {
+  return deadline(mark) + Math.min(mark[DOUBT] as number, timeLimit + PATIENCE);
 }
 
 const OWNER = Symbol("ftqueue");

@@ -11,7 +11,8 @@ import { type Attempt, Stop } from "./attempt.js";
 // In bytes. With the separators they fit into a job's last error.
 const ROOM_FOR_CAUSES = 720;
 const ROOM_FOR_PLACE = 180;
-export const HUNG = "its function ignores job.signal, and still runs";
+/** In a job's last error, this tells the next worker that it has hung. */
+export const STILL_RUNS = "ignores job.signal, and still runs";
 
 /** Logs the error, and returns how to release the job, if its lease still counts. */
 export function judge(attempt: Attempt, thrown: unknown, logger: Logger): ReleaseRequest | undefined {
@@ -27,7 +28,7 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
     return { error, delay, untried: true, snooze: true };
   }
 
-  const error = describe(thrown) + (attempt.running ? `; ${HUNG}` : "");
+  const error = describe(thrown) + (attempt.running ? `; its function ${STILL_RUNS}` : "");
   const offer = nextOffer(item);
   if (thrown instanceof Misfit && offer) {
     if (item.lastError !== error) log("warn", `waits for another worker: ${error}`);

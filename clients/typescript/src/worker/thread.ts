@@ -8,6 +8,7 @@ import { chunks, MAX_JOBS } from "../tasks/items.js";
 import { sleep, within } from "../time.js";
 import { serveHealth } from "./health.js";
 import type { Condition, Order, Report } from "./keeper.js";
+import { now } from "./marks.js";
 import { type Watch, Watchdog } from "./watchdog.js";
 
 const TICK = 100;
@@ -18,6 +19,7 @@ const client = new Client(workerData);
 const held = new Map<bigint, { every: number; renewed: number }>();
 const watchdog = new Watchdog(client);
 const condition: Condition = {};
+let hasStarted = false;
 let isCutOff = false;
 let isEnding = false;
 let receiving: Promise<void> | undefined;
@@ -41,7 +43,8 @@ function whyNotLive(): string {
 function whyNotReady(): string {
   if (condition.isStopping) return "it is stopping";
   if (isCutOff) return "no replica answers";
-  return condition.hasStarted ? whyNotLive() : "it is starting";
+  if (!hasStarted) return "it is starting";
+  return whyNotLive() || (now() > (condition.crowdedAt ?? Infinity) ? "jobs hang, and no slot is free" : "");
 }
 
 function report(message: Report): void {
@@ -55,7 +58,9 @@ function stop(leases: bigint[], why: "lost" | "cancelled"): void {
 
 async function receive(request: ReceiveRequest): Promise<ReceiveResponse> {
   const asked = performance.now();
-  const response = await heard(client.call("Receive", request));
+  // The first does not wait, so that the probe soon shows that a replica answers.
+  const response = await heard(client.call("Receive", hasStarted ? request : { ...request, wait: 0 }));
+  hasStarted = true;
   for (const item of response.items) {
     held.set(item.lease, { every: (item.timeLeft ?? 0) / 3, renewed: asked });
     // A short Buffer is a view of a pool, and a message would copy all of that.
@@ -68,14 +73,14 @@ async function receive(request: ReceiveRequest): Promise<ReceiveResponse> {
 
 /** Renews those that are due. After a failure they still are, and no lease ends while the cluster is down. */
 async function renew(candidates: bigint[]): Promise<void> {
-  const now = performance.now();
+  const asked = performance.now();
   const due = candidates.filter((lease) => {
     const times = held.get(lease);
-    return times && now >= times.renewed + times.every;
+    return times && asked >= times.renewed + times.every;
   });
   await inParts(due, async (leases) => {
     stop((await heard(client.call("Renew", { leases }))).lost, "lost");
-    for (const times of leases.map((lease) => held.get(lease))) if (times) times.renewed = now;
+    for (const times of leases.map((lease) => held.get(lease))) if (times) times.renewed = asked;
   });
 }
 

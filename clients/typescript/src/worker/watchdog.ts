@@ -5,15 +5,31 @@ import type { Client } from "../client/client.js";
 import type { Item, ReleaseRequest } from "../generated/api.js";
 import { chunks, MAX_JOBS } from "../tasks/items.js";
 import { sleep, within } from "../time.js";
-import { ACTIVE, DONE, deadline, HELD_UP, type Mark, NOT_BEGUN, newMarks, now, ONCE, RUNNING, STATE, WAITING } from "./marks.js";
+import {
+  ACTIVE,
+  BLOCKED,
+  DONE,
+  DOUBT,
+  deadline,
+  HELD_UP,
+  isSuspect,
+  type Mark,
+  NOT_BEGUN,
+  newMarks,
+  now,
+  ONCE,
+  PATIENCE,
+  RUNNING,
+  STATE,
+  WAITING,
+} from "./marks.js";
 
 const TICK = 100;
 // After this time of a block, the liveness probe fails.
 const NOT_LIVE = 5000;
-// How long a job can block the event loop beyond its time limit.
-const PATIENCE = 10_000;
 const LAST_CALL = 3000;
 const LAST_WORDS = 1000;
+const FORCED = "during a forced stop";
 
 export interface Watch {
   /** Changes while the event loop runs. */
@@ -47,9 +63,10 @@ export class Watchdog {
 
   add(items: Item[]): Mark[] {
     const marks = newMarks(items.length);
-    for (const [n, { lease, topic, headers, id, queue, attempts, suspect }] of items.entries()) {
+    for (const [n, item] of items.entries()) {
+      const { lease, topic, headers, id, queue, attempts } = item;
       const title = `task ${topic ? `for ${topic}` : (headers.task ?? "(none)")}: item ${id} of ${queue}, attempt ${attempts}`;
-      this.#jobs.set(lease, { lease, title, isSuspect: suspect, mark: marks[n] as Mark });
+      this.#jobs.set(lease, { lease, title, isSuspect: isSuspect(item), mark: marks[n] as Mark });
     }
     return marks;
   }
@@ -68,20 +85,26 @@ export class Watchdog {
       this.#blocked += TICK;
       const running = this.#withState(RUNNING, ONCE);
       const active = running.find(({ mark }) => mark[ACTIVE]);
-      for (const { mark } of running) if (active && mark !== active.mark) mark[HELD_UP] = (mark[HELD_UP] as number) + TICK;
-      const culprit = this.#sample(active);
+      for (const { mark } of running.length > 1 ? running : []) {
+        const cell = active && mark !== active.mark ? HELD_UP : DOUBT;
+        mark[cell] = (mark[cell] as number) + TICK;
+      }
+      // Only a guess: one job can call the code of another, as in a limiter that they share.
+      const likely = this.#sample(active);
       if (this.#blocked === NOT_LIVE)
-        say(`${culprit?.title ?? "a callback"} has blocked the event loop for 5 s: other jobs and signals wait for it`);
+        say(
+          `the event loop has been blocked for 5 s, probably by ${likely?.title ?? "a callback"}: other jobs and signals wait for it`,
+        );
       if (isDebugged) continue;
 
-      if (this.#blocked >= NOT_LIVE && now() > this.stopAt + NOT_LIVE) return { why: "during a forced stop" };
+      if (this.#blocked >= NOT_LIVE && now() > this.stopAt + NOT_LIVE) return { why: FORCED };
       // If no job is known to block, any can be the one.
-      const limits = (culprit ? [culprit] : running).map(({ mark }) => deadline(mark));
+      const limits = (likely ? [likely] : running).map(({ mark }) => deadline(mark));
       const isOverdue = (limit: number) =>
         limit < Infinity ? this.#blocked >= PATIENCE && now() > limit + PATIENCE : this.#blocked >= maxBlock;
       if (!(limits.length ? limits : [Infinity]).every(isOverdue)) continue;
       const why = limits.length && !limits.includes(Infinity) ? "beyond its time limit" : `for ${maxBlock / 1000} s (maxBlock)`;
-      return { why, culprit: culprit ?? (running.length === 1 ? running.find((job) => job.isSuspect) : undefined) };
+      return { why, culprit: running.length === 1 ? running.find((job) => job.isSuspect) : undefined };
     }
   }
 
@@ -104,12 +127,9 @@ export class Watchdog {
     if (culprit) calls.push(this.client.call("Release", { leases: [culprit.lease], error, dead: true }));
     for (const leases of leasesOf(this.#withState(DONE))) calls.push(this.client.call("Ack", { leases }));
     release(WAITING, NOT_BEGUN);
-    // Otherwise the leases end as in a crash. That makes suspects, which run alone and so show the culprit.
-    if (culprit || now() > this.stopAt) {
-      const stopped = "stopped, because its worker had to end: the event loop was blocked";
-      release(RUNNING, { error: stopped, untried: true });
-      release(ONCE, { error: stopped, dead: true });
-    }
+    const stopped = "stopped, because its worker had to end: the event loop was blocked";
+    release(RUNNING, { error: why === FORCED ? stopped : BLOCKED, untried: true });
+    release(ONCE, { error: stopped, dead: true });
     await within(LAST_CALL, Promise.allSettled(calls));
     exitOnMainThread();
     await sleep(LAST_WORDS);

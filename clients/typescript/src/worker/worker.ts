@@ -11,8 +11,8 @@ import type { Registry } from "../tasks/registry.js";
 import { after, type Duration, MINUTE, millis, onAbort, within } from "../time.js";
 import { Attempt, GRACE, Stop } from "./attempt.js";
 import { Keeper } from "./keeper.js";
-import { DONE, NOT_BEGUN, now, ONCE, RUNNING } from "./marks.js";
-import { HUNG, isFault, judge, oneLine } from "./outcome.js";
+import { BLOCKED, DONE, isSuspect, NOT_BEGUN, now, ONCE, RUNNING } from "./marks.js";
+import { isFault, judge, oneLine, STILL_RUNS } from "./outcome.js";
 import { Pace } from "./pace.js";
 import { Settler } from "./settler.js";
 import { onSignals } from "./signals.js";
@@ -24,8 +24,9 @@ const LAST_CALL = 3000;
 const POLL = 500;
 // How long a suspect waits for other jobs. One of them may never end.
 const CLEARING = 30_000;
-// How many slots the attempts of one job can take. The second lets a job succeed that has hung only once.
-const SLOTS_OF_ONE_JOB = 2;
+const LONGEST_CLEARING = 10 * MINUTE;
+// The delay of a suspect that this worker leaves to another.
+const PASS_ON = 5000;
 
 export interface WorkOptions {
   /** How many jobs run at once. Default: 8. */
@@ -90,6 +91,7 @@ export class Worker {
   #receiving?: Promise<unknown>;
   #cancelDeadline?: () => void;
   #isForced = false;
+  #isCrowded = false;
   #failure?: unknown;
 
   constructor(
@@ -162,6 +164,16 @@ export class Worker {
     return this.#draining.signal.aborted;
   }
 
+  /** How many slots are free. */
+  get #spare(): number {
+    return this.#concurrency - this.#held.size - this.#stuck.size + this.#settler.acks.length;
+  }
+
+  #noteCrowding(isCrowded: boolean): void {
+    if (isCrowded !== this.#isCrowded) this.#keeper?.tell({ crowdedAt: isCrowded ? now() + GRACE : Infinity });
+    this.#isCrowded = isCrowded;
+  }
+
   #drain(): void {
     if (this.#isDraining) return;
     this.#draining.abort();
@@ -212,7 +224,6 @@ export class Worker {
     if (this.#keeper && this.options.health)
       this.app.logger.info(`health probe at ${await this.#keeper.serveHealth(this.options.health)}`);
     await this.#settler.persist(() => this.#begin(), this.#draining.signal);
-    this.#keeper?.tell({ hasStarted: true });
     // The turn lets all jobs that end together share the next Receive.
     for (let suspect: Attempt | undefined; !this.#isDraining; await nextTurn()) {
       if (this.#stuck.size >= this.#concurrency) {
@@ -221,7 +232,8 @@ export class Worker {
       }
       // A job that waits for space lends its slot to other queues: this can be the full one's only worker.
       const stalled = new Set(Array.from(blocked, ({ item }) => item.queue));
-      const spare = this.#concurrency - this.#held.size - this.#stuck.size + acks.length;
+      const spare = this.#spare;
+      this.#noteCrowding(spare <= 0 && this.#stuck.size > 0);
       const [queues, free] =
         spare > 0 ? [this.#queues, spare] : [this.#queues.filter((it) => !stalled.has(it)), spare + blocked.size];
       if (free <= 0 || !queues.length || this.#pace.rest) {
@@ -233,9 +245,10 @@ export class Worker {
       const receiving = this.#receive(queues, suspect || this.#pace.pause ? 1 : Math.min(free, MAX_JOBS));
       this.#receiving = receiving.catch(() => {});
       const items = await receiving;
+      this.#stopEarlier(items ?? []);
       const attempts = (items ?? []).map((item) => new Attempt(this.app, item));
       for (const attempt of attempts) this.#held.set(attempt.item.lease, attempt);
-      suspect = attempts.find(({ item, isSpent }) => item.suspect && !isSpent);
+      suspect = attempts.find(({ item, isSpent }) => isSuspect(item) && !isSpent);
       if (suspect) await this.#isolate(suspect, attempts);
       else for (const attempt of attempts) void this.#start(attempt);
       if (items?.length === 0 && this.options.untilEmpty) {
@@ -267,17 +280,33 @@ export class Worker {
     }
   }
 
+  /** A job has one lease at a time. After a cancel and a quick retry, nothing else shows the loss before the next renewal. */
+  #stopEarlier(items: Item[]): void {
+    const ids = new Set(items.map(({ id }) => id));
+    for (const held of this.#held.values()) if (ids.has(held.item.id) && items.some((item) => held.isOf(item))) held.stop("lost");
+  }
+
   /** A crash costs an attempt of each job that the process holds. So it holds no other, and asks for none. */
   async #isolate(suspect: Attempt, received: Attempt[]): Promise<void> {
-    this.app.logger.warn(oneLine(`${suspect} may crash its worker, so it runs alone`));
+    this.app.logger.warn(oneLine(`${suspect} may end its worker, so it runs alone`));
     await this.#giveBack(received.filter((attempt) => attempt !== suspect));
-    await this.#until(() => this.#held.size === 1 || this.#isDraining, CLEARING);
+    const mustBeAlone = suspect.item.lastError === BLOCKED;
+    await this.#until(() => this.#held.size === 1 || this.#isDraining, mustBeAlone ? this.#clearing(suspect) : CLEARING);
+    // Beside other jobs, a second block would show no culprit, and so a third worker would end.
+    if (mustBeAlone && this.#held.size > 1) return this.#giveBack([suspect], PASS_ON);
     void this.#start(suspect);
     await this.#until(() => !this.#held.has(suspect.item.lease) || this.#settler.blocked.has(suspect) || this.#isDraining);
   }
 
-  async #giveBack(attempts: Attempt[]): Promise<void> {
-    await this.#settler.release(attempts, NOT_BEGUN);
+  /** The wait grows with the suspect's age, so that it also runs where all jobs are long. One endless job causes no further wait. */
+  #clearing({ item }: Attempt): number {
+    const most = Math.min(Math.max((Date.now() - Number(item.pushTime ?? 0)) / 10, CLEARING), LONGEST_CLEARING);
+    const [oldest] = this.#held.values();
+    return most - (performance.now() - (oldest?.arrived ?? 0));
+  }
+
+  async #giveBack(attempts: Attempt[], delay?: number): Promise<void> {
+    await this.#settler.release(attempts, { ...NOT_BEGUN, delay });
     for (const attempt of attempts) this.#forget(attempt);
   }
 
@@ -293,8 +322,8 @@ export class Worker {
       const error = attempt.stopped ?? (isLost ? new Stop("lost") : thrown);
       this.onError?.(error);
       if (isFault(error)) this.#pace.failed(attempt.item);
-      // Each attempt of such a job would end another worker.
-      const hangsAgain = attempt.running && this.#concurrency === 1 && attempt.item.lastError.includes(HUNG);
+      // Each attempt of such a job would take another slot, and enough of them would end worker after worker.
+      const hangsAgain = attempt.running && attempt.item.attempts > 1 && attempt.item.lastError.includes(STILL_RUNS);
       const release = judge(
         attempt,
         hangsAgain && isFault(error) ? new Reject("it hung twice", { cause: error }) : error,
@@ -328,16 +357,17 @@ export class Worker {
   /** Throws why the job's function must not begin. */
   #admit({ item, isSpent }: Attempt): void {
     if (isSpent) throw new Reject(item.lastError || "no attempt is left");
-    if (!this.#stuck.size) return;
-    const earlier = [...this.#stuck].filter((other) => other.item.queue === item.queue && other.item.id === item.id);
-    if (earlier.length && earlier.length >= Math.min(SLOTS_OF_ONE_JOB, this.#concurrency - 1))
-      throw new Error("not begun, because an earlier attempt ignores job.signal, and still runs in this worker");
+    // A retry can succeed, but is likely to hang too. So it must leave half of the slots free.
+    if (!this.#stuck.size || this.#spare >= Math.floor(this.#concurrency / 2)) return;
+    if ([...this.#stuck].some((other) => other.isOf(item)))
+      throw new Error(`not begun, because an earlier attempt ${STILL_RUNS} in this worker`);
   }
 
   #forget(attempt: Attempt): void {
     this.#held.delete(attempt.item.lease);
     this.#keeper?.drop(attempt.item.lease);
-    if (attempt.running) {
+    // The fake has one slot, and no other worker takes over from it.
+    if (attempt.running && this.#keeper) {
       this.app.logger.error(oneLine(`${attempt} ignores job.signal, and keeps its slot until its function ends`));
       this.#stuck.add(attempt);
       void attempt.running.then(() => this.#stuck.delete(attempt) && this.#wake());
