@@ -1,34 +1,54 @@
 """Jobs that the workers of Go and TypeScript cannot stop."""
 
 import pytest
-from bench import PATIENCE, only
+from bench import PATIENCE, QUEUE, only
 
 
 @only("go", "typescript")
-@pytest.mark.parametrize(("concurrency", "taken"), [(2, 1), (3, 2)])
-def test_the_retries_of_a_job_that_hangs_leave_a_slot(bench, concurrency, taken):
+@pytest.mark.parametrize(("concurrency", "taken", "error"), [(2, 1, "an earlier attempt ignores"), (3, 2, "hung twice")])
+def test_the_retries_of_a_job_that_hangs_leave_a_slot(bench, concurrency, taken, error):
     bench.set(max_attempts=3, max_retry_delay=1)
     [deaf] = bench.send("deaf")
     bench.start(concurrency=concurrency, time_limit=1)
     [dead] = bench.until_settled()
     assert bench.begun() == [deaf] * taken
-    assert "an earlier attempt ignores" in dead.last_error
+    assert error in dead.last_error
     [healthy] = bench.send("sleep")
     bench.until("another job is done", lambda: healthy in bench.done())
 
 
 @only("go", "typescript")
-def test_a_worker_without_slots_says_why_and_ends_but_one_job_ends_only_two(bench):
-    [id] = bench.send("deaf")
+def test_jobs_that_hang_keep_slots_from_their_retries_and_fail_readiness_once_none_is_free(bench):
+    bench.set(max_attempts=2, max_retry_delay=1)
+    deaf = bench.send("deaf", 4)
+    bench.send("patient")
+    bench.start(time_limit=1, health="127.0.0.1:0")
+    bench.until("they are dead", lambda: len(bench.jobs("dead")) == 4)
+    assert sorted(id for id in bench.begun() if id in deaf) == deaf
+    [healthy] = bench.send("sleep")
+    bench.until("another job is done", lambda: healthy in bench.done())
+    assert bench.probe("/readyz")[0] == 200
+    last = bench.send("patient", 3)
+    bench.until("it is not ready", lambda: bench.probe("/readyz") == (503, "jobs hang, and no slot is free\n"))
+    assert bench.probe("/livez")[0] == 200
+    bench.client.change_items(QUEUE, "cancel", last[:1])
+    bench.until("it is ready again", lambda: bench.probe("/readyz")[0] == 200)
+
+
+@only("go", "typescript")
+@pytest.mark.parametrize("slots", [1, 8])
+def test_a_worker_without_slots_says_why_and_ends_but_the_same_jobs_end_only_two(bench, slots):
+    bench.set(max_retry_delay=1)
+    ids = bench.send("deaf", slots)
     for count in (1, 2):
-        bench.start(concurrency=1, time_limit=1)
+        bench.start(concurrency=slots, time_limit=1)
         assert bench.worker.wait(PATIENCE) == 1
         assert bench.log().count("in the tasks") >= count
-    assert [(job.id, job.state, job.attempts) for job in bench.jobs()] == [(id, "dead", 2)]
+    assert [(job.id, job.state, job.attempts) for job in bench.jobs()] == [(id, "dead", 2) for id in ids]
 
 
 @only("typescript")
-def test_a_job_that_blocks_the_event_loop_ends_one_worker_and_costs_no_other_job_an_attempt(bench):
+def test_a_job_that_blocks_the_event_loop_ends_two_workers_and_costs_no_other_job_an_attempt(bench):
     bench.set(lease=3600)
     before = bench.send("hold", 2)
     [blocker] = bench.send("block")
@@ -38,8 +58,12 @@ def test_a_job_that_blocks_the_event_loop_ends_one_worker_and_costs_no_other_job
     assert bench.probe("/livez")[0] == bench.probe("/readyz")[0] == 503
     bench.worker.terminate()
     assert bench.worker.wait(PATIENCE) == 1
-    states = {job.id: (job.state, job.attempts) for job in bench.jobs()}
-    assert states == dict.fromkeys(before + after, ("ready", 0)) | {blocker: ("dead", 1)}
-    assert "time limit" in bench.jobs("dead")[0].last_error
+    assert {(job.state, job.attempts) for job in bench.jobs()} == {("ready", 0)}
+    bench.client.change_items(QUEUE, "cancel", before)
+    bench.start(time_limit=1)
+    assert bench.worker.wait(PATIENCE) == 1
+    states = {job.id: (job.state, job.attempts) for job in bench.jobs() if job.id not in before}
+    assert states == dict.fromkeys(after, ("ready", 0)) | {blocker: ("dead", 1)}
+    assert "time limit" in bench.client.get_item(QUEUE, id=blocker).last_error
     assert f"task block: item {blocker} of jobs, attempt 1 failed" in bench.log()
     assert "tasks.mjs" in bench.log()

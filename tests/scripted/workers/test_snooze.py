@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from bench import DAY, QUEUE
+from bench import DAY, QUEUE, only
 
 
 def test_500_jobs_obey_retry_after_more_often_than_they_have_attempts(bench):
@@ -56,3 +56,12 @@ def test_a_job_that_snoozes_keeps_its_place_in_its_group(bench):
     bench.open()
     assert bench.until_settled() == []
     assert bench.done() == [first, second]
+
+
+@only("go", "typescript")
+def test_a_snooze_after_the_time_limit_costs_the_attempt(bench):
+    [id] = bench.send("late", seconds=DAY)
+    bench.start(time_limit=1, max_attempts=1)
+    job = bench.until_released(id)
+    assert (job.state, job.attempts) == ("dead", 1)
+    assert "time limit" in job.last_error

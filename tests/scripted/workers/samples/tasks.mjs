@@ -20,6 +20,8 @@ const handlers = {
       await sleep(100, null, { signal: job.signal });
     }
   },
+  patient: (args, job) => handlers.hold(args, job),
+  late: (args, job) => handlers.hold(args, job).catch(() => handlers.snooze(args, job)),
   deaf: (args, { id, attempt }) => handlers.hold(args, { id, attempt }),
   async block(_, job) {
     await sleep(time(job));
@@ -82,7 +84,11 @@ for (const [name, handler] of Object.entries(handlers)) {
     const value = await handler(args, job);
     note("end", job);
     return value;
-  }, { timeLimit: setting("TIME_LIMIT"), maxAttempts: Number(process.env.MAX_ATTEMPTS ?? 0), batch: name === "total" });
+  }, {
+    timeLimit: name === "patient" ? undefined : setting("TIME_LIMIT"),
+    maxAttempts: Number(process.env.MAX_ATTEMPTS ?? 0),
+    batch: name === "total",
+  });
 }
 await app.run({
   concurrency: Number(process.env.CONCURRENCY),
