@@ -51,8 +51,8 @@ func (j *Job) abandon() error {
 			w.hung = append(w.hung, j)
 		}
 	})
-	// Each attempt of this job would take another slot, and enough of them would end worker after worker.
-	if j.Attempts > 1 && strings.Contains(j.LastError, stillRuns) {
+	// With one slot, each attempt of this job would end another worker.
+	if w.config.Concurrency == 1 && j.Attempts > 1 && strings.Contains(j.LastError, stillRuns) {
 		return Reject(fmt.Errorf("it hung twice: %w", errHung))
 	}
 	return errHung

@@ -5,14 +5,15 @@ from bench import PATIENCE, QUEUE, only
 
 
 @only("go", "typescript")
-@pytest.mark.parametrize(("concurrency", "taken", "error"), [(2, 1, "an earlier attempt ignores"), (3, 2, "hung twice")])
-def test_the_retries_of_a_job_that_hangs_leave_a_slot(bench, concurrency, taken, error):
+@pytest.mark.parametrize(("concurrency", "taken"), [(2, 1), (3, 2)])
+def test_the_retries_of_a_job_that_hangs_leave_a_slot(bench, concurrency, taken):
     bench.set(max_attempts=3, max_retry_delay=1)
     [deaf] = bench.send("deaf")
     bench.start(concurrency=concurrency, time_limit=1)
     [dead] = bench.until_settled()
     assert bench.begun() == [deaf] * taken
-    assert error in dead.last_error
+    assert dead.attempts == 3
+    assert "an earlier attempt ignores" in dead.last_error
     [healthy] = bench.send("sleep")
     bench.until("another job is done", lambda: healthy in bench.done())
 
@@ -36,15 +37,16 @@ def test_jobs_that_hang_keep_slots_from_their_retries_and_fail_readiness_once_no
 
 
 @only("go", "typescript")
-@pytest.mark.parametrize("slots", [1, 8])
-def test_a_worker_without_slots_says_why_and_ends_but_the_same_jobs_end_only_two(bench, slots):
+@pytest.mark.parametrize(("slots", "is_dead"), [(1, True), (8, False)])
+def test_a_worker_without_slots_says_why_and_ends_but_one_job_ends_only_two(bench, slots, is_dead):
+    """Many jobs hang in a provider's outage. They keep their further attempts."""
     bench.set(max_retry_delay=1)
     ids = bench.send("deaf", slots)
     for count in (1, 2):
         bench.start(concurrency=slots, time_limit=1)
         assert bench.worker.wait(PATIENCE) == 1
         assert bench.log().count("in the tasks") >= count
-    assert [(job.id, job.state, job.attempts) for job in bench.jobs()] == [(id, "dead", 2) for id in ids]
+    assert [(job.id, job.state == "dead", job.attempts) for job in bench.jobs()] == [(id, is_dead, 2) for id in ids]
 
 
 @only("typescript")

@@ -322,8 +322,9 @@ export class Worker {
       const error = attempt.stopped ?? (isLost ? new Stop("lost") : thrown);
       this.onError?.(error);
       if (isFault(error)) this.#pace.failed(attempt.item);
-      // Each attempt of such a job would take another slot, and enough of them would end worker after worker.
-      const hangsAgain = attempt.running && attempt.item.attempts > 1 && attempt.item.lastError.includes(STILL_RUNS);
+      // With one slot, each attempt of such a job would end another worker.
+      const hasHung = attempt.item.attempts > 1 && attempt.item.lastError.includes(STILL_RUNS);
+      const hangsAgain = this.#concurrency === 1 && attempt.running && hasHung;
       const release = judge(
         attempt,
         hangsAgain && isFault(error) ? new Reject("it hung twice", { cause: error }) : error,
