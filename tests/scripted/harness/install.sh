@@ -32,7 +32,7 @@ apt_unpack() {
 conda_install() (
     # Two suites can need the same tools at once.
     mkdir -p "$(dirname "$1")"
-    exec 9>"$1.lock"
+    exec 9>"$1.conda-lock"
     flock 9
     if [ "$(cat "$1/installed" 2>/dev/null)" != "${*:2}" ]; then
         rm -rf "$1"
