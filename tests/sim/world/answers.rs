@@ -10,6 +10,8 @@ use crate::workload::Outcome;
 
 /// How long an answer waits for its bodies: half of the shortest lease.
 const TIMEOUT: u64 = SECOND / 2;
+/// The API waits no longer than its call has left. Every fourth call has only this.
+const SHORT_TIMEOUT: u64 = 20 * MILLISECOND;
 /// The first and the longest pause between two looks.
 const FIRST_PAUSE: u64 = 2 * MILLISECOND;
 const LONGEST_PAUSE: u64 = 50 * MILLISECOND;
@@ -42,7 +44,8 @@ impl World {
             None => BodyStatus::Here(content.clone()),
         });
         let found: Vec<_> = found.collect();
-        let (until, pause) = (self.now + TIMEOUT, FIRST_PAUSE);
+        let timeout = if call % 4 == 3 { SHORT_TIMEOUT } else { TIMEOUT };
+        let (until, pause) = (self.now + timeout, FIRST_PAUSE);
         let answer = Incomplete { call, answer, found, until, pause };
         if answer.found.contains(&BodyStatus::Coming) {
             let after = self.body_random.below(MILLISECOND);
