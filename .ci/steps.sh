@@ -45,7 +45,10 @@ step() {
 # priority, on the cores that other steps leave idle. They can starve meanwhile, so MINUTES count from when `collect` waits.
 background() { queue background 19 "$@"; }
 
-# beside NAME MINUTES COUNTS COMMAND: the same for a step that mostly waits, and so needs the usual priority. These have a lane of
+# lints NAME MINUTES COUNTS COMMAND: the same in a second lane. Linters mostly use one core, so they would leave the other idle at the end.
+lints() { queue lints 19 "$@"; }
+
+# beside NAME MINUTES COUNTS COMMAND: queues a step that mostly waits, and so needs the usual priority. These have a lane of
 # their own.
 beside() { queue beside 0 "$@"; }
 
