@@ -13,12 +13,16 @@ use crate::model::operation::RequestName;
 use crate::net::calls::{self, Fields, NEWEST_FIELD, NewField, Version};
 use crate::net::proto::{
     Batch, CommitRequest, CommitResponse, GetKeyRequest, MoveItemsByIdRequest, PushRequest,
-    PushResponse,
+    PushResponse, SendSignalRequest,
 };
 
 /// By rising release. A replica that knows one of these calls objects to its empty request, and executes nothing.
-const PROBES: [(Version, &str); 3] =
-    [probe::<CommitRequest>(), probe::<GetKeyRequest>(), probe::<MoveItemsByIdRequest>()];
+const PROBES: [(Version, &str); 4] = [
+    probe::<CommitRequest>(),
+    probe::<GetKeyRequest>(),
+    probe::<MoveItemsByIdRequest>(),
+    probe::<SendSignalRequest>(),
+];
 
 const _: () = {
     let (last, _) = PROBES[PROBES.len() - 1];

@@ -64,7 +64,7 @@ func (c Client) Renew(ctx context.Context, request RenewRequest) (*RenewResponse
 	return invoke[RenewResponse](ctx, c, call)
 }
 
-// Tells which of some leases belong to items that were cancelled. A worker can ask each second while its jobs run: the
+// Tells which of some leases no longer count, as after a cancel. A worker can ask each second while its jobs run: the
 // replica answers from its own state, and writes nothing.
 func (c Client) CheckLeases(ctx context.Context, request CheckLeasesRequest) (*CheckLeasesResponse, error) {
 	call := Call{Path: "/ftqueue.v1.Queues/CheckLeases", Request: &request, Repeatable: true}
@@ -83,6 +83,8 @@ func (c Client) Release(ctx context.Context, request ReleaseRequest) (*ReleaseRe
 // Stores a running job's checkpoint and progress, and starts its children, all or nothing. With `wait`, it also ends the
 // lease: the job is delivered again once enough children have ended.
 //
+// While flows hold much of the memory, children get QUEUE_AT_LIMIT too. The job must then end its attempt, and try later.
+//
 // Errors: ABORTED (reason LEASE_LOST), FAILED_PRECONDITION (reason WRONG_VERSION), and those of Push.
 func (c Client) Save(ctx context.Context, request SaveRequest) (*SaveResponse, error) {
 	call := Call{Path: "/ftqueue.v1.Queues/Save", Request: &request, Repeatable: true}
@@ -95,6 +97,34 @@ func (c Client) Save(ctx context.Context, request SaveRequest) (*SaveResponse, e
 func (c Client) ListResults(ctx context.Context, request ListResultsRequest) (*ListResultsResponse, error) {
 	call := Call{Path: "/ftqueue.v1.Queues/ListResults", Request: &request, Repeatable: true}
 	return invoke[ListResultsResponse](ctx, c, call)
+}
+
+// Sends a named value to one job. If the job waits for that name, it is delivered again. Otherwise it keeps the signal for a
+// later wait. It needs the permission `signal`.
+//
+// Errors: NOT_FOUND (reasons QUEUE_NOT_FOUND, ITEM_NOT_FOUND), FAILED_PRECONDITION (reasons KEY_AMBIGUOUS, JOB_DEAD),
+// RESOURCE_EXHAUSTED (reasons SIGNALS_FULL, ITEMS_FULL), and those of every call.
+func (c Client) SendSignal(ctx context.Context, request SendSignalRequest) (*SendSignalResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/SendSignal", Request: &request, Repeatable: false}
+	if isSet(request.OneTimeName) {
+		call.Repeatable = true
+	}
+	return invoke[SendSignalResponse](ctx, c, call)
+}
+
+// Cancels or retries a job with its descendants, in all queues. A call ends after about half a second: repeat it with its
+// next_page_token until that is empty. It needs the permission `manage` on each queue of the flow.
+//
+// Errors: NOT_FOUND (reasons QUEUE_NOT_FOUND, ITEM_NOT_FOUND), and those of every call.
+func (c Client) ChangeFlow(ctx context.Context, request ChangeFlowRequest) (*ChangeFlowResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/ChangeFlow", Request: &request, Repeatable: false}
+	if isSet(request.PageToken) {
+		call.Repeatable = true
+	}
+	if request.Action == 1 {
+		call.Repeatable = true
+	}
+	return invoke[ChangeFlowResponse](ctx, c, call)
 }
 
 // Changes the settings that are given. Creates the queue if there is none.
@@ -779,6 +809,8 @@ type Item struct {
 	Child bool `wire:"29"`
 	// Only in ListItems, FindItems and GetItem: that job. Not set if its queue is gone, or if the caller cannot read that queue.
 	Parent *JobID `wire:"30"`
+	// Only in a failure handler's job: the death that it is for. See SetQueueRequest.on_failure.
+	Failure *Failure `wire:"31"`
 }
 
 // The state of an item.
@@ -791,7 +823,7 @@ const (
 	StateReady State = 1
 	// A worker has it.
 	StateLeased State = 2
-	// It waits for its due time, for the time of its next attempt, or for its children.
+	// It waits for its due time, for the time of its next attempt, for its children, or for a signal.
 	StateDelayed State = 3
 	// Its last attempt failed, it expired, or it was cancelled. It stays until it is retried or removed.
 	StateDead State = 4
@@ -809,7 +841,7 @@ type Source struct {
 
 // What a job has saved.
 type Saved struct {
-	// The version of its last Save, from 1.
+	// The version of its last Save, from 1. It is 0 if the job has only got signals.
 	Version uint64 `wire:"1"`
 	// Only in Receive and GetItem: its checkpoint.
 	Checkpoint []byte `wire:"2"`
@@ -819,6 +851,10 @@ type Saved struct {
 	Children *Children `wire:"4"`
 	// The `wait` of its last Save. It is not delivered while more children than this are live.
 	Wait *uint64 `wire:"5"`
+	// Only in Receive and GetItem: the signals that it has not read, by arrival.
+	Signals []Signal `wire:"6"`
+	// What SaveRequest.wait_for has begun. It stays until the job saves a checkpoint.
+	WaitFor *SignalWait `wire:"7"`
 }
 
 // How far a job is, in a unit of its choice.
@@ -843,12 +879,70 @@ type Children struct {
 	Skipped uint64 `wire:"5"`
 }
 
+// A named value that was sent to a job.
+type Signal struct {
+	// It rises with each signal to one job, from 1.
+	Number uint64 `wire:"1"`
+	// See SendSignalRequest.name.
+	Name string `wire:"2"`
+	// See SendSignalRequest.body.
+	Body []byte `wire:"3"`
+	// The name of the caller that sent it; empty without a callers file.
+	Sender string `wire:"4"`
+	// When it was sent.
+	SendTime time.Time `wire:"5"`
+}
+
+// A job's wait for a signal, or for a time.
+type SignalWait struct {
+	// The signal's name: up to 100 bytes. Empty for a sleep, which needs a timeout.
+	Name string `wire:"1"`
+	// Only in requests: 0 s to 366 days from now. If not set, there is no limit.
+	Timeout *time.Duration `wire:"2"`
+	// Output only: when the timeout ends.
+	EndTime time.Time `wire:"3"`
+	// Output only.
+	State State `wire:"4"`
+}
+
+// What has become of a wait. Only the first of a signal and the timeout counts.
+type State int32
+
+const (
+	// No state is given.
+	StateUnspecified State = 0
+	// The job is not delivered.
+	StateWaiting State = 1
+	// The first of Saved.signals with this name has ended it.
+	StateSignalled State = 2
+	// Its time is over. A signal with this name has come later, and is for the next wait.
+	StateTimedOut State = 3
+)
+
 // Names one job.
 type JobID struct {
 	// The name of its queue.
 	Queue string `wire:"1"`
 	// Its id there.
 	ID uint64 `wire:"2"`
+}
+
+// The death of a job.
+type Failure struct {
+	// The queue in which it died. Empty in ListResults if the caller can neither read that queue nor work on it.
+	Queue string `wire:"1"`
+	// Its id there.
+	ID uint64 `wire:"2"`
+	// Its task; empty if it has none.
+	Task string `wire:"3"`
+	// Why it died.
+	Cause Cause `wire:"4"`
+	// Its last error.
+	Error string `wire:"5"`
+	// How many attempts it had.
+	Attempts uint32 `wire:"6"`
+	// Its key; empty if it has none.
+	Key string `wire:"7"`
 }
 
 // The request of Ack.
@@ -907,6 +1001,8 @@ type CheckLeasesRequest struct {
 type CheckLeasesResponse struct {
 	// The leases whose items were cancelled: stop these jobs.
 	Cancelled []uint64 `wire:"1"`
+	// The other leases that no longer count: stop these jobs too. Their items were retried, removed or handed out again.
+	Lost []uint64 `wire:"2"`
 }
 
 // The request of Release.
@@ -930,6 +1026,8 @@ type ReleaseRequest struct {
 	// With untried: the job itself asks to run later. After the delay it joins the end of the queue, so it holds up no
 	// other job. In a group it keeps its place. Until all replicas run 0.5.0, every job keeps its place.
 	Snooze bool `wire:"8"`
+	// With untried, and without snooze: none of the jobs' code has run. So the delivery does not count against a rate either.
+	NotBegun bool `wire:"9"`
 }
 
 // The answer of Release.
@@ -961,6 +1059,13 @@ type SaveRequest struct {
 	Wait *uint64 `wire:"7"`
 	// From now on, its children can add children to this job: see Batch.siblings.
 	AllowSiblings bool `wire:"8"`
+	// The checkpoint has a newly finished step. The present attempt becomes the first, and the job is no suspect.
+	FinishedStep bool `wire:"9"`
+	// Ends the lease, and resets the attempts. The job is not delivered until it has this signal, or the timeout ends. If
+	// Saved.wait_for has the same name and this call has no checkpoint, that wait goes on.
+	WaitFor *SignalWait `wire:"10"`
+	// Removes the signal with this number; 0 for none. Keep its value in the same call's checkpoint.
+	ReadSignal uint64 `wire:"11"`
 }
 
 // The response of Save.
@@ -971,6 +1076,8 @@ type SaveResponse struct {
 	Sequence uint64 `wire:"2"`
 	// True if this version was saved before.
 	Duplicate bool `wire:"3"`
+	// True if the request had wait_for. If it is false then, the replica is too old, and the lease goes on.
+	Waits bool `wire:"4"`
 }
 
 // The request of ListResults.
@@ -995,6 +1102,8 @@ type ListResultsResponse struct {
 	Children *Children `wire:"3"`
 	// The call's place in the order of all calls, from 1.
 	Sequence uint64 `wire:"4"`
+	// Only on the last page: its first dead child, if it has one.
+	FirstFailure *Failure `wire:"5"`
 }
 
 // What a child has returned.
@@ -1005,6 +1114,81 @@ type ChildResult struct {
 	Body []byte `wire:"2"`
 	// Whether no replica has an intact copy. `body` is then empty.
 	BodyLost bool `wire:"3"`
+}
+
+// The request of SendSignal.
+type SendSignalRequest struct {
+	// The name of the job's queue.
+	Queue string `wire:"1"`
+	// The job with this id.
+	ID *uint64 `wire:"2"`
+	// The one job with this key that is not dead.
+	Key *string `wire:"3"`
+	// What the job waits for, such as "approval": 1 to 100 bytes.
+	Name string `wire:"4"`
+	// The value: up to 16 KiB. The libraries read it as JSON, and an empty one as null. A job keeps up to 32 signals that it has
+	// not read, with 32 KiB in all.
+	Body []byte `wire:"5"`
+	// The value as text, instead of body.
+	Text string `wire:"6"`
+	// An idempotency key, as in PushRequest: a signal with the same one, job, name and value counts once.
+	OneTimeName string `wire:"7"`
+}
+
+// The response of SendSignal.
+type SendSignalResponse struct {
+	// The job's id.
+	ID uint64 `wire:"1"`
+	// True if it has ended a wait. Otherwise it is early or late, and counts only if the job waits for that name afterwards.
+	EndedWait bool `wire:"2"`
+	// The call's place in the order of all calls, from 1. A duplicate has the place of the first execution.
+	Sequence uint64 `wire:"3"`
+	// True if the request was executed before: this is the response to its first execution.
+	Duplicate bool `wire:"4"`
+}
+
+// The request of ChangeFlow.
+type ChangeFlowRequest struct {
+	// The name of the job's queue.
+	Queue string `wire:"1"`
+	// The job with this id.
+	ID *uint64 `wire:"2"`
+	// For a cancel, all jobs with this key. Otherwise the newest one.
+	Key *string `wire:"3"`
+	// What is done.
+	Action Action `wire:"4"`
+	// The next_page_token of the call before; empty for the first call.
+	PageToken string `wire:"5"`
+}
+
+// What is done to the flow.
+type Action int32
+
+const (
+	// No action is given.
+	ActionUnspecified Action = 0
+	// Cancels the job and its descendants, also those that start meanwhile. Only the job itself gets a failure handler.
+	ActionCancel Action = 1
+	// Retries the dead descendants, the deepest first, and then the job if it is dead.
+	ActionRetry Action = 2
+	// Only for a dead job: removes its descendants, its checkpoint and its results, and retries it from the start.
+	ActionRestart Action = 3
+)
+
+// The response of ChangeFlow. Add up the counts of all calls.
+type ChangeFlowResponse struct {
+	// How many of the named jobs have changed.
+	Jobs uint64 `wire:"1"`
+	// How many of their descendants have changed.
+	Descendants uint64 `wire:"2"`
+	// How many descendants are in queues that the caller cannot manage. They stay as they are.
+	Unreached uint64 `wire:"3"`
+	// How many descendants cannot be retried, because they were removed.
+	Gone uint64 `wire:"4"`
+	// For the next call; empty if all is done.
+	NextPageToken string `wire:"5"`
+	// The place of its last step in the order of all calls, from 1.
+	Sequence uint64 `wire:"6"`
 }
 
 // The request of SetQueue.
@@ -1027,6 +1211,11 @@ type SetQueueRequest struct {
 	Annotations map[string]string `wire:"8"`
 	// The keys of annotations to remove.
 	RemoveAnnotations []string `wire:"9"`
+	// Turns the failure handlers of tasks on or off. The others stay. A queue can have 200, for names of up to 89 bytes.
+	//
+	// Each death of such a task's job adds one job to the queue. That has the dead job's body and headers, no options,
+	// Item.failure, and the task's name with ".on_failure" as its header `task`.
+	OnFailure map[string]bool `wire:"10"`
 }
 
 // A queue's limits, retry delays, and how long it keeps things. In a request, a field that is not set stays as it is.
@@ -1073,6 +1262,11 @@ type Policy struct {
 	// other, and emptying it does not reset its count. A change of this setting does. A response has it only if there is a
 	// limit. It takes memory for each group, so turning it on can be refused like a push.
 	RatePerGroup *Rate `wire:"15"`
+	// Whether a job that wakes from a wait is exempt from rate_per_group. A response has it only if it is true.
+	ExemptWakes *bool `wire:"16"`
+	// Whether only a caller with `read` on this queue can start children in it, and so get their results. A response has it only
+	// if it is true.
+	PrivateResults *bool `wire:"17"`
 }
 
 // A limit on hand-outs, such as 500 a day. They are spread evenly, and no span of the period's length has more.
@@ -1122,6 +1316,10 @@ type Queue struct {
 	Children uint64 `wire:"13"`
 	// How many of its delayed jobs wait for their children.
 	WaitingParents uint64 `wire:"14"`
+	// How many of its delayed jobs wait for a signal, or sleep.
+	WaitingForSignals uint64 `wire:"15"`
+	// Only in GetQueue and SetQueue: the tasks that have a failure handler.
+	OnFailure []string `wire:"16"`
 }
 
 // The request of GetQueue.

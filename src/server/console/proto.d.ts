@@ -1,27 +1,32 @@
 // Generated from proto/ by clients/python/tools/generate.py. Do not edit.
 
 declare namespace Queues {
-  interface Responses { Push: PushResponse; Publish: PublishResponse; Commit: CommitResponse; Receive: ReceiveResponse; Ack: AckResponse; Renew: RenewResponse; CheckLeases: CheckLeasesResponse; Release: ReleaseResponse; Save: SaveResponse; ListResults: ListResultsResponse; SetQueue: SetQueueResponse; GetQueue: GetQueueResponse; DeleteQueue: DeleteQueueResponse; ListQueues: ListQueuesResponse; ListItems: ListItemsResponse; GetItem: GetItemResponse; FindItems: FindItemsResponse; ChangeItems: ChangeItemsResponse; GetKey: GetKeyResponse; FreeKey: FreeKeyResponse; RemoveItems: RemoveItemsResponse; RetryItems: RetryItemsResponse; MoveItems: MoveItemsResponse; MoveItemsById: MoveItemsByIdResponse; SetSchedule: SetScheduleResponse; DeleteSchedule: DeleteScheduleResponse; ListSchedules: ListSchedulesResponse; Subscribe: SubscribeResponse; Unsubscribe: UnsubscribeResponse; ListSubscriptions: ListSubscriptionsResponse }
+  interface Responses { Push: PushResponse; Publish: PublishResponse; Commit: CommitResponse; Receive: ReceiveResponse; Ack: AckResponse; Renew: RenewResponse; CheckLeases: CheckLeasesResponse; Release: ReleaseResponse; Save: SaveResponse; ListResults: ListResultsResponse; SendSignal: SendSignalResponse; ChangeFlow: ChangeFlowResponse; SetQueue: SetQueueResponse; GetQueue: GetQueueResponse; DeleteQueue: DeleteQueueResponse; ListQueues: ListQueuesResponse; ListItems: ListItemsResponse; GetItem: GetItemResponse; FindItems: FindItemsResponse; ChangeItems: ChangeItemsResponse; GetKey: GetKeyResponse; FreeKey: FreeKeyResponse; RemoveItems: RemoveItemsResponse; RetryItems: RetryItemsResponse; MoveItems: MoveItemsResponse; MoveItemsById: MoveItemsByIdResponse; SetSchedule: SetScheduleResponse; DeleteSchedule: DeleteScheduleResponse; ListSchedules: ListSchedulesResponse; Subscribe: SubscribeResponse; Unsubscribe: UnsubscribeResponse; ListSubscriptions: ListSubscriptionsResponse }
   interface PushResponse { ids: [string, ...string[]]; sequence?: string; duplicate?: boolean }
   interface PublishResponse { stored?: number; sequence?: string; duplicate?: boolean; dropped?: number }
   interface CommitResponse { skipped?: number; duplicate?: boolean; sequence?: string; ids?: string[]; stored?: number; dropped?: number }
   interface ReceiveResponse { items?: Item[]; sequence?: string; lost?: string[]; acksDone?: boolean }
-  interface Item { id: string; lease?: string; queue?: string; body?: string; text?: string; headers?: Record<string, string>; attempts?: number; lastError?: string; timeLeft?: string; pushTime?: string; state: string; bodyLost?: boolean; group?: string; dueTime?: string; priority?: number; key?: string; replace?: boolean; expireTime?: string; worker?: string; waitsFor?: string; topic?: string; firstTime?: string; source?: Source; moveTime?: string; suspect?: boolean; maxAttempts?: number; task?: string; saved?: Saved; child?: boolean; parent?: JobId }
+  interface Item { id: string; lease?: string; queue?: string; body?: string; text?: string; headers?: Record<string, string>; attempts?: number; lastError?: string; timeLeft?: string; pushTime?: string; state: string; bodyLost?: boolean; group?: string; dueTime?: string; priority?: number; key?: string; replace?: boolean; expireTime?: string; worker?: string; waitsFor?: string; topic?: string; firstTime?: string; source?: Source; moveTime?: string; suspect?: boolean; maxAttempts?: number; task?: string; saved?: Saved; child?: boolean; parent?: JobId; failure?: Failure }
   interface Source { queue: string; id: string; attempts?: number }
-  interface Saved { version: string; checkpoint?: string; progress?: Progress; children?: Children; wait?: string }
+  interface Saved { version?: string; checkpoint?: string; progress?: Progress; children?: Children; wait?: string; signals?: Signal[]; waitFor?: SignalWait }
   interface Progress { done?: string; total?: string }
   interface Children { live?: string; done?: string; dead?: string; removed?: string; skipped?: string }
+  interface Signal { number: string; name: string; body?: string; sender?: string; sendTime?: string }
+  interface SignalWait { name?: string; timeout?: string; endTime?: string; state?: string }
   interface JobId { queue: string; id: string }
+  interface Failure { queue?: string; id?: string; task?: string; cause?: string; error?: string; attempts?: number; key?: string }
   interface AckResponse { lost?: string[]; sequence?: string; duplicate?: boolean }
   interface RenewResponse { lost?: string[]; sequence?: string }
-  interface CheckLeasesResponse { cancelled?: string[] }
+  interface CheckLeasesResponse { cancelled?: string[]; lost?: string[] }
   interface ReleaseResponse { lost?: string[]; sequence?: string }
-  interface SaveResponse { children?: Children; sequence?: string; duplicate?: boolean }
-  interface ListResultsResponse { results?: ChildResult[]; more?: boolean; children?: Children; sequence?: string }
+  interface SaveResponse { children?: Children; sequence?: string; duplicate?: boolean; waits?: boolean }
+  interface ListResultsResponse { results?: ChildResult[]; more?: boolean; children?: Children; sequence?: string; firstFailure?: Failure }
   interface ChildResult { number: string; body?: string; bodyLost?: boolean }
+  interface SendSignalResponse { id: string; endedWait?: boolean; sequence?: string; duplicate?: boolean }
+  interface ChangeFlowResponse { jobs?: string; descendants?: string; unreached?: string; gone?: string; nextPageToken?: string; sequence?: string }
   interface SetQueueResponse { queue: Queue; sequence?: string }
-  interface Queue { name: string; queueId?: string; paused?: boolean; leaseDuration?: string; maxAttempts?: number; ready?: string; leased?: string; delayed?: string; dead?: string; policy?: Policy; bytes?: string; annotations?: Record<string, string>; children?: string; waitingParents?: string }
-  interface Policy { maxItems?: string; maxBytes?: string; maxLeased?: number; maxPerHour?: number; maxLeasedPerGroup?: number; retryDelay?: string; maxRetryDelay?: string; retryJitter?: boolean; keepKeys?: string; keepDead?: string; rate?: Rate; maxAge?: string; maxIdle?: string; keyWindow?: string; deadQueue?: string; ratePerGroup?: Rate }
+  interface Queue { name: string; queueId?: string; paused?: boolean; leaseDuration?: string; maxAttempts?: number; ready?: string; leased?: string; delayed?: string; dead?: string; policy?: Policy; bytes?: string; annotations?: Record<string, string>; children?: string; waitingParents?: string; waitingForSignals?: string; onFailure?: string[] }
+  interface Policy { maxItems?: string; maxBytes?: string; maxLeased?: number; maxPerHour?: number; maxLeasedPerGroup?: number; retryDelay?: string; maxRetryDelay?: string; retryJitter?: boolean; keepKeys?: string; keepDead?: string; rate?: Rate; maxAge?: string; maxIdle?: string; keyWindow?: string; deadQueue?: string; ratePerGroup?: Rate; exemptWakes?: boolean; privateResults?: boolean }
   interface Rate { count: number; period: string }
   interface GetQueueResponse { queue: Queue; sequence?: string }
   interface DeleteQueueResponse { sequence?: string }

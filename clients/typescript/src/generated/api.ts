@@ -13,6 +13,8 @@ export interface Calls {
   Release: [ReleaseRequest, ReleaseResponse];
   Save: [SaveRequest, SaveResponse];
   ListResults: [ListResultsRequest, ListResultsResponse];
+  SendSignal: [SendSignalRequest, SendSignalResponse];
+  ChangeFlow: [ChangeFlowRequest, ChangeFlowResponse];
   SetQueue: [SetQueueRequest, SetQueueResponse];
   GetQueue: [GetQueueRequest, GetQueueResponse];
   DeleteQueue: [DeleteQueueRequest, DeleteQueueResponse];
@@ -130,6 +132,7 @@ export interface ReleaseRequest {
   queue?: string;
   ids?: (bigint | number)[];
   snooze?: boolean;
+  notBegun?: boolean;
 }
 
 export interface SaveRequest {
@@ -141,11 +144,21 @@ export interface SaveRequest {
   dropResultsThrough?: bigint | number;
   wait?: bigint | number;
   allowSiblings?: boolean;
+  finishedStep?: boolean;
+  waitFor?: SignalWaitInput;
+  readSignal?: bigint | number;
 }
 
 export interface ProgressInput {
   done?: bigint | number;
   total?: bigint | number;
+}
+
+export interface SignalWaitInput {
+  name?: string;
+  timeout?: Duration;
+  endTime?: Date;
+  state?: "STATE_WAITING" | "STATE_SIGNALLED" | "STATE_TIMED_OUT";
 }
 
 export interface ListResultsRequest {
@@ -160,6 +173,24 @@ export interface JobIdInput {
   id?: bigint | number;
 }
 
+export interface SendSignalRequest {
+  queue?: string;
+  id?: bigint | number;
+  key?: string;
+  name?: string;
+  body?: Uint8Array;
+  text?: string;
+  oneTimeName?: string;
+}
+
+export interface ChangeFlowRequest {
+  queue?: string;
+  id?: bigint | number;
+  key?: string;
+  action?: "ACTION_CANCEL" | "ACTION_RETRY" | "ACTION_RESTART";
+  pageToken?: string;
+}
+
 export interface SetQueueRequest {
   queue?: string;
   paused?: boolean;
@@ -170,6 +201,7 @@ export interface SetQueueRequest {
   mustBeNew?: boolean;
   annotations?: Record<string, string>;
   removeAnnotations?: string[];
+  onFailure?: Record<string, string>;
 }
 
 export interface PolicyInput {
@@ -189,6 +221,8 @@ export interface PolicyInput {
   keyWindow?: Duration;
   deadQueue?: string;
   ratePerGroup?: RateInput;
+  exemptWakes?: boolean;
+  privateResults?: boolean;
 }
 
 export interface RateInput {
@@ -536,6 +570,7 @@ export interface Item {
   saved?: Saved;
   child: boolean;
   parent?: JobId;
+  failure?: Failure;
 }
 
 export interface Source {
@@ -550,6 +585,8 @@ export interface Saved {
   progress?: Progress;
   children?: Children;
   wait?: bigint;
+  signals: Signal[];
+  waitFor?: SignalWait;
 }
 
 export interface Progress {
@@ -565,9 +602,34 @@ export interface Children {
   skipped: bigint;
 }
 
+export interface Signal {
+  number: bigint;
+  name: string;
+  body: Uint8Array;
+  sender: string;
+  sendTime?: Date;
+}
+
+export interface SignalWait {
+  name: string;
+  timeout?: number;
+  endTime?: Date;
+  state?: "STATE_WAITING" | "STATE_SIGNALLED" | "STATE_TIMED_OUT";
+}
+
 export interface JobId {
   queue: string;
   id: bigint;
+}
+
+export interface Failure {
+  queue: string;
+  id: bigint;
+  task: string;
+  cause?: "CAUSE_FAILED" | "CAUSE_EXPIRED" | "CAUSE_CANCELLED";
+  error: string;
+  attempts: number;
+  key: string;
 }
 
 export interface AckResponse {
@@ -583,6 +645,7 @@ export interface RenewResponse {
 
 export interface CheckLeasesResponse {
   cancelled: bigint[];
+  lost: bigint[];
 }
 
 export interface ReleaseResponse {
@@ -594,6 +657,7 @@ export interface SaveResponse {
   children?: Children;
   sequence: bigint;
   duplicate: boolean;
+  waits: boolean;
 }
 
 export interface ListResultsResponse {
@@ -601,12 +665,29 @@ export interface ListResultsResponse {
   more: boolean;
   children?: Children;
   sequence: bigint;
+  firstFailure?: Failure;
 }
 
 export interface ChildResult {
   number: bigint;
   body: Uint8Array;
   bodyLost: boolean;
+}
+
+export interface SendSignalResponse {
+  id: bigint;
+  endedWait: boolean;
+  sequence: bigint;
+  duplicate: boolean;
+}
+
+export interface ChangeFlowResponse {
+  jobs: bigint;
+  descendants: bigint;
+  unreached: bigint;
+  gone: bigint;
+  nextPageToken: string;
+  sequence: bigint;
 }
 
 export interface SetQueueResponse {
@@ -629,6 +710,8 @@ export interface Queue {
   annotations: Record<string, string>;
   children: bigint;
   waitingParents: bigint;
+  waitingForSignals: bigint;
+  onFailure: string[];
 }
 
 export interface Policy {
@@ -648,6 +731,8 @@ export interface Policy {
   keyWindow?: number;
   deadQueue?: string;
   ratePerGroup?: Rate;
+  exemptWakes?: boolean;
+  privateResults?: boolean;
 }
 
 export interface Rate {

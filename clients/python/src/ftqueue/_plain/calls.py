@@ -25,6 +25,8 @@ CALLS = {
     'Release': Call('0.2.0', 'REPEAT_SAFE', [('ids', None, 'REPEAT_UNSAFE')], {}),
     'Save': Call('0.5.0', 'REPEAT_SAFE', [], {}),
     'ListResults': Call('0.5.0', 'REPEAT_SAFE', [], {}),
+    'SendSignal': Call('0.6.0', 'REPEAT_UNSAFE', [('one_time_name', None, 'REPEAT_SAFE')], {}),
+    'ChangeFlow': Call('0.6.0', 'REPEAT_UNSAFE', [('action', 1, 'REPEAT_SAFE'), ('page_token', None, 'REPEAT_SAFE')], {}),
     'SetQueue': Call('0.2.0', 'REPEAT_SAFE', [('must_be_new', None, 'REPEAT_UNSAFE')], {'policy': {'rate_per_group': '0.5.0'}, 'must_exist': '0.4.0', 'must_be_new': '0.4.0', 'annotations': '0.4.0', 'remove_annotations': '0.4.0'}),
     'GetQueue': Call('0.4.0', 'REPEAT_SAFE', [], {}),
     'DeleteQueue': Call('0.2.0', 'REPEAT_UNSAFE', [], {}),

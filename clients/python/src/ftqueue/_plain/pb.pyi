@@ -480,7 +480,7 @@ class NewItem(_message.Message):
     def __init__(self, body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., group: _Optional[str] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., replace: _Optional[bool] = ...) -> None: ...
 
 class Item(_message.Message):
-    __slots__ = ("id", "lease", "queue", "body", "text", "headers", "attempts", "last_error", "time_left", "push_time", "state", "body_lost", "group", "due_time", "priority", "key", "replace", "expire_time", "worker", "waits_for", "topic", "first_time", "source", "move_time", "suspect", "max_attempts", "task", "saved", "child", "parent")
+    __slots__ = ("id", "lease", "queue", "body", "text", "headers", "attempts", "last_error", "time_left", "push_time", "state", "body_lost", "group", "due_time", "priority", "key", "replace", "expire_time", "worker", "waits_for", "topic", "first_time", "source", "move_time", "suspect", "max_attempts", "task", "saved", "child", "parent", "failure")
     class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATE_UNSPECIFIED: _ClassVar[Item.State]
@@ -530,6 +530,7 @@ class Item(_message.Message):
     SAVED_FIELD_NUMBER: _ClassVar[int]
     CHILD_FIELD_NUMBER: _ClassVar[int]
     PARENT_FIELD_NUMBER: _ClassVar[int]
+    FAILURE_FIELD_NUMBER: _ClassVar[int]
     id: int
     lease: int
     queue: str
@@ -560,7 +561,26 @@ class Item(_message.Message):
     saved: Saved
     child: bool
     parent: JobId
-    def __init__(self, id: _Optional[int] = ..., lease: _Optional[int] = ..., queue: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., attempts: _Optional[int] = ..., last_error: _Optional[str] = ..., time_left: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., push_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., state: _Optional[_Union[Item.State, str]] = ..., body_lost: _Optional[bool] = ..., group: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., replace: _Optional[bool] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., worker: _Optional[str] = ..., waits_for: _Optional[int] = ..., topic: _Optional[str] = ..., first_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[_Union[Source, _Mapping]] = ..., move_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., suspect: _Optional[bool] = ..., max_attempts: _Optional[int] = ..., task: _Optional[str] = ..., saved: _Optional[_Union[Saved, _Mapping]] = ..., child: _Optional[bool] = ..., parent: _Optional[_Union[JobId, _Mapping]] = ...) -> None: ...
+    failure: Failure
+    def __init__(self, id: _Optional[int] = ..., lease: _Optional[int] = ..., queue: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., attempts: _Optional[int] = ..., last_error: _Optional[str] = ..., time_left: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., push_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., state: _Optional[_Union[Item.State, str]] = ..., body_lost: _Optional[bool] = ..., group: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., replace: _Optional[bool] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., worker: _Optional[str] = ..., waits_for: _Optional[int] = ..., topic: _Optional[str] = ..., first_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[_Union[Source, _Mapping]] = ..., move_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., suspect: _Optional[bool] = ..., max_attempts: _Optional[int] = ..., task: _Optional[str] = ..., saved: _Optional[_Union[Saved, _Mapping]] = ..., child: _Optional[bool] = ..., parent: _Optional[_Union[JobId, _Mapping]] = ..., failure: _Optional[_Union[Failure, _Mapping]] = ...) -> None: ...
+
+class Failure(_message.Message):
+    __slots__ = ("queue", "id", "task", "cause", "error", "attempts", "key")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    TASK_FIELD_NUMBER: _ClassVar[int]
+    CAUSE_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    id: int
+    task: str
+    cause: ItemFilter.Cause
+    error: str
+    attempts: int
+    key: str
+    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., task: _Optional[str] = ..., cause: _Optional[_Union[ItemFilter.Cause, str]] = ..., error: _Optional[str] = ..., attempts: _Optional[int] = ..., key: _Optional[str] = ...) -> None: ...
 
 class JobId(_message.Message):
     __slots__ = ("queue", "id")
@@ -571,18 +591,58 @@ class JobId(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ...) -> None: ...
 
 class Saved(_message.Message):
-    __slots__ = ("version", "checkpoint", "progress", "children", "wait")
+    __slots__ = ("version", "checkpoint", "progress", "children", "wait", "signals", "wait_for")
     VERSION_FIELD_NUMBER: _ClassVar[int]
     CHECKPOINT_FIELD_NUMBER: _ClassVar[int]
     PROGRESS_FIELD_NUMBER: _ClassVar[int]
     CHILDREN_FIELD_NUMBER: _ClassVar[int]
     WAIT_FIELD_NUMBER: _ClassVar[int]
+    SIGNALS_FIELD_NUMBER: _ClassVar[int]
+    WAIT_FOR_FIELD_NUMBER: _ClassVar[int]
     version: int
     checkpoint: bytes
     progress: Progress
     children: Children
     wait: int
-    def __init__(self, version: _Optional[int] = ..., checkpoint: _Optional[bytes] = ..., progress: _Optional[_Union[Progress, _Mapping]] = ..., children: _Optional[_Union[Children, _Mapping]] = ..., wait: _Optional[int] = ...) -> None: ...
+    signals: _containers.RepeatedCompositeFieldContainer[Signal]
+    wait_for: SignalWait
+    def __init__(self, version: _Optional[int] = ..., checkpoint: _Optional[bytes] = ..., progress: _Optional[_Union[Progress, _Mapping]] = ..., children: _Optional[_Union[Children, _Mapping]] = ..., wait: _Optional[int] = ..., signals: _Optional[_Iterable[_Union[Signal, _Mapping]]] = ..., wait_for: _Optional[_Union[SignalWait, _Mapping]] = ...) -> None: ...
+
+class Signal(_message.Message):
+    __slots__ = ("number", "name", "body", "sender", "send_time")
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    BODY_FIELD_NUMBER: _ClassVar[int]
+    SENDER_FIELD_NUMBER: _ClassVar[int]
+    SEND_TIME_FIELD_NUMBER: _ClassVar[int]
+    number: int
+    name: str
+    body: bytes
+    sender: str
+    send_time: _timestamp_pb2.Timestamp
+    def __init__(self, number: _Optional[int] = ..., name: _Optional[str] = ..., body: _Optional[bytes] = ..., sender: _Optional[str] = ..., send_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+
+class SignalWait(_message.Message):
+    __slots__ = ("name", "timeout", "end_time", "state")
+    class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        STATE_UNSPECIFIED: _ClassVar[SignalWait.State]
+        STATE_WAITING: _ClassVar[SignalWait.State]
+        STATE_SIGNALLED: _ClassVar[SignalWait.State]
+        STATE_TIMED_OUT: _ClassVar[SignalWait.State]
+    STATE_UNSPECIFIED: SignalWait.State
+    STATE_WAITING: SignalWait.State
+    STATE_SIGNALLED: SignalWait.State
+    STATE_TIMED_OUT: SignalWait.State
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    TIMEOUT_FIELD_NUMBER: _ClassVar[int]
+    END_TIME_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    timeout: _duration_pb2.Duration
+    end_time: _timestamp_pb2.Timestamp
+    state: SignalWait.State
+    def __init__(self, name: _Optional[str] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., state: _Optional[_Union[SignalWait.State, str]] = ...) -> None: ...
 
 class Progress(_message.Message):
     __slots__ = ("done", "total")
@@ -797,13 +857,15 @@ class CheckLeasesRequest(_message.Message):
     def __init__(self, leases: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class CheckLeasesResponse(_message.Message):
-    __slots__ = ("cancelled",)
+    __slots__ = ("cancelled", "lost")
     CANCELLED_FIELD_NUMBER: _ClassVar[int]
+    LOST_FIELD_NUMBER: _ClassVar[int]
     cancelled: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, cancelled: _Optional[_Iterable[int]] = ...) -> None: ...
+    lost: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, cancelled: _Optional[_Iterable[int]] = ..., lost: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class ReleaseRequest(_message.Message):
-    __slots__ = ("leases", "error", "delay", "untried", "dead", "queue", "ids", "snooze")
+    __slots__ = ("leases", "error", "delay", "untried", "dead", "queue", "ids", "snooze", "not_begun")
     LEASES_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     DELAY_FIELD_NUMBER: _ClassVar[int]
@@ -812,6 +874,7 @@ class ReleaseRequest(_message.Message):
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     IDS_FIELD_NUMBER: _ClassVar[int]
     SNOOZE_FIELD_NUMBER: _ClassVar[int]
+    NOT_BEGUN_FIELD_NUMBER: _ClassVar[int]
     leases: _containers.RepeatedScalarFieldContainer[int]
     error: str
     delay: _duration_pb2.Duration
@@ -820,7 +883,8 @@ class ReleaseRequest(_message.Message):
     queue: str
     ids: _containers.RepeatedScalarFieldContainer[int]
     snooze: bool
-    def __init__(self, leases: _Optional[_Iterable[int]] = ..., error: _Optional[str] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., untried: _Optional[bool] = ..., dead: _Optional[bool] = ..., queue: _Optional[str] = ..., ids: _Optional[_Iterable[int]] = ..., snooze: _Optional[bool] = ...) -> None: ...
+    not_begun: bool
+    def __init__(self, leases: _Optional[_Iterable[int]] = ..., error: _Optional[str] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., untried: _Optional[bool] = ..., dead: _Optional[bool] = ..., queue: _Optional[str] = ..., ids: _Optional[_Iterable[int]] = ..., snooze: _Optional[bool] = ..., not_begun: _Optional[bool] = ...) -> None: ...
 
 class ReleaseResponse(_message.Message):
     __slots__ = ("lost", "sequence")
@@ -831,7 +895,7 @@ class ReleaseResponse(_message.Message):
     def __init__(self, lost: _Optional[_Iterable[int]] = ..., sequence: _Optional[int] = ...) -> None: ...
 
 class SaveRequest(_message.Message):
-    __slots__ = ("lease", "version", "checkpoint", "progress", "children", "drop_results_through", "wait", "allow_siblings")
+    __slots__ = ("lease", "version", "checkpoint", "progress", "children", "drop_results_through", "wait", "allow_siblings", "finished_step", "wait_for", "read_signal")
     LEASE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     CHECKPOINT_FIELD_NUMBER: _ClassVar[int]
@@ -840,6 +904,9 @@ class SaveRequest(_message.Message):
     DROP_RESULTS_THROUGH_FIELD_NUMBER: _ClassVar[int]
     WAIT_FIELD_NUMBER: _ClassVar[int]
     ALLOW_SIBLINGS_FIELD_NUMBER: _ClassVar[int]
+    FINISHED_STEP_FIELD_NUMBER: _ClassVar[int]
+    WAIT_FOR_FIELD_NUMBER: _ClassVar[int]
+    READ_SIGNAL_FIELD_NUMBER: _ClassVar[int]
     lease: int
     version: int
     checkpoint: bytes
@@ -848,17 +915,22 @@ class SaveRequest(_message.Message):
     drop_results_through: int
     wait: int
     allow_siblings: bool
-    def __init__(self, lease: _Optional[int] = ..., version: _Optional[int] = ..., checkpoint: _Optional[bytes] = ..., progress: _Optional[_Union[Progress, _Mapping]] = ..., children: _Optional[_Iterable[_Union[Batch, _Mapping]]] = ..., drop_results_through: _Optional[int] = ..., wait: _Optional[int] = ..., allow_siblings: _Optional[bool] = ...) -> None: ...
+    finished_step: bool
+    wait_for: SignalWait
+    read_signal: int
+    def __init__(self, lease: _Optional[int] = ..., version: _Optional[int] = ..., checkpoint: _Optional[bytes] = ..., progress: _Optional[_Union[Progress, _Mapping]] = ..., children: _Optional[_Iterable[_Union[Batch, _Mapping]]] = ..., drop_results_through: _Optional[int] = ..., wait: _Optional[int] = ..., allow_siblings: _Optional[bool] = ..., finished_step: _Optional[bool] = ..., wait_for: _Optional[_Union[SignalWait, _Mapping]] = ..., read_signal: _Optional[int] = ...) -> None: ...
 
 class SaveResponse(_message.Message):
-    __slots__ = ("children", "sequence", "duplicate")
+    __slots__ = ("children", "sequence", "duplicate", "waits")
     CHILDREN_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
     DUPLICATE_FIELD_NUMBER: _ClassVar[int]
+    WAITS_FIELD_NUMBER: _ClassVar[int]
     children: Children
     sequence: int
     duplicate: bool
-    def __init__(self, children: _Optional[_Union[Children, _Mapping]] = ..., sequence: _Optional[int] = ..., duplicate: _Optional[bool] = ...) -> None: ...
+    waits: bool
+    def __init__(self, children: _Optional[_Union[Children, _Mapping]] = ..., sequence: _Optional[int] = ..., duplicate: _Optional[bool] = ..., waits: _Optional[bool] = ...) -> None: ...
 
 class ListResultsRequest(_message.Message):
     __slots__ = ("lease", "job", "after", "page_size")
@@ -873,16 +945,88 @@ class ListResultsRequest(_message.Message):
     def __init__(self, lease: _Optional[int] = ..., job: _Optional[_Union[JobId, _Mapping]] = ..., after: _Optional[int] = ..., page_size: _Optional[int] = ...) -> None: ...
 
 class ListResultsResponse(_message.Message):
-    __slots__ = ("results", "more", "children", "sequence")
+    __slots__ = ("results", "more", "children", "sequence", "first_failure")
     RESULTS_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
     CHILDREN_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    FIRST_FAILURE_FIELD_NUMBER: _ClassVar[int]
     results: _containers.RepeatedCompositeFieldContainer[ChildResult]
     more: bool
     children: Children
     sequence: int
-    def __init__(self, results: _Optional[_Iterable[_Union[ChildResult, _Mapping]]] = ..., more: _Optional[bool] = ..., children: _Optional[_Union[Children, _Mapping]] = ..., sequence: _Optional[int] = ...) -> None: ...
+    first_failure: Failure
+    def __init__(self, results: _Optional[_Iterable[_Union[ChildResult, _Mapping]]] = ..., more: _Optional[bool] = ..., children: _Optional[_Union[Children, _Mapping]] = ..., sequence: _Optional[int] = ..., first_failure: _Optional[_Union[Failure, _Mapping]] = ...) -> None: ...
+
+class SendSignalRequest(_message.Message):
+    __slots__ = ("queue", "id", "key", "name", "body", "text", "one_time_name")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    BODY_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    ONE_TIME_NAME_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    id: int
+    key: str
+    name: str
+    body: bytes
+    text: str
+    one_time_name: str
+    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., name: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., one_time_name: _Optional[str] = ...) -> None: ...
+
+class SendSignalResponse(_message.Message):
+    __slots__ = ("id", "ended_wait", "sequence", "duplicate")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    ENDED_WAIT_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    DUPLICATE_FIELD_NUMBER: _ClassVar[int]
+    id: int
+    ended_wait: bool
+    sequence: int
+    duplicate: bool
+    def __init__(self, id: _Optional[int] = ..., ended_wait: _Optional[bool] = ..., sequence: _Optional[int] = ..., duplicate: _Optional[bool] = ...) -> None: ...
+
+class ChangeFlowRequest(_message.Message):
+    __slots__ = ("queue", "id", "key", "action", "page_token")
+    class Action(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        ACTION_UNSPECIFIED: _ClassVar[ChangeFlowRequest.Action]
+        ACTION_CANCEL: _ClassVar[ChangeFlowRequest.Action]
+        ACTION_RETRY: _ClassVar[ChangeFlowRequest.Action]
+        ACTION_RESTART: _ClassVar[ChangeFlowRequest.Action]
+    ACTION_UNSPECIFIED: ChangeFlowRequest.Action
+    ACTION_CANCEL: ChangeFlowRequest.Action
+    ACTION_RETRY: ChangeFlowRequest.Action
+    ACTION_RESTART: ChangeFlowRequest.Action
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    ACTION_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    id: int
+    key: str
+    action: ChangeFlowRequest.Action
+    page_token: str
+    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., action: _Optional[_Union[ChangeFlowRequest.Action, str]] = ..., page_token: _Optional[str] = ...) -> None: ...
+
+class ChangeFlowResponse(_message.Message):
+    __slots__ = ("jobs", "descendants", "unreached", "gone", "next_page_token", "sequence")
+    JOBS_FIELD_NUMBER: _ClassVar[int]
+    DESCENDANTS_FIELD_NUMBER: _ClassVar[int]
+    UNREACHED_FIELD_NUMBER: _ClassVar[int]
+    GONE_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    jobs: int
+    descendants: int
+    unreached: int
+    gone: int
+    next_page_token: str
+    sequence: int
+    def __init__(self, jobs: _Optional[int] = ..., descendants: _Optional[int] = ..., unreached: _Optional[int] = ..., gone: _Optional[int] = ..., next_page_token: _Optional[str] = ..., sequence: _Optional[int] = ...) -> None: ...
 
 class ChildResult(_message.Message):
     __slots__ = ("number", "body", "body_lost")
@@ -895,7 +1039,7 @@ class ChildResult(_message.Message):
     def __init__(self, number: _Optional[int] = ..., body: _Optional[bytes] = ..., body_lost: _Optional[bool] = ...) -> None: ...
 
 class SetQueueRequest(_message.Message):
-    __slots__ = ("queue", "paused", "lease_duration", "max_attempts", "policy", "must_exist", "must_be_new", "annotations", "remove_annotations")
+    __slots__ = ("queue", "paused", "lease_duration", "max_attempts", "policy", "must_exist", "must_be_new", "annotations", "remove_annotations", "on_failure")
     class AnnotationsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -903,6 +1047,13 @@ class SetQueueRequest(_message.Message):
         key: str
         value: str
         def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    class OnFailureEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: bool
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[bool] = ...) -> None: ...
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     PAUSED_FIELD_NUMBER: _ClassVar[int]
     LEASE_DURATION_FIELD_NUMBER: _ClassVar[int]
@@ -912,6 +1063,7 @@ class SetQueueRequest(_message.Message):
     MUST_BE_NEW_FIELD_NUMBER: _ClassVar[int]
     ANNOTATIONS_FIELD_NUMBER: _ClassVar[int]
     REMOVE_ANNOTATIONS_FIELD_NUMBER: _ClassVar[int]
+    ON_FAILURE_FIELD_NUMBER: _ClassVar[int]
     queue: str
     paused: bool
     lease_duration: _duration_pb2.Duration
@@ -921,10 +1073,11 @@ class SetQueueRequest(_message.Message):
     must_be_new: bool
     annotations: _containers.ScalarMap[str, str]
     remove_annotations: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, queue: _Optional[str] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., must_exist: _Optional[bool] = ..., must_be_new: _Optional[bool] = ..., annotations: _Optional[_Mapping[str, str]] = ..., remove_annotations: _Optional[_Iterable[str]] = ...) -> None: ...
+    on_failure: _containers.ScalarMap[str, bool]
+    def __init__(self, queue: _Optional[str] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., must_exist: _Optional[bool] = ..., must_be_new: _Optional[bool] = ..., annotations: _Optional[_Mapping[str, str]] = ..., remove_annotations: _Optional[_Iterable[str]] = ..., on_failure: _Optional[_Mapping[str, bool]] = ...) -> None: ...
 
 class Policy(_message.Message):
-    __slots__ = ("max_items", "max_bytes", "max_leased", "max_per_hour", "max_leased_per_group", "retry_delay", "max_retry_delay", "retry_jitter", "keep_keys", "keep_dead", "rate", "max_age", "max_idle", "key_window", "dead_queue", "rate_per_group")
+    __slots__ = ("max_items", "max_bytes", "max_leased", "max_per_hour", "max_leased_per_group", "retry_delay", "max_retry_delay", "retry_jitter", "keep_keys", "keep_dead", "rate", "max_age", "max_idle", "key_window", "dead_queue", "rate_per_group", "exempt_wakes", "private_results")
     MAX_ITEMS_FIELD_NUMBER: _ClassVar[int]
     MAX_BYTES_FIELD_NUMBER: _ClassVar[int]
     MAX_LEASED_FIELD_NUMBER: _ClassVar[int]
@@ -941,6 +1094,8 @@ class Policy(_message.Message):
     KEY_WINDOW_FIELD_NUMBER: _ClassVar[int]
     DEAD_QUEUE_FIELD_NUMBER: _ClassVar[int]
     RATE_PER_GROUP_FIELD_NUMBER: _ClassVar[int]
+    EXEMPT_WAKES_FIELD_NUMBER: _ClassVar[int]
+    PRIVATE_RESULTS_FIELD_NUMBER: _ClassVar[int]
     max_items: int
     max_bytes: int
     max_leased: int
@@ -957,7 +1112,9 @@ class Policy(_message.Message):
     key_window: _duration_pb2.Duration
     dead_queue: str
     rate_per_group: Rate
-    def __init__(self, max_items: _Optional[int] = ..., max_bytes: _Optional[int] = ..., max_leased: _Optional[int] = ..., max_per_hour: _Optional[int] = ..., max_leased_per_group: _Optional[int] = ..., retry_delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_retry_delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., retry_jitter: _Optional[bool] = ..., keep_keys: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., keep_dead: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., rate: _Optional[_Union[Rate, _Mapping]] = ..., max_age: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_idle: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., key_window: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., dead_queue: _Optional[str] = ..., rate_per_group: _Optional[_Union[Rate, _Mapping]] = ...) -> None: ...
+    exempt_wakes: bool
+    private_results: bool
+    def __init__(self, max_items: _Optional[int] = ..., max_bytes: _Optional[int] = ..., max_leased: _Optional[int] = ..., max_per_hour: _Optional[int] = ..., max_leased_per_group: _Optional[int] = ..., retry_delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_retry_delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., retry_jitter: _Optional[bool] = ..., keep_keys: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., keep_dead: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., rate: _Optional[_Union[Rate, _Mapping]] = ..., max_age: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_idle: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., key_window: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., dead_queue: _Optional[str] = ..., rate_per_group: _Optional[_Union[Rate, _Mapping]] = ..., exempt_wakes: _Optional[bool] = ..., private_results: _Optional[bool] = ...) -> None: ...
 
 class Rate(_message.Message):
     __slots__ = ("count", "period")
@@ -976,7 +1133,7 @@ class SetQueueResponse(_message.Message):
     def __init__(self, queue: _Optional[_Union[Queue, _Mapping]] = ..., sequence: _Optional[int] = ...) -> None: ...
 
 class Queue(_message.Message):
-    __slots__ = ("name", "queue_id", "paused", "lease_duration", "max_attempts", "ready", "leased", "delayed", "dead", "policy", "bytes", "annotations", "children", "waiting_parents")
+    __slots__ = ("name", "queue_id", "paused", "lease_duration", "max_attempts", "ready", "leased", "delayed", "dead", "policy", "bytes", "annotations", "children", "waiting_parents", "waiting_for_signals", "on_failure")
     class AnnotationsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -998,6 +1155,8 @@ class Queue(_message.Message):
     ANNOTATIONS_FIELD_NUMBER: _ClassVar[int]
     CHILDREN_FIELD_NUMBER: _ClassVar[int]
     WAITING_PARENTS_FIELD_NUMBER: _ClassVar[int]
+    WAITING_FOR_SIGNALS_FIELD_NUMBER: _ClassVar[int]
+    ON_FAILURE_FIELD_NUMBER: _ClassVar[int]
     name: str
     queue_id: int
     paused: bool
@@ -1012,7 +1171,9 @@ class Queue(_message.Message):
     annotations: _containers.ScalarMap[str, str]
     children: int
     waiting_parents: int
-    def __init__(self, name: _Optional[str] = ..., queue_id: _Optional[int] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., ready: _Optional[int] = ..., leased: _Optional[int] = ..., delayed: _Optional[int] = ..., dead: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., bytes: _Optional[int] = ..., annotations: _Optional[_Mapping[str, str]] = ..., children: _Optional[int] = ..., waiting_parents: _Optional[int] = ...) -> None: ...
+    waiting_for_signals: int
+    on_failure: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, name: _Optional[str] = ..., queue_id: _Optional[int] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., ready: _Optional[int] = ..., leased: _Optional[int] = ..., delayed: _Optional[int] = ..., dead: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., bytes: _Optional[int] = ..., annotations: _Optional[_Mapping[str, str]] = ..., children: _Optional[int] = ..., waiting_parents: _Optional[int] = ..., waiting_for_signals: _Optional[int] = ..., on_failure: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class GetQueueRequest(_message.Message):
     __slots__ = ("queue",)
