@@ -902,21 +902,21 @@ type SignalWait struct {
 	// Output only: when the timeout ends.
 	EndTime time.Time `wire:"3"`
 	// Output only.
-	State State `wire:"4"`
+	State WaitState `wire:"4"`
 }
 
 // What has become of a wait. Only the first of a signal and the timeout counts.
-type State int32
+type WaitState int32
 
 const (
 	// No state is given.
-	StateUnspecified State = 0
+	WaitStateUnspecified WaitState = 0
 	// The job is not delivered.
-	StateWaiting State = 1
+	WaitStateWaiting WaitState = 1
 	// The first of Saved.signals with this name has ended it.
-	StateSignalled State = 2
+	WaitStateSignalled WaitState = 2
 	// Its time is over. A signal with this name has come later, and is for the next wait.
-	StateTimedOut State = 3
+	WaitStateTimedOut WaitState = 3
 )
 
 // Names one job.
@@ -1156,23 +1156,23 @@ type ChangeFlowRequest struct {
 	// For a cancel, all jobs with this key. Otherwise the newest one.
 	Key *string `wire:"3"`
 	// What is done.
-	Action Action `wire:"4"`
+	Action FlowAction `wire:"4"`
 	// The next_page_token of the call before; empty for the first call.
 	PageToken string `wire:"5"`
 }
 
 // What is done to the flow.
-type Action int32
+type FlowAction int32
 
 const (
 	// No action is given.
-	ActionUnspecified Action = 0
+	FlowActionUnspecified FlowAction = 0
 	// Cancels the job and its descendants, also those that start meanwhile. Only the job itself gets a failure handler.
-	ActionCancel Action = 1
+	FlowActionCancel FlowAction = 1
 	// Retries the dead descendants, the deepest first, and then the job if it is dead.
-	ActionRetry Action = 2
+	FlowActionRetry FlowAction = 2
 	// Only for a dead job: removes its descendants, its checkpoint and its results, and retries it from the start.
-	ActionRestart Action = 3
+	FlowActionRestart FlowAction = 3
 )
 
 // The response of ChangeFlow. Add up the counts of all calls.

@@ -21,6 +21,8 @@ _SCALARS = {
     _Field.TYPE_UINT64: "uint64",
 }
 _KNOWN = {"Duration": "*time.Duration", "Timestamp": "time.Time"}
+# Go has one scope for all messages, and the plain names of these enums are taken.
+_ENUM_PREFIXES = {"ftqueue.v1.SignalWait.State": "Wait", "ftqueue.v1.ChangeFlowRequest.Action": "Flow"}
 
 
 def package(calls: list[Any], commented: bytes) -> str:
@@ -92,12 +94,13 @@ def _struct(message: Any, notes: dict[str, str]) -> str:
 
 
 def _enum(enum: Any, notes: dict[str, str]) -> str:
+    prefix = _ENUM_PREFIXES.get(enum.full_name, "")
     values = "".join(
         _note(notes[f"{enum.full_name}.{value.name}"], "\t")
-        + f"\t{_name(value.name.lower())} {enum.name} = {value.number}\n"
+        + f"\t{prefix}{_name(value.name.lower())} {prefix}{enum.name} = {value.number}\n"
         for value in enum.values
     )
-    return f"{_note(notes[enum.full_name])}type {enum.name} int32\n\nconst (\n{values})\n"
+    return f"{_note(notes[enum.full_name])}type {prefix}{enum.name} int32\n\nconst (\n{values})\n"
 
 
 def _type(field: Any) -> str:
@@ -107,7 +110,7 @@ def _type(field: Any) -> str:
     if message and not api.inner(field):
         return _KNOWN[message.name]
     named = message or field.enum_type
-    kind = _name(named.name) if named else _SCALARS[field.type]
+    kind = _ENUM_PREFIXES.get(named.full_name, "") + _name(named.name) if named else _SCALARS[field.type]
     if field.is_repeated:
         return f"[]{kind}"
     return f"*{kind}" if field.has_presence and not api.option(field, "always_set") else kind

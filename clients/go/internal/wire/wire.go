@@ -25,9 +25,9 @@ type seconds struct {
 	Nanos int32 `wire:"2"`
 }
 
-type entry struct {
+type entry[V any] struct {
 	Key   string `wire:"1"`
-	Value string `wire:"2"`
+	Value V      `wire:"2"`
 }
 
 type field struct {
@@ -78,10 +78,9 @@ func (f field) write(data []byte, value reflect.Value) []byte {
 	case *time.Time:
 		return f.writeBytes(data, Marshal(&seconds{v.Unix(), int32(v.Nanosecond())}))
 	case *map[string]string:
-		for _, key := range slices.Sorted(maps.Keys(*v)) {
-			data = f.writeBytes(data, Marshal(&entry{key, (*v)[key]}))
-		}
-		return data
+		return writeMap(f, data, *v)
+	case *map[string]bool:
+		return writeMap(f, data, *v)
 	}
 	switch {
 	case value.Kind() == reflect.Pointer:
@@ -99,6 +98,13 @@ func (f field) write(data []byte, value reflect.Value) []byte {
 		return f.writeNumber(data, uint64(value.Int()<<1^value.Int()>>63))
 	}
 	return f.writeNumber(data, uint64(value.Int()))
+}
+
+func writeMap[V any](f field, data []byte, values map[string]V) []byte {
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		data = f.writeBytes(data, Marshal(&entry[V]{key, values[key]}))
+	}
+	return data
 }
 
 func (f field) writeNumber(data []byte, number uint64) []byte {
@@ -167,14 +173,22 @@ func (f field) read(content []byte, value reflect.Value) (err error) {
 		err = Unmarshal(content, &s)
 		*v = time.Unix(s.Whole, int64(s.Nanos))
 	case *map[string]string:
-		var e entry
-		if err = Unmarshal(content, &e); *v == nil {
-			*v = map[string]string{}
-		}
-		(*v)[e.Key] = e.Value
+		return readEntry(content, v)
+	case *map[string]bool:
+		return readEntry(content, v)
 	default:
 		return f.readByKind(content, value)
 	}
+	return err
+}
+
+func readEntry[V any](content []byte, values *map[string]V) error {
+	if *values == nil {
+		*values = map[string]V{}
+	}
+	var e entry[V]
+	err := Unmarshal(content, &e)
+	(*values)[e.Key] = e.Value
 	return err
 }
 
