@@ -16,14 +16,15 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
-    /// The address as a URI, which cannot hold the scope of an IPv6 address: `%2` in `[fe80::1%2]:7001`.
-    pub(super) fn origin(&self, scheme: &str) -> Uri {
-        let (before, scope_and_port) = self.host_and_port.split_once('%').unwrap_or_default();
-        let uri = match scope_and_port.split_once(']') {
-            Some((_, port)) => format!("{scheme}://{before}]{port}"),
-            None => format!("{scheme}://{}", self.host_and_port),
+    /// The URI that calls name. A TLS name replaces host and port, as in gRPC's own clients.
+    pub(super) fn origin(&self, scheme: &str, tls_name: Option<&str>) -> Uri {
+        let port = self.host_and_port.rfind(':').map_or("", |at| &self.host_and_port[at..]);
+        let uri = |host: &str, port| {
+            let (open, close) = if host.contains(':') { ("[", "]") } else { ("", "") };
+            format!("{scheme}://{open}{host}{close}{port}").parse().ok()
         };
-        uri.parse().expect("an endpoint is HOST:PORT")
+        let named = tls_name.and_then(|name| uri(name, ""));
+        named.or_else(|| uri(self.host(), port)).expect("an endpoint is HOST:PORT")
     }
 
     /// The host as a certificate names it: without port, brackets and scope.
@@ -107,12 +108,14 @@ mod tests {
             assert_eq!(text.parse::<Endpoint>().unwrap().to_string(), text);
         }
         let named: Endpoint = "a:1".parse().unwrap();
-        assert_eq!(named.origin("http"), "http://a:1");
+        assert_eq!(named.origin("http", None), "http://a:1");
+        assert_eq!(named.origin("https", Some("b")), "https://b");
+        assert_eq!(named.at(([127, 0, 0, 1], 1).into()).origin("http", None), "http://a:1");
         assert_eq!(named.at(([127, 0, 0, 1], 1).into()).host(), "a");
         let scoped = SocketAddrV6::new("fe80::1".parse().unwrap(), 7001, 0, 2);
         let scoped = Endpoint::from(SocketAddr::from(scoped));
         assert_eq!((scoped.as_str(), scoped.host()), ("[fe80::1%2]:7001", "fe80::1"));
-        assert_eq!(scoped.origin("https"), "https://[fe80::1]:7001");
+        assert_eq!(scoped.origin("https", None), "https://[fe80::1]:7001");
     }
 
     #[test]

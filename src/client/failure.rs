@@ -6,6 +6,7 @@ use std::error::Error;
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
+use super::foreign::{self, NotGrpc};
 use crate::model::operation::IntegerOp;
 
 /// What is known of an operation whose call failed.
@@ -66,7 +67,7 @@ pub(crate) struct Failure {
     pub metadata: BTreeMap<String, String>,
     /// What became of the operation.
     pub outcome: Outcome,
-    /// Whether no connection can be made until somebody corrects a token, a certificate or a TLS setting.
+    /// Whether no connection can be made until somebody corrects a token, a certificate, a TLS setting or a proxy.
     pub is_misconfigured: bool,
 }
 
@@ -76,9 +77,19 @@ impl Failure {
         Self::of_this_side(FailureCause::NotConnected, Code::Unavailable, "NOT_CONNECTED", message)
     }
 
-    /// The same, because of a token, a certificate or a TLS setting.
+    /// The same, because of a token, a certificate, a TLS setting or a proxy.
     pub(super) fn misconfigured(message: String) -> Self {
         Self { is_misconfigured: true, ..Self::not_connected(message) }
+    }
+
+    /// The call was sent, and no replica's response came back.
+    pub(super) fn lost(message: String) -> Self {
+        Self::of_this_side(
+            FailureCause::ConnectionLost,
+            Code::Unavailable,
+            "CONNECTION_LOST",
+            message,
+        )
     }
 
     /// The time was up before there was a connection.
@@ -131,12 +142,14 @@ impl Failure {
         // Only a status that was created locally has a source. One that the replica sent has none.
         match status.source() {
             Some(_) if was_not_processed(status) => Self::not_connected(deepest(status)),
-            Some(_) => Self::of_this_side(
-                FailureCause::ConnectionLost,
-                Code::Unavailable,
-                "CONNECTION_LOST",
-                format!("the connection was lost: {}", deepest(status)),
-            ),
+            Some(_) => chain(status)
+                .find_map(|error| match error.downcast_ref::<NotGrpc>() {
+                    Some(response) => Some(response.failure()),
+                    None => foreign::of_frame(error.downcast_ref()?),
+                })
+                .unwrap_or_else(|| {
+                    Self::lost(format!("the connection was lost: {}", deepest(status)))
+                }),
             None => Self::from_replica(status),
         }
     }
@@ -145,7 +158,10 @@ impl Failure {
         let details = status.get_details_error_info();
         let (reason, metadata) = match details {
             Some(info) => (info.reason, info.metadata.into_iter().collect()),
-            None => (String::new(), BTreeMap::new()),
+            None => match foreign::of_status(status) {
+                Some(failure) => return failure,
+                None => (String::new(), BTreeMap::new()),
+            },
         };
         let reason = if reason.is_empty() { code_name(status.code()).to_owned() } else { reason };
         Self {
@@ -188,9 +204,10 @@ impl Failure {
 
     /// Adjusts the failure for an earlier try that may have been executed: `NotExecuted` for this try says nothing about
     /// that one. Invalid arguments are the exception. An invalid request is invalid at every try, and a name that stands for
-    /// another operation never stands for this one.
+    /// another operation never stands for this one. But a request can be too large for only one of several proxies.
     pub(crate) fn after_unknown(mut self) -> Self {
-        if self.outcome == Outcome::NotExecuted && self.code != Code::InvalidArgument {
+        let is_invalid = self.code == Code::InvalidArgument && self.reason != foreign::TOO_LARGE;
+        if self.outcome == Outcome::NotExecuted && !is_invalid {
             self.outcome = Outcome::Unknown;
             if let Some(said) = self.metadata.get_mut("outcome") {
                 Outcome::Unknown.name().clone_into(said);

@@ -30,6 +30,7 @@ use super::codec::Encoded;
 use super::credentials::{Contents, Credentials};
 use super::endpoint::Endpoint;
 use super::failure::{Failure, deepest};
+use super::foreign::NotGrpc;
 use crate::net::proto::{StatusRequest, StatusResponse};
 use crate::net::tasks;
 use crate::net::tls::Stream;
@@ -50,7 +51,7 @@ pub(crate) struct Link {
 
 /// What a connection was opened with.
 struct Opened {
-    /// What calls name as their authority: the endpoint, whichever of its addresses this is.
+    /// What calls name as their authority: the endpoint or the TLS name, whichever address this is. Proxies route by it.
     origin: Uri,
     credentials: Contents,
     /// How many of the probes in `older.rs` its replica is known to pass.
@@ -111,6 +112,7 @@ impl Link {
             // Calls are small and wait for nothing, so no packet is held back.
             stream.set_nodelay(true).map_err(|error| failed(&error))?;
             let name = credentials.name.as_deref().unwrap_or_else(|| endpoint.host());
+            let given_name = credentials.name.as_deref();
             let credentials = credentials.read().await.map_err(Failure::misconfigured)?;
             let (scheme, stream) = match credentials.connector().map_err(Failure::misconfigured)? {
                 Some(tls) => ("https", tls.connect(name, stream).await),
@@ -126,7 +128,7 @@ impl Link {
             // The calls on the connection get the reason if it ends.
             tasks::spawn(async { drop(connection.await) });
             let opened = Arc::new(Opened {
-                origin: endpoint.origin(scheme),
+                origin: endpoint.origin(scheme, given_name),
                 credentials,
                 probes_passed: 0.into(),
             });
@@ -243,11 +245,11 @@ fn failed(error: &(dyn Error + 'static)) -> Failure {
 
 impl Service<Request<Body>> for Link {
     type Response = Response<Incoming>;
-    type Error = hyper::Error;
-    type Future = Pin<Box<dyn Future<Output = hyper::Result<Response<Incoming>>> + Send>>;
+    type Error = Box<dyn Error + Send + Sync>;
+    type Future = Pin<Box<dyn Future<Output = Result<Self::Response, Self::Error>> + Send>>;
 
     /// Always ready: a request on a closed connection fails, and says that it was not sent.
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<hyper::Result<()>> {
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {
         Poll::Ready(Ok(()))
     }
 
@@ -255,6 +257,7 @@ impl Service<Request<Body>> for Link {
         if let Some(token) = &self.opened.credentials.token {
             request.headers_mut().insert(AUTHORIZATION, token.clone());
         }
-        Box::pin(self.requests.send_request(request))
+        let response = self.requests.send_request(request);
+        Box::pin(async { Ok(NotGrpc::check(response.await?)?) })
     }
 }

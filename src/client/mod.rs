@@ -17,6 +17,7 @@ mod error;
 #[cfg(feature = "server")]
 mod everywhere;
 mod failure;
+mod foreign;
 mod host;
 mod learn;
 mod link;

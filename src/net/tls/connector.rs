@@ -69,6 +69,9 @@ fn why(error: &io::Error, name: &str) -> String {
     use CertificateError as Bad;
     match error.get_ref().and_then(|error| error.downcast_ref()) {
         Some(Error::InvalidMessage(_)) => "it does not speak TLS: leave out --tls-ca".to_owned(),
+        Some(Error::AlertReceived(rustls::AlertDescription::NoApplicationProtocol)) => {
+            "it does not speak HTTP/2: name a gRPC port, or turn HTTP/2 on in the proxy; see docs/operations/proxies.md".to_owned()
+        }
         Some(Error::InvalidCertificate(Bad::UnknownIssuer | Bad::BadSignature)) => {
             "its certificate is not signed by a CA in --tls-ca".to_owned()
         }
