@@ -3,9 +3,10 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, test } from "node:test";
+import { isDeepStrictEqual } from "node:util";
 import { newApp, owned, scratch, startCluster, until } from "./support.ts";
 
 // Each process and folder adds a listener for the exit.
@@ -20,6 +21,7 @@ async function prepare(handlers: Record<string, string>, options: object) {
   const program = `
     const { App } = await import(${JSON.stringify(new URL("../dist/index.js", import.meta.url))});
     const { execSync } = await import("node:child_process");
+    const { appendFileSync, existsSync } = await import("node:fs");
     const { setTimeout: sleep } = await import("node:timers/promises");
     const app = new App({ endpoints: "${cluster.endpoints}", queue: "${queue}" });
     const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
@@ -119,23 +121,61 @@ describe("a worker", { concurrency: true }, () => {
     });
   }
 
-  test("passes on a job that was there at a block, for as long as it cannot run that alone", async () => {
-    const options = { maxBlock: "2s", lease: "10s" };
-    const { app, jobs, start } = await prepare({ long: "hold", culprit: "() => block()", short: "() => {}" }, options);
+  test("ends only one worker for a job that blocks with no other beside it", async () => {
+    const { jobs, run } = await prepare({ culprit: "() => block()" }, { maxBlock: "1s" });
+    assert.deepEqual(await run(), [1, null]);
+    assert.deepEqual(await jobs(), { culprit: "DEAD 1" });
+  });
+
+  test("blames a lone job for a callback only the second time, because that can be anyone's", async () => {
+    const { jobs, run } = await prepare({ lone: "() => new Promise(() => setTimeout(block, 50))" }, { maxBlock: "1s" });
+    for (const lone of ["READY 0", "DEAD 1"]) {
+      assert.deepEqual(await run(), [1, null]);
+      assert.deepEqual(await jobs(), { lone });
+    }
+  });
+
+  test("gives back the jobs that wait behind a block, and does not begin them afterwards", async () => {
+    const handlers = {
+      long: "() => { while (!existsSync('open')) block(100); }",
+      waits: "() => appendFileSync('runs', 'x'), { maxAttempts: 1 }",
+    };
+    const { cwd, jobs, run } = await prepare(handlers, { untilEmpty: true });
+    const exit = run();
+    await until("it goes back", async () => isDeepStrictEqual(await jobs(), { long: "LEASED 1", waits: "READY 0" }));
+    writeFileSync(join(cwd, "open"), "");
+    assert.deepEqual(await exit, [0, null]);
+    assert.equal(readFileSync(join(cwd, "runs"), "utf8"), "x");
+  });
+
+  test("begins its shutdown timeout at a signal during a block, which costs only a suspect an attempt", async () => {
+    const deaf = "() => { process.kill(process.pid); block(); }";
+    const { jobs, run } = await prepare({ deaf }, { shutdownTimeout: "1s" });
+    for (const expected of [/^READY 0$/, /^(READY|DELAYED) 1$/]) {
+      assert.deepEqual(await run(), [1, null]);
+      assert.match((await jobs()).deaf ?? "", expected);
+    }
+  });
+
+  test("stops at a second signal during a block", async () => {
+    const deaf = "() => { for (;;) { process.kill(process.pid); block(2000); } }";
+    const { jobs, run } = await prepare({ deaf }, {});
+    assert.deepEqual(await run(), [1, null]);
+    assert.deepEqual(await jobs(), { deaf: "READY 0" });
+  });
+
+  test("finds a suspect that blocks although it could not run alone", async () => {
+    const { app, jobs, run } = await prepare({ long: "hold", culprit: "() => block()" }, { maxBlock: "2s" });
     const { queue } = app.task("any");
-    const { items } = await app.client.call("Receive", { queues: [queue], maxItems: 3, leaseDuration: "1h" });
-    const [long, culprit, short] = items.map(({ lease }) => [lease]);
+    const { items } = await app.client.call("Receive", { queues: [queue], maxItems: 2, leaseDuration: "1h" });
+    const [long, culprit] = items.map(({ lease }) => [lease]);
     await app.client.call("Release", { leases: long, untried: true });
-    const exit = once(start(), "exit");
+    const exit = run();
     await until("the long job runs", async () => (await jobs()).long === "LEASED 1");
     const error = "stopped, because the event loop was blocked: it runs alone next time";
     await app.client.call("Release", { leases: culprit, untried: true, error });
-    await until("it is passed on", async () => (await jobs()).culprit === "DELAYED 0");
-    await app.client.call("Release", { leases: short, untried: true });
-    await until("other jobs go on", async () => !(await jobs()).short);
-    await app.client.call("RemoveItems", { queue, ids: [1] });
     assert.deepEqual(await exit, [1, null]);
-    assert.deepEqual(await jobs(), { culprit: "DEAD 1" });
+    assert.deepEqual(await jobs(), { long: "READY 0", culprit: "DEAD 1" });
   });
 
   test("keeps its shutdown timeout although a job begins to block", async () => {

@@ -36,7 +36,6 @@ export class Attempt {
   /** Set if a parent wants its result. */
   readonly label?: string;
   readonly timeLimit: number;
-  readonly arrived = performance.now();
   readonly followUps = new Parcel();
   result?: Uint8Array;
   /** Ends with the function, which can ignore its signal. */
@@ -72,6 +71,10 @@ export class Attempt {
 
   get isSingle(): boolean {
     return this.task?.options.maxAttempts === 1 || this.item.maxAttempts === 1;
+  }
+
+  get isLast(): boolean {
+    return this.item.attempts >= Math.min(this.task?.options.maxAttempts || Infinity, this.item.maxAttempts || Infinity);
   }
 
   /** The task's last attempt ended without a release, as in a crash. The cluster knows only the queue's limit. */

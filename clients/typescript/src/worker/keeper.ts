@@ -2,7 +2,7 @@ import { Worker as Thread } from "node:worker_threads";
 import { CallError } from "../client/errors.js";
 import type { Settings } from "../client/settings.js";
 import type { ReceiveRequest, ReceiveResponse } from "../generated/api.js";
-import { abortTime, followPromises, LIMIT, type Mark, now, runAs, STATE } from "./marks.js";
+import { abortTime, claim, followPromises, LIMIT, type Mark, now, runAs, STATE } from "./marks.js";
 import { THREAD_CODE } from "./thread-code.js";
 import { inspector, type Watch } from "./watchdog.js";
 
@@ -19,6 +19,7 @@ export type Report =
   | { received: ReceiveResponse; marks: Mark[] }
   | { error: CallError }
   | { stop: bigint[]; why: "lost" | "cancelled" }
+  | { force: { isTimeout: boolean } }
   | { probe: string }
   | { noProbe: string };
 
@@ -37,7 +38,12 @@ export class Keeper {
   readonly #pulse = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT));
   #unwatch?: () => void;
 
-  constructor(settings: Settings, onStop: (lease: bigint, why: "lost" | "cancelled") => void, onCrash: (error: Error) => void) {
+  constructor(
+    settings: Settings,
+    onStop: (lease: bigint, why: "lost" | "cancelled") => void,
+    onForce: (isTimeout: boolean) => void,
+    onCrash: (error: Error) => void,
+  ) {
     // The process's flags can load instrumentation or a test runner, which the thread has no use for.
     this.#thread = new Thread(THREAD_CODE, { eval: true, workerData: settings, execArgv: [] });
     this.#thread.on("error", (cause) => {
@@ -45,6 +51,7 @@ export class Keeper {
     });
     this.#thread.on("message", (report: Report) => {
       if ("stop" in report) for (const lease of report.stop) onStop(lease, report.why);
+      else if ("force" in report) onForce(report.force.isTimeout);
       else if ("received" in report) {
         for (const [n, { lease }] of report.received.items.entries()) this.#marks.set(lease, report.marks[n]);
         this.#receiving?.resolve(report.received);
@@ -54,8 +61,8 @@ export class Keeper {
     });
   }
 
-  /** From now on, the thread ends the process if the event loop stays blocked. */
-  watch(maxBlock: number): void {
+  /** From now on, the thread ends the process if the event loop stays blocked. With a `shutdownTimeout`, it listens for signals. */
+  watch(maxBlock: number, shutdownTimeout?: number): void {
     const timer = setInterval(() => this.#beat(), PULSE_EVERY).unref();
     const unfollow = followPromises();
     this.#unwatch = () => {
@@ -63,7 +70,7 @@ export class Keeper {
       unfollow();
     };
     const isDebugged = Boolean(inspector()?.url());
-    this.#order({ watch: { pulse: this.#pulse, maxBlock, isDebugged } });
+    this.#order({ watch: { pulse: this.#pulse, maxBlock, isDebugged, shutdownTimeout } });
   }
 
   /** Returns the probe's URL. */
@@ -84,6 +91,12 @@ export class Keeper {
     const mark = this.#marks.get(lease);
     if (mark) mark[LIMIT] = now() + timeLimit;
     return runAs(mark, () => run(() => (mark ? abortTime(mark, timeLimit) - now() : 0)));
+  }
+
+  /** False if the watchdog has given the job back. */
+  claim(lease: bigint): boolean {
+    const mark = this.#marks.get(lease);
+    return !mark || claim(mark);
   }
 
   mark(lease: bigint, state: number): void {

@@ -10,7 +10,8 @@ export type Mark = Float64Array;
  * while it had neighbours. Only the watchdog writes these.
  */
 export const [STATE, LIMIT, ACTIVE, HELD_UP, DOUBT] = [0, 1, 2, 3, 4];
-const CELLS = 5;
+const CLAIMED = 5;
+const CELLS = 6;
 /** How long a job can block the event loop beyond its time limit. */
 export const PATIENCE = 10_000;
 
@@ -32,6 +33,11 @@ export function newMarks(count: number): Mark[] {
   if (!count) return [];
   const all = new Float64Array(new SharedArrayBuffer(count * CELLS * Float64Array.BYTES_PER_ELEMENT));
   return Array.from({ length: count }, (_, n) => all.subarray(n * CELLS, (n + 1) * CELLS));
+}
+
+/** True only once: for the main thread, which then begins the job, or for the watchdog, which gives it back. */
+export function claim({ buffer, byteOffset }: Mark): boolean {
+  return !Atomics.exchange(new Int32Array(buffer, byteOffset + CLAIMED * Float64Array.BYTES_PER_ELEMENT, 1), 0, 1);
 }
 
 /** Milliseconds on a clock that all threads share. `LIMIT` is such a time. */

@@ -5,10 +5,11 @@ import { Client } from "../client/client.js";
 import { isOutage } from "../client/errors.js";
 import type { ReceiveRequest, ReceiveResponse } from "../generated/api.js";
 import { chunks, MAX_JOBS } from "../tasks/items.js";
-import { sleep, within } from "../time.js";
+import { after, sleep, within } from "../time.js";
 import { serveHealth } from "./health.js";
 import type { Condition, Order, Report } from "./keeper.js";
 import { now } from "./marks.js";
+import { onOtherThread, onSignals } from "./signals.js";
 import { type Watch, Watchdog } from "./watchdog.js";
 
 const TICK = 100;
@@ -92,7 +93,21 @@ async function keepRenewing(): Promise<void> {
   for (; ; await sleep(TICK)) await renew([...held.keys()]);
 }
 
+/** The main thread gets the same signals, but only after a block. It could then neither time them nor tell two from an echo. */
+function watchSignals(shutdownTimeout: number): void {
+  const force = (isTimeout: boolean) => {
+    watchdog.stopAt = Math.min(watchdog.stopAt, now());
+    report({ force: { isTimeout } });
+  };
+  const first = () => {
+    condition.isStopping = true;
+    if (shutdownTimeout < Infinity) after(shutdownTimeout, () => force(true));
+  };
+  onSignals(first, () => force(false), onOtherThread);
+}
+
 async function keepWatching(watch: Watch): Promise<void> {
+  if (watch.shutdownTimeout !== undefined) watchSignals(watch.shutdownTimeout);
   const { why, culprit } = await watchdog.watch(watch);
   // Otherwise a Receive would get the released jobs again, and cost them an attempt.
   isEnding = true;

@@ -8,6 +8,7 @@ import { sleep, within } from "../time.js";
 import {
   ACTIVE,
   BLOCKED,
+  claim,
   DONE,
   DOUBT,
   deadline,
@@ -25,11 +26,11 @@ import {
 } from "./marks.js";
 
 const TICK = 100;
-// After this time of a block, the liveness probe fails.
+// After this time of a block, the liveness probe fails, and jobs that have not begun go back.
 const NOT_LIVE = 5000;
+const REMIND_EVERY = 60_000;
 const LAST_CALL = 3000;
 const LAST_WORDS = 1000;
-const FORCED = "during a forced stop";
 
 export interface Watch {
   /** Changes while the event loop runs. */
@@ -37,6 +38,8 @@ export interface Watch {
   maxBlock: number;
   /** A debugger's breakpoint blocks the event loop too. */
   isDebugged: boolean;
+  /** Set if the worker listens for signals itself. */
+  shutdownTimeout?: number;
 }
 
 interface Watched {
@@ -91,20 +94,28 @@ export class Watchdog {
       }
       // Only a guess: one job can call the code of another, as in a limiter that they share.
       const likely = this.#sample(active);
-      if (this.#blocked === NOT_LIVE)
+      if (this.#blocked % REMIND_EVERY === NOT_LIVE)
         say(
-          `the event loop has been blocked for 5 s, probably by ${likely?.title ?? "a callback"}: other jobs and signals wait for it`,
+          `the event loop has been blocked for ${this.#blocked / 1000} s, probably by ${likely?.title ?? "a callback"}: ` +
+            "the other running jobs wait for it. A timeLimit or maxBlock ends such a block",
         );
+      if (this.#blocked >= NOT_LIVE) {
+        const waiting = this.#withState(WAITING).filter(({ mark }) => claim(mark));
+        // If this fails, the main thread gives them back after the block.
+        void Promise.allSettled(this.#release(waiting, NOT_BEGUN));
+      }
       if (isDebugged) continue;
 
-      if (this.#blocked >= NOT_LIVE && now() > this.stopAt + NOT_LIVE) return { why: FORCED };
+      if (this.#blocked >= NOT_LIVE && now() > this.stopAt + NOT_LIVE) return { why: "during a forced stop" };
       // If no job is known to block, any can be the one.
       const limits = (likely ? [likely] : running).map(({ mark }) => deadline(mark));
       const isOverdue = (limit: number) =>
         limit < Infinity ? this.#blocked >= PATIENCE && now() > limit + PATIENCE : this.#blocked >= maxBlock;
       if (!(limits.length ? limits : [Infinity]).every(isOverdue)) continue;
       const why = limits.length && !limits.includes(Infinity) ? "beyond its time limit" : `for ${maxBlock / 1000} s (maxBlock)`;
-      return { why, culprit: running.length === 1 ? running.find((job) => job.isSuspect) : undefined };
+      // No single sign is certain: the code of other jobs, or of no job, can block too.
+      const signs = (job: Watched) => [job === likely, running.length === 1, job.isSuspect].filter(Boolean).length;
+      return { why, culprit: running.find((job) => signs(job) >= 2) };
     }
   }
 
@@ -115,26 +126,26 @@ export class Watchdog {
     if (culprit) say(`${culprit.title} failed: ${error}; no attempt follows`);
     else say(`the event loop is blocked ${why}, so this worker ends`);
 
-    const calls: Promise<unknown>[] = [];
-    const leasesOf = (jobs: Watched[]) =>
-      chunks(
-        jobs.filter((job) => job !== culprit).map((job) => job.lease),
-        MAX_JOBS,
-      );
-    const release = (state: number, request: ReleaseRequest) => {
-      for (const leases of leasesOf(this.#withState(state))) calls.push(this.client.call("Release", { ...request, leases }));
-    };
-    if (culprit) calls.push(this.client.call("Release", { leases: [culprit.lease], error, dead: true }));
-    for (const leases of leasesOf(this.#withState(DONE))) calls.push(this.client.call("Ack", { leases }));
-    release(WAITING, NOT_BEGUN);
-    const stopped = "stopped, because its worker had to end: the event loop was blocked";
-    release(RUNNING, { error: why === FORCED ? stopped : BLOCKED, untried: true });
-    release(ONCE, { error: stopped, dead: true });
+    const others = (state: number) => this.#withState(state).filter((job) => job !== culprit);
+    const { suspects = [], rest = [] } = Object.groupBy(others(RUNNING), (job) => (job.isSuspect ? "suspects" : "rest"));
+    const calls = [
+      ...this.#release(culprit ? [culprit] : [], { error, dead: true }),
+      ...leasesOf(others(DONE)).map((leases) => this.client.call("Ack", { leases })),
+      ...this.#release(others(WAITING), NOT_BEGUN),
+      ...this.#release(rest, { error: BLOCKED, untried: true }),
+      // Otherwise a job that is never found out would end workers for ever.
+      ...this.#release(suspects, { error: BLOCKED }),
+      ...this.#release(others(ONCE), { error: "stopped, because its worker had to end: the event loop was blocked", dead: true }),
+    ];
     await within(LAST_CALL, Promise.allSettled(calls));
     exitOnMainThread();
     await sleep(LAST_WORDS);
     // A native call, such as execSync, cannot be interrupted.
     process.kill(process.pid, "SIGKILL");
+  }
+
+  #release(jobs: Watched[], request: ReleaseRequest): Promise<unknown>[] {
+    return leasesOf(jobs).map((leases) => this.client.call("Release", { ...request, leases }));
   }
 
   #withState(...states: number[]): Watched[] {
@@ -148,6 +159,11 @@ export class Watchdog {
     const [job, samples = []] = counts.sort(([, one], [, other]) => other.length - one.length)[0] ?? [];
     return samples.length >= this.#samples.length / 10 ? job : undefined;
   }
+}
+
+function leasesOf(jobs: Watched[]): bigint[][] {
+  const leases = jobs.map((job) => job.lease);
+  return [...chunks(leases, MAX_JOBS)];
 }
 
 /** The logger and `console` both need the blocked thread. */

@@ -8,10 +8,10 @@ import type { Item } from "../generated/api.js";
 import { causes, Reject, refused, Wait } from "../tasks/endings.js";
 import { chunks, MAX_JOBS, MAX_QUEUES } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
-import { after, type Duration, MINUTE, millis, onAbort, within } from "../time.js";
+import { after, type Duration, millis, onAbort, within } from "../time.js";
 import { Attempt, GRACE, Stop } from "./attempt.js";
 import { Keeper } from "./keeper.js";
-import { BLOCKED, DONE, isSuspect, NOT_BEGUN, now, ONCE, RUNNING } from "./marks.js";
+import { DONE, isSuspect, NOT_BEGUN, now, ONCE, RUNNING } from "./marks.js";
 import { isFault, judge, oneLine, STILL_RUNS } from "./outcome.js";
 import { Pace } from "./pace.js";
 import { Settler } from "./settler.js";
@@ -22,10 +22,9 @@ const WAIT = 2000;
 const LAST_CALL = 3000;
 // The wait of a Receive that does not name all queues.
 const POLL = 500;
-// How long a suspect waits for other jobs. One of them may never end.
+// How long a suspect waits for other jobs, and then how long they wait for it. Either may never end.
 const CLEARING = 30_000;
-const LONGEST_CLEARING = 10 * MINUTE;
-// The delay of a suspect that this worker leaves to another.
+// The delay of a job that this worker leaves to another.
 const PASS_ON = 5000;
 
 export interface WorkOptions {
@@ -49,7 +48,7 @@ export interface WorkOptions {
   force?: AbortSignal;
   /** How long jobs have to finish in a graceful shutdown. Then they are stopped, as by `force`. Default: no limit. */
   shutdownTimeout?: Duration;
-  /** How long a job without a `timeLimit` can block the event loop before the process ends: from 1 s, or 0 for ever. Default: 10 minutes. */
+  /** How long a job without a `timeLimit` can block the event loop before the process ends: from 1 s. Default, or 0: no limit. */
   maxBlock?: Duration;
   /** The `HOST:PORT` at which it answers `/livez` and `/readyz` over HTTP. By default it does not listen. */
   health?: string;
@@ -88,6 +87,8 @@ export class Worker {
   readonly #draining = new AbortController();
   readonly #ended = new AbortController();
   #changed = Promise.withResolvers<void>();
+  /** The latest suspect that has begun. */
+  #suspect?: Attempt;
   #receiving?: Promise<unknown>;
   #cancelDeadline?: () => void;
   #isForced = false;
@@ -108,7 +109,7 @@ export class Worker {
     if (!Number.isInteger(this.#concurrency) || this.#concurrency < 1)
       throw new RangeError("concurrency is a whole number from 1");
     this.#shutdownTimeout = millis(options.shutdownTimeout ?? Infinity);
-    this.#maxBlock = millis(options.maxBlock ?? 10 * MINUTE) || Infinity;
+    this.#maxBlock = millis(options.maxBlock ?? 0) || Infinity;
     if (this.#maxBlock < 1000) throw new RangeError('maxBlock is at least "1s", or 0 for no limit');
     setMaxListeners(0, this.#ended.signal);
     this.#pace = new Pace(millis(options.maxBackoff ?? 0), app.logger);
@@ -118,7 +119,8 @@ export class Worker {
       this.#failure ??= error;
       this.#force();
     };
-    this.#keeper = new Keeper(app.client.settings, (lease, why) => this.#held.get(lease)?.stop(why), onCrash);
+    const onForce = (isTimeout: boolean) => this.#force(isTimeout);
+    this.#keeper = new Keeper(app.client.settings, (lease, why) => this.stopJob(lease, why), onForce, onCrash);
   }
 
   async run(): Promise<void> {
@@ -178,16 +180,13 @@ export class Worker {
     if (this.#isDraining) return;
     this.#draining.abort();
     this.#keeper?.tell({ isStopping: true, stopAt: now() + this.#shutdownTimeout });
-    if (this.#shutdownTimeout < Infinity) {
-      this.#cancelDeadline = after(this.#shutdownTimeout, () => {
-        if (this.#held.size) this.app.logger.warn("the shutdown timeout has passed: stopping the running jobs");
-        this.#force();
-      });
-    }
+    if (this.#shutdownTimeout < Infinity) this.#cancelDeadline = after(this.#shutdownTimeout, () => this.#force(true));
     this.#wake();
   }
 
-  #force(): void {
+  #force(isTimeout = false): void {
+    if (isTimeout && !this.#isForced && this.#held.size)
+      this.app.logger.warn("the shutdown timeout has passed: stopping the running jobs");
     this.#isForced = true;
     this.#drain();
     for (const attempt of this.#held.values()) attempt.stop("forced");
@@ -220,7 +219,7 @@ export class Worker {
 
   async #work(): Promise<void> {
     const { acks, blocked } = this.#settler;
-    this.#keeper?.watch(this.#maxBlock);
+    this.#keeper?.watch(this.#maxBlock, this.options.signal ? undefined : this.#shutdownTimeout);
     if (this.#keeper && this.options.health)
       this.app.logger.info(`health probe at ${await this.#keeper.serveHealth(this.options.health)}`);
     await this.#settler.persist(() => this.#begin(), this.#draining.signal);
@@ -246,8 +245,9 @@ export class Worker {
       this.#receiving = receiving.catch(() => {});
       const items = await receiving;
       this.#stopEarlier(items ?? []);
-      const attempts = (items ?? []).map((item) => new Attempt(this.app, item));
+      let attempts = (items ?? []).map((item) => new Attempt(this.app, item));
       for (const attempt of attempts) this.#held.set(attempt.item.lease, attempt);
+      if (this.#hasSuspect) attempts = await this.#passOnFragile(attempts);
       suspect = attempts.find(({ item, isSpent }) => isSuspect(item) && !isSpent);
       if (suspect) await this.#isolate(suspect, attempts);
       else for (const attempt of attempts) void this.#start(attempt);
@@ -290,19 +290,27 @@ export class Worker {
   async #isolate(suspect: Attempt, received: Attempt[]): Promise<void> {
     this.app.logger.warn(oneLine(`${suspect} may end its worker, so it runs alone`));
     await this.#giveBack(received.filter((attempt) => attempt !== suspect));
-    const mustBeAlone = suspect.item.lastError === BLOCKED;
-    await this.#until(() => this.#held.size === 1 || this.#isDraining, mustBeAlone ? this.#clearing(suspect) : CLEARING);
-    // Beside other jobs, a second block would show no culprit, and so a third worker would end.
-    if (mustBeAlone && this.#held.size > 1) return this.#giveBack([suspect], PASS_ON);
+    await this.#until(() => this.#held.size === 1 || this.#isDraining, CLEARING);
+    this.#suspect = suspect;
     void this.#start(suspect);
-    await this.#until(() => !this.#held.has(suspect.item.lease) || this.#settler.blocked.has(suspect) || this.#isDraining);
+    const isOver = () => !this.#hasSuspect || this.#isDraining;
+    // With `untilEmpty`, a job that is passed on would be left behind.
+    await this.#until(isOver, this.options.untilEmpty ? Infinity : CLEARING);
+    if (!isOver()) this.app.logger.warn(oneLine(`${suspect} still runs after 30 s, so other jobs go on beside it`));
   }
 
-  /** The wait grows with the suspect's age, so that it also runs where all jobs are long. One endless job causes no further wait. */
-  #clearing({ item }: Attempt): number {
-    const most = Math.min(Math.max((Date.now() - Number(item.pushTime ?? 0)) / 10, CLEARING), LONGEST_CLEARING);
-    const [oldest] = this.#held.values();
-    return most - (performance.now() - (oldest?.arrived ?? 0));
+  get #hasSuspect(): boolean {
+    const suspect = this.#suspect;
+    return suspect !== undefined && this.#held.has(suspect.item.lease) && !this.#settler.blocked.has(suspect);
+  }
+
+  /** Returns the jobs that can run beside a suspect. Its crash must neither kill a job, nor cost one a third attempt in a row. */
+  async #passOnFragile(received: Attempt[]): Promise<Attempt[]> {
+    const fragile = received.filter(({ item, isLast }) => isLast || isSuspect(item));
+    await this.#giveBack(fragile, PASS_ON);
+    // A backlog of such jobs must not keep the cluster busy.
+    if (fragile.length && fragile.length === received.length) await this.#until(() => !this.#hasSuspect, POLL);
+    return received.filter((attempt) => !fragile.includes(attempt));
   }
 
   async #giveBack(attempts: Attempt[], delay?: number): Promise<void> {
@@ -314,7 +322,8 @@ export class Worker {
     this.#pace.started();
     // Each job begins in a turn of its own, so that a blocking one does not use up the time limit of the next.
     await nextTurn();
-    if (this.#isDraining || attempt.stopped) return this.#giveBack([attempt]);
+    if (this.#isDraining || attempt.stopped || this.#keeper?.claim(attempt.item.lease) === false)
+      return this.#giveBack([attempt]);
     try {
       await this.#finish(attempt);
     } catch (thrown) {
