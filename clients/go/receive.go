@@ -2,6 +2,7 @@ package ftqueue
 
 import (
 	"errors"
+	"log/slog"
 	"math"
 	"slices"
 	"time"
@@ -15,8 +16,10 @@ const (
 	longPoll, poll = 8 * time.Second, 500 * time.Millisecond
 	// How long new jobs have to end before the next Receive. Short ones then share it, with their acks.
 	linger = time.Millisecond
-	// How long a suspect waits for other jobs. One of them may never end, or wait for the suspect.
+	// How long a suspect waits for other jobs, and then how long they wait for it. Either may never end, or wait for the other.
 	clearing = 30 * time.Second
+	// The delay of a job that this worker leaves to another.
+	passOn = 5 * time.Second
 	// How many different jobs must fail in a row for MaxBackoff.
 	suspicious = 3
 )
@@ -60,7 +63,7 @@ func (w *Worker) receiveAll(queues []string, untilEmpty bool) error {
 		case err != nil:
 			return err
 		case len(items) > 0:
-			hadSuspect = w.take(items)
+			hadSuspect = w.take(w.passOnFragile(items), untilEmpty)
 		case untilEmpty && wasIdle:
 			return nil
 		case untilEmpty:
@@ -108,14 +111,41 @@ func (w *Worker) receive(queues []string, most int, wait time.Duration) ([]api.I
 	return items, nil
 }
 
+// hasSuspect needs the mutex.
+func (w *Worker) hasSuspect() bool { return w.suspect != nil && !w.suspect.hasEnded }
+
+// passOnFragile returns the jobs that can begin now. The crash of a running suspect must neither kill a job, nor cost one a third attempt in a row.
+func (w *Worker) passOnFragile(items []api.Item) []api.Item {
+	w.mu.Lock()
+	hasSuspect := w.hasSuspect()
+	w.mu.Unlock()
+	if !hasSuspect {
+		return items
+	}
+	var fragile, rest []api.Item
+	for _, item := range items {
+		if job := (Job{Item: item, handler: w.handlerOf(&item)}); item.Suspect || job.IsLastAttempt() {
+			fragile = append(fragile, item)
+		} else {
+			rest = append(rest, item)
+		}
+	}
+	w.giveBack(new(passOn), fragile...)
+	if len(rest) == 0 {
+		// A backlog of such jobs must not keep the cluster busy.
+		w.await(w.accepting, poll, func() bool { return !w.hasSuspect() })
+	}
+	return rest
+}
+
 // take starts the jobs of a Receive, and reports whether one was a suspect.
-func (w *Worker) take(items []api.Item) bool {
+func (w *Worker) take(items []api.Item, untilEmpty bool) bool {
 	suspect := slices.IndexFunc(items, func(item api.Item) bool { return item.Suspect && !w.handlerOf(&item).isSpent(item.Attempts) })
 	switch {
 	case w.accepting.Err() != nil:
-		w.giveBack(items...)
+		w.giveBack(nil, items...)
 	case suspect >= 0:
-		w.runAlone(items[suspect], slices.Concat(items[:suspect], items[suspect+1:]))
+		w.runAlone(items[suspect], slices.Concat(items[:suspect], items[suspect+1:]), untilEmpty)
 	default:
 		for _, item := range items {
 			w.start(w.newJob(item))
@@ -126,23 +156,33 @@ func (w *Worker) take(items []api.Item) bool {
 }
 
 // runAlone holds no other job beside a suspect, because a crash costs each held job an attempt.
-func (w *Worker) runAlone(suspect api.Item, others []api.Item) {
+func (w *Worker) runAlone(suspect api.Item, others []api.Item, untilEmpty bool) {
 	ctx, job := w.newJob(suspect)
-	w.giveBack(others...)
+	job.log(slog.LevelWarn, "it may end its worker, so it runs alone")
+	w.giveBack(nil, others...)
 	w.await(w.accepting, clearing, func() bool { return w.held == 0 })
 	if w.accepting.Err() != nil || ctx.Err() != nil {
 		w.keeper.drop(job)
-		w.giveBack(suspect)
+		w.giveBack(nil, suspect)
 		return
 	}
+	w.update(func() { w.suspect = job })
 	w.start(ctx, job)
-	w.await(w.accepting, forever, func() bool { return job.hasEnded })
+	limit, hasEnded := clearing, false
+	// A job that is passed on would be left behind.
+	if untilEmpty {
+		limit = forever
+	}
+	w.await(w.accepting, limit, func() bool { hasEnded = job.hasEnded; return hasEnded })
+	if !hasEnded && w.accepting.Err() == nil {
+		job.log(slog.LevelWarn, "it still runs after 30 s, so other jobs go on beside it")
+	}
 }
 
 // giveBack releases jobs that have not begun.
-func (w *Worker) giveBack(items ...api.Item) {
+func (w *Worker) giveBack(delay *time.Duration, items ...api.Item) {
 	if len(items) > 0 {
-		w.release(api.ReleaseRequest{Leases: leasesOf(items), Untried: true})
+		w.release(api.ReleaseRequest{Leases: leasesOf(items), Untried: true, Delay: delay})
 	}
 }
 

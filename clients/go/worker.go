@@ -69,6 +69,8 @@ type Worker struct {
 	running, held, settled int
 	// The attempts that are over, but whose functions still run.
 	hung []*Job
+	// The latest suspect that has begun.
+	suspect *Job
 	// When the latest job took its slot.
 	lastStart time.Time
 	// By queue, how many held jobs wait for space for their follow-ups.

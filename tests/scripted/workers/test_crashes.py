@@ -67,6 +67,26 @@ def test_jobs_run_side_by_side_again_after_suspects(bench):
     assert sorted(bench.notes("end")) == [("end", id, 3) for id in suspects]
 
 
+@only("go", "typescript")
+def test_other_jobs_go_on_beside_a_long_suspect_unless_its_crash_could_kill_them(bench):
+    [last] = bench.send("sleep")
+    for _ in range(4):
+        bench.client.release(take(bench, 1, lease=60), error="busy", delay=0)
+    long, second = bench.send("hold", priority=2) + bench.send("sleep", priority=1)
+    for _ in range(2):
+        bench.client.receive(QUEUE, max_items=2, lease=1)
+        bench.until("the leases have ended", lambda: len(bench.jobs("ready")) == 3)
+    [healthy] = bench.send("sleep", priority=-1)
+    bench.start()
+    bench.until("the healthy job is done", bench.done)
+    assert bench.begun() == [long, healthy]
+    assert "so it runs alone" in bench.log()
+    assert "other jobs go on beside it" in bench.log()
+    bench.open()
+    assert bench.until_settled() == []
+    assert {("end", last, 5), ("end", second, 3)} < set(bench.notes("end"))
+
+
 def test_a_single_attempt_is_not_repeated_after_a_crash(bench):
     bench.set(lease=4, max_attempts=1)
     ids = bench.send("hold")
