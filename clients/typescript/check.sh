@@ -48,10 +48,26 @@ run_tests() {
         tee "$scratch/output"
 }
 
+# The oldest Node that the package supports, and the newest. These tests cover what depends on Node's version:
+# HTTP/2 and TLS, the second thread, promise hooks, the inspector, signals, and both module systems.
+other_node() (
+    conda_install "$node_tools/../node-$1" "nodejs=$1" || exit
+    PATH=$node_tools/../node-$1/bin:$PATH
+    local names=("TLS checks the name" "a nested flow" "seeded values" "import and require" "ends only one worker" "a second signal")
+    node --experimental-strip-types --test --test-reporter=tap --test-timeout=500000 --test-force-exit \
+        "${names[@]/#/--test-name-pattern=}" tests/{client,worker,values,package,blocks}.test.ts >"$scratch/other" &&
+        for name in "${names[@]}"; do grep -q "^ *ok .*$name" "$scratch/other" || { echo "no test: $name" && exit 1; }; done && exit
+    cat "$scratch/other"
+    exit 1
+)
+
 check biome ci --colors=off --error-on-warnings
 check tsc --noEmit
 check tsc --project tests
 check run_tests "$@"
+if [ $# = 0 ]; then
+    for version in 22.12.0 26.10.0; do check other_node "$version"; done
+fi
 
 echo "$((passed + $(grep -c '^✔' "$scratch/output" || true))) passed, $failed failed"
 [ "$failed" = 0 ]
