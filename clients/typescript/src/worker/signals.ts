@@ -36,7 +36,7 @@ function onMainThread(listener: () => void): () => void {
 
 /**
  * No public API gives a signal to another thread, or shows one that waits for a blocked event loop. But libuv tells
- * each thread that watches a signal, and the deprecated `process.binding` still has its watcher. The main thread's listeners stay.
+ * each thread that watches a signal, and Node 22 has its watcher in the deprecated `process.binding`.
  */
 export function onOtherThread(listener: () => void): () => void {
   const watchers: { close(): void }[] = [];
@@ -49,7 +49,7 @@ export function onOtherThread(listener: () => void): () => void {
       watchers.push(watcher);
     }
   } catch {
-    // Node's permission model forbids it. A signal then waits until the block ends.
+    // Node 26 lacks it, and the permission model forbids it. A signal then waits until the block ends.
   }
   return () => {
     for (const watcher of watchers) watcher.close();
