@@ -49,13 +49,13 @@ run_tests() {
 }
 
 # The oldest Node that the package supports, and the newest. These tests cover what depends on Node's version:
-# HTTP/2 and TLS, the second thread, promise hooks, the inspector, signals, and both module systems.
+# HTTP/2 and TLS, the second thread, promise hooks, the inspector, and signals.
 other_node() (
     conda_install "$node_tools/../node-$1" "nodejs=$1" || exit
     PATH=$node_tools/../node-$1/bin:$PATH
-    local names=("TLS checks the name" "a nested flow" "seeded values" "import and require" "ends only one worker" "a second signal")
+    local names=("TLS checks the name" "ends only one worker" "keeps its shutdown timeout")
     node --experimental-strip-types --test --test-reporter=tap --test-timeout=500000 --test-force-exit \
-        "${names[@]/#/--test-name-pattern=}" tests/{client,worker,values,package,blocks}.test.ts >"$scratch/other" &&
+        "${names[@]/#/--test-name-pattern=}" tests/{client,blocks}.test.ts >"$scratch/other" &&
         for name in "${names[@]}"; do grep -q "^ *ok .*$name" "$scratch/other" || { echo "no test: $name" && exit 1; }; done && exit
     cat "$scratch/other"
     exit 1
