@@ -1,13 +1,13 @@
 """What a test sees of a job."""
 
 import dataclasses
-import inspect
 import json
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any
 
 from .._flows.values import BATCH
+from .._json.hints import signature_of
 from .._plain import convert
 from .._tasks.arguments import HEADER
 from .._tasks.events import matches
@@ -87,5 +87,5 @@ def _arguments(entry: Entry, task: Any) -> dict[str, Any]:
     if task is None:
         return plain
     context = [None] * task.takes_context
-    named = inspect.signature(task.func).bind_partial(*context, *plain["args"]).arguments
+    named = signature_of(task.func).bind_partial(*context, *plain["args"]).arguments
     return {**dict(list(named.items())[len(context) :]), **plain["kwargs"]}

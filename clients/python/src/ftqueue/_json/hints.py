@@ -11,9 +11,10 @@ from collections import abc
 from collections.abc import Callable, Iterable
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
-from typing import Any
+from typing import Any, TypeVar
 from uuid import UUID
 
+T = TypeVar("T")
 ATOMS = frozenset([str, int, float, bool, types.NoneType])
 # By class: how to write a value, how to read it, and from which types of JSON. A datetime is also a date.
 SCALARS: dict[type, tuple[Callable[[Any], object], Callable[[Any], object], tuple[type, ...]]] = {
@@ -111,7 +112,9 @@ def class_hints(kind: Any) -> dict[str, Any]:
     for base in reversed(kind.__mro__):
         if not base.__module__.startswith("pydantic."):
             names = _names_of_module(base) | {base.__name__: base}
-            hints |= {name: resolve(each, names) for name, each in inspect.get_annotations(base).items()}
+            hints |= {
+                name: resolve(each, names) for name, each in _leniently(inspect.get_annotations, base, "format").items()
+            }
     if is_model(kind):
         hints |= {name: resolve(field.annotation, {}) for name, field in kind.model_fields.items()}
     return hints
@@ -123,9 +126,28 @@ def init_hints(kind: Any) -> dict[str, Any]:
     hints = {}
     for field in dataclasses.fields(kind):
         if field.init:
-            owner = next((base for base in kind.__mro__ if field.name in inspect.get_annotations(base)), kind)
+            owners = (it for it in kind.__mro__ if field.name in _leniently(inspect.get_annotations, it, "format"))
+            owner = next(owners, kind)
             hints[field.name] = resolve(field.type, _names_of_module(owner) | {owner.__name__: owner})
     return hints
+
+
+def signature_of(function: Callable[..., object], *, follow_wrapped: bool = True) -> inspect.Signature:
+    """`inspect.signature`, but no annotation makes it fail. `resolve` evaluates them."""
+    read = functools.partial(inspect.signature, follow_wrapped=follow_wrapped)
+    return _leniently(read, function, "annotation_format")
+
+
+def _leniently(read: Callable[..., T], owner: object, keyword: str) -> T:
+    """Since Python 3.14, reading annotations evaluates them. A name can be defined later, or only for type checkers."""
+    if sys.version_info >= (3, 14):
+        from annotationlib import Format
+
+        try:
+            return read(owner, **{keyword: Format.FORWARDREF})
+        except Exception:  # noqa: BLE001 - that format forgives only unknown names, and not `module.unknown`
+            return read(owner, **{keyword: Format.STRING})
+    return read(owner)
 
 
 def names_of_function(function: Callable[..., object]) -> dict[str, Any]:

@@ -13,7 +13,6 @@ Beside the notes of an event stands `"event": true`. docs/reference/python-argum
 """
 
 import functools
-import inspect
 import json
 import logging
 import math
@@ -21,7 +20,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from .._flows.values import BATCH, LABEL
-from .._json.hints import ATOMS, exceeds_json, names_of_function, resolve
+from .._json.hints import ATOMS, exceeds_json, names_of_function, resolve, signature_of
 from .._json.load import MISFITS, expect, load_argument
 from .._json.notes import parse, to_text
 from .._json.read import Reader
@@ -127,7 +126,7 @@ class Codec:
     @functools.cached_property
     def _annotations(self) -> dict[str, Any]:
         try:
-            signature = inspect.signature(self._function)
+            signature = signature_of(self._function)
         except ValueError:
             # A step can be a built-in function.
             return {}

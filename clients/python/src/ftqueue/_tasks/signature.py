@@ -6,6 +6,7 @@ import logging
 import re
 from collections.abc import Callable
 
+from .._json.hints import signature_of
 from .job import Job, Reject
 
 log = logging.getLogger("ftqueue")
@@ -19,7 +20,7 @@ def signature_without_job(function: Callable[..., object], name: str) -> inspect
     if is_generator(function):
         raise TypeError(f"the task {name} cannot be a generator")
     warn_of_wrapped_generator(function, name)
-    parameters = list(inspect.signature(function).parameters.values())
+    parameters = list(signature_of(function).parameters.values())
     if not parameters or parameters[0].kind > inspect.Parameter.POSITIONAL_OR_KEYWORD:
         raise TypeError(f"the first parameter of the task {name} must take the job, as in def {name}(job, ...)")
     if any(each.kind in (each.POSITIONAL_ONLY, each.VAR_POSITIONAL) for each in parameters[1:]):
@@ -54,7 +55,7 @@ def check_ran(returned: object, name: str) -> None:
 
 def _looks_like_job(first: inspect.Parameter, function: Callable[..., object]) -> bool:
     """Any name is allowed, so this is a guess. One sign is enough: the annotation, the name or the use."""
-    hint = first.annotation
+    hint = getattr(first.annotation, "__forward_arg__", first.annotation)
     text = "" if hint is first.empty else getattr(hint, "__name__", str(hint))
     if hint in (Job, object) or re.search(r"Job|\bAny\b", f"{hint}"):
         return True

@@ -13,6 +13,7 @@ from django.tasks.signals import task_finished, task_started
 from django.utils import timezone
 
 from .. import Job
+from .._json.hints import signature_of
 from .._tasks.causes import only_retries
 from .._tasks.misfit import misfit
 from .._tasks.signature import check_ran
@@ -54,7 +55,7 @@ def new_result(task: Task, id: str, args: Sequence[Any], kwargs: Mapping[str, An
     """Raises TypeError if the arguments are not JSON, or do not fit the function."""
     context = [None] if task.takes_context else []
     try:
-        inspect.signature(task.func, follow_wrapped=False).bind(*context, *args, **kwargs)
+        signature_of(task.func, follow_wrapped=False).bind(*context, *args, **kwargs)
     except TypeError as error:
         raise TypeError(f"wrong arguments for {task.module_path}: {error}") from None
     return blank(task, id, args, kwargs, backend)
