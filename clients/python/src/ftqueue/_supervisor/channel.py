@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import errno
 import io
 import pickle
 import socket
@@ -16,7 +17,7 @@ _CHUNK = 1 << 16
 
 
 class Channel:
-    """One end. Use either `send` or `post`. What goes to an end that is gone is dropped."""
+    """One end. Use `send` if its socket blocks, and `post` if not. What goes to an end that is gone is dropped."""
 
     def __init__(self, end: socket.socket) -> None:
         self.socket = end
@@ -70,11 +71,11 @@ class Channel:
     def _write(self) -> bool:
         """Returns whether something is left."""
         try:
-            del self._unsent[: self.socket.send(self._unsent, socket.MSG_DONTWAIT)]
-        except BlockingIOError:
-            pass
-        except OSError:
-            self._unsent.clear()
+            del self._unsent[: self.socket.send(self._unsent)]
+        except OSError as error:
+            # macOS reports a passing lack of kernel buffers.
+            if error.errno not in (errno.EAGAIN, errno.ENOBUFS):
+                self._unsent.clear()
         return bool(self._unsent)
 
 

@@ -156,8 +156,9 @@ class Pool:
 
     def _stays_anyway(self, child: Process) -> bool:
         """Whether it must still finish jobs from before one got stuck. Later ones must have time to end before the kill."""
-        if not child.stuck or (since := _stuck_since(child)) + self._size.kill_after / 2 < time.monotonic():
+        if not child.stuck or self._is_late(child):
             return False
+        since = _stuck_since(child)
         return any(not it.stuck and it.deadline - BEGIN_WITHIN < since for it in child.attempts.values())
 
     def _has_room(self) -> bool:
@@ -165,14 +166,14 @@ class Pool:
         return sum(not child.is_retired for child in self.children.all) <= 2 * self._size.processes
 
     def _retire(self) -> None:
-        """A stuck job must not cost its neighbours their work. But it can hold locks and its group, so there are bounds."""
+        """A stuck job must not cost its neighbours their work. But it can hold locks and its group, so there is a bound."""
         size, troubled = self._size, [child for child in self.children.all if child.stuck and not child.is_ending]
         if not troubled:
             return
         troubled.sort(key=_stuck_since)
         for child in troubled:
             others = len(child.attempts) - len(child.stuck)
-            if not child.is_retired and (len(child.stuck) >= self.concurrency or not self._must_stand_in(child)):
+            if not child.is_retired and self._retires_now(child):
                 child.is_retired = True
                 message = "retiring process %d: it ends after its %d other jobs, or in %g s at most"
                 log.info(message, child.pid, others, size.kill_after)
@@ -180,11 +181,27 @@ class Pool:
                 child.exit()
             elif _stuck_since(child) + size.kill_after < time.monotonic():
                 child.kill_for(child.stuck[0], f"has not stopped within {size.kill_after:g} s (--kill-after)")
-        retired = [child for child in troubled if child.is_retired and not child.is_ending]
-        if len(retired) > size.max_retired:
-            # Jobs with a single attempt could not run again.
-            oldest = min(retired, key=Process.has_single_attempts)
-            oldest.kill_for(oldest.stuck[0], f"does not stop, and {len(retired)} processes are retired (--max-retired)")
+            elif not (child.is_retired or child.is_kept or self._can_retire(child)):
+                child.is_kept = True
+                message = "process %d keeps its stuck jobs in its slots: the limit of %d is reached (--max-retired)"
+                log.warning(message, child.pid, size.max_retired)
+
+    def _retires_now(self, child: Process) -> bool:
+        if not self._can_retire(child):
+            # Without healthy jobs it ends at once, and so needs no place among the retired.
+            return len(child.stuck) == len(child.attempts)
+        return len(child.stuck) >= self.concurrency or not self._must_stand_in(child)
+
+    def _can_retire(self, child: Process) -> bool:
+        """Past the limit it goes on, but only while new jobs have time to end before the kill.
+
+        The kill then comes before its replacement gets that far. So each of the processes adds at most one to the limit.
+        """
+        retired = sum(it.is_retired and not it.is_ending for it in self.children.all)
+        return retired < self._size.max_retired or self._is_late(child)
+
+    def _is_late(self, child: Process) -> bool:
+        return _stuck_since(child) + self._size.kill_after / 2 < time.monotonic()
 
     def _is_spent(self, child: Process) -> bool:
         return child.jobs_so_far >= (self._size.recycle_jobs or math.inf) or self._is_full(child)
@@ -242,7 +259,7 @@ class Pool:
             needed = size.processes + bool(self._suspects and not children.is_starting())
         # After a failed start, the application may be one that cannot be loaded twice.
         if self.concurrency and not children.failures:
-            replaced = sum(bool(child.stuck) or self._is_spent(child) for child in regular)
+            replaced = sum(bool(it.stuck and self._can_retire(it)) or self._is_spent(it) for it in regular)
             if spares := max(replaced, bool(size.recycle_jobs or size.recycle_memory)):
                 needed = max(needed, size.processes + spares)
         # A child that ends can still hold a port or a lock that its replacement needs.

@@ -44,6 +44,7 @@ class Process:
         attempts: By lease.
         stuck: Those of them that go on although they must stop, the oldest first.
         is_retired: It gets no jobs while it has stuck ones, and ends once it has no others.
+        is_kept: The log has said that too many others are retired.
         is_leaving: It gets no more jobs, and ends after those that it has.
         code: Its exit code, once it has ended and its jobs are judged; negative for a signal.
 
@@ -63,12 +64,14 @@ class Process:
             self._board = board.Board(file)
             self._child = subprocess.Popen(command, env=variables, pass_fds=files, start_new_session=True)
         self.pid = self._child.pid
+        # macOS ignores MSG_DONTWAIT in a send.
+        ours.setblocking(False)
         self.channel = Channel(ours)
         self.ready: Ready | None = None
         self.attempts: dict[int, Attempt] = {}
         self.stuck: list[Attempt] = []
         self.jobs_so_far = self.memory = self.logged = 0
-        self.is_leaving = self.is_retired = False
+        self.is_leaving = self.is_retired = self.is_kept = False
         self.code: int | None = None
         self._changed = changed
         self._loop = asyncio.get_running_loop()
@@ -260,7 +263,7 @@ class Process:
 
     def _wait(self) -> None:
         code = self._child.wait()
-        # What a finished job has left in the background can stay, as it does without a supervisor.
+        # A child that exits has ended its helpers. Work that a job has left in the background can finish.
         if code or self._told_to_exit == math.inf:
             self._kill_family()
         with contextlib.suppress(RuntimeError):
