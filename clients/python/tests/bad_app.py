@@ -9,10 +9,12 @@ import functools
 import hashlib
 import logging
 import os
+import queue
 import re
 import resource
 import signal
 import socket
+import socketserver
 import subprocess
 import threading
 import time
@@ -156,6 +158,37 @@ def browse(job, file="."):
     wait_until(file)
 
 
+@app.task
+def forget(job):
+    note("pid", subprocess.Popen(["sleep", "600"]).pid)
+    shell = subprocess.Popen("trap '' TERM; sleep 600 & echo $!; wait", shell=True, stdout=subprocess.PIPE)
+    kept.append(shell)
+    note("browser", shell.pid)
+    note("browser", int(shell.stdout.readline()))
+
+
+@app.task(time_limit=1)
+async def with_helpers(job):
+    def flush():
+        while True:
+            time.sleep(1)
+
+    def read():
+        ours, _theirs = socket.socketpair()
+        ours.recv(1)
+
+    server = socketserver.TCPServer(("127.0.0.1", 0), socketserver.BaseRequestHandler)
+    for idle in (flush, server.serve_forever, lambda: queue.SimpleQueue().get(), lambda: threading.Event().wait()):
+        threading.Thread(target=idle, daemon=True).start()
+    threading.Thread(target=read, name="own", daemon=True).start()
+    # Its file makes it a library.
+    library = {"__name__": "pool", "asyncio": asyncio}
+    code = "async def ping(): await asyncio.sleep(600)\ndef start(): return asyncio.create_task(ping())"
+    exec(compile(code, Path(queue.__file__).with_name("pool.py"), "exec"), library)  # noqa: S102
+    kept.append(library["start"]())
+    await asyncio.sleep(600)
+
+
 @app.task(time_limit=1)
 def read_browser(job):
     try:
@@ -212,6 +245,11 @@ def pid(job, leak=0, file="."):
     kept.append(b"x" * (leak << 20))
     note("pid")
     wait_until(file)
+
+
+@app.task(keep_result=60)
+async def echo(job, text):
+    return text
 
 
 class Zone(tzinfo):

@@ -1,8 +1,10 @@
 """How the supervisor replaces children without harm to their jobs. The suite of all workers has the common cases."""
 
+import contextvars
 import os
 import re
 import signal
+import sqlite3
 from pathlib import Path
 
 import pytest
@@ -67,15 +69,56 @@ def test_a_child_without_a_replacement_takes_jobs_while_its_earlier_ones_run(sit
     assert (site.noted("neighbour"), site.noted("done")) == ([1, 1], [1, 1])
 
 
-def test_too_many_retired_children_cost_the_oldest_and_its_neighbours_no_attempt(site):
+def test_an_outage_past_the_limit_of_retired_children_restarts_no_healthy_job(site):
+    site.client.set_queue("default", max_attempts=1)
     with site.worker("--max-retired", "1"):
-        for number in (1, 2):
-            site.send("neighbour")
+        for number, line in enumerate(["retiring process", "keeps its stuck jobs"], 1):
+            site.send("neighbour", file=f"go{number}")
             site.send("wait")
-            until(lambda number=number: site.log().count("retiring process") == number)
-        until(lambda: site.noted("neighbour") == [1, 1, 1])
-        assert list(map(lives, site.noted("import")[:2])) == [False, True]
-        assert site.left()[0] == ("leased", 1, SPARED)
+            until(lambda line=line: line in site.log() or "killing" in site.log())
+        site.send("pid")
+        assert until(lambda: site.noted("pid")) == site.noted("import")[1:]
+        # Without a healthy job, it is replaced although the limit is still reached.
+        site.touch("go2")
+        until(lambda: len(site.noted("import")) == 3)
+        assert list(map(lives, site.noted("import"))) == [True, False, True]
+        site.touch("go1")
+        assert site.settle() == [("dead", 1, KILLED)] * 2
+    assert (site.noted("neighbour"), site.noted("done")) == ([1, 1], [1, 1])
+
+
+def test_past_that_limit_a_child_takes_no_job_that_the_kill_would_soon_hit(site):
+    site.send("neighbour")
+    site.send("wait")
+    with site.worker("--max-retired", "0", "--kill-after", "30"):
+        until(lambda: "retiring process" in site.log() or "killing" in site.log())
+        assert re.findall("keeps its stuck jobs|retiring|killing", site.log()) == ["keeps its stuck jobs", "retiring"]
+
+
+def test_a_stopped_job_waits_for_its_own_daemon_and_for_no_helper(site):
+    site.client.set_queue("default", max_attempts=1)
+    site.send("with_helpers")
+    with site.worker():
+        until(lambda: "does not stop" in site.log())
+    assert re.search(
+        r"does not stop in process \d+: thread 'own' at [^;]+$", site.log().partition("WARNING|")[2].split("\n")[0]
+    )
+
+
+def test_a_cached_helper_ends_with_its_child_and_forgotten_work_does_not(site):
+    site.send("browse")
+    site.send("forget")
+    with site.worker() as worker:
+        assert site.settle() == []
+        worker.terminate()
+        assert worker.wait(TIMEOUT) == 0
+    helpers, [forgotten] = site.noted("browser"), site.noted("pid")
+    try:
+        until(lambda: not any(map(lives, helpers)))
+        assert len(helpers) == 3 and lives(forgotten)
+    finally:
+        for left in filter(lives, [*helpers, forgotten]):
+            os.kill(left, signal.SIGKILL)
 
 
 @pytest.mark.parametrize("task", ["burn", "regex", "listen"])
@@ -121,8 +164,6 @@ def test_later_jobs_have_their_helper_after_a_time_limit(site, has_hook):
         assert list(map(lives, site.noted("browser"))) == ([True] if has_hook else [False, True])
         worker.terminate()
         assert worker.wait(TIMEOUT) == 0
-    for left in filter(lives, site.noted("browser")[1:]):
-        os.kill(left, signal.SIGKILL)
     until(lambda: not any(map(lives, site.noted("browser"))))
     assert site.noted("stopped") == site.noted("import")
 
@@ -154,6 +195,21 @@ def test_hooks_enclose_the_jobs_of_a_worker_without_a_supervisor(request, kind, 
     app.on_start(lambda: {}["setting"])
     with pytest.raises(KeyError):
         cluster.run(app)
+
+
+def test_jobs_use_a_connection_of_a_start_hook_or_learn_the_cure(cluster):
+    app, opened, rows, tenant = ftqueue.App(), [], [], contextvars.ContextVar("tenant")
+    app.on_start(lambda: (opened.append(sqlite3.connect(":memory:")), tenant.set(7)))
+    app.on_stop(lambda: rows.append(opened.pop().close()))
+    query = app.task(lambda job: rows.extend(opened[0].execute("select ?", [tenant.get()])), name="query")
+    query.send()
+    query.send()
+    cluster.run(app, concurrency=1)
+    assert rows == [(7,), (7,), None]
+    query.send()
+    with pytest.raises(sqlite3.ProgrammingError, match="--concurrency 1"):
+        cluster.run(app)
+    assert "--concurrency 1" in next(iter(app.client.list_items("default"))).last_error
 
 
 @pytest.mark.parametrize(

@@ -41,7 +41,7 @@ def test_a_worker_that_cannot_listen_takes_no_job(bench):
     assert [(job.state, job.attempts) for job in bench.jobs()] == [("ready", 0)]
 
 
-@only("go", "typescript")
+@probed
 def test_a_worker_is_not_ready_before_a_replica_has_answered(bench):
     bench.cluster.kill(0)
     bench.start(health="127.0.0.1:0")

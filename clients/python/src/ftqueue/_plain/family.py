@@ -35,10 +35,11 @@ def kill(leader: int, supervisor: int) -> None:
         time.sleep(0.005)
 
 
-def descendants(pids: set[int], variable: str) -> set[int]:
+def descendants(pids: set[int], variable: str = "") -> set[int]:
     """Those that live: these processes, those whose environment has this `NAME=VALUE`, and the descendants of both."""
     living, entry = _living(), f"{variable}\0".encode()
-    return _with_descendants(living, {pid for pid in living if pid in pids or entry in _read(pid, "environ")})
+    found = {pid for pid in living if pid in pids or (variable and entry in _read(pid, "environ"))}
+    return _with_descendants(living, found)
 
 
 def start_time(pid: int) -> int | None:

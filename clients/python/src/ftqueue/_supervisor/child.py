@@ -1,6 +1,7 @@
 """A child of the supervisor. It runs the jobs that it is given, and calls the cluster only if they do."""
 
 import asyncio
+import atexit
 import contextlib
 import faulthandler
 import io
@@ -15,13 +16,13 @@ import traceback
 from collections.abc import Callable
 
 from .._plain import family
-from .._tasks import offshoots, remains
+from .._tasks import helpers, offshoots, remains
 from .._tasks.app import App
 from .._tasks.call import Call
 from .._tasks.job import Job
 from .._tasks.local import Local
 from .._tasks.outcome import CANCELLED, GiveBack
-from .._tasks.worker import WorkOptions
+from .._tasks.worker import CONCURRENCY, WorkOptions
 from . import board, messages
 from .channel import Channel
 from .messages import Beat, Began, Blocker, Closed, Done, Ended, Exit, Leave, Log, Logged, Ready, Run, Stop, Stuck
@@ -41,6 +42,8 @@ def serve(load: Callable[[], App], options: WorkOptions, *, measures: bool) -> N
     if file is not None:
         os.close(file)
     os.environ[family.MARK] = family.mark_of(os.getpid(), os.getppid())
+    # The application's own exit handlers come later, and so run first.
+    atexit.register(helpers.end_processes)
     # What a job has printed must not be lost with its process.
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(line_buffering=True)
@@ -61,7 +64,7 @@ def serve(load: Callable[[], App], options: WorkOptions, *, measures: bool) -> N
             )
         App._as_child = None
         offshoots.follow_all()
-        await _Child(app, channel, began, measures).run(options | given)
+        await _Child(app, channel, began, measures, options | given).run()
         return True
 
     App._as_child = take_over
@@ -86,8 +89,8 @@ def _answer_dump_signal(channel: Channel) -> None:
 
 
 class _Killable(Local):
-    def __init__(self, app: App, channel: Channel) -> None:
-        super().__init__(app.tasks)
+    def __init__(self, app: App, channel: Channel, concurrency: int) -> None:
+        super().__init__(app.tasks, concurrency)
         self._channel = channel
 
     def threads_to_stop(self) -> dict[int, list[int]]:
@@ -106,18 +109,21 @@ class _Killable(Local):
 
 
 class _Child:
-    def __init__(self, app: App, channel: Channel, began: "memoryview[float]", measures: bool) -> None:
+    def __init__(
+        self, app: App, channel: Channel, began: "memoryview[float]", measures: bool, options: WorkOptions
+    ) -> None:
         self._app, self._channel, self._began, self._measures = app, channel, began, measures
-        self._host = _Killable(app, channel)
+        self._options = options
+        self._host = _Killable(app, channel, options.get("concurrency", CONCURRENCY))
         self._jobs: dict[int, tuple[Job, asyncio.Future[str], asyncio.Task[None]]] = {}
         self._done: list[int] = []
         self._exits = asyncio.Event()
 
-    async def run(self, options: WorkOptions) -> None:
+    async def run(self) -> None:
         loop = asyncio.get_running_loop()
         self._handle_signals(loop)
-        async with self._app._lifespan.running():
-            self._channel.send(self._ready(options))
+        async with self._app._lifespan.running(self._host.threads_for_hooks()):
+            self._channel.send(self._ready())
             loop.add_reader(self._channel.socket, self._read)
             while not self._exits.is_set():
                 self._channel.send(Beat(self._host.threads_to_stop()))
@@ -128,14 +134,14 @@ class _Child:
             await loop.create_future()
         self._host.close()
 
-    def _ready(self, options: WorkOptions) -> Ready:
+    def _ready(self) -> Ready:
         app = self._app
         tasks = {
             name: messages.TaskSummary(name, it.queue, it.topics, it.max_attempts, it.keep_result, it.time_limit)
             for name, it in app.tasks.items()
         }
         settings, takes_hangup = app.client._session.shared.settings, signal.getsignal(signal.SIGHUP) != signal.SIG_DFL
-        return Ready(settings, tasks, app._queues(), app._declared, options, takes_hangup)
+        return Ready(settings, tasks, app._queues(), app._declared, self._options, takes_hangup)
 
     def _handle_signals(self, loop: asyncio.AbstractEventLoop) -> None:
         """systemd signals all processes of a service, so a signal must not end the jobs."""

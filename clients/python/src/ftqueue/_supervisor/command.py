@@ -98,6 +98,7 @@ def _work_here(load: Callable[[], App], options: WorkOptions, command: list[str]
     if not watched:
         load().run(**options)
         return
+    reload.ensure_restarts(command)
     # Before the import, so that no change is missed.
     sources = reload.Sources(watched)
     try:

@@ -174,8 +174,8 @@ class App:
         """A decorator for a function without arguments, which each process of a worker calls before its first job.
 
         Start shared helpers here, such as a browser or a pool of connections. They belong to no job, so no job's time
-        limit ends them. `async def` runs on the jobs' event loop, and `def` on a thread. If it raises, the process does
-        not start, and no stop hook runs.
+        limit ends them. `async def` runs on the jobs' event loop, and `def` on a thread. Jobs share that thread only
+        with a concurrency of 1. If it raises, the process does not start, and no stop hook runs.
         """
         self._lifespan.starts.append(hook)
         return hook
@@ -227,7 +227,7 @@ class App:
         if App._as_child and await App._as_child(self, options):
             return
         worker = self._worker(options)
-        async with self._lifespan.running():
+        async with self._lifespan.running(worker.threads_for_hooks()):
             with contextlib.nullcontext() if stop else handle_signals(worker):
                 await worker.run(stop)
 

@@ -32,7 +32,7 @@ class Call:
 
     def __init__(self, task: Task[Any], job: Job, limit: TimeLimit | None, may_begin: Callable[[], bool]) -> None:
         self.task, self.job, self.limit, self._may_begin = task, job, limit, may_begin
-        self.offshoots = Offshoots(job.item.lease)
+        self.offshoots = Offshoots(job.item.lease, getattr(task.function, "__module__", None) or "")
         self.thread: threading.Thread | None = None
         job.endpoints = task._app.client._endpoints
         job._hooked = functools.partial(follow_up_event, task._app._hooks, job.endpoints)

@@ -1,6 +1,7 @@
 """Runs attempts in this process, and stops them."""
 
 import asyncio
+import dataclasses
 import logging
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -11,6 +12,7 @@ from .call import Call
 from .causes import free_frames, only_retries
 from .host import GRACE
 from .job import Job, JobStopped
+from .lifespan import explain_thread_error
 from .misfit import Misfit, unknown_task
 from .offshoots import follow_pools
 from .outcome import GiveBack
@@ -84,6 +86,13 @@ class Local:
             if task.time_limit:
                 self._on_limit(job, None)
 
+    def threads_for_hooks(self) -> Threads:
+        """A single thread runs both, so that jobs can use whatever start hooks have opened. The caller closes it.
+
+        With more, that would work only until two jobs run at once. So the hooks get their own, and the first job fails.
+        """
+        return self._threads.shared() if self._concurrency == 1 else Threads()
+
     def close(self) -> None:
         for left in self._stuck:
             left.cancel()
@@ -137,7 +146,8 @@ class Local:
             # A save has found that the lease is lost.
             return await self._stopped(call, running)
         if (error := running.result()) is not None:
-            return await self._failed(call, self._raised(job, error), stop)
+            back = self._raised(job, error, cure=explain_thread_error(call.task._app._lifespan, error))
+            return await self._failed(call, back, stop)
         return None if job._has_begun else outcome.NOT_BEGUN
 
     async def _failed(self, call: Call, back: GiveBack, stop: asyncio.Future[str]) -> GiveBack:
@@ -178,8 +188,12 @@ class Local:
     async def has_stopped(self, call: Call) -> None:
         """A subclass can look at what the stop has ended."""
 
-    def _raised(self, job: Job, error: BaseException) -> GiveBack:
+    def _raised(self, job: Job, error: BaseException, cure: str = "") -> GiveBack:
+        if cure:
+            error.add_note(cure)
         back = outcome.raised(job, error)
+        if cure:
+            back = dataclasses.replace(back, error=f"{back.error}. {cure}")
         if self._on_error and (isinstance(error, Misfit) or not only_retries(error)):
             self._on_error(job, error)
         else:

@@ -15,6 +15,7 @@ import weakref
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from .helpers import is_helper_task, is_helper_thread
 from .subprocesses import Subprocesses
 
 # `env` is the next parameter of `Popen`.
@@ -22,10 +23,11 @@ _BEFORE_ENV = 10
 
 
 class Offshoots:
-    """Those of the job with this lease. `processes` is None until it has started one."""
+    """Those of the job with this lease, whose task is in `module`. `processes` is None until it has started one."""
 
-    def __init__(self, lease: int) -> None:
+    def __init__(self, lease: int, module: str) -> None:
         self.lease = lease
+        self._package = module.partition(".")[0]
         self.processes: Subprocesses | None = None
         self._futures: set[Any] = set()
         self._threads: set[weakref.ref[threading.Thread]] = set()
@@ -47,9 +49,9 @@ class Offshoots:
         return bool(self._futures or self.threads() or (self.processes and self.processes.may_run()))
 
     def threads(self) -> list[threading.Thread]:
-        """Its own, and those of pools that work for it now."""
+        """Its own except helpers, and those of pools that work for it now."""
         own = [thread for each in self._threads.copy() if (thread := each()) and thread.is_alive()]
-        return [*own, *self._borrowed.copy()]
+        return [*(it for it in own if not is_helper_thread(it, self._package)), *self._borrowed.copy()]
 
     def tasks(self) -> list[asyncio.Task[Any]]:
         return [future for future in self._futures.copy() if isinstance(future, asyncio.Task)]
@@ -91,6 +93,7 @@ def follow_pools() -> None:
 def follow_all() -> None:
     """Also follows what can be a library's helper, and never end. So this is only for a process that can be replaced."""
     _follow(asyncio.BaseEventLoop, "create_task", _create_task)
+    _follow(threading.Thread, "__init__", _make_thread)
     _follow(threading.Thread, "start", _start_thread)
     _follow(subprocess.Popen, "__init__", _open_process)
     _follow(multiprocessing.process.BaseProcess, "start", _start_process)
@@ -124,8 +127,17 @@ def _submit_to_thread(offshoots: Offshoots, submit: Any, pool: Any, call: Any, /
     return _submit(offshoots, submit, pool, call, *args, **kwargs)
 
 
-def _create_task(offshoots: Offshoots, create: Any, /, *args: object, **kwargs: object) -> object:
-    return offshoots._add_future(create(*args, **kwargs))
+def _create_task(offshoots: Offshoots, create: Any, loop: object, /, coro: object, **kwargs: object) -> object:
+    is_helper = is_helper_task(coro, offshoots._package)
+    task = create(loop, coro, **kwargs)
+    return task if is_helper else offshoots._add_future(task)
+
+
+def _make_thread(_: Offshoots, make: Any, thread: Any, /, *args: object, **kwargs: object) -> None:
+    make(thread, *args, **kwargs)
+    # Jobs run on daemons, and a new thread inherits that. Only `True` then shows that its author has asked for it.
+    if thread.daemon and kwargs.get("daemon") is None:
+        thread.daemon = 1
 
 
 def _start_thread(offshoots: Offshoots, start: Any, thread: threading.Thread) -> None:

@@ -4,6 +4,8 @@ import asyncio
 import importlib.util
 import logging
 import os
+import signal
+import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
@@ -17,6 +19,11 @@ from .worker import WorkOptions
 log = logging.getLogger("ftqueue")
 # Seconds between two looks at the files.
 _POLL = 0.5
+# On Windows, `exec` starts a detached process, and joins its arguments without quotes.
+_CAN_EXEC = os.name == "posix"
+# There a launcher sets this variable, and starts the worker again after this exit code.
+_LAUNCHED = "_FTQUEUE_LAUNCHED"
+_AGAIN = 75
 
 
 class Sources:
@@ -57,7 +64,7 @@ async def work_until_change(app: App, options: WorkOptions, sources: Sources) ->
     worker = app._worker(options)
     watching = asyncio.create_task(sources.watch(worker.drain))
     try:
-        async with app._lifespan.running():
+        async with app._lifespan.running(worker.threads_for_hooks()):
             with handle_signals(worker) as signals:
                 await worker.run(None)
     finally:
@@ -65,9 +72,23 @@ async def work_until_change(app: App, options: WorkOptions, sources: Sources) ->
     return not signals
 
 
+def ensure_restarts(command: list[str]) -> None:
+    """Call it before the app is loaded. Without `exec`, the first process stays as the launcher, and never returns."""
+    if _CAN_EXEC or os.environ.pop(_LAUNCHED, ""):
+        return
+    # Ctrl-C reaches the worker too, which finishes its jobs.
+    signal.signal(signal.SIGINT, lambda *_: None)
+    while (code := subprocess.call(command, env=os.environ | {_LAUNCHED: "1"})) == _AGAIN:
+        pass
+    sys.exit(code)
+
+
 def restart(command: list[str]) -> NoReturn:
     sys.stdout.flush()
     sys.stderr.flush()
+    if not _CAN_EXEC:
+        # Like `exec`, this waits for no thread.
+        os._exit(_AGAIN)
     os.execv(command[0], command)
 
 

@@ -4,7 +4,6 @@ import asyncio
 import logging
 import signal
 import sys
-import sysconfig
 import threading
 import time
 import traceback
@@ -12,6 +11,7 @@ import traceback
 from .._plain import family
 from .call import Call
 from .causes import free_frames
+from .helpers import library_folders
 
 log = logging.getLogger("ftqueue")
 # Seconds between two looks.
@@ -63,9 +63,8 @@ def _place(thread: threading.Thread) -> str:
     """Its innermost frame, and the innermost one that is in no library."""
     if not (top := sys._current_frames().get(thread.ident or 0)):
         return ""
-    libraries = tuple(sysconfig.get_path(name) for name in ("stdlib", "purelib", "platlib"))
     places = [f"{it.f_code.co_filename}:{line} in {it.f_code.co_name}" for it, line in traceback.walk_stack(top)]
-    own = next((place for place in places if not place.startswith(libraries)), places[0])
+    own = next((place for place in places if not place.startswith(library_folders())), places[0])
     return f" at {own}" if own == places[0] else f" at {places[0]}, called from {own}"
 
 

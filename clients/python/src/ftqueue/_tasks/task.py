@@ -13,6 +13,7 @@ from .._flows import batch
 from .._flows.inputs import Child
 from .._flows.status import JobStatus, status
 from .._flows.values import BATCH
+from .._json.hints import signature_of
 from .._plain import convert
 from .._plain.steps import run, run_async
 from ..client import AsyncClient, Client
@@ -22,6 +23,7 @@ from .arguments import HEADER, Codec, ReturnCodec, passed_on
 from .declared import Declared
 from .hooks import Hook, Send, around_send, has_hooks
 from .job import Job
+from .lifespan import Lifespan
 from .signature import check_ran, signature_without_job
 
 log = logging.getLogger("ftqueue")
@@ -64,6 +66,7 @@ class Owner(Protocol):
     _strict: bool
     _declared: Declared
     _hooks: list[Hook]
+    _lifespan: Lifespan
 
     @property
     def client(self) -> Client: ...
@@ -231,7 +234,7 @@ class Task(Generic[P]):
         """The arguments that the function takes. So an event can get a new field without a change to its handlers."""
         if not self._takes_any():
             return {name: value for name, value in arguments.items() if name in self._signature.parameters}
-        job = next(iter(inspect.signature(self.function).parameters.values()))
+        job = next(iter(signature_of(self.function).parameters.values()))
         return {name: value for name, value in arguments.items() if name != job.name or job.kind is job.POSITIONAL_ONLY}
 
     def _takes_any(self) -> bool:

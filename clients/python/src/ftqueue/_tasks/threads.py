@@ -59,6 +59,7 @@ class Threads:
         self._busy = 0
         self._ended: deque[asyncio.Event] = deque()
         self._is_waking = False
+        self._owners = 1
 
     async def run(self, function: Callable[[], T]) -> T:
         """If cancelled, stops the function and waits until it has ended. If cancelled again, leaves it behind."""
@@ -82,8 +83,14 @@ class Threads:
                 call.error = None
         return cast(T, call.result)
 
+    def shared(self) -> "Threads":
+        """For a further owner. The threads end once each owner has called `close`."""
+        self._owners += 1
+        return self
+
     def close(self) -> None:
-        for _ in range(self._threads):
+        self._owners -= 1
+        for _ in range(0 if self._owners else self._threads):
             self._calls.put(None)
 
     def _serve(self, loop: asyncio.AbstractEventLoop) -> None:

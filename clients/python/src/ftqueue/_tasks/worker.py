@@ -28,6 +28,7 @@ from .release import Release
 from .runner import Runner
 from .settle import Settler
 from .task import Task
+from .threads import Threads
 
 log = logging.getLogger("ftqueue")
 CONCURRENCY = 8
@@ -108,6 +109,7 @@ class Worker:
         self._piggyback = self._settler.piggyback
         self._runner = Runner(self._host, self._keeper, self._settler, self._pace, self._job_failed)
         self._first_error: BaseException | None = None
+        # Whether a replica has answered a Receive. The calls before that depend on the app, and there may be none.
         self._has_started = False
         # When the Receive in flight began.
         self._asked = 0.0
@@ -138,6 +140,9 @@ class Worker:
 
         on_error = self._job_failed if self._options.get("raise_errors") else None
         return Local(tasks, concurrency, on_error=on_error, on_limit=on_limit), keeper
+
+    def threads_for_hooks(self) -> Threads | None:
+        return self._host.threads_for_hooks() if isinstance(self._host, Local) else None
 
     def adopt(self, queues: list[str], declared: Declared) -> None:
         """The host has loaded other code, and has changed its tasks. This takes effect before the next Receive."""
@@ -210,7 +215,6 @@ class Worker:
         own = [task for task in self._tasks.values() if task.queue in self._queues]
         await self._settler.persist(lambda: run_async(self._settler.bounds.extend(own)))
         await self._settler.persist(self._check_attempts)
-        self._has_started = True
         log.info("worker %s runs up to %d jobs of %s", self._name, self._host.slots(), ", ".join(self._queues))
 
     async def _check_attempts(self) -> None:
@@ -296,11 +300,13 @@ class Worker:
         if self._options.get("queues") is None:
             self._queues.append(self._queues.pop(0))
         parts = [queues[at : at + _MAX_QUEUES] for at in range(0, len(queues), _MAX_QUEUES)]
-        # After an outage it asks without waiting, so that the health probe soon shows the recovery.
-        is_brief = self._options.get("until_empty") or self._settler.is_cut_off
+        # At first and after an outage it asks without waiting, so that the health probe soon shows the answer.
+        is_brief = self._options.get("until_empty") or self._settler.is_cut_off or not self._has_started
         last_wait = 0 if is_brief else _WAIT if len(parts[0]) == len(self._queues) else _POLL
         for part in parts:
-            if items := await self._receive_from(part, free, last_wait if part is parts[-1] else 0):
+            items = await self._receive_from(part, free, last_wait if part is parts[-1] else 0)
+            self._has_started = True
+            if items:
                 return items
         return []
 
