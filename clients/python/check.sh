@@ -42,6 +42,21 @@ from_wheels() (
     installs "$outside"/wheels/*.whl ${program_wheel:+"$program_wheel"}
 )
 
+# The oldest and the newest Python that the package supports, on the tests that depend most on the version.
+on_python() (
+    local prefix=$work-$1
+    source "$root/tests/scripted/harness/install.sh"
+    conda_install "$prefix" "python=$1" pip || exit
+    unset PYTHONPATH
+    if ! python_inputs | cmp --silent - "$prefix/packages"; then
+        "$prefix/bin/python" -m pip install --quiet --no-compile --root-user-action ignore --constraint <(grep -v '\[' requirements.txt) \
+            pytest pydantic googleapis-common-protos --editable . || exit
+        python_inputs >"$prefix/packages"
+    fi
+    "$prefix/bin/python" -m pytest --quiet -p no:cacheprovider tests/test_{platforms,arguments}.py \
+        tests/test_retirement.py::test_a_{stopped_job_waits_for_its_own_daemon_and_for_no_helper,cached_helper_ends_with_its_child_and_forgotten_work_does_not}
+)
+
 cd "$package"
 check python tools/generate.py --check
 check ruff check --no-cache --output-format concise . "$root/examples/shop"
@@ -54,6 +69,11 @@ check pytest --quiet -p no:cacheprovider --numprocesses 3 --junit-xml "$work/tes
 if [ -f "$work/tests.xml" ]; then
     passed=$((passed + $({ grep -o '<testcase [^>]*/>' "$work/tests.xml" || true; } | wc -l)))
 fi
+
+for version in 3.11 3.14; do
+    if [[ $(python --version) = "Python $version."* ]]; then continue; fi
+    if command -v micromamba >/dev/null; then check on_python "$version"; else echo "NOT RUN: Python $version needs micromamba"; fi
+done
 
 check from_wheels
 # This installs the last commit.
