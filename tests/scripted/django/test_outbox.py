@@ -1,15 +1,23 @@
 """The adapters of the outbox, on PostgreSQL. clients/python/tests/test_outbox.py has the rules of its core."""
 
 import asyncio
+import contextlib
 import json
+import os
+import signal
+import subprocess
+import sys
+from unittest import mock
 
 import django
 import ftqueue
 import pytest
+import sqlalchemy as sa
+from asgiref.sync import async_to_sync
 from django.apps import apps
 from django.conf import settings
 from django.core.management import CommandError, call_command
-from django.db import transaction
+from django.db import OperationalError, connection, transaction
 from django.test import override_settings
 from ftqueue._outbox.table import Table
 from ftqueue.django import outbox
@@ -17,7 +25,7 @@ from ftqueue.django.outbox.models import Row
 from shop import alchemy, tasks
 from shop.models import Order, Step
 from sqlalchemy.ext.asyncio import AsyncSession
-from support import TIMEOUT, waiting, work
+from support import HERE, TIMEOUT, until, waiting, work
 
 note = ftqueue.App().task(lambda job, number: None, name="note")
 
@@ -70,11 +78,11 @@ def test_a_task_of_django_goes_through_the_outbox(postgres, client):
 
 
 def test_a_relay_takes_no_rows_if_another_has_just_taken_some_of_them(alchemy_table, client, monkeypatch):
-    def lose_the_race(table, ids):
+    def lose_the_race(table, target, ids):
         monkeypatch.setattr(Table, "_new_batch", new_batch)
         # The other relay read the table when only the second row was committed.
-        new_batch(table, ids[1:2])
-        return new_batch(table, ids)
+        new_batch(table, target, ids[1:2])
+        return new_batch(table, target, ids)
 
     new_batch = Table._new_batch
     with alchemy.engine.begin() as connection:
@@ -107,3 +115,64 @@ def test_async_sessions_and_a_relay_in_their_event_loop(alchemy_table, ftqueue_c
     client.subscribe("events", "noted")
     asyncio.run(main())
     assert (numbers(client), numbers(client, "events")) == ([1, 2], [3])
+
+
+@pytest.mark.parametrize("name", [None, "of an older relay"])
+def test_a_crash_of_the_database_undoes_no_commit_whose_job_was_sent(postgres, client, name):
+    def is_back():
+        connection.close()
+        with contextlib.suppress(OperationalError):
+            return wal_writer() not in (None, writer)
+
+    def wal_writer():
+        query = "SELECT max(pid) FROM pg_stat_activity WHERE backend_type = 'walwriter'"
+        return connection.cursor().execute(query).fetchone()[0]
+
+    # Without this process, a commit that does not wait for the disk stays in memory.
+    writer = until(wal_writer)
+    connection.cursor().execute("CHECKPOINT; SET synchronous_commit = off")
+    os.kill(writer, signal.SIGSTOP)
+    try:
+        with transaction.atomic():
+            Order.objects.create()
+            outbox.send(note, 1)
+        Row.objects.update(batch=name)
+        with mock.patch.object(Table, "delete", side_effect=SystemExit), pytest.raises(SystemExit):
+            outbox.relay(until_empty=True)
+    finally:
+        os.kill(writer, signal.SIGKILL)
+        until(is_back)
+    assert (numbers(client), Order.objects.count(), Row.objects.count()) == ([1], 1, 1)
+    outbox.relay(until_empty=True)
+    assert (numbers(client), Row.objects.count()) == ([1], 0)
+
+
+def test_a_relay_reads_the_table_that_the_sends_of_its_engine_write(alchemy_table, client):
+    engine = alchemy.engine.execution_options(schema_translate_map={None: "Tenant 1"})
+    with engine.begin() as tenant, alchemy.engine.begin() as public:
+        tenant.execute(sa.schema.CreateSchema("Tenant 1"))
+        alchemy.outbox.table.create(tenant)
+        alchemy.outbox.send(tenant, note, 1)
+        alchemy.outbox.send(public, note, 2)
+    alchemy.outbox.relay(engine, until_empty=True)
+    assert numbers(client) == [1]
+
+
+def test_async_sends_of_django_are_part_of_the_transaction(postgres, client):
+    async def view():
+        await outbox.send_async(note, 1)
+        await outbox.send_many_async(note, [{"number": 2}])
+        await outbox.publish_async("noted", {"number": 3}, priority=2)
+
+    client.subscribe("events", "noted")
+    for commits in (False, True):
+        with transaction.atomic():
+            async_to_sync(view)()
+            transaction.set_rollback(not commits)
+    outbox.relay(until_empty=True)
+    assert numbers(client) == [1, 2] and [item.priority for item in waiting(client, "events")] == [2]
+
+
+def test_the_app_and_the_relay_share_sqlite(client, tmp_path):
+    subprocess.run([sys.executable, "on_sqlite.py", tmp_path / "db"], cwd=HERE, check=True, timeout=TIMEOUT)
+    assert numbers(client) == [1, 2]

@@ -1,9 +1,12 @@
 """Two relays on PostgreSQL, which get killed while senders commit and roll back."""
 
 import contextlib
+import http.client
 import itertools
 import json
+import os
 import signal
+import socket
 import subprocess
 import sys
 import threading
@@ -14,6 +17,7 @@ import pytest
 from django.db import connection, transaction
 from ftqueue.django import outbox
 from shop import alchemy
+from silence import Silence
 from sqlalchemy.orm import Session
 from support import HERE, TIMEOUT, stop, until
 
@@ -42,9 +46,10 @@ KINDS = {
 
 @pytest.fixture
 def start(alchemy_table, client):
-    def start(command, dies=None):
+    def start(command, dies=None, **variables):
         command = command.replace("-m", f"dying_relay.py {dies}", 1) if dies else command
-        relay = relays.enter_context(subprocess.Popen([sys.executable, *command.split(), "--poll=0.01"], cwd=HERE))
+        words = [sys.executable, *command.split(), "--poll=0.01"]
+        relay = relays.enter_context(subprocess.Popen(words, cwd=HERE, env=os.environ | variables))
         relays.callback(relay.kill)
         return relay
 
@@ -117,3 +122,26 @@ def test_a_relay_outlasts_a_restart_of_the_database_and_ends_at_sigterm(kind, st
     send([{"group": "a", "number": 2}], True)
     until(lambda: client.get_queue("notes").ready == 2)
     stop(relay)
+
+
+@pytest.mark.parametrize(("kind", "which"), [("django", 0), ("sqlalchemy", 0), ("sqlalchemy", 1)])
+def test_a_relay_outlasts_a_silent_connection_shows_it_and_ends_at_sigterm(kind, which, start, postgres, client):
+    def probe(path):
+        with contextlib.suppress(OSError), contextlib.closing(http.client.HTTPConnection(address)) as link:
+            link.request("GET", path)
+            return link.getresponse().status
+
+    send, table, commands = KINDS[kind]
+    with socket.socket() as reserved, contextlib.closing(Silence(postgres.port)) as silence:
+        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reserved.bind(("127.0.0.1", 0))
+        address = f"127.0.0.1:{reserved.getsockname()[1]}"
+        relay = start(f"{commands[which]} --query-timeout=1 --health={address}", PGPORT=str(silence.port))
+        # The lost connection has locked this row, and the server never learns of its end.
+        send([{"group": "a", "number": 1}], True)
+        until(lambda: not count(table) and probe("/readyz") == 200)
+        assert silence.has_dropped.is_set() and client.get_queue("notes").ready == 1
+        silence.is_total = True
+        until(lambda: probe("/readyz") == 503)
+        assert probe("/livez") == 200
+        stop(relay)

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from ..errors import Error
-from .relay import RelayOptions
+from .relay import QUERY_TIMEOUT, RelayOptions
 from .table import QueryFailed
 
 HELP = "Send the jobs of the outbox to the cluster."
@@ -20,6 +20,9 @@ def add_flags(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add("--poll", type=float, default=0.2, metavar="SECONDS", help="how often an idle relay reads the table (0.2)")
     add("--until-empty", action="store_true", help="exit once no row can be sent; with 1 if a failed call leaves rows")
+    limit = f"how long it waits for PostgreSQL before it connects again ({QUERY_TIMEOUT})"
+    add("--query-timeout", type=float, default=QUERY_TIMEOUT, metavar="SECONDS", help=limit)
+    add("--health", metavar="HOST:PORT", help="answer /livez and /readyz over HTTP")
 
 
 @contextlib.contextmanager
@@ -36,4 +39,10 @@ def until_signal(flags: Mapping[str, Any]) -> Iterator[RelayOptions]:
     with contextlib.ExitStack() as undo:
         for number in numbers:
             undo.callback(signal.signal, number, signal.signal(number, handle))
-        yield RelayOptions(poll=flags["poll"], until_empty=flags["until_empty"], stop=stop)
+        yield RelayOptions(
+            poll=flags["poll"],
+            until_empty=flags["until_empty"],
+            query_timeout=flags["query_timeout"],
+            health=flags["health"],
+            stop=stop,
+        )

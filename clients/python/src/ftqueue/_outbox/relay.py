@@ -1,10 +1,12 @@
 """Moves rows to the cluster. Queues and topics take turns, with one batch each."""
 
+import contextlib
 import dataclasses
 import logging
 import math
 import threading
 import time
+from collections.abc import Callable
 from typing import TypedDict
 
 from google.protobuf.message import DecodeError
@@ -12,14 +14,17 @@ from google.protobuf.message import DecodeError
 from .._plain import convert, pb
 from .._plain.steps import run
 from ..client import Client
-from ..errors import Error, InvalidRequest
+from ..errors import Error, InvalidRequest, Unavailable
 from ..values import Seconds
+from .health import serve_in_thread
 from .table import QueryFailed, Row, Table
+from .watchdog import Watchdog
 
 log = logging.getLogger("ftqueue")
 # In seconds. Each refusal takes the place of an answer that the replicas remember, so they must not come too often.
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.1, 5.0
 _WARN_EVERY = 60
+QUERY_TIMEOUT = 15
 
 
 class RelayOptions(TypedDict, total=False):
@@ -31,6 +36,10 @@ class RelayOptions(TypedDict, total=False):
     """Return once no row can be sent. If rows are left because a call has failed, its error is raised then."""
     stop: threading.Event
     """Ends the relay after its present batch."""
+    query_timeout: Seconds
+    """How long it waits for PostgreSQL before it drops the connection and tries again; 15 s by default, at most 3,600."""
+    health: str | None
+    """`HOST:PORT` at which it answers `/livez` and `/readyz` over HTTP. By default it does not listen."""
 
 
 @dataclasses.dataclass
@@ -45,25 +54,45 @@ class _Pace:
 
 
 class Relay:
-    def __init__(self, client: Client, table: Table, options: RelayOptions) -> None:
+    def __init__(self, client: Client, table: Callable[[Watchdog], Table], options: RelayOptions) -> None:
         if unknown := options.keys() - RelayOptions.__annotations__.keys():
             raise TypeError(f"a relay has no option {min(unknown)!r}")
         self._poll = convert.seconds(options.get("poll", 0.2))
         if not 0 < self._poll <= 10:
             raise ValueError("poll must be positive, and at most 10 s")
+        timeout = convert.seconds(options.get("query_timeout", QUERY_TIMEOUT))
+        if not 0 < timeout <= 3600:
+            raise ValueError("query_timeout must be positive, and at most 3,600 s")
         self._client = client
-        self._table = table
         self._until_empty = options.get("until_empty", False)
         self._stop = options.get("stop") or threading.Event()
+        self._watchdog = Watchdog(timeout, self._stop)
+        self._table = table(self._watchdog)
+        self._health = options.get("health")
         self._paces: dict[str, _Pace] = {}
+        self._database_problem = "it is starting"
+        self._is_cut_off = False
 
     def run(self) -> None:
+        checks = {"/livez": self._watchdog.why_not_live, "/readyz": self._why_not_ready}
+        with serve_in_thread(self._health, checks) if self._health else contextlib.nullcontext():
+            self._work()
+
+    def _why_not_ready(self) -> str:
+        if self._stop.is_set():
+            return "it is stopping"
+        return self._database_problem or ("no replica answers" if self._is_cut_off else "")
+
+    def _work(self) -> None:
         warned = -math.inf
         while not self._stop.is_set():
             try:
-                if self._round():
+                is_busy = self._round()
+                self._database_problem = ""
+                if is_busy:
                     continue
             except QueryFailed as error:
+                self._database_problem = "a query of the database has failed"
                 if self._until_empty:
                     raise
                 if time.monotonic() > warned + _WARN_EVERY:
@@ -79,6 +108,8 @@ class Relay:
     def _round(self) -> bool:
         """Returns whether the next round can begin at once."""
         self._paces = {target: self._paces.get(target) or _Pace() for target in self._table.targets()}
+        # Without rows, it makes no call that would show the cluster's return.
+        self._is_cut_off &= bool(self._paces)
         is_busy = False
         for target, pace in self._paces.items():
             if self._stop.is_set() or time.monotonic() < pace.resume:
@@ -104,8 +135,10 @@ class Relay:
         try:
             run(self._client._session.call_once("Commit", pb.CommitRequest(pushes=[batch]), request_id))
         except Error as error:
+            self._is_cut_off = isinstance(error, Unavailable)
             self._failed(rows, pace, error)
         else:
+            self._is_cut_off = False
             if first.request_id and first.refusals:
                 # The cluster can have forgotten the refusals, and would then store a twin under an earlier name.
                 self._table.share_refusals(first)

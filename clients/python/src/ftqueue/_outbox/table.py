@@ -3,9 +3,13 @@
 A *batch* is the rows of one request. Its random name is committed to its rows before the request is sent, and names
 the request. So any relay can send any batch at any time, and the cluster executes it once. A batch is made only of rows
 that wait for no row outside it, which keeps the order.
+
+A database can show a commit that a crash would still undo. So a relay sends a batch only after a write of its own to those
+rows has reached the disk. The log is flushed in order, so that covers the senders' commits too.
 """
 
 import contextlib
+import math
 import secrets
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
@@ -15,10 +19,16 @@ from .._plain import convert
 # Runs statements with `:name` parameters in one transaction, and returns the rows of the last. Before the commit, it
 # calls the third argument with the number of rows that this one has changed.
 Execute = Callable[[list[str], Mapping[str, Any], Callable[[int], None]], Sequence[Sequence[Any]]]
-# PostgreSQL's statistics usually say that the table is empty. It would then read and sort a backlog for each batch.
-_USE_INDEXES = "SELECT " + ", ".join(
-    f"set_config('{it}', 'off', TRUE)" for it in ("enable_seqscan", "enable_sort", "jit")
-)
+_SETTINGS = {
+    # PostgreSQL's statistics usually say that the table is empty. It would then read and sort a backlog for each batch.
+    "enable_seqscan": "off",
+    "enable_sort": "off",
+    "jit": "off",
+    "synchronous_commit": "on",
+}
+# The locks of a relay that is cut off must not hold up the others.
+_TIMEOUTS = ("statement_timeout", "idle_in_transaction_session_timeout")
+_SQLITE_FULL = 2
 # What the cluster adds to the size of a job, at most: its topic, its push time and some lengths.
 _OVERHEAD = 200
 
@@ -41,14 +51,16 @@ class _Taken(Exception):
 
 
 class Table:
-    """`name` is quoted already."""
+    """`name` is quoted already. `timeout` is in seconds, and None for a transaction that is not the relay's own."""
 
-    def __init__(self, name: str, execute: Execute, database: str) -> None:
+    def __init__(self, name: str, execute: Execute, database: str, timeout: float | None) -> None:
         # By default MySQL ignores case, and would put the jobs of two queues into one batch.
         if database not in ("postgresql", "sqlite"):
             raise ValueError(f"the outbox needs PostgreSQL or SQLite, not {database}")
         self._name = name
-        self._before = [_USE_INDEXES] if database == "postgresql" else []
+        settings = _SETTINGS | (dict.fromkeys(_TIMEOUTS, str(math.ceil(timeout * 1000))) if timeout else {})
+        calls = ", ".join(f"set_config('{setting}', '{value}', TRUE)" for setting, value in settings.items())
+        self._before = [f"SELECT {calls}"] if database == "postgresql" else []
         self._execute = execute
 
     def targets(self) -> Iterator[str]:
@@ -63,7 +75,8 @@ class Table:
         query = "SELECT id, target, item, batch, request_id, refusals FROM {} WHERE batch = :batch"
         while first := self._first_rows(target, limit):
             with contextlib.suppress(_Taken):
-                batch = next((batch for batch, *_ in first if batch), None) or self._new_batch(_one_request(first))
+                found = next((batch for batch, *_ in first if batch), None)
+                batch = self._take_over(found) if found else self._new_batch(target, _one_request(first))
                 if rows := self._run(query, batch=batch):
                     return sorted(Row(*row) for row in rows)
         return []
@@ -102,7 +115,7 @@ class Table:
                 ORDER BY e.event_group, e.id LIMIT 1) IS NULL)"""
         return self._run(f"{query} ORDER BY target, id LIMIT {limit:d}", target=target)
 
-    def _new_batch(self, ids: list[int]) -> str:
+    def _new_batch(self, target: str, ids: list[int]) -> str:
         def all_or_none(changed: int) -> None:
             # The remaining rows could overtake those that the other relay has.
             if changed != len(ids):
@@ -111,7 +124,18 @@ class Table:
         batch = secrets.token_hex(16)
         # Written so that no index but that of the ids can serve it: the others would lead to the whole backlog.
         change = "UPDATE {} SET batch = :batch WHERE COALESCE(batch, '') = '' AND dead IS NOT TRUE AND "
-        self._run(change + _among(ids), all_or_none, batch=batch)
+        # After a crash, PostgreSQL can give the ids of lost rows to others.
+        self._run(f"{change}target || '' = :target AND {_among(ids)}", all_or_none, batch=batch, target=target)
+        return batch
+
+    def _take_over(self, batch: str) -> str:
+        """Its name may not be on the disk yet: a relay of 0.5.0 does not wait for that."""
+
+        def some(changed: int) -> None:
+            if not changed:
+                raise _Taken
+
+        self._run("UPDATE {} SET batch = :batch WHERE batch = :batch", some, batch=batch)
         return batch
 
     def _run(
@@ -124,6 +148,22 @@ class Table:
         except Exception as error:
             # Drivers have no common class: SQLAlchemy passes on what asyncpg raises while it connects.
             raise QueryFailed(f"a query of the outbox failed: {type(error).__name__}: {error}") from error
+
+
+def is_read(statements: list[str]) -> bool:
+    return statements[-1].startswith("SELECT")
+
+
+@contextlib.contextmanager
+def flushing_sqlite(connection: Any, in_transaction: bool) -> Iterator[None]:
+    """Makes commits on this DB-API connection wait for the disk. SQLite cannot change that within a transaction."""
+    with contextlib.closing(connection.cursor()) as cursor, contextlib.ExitStack() as undo:
+        cursor.execute("PRAGMA synchronous")
+        [(level,)] = cursor.fetchall()
+        if level < _SQLITE_FULL and not in_transaction:
+            cursor.execute(f"PRAGMA synchronous = {_SQLITE_FULL}")
+            undo.callback(cursor.execute, f"PRAGMA synchronous = {level}")
+        yield
 
 
 def _one_request(first: Sequence[Sequence[Any]]) -> list[int]:

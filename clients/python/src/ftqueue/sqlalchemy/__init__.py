@@ -12,7 +12,6 @@ import sqlalchemy as sa
 from .. import App, ItemOptions, Task
 from .._outbox import rows
 from .._outbox.relay import Relay, RelayOptions
-from .._outbox.table import Execute, Table
 from . import _table
 
 if TYPE_CHECKING:
@@ -87,13 +86,13 @@ class Outbox:
 
     def relay(self, engine: sa.Engine | sa.Connection, **options: Unpack[RelayOptions]) -> None:
         """Sends committed rows to the cluster until it is stopped. Only a test that never commits gives a connection."""
-        self._relay(engine.dialect, functools.partial(_table.execute, engine), options)
+        self._relay(engine, None, options)
 
     async def relay_async(self, engine: "AsyncEngine | AsyncConnection", **options: Unpack[RelayOptions]) -> None:
         """`relay` for asyncio. If it is cancelled, it finishes its batch first."""
         loop, stop = asyncio.get_running_loop(), options.setdefault("stop", threading.Event())
-        execute = functools.partial(_table.execute_on_loop, loop, engine)
-        running = loop.run_in_executor(None, self._relay, engine.dialect, execute, options)
+        plain = getattr(engine, "sync_connection", None) or engine.sync_engine
+        running = loop.run_in_executor(None, self._relay, plain, loop, options)
         try:
             await asyncio.shield(running)
         except asyncio.CancelledError:
@@ -101,9 +100,8 @@ class Outbox:
             await running
             raise
 
-    def _relay(self, dialect: sa.Dialect, execute: Execute, options: RelayOptions) -> None:
-        table = Table(dialect.identifier_preparer.format_table(self.table), execute, dialect.name)
-        Relay(self._app.client, table, options).run()
+    def _relay(self, bind: _table.Bind, loop: asyncio.AbstractEventLoop | None, options: RelayOptions) -> None:
+        Relay(self._app.client, functools.partial(_table.reach, self.table, bind, loop), options).run()
 
     def _insert(self, session: _Session, sending: AbstractContextManager[rows.Rows]) -> None:
         with sending as new:

@@ -2,6 +2,7 @@
 
 import argparse
 import asyncio
+import contextlib
 import importlib
 import logging
 import sys
@@ -45,7 +46,9 @@ async def _relay_async(outbox: Outbox, engine: Any, options: RelayOptions) -> No
     try:
         await outbox.relay_async(engine, **options)
     finally:
-        await engine.dispose()
+        # asyncpg waits for the server's goodbye.
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(engine.dispose(), 5)
 
 
 if __name__ == "__main__":

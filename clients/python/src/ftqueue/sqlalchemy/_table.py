@@ -1,13 +1,19 @@
 """The outbox's table, and how the relay's queries reach it."""
 
 import asyncio
+import contextlib
+import dataclasses
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from concurrent.futures import Future
+from typing import Any
 
 import sqlalchemy as sa
 
-if TYPE_CHECKING:
-    from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
+from .._outbox.table import Table, flushing_sqlite, is_read
+from .._outbox.watchdog import Watchdog, cut
+
+Bind = sa.Engine | sa.Connection
+_Rows = Sequence[Sequence[Any]]
 
 
 def define(name: str, metadata: sa.MetaData) -> sa.Table:
@@ -33,24 +39,62 @@ def define(name: str, metadata: sa.MetaData) -> sa.Table:
     )
 
 
-def execute(
-    bind: sa.Engine | sa.Connection, statements: list[str], values: Mapping[str, Any], check: Callable[[int], None]
-) -> Sequence[Sequence[Any]]:
-    if isinstance(bind, sa.Engine):
-        # The engine may have AUTOCOMMIT, but a batch needs a rollback.
-        level = "SERIALIZABLE" if bind.dialect.name == "sqlite" else "READ COMMITTED"
-        with bind.connect() as connection:
-            return execute(connection.execution_options(isolation_level=level), statements, values, check)
-    with bind.begin_nested() if bind.in_transaction() else bind.begin():
-        for statement in statements:
-            result = bind.execute(sa.text(statement), values)
-        check(result.rowcount)
-        return result.all() if result.returns_rows else []
+def reach(table: sa.Table, bind: Bind, loop: asyncio.AbstractEventLoop | None, watchdog: Watchdog) -> Table:
+    """The table for a relay. `loop` is that of an async engine, and runs in another thread."""
+    is_watched = isinstance(bind, sa.Engine) and bind.dialect.name != "sqlite"
+
+    def execute(statements: list[str], values: Mapping[str, Any], check: Callable[[int], None]) -> _Rows:
+        query = _Query(bind, loop, statements, values, check)
+        return watchdog.run(query.run, query.abort) if is_watched else query.run()
+
+    return Table(_name(table, bind), execute, bind.dialect.name, watchdog.seconds if is_watched else None)
 
 
-def execute_on_loop(
-    loop: asyncio.AbstractEventLoop, bind: "AsyncEngine | AsyncConnection", *arguments: Any
-) -> Sequence[Sequence[Any]]:
-    """`execute` for another thread than that of the engine's event loop."""
-    plain = getattr(bind, "sync_connection", None) or bind.sync_engine
-    return asyncio.run_coroutine_threadsafe(sa.util.greenlet_spawn(execute, plain, *arguments), loop).result()
+def _name(table: sa.Table, bind: Bind) -> str:
+    # SQLAlchemy does not translate schemas in SQL that is given as text.
+    schema = (bind.get_execution_options().get("schema_translate_map") or {}).get(table.schema, table.schema)
+    preparer = bind.dialect.identifier_preparer
+    return (f"{preparer.quote_schema(schema)}." if schema else "") + preparer.quote(table.name)
+
+
+@dataclasses.dataclass
+class _Query:
+    bind: Bind
+    loop: asyncio.AbstractEventLoop | None
+    statements: list[str]
+    values: Mapping[str, Any]
+    check: Callable[[int], None]
+    _driver: Any = None
+    _on_loop: "Future[_Rows] | None" = None
+
+    def run(self) -> _Rows:
+        if not self.loop:
+            return self._connect()
+        self._on_loop = asyncio.run_coroutine_threadsafe(sa.util.greenlet_spawn(self._connect), self.loop)
+        return self._on_loop.result()
+
+    def abort(self) -> None:
+        cut(self._driver)
+        if self._on_loop:
+            self._on_loop.cancel()
+
+    def _connect(self) -> _Rows:
+        if not isinstance(self.bind, sa.Engine):
+            return self._execute(self.bind)
+        is_sqlite = self.bind.dialect.name == "sqlite"
+        with self.bind.connect() as connection, contextlib.ExitStack() as stack:
+            self._driver = connection.connection.driver_connection
+            # Once the pool has it back, it can be the app's.
+            stack.callback(setattr, self, "_driver", None)
+            # The engine may have AUTOCOMMIT, but a batch needs a rollback.
+            connection.execution_options(isolation_level="SERIALIZABLE" if is_sqlite else "READ COMMITTED")
+            if is_sqlite and not is_read(self.statements):
+                stack.enter_context(flushing_sqlite(connection.connection, self._driver.in_transaction))
+            return self._execute(connection)
+
+    def _execute(self, connection: sa.Connection) -> _Rows:
+        with connection.begin_nested() if connection.in_transaction() else connection.begin():
+            for statement in self.statements:
+                result = connection.execute(sa.text(statement), self.values)
+            self.check(result.rowcount)
+            return result.all() if result.returns_rows else []

@@ -3,11 +3,12 @@
 Add `ftqueue.django.outbox` to INSTALLED_APPS. It is an app of its own, so only projects that use it get its table.
 """
 
-import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
+import functools
+from collections.abc import Iterable, Mapping
 from contextlib import AbstractContextManager
 from typing import Any, ParamSpec, Unpack
 
+from asgiref.sync import sync_to_async
 from django import db
 from django.apps import apps as registry
 from django.core.exceptions import ImproperlyConfigured
@@ -17,10 +18,22 @@ from ... import ItemOptions, NewItem, Task
 from ..._outbox import rows
 from ..._outbox.relay import Relay, RelayOptions
 from ..._outbox.table import Table
+from ..._outbox.watchdog import Watchdog
 from .._commit import after_commit, fakes
 from .._project import get_app
+from . import _database
 
-__all__ = ["Outbox", "RelayOptions", "publish", "relay", "send", "send_many"]
+__all__ = [
+    "Outbox",
+    "RelayOptions",
+    "publish",
+    "publish_async",
+    "relay",
+    "send",
+    "send_async",
+    "send_many",
+    "send_many_async",
+]
 
 P = ParamSpec("P")
 
@@ -41,9 +54,17 @@ class Outbox:
         """
         self._push(task, [task.item(*args, **kwargs)])
 
+    async def send_async(self, task: Task[P], /, *args: P.args, **kwargs: P.kwargs) -> None:
+        """`send` for asyncio. It uses the connection of Django's async queries, and so any transaction that they are in."""
+        await sync_to_async(self._push)(task, [task.item(*args, **kwargs)])
+
     def send_many(self, task: Task[Any], arguments: Iterable[Mapping[str, Any]]) -> None:
         """Writes a job for each mapping of keyword arguments."""
         self._push(task, [task.item(**each) for each in arguments])
+
+    async def send_many_async(self, task: Task[Any], arguments: Iterable[Mapping[str, Any]]) -> None:
+        """`send_many` for asyncio."""
+        await sync_to_async(self.send_many)(task, arguments)
 
     def publish(
         self,
@@ -56,11 +77,20 @@ class Outbox:
         """Writes an event of `App.publish`, as `send` writes a job."""
         self._insert(rows.of_event(get_app(), topic, arguments, request_id, options))
 
+    async def publish_async(
+        self,
+        topic: str,
+        arguments: Mapping[str, Any] | None = None,
+        *,
+        request_id: str | None = None,
+        **options: Unpack[ItemOptions],
+    ) -> None:
+        """`publish` for asyncio."""
+        await sync_to_async(self.publish)(topic, arguments, request_id=request_id, **options)
+
     def relay(self, **options: Unpack[RelayOptions]) -> None:
         """Sends committed rows to the cluster until it is stopped."""
-        connection = self._connection()
-        table = Table(connection.ops.quote_name(_model()._meta.db_table), self._execute, connection.vendor)
-        Relay(get_app().client, table, options).run()
+        Relay(get_app().client, self._table, options).run()
 
     def _push(self, task: Task[Any], items: list[NewItem]) -> None:
         self._insert(rows.of_jobs(get_app(), task, items))
@@ -79,21 +109,13 @@ class Outbox:
     def _connection(self) -> Any:
         return db.connections[self._database or db.router.db_for_write(_model())]
 
-    def _execute(
-        self, statements: list[str], values: Mapping[str, Any], check: Callable[[int], None]
-    ) -> Sequence[Sequence[Any]]:
+    def _table(self, watchdog: Watchdog) -> Table:
         connection = self._connection()
-        try:
-            with transaction.atomic(connection.alias), connection.cursor() as cursor:
-                for statement in statements:
-                    cursor.execute(re.sub(r":(\w+)", r"%(\1)s", statement), values)
-                check(cursor.rowcount)
-                return list(cursor.fetchall()) if cursor.description else []
-        except db.Error:
-            # The next query connects again. After a failover, this connection may lead to a read-only server.
-            if not connection.in_atomic_block:
-                connection.close()
-            raise
+        name = connection.ops.quote_name(_model()._meta.db_table)
+        if connection.vendor == "sqlite" or connection.in_atomic_block:
+            return Table(name, functools.partial(_database.execute, connection.alias), connection.vendor, None)
+        execute = functools.partial(_database.execute_watched, watchdog, connection.alias)
+        return Table(name, execute, connection.vendor, watchdog.seconds)
 
 
 def _model() -> Any:
@@ -105,6 +127,9 @@ def _model() -> Any:
 
 _default = Outbox()
 send = _default.send
+send_async = _default.send_async
 send_many = _default.send_many
+send_many_async = _default.send_many_async
 publish = _default.publish
+publish_async = _default.publish_async
 relay = _default.relay
