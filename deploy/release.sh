@@ -4,6 +4,9 @@
 #   deploy/release.sh [FOLDER]                        the folder is target/dist unless given
 #   FTQUEUE_BINARY=FILE deploy/release.sh [FOLDER]    compiles nothing, and packs this static program
 #
+# On x86-64 it also builds the files for macOS, which needs micromamba. FTQUEUE_MACOS_BINARY=FILE packs that program instead,
+# and only then does a release with FTQUEUE_BINARY have them.
+#
 # Needs Debian or Ubuntu, Git, Rust, Docker, Helm, mdBook, npm, tsc and Python 3.11 or later.
 # An earlier release in the folder is replaced.
 set -euo pipefail
@@ -11,6 +14,9 @@ umask 022
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 folder=$(realpath -m "${1:-${CARGO_TARGET_DIR:-$root/target}/dist}")
+macos=${FTQUEUE_MACOS_BINARY:-}
+builds_macos=
+if [[ -z $macos && -z ${FTQUEUE_BINARY:-} && $HOSTTYPE = x86_64 ]]; then builds_macos=1; fi
 
 fail() {
     echo "error: $*" >&2
@@ -20,6 +26,7 @@ fail() {
 check_tools() {
     local tool missing=() tools=(docker helm mdbook dpkg-deb python3 tar gzip sha256sum apt-get git cargo rustc npm tsc)
     [ -n "${FTQUEUE_BINARY:-}" ] || tools+=(cc)
+    [ -z "$builds_macos" ] || tools+=(micromamba)
     for tool in "${tools[@]}"; do
         command -v "$tool" >/dev/null || missing+=("$tool")
     done
@@ -52,6 +59,22 @@ pack_folder() {
     tar --create --gzip --sort=name --owner=0 --group=0 --numeric-owner --directory "$scratch" --file "$packed/$1.tar.gz" "$1"
 }
 
+# pack_macos LINUX_FOLDER: the manual pages and completions come from there, because this program cannot run here.
+pack_macos() {
+    local name=ftqueue-$version-macos-arm64
+    local program=$scratch/$name/bin/ftqueue notices=$scratch/$name/share/doc/ftqueue/NOTICES
+    mkdir "$scratch/$name"
+    cp --recursive "$1/share" "$scratch/$name"
+    install -D -m 0755 "$macos" "$program"
+    python3 "$root/deploy/release/notices.py" "$program" --macos >"$notices"
+    pack_folder "$name"
+    FTQUEUE_BINARY=$program FTQ_NOTICES=$notices pack_wheel "$root/clients/python/binary"
+}
+
+pack_wheel() {
+    "$scratch/venv/bin/pip" wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$packed" "$1"
+}
+
 pack_image() {
     local tag=ftqueue:$version known
     known=$(docker image ls --quiet "$tag")
@@ -72,7 +95,7 @@ mkdir "$packed"
 
 # This wheel needs no program. It comes first, so that a failure of pip shows before the long build.
 python3 -m venv "$scratch/venv"
-"$scratch/venv/bin/pip" wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$packed" "$root/clients/python"
+pack_wheel "$root/clients/python"
 "$root/clients/typescript/pack.sh" "$packed" >/dev/null
 helm package "$root/deploy/helm/ftqueue" --destination "$packed" >/dev/null
 cp "$root/docs/operations/install.md" "$packed/INSTALL.md"
@@ -96,7 +119,9 @@ name=ftqueue-$version-linux-$architecture
 "$root/deploy/release/lay-out.sh" "$FTQUEUE_BINARY" "$FTQ_NOTICES" "$scratch/$name"
 pack_folder "$name"
 "$root/deploy/debian/build.sh" "$scratch/$name" "$version" "$architecture" "$packed"
-"$scratch/venv/bin/pip" wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$packed" "$root/clients/python/binary"
+pack_wheel "$root/clients/python/binary"
+[ -z "$builds_macos" ] || macos=$("$root/deploy/build-macos.sh")
+[ -z "$macos" ] || pack_macos "$scratch/$name"
 pack_image
 (cd "$packed" && sha256sum -- * >"$scratch/SHA256SUMS")
 

@@ -92,6 +92,25 @@ jobs:
           name: logs-suites-${{ strategy.job-index }}
           path: target/ci/*.log
 
+  # .ci/run needs Linux, so this job names its tests itself.
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.13"
+      - run: cargo build --locked --profile optimised --bin ftqueue
+      - run: pip install --requirement clients/python/requirements.txt --editable clients/python
+      - run: pytest tests/test_calls.py tests/test_failover.py tests/test_outbox.py tests/test_tasks.py
+        working-directory: clients/python
+        env:
+          FTQUEUE_BINARY: ${{ github.workspace }}/target/optimised/ftqueue
+
   all:
     if: github.event_name == 'schedule' || inputs.all
     runs-on: ubuntu-24.04

@@ -1,4 +1,4 @@
-# For a tag such as v0.4.0: builds and tests the release on both architectures, and drafts it. A maintainer publishes it.
+# For a tag such as v0.4.0: builds and tests the release on both architectures and on macOS, and drafts it. A maintainer publishes it.
 name: release
 
 on:
@@ -21,7 +21,7 @@ jobs:
           - { architecture: amd64, runner: ubuntu-24.04 }
           - { architecture: arm64, runner: ubuntu-24.04-arm }
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 90
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
         with:
@@ -60,8 +60,36 @@ jobs:
           if-no-files-found: error
           compression-level: 0
 
-  draft:
+  # The files for macOS are built on Linux. Only here does their program run.
+  macos:
     needs: build
+    runs-on: macos-15
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.13"
+      - uses: actions/download-artifact@v4
+        with:
+          name: ftqueue-amd64
+          path: dist
+      - name: Run the archive's program
+        run: |
+          (cd dist && shasum -a 256 --check SHA256SUMS)
+          tar -xzf dist/ftqueue-*-macos-arm64.tar.gz -C "$RUNNER_TEMP" --strip-components=1
+          codesign --verify --strict "$RUNNER_TEMP/bin/ftqueue"
+          "$RUNNER_TEMP/bin/ftqueue" --version
+      - name: Run clusters and workers from the wheels
+        run: |
+          pip install dist/*-any.whl dist/ftqueue_bin-*"$(uname -m)".whl --requirement clients/python/requirements.txt
+          cd clients/python
+          pytest tests/test_calls.py tests/test_failover.py tests/test_tasks.py
+
+  draft:
+    needs: [build, macos]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:

@@ -1,13 +1,15 @@
-"""Prints the licence notices of all that the static program contains besides FTQueue.
+"""Prints the licence notices of all that the program contains besides FTQueue.
 
     notices.py BINARY            the notices
     notices.py BINARY --glibc    only the version of the package whose glibc it contains
+    notices.py BINARY --macos    the notices of a program of deploy/build-macos.sh, whose tools must still be there
 
 The texts come from the crates of Cargo.lock, this machine's Rust, and Debian's or Ubuntu's glibc.
 """
 
 import html
 import json
+import os
 import re
 import subprocess
 import sys
@@ -24,7 +26,8 @@ SIBLINGS = {"asn1-rs-impl": "asn1-rs", "tonic-prost": "tonic", "tonic-prost-buil
 INTRODUCTION = """\
 The program ftqueue is licensed under the MIT licence or the Apache License 2.0, as you choose.
 It contains the works below, which have their own terms.
-
+"""
+ABOUT_GLIBC = """\
 It is statically linked with the GNU C Library (glibc), from the package libc6-dev {glibc}.
 That library and its use are covered by the GNU Lesser General Public License, version 2.1 or later.
 You may modify the program and the library, and reverse engineer them to debug your changes.
@@ -62,12 +65,13 @@ def is_permissive(licence: str) -> bool:
     return any(set(choice.strip().split(" AND ")) <= PERMISSIVE for choice in re.split(" OR |/", licence))
 
 
-def crates() -> list[dict[str, Any]]:
+def crates(target: str) -> list[dict[str, Any]]:
     """The dependencies, also those of the build, because the program contains code that they generate."""
-    tree = output("cargo", "tree", "--quiet", "--locked", "--edges=normal,build", "--prefix=none")
+    tree = output("cargo", "tree", "--quiet", "--locked", "--edges=normal,build", "--prefix=none", f"--target={target}")
     used = set(re.findall(r"^(\S+) v(\S+)", tree, re.MULTILINE))
     host = output("rustc", "--print=host-tuple")
-    metadata = output("cargo", "metadata", "--quiet", "--locked", "--format-version=1", f"--filter-platform={host}")
+    platforms = [f"--filter-platform={it}" for it in sorted({host, target})]
+    metadata = output("cargo", "metadata", "--quiet", "--locked", "--format-version=1", *platforms)
     return [it for it in json.loads(metadata)["packages"] if it["name"] != "ftqueue" and (it["name"], it["version"]) in used]
 
 
@@ -85,24 +89,39 @@ def of_crates(packages: list[dict[str, Any]]) -> Iterator[Notice]:
             yield f"{title}: {file.relative_to(folder)}", read(file)
 
 
-def of_platform() -> Iterator[Notice]:
+def of_linux() -> Iterator[Notice]:
     yield "glibc: copyright", read(Path("/usr/share/doc/libc6-dev/copyright"))
     yield "glibc: LGPL-2.1", read(Path("/usr/share/common-licenses/LGPL-2.1"))
-    rust = Path(output("rustc", "--print=sysroot"), "share/doc/rust")
+    yield from of_rust(Path(output("rustc", "--print=sysroot")))
+
+
+def of_macos() -> Iterator[Notice]:
+    tools = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "macos"
+    yield from of_rust(tools / "rust")
+    [licence] = tools.glob("zig/lib/*/site-packages/ziglang/LICENSE")
+    yield "Zig's runtime library", read(licence)
+
+
+def of_rust(sysroot: Path) -> Iterator[Notice]:
+    rust = sysroot / "share/doc/rust"
     page = html.unescape(re.sub(r"<[^>]*>", "", read(rust / "COPYRIGHT-library.html")))
     yield "Rust's standard library", re.sub(r"\n\s*\n", "\n\n", page).strip()
 
 
 def main(binary: str, *flags: str) -> None:
-    glibc = glibc_version(Path(binary))
     if "--glibc" in flags:
-        print(glibc)
+        print(glibc_version(Path(binary)))
         return
+    if "--macos" in flags:
+        introduction, platform, target = INTRODUCTION, of_macos(), "aarch64-apple-darwin"
+    else:
+        introduction = INTRODUCTION + "\n" + ABOUT_GLIBC.format(glibc=glibc_version(Path(binary)))
+        platform, target = of_linux(), output("rustc", "--print=host-tuple")
     own = [(f"FTQueue: {file.name}", read(file)) for file in sorted(ROOT.glob("LICENSE-*"))]
     titles: dict[str, list[str]] = {}
-    for title, text in [*own, *of_platform(), *of_crates(crates())]:
+    for title, text in [*own, *platform, *of_crates(crates(target))]:
         titles.setdefault(text, []).append(title)
-    print(INTRODUCTION.format(glibc=glibc))
+    print(introduction)
     for text, owners in titles.items():
         print("=" * 80, *owners, "-" * 80, text, "", sep="\n")
 

@@ -1,5 +1,10 @@
-"""Puts the static program into the wheel: FTQUEUE_BINARY, or the one that deploy/build-binary.sh builds."""
+"""Puts the static program into the wheel: FTQUEUE_BINARY, or the one that deploy/build-binary.sh builds.
 
+A program for macOS is given by FTQUEUE_BINARY too, with its notices in FTQ_NOTICES.
+"""
+
+import os
+import runpy
 import shutil
 import subprocess
 import tempfile
@@ -22,16 +27,25 @@ class ProgramHook(BuildHookInterface):
         checkout = Path(self.root).parents[2]
         self._scratch = tempfile.TemporaryDirectory()
         notices = Path(self._scratch.name, "NOTICES")
-        command = ["bash", "-c", FIND_PROGRAM, "bash", str(checkout / "deploy/static-binary.sh"), str(notices)]
-        binary, architecture = subprocess.check_output(command, text=True).splitlines()
-        if architecture not in PLATFORMS:
-            raise ValueError(f"no wheel tag is known for the architecture of {binary}")
+        macho = runpy.run_path(str(checkout / "deploy/release/macho.py"))
+        binary = os.environ.get("FTQUEUE_BINARY", "")
+        if os.path.isfile(binary) and macho["is_macho"](Path(binary)):
+            major, minor = macho["Program"](Path(binary)).oldest_macos
+            # pip knows only whole versions since macOS 11.
+            platform = f"macosx_{major + bool(minor)}_0_arm64"
+            shutil.copyfile(os.environ["FTQ_NOTICES"], notices)
+        else:
+            command = ["bash", "-c", FIND_PROGRAM, "bash", str(checkout / "deploy/static-binary.sh"), str(notices)]
+            binary, architecture = subprocess.check_output(command, text=True).splitlines()
+            if architecture not in PLATFORMS:
+                raise ValueError(f"no wheel tag is known for the architecture of {binary}")
+            platform = PLATFORMS[architecture]
 
         # The wheel keeps the file's mode, and the original can have any.
         program = Path(shutil.copyfile(binary, Path(self._scratch.name, "ftqueue")))
         program.chmod(0o755)
 
-        build_data["tag"] = f"py3-none-{PLATFORMS[architecture]}"
+        build_data["tag"] = f"py3-none-{platform}"
         build_data["pure_python"] = False
         build_data["shared_scripts"] = {str(program): "ftqueue"}
         build_data["extra_metadata"] = {str(path): path.name for path in [*checkout.glob("LICENSE-*"), notices]}

@@ -25,6 +25,7 @@ def digest(content):
 def checksums(checks, release):
     run(*bash(release.block("sha256sum")), cwd=release.folder)
     expected = [release.tarball, release.deb, release.image, release.chart, release.wheel, release.program_wheel, release.page, release.sources]
+    expected += [release.macos_archive, release.macos_wheel] if release.has_macos else []
     names = sorted(path.name for path in [*expected, release.npm, release.manual])
     checks.equal("the folder's files", sorted(it.name for it in release.folder.iterdir()), sorted([*names, "SHA256SUMS"]))
     listed = sorted(line[66:] for line in (release.folder / "SHA256SUMS").read_text().splitlines())

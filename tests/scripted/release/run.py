@@ -12,6 +12,7 @@ import files
 import image
 import installed
 import licences
+import macos
 import wheels
 from checks import Checks
 from support import Release, run
@@ -39,6 +40,8 @@ def main():
 
     parts(files.checksums, files.same_program, files.chart, files.manual, files.lintian, building.refusals, building.workflow)
     parts(licences.notices, licences.sources, licences.refusals, image.job, wheels.install, wheels.alpine)
+    if release.has_macos:
+        parts(macos.archive, macos.program, macos.wheel)
     leave_the_network()
     parts(wheels.secured_cluster, installed.three_machines)
     print(f"{checks.passed} passed, {checks.failed} failed")

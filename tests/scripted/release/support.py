@@ -8,6 +8,7 @@ import time
 from pathlib import Path
 
 CHECKOUT = Path(__file__).resolve().parents[3]
+OLDEST_MACOS = 15
 
 
 class Release:
@@ -28,6 +29,9 @@ class Release:
         self.wheel = folder / f"ftqueue-{version}-py3-none-any.whl"
         self.program_wheel = folder / f"ftqueue_bin-{version}-py3-none-{platform}.whl"
         self.manual = folder / f"ftqueue-manual-{version}.tar.gz"
+        self.macos_archive = folder / f"ftqueue-{version}-macos-arm64.tar.gz"
+        self.macos_wheel = folder / f"ftqueue_bin-{version}-py3-none-macosx_{OLDEST_MACOS}_0_arm64.whl"
+        self.has_macos = architecture == "amd64" or self.macos_archive.exists()
         self.page = folder / "INSTALL.md"
 
     def block(self, words):
