@@ -252,6 +252,10 @@ pub enum PlantedBug {
     FreeSharedBody,
     /// A full queue refuses a publisher, though its subscription is lossy.
     LossyHoldsUp,
+    /// A signal that comes after the timeout still wins.
+    LateSignalWins,
+    /// A dead job gets its failure handler again with each tick.
+    HandlerStaysOwed,
     /// A receive that waits does not keep its queue from being deleted as idle.
     WaitKeepsNoQueue,
     /// A queue is deleted as idle while an item is leased.
@@ -261,7 +265,7 @@ pub enum PlantedBug {
 impl PlantedBug {
     /// The bugs that the simulator finds: all but [`Self::ReuseLeases`] and [`Self::MixEntriesOfViews`], which unit tests
     /// find.
-    pub const ALL: [Self; 121] = [
+    pub const ALL: [Self; 123] = [
         Self::NumberOutOfTurn,
         Self::NoUndeliveredWindow,
         Self::NoUnstableWindow,
@@ -381,6 +385,8 @@ impl PlantedBug {
         Self::WaitAfterLostAck,
         Self::FreeSharedBody,
         Self::LossyHoldsUp,
+        Self::LateSignalWins,
+        Self::HandlerStaysOwed,
         Self::WaitKeepsNoQueue,
         Self::IdleWhileLeased,
     ];

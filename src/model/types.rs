@@ -33,10 +33,12 @@ impl Level {
     pub const RATES: Self = Self(3);
     /// Release 0.5.0.
     pub const SNOOZE: Self = Self(4);
+    /// Release 0.6.0.
+    pub const SIGNALS: Self = Self(5);
     /// That of the previous release: the oldest one that can run beside this program.
-    pub const PREVIOUS: Self = Self::RATES;
+    pub const PREVIOUS: Self = Self::SNOOZE;
     /// The highest level that this program knows.
-    pub const HIGHEST: Self = Self::SNOOZE;
+    pub const HIGHEST: Self = Self::SIGNALS;
 }
 
 /// A replica's slot in the cluster: below [`MAX_SLOTS`], and 0 to N-1 at the first start.

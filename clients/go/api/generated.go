@@ -851,7 +851,7 @@ type Saved struct {
 	Children *Children `wire:"4"`
 	// The `wait` of its last Save. It is not delivered while more children than this are live.
 	Wait *uint64 `wire:"5"`
-	// Only in Receive and GetItem: the signals that it has not read, by arrival.
+	// The signals that it has not read, by arrival. Only Receive and GetItem give their bodies.
 	Signals []Signal `wire:"6"`
 	// What SaveRequest.wait_for has begun. It stays until the job saves a checkpoint.
 	WaitFor *SignalWait `wire:"7"`
@@ -929,7 +929,7 @@ type JobID struct {
 
 // The death of a job.
 type Failure struct {
-	// The queue in which it died. Empty in ListResults if the caller can neither read that queue nor work on it.
+	// The queue in which it died.
 	Queue string `wire:"1"`
 	// Its id there.
 	ID uint64 `wire:"2"`
@@ -1102,7 +1102,7 @@ type ListResultsResponse struct {
 	Children *Children `wire:"3"`
 	// The call's place in the order of all calls, from 1.
 	Sequence uint64 `wire:"4"`
-	// Only on the last page: its first dead child, if it has one.
+	// Only on the last page: its first dead child, unless the caller can neither read that one's queue nor work on it.
 	FirstFailure *Failure `wire:"5"`
 }
 

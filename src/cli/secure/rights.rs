@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::server::callers::{Right, check_pattern};
 
-const HINT: &str = r#"# Add its rights: push, work, read or manage = ["QUEUE", "PREFIX*"]; publish or subscribe = ["TOPIC", "PREFIX*"]; backup or admin = true"#;
+const HINT: &str = r#"# Add its rights: push, work, read, manage or signal = ["QUEUE", "PREFIX*"]; publish or subscribe = ["TOPIC", "PREFIX*"]; backup or admin = true"#;
 
 /// What the caller can do.
 #[derive(Args, Debug)]
@@ -26,6 +26,10 @@ pub(super) struct RightsArguments {
     /// Set, purge, retry and delete this queue
     #[arg(long, value_name = "QUEUE", value_parser = pattern)]
     manage: Vec<String>,
+
+    /// Send signals to the jobs of this queue
+    #[arg(long, value_name = "QUEUE", value_parser = pattern)]
+    signal: Vec<String>,
 
     /// Publish to this topic
     #[arg(long, value_name = "TOPIC", value_parser = pattern)]
@@ -52,6 +56,7 @@ impl RightsArguments {
             (Right::Work, &self.work),
             (Right::Read, &self.read),
             (Right::Manage, &self.manage),
+            (Right::Signal, &self.signal),
             (Right::Publish, &self.publish),
             (Right::Subscribe, &self.subscribe),
         ];

@@ -7,6 +7,7 @@
 //! | 4 | 0.3.0 | operations of level 2, entries of up to 256 KiB, XXH3 checksums of records and parts, stubs and body files |
 //! | 5 | 0.4.0 | operations and states of level 3 |
 //! | 6 | 0.5.0 | operations and states of level 4 |
+//! | 7 | 0.6.0 | operations and states of level 5 |
 
 use std::path::Path;
 
@@ -17,7 +18,7 @@ use crate::model::types::Level;
 /// a file's framing, a record, an operation or a part of the state. An older program refuses a newer format and leaves it
 /// unchanged. The layouts of a segment's header, a snapshot's header and the incarnation file never change, including their
 /// checksums, so that every version can recognise the format.
-pub(super) const FORMAT: u8 = 6;
+pub(super) const FORMAT: u8 = 7;
 
 /// The format of a new directory, and the last one with SHA-256 as the checksum of records. The incarnation file always
 /// keeps it, since each release looks at every segment's header before it changes anything.
@@ -30,6 +31,7 @@ pub(super) fn format_for(level: Level) -> u8 {
         Level::INTEGERS | Level::WORK => FORMAT_BEFORE,
         Level::WIDE => 4,
         Level::RATES => 5,
+        Level::SNOOZE => 6,
         _ => FORMAT,
     }
 }

@@ -207,7 +207,7 @@ pub enum Rejection {
     NameNotFound,
     /// A queue has the name, but the call requires a new one.
     NameTaken,
-    /// A queue's annotations would exceed their limits.
+    /// A queue's annotations or failure handlers would exceed their limits.
     AnnotationsFull,
     /// The queues would exceed their memory limit.
     BytesFull {
@@ -240,6 +240,17 @@ pub enum Rejection {
     },
     /// A commit has siblings, but its job is no child, or the parent does not allow them.
     SiblingsNotAllowed,
+    /// Flows hold too much of the memory, and it is not this parent's turn to start children.
+    FlowsFull {
+        /// The first batch that must wait, from 0.
+        batch: u8,
+    },
+    /// Several jobs that are not dead have the key of a signal.
+    KeyAmbiguous,
+    /// The job for a signal is dead.
+    JobDead,
+    /// A job has as many unread signals as it can keep.
+    SignalsFull,
     /// The version of a save is not the next one.
     WrongVersion {
         /// That of the job; 0 if it has never saved.

@@ -12,7 +12,7 @@ const ONE_TIME_NAME: u8 = 74;
 pub struct Terms {
     /// What must hold of each queue in [`JobOp::queues`]. Otherwise the call is rejected.
     pub condition: Option<Condition>,
-    /// The hash of a one-time name. Only a push without a request name can have one.
+    /// The hash of a one-time name. Only a push or a signal without a request name can have one.
     pub one_time_name: Option<[u64; 2]>,
 }
 
@@ -39,7 +39,8 @@ impl Terms {
             Some(Condition::IsNew) => matches!(work, JobOp::Set { .. }),
         };
         suits_condition
-            && (self.one_time_name.is_none() || matches!(work, JobOp::Push { .. }) && !is_named)
+            && (self.one_time_name.is_none()
+                || matches!(work, JobOp::Push { .. } | JobOp::Signal { .. }) && !is_named)
     }
 
     /// How many bytes [`Self::encode`] appends.

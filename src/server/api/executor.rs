@@ -21,6 +21,7 @@ use crate::model::operation::{
     Actor, Command, Condition, Executed, IntegerOp, Operation, Rejection, Reply, RequestName, Terms,
 };
 use crate::server::callers::{AccessCheck, Blocked, Caller, Decision, Missing, Right, needs};
+use crate::server::monitor::Viewer;
 use crate::server::runtime::{Handle, Refusal, Stopped, Unavailable, Wait};
 
 /// How long a call of `Queues` waits for all replicas to announce that they support it. That takes a moment after a start.
@@ -53,6 +54,11 @@ impl Call {
         let (pass, terms) = (extensions.get().cloned(), Terms::default());
         let address = extensions.get::<Arc<Origin>>().map(|it| it.address.ip());
         Self { timeout, wait: None, request: None, terms, method: None, pass, address }
+    }
+
+    /// What its caller may see.
+    pub(super) fn viewer(&self) -> Viewer {
+        viewer(self.pass.as_ref())
     }
 
     /// Requires that the call's queues exist, if that is asked for.

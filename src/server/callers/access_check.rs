@@ -16,6 +16,8 @@ use crate::model::operation::{Command, IntegerOp, QueueId};
 const NO_QUEUE: QueueId = QueueId::MAX;
 /// A lease that no item has.
 const NO_LEASE: u64 = 0;
+/// A caller that cannot push to a parent's queue can add siblings until the parent has one child for so many bytes of a replica's memory.
+const FOR_EACH_SIBLING: u64 = 16 << 10;
 
 /// The check that an operation must pass at its replica before it is ordered.
 #[derive(Clone)]
@@ -62,6 +64,7 @@ impl AccessCheck {
                 if !hidden.is_empty() {
                     return Err(Blocked::Replaced(without_leases(command, &hidden), foreign));
                 }
+                self.check_children(command, queues).map_err(Blocked::Denied)?;
             }
             Target::Page { .. } if !self.caught_up => return Err(Blocked::Behind),
             Target::Page { prefix, after, most } => {
@@ -76,6 +79,35 @@ impl AccessCheck {
             | Target::Cluster => {
                 unreachable!("the name alone decides")
             }
+        }
+        Ok(())
+    }
+
+    /// A child's result goes to another queue than its own. So both queues have a say in who starts it.
+    fn check_children(&self, command: &Command, queues: &Queues) -> Result<(), Missing> {
+        let Command::Job(work) = command else { return Ok(()) };
+        let which = match &**work {
+            JobOp::Save(_) => u8::MAX,
+            JobOp::Finish { for_parents, .. } => for_parents.siblings,
+            _ => 0,
+        };
+        let may_see = |queue: &str| {
+            [Right::Read, Right::Work].into_iter().any(|it| self.caller.has(it, queue))
+        };
+        let children = work.batches().enumerate().filter(|(place, _)| which >> place & 1 == 1);
+        let mut targets = children.map(|(_, (queue, _))| queue);
+        if let Some(queue) = targets.find(|it| queues.has_private_results(it) && !may_see(it)) {
+            return Err(Missing::on(queue, Right::Read));
+        }
+        if let JobOp::Finish { acks, .. } = &**work
+            && let Some((queue, children)) =
+                acks.first().filter(|_| which > 0).and_then(|it| queues.parent_of(*it))
+            && children.numbers().iter().sum::<u64>()
+                >= queues.memory_limit().unwrap_or(u64::MAX) / FOR_EACH_SIBLING
+            && !self.caller.has(Right::Push, text_of(queue, &mut Digits::default()))
+        {
+            // The caller need not know that queue.
+            return Err(Missing::on("(the parent's)", Right::Push));
         }
         Ok(())
     }

@@ -26,7 +26,7 @@ pub(crate) struct Caller {
     pub(super) backup: bool,
     pub(super) reflection: bool,
     /// In the order of [`Right::BY_NAME`].
-    pub(super) grants: [Grant; 6],
+    pub(super) grants: [Grant; 7],
     /// The names in its certificates.
     pub certificates: Vec<Box<str>>,
     /// How many tokens it has.
@@ -85,15 +85,16 @@ impl Caller {
     }
 
     fn grants(&self, right: Right) -> &[Grant] {
-        let [push, work, read, manage, publish, subscribe] = &self.grants;
+        let [push, work, read, manage, signal, publish, subscribe] = &self.grants;
         std::slice::from_ref(match right {
             Right::Push => push,
             Right::Work => work,
             Right::Read => read,
             Right::Manage => manage,
+            Right::Signal => signal,
             Right::Publish => publish,
             Right::Subscribe => subscribe,
-            Right::Any => return &self.grants[..4],
+            Right::Any => return &self.grants[..5],
             Right::Backup | Right::Admin => return &[],
         })
     }

@@ -99,6 +99,9 @@ pub(crate) fn needs(command: &Command) -> Needs<'_> {
                 drop_results_through: _,
                 wait: _,
                 allow_siblings: _,
+                finished_step: _,
+                read_signal: _,
+                wait_for: _,
             }) => {
                 also[0] = Some((Push, Batches(children)));
                 ("Save", Right::Work, Leases(slice::from_ref(lease)))
@@ -107,6 +110,7 @@ pub(crate) fn needs(command: &Command) -> Needs<'_> {
                 Whose::Lease(lease) => ("ListResults", Right::Work, Leases(slice::from_ref(lease))),
                 Whose::Job(queue, _) => ("ListResults", Read, name(queue)),
             },
+            JobOp::Signal { queue, by: _, signal: _ } => ("SendSignal", Right::Signal, name(queue)),
             JobOp::Ack { leases } => ("Ack", Right::Work, Leases(leases)),
             JobOp::Renew { leases, lease: _ } => ("Renew", Right::Work, Leases(leases)),
             JobOp::Release { leases, as_what: _, error: _ } => {
@@ -121,13 +125,20 @@ pub(crate) fn needs(command: &Command) -> Needs<'_> {
                 (call, Right::Work, name(queue))
             }
             // A move shows bodies to those who work on its target. So it needs what a receive and a push would need.
-            JobOp::Set { queue, changes: _, texts: TextChanges { dead_queue, annotations: _ } } => {
+            JobOp::Set {
+                queue,
+                changes: _,
+                texts: TextChanges { dead_queue, annotations: _, on_failure },
+            } => {
+                // Like a schedule, a handler puts jobs into its queue.
+                also[2] = on_failure.values().any(|is_on| *is_on).then(|| (Push, name(queue)));
                 if let Some(target) = dead_queue.as_ref().filter(|it| !it.is_empty()) {
-                    also = [Some((Right::Work, name(queue))), Some((Push, name(target))), None];
+                    (also[0], also[1]) =
+                        (Some((Right::Work, name(queue))), Some((Push, name(target))));
                 }
                 ("SetQueue", Manage, name(queue))
             }
-            JobOp::Move { queue, to, ids: _, time: _ } => {
+            JobOp::Move { queue, to, ids: _, time: _, is_trusted: _ } => {
                 also = [
                     Some((Right::Work, name(queue))),
                     to.as_ref().map(|to| (Push, name(to))),

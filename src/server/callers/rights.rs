@@ -18,7 +18,9 @@ pub(crate) enum Right {
     Read,
     /// Change settings, remove and retry items, delete the queue.
     Manage,
-    /// Any of the four: know that the queue exists.
+    /// Send signals to jobs.
+    Signal,
+    /// Any of the five: know that the queue exists.
     Any,
     /// Publish to a topic.
     Publish,
@@ -31,9 +33,16 @@ pub(crate) enum Right {
 }
 
 impl Right {
-    /// The rights that are granted by name: four on queues, and two on topics.
-    pub(crate) const BY_NAME: [Self; 6] =
-        [Self::Push, Self::Work, Self::Read, Self::Manage, Self::Publish, Self::Subscribe];
+    /// The rights that are granted by name: five on queues, and two on topics.
+    pub(crate) const BY_NAME: [Self; 7] = [
+        Self::Push,
+        Self::Work,
+        Self::Read,
+        Self::Manage,
+        Self::Signal,
+        Self::Publish,
+        Self::Subscribe,
+    ];
 
     /// What it is granted on: `queue` or `topic`.
     pub(crate) fn subject(self) -> &'static str {
@@ -47,6 +56,7 @@ impl Right {
             Self::Work => "work",
             Self::Read => "read",
             Self::Manage => "manage",
+            Self::Signal => "signal",
             Self::Publish => "publish",
             Self::Subscribe => "subscribe",
             Self::Any => "any",

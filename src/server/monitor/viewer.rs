@@ -47,9 +47,9 @@ impl Viewer {
     }
 
     pub(super) fn rights_on(&self, queue: &Name) -> QueueRights {
-        let [push, read, manage] =
-            [Right::Push, Right::Read, Right::Manage].map(|right| self.has(right, queue));
-        QueueRights { push, read, manage }
+        let [push, read, manage, signal] = [Right::Push, Right::Read, Right::Manage, Right::Signal]
+            .map(|right| self.has(right, queue));
+        QueueRights { push, read, manage, signal }
     }
 
     pub(super) fn info(&self) -> CallerInfo {

@@ -35,6 +35,7 @@ impl Asked {
             | JobOp::Subscribe { queue, .. }
             | JobOp::Unsubscribe { queue, .. }
             | JobOp::Change { queue, .. }
+            | JobOp::Signal { queue, .. }
             | JobOp::FreeKey { queue, .. }
             | JobOp::FreeOldestKeys { queue }
             | JobOp::ById { queue, .. }
@@ -70,9 +71,9 @@ impl Asked {
             JobOp::Release { leases, as_what, .. } => {
                 let back = match as_what {
                     Released::Failed(delay) => Back::Failed(nanoseconds(delay.unwrap_or(0))),
-                    Released::Untried(delay) | Released::Snoozed(delay) => {
-                        Back::Untried(nanoseconds(*delay))
-                    }
+                    Released::Untried(delay)
+                    | Released::NotBegun(delay)
+                    | Released::Snoozed(delay) => Back::Untried(nanoseconds(*delay)),
                     Released::Dead => Back::Dead,
                 };
                 Self::Release { leases: leases.clone(), back }
@@ -138,6 +139,7 @@ impl Told {
                 | JobReply::Subscriptions(..)
                 | JobReply::Key(_)
                 | JobReply::Saved(..)
+                | JobReply::Signalled(..)
                 | JobReply::Results(_),
             ) => Self::Refused,
         }

@@ -21,7 +21,7 @@ use crate::model::operation::work::task::TaskHash;
 use crate::model::types::{Level, Stub};
 
 /// A content of more bytes gets a stub. Below that, stub and catalog would save little.
-const SHORT: usize = 256;
+pub(super) const SHORT: usize = 256;
 
 /// Tells whether a body is in one of this replica's files. The default knows none.
 #[derive(Clone, Default)]

@@ -9,7 +9,7 @@ use crate::core::jobs::packed::memory_for;
 use crate::model::codec::{varint_len, zigzag_len};
 use crate::model::operation::Name;
 use crate::model::operation::work::{
-    Content, Flow, Link, Past, Saved, Schedule, Texts, TopicPattern,
+    Content, Failure, Flow, Link, Past, Saved, Schedule, Texts, TopicPattern,
 };
 
 /// An item without its content: its row after any failure, its place in one list, and its last lease.
@@ -36,9 +36,18 @@ const RESULT: usize = 16;
 const PARENT: usize = 40;
 /// What a job has saved besides its checkpoint, with the longest numbers. So counting and waking need no memory. Likewise.
 const SAVED: usize = 120;
+/// What saved state pays at least from level 5 on, and a child before it has any. That covers the longest checkpoint without a stub, a wait
+/// with an ordinary name, and any result. So a job that has begun needs no memory to finish. Likewise.
+const PREPAID: usize = SAVED + 256 + 64;
+/// A home and a wait besides its name; a signal and a failure besides their texts. Likewise.
+const HOME: usize = 36;
+const SIGNAL: usize = 24;
+const FAILURE: usize = 28;
 /// What a flow takes more in a leased record than in a row, and what its saved state adds to that.
 const LEASED_FLOW: u64 = 48;
 const LEASED_SAVED: u64 = 96;
+/// The same for each further part of a flow: a home, a mailbox, a signal, a failure.
+const LEASED_PART: u64 = 176;
 /// The tables of a queue whose jobs are in flows, with their first pages.
 const FLOWS: u64 = 1_400;
 /// What a leased record takes more than a row, without its texts.
@@ -92,6 +101,8 @@ pub(super) struct Size {
     pub(super) lean: u64,
     /// The part of that for the rows of integers, which no push has paid for.
     pub(super) integers: u64,
+    /// The part of that for links, saved state and results.
+    pub(super) flows: u64,
     /// What it takes besides while it is leased.
     pub(super) leases: u64,
     /// What the texts of errors and the names of workers take besides, at other times.
@@ -101,8 +112,16 @@ pub(super) struct Size {
 }
 
 impl Size {
-    const ZERO: Self =
-        Self { prepaid: 0, memory: 0, lean: 0, integers: 0, leases: 0, notes: 0, payload: 0 };
+    const ZERO: Self = Self {
+        prepaid: 0,
+        memory: 0,
+        lean: 0,
+        integers: 0,
+        flows: 0,
+        leases: 0,
+        notes: 0,
+        payload: 0,
+    };
     pub(super) const INTEGER: Self =
         Self { memory: released::PLACE, lean: INTEGER, payload: 8, ..Self::ZERO };
     pub(super) const INDEXES: Self =
@@ -119,9 +138,12 @@ impl Size {
     /// A queue pays this for its first job in a flow.
     pub(super) const FLOWS: Self = Self::same(FLOWS);
 
-    /// So many bytes in each measure.
+    /// A child pays this for what it can save or return.
+    pub(super) const PREPAID: Self = Self::same(memory_for(PREPAID));
+
+    /// So many bytes of a flow, in each measure.
     const fn same(bytes: u64) -> Self {
-        Self { prepaid: bytes, memory: bytes, lean: bytes, ..Self::ZERO }
+        Self { prepaid: bytes, memory: bytes, lean: bytes, flows: bytes, ..Self::ZERO }
     }
 
     /// What a job takes more as a child.
@@ -137,7 +159,19 @@ impl Size {
     pub(super) fn of_saved(saved: &Saved) -> Self {
         let (length, payload) =
             saved.checkpoint.as_ref().map_or((0, 0), |it| (it.len(), it.payload_len() as u64));
-        Self { payload, ..Self::same(memory_for(SAVED + length)) }
+        if saved.home.is_none() {
+            return Self { payload, ..Self::same(memory_for(SAVED + length)) };
+        }
+        let mailbox = saved.mailbox.as_deref();
+        let name = mailbox.and_then(|it| it.wait.as_ref()).map_or(0, |wait| wait.name.len());
+        let signals = mailbox.map_or(0, |it| it.bytes() + SIGNAL * it.signals.len());
+        let packed = (SAVED + HOME + length + name).max(PREPAID) + signals;
+        Self { payload, ..Self::same(memory_for(packed)) }
+    }
+
+    /// What a job takes more as a failure handler.
+    pub(super) fn of_failure(failure: &Failure) -> Self {
+        Self::same(memory_for(FAILURE + failure.bytes()))
     }
 
     /// Of a result that holds this, or a stub for it.
@@ -149,7 +183,12 @@ impl Size {
     }
 
     pub(super) fn of_leased_flow(flow: &Flow) -> Self {
-        Self { leases: LEASED_FLOW + u64::from(flow.saved.is_some()) * LEASED_SAVED, ..Self::ZERO }
+        let of_saved = flow.saved.as_ref().map_or(0, |saved| {
+            let of_mailbox = saved.mailbox.as_ref().map_or(0, |it| 1 + it.signals.len() as u64);
+            LEASED_SAVED + LEASED_PART * (u64::from(saved.home.is_some()) + of_mailbox)
+        });
+        let of_failure = u64::from(flow.failure.is_some()) * LEASED_PART;
+        Self { leases: LEASED_FLOW + of_saved + of_failure, ..Self::ZERO }
     }
 
     /// Of a queue with so many further runs, without its items.
@@ -286,6 +325,7 @@ impl Size {
 
     pub(super) fn of_texts(texts: &Texts) -> Self {
         let each = texts.annotations.iter().map(|(key, value)| allocated(key.len() + value.len()));
+        let each = each.chain(texts.on_failure.iter().map(|task| allocated(task.len())));
         let name = texts.dead_queue.as_ref().map(|name| allocated(name.len()));
         let all = each.map(|bytes| ANNOTATION + bytes).chain(name).reduce(u64::add);
         let memory = all.map_or(0, |all| TEXTS + all);
@@ -320,6 +360,7 @@ impl Size {
             memory: each(self.memory, other.memory),
             lean: each(self.lean, other.lean),
             integers: each(self.integers, other.integers),
+            flows: each(self.flows, other.flows),
             leases: each(self.leases, other.leases),
             notes: each(self.notes, other.notes),
             payload: each(self.payload, other.payload),

@@ -106,8 +106,8 @@ impl Replica {
             return;
         }
         let (header, size) = (self.header(), self.datagram_size(receivers.clone()));
-        // Only tests have a lower level. They imitate 0.4.0, which begins in version 7 if its disk is empty.
-        if self.config.level < Level::HIGHEST {
+        // Only tests have a lower level. Those below 0.5.0 begin in version 7 if their disks are empty.
+        if self.config.level < Level::SNOOZE {
             self.datagrams.sealer.imitate_version_7(self.service.state().level() < Level::WIDE);
         }
         for datagram in wire::pack(&mut self.datagrams.sealer, &header, &chunks, size) {

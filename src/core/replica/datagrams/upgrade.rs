@@ -63,7 +63,7 @@ impl Replica {
         if known.is_too_old {
             tracing::warn!(
                 replica = %self.me.id, %peer, %address,
-                "this peer runs FTQueue 0.3.0 or earlier, which is not supported beside this version: stop it, and start \
+                "this peer runs FTQueue 0.4.0 or earlier, which is not supported beside this version: stop it, and start \
                  it with this version"
             );
         }

@@ -46,6 +46,8 @@ pub enum JobReply {
     Saved(Box<Children>, bool),
     /// List results.
     Results(Box<ResultPage>),
+    /// Signal: the job's id, and whether that has ended its wait.
+    Signalled(u64, bool),
 }
 
 /// Why a key is taken. It is free if both are none.
@@ -157,13 +159,22 @@ impl Item {
         std::iter::once(&mut self.content).chain(checkpoint)
     }
 
-    /// The item as a list has it. Only a receive and a look at one item give a checkpoint.
+    /// The item as a list has it. Only a receive and a look at one item give a checkpoint and the values of signals.
     #[must_use]
     pub fn without_checkpoint(mut self) -> Self {
         if let Some(saved) = self.flow.as_mut().and_then(|flow| flow.saved.as_mut()) {
             saved.checkpoint = None;
+            let signals = saved.mailbox.iter_mut().flat_map(|it| &mut it.signals);
+            signals.for_each(|signal| signal.value = Arc::default());
         }
         self
+    }
+
+    /// Its content as callers see it. A failure handler shares the long body of the job that died, which names that job's task.
+    #[cfg(feature = "server")]
+    pub(crate) fn shown_content(&self) -> Content {
+        let failure = self.flow.as_ref().and_then(|flow| flow.failure.as_ref());
+        failure.map_or_else(|| self.content.clone(), |it| self.content.for_task(&it.handler()))
     }
 }
 
@@ -186,6 +197,8 @@ pub struct QueueSummary {
     pub children: u64,
     /// How many of the delayed ones wait for their children.
     pub waiting_parents: u64,
+    /// How many of them wait for a signal instead, or sleep.
+    pub waiting_for_signals: u64,
 }
 
 impl QueueSummary {

@@ -168,6 +168,25 @@ impl Content {
         Self::own(&bytes)
     }
 
+    /// The same without options, and with another task. Of a stub, only the hash of the task changes.
+    #[cfg(feature = "server")]
+    pub(crate) fn for_task(&self, task: &str) -> Self {
+        let (push_time, mut headers, body) = self.parts();
+        if let Some(stub) = self.stub() {
+            let hash = TaskHash::of(task.as_bytes());
+            return Self::new(push_time, headers, body).reduced_to(stub, Some(hash));
+        }
+        headers.retain(|(key, _)| *key != "task");
+        headers.insert(0, ("task", task));
+        let mut room = MAX_PAYLOAD - body.len();
+        // A content that is at its limits gives up other headers for the longer name.
+        headers.retain(|(key, value)| {
+            room.checked_sub(key.len() + value.len()).map(|left| room = left).is_some()
+        });
+        headers.truncate(MAX_HEADERS);
+        Self::new(push_time, headers, body)
+    }
+
     /// Its body, if that is an integer.
     pub(crate) fn integer(&self) -> Option<i64> {
         let mut reader = Reader::new(self.bytes());

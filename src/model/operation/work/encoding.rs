@@ -7,8 +7,8 @@ use super::limits::{
 };
 use super::{
     Batch, By, Content, ForParents, ItemAction, JobOp, MAX_CONTENT, Publication, ReceiveExtras,
-    Released, Report, Save, Schedule, Selection, SettingChanges, State, StateSet, TextChanges,
-    TopicPattern, Which, Whose, is_topic, time,
+    Released, Report, Save, Schedule, Selection, SettingChanges, Signal, State, StateSet,
+    TextChanges, TopicPattern, Which, Whose, is_topic, time,
 };
 use crate::model::codec::{Malformed, Reader, Writer, varint_len};
 use crate::model::operation::options::Options as _;
@@ -50,6 +50,8 @@ const FREE_OLDEST_KEYS: u8 = 76;
 const SAVE: u8 = 78;
 const FINISH: u8 = 79;
 const LIST_RESULTS: u8 = 80;
+const SIGNAL: u8 = 81;
+const UNTRUSTED_MOVE: u8 = 82;
 
 /// Replaces a state's byte, to select items by key.
 const BY_KEY: u8 = 5;
@@ -58,14 +60,17 @@ const FAILED: u8 = 0;
 const UNTRIED: u8 = 1;
 const DEAD: u8 = 2;
 const SNOOZED: u8 = 3;
+const NOT_BEGUN: u8 = 4;
 
 /// By their bytes.
-const ACTIONS: [ItemAction; 4] =
-    [ItemAction::Retry, ItemAction::RetryNow, ItemAction::Cancel, ItemAction::Remove];
+const ACTIONS: [ItemAction; 6] = {
+    use ItemAction::{Cancel, CancelQuietly, Remove, Restart, Retry, RetryNow};
+    [Retry, RetryNow, Cancel, Remove, CancelQuietly, Restart]
+};
 
 /// Whether an operation with this tag is one of these.
 pub(crate) fn is_work(tag: u8) -> bool {
-    matches!(tag, PUSH..=FREE_KEY | PUBLISH..=MOVE | RECEIVE_WITH_LATER_EXTRAS..=FREE_OLDEST_KEYS | SAVE..=LIST_RESULTS)
+    matches!(tag, PUSH..=FREE_KEY | PUBLISH..=MOVE | RECEIVE_WITH_LATER_EXTRAS..=FREE_OLDEST_KEYS | SAVE..=UNTRUSTED_MOVE)
 }
 
 impl JobOp {
@@ -96,7 +101,9 @@ impl JobOp {
             Self::GetKey { .. } => GET_KEY,
             Self::FreeKey { .. } => FREE_KEY,
             Self::FreeOldestKeys { .. } => FREE_OLDEST_KEYS,
-            Self::Move { .. } => MOVE,
+            Self::Move { is_trusted: true, .. } => MOVE,
+            Self::Move { .. } => UNTRUSTED_MOVE,
+            Self::Signal { .. } => SIGNAL,
             Self::GetItem { .. } => GET_ITEM,
             Self::SetSchedule { .. } => SET_SCHEDULE,
             Self::DeleteSchedule { .. } => DELETE_SCHEDULE,
@@ -210,7 +217,7 @@ impl JobOp {
             Self::Delete { queue } | Self::GetQueue { queue } | Self::FreeOldestKeys { queue } => {
                 text(queue, writer)
             }
-            Self::Move { queue, to, ids, time } => {
+            Self::Move { queue, to, ids, time, is_trusted: _ } => {
                 text(queue, writer);
                 text(to.as_deref().unwrap_or_default(), writer);
                 number_list(ids, writer);
@@ -261,11 +268,12 @@ impl JobOp {
             }
             Self::GetItem { queue, by } => {
                 text(queue, writer);
-                writer.bool(matches!(by, By::Key(_)));
-                match by {
-                    By::Id(id) => writer.varint(*id),
-                    By::Key(key) => text(key, writer),
-                }
+                write_by(by, writer);
+            }
+            Self::Signal { queue, by, signal } => {
+                text(queue, writer);
+                write_by(by, writer);
+                signal.encode(writer);
             }
             Self::SetSchedule { queue, schedule } => {
                 text(queue, writer);
@@ -346,7 +354,7 @@ impl JobOp {
             }
             SET | SET_TAGGED | SET_WITH_TEXTS => set(tag, reader)?,
             GET_QUEUE => Self::GetQueue { queue: name(reader)? },
-            MOVE => move_items(reader)?,
+            MOVE | UNTRUSTED_MOVE => move_items(reader, tag == MOVE)?,
             FREE_OLDEST_KEYS => Self::FreeOldestKeys { queue: name(reader)? },
             DELETE => Self::Delete { queue: name(reader)? },
             LIST_QUEUES => {
@@ -376,11 +384,10 @@ impl JobOp {
             CHANGE => change(reader)?,
             GET_KEY => Self::GetKey { queue: name(reader)?, key: name(reader)? },
             FREE_KEY => Self::FreeKey { queue: name(reader)?, key: name(reader)? },
-            GET_ITEM => {
-                let queue = name(reader)?;
-                let by =
-                    if reader.bool()? { By::Key(name(reader)?) } else { By::Id(reader.varint()?) };
-                Self::GetItem { queue, by }
+            GET_ITEM => Self::GetItem { queue: name(reader)?, by: by(reader)? },
+            SIGNAL => {
+                let (queue, by) = (name(reader)?, by(reader)?);
+                Self::Signal { queue, by, signal: Signal::decode(reader)? }
             }
             SET_SCHEDULE => {
                 Self::SetSchedule { queue: name(reader)?, schedule: Schedule::decode(reader)? }
@@ -401,6 +408,18 @@ impl JobOp {
             _ => return Err(Malformed("an operation's tag is unknown")),
         })
     }
+}
+
+fn write_by(by: &By, writer: &mut Writer<'_>) {
+    writer.bool(matches!(by, By::Key(_)));
+    match by {
+        By::Id(id) => writer.varint(*id),
+        By::Key(key) => text(key, writer),
+    }
+}
+
+fn by(reader: &mut Reader<'_>) -> Result<By, Malformed> {
+    if reader.bool()? { name(reader).map(By::Key) } else { reader.varint().map(By::Id) }
 }
 
 fn write_batch(queue: &str, items: &[Content], writer: &mut Writer<'_>) {
@@ -516,13 +535,19 @@ fn set(tag: u8, reader: &mut Reader<'_>) -> Result<JobOp, Malformed> {
     Ok(JobOp::Set { queue, changes, texts })
 }
 
-fn move_items(reader: &mut Reader<'_>) -> Result<JobOp, Malformed> {
+fn move_items(reader: &mut Reader<'_>, is_trusted: bool) -> Result<JobOp, Malformed> {
     let (queue, to) = (name(reader)?, read_text(reader, MAX_NAME)?);
     let ids = list_of_numbers(reader, MAX_TOUCHED)?;
     if !ids.is_sorted_by(|id, next| id < next) {
         return Err(Malformed("the ids of a move do not rise"));
     }
-    Ok(JobOp::Move { queue, to: (!to.is_empty()).then_some(to), ids, time: time(reader)? })
+    Ok(JobOp::Move {
+        queue,
+        to: (!to.is_empty()).then_some(to),
+        ids,
+        time: time(reader)?,
+        is_trusted,
+    })
 }
 
 fn write_release(as_what: Released, error: &str, writer: &mut Writer<'_>) {
@@ -539,6 +564,10 @@ fn write_release(as_what: Released, error: &str, writer: &mut Writer<'_>) {
             writer.u8(SNOOZED);
             writer.varint(delay.into());
         }
+        Released::NotBegun(delay) => {
+            writer.u8(NOT_BEGUN);
+            writer.varint(delay.into());
+        }
         Released::Dead => writer.u8(DEAD),
     }
     text(error, writer);
@@ -549,6 +578,7 @@ fn release(reader: &mut Reader<'_>) -> Result<(Released, Box<str>), Malformed> {
         FAILED => Released::Failed(read_optional(reader, 0..=MAX_RELEASE_DELAY)?),
         UNTRIED => Released::Untried(number(reader, 0..=MAX_RELEASE_DELAY)?),
         SNOOZED => Released::Snoozed(number(reader, 0..=MAX_RELEASE_DELAY)?),
+        NOT_BEGUN => Released::NotBegun(number(reader, 0..=MAX_RELEASE_DELAY)?),
         DEAD => Released::Dead,
         _ => return Err(Malformed("a release's kind is unknown")),
     };
@@ -667,4 +697,31 @@ fn lease(reader: &mut Reader<'_>) -> Result<Option<u32>, Malformed> {
 /// How many are asked for: 1 to `most`.
 fn page(reader: &mut Reader<'_>, most: usize) -> Result<u32, Malformed> {
     number(reader, 1..=u32::try_from(most).unwrap_or(u32::MAX))
+}
+
+pub(super) fn write_maybe<T>(
+    value: Option<T>,
+    writer: &mut Writer<'_>,
+    write: fn(T, &mut Writer<'_>),
+) {
+    writer.bool(value.is_some());
+    value.into_iter().for_each(|value| write(value, writer));
+}
+
+pub(super) fn maybe<'a, T>(
+    reader: &mut Reader<'a>,
+    read: impl FnOnce(&mut Reader<'a>) -> Result<T, Malformed>,
+) -> Result<Option<T>, Malformed> {
+    reader.bool()?.then(|| read(reader)).transpose()
+}
+
+/// One byte. With only the first flag it is a bool, so a bool of an earlier release can become flags.
+pub(super) fn write_flags<const N: usize>(flags: [bool; N], writer: &mut Writer<'_>) {
+    writer.u8(flags.into_iter().rev().fold(0, |byte, flag| byte << 1 | u8::from(flag)));
+}
+
+pub(super) fn flags<const N: usize>(reader: &mut Reader<'_>) -> Result<[bool; N], Malformed> {
+    let byte =
+        Some(reader.u8()?).filter(|it| it >> N == 0).ok_or(Malformed("a flag is unknown"))?;
+    Ok(std::array::from_fn(|bit| byte >> bit & 1 == 1))
 }

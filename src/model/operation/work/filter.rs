@@ -46,9 +46,12 @@ pub(crate) struct Death {
 
 /// Why an item died.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Cause {
+pub enum Cause {
+    /// Its last attempt failed, or its worker gave it up.
     Failed,
+    /// Its time to live ended.
     Expired,
+    /// A caller cancelled it.
     Cancelled,
 }
 

@@ -1,14 +1,16 @@
 //! Flows: a job saves its place, starts children and waits for them (docs/internals/flows.md).
 //!
 //! ```text
-//! flow   parent? | saved?                       `x?` is a bool, and then x if that is true
-//! saved  version | lease | checkpoint? | progress? | wait? | children? | allows siblings | last result
-//! save   lease | version | checkpoint? | progress? | batches | drops through | wait? | allows siblings
+//! flow   flags | parent | failure | saved?      `x?` is a bool, and then x if that is true. Flags tell which others follow
+//! saved  version | lease | checkpoint? | progress? | wait? | children? | flags | last result | home | mailbox
+//! save   lease | version | checkpoint? | progress? | batches | drops through | wait? | flags | signal read | wait for
 //! ```
 
-use super::encoding::{batches, write_batches, write_content};
+use super::encoding::{
+    batches, flags, maybe, write_batches, write_content, write_flags, write_maybe,
+};
 use super::limits::MAX_SAVED;
-use super::{Batch, Content};
+use super::{Batch, Content, Failure, Mailbox, WaitFor};
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::QueueId;
 
@@ -26,14 +28,29 @@ pub struct Link {
 pub struct Flow {
     /// The job that started it. That one can be gone.
     pub parent: Option<Link>,
-    /// None until its first [`Save`].
+    /// Whether it is a child that has paid for what it can save or return. All are from level 5 on.
+    pub is_prepaid: bool,
+    /// None until its first [`Save`] or signal.
     pub saved: Option<Box<Saved>>,
+    /// The death that it handles.
+    pub failure: Option<Box<Failure>>,
+    /// Whether it is dead, and its handler is still to be stored.
+    pub owes_handler: bool,
+}
+
+/// Where a job's checkpoint and signals were written.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Home {
+    /// That queue.
+    pub queue: QueueId,
+    /// False once a caller has moved the job that could not have saved in its new queue. Both are hidden until it returns.
+    pub is_trusted: bool,
 }
 
 /// What a job has saved.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Saved {
-    /// That of its last [`Save`], from 1.
+    /// That of its last [`Save`], from 1; 0 if it has only got signals.
     pub version: u64,
     /// The lease of that call.
     pub lease: u64,
@@ -49,6 +66,10 @@ pub struct Saved {
     pub allows_siblings: bool,
     /// The number of the last result that it got; 0 before the first.
     pub last_result: u64,
+    /// None if release 0.5.0 has saved it. Otherwise it has paid for the longest checkpoint that stays in memory.
+    pub home: Option<Home>,
+    /// Its signals.
+    pub mailbox: Option<Box<Mailbox>>,
 }
 
 /// How far a job is, in a unit of its choice.
@@ -94,6 +115,12 @@ pub struct Save {
     pub wait: Option<u64>,
     /// Turns [`Saved::allows_siblings`] on for good.
     pub allow_siblings: bool,
+    /// The present attempt becomes the first, and the job's error is forgotten.
+    pub finished_step: bool,
+    /// The signal with this number is removed; 0 for none.
+    pub read_signal: u64,
+    /// Ends the lease. See [`Mailbox::wait`].
+    pub wait_for: Option<WaitFor>,
 }
 
 /// What the children that a commit acks give to their parents. It has a result or a sibling.
@@ -142,24 +169,54 @@ impl Flow {
         self.saved.as_ref()?.checkpoint.as_ref()
     }
 
+    /// The bytes that it adds to a delivery.
+    pub(crate) fn delivered_len(&self) -> usize {
+        let mailbox = self.saved.as_ref().and_then(|it| it.mailbox.as_deref());
+        self.checkpoint().map_or(0, Content::full_len)
+            + mailbox.map_or(0, Mailbox::bytes)
+            + self.failure.as_deref().map_or(0, Failure::bytes)
+    }
+
     pub(crate) fn encode(&self, writer: &mut Writer<'_>) {
-        write_maybe(self.parent.as_ref(), writer, Link::encode);
-        write_maybe(self.saved.as_deref(), writer, Saved::encode);
+        let Self { parent, is_prepaid, saved, failure, owes_handler } = self;
+        write_flags([parent.is_some(), *is_prepaid, failure.is_some(), *owes_handler], writer);
+        parent.iter().for_each(|it| it.encode(writer));
+        failure.iter().for_each(|it| it.encode(writer));
+        write_maybe(saved.as_deref(), writer, Saved::encode);
     }
 
     /// Reads what [`Self::encode`] wrote of a flow that is not the default.
     pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
-        match (maybe(reader, Link::decode)?, maybe(reader, Saved::decode)?) {
-            (None, None) => Err(Malformed("a job's flow is empty")),
-            (parent, saved) => Ok(Self { parent, saved: saved.map(Box::new) }),
-        }
+        let [has_parent, is_prepaid, has_failure, owes_handler] = flags(reader)?;
+        let flow = Self {
+            parent: has_parent.then(|| Link::decode(reader)).transpose()?,
+            is_prepaid,
+            failure: has_failure.then(|| Failure::decode(reader)).transpose()?.map(Box::new),
+            owes_handler,
+            saved: maybe(reader, Saved::decode)?.map(Box::new),
+        };
+        if flow == Self::default() { Err(Malformed("a job's flow is empty")) } else { Ok(flow) }
     }
 }
 
 impl Saved {
-    /// Whether more of its children are live than its last save allows.
+    /// Whether more of its children are live than its last save allows, or it waits for a signal.
     pub fn must_wait(&self) -> bool {
         self.wait.zip(self.children).is_some_and(|(most, children)| children.live > most)
+            || self.mailbox.as_ref().is_some_and(|it| it.open_wait().is_some())
+    }
+
+    /// Forgets what its queue must not trust.
+    pub(crate) fn drop_untrusted(&mut self) {
+        if self.home.is_some_and(|home| !home.is_trusted) {
+            (self.checkpoint, self.mailbox) = (None, None);
+        }
+    }
+
+    /// A caller writes to it in this queue.
+    pub(crate) fn settle_in(&mut self, queue: QueueId) {
+        self.drop_untrusted();
+        self.home = Some(Home { queue, is_trusted: true });
     }
 
     fn encode(&self, writer: &mut Writer<'_>) {
@@ -168,21 +225,32 @@ impl Saved {
         write_maybe(self.progress, writer, Progress::encode);
         write_maybe(self.wait.map(|wait| [wait]), writer, write_numbers);
         write_maybe(self.children.map(Children::numbers), writer, write_numbers);
-        writer.bool(self.allows_siblings);
+        write_flags([self.allows_siblings, self.home.is_some(), self.mailbox.is_some()], writer);
         writer.varint(self.last_result);
+        if let Some(Home { queue, is_trusted }) = self.home {
+            writer.zigzag(queue);
+            writer.bool(is_trusted);
+        }
+        self.mailbox.iter().for_each(|it| it.encode(writer));
     }
 
     fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
-        Ok(Self {
+        let mut saved = Self {
             version: reader.varint()?,
             lease: reader.varint()?,
             checkpoint: maybe(reader, |it| Content::read_kept(saved_bytes(it)?))?,
             progress: maybe(reader, Progress::decode)?,
             wait: maybe(reader, Reader::varint)?,
             children: maybe(reader, numbers)?.map(Children::of_numbers),
-            allows_siblings: reader.bool()?,
-            last_result: reader.varint()?,
-        })
+            ..Self::default()
+        };
+        let [allows_siblings, has_home, has_mailbox] = flags(reader)?;
+        (saved.allows_siblings, saved.last_result) = (allows_siblings, reader.varint()?);
+        if has_home {
+            saved.home = Some(Home { queue: reader.zigzag()?, is_trusted: reader.bool()? });
+        }
+        saved.mailbox = has_mailbox.then(|| Mailbox::decode(reader)).transpose()?.map(Box::new);
+        Ok(saved)
     }
 }
 
@@ -208,6 +276,16 @@ impl Children {
 }
 
 impl Save {
+    /// Whether it ends the lease.
+    pub(crate) fn waits(&self) -> bool {
+        self.wait.is_some() || self.wait_for.is_some()
+    }
+
+    /// Whether it reads a signal, or waits for one.
+    pub(crate) fn uses_signals(&self) -> bool {
+        self.read_signal > 0 || self.wait_for.is_some()
+    }
+
     pub(super) fn encode(&self, writer: &mut Writer<'_>) {
         write_numbers([self.lease, self.version], writer);
         write_maybe(self.checkpoint.as_ref(), writer, write_content);
@@ -215,11 +293,16 @@ impl Save {
         write_batches(&self.children, writer);
         writer.varint(self.drop_results_through);
         write_maybe(self.wait.map(|wait| [wait]), writer, write_numbers);
-        writer.bool(self.allow_siblings);
+        let (reads, waits) = (self.read_signal > 0, self.wait_for.is_some());
+        write_flags([self.allow_siblings, self.finished_step, reads, waits], writer);
+        if reads {
+            writer.varint(self.read_signal - 1);
+        }
+        self.wait_for.iter().for_each(|it| it.encode(writer));
     }
 
     pub(super) fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
-        Ok(Self {
+        let mut save = Self {
             lease: reader.varint()?,
             version: reader.varint()?,
             checkpoint: maybe(reader, bare_content)?,
@@ -227,8 +310,16 @@ impl Save {
             children: batches(reader, &[], None)?,
             drop_results_through: reader.varint()?,
             wait: maybe(reader, Reader::varint)?,
-            allow_siblings: reader.bool()?,
-        })
+            ..Self::default()
+        };
+        let [allow_siblings, finished_step, reads, waits] = flags(reader)?;
+        (save.allow_siblings, save.finished_step) = (allow_siblings, finished_step);
+        if reads {
+            let number = reader.varint()?.checked_add(1);
+            save.read_signal = number.ok_or(Malformed("a signal's number is too great"))?;
+        }
+        save.wait_for = waits.then(|| WaitFor::decode(reader)).transpose()?;
+        Ok(save)
     }
 }
 
@@ -282,16 +373,4 @@ fn numbers<const N: usize>(reader: &mut Reader<'_>) -> Result<[u64; N], Malforme
         *number = reader.varint()?;
     }
     Ok(numbers)
-}
-
-fn write_maybe<T>(value: Option<T>, writer: &mut Writer<'_>, write: fn(T, &mut Writer<'_>)) {
-    writer.bool(value.is_some());
-    value.into_iter().for_each(|value| write(value, writer));
-}
-
-fn maybe<'a, T>(
-    reader: &mut Reader<'a>,
-    read: impl FnOnce(&mut Reader<'a>) -> Result<T, Malformed>,
-) -> Result<Option<T>, Malformed> {
-    reader.bool()?.then(|| read(reader)).transpose()
 }

@@ -14,6 +14,16 @@ pub const MAX_BODY: usize = 1 << 20;
 pub const MAX_PUSH: usize = MAX_BODY + (8 << 10);
 /// The longest checkpoint of a job, and the longest result of a child, in bytes.
 pub const MAX_SAVED: usize = 64 << 10;
+/// The longest value of a signal, in bytes.
+pub const MAX_SIGNAL: usize = 16 << 10;
+/// The most signals that a job has not read.
+pub const MAX_SIGNALS: usize = 32;
+/// The most bytes of their values.
+pub const MAX_SIGNAL_BYTES: usize = 32 << 10;
+/// What the name of a failure handler's task has after that of the task that died.
+pub const HANDLER: &str = ".on_failure";
+/// The longest name of a task that has a handler, in bytes.
+pub const MAX_HANDLED: usize = MAX_NAME - HANDLER.len();
 /// The most headers of an item.
 pub const MAX_HEADERS: usize = 16;
 /// The most bytes that the lengths of their keys and values take.

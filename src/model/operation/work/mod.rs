@@ -4,12 +4,14 @@
 mod answers;
 mod content;
 mod encoding;
+mod failure;
 pub(crate) mod filter;
 mod flow;
 pub(crate) mod job_event;
 pub mod limits;
 mod past;
 mod schedule;
+mod signal;
 mod state;
 mod tables;
 pub(crate) mod task;
@@ -23,10 +25,15 @@ pub use self::answers::{Item, JobReply, KeyStatus, NewIds, QueueSummary};
 pub use self::content::Content;
 pub(crate) use self::content::MAX_CONTENT;
 pub(super) use self::encoding::{is_work, list_of_numbers, number_list};
-pub use self::flow::{Children, Flow, ForParents, Link, Progress, ResultPage, Save, Saved, Whose};
+pub use self::failure::Failure;
+pub use self::filter::Cause;
+pub use self::flow::{
+    Children, Flow, ForParents, Home, Link, Progress, ResultPage, Save, Saved, Whose,
+};
 pub use self::past::{Past, Source};
 pub(super) use self::schedule::time;
 pub use self::schedule::{Occurrence, Schedule, Skips};
+pub use self::signal::{Mailbox, Signal, SignalWait, WaitFor};
 pub use self::state::{State, StateSet};
 pub use self::tables::{ItemOptions, SettingChanges, Settings};
 pub use self::task::OTHER_TASKS;
@@ -84,6 +91,15 @@ pub enum JobOp {
         after: u64,
         /// 1 to [`limits::MAX_TOUCHED`].
         most: u32,
+    },
+    /// Give a signal to a job that is not dead.
+    Signal {
+        /// The queue's name.
+        queue: Box<str>,
+        /// Which job. No other one that is not dead can have the key.
+        by: By,
+        /// The signal.
+        signal: Signal,
     },
     /// Lease the first ready items of the first queues that have any.
     Receive {
@@ -206,6 +222,8 @@ pub enum JobOp {
         ids: Vec<u64>,
         /// The time of the call, in milliseconds since 1970.
         time: u64,
+        /// Whether the caller could have saved checkpoints in the queue that gets them. See [`Home`].
+        is_trusted: bool,
     },
     /// Tell what holds a key.
     GetKey {
@@ -335,6 +353,13 @@ impl JobOp {
             Self::Push { .. } => of_items.fold(Level::WORK, Level::max),
             Self::Commit { .. } => of_items.fold(Level::WIDE, Level::max),
             Self::SetSchedule { schedule, .. } => schedule.item.level().max(Level::WIDE),
+            Self::Save(save) if save.finished_step || save.uses_signals() => Level::SIGNALS,
+            Self::Set { texts, .. } if !texts.on_failure.is_empty() => Level::SIGNALS,
+            Self::Signal { .. }
+            | Self::Move { is_trusted: false, .. }
+            | Self::Change { action: ItemAction::CancelQuietly | ItemAction::Restart, .. } => {
+                Level::SIGNALS
+            }
             Self::Finish { .. } | Self::Save(_) | Self::ListResults { .. } => Level::SNOOZE,
             Self::Release { as_what, .. } => as_what.level(),
             Self::ById { report: Report::Release(as_what, _), .. } => {
@@ -351,7 +376,9 @@ impl JobOp {
             | Self::Subscribe { .. }
             | Self::Unsubscribe { .. }
             | Self::ListSubscriptions { .. } => Level::RATES,
-            Self::Set { texts, .. } if !texts.is_empty() => Level::RATES,
+            Self::Set { texts, changes, .. } if !texts.is_empty() => {
+                changes.level().max(Level::RATES)
+            }
             Self::Set { changes, .. } => changes.level(),
             Self::Receive { extras, .. } if extras.has_later_ones() => Level::RATES,
             Self::Receive { extras, .. } if *extras != ReceiveExtras::default() => Level::WIDE,
@@ -441,8 +468,10 @@ pub enum Released {
     /// The attempt failed. The next one comes after this many seconds or, if none are given, after a delay that grows with
     /// the attempts.
     Failed(Option<u32>),
-    /// They were not begun: the attempt does not count, and they return to their old positions after this many seconds.
+    /// The attempt does not count, and they return to their old positions after this many seconds.
     Untried(u32),
+    /// The same, and none of their code has run. So they give back the slots of rates that they hold.
+    NotBegun(u32),
     /// They ask to run later: the attempt does not count, and they join the end of the line after this many seconds. In a
     /// group they keep their positions.
     Snoozed(u32),
@@ -458,6 +487,7 @@ impl Released {
 
     fn level(self) -> Level {
         match self {
+            Self::NotBegun(_) => Level::SIGNALS,
             Self::Snoozed(_) => Level::SNOOZE,
             Self::Failed(Some(delay)) | Self::Untried(delay) if delay > limits::MAX_DELAY => {
                 Level::SNOOZE
@@ -489,6 +519,10 @@ pub enum ItemAction {
     Cancel,
     /// They are removed.
     Remove,
+    /// They become dead, and get no failure handlers.
+    CancelQuietly,
+    /// Dead ones without children become ready, and lose what they have saved. One with many results only loses some of those.
+    Restart,
 }
 
 impl ItemAction {
@@ -497,7 +531,8 @@ impl ItemAction {
         match self {
             Self::Retry => "retry",
             Self::RetryNow => "retry_now",
-            Self::Cancel => "cancel",
+            Self::Cancel | Self::CancelQuietly => "cancel",
+            Self::Restart => "restart",
             Self::Remove => "remove",
         }
     }

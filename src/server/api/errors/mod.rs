@@ -9,7 +9,8 @@ use tonic_types::{ErrorDetails, FieldViolation, StatusExt as _};
 use super::access::denial::Denial;
 use super::request::Violation;
 use crate::model::operation::work::limits::{
-    MAX_ANNOTATION_BYTES, MAX_ANNOTATIONS, MAX_COPIES, MAX_SCHEDULES, MAX_SUBSCRIPTIONS,
+    MAX_ANNOTATION_BYTES, MAX_ANNOTATIONS, MAX_COPIES, MAX_SCHEDULES, MAX_SIGNAL_BYTES,
+    MAX_SIGNALS, MAX_SUBSCRIPTIONS, MAX_TASKS,
 };
 use crate::model::operation::{Objection, Rejection, RequestName};
 use crate::net::proto::Holder;
@@ -362,7 +363,7 @@ fn rejected(rejection: Rejection, sequence: u64, duplicate: bool) -> Row {
             metadata.push(("limit", MAX_ANNOTATIONS.to_string()));
             metadata.push(("limit_bytes", MAX_ANNOTATION_BYTES.to_string()));
             let message = format!(
-                "the queue would have more than {MAX_ANNOTATIONS} annotations, or more than {MAX_ANNOTATION_BYTES} bytes of them: remove some"
+                "the queue would have more than {MAX_ANNOTATIONS} annotations, or more than {MAX_ANNOTATION_BYTES} bytes of them, or more than {MAX_TASKS} failure handlers: remove some"
             );
             (Code::ResourceExhausted, "ANNOTATIONS_FULL", message)
         }
@@ -386,6 +387,27 @@ fn rejected(rejection: Rejection, sequence: u64, duplicate: bool) -> Row {
                 "the queue would exceed its {setting} of {limit}: add workers, remove items, or raise the limit"
             );
             (Code::ResourceExhausted, "QUEUE_AT_LIMIT", message)
+        }
+        Rejection::FlowsFull { .. } => {
+            metadata.push(("setting", "flows".to_owned()));
+            let message = "flows hold much of the memory, so parents take turns: this one goes on when more children have ended";
+            (Code::ResourceExhausted, "QUEUE_AT_LIMIT", message.to_owned())
+        }
+        Rejection::KeyAmbiguous => {
+            let message = "several jobs have this key: name the job by its id";
+            (Code::FailedPrecondition, "KEY_AMBIGUOUS", message.to_owned())
+        }
+        Rejection::JobDead => {
+            let message = "the job has failed, has expired or was cancelled, so it takes no signal: retry it first";
+            (Code::FailedPrecondition, "JOB_DEAD", message.to_owned())
+        }
+        Rejection::SignalsFull => {
+            metadata.push(("limit", MAX_SIGNALS.to_string()));
+            metadata.push(("limit_bytes", MAX_SIGNAL_BYTES.to_string()));
+            let message = format!(
+                "the job would have more than {MAX_SIGNALS} unread signals, or more than {MAX_SIGNAL_BYTES} bytes of them: wait until it has read some"
+            );
+            (Code::ResourceExhausted, "SIGNALS_FULL", message)
         }
         Rejection::LeaseLost { .. } => {
             let message = "the lease no longer counts, so nothing was acked or pushed".to_owned();

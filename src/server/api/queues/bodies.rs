@@ -111,7 +111,7 @@ pub(super) fn release_incomplete(
     let (leases, lost) = take_incomplete(items, remaining, are_runs);
     let is_late = !leases.is_empty();
     for (leases, as_what, error) in
-        [(leases, Released::Untried(DELAY), ""), (lost, Released::Dead, BODY_LOST)]
+        [(leases, Released::NotBegun(DELAY), ""), (lost, Released::Dead, BODY_LOST)]
     {
         if !leases.is_empty() {
             let release =

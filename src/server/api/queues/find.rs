@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::bodies;
-use crate::core::jobs::queue::Queues;
+use crate::core::jobs::queue::{Lookup, Queues};
 use crate::model::operation::Name;
 use crate::model::operation::work::Item;
 use crate::model::operation::work::filter::Filter;
@@ -68,7 +68,7 @@ impl Search {
             if needs_contents || self.most_items.is_some() {
                 bodies::complete_page(replica, &mut slice, timeout.saturating_sub(begun.elapsed()))
                     .await?;
-                slice.retain(|item| self.filter.allows_content(&item.content));
+                slice.retain(|item| self.filter.allows_content(&item.shown_content()));
             }
             let most = self.most_items.unwrap_or(MOST_IDS);
             cut(&mut slice, Some(most - page.ids.len()), &mut page.next);
@@ -123,23 +123,25 @@ pub(super) async fn places(
     replica.read(read).await.map_err(Failure::Refused)
 }
 
-/// The leases whose items were cancelled, as far as the viewer works on their queues.
+/// The leases whose items were cancelled, and the others that no longer count. It tells nothing of queues that the viewer does not work on.
 ///
 /// # Errors
 /// If the replica does not serve. It would never hear of a cancellation, so the worker must ask another one.
-pub(super) async fn cancelled(
+pub(super) async fn check_leases(
     replica: &Handle,
     viewer: Viewer,
-    mut leases: Vec<u64>,
-) -> Result<Vec<u64>, Refusal> {
+    leases: Vec<u64>,
+) -> Result<proto::CheckLeasesResponse, Refusal> {
     if let Readiness::NotReady(_, detail) = replica.readiness().borrow().clone() {
         return Err(Refusal::Unavailable { reason: Unavailable::NoView, sent: false, detail });
     }
     let read = move |queues: &Queues| {
-        leases.retain(|it| {
-            queues.cancelled_in(*it).is_some_and(|queue| viewer.has(Right::Work, queue))
-        });
-        leases
+        let is_foreign = |lease| matches!(queues.look_up_lease(lease), Lookup::Queue(it) if !viewer.has(Right::Work, it));
+        // A foreign lease is answered like one that is gone.
+        let over = leases.into_iter().filter(|it| is_foreign(*it) || queues.is_lost(*it));
+        let (cancelled, lost) =
+            over.partition(|it| !is_foreign(*it) && queues.cancelled_in(*it).is_some());
+        proto::CheckLeasesResponse { cancelled, lost }
     };
     replica.read(read).await
 }

@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::request::Check;
+use super::signals;
 use crate::core::jobs::queue::{Lookup, Queues};
+use crate::model::operation::Name;
 use crate::model::operation::work::limits::{MAX_IDS, MAX_NAMES, MAX_SAVED};
 use crate::model::operation::work::{
-    Batch, Children, Content, Item, JobOp, Progress, ResultPage, Save, Saved, Whose,
+    self, Batch, Cause, Children, Content, Item, JobOp, Progress, ResultPage, Save, Saved, Whose,
 };
 use crate::net::proto::{self, list_results_request::By};
 use crate::server::api::errors::Failure;
@@ -25,6 +27,9 @@ impl Check {
             drop_results_through,
             wait,
             allow_siblings,
+            finished_step,
+            wait_for,
+            read_signal,
         } = request;
         if version == 0 {
             self.wrong("version", "is 0, but versions rise from 1");
@@ -40,6 +45,9 @@ impl Check {
             drop_results_through,
             wait,
             allow_siblings,
+            finished_step,
+            read_signal,
+            wait_for: wait_for.map(|wait| self.wait_for(wait)),
         })
     }
 
@@ -113,7 +121,33 @@ pub(super) fn saved(saved: &Saved) -> proto::Saved {
         progress: saved.progress.map(|Progress { done, total }| proto::Progress { done, total }),
         children: saved.children.map(children),
         wait: saved.wait,
+        signals: saved.mailbox.iter().flat_map(|it| &it.signals).map(signals::signal).collect(),
+        wait_for: saved.mailbox.as_deref().and_then(signals::wait),
     }
+}
+
+pub(super) fn failure(death: work::Failure) -> proto::Failure {
+    let work::Failure { queue, id, task, cause, error, attempts, key } = death;
+    let cause = match cause {
+        Cause::Failed => proto::item_filter::Cause::Failed,
+        Cause::Expired => proto::item_filter::Cause::Expired,
+        Cause::Cancelled => proto::item_filter::Cause::Cancelled,
+    };
+    let [queue, task, error, key] = [queue, task, error, key].map(String::from);
+    proto::Failure { queue, id, task, cause: cause.into(), error, attempts, key }
+}
+
+/// The first dead child of a job, if the viewer could see its error in its own queue.
+pub(super) async fn first_failure(
+    whose: Whose,
+    replica: &Handle,
+    viewer: Viewer,
+) -> Result<Option<proto::Failure>, Failure> {
+    let found = replica.read(move |it| it.first_failure(&whose)).await.map_err(Failure::Refused)?;
+    let may_see = |queue: &str| {
+        [Right::Read, Right::Work].into_iter().any(|it| viewer.has(it, &Name::from(queue)))
+    };
+    Ok(found.filter(|it| may_see(&it.queue)).map(failure))
 }
 
 pub(super) fn children(
@@ -134,6 +168,7 @@ pub(super) fn page(page: ResultPage, sequence: u64) -> proto::ListResultsRespons
         more: page.more,
         children: Some(children(page.children)),
         sequence,
+        first_failure: None,
     }
 }
 

@@ -16,7 +16,7 @@ use super::{QueuesService, bodies};
 use crate::model::operation::work::limits::{
     MAX_ERROR, MAX_NAME, MAX_PUSH, MAX_SAVED, MAX_SCHEDULED,
 };
-use crate::model::operation::work::{Content, Item, QueueSummary};
+use crate::model::operation::work::{Content, Flow, Item, QueueSummary};
 use crate::net::proto::queues_server::{QueuesServer, SERVICE_NAME};
 use crate::server::api::bounds::capacity::Capacity;
 use crate::server::api::bounds::long_answers::{self, Budget, LongAnswers};
@@ -107,7 +107,7 @@ impl<'a> Reservation<'a> {
 
     /// As [`Self::for_queues`], for a page of items.
     pub(super) async fn for_items(&mut self, most: u32) -> Result<Duration, Failure> {
-        let longest = MAX_PUSH + MAX_SAVED + most as usize * (PER_ROW + MAX_ERROR);
+        let longest = MAX_PUSH + 2 * MAX_SAVED + most as usize * (PER_ROW + MAX_ERROR);
         self.take(longest, false).await.map(|()| self.left())
     }
 
@@ -137,7 +137,9 @@ impl<'a> Reservation<'a> {
         executor: &Executor,
     ) -> Result<(), Failure> {
         let error = |item: &Item| item.last_error.as_deref().map_or(0, str::len);
-        let contents = |item: &Item| item.contents().map(Content::full_len).sum::<usize>();
+        let contents = |item: &Item| {
+            item.content.full_len() + item.flow.as_deref().map_or(0, Flow::delivered_len)
+        };
         let bytes = items.iter().map(|item| PER_ROW + contents(item) + error(item)).sum();
         let begun = Instant::now();
         let shortest = items.iter().map(|item| item.time_left).min().unwrap_or_default();

@@ -12,8 +12,10 @@ pub(crate) mod offline;
 mod request;
 mod response;
 mod settings;
+mod signals;
 pub(super) mod times;
 mod topics;
+mod whole_flows;
 
 use std::sync::Arc;
 
@@ -36,20 +38,20 @@ use crate::model::operation::work::{Copies, JobOp, JobReply, ReceiveExtras, Repo
 use crate::model::operation::{Command, Executed, Name, Rejection, Reply};
 use crate::net::proto::queues_server::Queues;
 use crate::net::proto::{
-    AckRequest, AckResponse, ChangeItemsRequest, ChangeItemsResponse, CheckLeasesRequest,
-    CheckLeasesResponse, CommitRequest, CommitResponse, DeleteQueueRequest, DeleteQueueResponse,
-    DeleteScheduleRequest, DeleteScheduleResponse, FindItemsRequest, FindItemsResponse,
-    FreeKeyRequest, FreeKeyResponse, GetItemRequest, GetItemResponse, GetKeyRequest,
-    GetKeyResponse, GetQueueRequest, GetQueueResponse, ListItemsRequest, ListItemsResponse,
-    ListQueuesRequest, ListQueuesResponse, ListResultsRequest, ListResultsResponse,
-    ListSchedulesRequest, ListSchedulesResponse, ListSubscriptionsRequest,
+    AckRequest, AckResponse, ChangeFlowRequest, ChangeFlowResponse, ChangeItemsRequest,
+    ChangeItemsResponse, CheckLeasesRequest, CheckLeasesResponse, CommitRequest, CommitResponse,
+    DeleteQueueRequest, DeleteQueueResponse, DeleteScheduleRequest, DeleteScheduleResponse,
+    FindItemsRequest, FindItemsResponse, FreeKeyRequest, FreeKeyResponse, GetItemRequest,
+    GetItemResponse, GetKeyRequest, GetKeyResponse, GetQueueRequest, GetQueueResponse,
+    ListItemsRequest, ListItemsResponse, ListQueuesRequest, ListQueuesResponse, ListResultsRequest,
+    ListResultsResponse, ListSchedulesRequest, ListSchedulesResponse, ListSubscriptionsRequest,
     ListSubscriptionsResponse, MoveItemsByIdRequest, MoveItemsByIdResponse, MoveItemsRequest,
     MoveItemsResponse, PublishRequest, PublishResponse, PushRequest, PushResponse, Queue,
     ReceiveRequest, ReceiveResponse, ReleaseRequest, ReleaseResponse, RemoveItemsRequest,
     RemoveItemsResponse, RenewRequest, RenewResponse, RetryItemsRequest, RetryItemsResponse,
-    SaveRequest, SaveResponse, SetQueueRequest, SetQueueResponse, SetScheduleRequest,
-    SetScheduleResponse, SubscribeRequest, SubscribeResponse, UnsubscribeRequest,
-    UnsubscribeResponse,
+    SaveRequest, SaveResponse, SendSignalRequest, SendSignalResponse, SetQueueRequest,
+    SetQueueResponse, SetScheduleRequest, SetScheduleResponse, SubscribeRequest, SubscribeResponse,
+    UnsubscribeRequest, UnsubscribeResponse,
 };
 use crate::server::runtime::{Refusal, Wait, WaitsSince};
 
@@ -230,8 +232,8 @@ impl Queues for QueuesService {
         let CheckLeasesRequest { leases } = request.into_inner();
         check.ids("leases", &leases);
         check.finish().map_err(Failure::Invalid)?;
-        let cancelled = find::cancelled(self.executor.replica(), viewer, leases).await;
-        Ok(Response::new(CheckLeasesResponse { cancelled: cancelled.map_err(Failure::Refused)? }))
+        let checked = find::check_leases(self.executor.replica(), viewer, leases).await;
+        Ok(Response::new(checked.map_err(Failure::Refused)?))
     }
 
     async fn release(
@@ -240,9 +242,9 @@ impl Queues for QueuesService {
     ) -> Result<Response<ReleaseResponse>, Status> {
         let call = Call::of(&request);
         let mut check = Check::default();
-        let ReleaseRequest { leases, error, delay, untried, dead, queue, ids, snooze } =
+        let ReleaseRequest { leases, error, delay, untried, dead, queue, ids, snooze, not_begun } =
             request.into_inner();
-        let as_what = check.released(delay, untried, dead, snooze);
+        let as_what = check.released(delay, untried, dead, [snooze, not_begun]);
         let report = Report::Release(as_what, request::cut(error));
         let work = check.report(leases, (queue, ids), report);
         let answered = self.execute(call, check, work).await?;
@@ -257,7 +259,7 @@ impl Queues for QueuesService {
         let (mut call, mut check) = (Call::of(&request), Check::default());
         let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
         let work;
-        (work, call.terms.condition) = check.set(request.into_inner());
+        (work, call.terms.condition) = check.set(request.into_inner(), &call.viewer());
         let (queue, sequence) = self.one_queue((call, check, work), &mut reservation).await?;
         Ok(reservation.respond(SetQueueResponse { queue, sequence }))
     }
@@ -414,6 +416,7 @@ impl Queues for QueuesService {
 
     async fn save(&self, request: Request<SaveRequest>) -> Result<Response<SaveResponse>, Status> {
         let (call, mut check) = (Call::of(&request), Check::default());
+        let waits = request.get_ref().wait_for.is_some();
         let work = check.save(request.into_inner());
         let Answered { done, sequence, .. } = self.execute(call, check, work).await?;
         let JobReply::Saved(children, duplicate) = done else { unanswerable(&done) };
@@ -421,7 +424,22 @@ impl Queues for QueuesService {
             children: Some(flows::children(*children)),
             sequence,
             duplicate,
+            waits,
         }))
+    }
+
+    async fn send_signal(
+        &self,
+        request: Request<SendSignalRequest>,
+    ) -> Result<Response<SendSignalResponse>, Status> {
+        self.signal(Call::of(&request), request.into_inner()).await.map(Response::new)
+    }
+
+    async fn change_flow(
+        &self,
+        request: Request<ChangeFlowRequest>,
+    ) -> Result<Response<ChangeFlowResponse>, Status> {
+        self.change_whole_flow(Call::of(&request), request.into_inner()).await.map(Response::new)
     }
 
     async fn list_results(
@@ -431,12 +449,20 @@ impl Queues for QueuesService {
         let (call, mut check) = (Call::of(&request), Check::default());
         let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
         let work = check.list_results(request.into_inner());
-        let Answered { done, sequence, .. } = self.execute(call, check, work).await?;
+        let viewer = call.viewer();
+        let Answered { work, done, sequence, .. } = self.execute(call, check, work).await?;
         let JobReply::Results(mut page) = done else { unanswerable(&done) };
+        let first_failure = match &*work {
+            JobOp::ListResults { whose, .. } if !page.more && page.children.dead > 0 => {
+                flows::first_failure(whose.clone(), self.executor.replica(), viewer).await?
+            }
+            _ => None,
+        };
         reservation.for_results(&page.results).await?;
         bodies::complete_results(self.executor.replica(), &mut page.results, reservation.left())
             .await?;
-        Ok(reservation.respond(flows::page(*page, sequence)))
+        Ok(reservation
+            .respond(ListResultsResponse { first_failure, ..flows::page(*page, sequence) }))
     }
 
     async fn free_key(

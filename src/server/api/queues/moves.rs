@@ -19,6 +19,7 @@ use crate::net::proto::{
 };
 use crate::server::api::errors::Failure;
 use crate::server::api::executor::Call;
+use crate::server::callers::Right;
 
 /// One call's moves.
 struct Mover<'a> {
@@ -102,7 +103,9 @@ impl<'a> Mover<'a> {
         ids: Vec<u64>,
     ) -> Result<(), Status> {
         self.call.timeout = self.deadline.saturating_duration_since(Instant::now());
-        let work = JobOp::Move { queue: self.queue.clone(), to, ids, time: now() };
+        let is_trusted =
+            to.as_deref().is_none_or(|to| self.call.viewer().has(Right::Work, &Name::from(to)));
+        let work = JobOp::Move { queue: self.queue.clone(), to, ids, time: now(), is_trusted };
         let (moved, sequence) =
             self.service.execute(self.call.clone(), check, work).await?.changed();
         (self.moved, self.sequence) = (self.moved + moved, sequence);

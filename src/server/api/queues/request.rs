@@ -132,7 +132,7 @@ impl Check {
         delay: Option<prost_types::Duration>,
         untried: bool,
         dead: bool,
-        snooze: bool,
+        [snooze, not_begun]: [bool; 2],
     ) -> Released {
         let read = delay.map(|delay| seconds(delay).filter(|delay| *delay <= MAX_RELEASE_DELAY));
         if read == Some(None) {
@@ -142,10 +142,14 @@ impl Check {
         if snooze && !untried {
             self.wrong("snooze", "is set without untried: give both");
         }
+        if not_begun && (snooze || !untried) {
+            self.wrong("not_begun", "needs untried, and cannot have snooze");
+        }
         match (untried, dead) {
             (true, true) => self.wrong("dead", "is set as well as untried: give one of them"),
             (false, true) => return Released::Dead,
             (true, false) if snooze => return Released::Snoozed(delay.unwrap_or(0)),
+            (true, false) if not_begun => return Released::NotBegun(delay.unwrap_or(0)),
             (true, false) => return Released::Untried(delay.unwrap_or(0)),
             (false, false) => {}
         }

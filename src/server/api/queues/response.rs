@@ -16,12 +16,12 @@ use crate::net::proto;
 
 /// An item.
 pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
-    let body_lost = super::bodies::stubs_of(&item) > 0;
+    let (body_lost, content) = (super::bodies::stubs_of(&item) > 0, item.shown_content());
     let Item {
         queue,
         id,
         lease,
-        content,
+        content: _,
         attempts,
         last_error,
         suspect,
@@ -33,13 +33,16 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
         past,
         flow,
     } = item;
-    let Flow { parent, saved } = flow.map(|flow| *flow).unwrap_or_default();
+    let Flow { parent, saved, failure, .. } = flow.map(|flow| *flow).unwrap_or_default();
     let Past { first_time, move_time, source } = past.map(|past| *past).unwrap_or_default();
     let time = |time: u64| (time > 0).then(|| timestamp(time));
     let (options, push_time) = (content.options(), content.push_time());
     let due = options.due(push_time);
     let time_left = match (state, due) {
-        (State::Delayed, _) if saved.as_deref().is_some_and(Saved::must_wait) => None,
+        (State::Delayed, _) if saved.as_deref().is_some_and(Saved::must_wait) => {
+            let end = saved.as_ref().and_then(|it| it.mailbox.as_ref()?.open_wait()?.end);
+            end.map(|end| Duration::from_millis(end.saturating_sub(now())))
+        }
         // The state machine does not know wall-clock time.
         (State::Delayed, Some(due)) if lease == 0 => {
             Some(Duration::from_millis(due.saturating_sub(now())))
@@ -84,12 +87,13 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
         saved: saved.as_deref().map(super::flows::saved),
         child: parent.is_some(),
         parent: None,
+        failure: failure.map(|it| super::flows::failure(*it)),
     }
 }
 
 /// The same with its task. Workers do not pay for that.
 pub(super) fn listed(listed: Item, as_text: bool) -> proto::Item {
-    let task = String::from_utf8_lossy(listed.content.task()).into_owned();
+    let task = String::from_utf8_lossy(listed.shown_content().task()).into_owned();
     proto::Item { task, ..item(listed, as_text) }
 }
 

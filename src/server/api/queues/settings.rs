@@ -5,16 +5,22 @@ use std::time::Duration;
 
 use super::request::{Check, seconds};
 use super::times::duration;
-use crate::model::operation::Condition;
 use crate::model::operation::work::limits::{
-    HOUR, MAX_ANNOTATION_BYTES, MAX_ANNOTATION_KEY, MAX_ANNOTATIONS,
+    HOUR, MAX_ANNOTATION_BYTES, MAX_ANNOTATION_KEY, MAX_ANNOTATIONS, MAX_HANDLED, MAX_TASKS,
 };
 use crate::model::operation::work::{JobOp, QueueSummary, SettingChanges, State, TextChanges};
+use crate::model::operation::{Condition, Name};
 use crate::net::proto;
+use crate::server::callers::Right;
+use crate::server::monitor::Viewer;
 
 impl Check {
     /// Changes to a queue's settings, and their condition.
-    pub(super) fn set(&mut self, request: proto::SetQueueRequest) -> (JobOp, Option<Condition>) {
+    pub(super) fn set(
+        &mut self,
+        request: proto::SetQueueRequest,
+        viewer: &Viewer,
+    ) -> (JobOp, Option<Condition>) {
         let proto::SetQueueRequest {
             queue,
             paused,
@@ -25,6 +31,7 @@ impl Check {
             must_be_new,
             annotations,
             remove_annotations,
+            on_failure,
         } = request;
         let (queue, policy) = (self.name("queue", queue), policy.unwrap_or_default());
         let (max_per_period, rate_period) = self.rate(&policy);
@@ -52,11 +59,18 @@ impl Check {
             max_age: seconds(policy.max_age),
             max_idle: seconds(policy.max_idle),
             key_window: seconds(policy.key_window),
+            exempt_wakes: policy.exempt_wakes,
+            private_results: policy.private_results,
+            trusts_dead_queue: policy
+                .dead_queue
+                .as_deref()
+                .map(|it| it.is_empty() || viewer.has(Right::Work, &Name::from(it))),
         };
         self.in_range(&changes, str::to_owned);
         let texts = TextChanges {
             dead_queue: policy.dead_queue.map(|name| self.dead_queue(name, &queue)),
             annotations: self.annotations(annotations, remove_annotations),
+            on_failure: self.handlers(on_failure),
         };
         if must_exist && must_be_new {
             self.wrong("must_be_new", "is set as well as must_exist: give one of them");
@@ -78,6 +92,21 @@ impl Check {
             self.wrong(FIELD, "is the queue itself, but must be another one");
         }
         self.name(FIELD, name)
+    }
+
+    fn handlers(&mut self, tasks: HashMap<String, bool>) -> BTreeMap<Box<str>, bool> {
+        if tasks.len() > MAX_TASKS {
+            self.wrong(
+                "on_failure",
+                format!("has {} tasks, but may have up to {MAX_TASKS}", tasks.len()),
+            );
+        } else if tasks.keys().any(|task| !(1..=MAX_HANDLED).contains(&task.len())) {
+            self.wrong(
+                "on_failure",
+                format!("has a task whose name is empty, or longer than {MAX_HANDLED} bytes"),
+            );
+        }
+        tasks.into_iter().map(|(task, is_on)| (task.into(), is_on)).collect()
     }
 
     /// Each key with its new value, or with none if it is removed.
@@ -145,7 +174,9 @@ fn per_hour(count: u32, period: u32) -> u32 {
 pub(super) fn whole_queue(summary: &QueueSummary) -> proto::Queue {
     let annotations = summary.texts.iter().flat_map(|texts| &texts.annotations);
     let annotations = annotations.map(|(key, value)| (key.to_string(), value.to_string()));
-    proto::Queue { annotations: annotations.collect(), ..queue(summary) }
+    let on_failure = summary.texts.iter().flat_map(|texts| &texts.on_failure);
+    let on_failure = on_failure.map(|task| task.to_string()).collect();
+    proto::Queue { annotations: annotations.collect(), on_failure, ..queue(summary) }
 }
 
 /// A queue as lists have it: without annotations, which can be long.
@@ -166,7 +197,9 @@ pub(in crate::server::api) fn queue(queue: &QueueSummary) -> proto::Queue {
         bytes: queue.bytes,
         children: queue.children,
         waiting_parents: queue.waiting_parents,
+        waiting_for_signals: queue.waiting_for_signals,
         annotations: HashMap::new(),
+        on_failure: Vec::new(),
         policy: Some(proto::Policy {
             max_items: Some(settings.max_items),
             max_bytes: Some(settings.max_bytes),
@@ -189,6 +222,8 @@ pub(in crate::server::api) fn queue(queue: &QueueSummary) -> proto::Queue {
             max_age: seconds(settings.max_age),
             max_idle: seconds(settings.max_idle),
             key_window: seconds(settings.key_window),
+            exempt_wakes: settings.exempt_wakes.then_some(true),
+            private_results: settings.private_results.then_some(true),
             dead_queue: Some(dead_queue.unwrap_or_default().to_owned()),
         }),
     }

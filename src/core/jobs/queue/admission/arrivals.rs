@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::iter::Sum;
 use std::ops::AddAssign;
 
+use super::Admission;
+use super::flows::{Spawner, Stage};
 use super::overdraft::Credit;
-use super::{Admission, FOR_ITEMS, LAST};
 use crate::core::jobs::queue::size::Size;
 use crate::model::operation::{QueueId, Rejection};
 
@@ -38,6 +39,8 @@ pub(in crate::core::jobs::queue) struct Beside {
     /// The queues of the parents that start children or get results.
     pub(in crate::core::jobs::queue) queues: Vec<QueueId>,
     pub(in crate::core::jobs::queue) less: Option<(QueueId, Size)>,
+    /// The parent, if the call is a save with children.
+    pub(in crate::core::jobs::queue) spawner: Option<Spawner>,
 }
 
 /// What a push or a commit would change.
@@ -94,13 +97,23 @@ impl Admission<'_> {
         &self,
         commit: &Commit<'_>,
     ) -> Result<(), Rejection> {
-        let Commit { targets, leaving, beside, .. } = *commit;
+        let Commit { leaving, beside, .. } = *commit;
         let comes = commit.comes.size + beside.more;
         let goes: Load = leaving.iter().map(|(_, load)| *load).sum();
         self.admit_items(commit.comes.items, goes.items)?;
+        match beside.spawner.filter(|_| self.paces_flows()) {
+            Some(spawner) => self.admit_children(spawner, commit, comes.beyond(goes.size))?,
+            None => self.admit_growth(commit, comes, goes.size)?,
+        }
+        self.admit_queues(commit.new_queues, Size::default())?;
+        if self.has_overdraft() && !self.fits_overdraft(commit) { Err(self.full()) } else { Ok(()) }
+    }
+
+    fn admit_growth(&self, commit: &Commit<'_>, comes: Size, goes: Size) -> Result<(), Rejection> {
+        let Commit { targets, leaving, beside, .. } = *commit;
         // The flows of a full queue must go on, or it would never drain. A child pays for its result.
         if let Some(queue) = beside.queues.iter().find(|queue| self.is_large(**queue)) {
-            self.admit_saved(comes.beyond(goes.size), *queue)?;
+            self.admit_saved(comes.beyond(goes), *queue, Stage::Begun)?;
         }
         // Otherwise commits could move the last tenth from small queues into a large one.
         let fills_large = targets.iter().any(|queue| self.is_large(*queue));
@@ -109,8 +122,7 @@ impl Admission<'_> {
         if !self.has_overdraft() || !commit.finishes || fills_large {
             self.admit(comes.beyond(freed.map(|(_, load)| load.size).sum()), targets)?;
         }
-        self.admit_queues(commit.new_queues, Size::default())?;
-        if self.has_overdraft() && !self.fits_overdraft(commit) { Err(self.full()) } else { Ok(()) }
+        Ok(())
     }
 
     /// Counts what queues take for their first jobs too. Only a call that finishes jobs can add to the overdraft.
@@ -134,20 +146,6 @@ impl Admission<'_> {
             Some(false) => Credit::Full,
         };
         comes.saturating_sub(sources.iter().map(freed).sum()) <= self.room_with(credit)
-    }
-
-    /// Refuses more saved state in a queue if it does not fit. A job with steps must save before it can finish, so even a large queue
-    /// has half of the last tenth for that. Otherwise a full one could never drain.
-    pub(in crate::core::jobs::queue) fn admit_saved(
-        &self,
-        more: Size,
-        queue: QueueId,
-    ) -> Result<(), Rejection> {
-        let most = self.limit() + self.memory() / FOR_ITEMS / LAST / 2;
-        let drains = self.has_overdraft()
-            && more.lean <= self.room_with(Credit::Lasting)
-            && (self.contents.size.lean + more.lean <= most || !self.is_large(queue));
-        if drains { Ok(()) } else { self.admit(more, &[queue]) }
     }
 
     /// Refuses items that do not fit the queue to which they move. They free so much in the one that they leave.

@@ -3,6 +3,7 @@
 //! ```text
 //! mod        the limits that follow from the replicas' memory M
 //! arrivals   jobs that come by a push, a commit or a move
+//! flows      saved state and children
 //! hand_outs  leases
 //! overdraft  how far workers can take the state beyond its limit
 //! released   the rules of earlier releases, which only their logs reach
@@ -11,6 +12,7 @@
 //! Every answer here decides what is executed. So a change needs a new level, and the rule that it replaces moves to `released`.
 
 pub(super) mod arrivals;
+pub(super) mod flows;
 mod hand_outs;
 mod overdraft;
 mod released;
@@ -73,6 +75,7 @@ pub(super) struct Admission<'a> {
     contents: Contents<'a>,
     /// Whose rules hold in place of today's.
     released: Option<Release>,
+    level: Level,
 }
 
 impl<'a> Admission<'a> {
@@ -82,7 +85,7 @@ impl<'a> Admission<'a> {
         level: Level,
         contents: Contents<'a>,
     ) -> Self {
-        Self { budget, limits, contents, released: Release::of(level, budget.memory) }
+        Self { budget, limits, contents, released: Release::of(level, budget.memory), level }
     }
 
     /// M, for all but the kept answers. Callers rely on those, however full the disks are.
@@ -137,12 +140,15 @@ impl<'a> Admission<'a> {
 
     /// Whether these queues can grow by so many bytes together.
     fn can_grow(&self, more: u64, queues: &[QueueId]) -> bool {
-        let after = self.used() + more;
-        after <= self.limit()
-            || self.last_tenth().is_some_and(|(end, small)| {
-                after <= end
-                    && queues.iter().all(|it| self.counted(self.size_of(*it)) + more <= small)
-            })
+        self.used() + more <= self.limit() || self.stay_small(more, queues)
+    }
+
+    /// The same if they also stay small.
+    fn stay_small(&self, more: u64, queues: &[QueueId]) -> bool {
+        self.last_tenth().is_some_and(|(end, small)| {
+            self.used() + more <= end
+                && queues.iter().all(|it| self.counted(self.size_of(*it)) + more <= small)
+        })
     }
 
     /// Refuses what does not fit. It goes to these queues, or to new ones.

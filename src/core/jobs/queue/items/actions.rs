@@ -1,9 +1,9 @@
-//! What an operator does to one item: retries it, runs it now, or cancels it. Each says whether it changed the item.
+//! What an operator does to one item: retries or restarts it, runs it now, or cancels it. Each says whether it changed the item.
 
 use super::StoredQueue;
 use super::item_record::ItemState;
 use super::value::Value;
-use crate::model::operation::work::State;
+use crate::model::operation::work::{Mailbox, State};
 
 impl StoredQueue {
     /// An item's state and its last lease, which is 0 before the first.
@@ -18,6 +18,7 @@ impl StoredQueue {
         if let Some(work) = self.work.as_mut().filter(|_| is_dead) {
             work.change(&mut self.ready, id, |record| {
                 record.attempts = 0;
+                record.clear_debt();
                 if let Some(details) = &mut record.details {
                     (details.expires, details.has_expired) = (None, false);
                 }
@@ -27,19 +28,56 @@ impl StoredQueue {
         is_dead
     }
 
-    /// A delayed item gets ready, as if its time had come. A parent that waits for its children has no such time.
-    pub(in crate::core::jobs::queue) fn end_delay(&mut self, id: u64) -> bool {
-        self.record(id)
-            .is_some_and(|it| it.state() == State::Delayed && it.state != ItemState::Waiting)
-            && self.with_work(|work, ready| work.end_delay(ready, id)).is_some()
+    /// A dead job without children loses up to `most` results. With none left, it is retried without what it has saved.
+    /// Its unread signals stay.
+    pub(in crate::core::jobs::queue) fn restart(&mut self, id: u64, most: usize) -> bool {
+        let Some(record) = self.record(id).filter(|it| it.state() == State::Dead) else {
+            return false;
+        };
+        if record.children().is_some_and(|it| it.live + it.dead > 0) {
+            return false;
+        }
+        let is_clean = record.saved().is_none()
+            || self.with_work(|work, ready| {
+                let flows = work.flows.get_or_insert_default();
+                flows.drop_results(id, most);
+                let is_clean = !flows.results.has(id);
+                work.change(ready, id, |record| {
+                    let Some(saved) = record.flow_mut().saved.as_mut().filter(|_| is_clean) else {
+                        return;
+                    };
+                    (saved.checkpoint, saved.progress, saved.wait) = (None, None, None);
+                    (saved.children, saved.allows_siblings) = (None, false);
+                    saved.mailbox.iter_mut().for_each(|mailbox| mailbox.wait = None);
+                });
+                is_clean
+            }) == Some(true);
+        is_clean && self.retry(id)
     }
 
-    /// An item becomes dead. An integer in a run does not, because its push has not paid for a row.
-    pub(in crate::core::jobs::queue) fn cancel(&mut self, id: u64, clock: u64) -> bool {
+    /// A delayed item gets ready, as if its time had come. A wait for children or for a signal has no such time, but a sleep has.
+    pub(in crate::core::jobs::queue) fn end_delay(&mut self, id: u64) -> bool {
+        let Some(record) = self.record(id).filter(|it| it.state() == State::Delayed) else {
+            return false;
+        };
+        if record.state != ItemState::Waiting {
+            return self.with_work(|work, ready| work.end_delay(ready, id)).is_some();
+        }
+        record.mailbox().and_then(Mailbox::open_wait).is_some_and(|wait| wait.name.is_empty())
+            && self.with_work(|work, ready| work.time_out(ready, id)).is_some()
+    }
+
+    /// A job that stands in a run gets a record. An integer does not, because its push has not paid for a row.
+    pub(in crate::core::jobs::queue) fn give_record(&mut self, id: u64) {
         if let Some(Value::Content(_)) = self.ready.plain_runs().get(id) {
             self.leave_run(id);
             self.dissolve_runs_beside(id);
         }
+    }
+
+    /// An item becomes dead, unless it is an integer in a run.
+    pub(in crate::core::jobs::queue) fn cancel(&mut self, id: u64, clock: u64) -> bool {
+        self.give_record(id);
         self.record(id).is_some_and(|record| record.state() != State::Dead)
             && self.with_work(|work, ready| work.cancel(ready, id, clock)).is_some()
     }

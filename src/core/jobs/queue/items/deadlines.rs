@@ -4,6 +4,7 @@ use super::item_record::end_of;
 use super::ready_list::ReadyList;
 use super::work_state::{Wait, WorkState};
 use super::{Now, StoredQueue};
+use crate::model::operation::work::job_event::EventKind;
 
 /// What a tick ends, with the item's id. At the same tick they end in this order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -27,6 +28,8 @@ pub(in crate::core::jobs::queue) enum End {
 pub(in crate::core::jobs::queue) enum Timer {
     Due,
     Expiry,
+    /// The timeout of a wait for a signal.
+    Wait,
 }
 
 impl WorkState {
@@ -94,19 +97,25 @@ impl WorkState {
 
     /// The calendar's next time here, with its item.
     pub(in crate::core::jobs::queue) fn next_timer(&self) -> Option<(u64, u64, Timer)> {
-        let of_options = self.indexes.of_options.as_ref()?;
+        let wait = self.flows.as_ref().and_then(|flows| flows.timeouts.first());
+        let wait = wait.filter(|((time, _), ())| *time < u64::MAX);
+        let wait = wait.map(|((time, id), ())| (time, id, Timer::Wait));
+        let Some(of_options) = &self.indexes.of_options else { return wait };
         let due = of_options.due_times.first().map(|((time, id), ())| (time, id, Timer::Due));
         let expiry = of_options.expiries.first().map(|((time, id), ())| (time, id, Timer::Expiry));
-        due.into_iter().chain(expiry).min()
+        due.into_iter().chain(expiry).chain(wait).min()
     }
 
-    /// That time has come. Gives the id of the item, if it expired.
+    /// That time has come. Gives the id of the item, if it has expired or woken.
     pub(in crate::core::jobs::queue) fn end_timer(
         &mut self,
         ready: &mut ReadyList,
         now: Now,
-    ) -> Option<u64> {
+    ) -> Option<(u64, EventKind)> {
         let (_, id, timer) = self.next_timer()?;
+        if timer == Timer::Wait {
+            return self.time_out(ready, id).then_some((id, EventKind::Woken));
+        }
         if timer == Timer::Due {
             self.join(ready, id, false);
             return None;
@@ -117,7 +126,7 @@ impl WorkState {
         if dies {
             self.bury_expired(ready, id, now);
         }
-        dies.then_some(id)
+        dies.then_some((id, EventKind::Expired))
     }
 }
 
@@ -133,7 +142,7 @@ impl StoredQueue {
         Some((since.saturating_add(u64::from(work.settings.max_age) * 1_000), id))
     }
 
-    /// The first dead item that waits to move to the dead queue.
+    /// The first dead item that waits for its handler, or to move to the dead queue.
     pub(in crate::core::jobs::queue) fn first_letter(&self) -> Option<u64> {
         self.letter_from(0)
     }

@@ -8,7 +8,7 @@ use super::results::Results;
 use crate::core::jobs::packed::{Buffer, Pack, Table};
 use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::size::Size;
-use crate::model::operation::work::{Children, Content, Link, State};
+use crate::model::operation::work::{Children, Content, Link, Mailbox, State};
 use crate::model::types::Stub;
 
 /// In which field of [`Children`] a child counts.
@@ -62,8 +62,12 @@ impl Pack for Link {
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Standing {
     child: Option<(Link, Fate)>,
+    /// Whether it is a live child that was never delivered.
+    is_fresh: bool,
     has_saved: bool,
     waits: bool,
+    /// When its wait for a signal times out.
+    timeout: Option<u64>,
     checkpoint: Option<Stub>,
 }
 
@@ -73,10 +77,14 @@ impl Standing {
     pub(super) fn of(record: &ItemRecord) -> Option<Self> {
         let flow = record.flow()?;
         let fate = if record.state() == State::Dead { Fate::Dead } else { Fate::Live };
+        let waits = record.state == ItemState::Waiting;
+        let wait = record.mailbox().filter(|_| waits).and_then(Mailbox::open_wait);
         Some(Self {
             child: flow.parent.map(|parent| (parent, fate)),
+            is_fresh: flow.parent.is_some() && fate == Fate::Live && record.lease == 0,
             has_saved: flow.saved.is_some(),
-            waits: record.state == ItemState::Waiting,
+            waits,
+            timeout: wait.map(|wait| wait.end.unwrap_or(u64::MAX)),
             checkpoint: flow.checkpoint().and_then(Content::stub),
         })
     }
@@ -85,11 +93,15 @@ impl Standing {
 /// All but the results follows from the records.
 #[derive(Clone, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Flows {
-    /// How many jobs are children.
-    pub(in crate::core::jobs::queue) children: u64,
-
+    /// The jobs that are children, by their parents.
+    pub(in crate::core::jobs::queue) children: Table<(Link, u64)>,
+    /// How many of them are live, and how many of those were never delivered.
+    pub(in crate::core::jobs::queue) live: u64,
+    pub(in crate::core::jobs::queue) fresh: u64,
     pub(in crate::core::jobs::queue) by_parent: ChildCounts,
-    /// The ids of the jobs that have saved, and of those that wait for their children.
+    /// The jobs that wait for a signal, by their timeouts. Those without one have the greatest number.
+    pub(in crate::core::jobs::queue) timeouts: Table<(u64, u64)>,
+    /// The ids of the jobs that have saved, and of those that wait for their children or a signal.
     pub(in crate::core::jobs::queue) saved: Table<u64>,
     pub(in crate::core::jobs::queue) waiting: Table<u64>,
     pub(in crate::core::jobs::queue) results: Results,
@@ -102,9 +114,10 @@ impl Flows {
     /// A job's record changes. If it leaves the queue, a child meets this `ending`.
     pub(super) fn shift(&mut self, id: u64, standings: [Option<Standing>; 2], ending: Fate) {
         let [before, after] = standings.map(Option::unwrap_or_default);
-        self.children =
-            self.children + u64::from(after.child.is_some()) - u64::from(before.child.is_some());
-
+        let both = [before, after];
+        shift_entry(&mut self.children, both.map(|it| Some((it.child?.0, id))), &());
+        shift_entry(&mut self.timeouts, both.map(|it| Some((it.timeout?, id))), &());
+        self.fresh = self.fresh + u64::from(after.is_fresh) - u64::from(before.is_fresh);
         if before.child != after.child
             && let Some((parent, _)) = before.child.or(after.child)
         {
@@ -138,13 +151,17 @@ impl Flows {
         Size::FLOWS + Size::of_parents(self.by_parent.len()) + self.results.size()
     }
 
-    fn count(&mut self, parent: Link, Shift([live, _, dead, ..]): Shift) {
+    /// Gives whether the queue had any of the parent's children before, and whether it has now.
+    fn count(&mut self, parent: Link, Shift([live, _, dead, ..]): Shift) -> [bool; 2] {
+        self.live = self.live.saturating_add_signed(live);
         let before = self.by_parent.get(&parent).unwrap_or_default();
         let add = |count: u32, by| u32::try_from(i64::from(count) + by).expect("it counts records");
-        match (add(before.0, live), add(before.1, dead)) {
+        let after = (add(before.0, live), add(before.1, dead));
+        match after {
             (0, 0) => self.by_parent.remove(&parent),
-            after => self.by_parent.insert(&parent, &after),
+            _ => self.by_parent.insert(&parent, &after),
         };
+        [before, after].map(|counts| counts != (0, 0))
     }
 }
 
@@ -158,16 +175,15 @@ impl StoredQueue {
     pub(in crate::core::jobs::queue) fn settle_flows(
         &mut self,
         bodies: &mut Bodies,
-        tell: &mut dyn FnMut(Link, Shift),
+        tell: &mut dyn FnMut(Link, Shift, [bool; 2]),
     ) {
         let Some(work) = &mut self.work else { return };
         let Some(flows) = &mut work.flows else { return };
         std::mem::take(&mut flows.freed).into_iter().for_each(|stub| bodies.free(stub));
         for (parent, shift) in std::mem::take(&mut flows.shifts) {
-            flows.count(parent, shift);
-            tell(parent, shift);
+            tell(parent, shift, flows.count(parent, shift));
         }
-        if flows.children == 0 && flows.saved.is_empty() && flows.results.is_empty() {
+        if flows.children.is_empty() && flows.saved.is_empty() && flows.results.is_empty() {
             work.flows = None;
             self.tidy();
         }

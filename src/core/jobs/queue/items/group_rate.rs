@@ -37,11 +37,17 @@ impl WorkState {
     }
 
     /// An item of this group is handed out.
-    pub(super) fn take_group_slot(&mut self, name: Arc<str>, clock: u64) {
-        let change = self.change_slots(&name, |slots, rate| slots.take(rate, clock));
+    pub(super) fn take_group_slot(&mut self, name: Arc<str>, clock: u64, lease: Option<u64>) {
+        let change = self.change_slots(&name, |slots, rate| slots.take(rate, clock, lease));
         if let Some((rate, change)) = self.group_rate.as_mut().zip(change) {
             rate.taken.push((name, change));
         }
+    }
+
+    /// The delivery with this lease never began.
+    pub(super) fn give_back_slots(&mut self, group: Option<Arc<str>>, lease: u64) {
+        self.slots.give_back(lease);
+        group.and_then(|name| self.change_slots(&name, |slots, _| slots.give_back(lease)));
     }
 
     /// Adds the slots that groups took since the last time to `all`.

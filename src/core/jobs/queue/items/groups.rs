@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use super::group_slots::Held;
-use super::ready_list::{NO_PLACE, Place, Rank};
+use super::ready_list::{NO_PLACE, Place, Rank, is_begun};
 use crate::core::jobs::packed::{Buffer, Pack, Table};
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
@@ -107,13 +107,18 @@ impl Group {
     }
 
     fn head(&self) -> Option<Head> {
-        let allowed = self.held.map_or(self.ready, |held| self.ready.min(held.left));
+        let allowed = self.ready.min(self.allowed_by_rate());
         self.first.map(|(_, id)| (self.number, id, allowed))
     }
 
     /// Whether it has ready items that wait for its rate.
     fn is_throttled(&self) -> bool {
-        self.ready > 0 && self.held.is_some_and(|held| held.left == 0)
+        self.ready > 0 && self.allowed_by_rate() == 0
+    }
+
+    fn allowed_by_rate(&self) -> u32 {
+        let is_exempt = self.first.is_some_and(|((_, place), _)| is_begun(place));
+        self.held.map_or(u32::MAX, |held| held.left.max(is_exempt.into()))
     }
 
     /// While a snapshot is read, the turn comes before the first item.

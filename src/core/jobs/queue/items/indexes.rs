@@ -6,7 +6,7 @@ use super::dead::Dead;
 use super::groups::{Groups, Role};
 use super::item_record::{ItemRecord, ItemState};
 use super::keys::{Hold, Keys};
-use super::ready_list::{Place, ReadyList};
+use super::ready_list::{Place, ReadyList, is_begun};
 use crate::core::jobs::packed::{Pack, Table};
 use crate::core::jobs::tree::TreeSet;
 
@@ -16,6 +16,8 @@ pub(in crate::core::jobs::queue) struct Indexes {
     pub(in crate::core::jobs::queue) leased: TreeSet<(u64, u64)>,
     pub(in crate::core::jobs::queue) delayed: Table<(u64, u64)>,
     pub(in crate::core::jobs::queue) dead: Dead,
+    /// How many of the leased ones have no group: those that do not continue a flow, and those that do.
+    pub(super) ungrouped_leases: [u64; 2],
     /// The items that have notes, by their last leases: the oldest come first.
     pub(in crate::core::jobs::queue) noted: Table<u64, u64>,
     /// Only while there are items with options, kept keys, or groups that hold slots.
@@ -91,7 +93,10 @@ impl Indexes {
             Some((ItemState::Ready { .. }, place)) if is_in_line => {
                 ready.leave(record.rank(), place)
             }
-            Some((ItemState::Leased { until, .. }, _)) => drop(self.leased.remove(&(until, id))),
+            Some((ItemState::Leased { until, .. }, place)) => {
+                *self.leases_beside(place) -= u64::from(is_in_line);
+                self.leased.remove(&(until, id));
+            }
             Some((ItemState::Delayed { until }, _)) => drop(self.delayed.remove(&(until, id))),
             Some((ItemState::Dead { since, .. }, _)) => drop(self.dead.remove(since, id)),
             _ => {}
@@ -104,11 +109,19 @@ impl Indexes {
             Some((ItemState::Ready { .. }, place)) if is_in_line => {
                 ready.enter(record.rank(), place, id)
             }
-            Some((ItemState::Leased { until, .. }, _)) => self.leased.insert((until, id)),
+            Some((ItemState::Leased { until, .. }, place)) => {
+                *self.leases_beside(place) += u64::from(is_in_line);
+                self.leased.insert((until, id))
+            }
             Some((ItemState::Delayed { until }, _)) => self.delayed.insert(&(until, id), &()),
             Some((ItemState::Dead { since, waits }, _)) => self.dead.insert(since, id, waits),
             _ => true,
         }
+    }
+
+    fn leases_beside(&mut self, place: Place) -> &mut u64 {
+        let [of_others, of_flows] = &mut self.ungrouped_leases;
+        if is_begun(place) { of_flows } else { of_others }
     }
 
     /// The groups, if there are any.

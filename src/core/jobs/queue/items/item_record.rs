@@ -5,13 +5,15 @@ use std::time::Duration;
 
 use super::details::Details;
 use super::error::{Error, Streak};
-use super::ready_list::{Place, Rank};
+use super::ready_list::{Place, Rank, begun_place};
 use super::value::Value;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
 use crate::model::operation::Name;
 use crate::model::operation::work::filter::Cause;
-use crate::model::operation::work::{Children, Flow, Item, Link, Past, Saved, Source, State};
+use crate::model::operation::work::{
+    Children, Failure, Flow, Item, Link, Mailbox, Past, Saved, Source, State,
+};
 
 /// An item that was handed out, or has options.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -45,10 +47,10 @@ pub(in crate::core::jobs::queue) enum ItemState {
     Delayed { until: u64 },
     /// It joins the line when the calendar shows this.
     NotDue { due: u64 },
-    /// It joins the line once enough of its children have ended.
+    /// It joins the line once enough of its children have ended, and its wait for a signal is over.
     Waiting,
     /// It stays until it is retried or removed. `since` is the tick at which it died, or 0 if its queue then kept dead items
-    /// for ever. If it `waits`, it moves to the dead queue once there is memory, and its group allows that.
+    /// for ever. If it `waits`, it gets its handler and moves to the dead queue once there is memory, and its group allows that.
     Dead { since: u64, waits: bool },
 }
 
@@ -87,6 +89,7 @@ impl ItemRecord {
             + details.options_size()
             + self.past().map(Size::of_move).unwrap_or_default()
             + self.parent().map(Size::of_link).unwrap_or_default()
+            + self.failure().map(Size::of_failure).unwrap_or_default()
     }
 
     /// The part of its size that can change: its notes, what a lease adds, and what it has saved.
@@ -110,7 +113,12 @@ impl ItemRecord {
     }
 
     pub(in crate::core::jobs::queue) fn saved_size(&self) -> Size {
-        self.saved().map(Size::of_saved).unwrap_or_default()
+        self.saved().map_or_else(|| self.prepaid_size(), Size::of_saved)
+    }
+
+    /// What a child has paid ahead.
+    pub(in crate::core::jobs::queue) fn prepaid_size(&self) -> Size {
+        if self.flow().is_some_and(|it| it.is_prepaid) { Size::PREPAID } else { Size::default() }
     }
 
     /// Whether it has notes, which can be dropped for lack of memory: an error's text, a worker's name or a first time.
@@ -172,13 +180,42 @@ impl ItemRecord {
         self.flow()?.saved.as_deref()
     }
 
+    pub(in crate::core::jobs::queue) fn mailbox(&self) -> Option<&Mailbox> {
+        self.saved()?.mailbox.as_deref()
+    }
+
+    /// The death that it handles.
+    pub(in crate::core::jobs::queue) fn failure(&self) -> Option<&Failure> {
+        self.flow()?.failure.as_deref()
+    }
+
+    pub(in crate::core::jobs::queue) fn owes_handler(&self) -> bool {
+        self.flow().is_some_and(|flow| flow.owes_handler)
+    }
+
+    /// It no longer owes a handler.
+    pub(in crate::core::jobs::queue) fn clear_debt(&mut self) {
+        if self.owes_handler() {
+            self.change_details(|details| {
+                details.flow.iter_mut().for_each(|flow| flow.owes_handler = false);
+                details.flow.take_if(|flow| **flow == Flow::default());
+            });
+        }
+    }
+
+    /// The place that it takes when it is stored with this id, and is ready.
+    pub(super) fn first_place(&self, id: u64) -> Place {
+        let goes_on = self.flow().is_some_and(|it| it.is_prepaid || it.failure.is_some());
+        if goes_on && self.group().is_none() { begun_place(id) } else { (id, 0) }
+    }
+
     /// None unless it is a parent.
     pub(in crate::core::jobs::queue) fn children(&self) -> Option<Children> {
         self.saved()?.children
     }
 
     /// Whether its next attempt continues an earlier one.
-    pub(super) fn resumes(&self) -> bool {
+    pub(in crate::core::jobs::queue) fn resumes(&self) -> bool {
         self.saved().is_some_and(|it| it.checkpoint.is_some() || it.children.is_some())
     }
 
@@ -186,9 +223,9 @@ impl ItemRecord {
         self.children().is_some_and(|children| children.live > 0)
     }
 
-    /// Whether it is a child or a parent. Those never go to another queue.
+    /// Whether it is a child or a parent, or waits for a signal. Those never go to another queue.
     pub(in crate::core::jobs::queue) fn is_tied(&self) -> bool {
-        self.parent().is_some() || self.children().is_some()
+        self.parent().is_some() || self.children().is_some() || self.must_wait()
     }
 
     pub(in crate::core::jobs::queue) fn must_wait(&self) -> bool {
@@ -296,6 +333,8 @@ impl ItemRecord {
             | ItemState::Waiting
             | ItemState::Dead { .. } => 0,
         };
+        let mut flow = self.details.as_ref().and_then(|details| details.flow.clone());
+        flow.iter_mut().flat_map(|it| &mut it.saved).for_each(|saved| saved.drop_untrusted());
         Item {
             queue,
             id,
@@ -310,7 +349,7 @@ impl ItemRecord {
             expires: self.details.as_ref().and_then(|details| details.expires),
             worker: self.worker().cloned(),
             past: self.details.as_ref().and_then(|details| details.past.clone()),
-            flow: self.details.as_ref().and_then(|details| details.flow.clone()),
+            flow,
         }
     }
 

@@ -27,6 +27,17 @@ impl StoredQueue {
         self.record(id)?.details.as_ref()?.replaces.then_some(id)
     }
 
+    /// The ids of the items with this key that are not dead: those that run first, and the newest first among each.
+    pub(in crate::core::jobs::queue) fn live_with(
+        &self,
+        key: &Arc<str>,
+    ) -> impl Iterator<Item = u64> {
+        let both = move |keys| {
+            [true, false].into_iter().flat_map(move |runs| Keys::newest_first(keys, key, runs))
+        };
+        self.keys().into_iter().flat_map(both)
+    }
+
     pub(in crate::core::jobs::queue) fn key_status(&self, key: &Arc<str>, clock: u64) -> KeyStatus {
         let (Some(keys), seconds) = (self.keys(), self.settings().key_time()) else {
             return KeyStatus::default();

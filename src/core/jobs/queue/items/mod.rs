@@ -12,7 +12,7 @@
 //!     record_table    the records, by id
 //!       item_record   one item: its value, state, lease, attempts, error and details
 //!     indexes         the records by what ends next, with those for options: groups, keys, dead
-//!     flows           its children and waiting parents, and their results
+//!     flows           its children and waiting jobs, and their results; waits has how those wake
 //!     slots           its rate; group_rate has that of its groups, and rate that of release 0.3.0
 //! ```
 //!
@@ -43,6 +43,7 @@ pub(super) mod search;
 pub(super) mod slots;
 pub(super) mod tasks;
 pub(super) mod value;
+mod waits;
 pub(super) mod work_state;
 
 use std::borrow::Cow;
@@ -55,10 +56,10 @@ use self::groups::{Groups, Role};
 use self::indexes::Position;
 use self::item_record::{ItemRecord, ItemState, end_of, short};
 use self::leases::Leases;
-use self::ready_list::{NO_PLACE, ReadyList};
+use self::ready_list::{NO_PLACE, ReadyList, is_begun};
 use self::tasks::Tasks;
 use self::value::Value;
-use self::work_state::WorkState;
+use self::work_state::{Payer, WorkState};
 use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
@@ -124,11 +125,13 @@ impl StoredQueue {
             return self.push(value, least_id);
         }
         let (id, (details, due)) = (self.ready.new_id(least_id), options.unzip());
-        let (state, place) = match due.flatten() {
-            Some(due) => (ItemState::NotDue { due }, NO_PLACE),
-            None => (ItemState::Ready { claimed: false }, (id, 0)),
-        };
-        self.add_record(id, ItemRecord::unleased(value, place, state, details));
+        let ready = ItemState::Ready { claimed: false };
+        let mut record = ItemRecord::unleased(value, NO_PLACE, ready, details);
+        match due.flatten() {
+            Some(due) => record.state = ItemState::NotDue { due },
+            None => record.place = record.first_place(id),
+        }
+        self.add_record(id, record);
         id
     }
 
@@ -151,7 +154,7 @@ impl StoredQueue {
     ) -> u64 {
         let id = self.ready.new_id(least_id);
         let place = match record.state {
-            ItemState::Ready { .. } => (id, 0),
+            ItemState::Ready { .. } => record.first_place(id),
             ItemState::Delayed { .. } if record.group().is_some() => (id, 0),
             _ => NO_PLACE,
         };
@@ -318,7 +321,7 @@ impl StoredQueue {
             }
         }
         // The deletion has told the parents.
-        self.settle_flows(bodies, &mut |_, _| {});
+        self.settle_flows(bodies, &mut |_, _, _| {});
         true
     }
 
@@ -345,14 +348,22 @@ impl StoredQueue {
                 record.note_hand_out(lease.time);
                 record.attempts = record.attempts.saturating_add(1);
                 record.set_worker(lease.worker.cloned());
-                handed_out =
-                    Some((record.item(self.name.clone(), id, clock), record.group().cloned()));
+                let payer = match record.group() {
+                    None => Payer::Ungrouped,
+                    Some(name) if !is_begun(record.place) => Payer::Group(Arc::clone(name)),
+                    Some(_) => {
+                        // Its retries keep this place, and they are not exempt.
+                        record.place = (id, 0);
+                        Payer::Exempt
+                    }
+                };
+                handed_out = Some((record.item(self.name.clone(), id, clock), payer));
             });
-            let (item, group) = handed_out?;
-            work.serve(group, now);
+            let (item, payer) = handed_out?;
+            work.serve(payer, Some(lease.number), now);
             return Some(item);
         };
-        work.serve(None, now);
+        work.serve(Payer::Ungrouped, Some(lease.number), now);
         self.size -= value.size();
         self.ready.tasks.shift(id, &value, [Some(State::Ready), Some(State::Leased)]);
         let (error, details) = (Error::None, None);
@@ -383,7 +394,7 @@ impl StoredQueue {
     pub(in crate::core::jobs::queue) fn freed_by_ack(&self, record: &ItemRecord) -> Size {
         let kept = record.key().filter(|_| self.settings().keeps_acked_keys());
         let kept = kept.map(|key| Size::of_kept_key(key, false)).unwrap_or_default();
-        self.freed_by_removal(record).beyond(kept)
+        (self.freed_by_removal(record) + record.prepaid_size()).beyond(kept)
     }
 
     /// The same for the removal of an item.

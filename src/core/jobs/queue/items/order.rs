@@ -7,6 +7,7 @@ use super::item_record::ItemRecord;
 use super::ready_list::Rank;
 use super::slots::Rate;
 use super::value::Value;
+use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 
@@ -22,7 +23,7 @@ pub(in crate::core::jobs::queue) struct Offer {
 impl StoredQueue {
     /// The id of the item that is next, and what it holds. Limits of the whole queue do not count here.
     pub(in crate::core::jobs::queue) fn first(&self) -> Option<(u64, Value)> {
-        let id = self.choose(self.ready().first())?;
+        let id = self.choose(self.first_ungrouped())?;
         let value = self.ready().plain_runs().get(id).or_else(|| self.work()?.records.value(id))?;
         Some((id, value))
     }
@@ -36,7 +37,7 @@ impl StoredQueue {
         if id.is_none() {
             *run = None;
         }
-        self.offer(id.or_else(|| self.choose(self.ready().first()))?)
+        self.offer(id.or_else(|| self.choose(self.first_ungrouped()))?)
     }
 
     fn offer(&self, id: u64) -> Option<Offer> {
@@ -56,6 +57,17 @@ impl StoredQueue {
     /// As [`Self::first`], among the items that have a record.
     pub(in crate::core::jobs::queue) fn first_with_record(&self) -> Option<Offer> {
         self.offer(self.choose(self.ready().first_returned())?)
+    }
+
+    /// Flows that have begun and the other jobs share the workers: the side with fewer leases is next. So early flows finish
+    /// early, and no flow holds up a later job. A hash breaks ties, because a turn would be one more thing to store.
+    fn first_ungrouped(&self) -> Option<(Rank, u64)> {
+        let (rank, first, rival) = self.ready().first()?;
+        let Some((rival, work)) = rival.zip(self.work()) else { return Some((rank, first)) };
+        let [of_others, of_flows] = work.indexes.ungrouped_leases;
+        let mut hash = Digest::new();
+        [first, rival].into_iter().for_each(|id| hash.add(id));
+        Some((rank, if of_flows < of_others + hash.finish() % 2 { first } else { rival }))
     }
 
     /// The items without a group compete as one group that always has room.

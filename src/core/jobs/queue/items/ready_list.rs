@@ -2,6 +2,8 @@
 //!
 //! The line has two stores. Plain items that were never handed out stand in [`PlainRuns`], by their ids. All others have
 //! a record, so the line keeps only their places. [`ReadyList::ids`] merges the two.
+//!
+//! From level 5 on, the jobs that continue a flow have places ahead of all others. `order.rs` lets the two parts take turns.
 
 use super::plain_runs::PlainRuns;
 use super::tasks::Tasks;
@@ -18,6 +20,16 @@ pub(in crate::core::jobs::queue) type Rank = i8;
 
 /// The place of a delayed item that will join the end of the line.
 pub(in crate::core::jobs::queue) const NO_PLACE: Place = (0, 0);
+
+/// The place of a child, a woken job or a handler. In a group it means that the job is exempt from the group's rate.
+pub(super) fn begun_place(id: u64) -> Place {
+    (0, id)
+}
+
+/// Whether [`begun_place`] has made it.
+pub(super) fn is_begun(place: Place) -> bool {
+    place.0 == 0 && place != NO_PLACE
+}
 
 /// The entry that an item of a run would have among those with a record.
 fn as_returned(id: u64) -> ((Rank, Place), u64) {
@@ -66,11 +78,15 @@ impl ReadyList {
         })
     }
 
-    /// Its first item.
-    pub(in crate::core::jobs::queue) fn first(&self) -> Option<(Rank, u64)> {
-        let returned = self.returned.as_ref().and_then(|returned| returned.ids.first());
-        let first = returned.into_iter().chain(self.plain_runs.first_id().map(as_returned)).min();
-        first.map(|((rank, _), id)| (rank, id))
+    /// Its first item. If that continues a flow: also the first one of the same rank that does not.
+    pub(super) fn first(&self) -> Option<(Rank, u64, Option<u64>)> {
+        let (ids, plain) = (self.returned.as_ref().map(|it| &it.ids), self.plain_runs.first_id());
+        let first_of =
+            |returned: Option<_>| returned.into_iter().chain(plain.map(as_returned)).min();
+        let ((rank, place), id) = first_of(ids.and_then(Table::first))?;
+        let rival = ids.filter(|_| is_begun(place));
+        let rival = rival.and_then(|ids| first_of(ids.iter_from(&(rank, (1, 0))).next()));
+        Some((rank, id, rival.filter(|((its, _), _)| *its == rank).map(|(_, id)| id)))
     }
 
     /// Its first item that has a record.

@@ -14,10 +14,22 @@ impl StoredQueue {
     pub(in crate::core::jobs::queue) fn report(&self, id: QueueId) -> QueueSummary {
         let (name, settings, counts) = (self.name.clone(), *self.settings(), self.counts());
         let texts = self.texts().cloned();
-        let (children, waiting_parents) =
-            self.flows().map_or((0, 0), |it| (it.children, it.waiting.len()));
+        let (children, waiting, waiting_for_signals) = self
+            .flows()
+            .map_or((0, 0, 0), |it| (it.children.len(), it.waiting.len(), it.timeouts.len()));
+        let waiting_parents = waiting - waiting_for_signals;
         let bytes = self.size().payload;
-        QueueSummary { name, id, settings, texts, counts, bytes, children, waiting_parents }
+        QueueSummary {
+            name,
+            id,
+            settings,
+            texts,
+            counts,
+            bytes,
+            children,
+            waiting_parents,
+            waiting_for_signals,
+        }
     }
 
     /// The ids of the first items in a state: of ready ones those that stand first in the line, of leased and delayed ones

@@ -5,6 +5,8 @@
 //!
 //! Ticks alone can only tell that a second has passed when two have come. So the replica that answered measures the time, and
 //! sends `Refill`. If it fails to, the ticks free the slot a little later.
+//!
+//! A delivery that never began gives back the slot for the fraction. A whole one is free within a second anyway.
 
 use std::time::Duration;
 
@@ -22,12 +24,19 @@ pub(in crate::core::jobs::queue) struct Slots {
     fraction: HeldSlots,
 }
 
-/// Both are 0 if none is held.
+/// All are 0 if none is held.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 struct HeldSlots {
     count: u64,
     until: u64,
+    /// Only for the fraction, from level 5 on: [`RETURNED`], or one more than the lease that holds it.
+    holder: u64,
 }
+
+/// The slot can be taken again. It keeps its tick, because a `Refill` for that can still come.
+const RETURNED: u64 = 1;
+/// Ticks are exact enough for a slot that is held longer, so it gets no `Refill`.
+pub(crate) const LONGEST_REFILL: Duration = Duration::from_secs(60);
 
 /// Slots that a call took.
 #[derive(Clone, Debug)]
@@ -80,7 +89,8 @@ impl Slots {
         if rate.count == 0 {
             return u64::MAX;
         }
-        let has_fraction = self.fraction.count == 0 && rate.time_of_fraction().is_some();
+        let is_free = self.fraction.count == 0 || self.fraction.holder == RETURNED;
+        let has_fraction = is_free && rate.time_of_fraction().is_some();
         self.free_whole(rate) + u64::from(has_fraction)
     }
 
@@ -88,16 +98,33 @@ impl Slots {
         rate.whole_slots().saturating_sub(self.even.count + self.odd.count)
     }
 
-    /// An item is handed out, as the allowance permits.
-    pub(in crate::core::jobs::queue) fn take(&mut self, rate: Rate, clock: u64) {
+    /// An item is handed out, as the allowance permits. With a `lease`, it can give its slot back.
+    pub(in crate::core::jobs::queue) fn take(
+        &mut self,
+        rate: Rate,
+        clock: u64,
+        lease: Option<u64>,
+    ) {
         if self.free_whole(rate) > 0 {
             let until = end_of(clock, 1);
             let held = self.held(false, until);
             // Those of an earlier tick are overdue.
-            *held =
-                HeldSlots { count: if held.until == until { held.count + 1 } else { 1 }, until };
+            let count = if held.until == until { held.count + 1 } else { 1 };
+            *held = HeldSlots { count, until, holder: 0 };
         } else if let Some(time) = rate.time_of_fraction() {
-            self.fraction = HeldSlots { count: 1, until: end_of(clock, 0) + time.div_ceil(1_000) };
+            let mut until = end_of(clock, 0) + time.div_ceil(1_000);
+            // The `Refill` of the delivery before must not free this one's slot.
+            if self.fraction.holder == RETURNED && Duration::from_millis(time) <= LONGEST_REFILL {
+                until = until.max(self.fraction.until + 1);
+            }
+            self.fraction = HeldSlots { count: 1, until, holder: lease.map_or(0, |it| it + 1) };
+        }
+    }
+
+    /// The delivery with this lease never began.
+    pub(super) fn give_back(&mut self, lease: u64) {
+        if self.fraction.holder == lease + 1 {
+            self.fraction.holder = RETURNED;
         }
     }
 
@@ -167,19 +194,22 @@ impl Slots {
 
     /// For snapshots and digests. None if no slot is held.
     pub(in crate::core::jobs::queue) fn numbers(&self) -> Option<[[u64; 2]; 3]> {
-        (*self != Self::default()).then(|| self.all().map(|held| [held.count, held.until]))
+        (*self != Self::default())
+            .then(|| self.all().map(|held| [held.count + held.holder, held.until]))
     }
 
     /// The inverse of [`Self::numbers`].
     pub(in crate::core::jobs::queue) fn restored(numbers: [[u64; 2]; 3]) -> Self {
-        let [even, odd, fraction] = numbers.map(|[count, until]| HeldSlots { count, until });
-        Self { even, odd, fraction }
+        let [even, odd, fraction] =
+            numbers.map(|[count, until]| HeldSlots { count, until, holder: 0 });
+        let (count, holder) = (fraction.count.min(1), fraction.count.saturating_sub(1));
+        Self { even, odd, fraction: HeldSlots { count, holder, ..fraction } }
     }
 }
 
 impl Pack for Slots {
     fn pack(&self, buffer: &mut Buffer) {
-        self.all().into_iter().for_each(|held| (held.count, held.until).pack(buffer));
+        self.all().into_iter().for_each(|held| (held.count + held.holder, held.until).pack(buffer));
     }
 
     fn unpack(bytes: &mut &[u8]) -> Self {

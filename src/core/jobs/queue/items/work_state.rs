@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::Now;
 use super::error::Error;
-use super::flows::{Fate, Flows, Shift, Standing};
+use super::flows::{Fate, Flows, Standing};
 use super::group_slots::GroupRate;
 use super::groups::Turns;
 use super::indexes::{Indexes, Position};
@@ -13,9 +13,11 @@ use super::rate::Debt;
 use super::ready_list::{NO_PLACE, ReadyList};
 use super::record_table::RecordTable;
 use super::slots::{Rate, Slots};
+use super::value::Value;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
 use crate::model::codec::Writer;
+use crate::model::operation::work::task::{TaskHash, TaskMark};
 use crate::model::operation::work::{Released, Settings, Texts};
 use crate::model::types::Level;
 
@@ -37,6 +39,16 @@ pub(in crate::core::jobs::queue) struct WorkState {
     /// The tick at which a worker last used it, or its settings were changed; 0 without `max_idle`.
     pub(in crate::core::jobs::queue) used_at: u64,
     size: Size,
+}
+
+/// Who pays for a delivery, besides the queue.
+pub(super) enum Payer {
+    /// The jobs without a group, with their turn.
+    Ungrouped,
+    /// This group, with a slot of its rate.
+    Group(Arc<str>),
+    /// Nobody: it is the wake of a job in a group, with `exempt_wakes`.
+    Exempt,
 }
 
 /// Whether the next attempt has to wait.
@@ -228,17 +240,21 @@ impl WorkState {
     }
 
     /// An item is served: it takes its share of the rate, and its turn. A group has taken that with the lease.
-    pub(in crate::core::jobs::queue) fn serve(&mut self, group: Option<Arc<str>>, now: Now) {
+    pub(super) fn serve(&mut self, payer: Payer, lease: Option<u64>, now: Now) {
+        let lease = lease.filter(|_| now.level >= Level::SIGNALS);
         // An upgrade forgives no debt: both rules hold until it is paid.
         if now.level < Level::RATES || self.debt.owed > 0 {
             self.debt.charge(self.settings.max_per_period, now.clock);
         }
         if now.level >= Level::RATES {
-            self.slots.take(Rate::of_queue(&self.settings), now.clock);
+            self.slots.take(Rate::of_queue(&self.settings), now.clock, lease);
         }
-        match group {
-            Some(name) => self.take_group_slot(name, now.clock),
-            None => self.indexes.of_options.iter_mut().for_each(|it| it.groups.serve(None)),
+        match payer {
+            Payer::Group(name) => self.take_group_slot(name, now.clock, lease),
+            Payer::Exempt => {}
+            Payer::Ungrouped => {
+                self.indexes.of_options.iter_mut().for_each(|it| it.groups.serve(None))
+            }
         }
     }
 
@@ -248,52 +264,7 @@ impl WorkState {
         if let Some((of_options, name)) = self.indexes.of_options.as_mut().zip(group.as_ref()) {
             of_options.groups.serve(Some(name));
         }
-        self.serve(group, now);
-    }
-
-    /// A job's attempt ends with a save. It runs again once no more than `most` children are live.
-    pub(in crate::core::jobs::queue) fn wait(
-        &mut self,
-        ready: &mut ReadyList,
-        id: u64,
-        most: u64,
-        now: Now,
-    ) {
-        self.change(ready, id, |record| {
-            record.error = Error::None;
-            record.flow_mut().saved.get_or_insert_default().wait = Some(most);
-        });
-        match self.records.get(id).is_some_and(|record| record.has_expired()) {
-            true => self.bury_expired(ready, id, now),
-            false => self.wake(ready, id),
-        }
-    }
-
-    /// A parent returns to the place of its push. At the end of the line, no flow of a backlog would end before all had begun.
-    fn wake(&mut self, ready: &mut ReadyList, id: u64) {
-        self.change(ready, id, |record| {
-            (record.state, record.place) = (ItemState::Ready { claimed: false }, (id, 0));
-        });
-    }
-
-    /// Changes the counts of a parent, if it is still there. Gives whether that wakes it.
-    pub(in crate::core::jobs::queue) fn count_children(
-        &mut self,
-        ready: &mut ReadyList,
-        id: u64,
-        shift: Shift,
-    ) -> bool {
-        let mut wakes = false;
-        self.change(ready, id, |record| {
-            let Some(mut children) = record.children() else { return };
-            shift.apply(&mut children);
-            record.flow_mut().saved.get_or_insert_default().children = Some(children);
-            wakes = record.state == ItemState::Waiting && !record.must_wait();
-        });
-        if wakes {
-            self.wake(ready, id);
-        }
-        wakes
+        self.serve(group.map_or(Payer::Ungrouped, Payer::Group), None, now);
     }
 
     /// A worker gives an item back.
@@ -315,10 +286,14 @@ impl WorkState {
                 let delay = delay.unwrap_or_else(|| retry_delay(&self.settings, &record));
                 return self.fail(ready, id, Wait::Until(end_of(clock, delay)), now);
             }
-            Released::Untried(delay) => (delay, true),
+            Released::Untried(delay) | Released::NotBegun(delay) => (delay, true),
             Released::Snoozed(delay) => (delay, record.group().is_some()),
         };
-        let has_expired = record.has_expired();
+        let (has_expired, group, lease) =
+            (record.has_expired(), record.group().cloned(), record.lease);
+        if matches!(as_what, Released::NotBegun(_)) {
+            self.give_back_slots(group, lease);
+        }
         self.change(ready, id, |record| record.attempts = record.attempts.saturating_sub(1));
         match delay {
             _ if has_expired => self.bury_expired(ready, id, now),
@@ -382,7 +357,30 @@ impl WorkState {
 
     fn bury(&mut self, ready: &mut ReadyList, id: u64, clock: u64) {
         let since = if self.settings.keep_dead > 0 { clock } else { 0 };
-        self.put(ready, id, ItemState::Dead { since, waits: false });
+        let waits = self.handled_task(ready, id).is_some();
+        self.change(ready, id, |record| {
+            record.state = ItemState::Dead { since, waits };
+            if waits {
+                record.flow_mut().owes_handler = true;
+            }
+        });
+    }
+
+    /// A job's task, if that has a failure handler and the job is none itself.
+    pub(in crate::core::jobs::queue) fn handled_task(
+        &self,
+        ready: &ReadyList,
+        id: u64,
+    ) -> Option<&str> {
+        let tasks = &self.texts.as_ref().filter(|it| !it.on_failure.is_empty())?.on_failure;
+        let record = self.records.get(id).filter(|record| record.failure().is_none())?;
+        let Value::Content(content) = &record.value else { return None };
+        let is_its = |task: &&str| match ready.tasks.has((id, content), task.as_bytes()) {
+            Some(has) => has,
+            // Its queue had no place for the name, so only the hash can tell.
+            None => content.task_mark() == Some(TaskMark::Hash(TaskHash::of(task.as_bytes()))),
+        };
+        tasks.iter().map(|task| &**task).find(is_its)
     }
 
     pub(in crate::core::jobs::queue) fn is_unused(&self) -> bool {

@@ -50,6 +50,7 @@ fn add_reply(digest: &mut Digest, reply: &JobReply) {
         }
         JobReply::Changed(count) => digest.add((*count).into()),
         JobReply::Saved(children, _) => add(digest, &children.numbers()),
+        JobReply::Signalled(id, ends_wait) => add(digest, &[*id, (*ends_wait).into()]),
         // The others show parts of the state, which the hash of the whole state covers.
         _ => {}
     }

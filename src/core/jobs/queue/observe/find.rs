@@ -130,6 +130,13 @@ impl Queues {
         (record.error == Error::Cancelled).then_some(&queue.name)
     }
 
+    /// Whether a lease was given out, and no longer counts.
+    pub(crate) fn is_lost(&self, lease: u64) -> bool {
+        let record =
+            self.leases.get(lease).and_then(|(queue, id)| self.queues.get(&queue)?.record(id));
+        lease <= self.last_lease && record.is_none_or(|record| !record.is_claimed_by(lease))
+    }
+
     /// Every later hand-out has this lease or a higher one.
     pub(crate) fn next_lease(&self) -> u64 {
         self.last_lease + 1

@@ -46,6 +46,11 @@ impl Queues {
         }
     }
 
+    /// Whether a queue lets only its readers start children in it.
+    pub(crate) fn has_private_results(&self, name: &str) -> bool {
+        self.named_queue(name).is_ok_and(|(_, queue)| queue.settings().private_results)
+    }
+
     /// A page of up to `most` queues that match a pattern, begin with `prefix` and come after `after`. It visits no other
     /// queues, so neither a page's length nor its token tells of them.
     pub(crate) fn list_among<'a>(

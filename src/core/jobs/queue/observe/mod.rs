@@ -6,6 +6,7 @@
 //! facts    one queue at one moment
 //! stats    all queues, in steps
 //! tasks    the jobs of one queue, by task
+//! tree     the descendants of a job
 //! held     the oldest lease of a queue
 //! holders  the queue that holds the most memory or disk
 //! lookup   the queue of an id or a lease
@@ -19,7 +20,8 @@ mod find;
 mod held;
 pub(super) mod holders;
 pub(super) mod lookup;
-mod on_disk;
+pub(super) mod on_disk;
 mod search;
 pub(super) mod stats;
 pub(super) mod tasks;
+pub(super) mod tree;

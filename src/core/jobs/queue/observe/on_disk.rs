@@ -1,10 +1,11 @@
 //! What the state takes in a snapshot, and which M follows from the room for one (docs/internals/backlog.md, B8). Nothing here
 //! decides what an operation does.
 
+use crate::core::jobs::queue::bodies::SHORT;
 use crate::core::jobs::queue::requests::Asked;
 use crate::core::jobs::queue::state::Queues;
-use crate::model::operation::work::JobOp;
-use crate::model::operation::{Command, IntegerOp, Operation};
+use crate::model::operation::work::{Content, JobOp};
+use crate::model::operation::{Command, IntegerOp, Operation, QueueId};
 
 /// Upper bounds on the length of a snapshot, in bytes. Nothing takes more there than it counts for in memory.
 #[derive(Clone, Copy, Debug)]
@@ -15,6 +16,16 @@ pub(crate) struct SnapshotSizes {
     pub(crate) drained: u64,
     /// With this much room, [`Queues::limit_for`] leaves large queues below their limit.
     pub(crate) growing: u64,
+}
+
+/// What a checkpoint or a result does to the disks.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Growth {
+    /// It stays in the state, which has paid for it. Or it frees twice what it takes.
+    None,
+    /// It is the first long checkpoint of a job in this queue.
+    First(QueueId),
+    Further,
 }
 
 impl Queues {
@@ -34,6 +45,30 @@ impl Queues {
     /// The M at which no snapshot has more than so many bytes. Queues with all their shares take less than 5/12 of M.
     pub(crate) fn limit_for(&self, snapshot: u64) -> u64 {
         (snapshot.saturating_sub(self.beside_queues()) / 5).saturating_mul(12)
+    }
+
+    /// None unless a call stores only checkpoints and results.
+    pub(crate) fn growth_by(&self, work: &JobOp) -> Option<Growth> {
+        if work.leases().is_empty() || work.items().next().is_some() {
+            return None;
+        }
+        let long = |length: usize| if length > SHORT { length } else { 0 };
+        let freed = |lease: &u64| {
+            let (queue, id) = self.leases.get(*lease)?;
+            let record = self.queues.get(&queue)?.record(id)?;
+            let checkpoint =
+                record.flow().and_then(|it| it.checkpoint()).map_or(0, Content::full_len);
+            let body = if matches!(work, JobOp::Save(_)) { 0 } else { record.value.full_len() };
+            Some(long(checkpoint) + long(body))
+        };
+        let comes: usize = work.contents().map(|it| long(it.len())).sum();
+        Some(match (work.leases().iter().filter_map(freed).sum(), work) {
+            (goes, _) if 2 * comes <= goes => Growth::None,
+            (0, JobOp::Save(save)) if let Some((queue, _)) = self.leases.get(save.lease) => {
+                Growth::First(queue)
+            }
+            _ => Growth::Further,
+        })
     }
 
     /// What the kept answers take, in bytes.

@@ -112,7 +112,9 @@ fn described(work: &JobOp) -> Option<(&str, &'static str, String)> {
         JobOp::Remove { queue, .. } | JobOp::Change { queue, action: ItemAction::Remove, .. } => {
             (queue, "purged", "")
         }
-        JobOp::Change { queue, action: ItemAction::Cancel, .. } => (queue, "cancelled", ""),
+        JobOp::Change { queue, action: ItemAction::Cancel | ItemAction::CancelQuietly, .. } => {
+            (queue, "cancelled", "")
+        }
         JobOp::Retry { queue, .. } | JobOp::Change { queue, .. } => (queue, "retried", ""),
         JobOp::Move { queue, to: Some(to), .. } => {
             return Some((queue, "moved", format!("to {to}")));
@@ -144,7 +146,7 @@ fn differences(before: Option<&QueueSummary>, after: &QueueSummary) -> String {
 }
 
 /// The settings by the flags of `ftqueue set`. It names every field, so that a new one cannot be forgotten.
-fn values(settings: &Settings, texts: &Texts) -> [(&'static str, String); 17] {
+fn values(settings: &Settings, texts: &Texts) -> [(&'static str, String); 20] {
     let Settings {
         paused: _,
         lease,
@@ -165,6 +167,9 @@ fn values(settings: &Settings, texts: &Texts) -> [(&'static str, String); 17] {
         key_window,
         max_per_group,
         group_period,
+        exempt_wakes,
+        private_results,
+        trusts_dead_queue: _,
     } = *settings;
     let time =
         |seconds: u32| humantime::format_duration(Duration::from_secs(seconds.into())).to_string();
@@ -190,5 +195,8 @@ fn values(settings: &Settings, texts: &Texts) -> [(&'static str, String); 17] {
         ("max-idle", time(max_idle)),
         ("key-window", time(key_window)),
         ("dead-queue", texts.dead_queue.as_deref().unwrap_or("none").to_owned()),
+        ("exempt-wakes", exempt_wakes.to_string()),
+        ("private-results", private_results.to_string()),
+        ("failure handlers", texts.on_failure.len().to_string()),
     ]
 }

@@ -3,7 +3,7 @@
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::requests::{Asked, Judgement};
 use crate::core::jobs::queue::state::Queues;
-use crate::model::operation::work::{ForParents, JobOp, JobReply};
+use crate::model::operation::work::{By, ForParents, JobOp, JobReply};
 use crate::model::operation::{
     Command, Condition, Executed, InternalOp, Operation, Rejection, Reply, decode_operations,
 };
@@ -71,21 +71,40 @@ impl Queues {
         }
     }
 
-    /// Executes a push, unless one with the same one-time name, queue and bodies is still known to have been stored.
+    /// Executes a push or a signal, unless one with the same one-time name, queue and bodies is still known to have been stored.
     ///
     /// Headers and options do not count: a proxy or a tracer can give each try a trace header of its own.
     fn apply_once(&mut self, name: [u64; 2], operation: &Operation) -> Executed {
         let Command::Job(work) = &operation.command else { return self.execute(operation) };
-        let JobOp::Push { queue, items } = &**work else { return self.execute(operation) };
         let mut digest = Digest::new();
-        digest.add_bytes(queue.as_bytes());
-        items.iter().for_each(|item| digest.add_long(item.body(), Level::WIDE));
+        match &**work {
+            JobOp::Push { queue, items } => {
+                digest.add_bytes(queue.as_bytes());
+                items.iter().for_each(|item| digest.add_long(item.body(), Level::WIDE));
+            }
+            JobOp::Signal { queue, by, signal } => {
+                let (id, key) = match by {
+                    By::Id(id) => (*id, ""),
+                    By::Key(key) => (0, &**key),
+                };
+                // No push begins with this: it would be the length of its queue's name.
+                digest.add(u64::MAX);
+                digest.add(id);
+                [queue, key, &signal.name]
+                    .into_iter()
+                    .for_each(|it| digest.add_bytes(it.as_bytes()));
+                digest.add_bytes(&signal.value);
+            }
+            _ => return self.execute(operation),
+        }
         let key = (name[0], name[1] ^ digest.finish());
-        self.requests.one_time_answer(key).unwrap_or_else(|| {
-            let executed = self.execute(operation);
-            self.requests.keep_one_time(key, &executed);
-            executed
-        })
+        self.requests.one_time_answer(key, matches!(**work, JobOp::Signal { .. })).unwrap_or_else(
+            || {
+                let executed = self.execute(operation);
+                self.requests.keep_one_time(key, &executed);
+                executed
+            },
+        )
     }
 
     /// An `IntegerOp` is a call of the service `FTQueue`, for integers. `JobOp` is a call of `Queues`.
@@ -132,6 +151,7 @@ impl Queues {
                 self.publish(acks, pushes, publications, for_parents)
             }
             JobOp::Save(save) => self.save(save),
+            JobOp::Signal { queue, by, signal } => self.signal(queue, by, signal),
             JobOp::ListResults { whose, after, most } => self.list_results(whose, *after, *most),
             JobOp::Receive { queues, most, lease, extras } => {
                 self.receive(queues, (*most, *lease), extras)
@@ -148,8 +168,8 @@ impl Queues {
                 .map(Box::new)
                 .map(JobReply::Settings)
                 .ok_or(Rejection::NameNotFound),
-            JobOp::Move { queue, to, ids, time } => {
-                self.move_items((queue, to.as_deref()), ids, *time)
+            JobOp::Move { queue, to, ids, time, is_trusted } => {
+                self.move_items((queue, to.as_deref()), ids, *time, *is_trusted)
             }
             JobOp::FreeOldestKeys { queue } => self.free_oldest_keys(queue),
             JobOp::Delete { queue } => {

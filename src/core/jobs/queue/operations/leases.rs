@@ -8,6 +8,7 @@ use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::MAX_ANSWER;
 use crate::model::operation::work::{Item, JobReply, ReceiveExtras, Released, State};
 use crate::model::operation::{QueueId, Rejection};
+use crate::model::types::Level;
 
 /// The leases of one receive take less than so many bytes. With that much room, they need not be counted one by one.
 const ANY_BATCH: u64 = 1 << 20;
@@ -148,9 +149,8 @@ impl Queues {
                 }
                 let first = offer.id;
                 batch.bytes += offer.bytes;
-                batch.bytes += queue
-                    .if_saved(first, |it| Some(it.flow()?.checkpoint()?.full_len()))
-                    .unwrap_or(0);
+                batch.bytes +=
+                    queue.if_saved(first, |it| Some(it.flow()?.delivered_len())).unwrap_or(0);
                 if batch.bytes > MAX_ANSWER && !batch.items.is_empty() {
                     break;
                 }
@@ -197,6 +197,9 @@ impl Queues {
             if released && has_failed {
                 state.note(id, |events| events.failed += 1);
                 state.pass_on_dead(id, item);
+            } else if released {
+                // It can have expired meanwhile.
+                state.try_handler(id, item);
             }
             released.then_some(())
         })
@@ -204,6 +207,8 @@ impl Queues {
 
     /// Items were handed out to callers that are gone.
     pub(super) fn give_back(&mut self, leases: &[u64]) {
-        self.release(leases, Released::Untried(0), "");
+        let as_what =
+            if self.level < Level::SIGNALS { Released::Untried } else { Released::NotBegun };
+        self.release(leases, as_what(0), "");
     }
 }

@@ -8,13 +8,16 @@ use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState};
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::limits::{MAX_IDS, MAX_TOUCHED};
-use crate::model::operation::work::{Source, State};
+use crate::model::operation::work::{Cause, Source, State};
 use crate::model::operation::{QueueId, Rejection};
 use crate::model::types::Level;
 
 impl Queues {
-    /// An attempt has failed. If the item died of that, it moves to its queue's dead queue. It can have to wait for that.
+    /// An attempt has failed. If the item died of that, it gets its handler, and moves to its queue's dead queue. It can have to wait for both.
     pub(super) fn pass_on_dead(&mut self, id: QueueId, item: u64) {
+        if self.send_handler(id, item).is_err() {
+            return;
+        }
         if self.could_overtake(id, item) && self.dead_letter(id, item).is_some() {
             return self.set_waiting(id, item, true);
         }
@@ -26,7 +29,7 @@ impl Queues {
         }
     }
 
-    /// Moves dead letters that wait, with each tick. Each tick begins at another queue, so that none holds up the others.
+    /// Stores the handlers and moves the dead letters that wait, with each tick. Each tick begins at another queue, so that none holds up the others.
     pub(super) fn pass_on_waiting(&mut self) {
         let mut hash = Digest::new();
         hash.add(self.clock);
@@ -40,7 +43,17 @@ impl Queues {
                 continue;
             };
             self.steps += 1;
-            if !self.is_behind_lease(id, item) {
+            if self
+                .queues
+                .get(&id)
+                .and_then(|it| it.record(item))
+                .is_some_and(|it| it.owes_handler())
+            {
+                self.pass_on_dead(id, item);
+                if self.queues.get(&id).and_then(|it| it.letter_from(item)) == Some(item) {
+                    continue;
+                }
+            } else if !self.is_behind_lease(id, item) {
                 match self.send_letter(id, item) {
                     Some(Ok(())) => {}
                     Some(Err(Rejection::BytesFull { .. })) => continue,
@@ -104,12 +117,14 @@ impl Queues {
         let to = self.find(queue.texts()?.dead_queue.as_deref()?).filter(|to| *to != id)?;
         let record = queue
             .record(item)
-            .filter(|it| it.state() == State::Dead && !it.has_expired() && !it.is_tied())?;
+            .filter(|it| it.state() == State::Dead && !it.has_expired() && !it.is_tied())
+            .filter(|it| it.cause() != Some(Cause::Cancelled))?;
         let mut past = record.past().cloned().unwrap_or_default();
         let here = || Source { queue: queue.name.to_string().into(), id: item, attempts: 0 };
         let source = past.source.get_or_insert_with(here);
         source.attempts = source.attempts.saturating_add(record.attempts);
         let mut letter = Moving::of(queue, item, &record, past)?;
+        self.vouch_for(&mut letter, &record, [id, to], queue.settings().trusts_dead_queue);
         // Notes are dropped in the order of their leases. The old one cannot serve: rights rely on it to keep its queue.
         (letter.arriving.lease, letter.arriving.error) =
             (self.last_lease + 1, record.error.clone());

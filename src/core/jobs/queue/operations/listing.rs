@@ -97,12 +97,14 @@ impl Queues {
         let (ids, looked_through) = queue.ids_after(after, state);
         let (mut items, mut bytes) = (Vec::new(), 0);
         for item in ids.iter().filter_map(|item| queue.item(*item, self.clock)) {
-            bytes += item.content.full_len();
+            let item = item.without_checkpoint();
+            bytes +=
+                item.content.full_len() + item.flow.as_deref().map_or(0, work::Flow::delivered_len);
             if items.len() == most as usize || bytes > MAX_ANSWER && !items.is_empty() {
                 let next = items.last().map(|last: &work::Item| last.id);
                 return Ok(JobReply::Items(items, next));
             }
-            items.push(item.without_checkpoint());
+            items.push(item);
         }
         Ok(JobReply::Items(items, looked_through))
     }

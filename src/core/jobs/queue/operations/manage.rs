@@ -6,7 +6,7 @@ use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::{HOUR, MAX_TOUCHED};
 use crate::model::operation::work::{
-    ItemAction, JobReply, Selection, SettingChanges, State, TextChanges, Texts, Which,
+    Cause, ItemAction, JobReply, Link, Selection, SettingChanges, State, TextChanges, Texts, Which,
 };
 use crate::model::operation::{Name, QueueId, Rejection};
 
@@ -118,10 +118,30 @@ impl Queues {
                     queue.retry(item) || queue.end_delay(item)
                 })
             }
-            ItemAction::Cancel => {
-                self.change_each(id, &chosen, EventKind::Cancelled, |queue, item| {
-                    queue.cancel(item, clock)
+            ItemAction::Restart => {
+                self.steps += MAX_TOUCHED as u64;
+                self.change_each(id, &chosen, EventKind::Retried, |queue, item| {
+                    queue.restart(item, MAX_TOUCHED / chosen.len())
                 })
+            }
+            ItemAction::Cancel | ItemAction::CancelQuietly => {
+                let changed = self.change_each(id, &chosen, EventKind::Cancelled, |queue, item| {
+                    let is_cancelled = queue.cancel(item, clock);
+                    if is_cancelled && action == ItemAction::CancelQuietly {
+                        queue.forget_handler(item);
+                    }
+                    is_cancelled
+                });
+                for item in chosen {
+                    // One that died earlier can be a dead letter, which the ticks pass on.
+                    if self
+                        .record_of(Link { queue: id, id: item })
+                        .is_some_and(|it| it.cause() == Some(Cause::Cancelled))
+                    {
+                        self.try_handler(id, item);
+                    }
+                }
+                changed
             }
             ItemAction::Remove => self.remove_by_id(id, &chosen)?,
         })

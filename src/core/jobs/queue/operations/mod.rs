@@ -12,6 +12,8 @@
 //! save           a job saves its place, starts children and waits
 //! results        what children give to their parents
 //! parents        how parents count their children, and wake
+//! signals        a job gets a signal
+//! handlers       a job that dies gets its failure handler
 //! moves          items that go to another queue
 //! letters        when dead items go to their dead-letter queue
 //! manage         settings, retries, cancellations and removals
@@ -26,6 +28,7 @@
 mod actions;
 mod by_id;
 mod execute;
+mod handlers;
 mod labelled;
 mod leases;
 mod letters;
@@ -39,6 +42,7 @@ mod refills;
 mod results;
 mod save;
 mod schedules;
+mod signals;
 mod store;
 mod subscriptions;
 mod timers;

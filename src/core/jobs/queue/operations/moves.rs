@@ -17,7 +17,7 @@ use crate::core::jobs::queue::items::tasks::TaskName;
 use crate::core::jobs::queue::items::value::Value;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
-use crate::model::operation::work::{JobReply, Past, State, StateSet};
+use crate::model::operation::work::{Home, JobReply, Past, State, StateSet};
 use crate::model::operation::{Name, QueueId, Rejection};
 use crate::model::types::Level;
 
@@ -164,6 +164,7 @@ impl Queues {
         (name, to): (&str, Option<&str>),
         items: &[u64],
         move_time: u64,
+        is_trusted: bool,
     ) -> Result<JobReply, Rejection> {
         let (id, queue) = self.named_queue(name)?;
         let to = to.map(|to| self.find(to).ok_or(Rejection::NameNotFound)).transpose()?;
@@ -177,6 +178,7 @@ impl Queues {
         let leaving = if keeps_order { queue.in_order(leaving) } else { leaving };
         let moving = leaving.iter().filter_map(|(item, record)| {
             let mut moving = Moving::of(queue, *item, record, past())?;
+            self.vouch_for(&mut moving, record, [id, to], is_trusted);
             // An item that is useless when late is so in any queue. A dead letter has no expiry left to keep.
             if self.level >= Level::SNOOZE
                 && let Some(details) = &mut moving.arriving.details
@@ -196,6 +198,23 @@ impl Queues {
             self.transfer([id, to], moving)?;
         }
         Ok(changed(count))
+    }
+
+    /// Decides whether a job's checkpoint and signals count in its new queue. With only `push` there, a caller could otherwise forge its steps.
+    /// A later move does not restore trust, because it would pass the forgery on.
+    pub(super) fn vouch_for(
+        &self,
+        moving: &mut Moving,
+        record: &ItemRecord,
+        [from, to]: [QueueId; 2],
+        is_trusted: bool,
+    ) {
+        let Some(saved) = record.saved().filter(|_| self.level >= Level::SIGNALS) else { return };
+        // What release 0.5.0 has saved in a dead letter is from its source.
+        let queue = record.source().and_then(|it| self.find(&it.queue)).unwrap_or(from);
+        let home = saved.home.unwrap_or(Home { queue, is_trusted: true });
+        let home = Home { is_trusted: home.is_trusted && is_trusted || home.queue == to, ..home };
+        moving.arriving.flow_mut().saved.get_or_insert_default().home = Some(home);
     }
 
     /// Moves all items, or none.

@@ -1,8 +1,10 @@
-//! A running job saves its place, starts children and waits for them.
+//! A running job saves its place, starts children, and waits for them or for a signal.
 
 use super::new_items::Target;
 use crate::core::jobs::queue::admission::arrivals::Beside;
+use crate::core::jobs::queue::admission::flows::{Spawner, Stage};
 use crate::core::jobs::queue::items::StoredQueue;
+use crate::core::jobs::queue::items::error::Error;
 use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState};
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
@@ -10,6 +12,7 @@ use crate::model::operation::Rejection;
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::work::{Children, Content, JobReply, Link, Save, Saved};
+use crate::model::types::Level;
 
 const LOST: Rejection = Rejection::LeaseLost { place: 0 };
 
@@ -32,17 +35,29 @@ impl Queues {
         let mut last_body = self.bodies.last();
         let checkpoint = save.checkpoint.as_ref().map(|it| self.reduce(it, &mut last_body));
         let long_body = checkpoint.as_ref().and_then(Content::stub).zip(save.checkpoint.clone());
-        let after = saved_by(save, checkpoint, before.cloned().unwrap_or_default());
+        let mut after = before.cloned().unwrap_or_default();
+        // Progress and a wait for children forge nothing, so a dead letter can still take its checkpoint home.
+        let writes = checkpoint.is_some() || !save.children.is_empty() || save.uses_signals();
+        if self.level >= Level::SIGNALS && (writes || before.is_none()) {
+            after.settle_in(job.queue);
+        }
+        let after = saved_by(save, checkpoint, after);
         let (dropped, of_results) = queue.results_through(job.id, save.drop_results_through);
         let comes = Size::of_saved(&after) + queue.size_of_first_flow();
         let goes = record.saved_size() + of_results;
         let (more, less) = (comes.beyond(goes), Some((job.queue, goes.beyond(comes))));
-        self.admission().admit_saved(more, job.queue)?;
+        let is_child = record.parent().is_some();
+        if save.children.is_empty() || !self.admission().paces_flows() {
+            let stage = if before.is_some() || is_child { Stage::Begun } else { Stage::New };
+            self.admission().admit_saved(more, job.queue, stage)?;
+        }
         let children = (0..).zip(&save.children).map(|(place, batch)| Target {
             parent: Some(job),
             ..Target::of(place, &batch.queue, &batch.items)
         });
-        let beside = Beside { more, less, queues: vec![job.queue] };
+        let live = record.children().map_or(0, |children| children.live);
+        let spawner = Some(Spawner { job, is_child, live });
+        let beside = Beside { more, less, queues: vec![job.queue], spawner };
         let plan =
             (!save.children.is_empty()).then(|| self.plan(&[], children, last_body, &beside));
         let plan = plan.transpose()?;
@@ -51,11 +66,11 @@ impl Queues {
         self.change(job.queue, |queue, shared| {
             long_body.into_iter().for_each(|(stub, body)| shared.bodies.add(stub, body));
             queue.with_work(|work, ready| {
-                work.change(ready, job.id, |record| keep(record, after));
+                work.change(ready, job.id, |record| keep(record, save, &after));
                 work.flows.get_or_insert_default().drop_results(job.id, dropped);
             });
             // Progress can come many times a second, and would push all else out of the journal.
-            if save.wait.is_none() && (save.checkpoint.is_some() || plan.is_some()) {
+            if !save.waits() && (save.checkpoint.is_some() || plan.is_some()) {
                 shared.recorder.of_item(EventKind::Saved, queue, job.id);
             }
         });
@@ -64,23 +79,26 @@ impl Queues {
             self.carry_out(&[], plan);
             self.tell_parents();
         }
-        if let Some(most) = save.wait {
-            self.begin_wait(job, most);
+        if save.waits() {
+            self.begin_wait(job, &after);
         }
         self.note_use(job.queue);
         let children = self.record_of(job).and_then(|record| record.children());
         Ok(JobReply::Saved(Box::new(children.unwrap_or_default()), false))
     }
 
-    fn begin_wait(&mut self, Link { queue, id }: Link, most: u64) {
+    fn begin_wait(&mut self, job @ Link { queue, id }: Link, saved: &Saved) {
         let now = self.now();
+        self.skip_overlapping_firing(job);
         self.change(queue, |queue, shared| {
             queue.end_attempt((id, EventKind::Saved), shared, |queue| {
-                queue.with_work(|work, ready| work.wait(ready, id, most, now)).is_some()
+                queue.with_work(|work, ready| work.wait(ready, id, saved, now)).is_some()
             });
             // Afterwards, because the event has the attempt.
             queue.with_work(|work, ready| work.change(ready, id, |record| record.attempts = 0));
         });
+        // It can have expired meanwhile.
+        self.try_handler(queue, id);
     }
 }
 
@@ -96,7 +114,15 @@ impl StoredQueue {
 }
 
 /// `checkpoint` is what the state keeps of the call's.
-fn saved_by(save: &Save, checkpoint: Option<Content>, before: Saved) -> Saved {
+fn saved_by(save: &Save, checkpoint: Option<Content>, mut before: Saved) -> Saved {
+    if let Some(mailbox) = &mut before.mailbox {
+        mailbox.signals.retain(|signal| signal.number != save.read_signal);
+        mailbox.wait.take_if(|_| checkpoint.is_some());
+    }
+    if let Some(new) = &save.wait_for {
+        let wait = &mut before.mailbox.get_or_insert_default().wait;
+        *wait = wait.take().filter(|wait| wait.name == new.name).or_else(|| Some(new.begun()));
+    }
     Saved {
         version: save.version,
         lease: save.lease,
@@ -105,16 +131,21 @@ fn saved_by(save: &Save, checkpoint: Option<Content>, before: Saved) -> Saved {
         wait: save.wait,
         children: before.children.or_else(|| save.children.first().map(|_| Children::default())),
         allows_siblings: before.allows_siblings || save.allow_siblings,
-        last_result: before.last_result,
+        ..before
     }
 }
 
-fn keep(record: &mut ItemRecord, saved: Saved) {
+fn keep(record: &mut ItemRecord, save: &Save, saved: &Saved) {
+    if save.finished_step {
+        (record.attempts, record.error) = (record.attempts.min(1), Error::None);
+    }
     // No later version replaces a parent.
     if let ItemState::Leased { is_outdated, .. } = &mut record.state {
         *is_outdated &= saved.children.is_none();
     }
     // The wait begins after the children have come. A job whose lease has ended would leave its group at once, and the group
     // would lose its turn.
-    record.flow_mut().saved = Some(Box::new(Saved { wait: None, ..saved }));
+    let mut saved = Saved { wait: None, ..saved.clone() };
+    saved.mailbox.iter_mut().filter(|_| save.waits()).for_each(|mailbox| mailbox.wait = None);
+    record.flow_mut().saved = Some(Box::new(saved));
 }

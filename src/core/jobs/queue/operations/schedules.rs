@@ -1,15 +1,22 @@
 //! Schedules. Replicas find their times and send them in `Fire`; the state only makes sure that each time fires once.
 
+use std::sync::Arc;
+
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
 use crate::core::jobs::queue::tables::schedules::Stored;
+use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::{MAX_ANSWER, MAX_SCHEDULES};
-use crate::model::operation::work::{Content, ItemOptions, JobReply, Occurrence, Schedule, Skips};
-use crate::model::operation::{Name, Rejection};
+use crate::model::operation::work::{
+    Content, ItemOptions, JobReply, Link, Occurrence, Schedule, Skips,
+};
+use crate::model::operation::{Name, QueueId, Rejection};
 use crate::model::types::Level;
 
 /// How long a schedule waits after its item was refused, in milliseconds.
 const TRY_AGAIN: u64 = 60_000;
+/// How many jobs with its key a schedule looks at.
+const MOST_HOLDERS: usize = 16;
 
 impl Queues {
     pub(super) fn set_schedule(
@@ -66,14 +73,15 @@ impl Queues {
             let item = &schedule.item;
             let options = ItemOptions { due_time: Some(at), ..item.options() };
             let items = [Content::with_options(now, &options, item.headers(), item.body())];
-            match self.store(&[], std::iter::once((&*queue, &items[..]))) {
-                Err(_) => return self.schedules.put(id, schedule, now + TRY_AGAIN),
-                Ok(JobReply::Pushed { .. }) => self.note(id, |events| events.fired += 1),
-                Ok(_) if self.level >= Level::RATES => {
+            let overlaps = options.key.as_ref().is_some_and(|key| self.has_flow_with(id, key));
+            match (!overlaps).then(|| self.store(&[], std::iter::once((&*queue, &items[..])))) {
+                Some(Err(_)) => return self.schedules.put(id, schedule, now + TRY_AGAIN),
+                Some(Ok(JobReply::Pushed { .. })) => self.note(id, |events| events.fired += 1),
+                _ if self.level >= Level::RATES => {
                     let (count, last_pushed) = (schedule.skips.count + 1, schedule.last_pushed());
                     schedule.skips = Skips { count, last: at, last_pushed };
                 }
-                Ok(_) => {}
+                _ => {}
             }
         }
         self.schedules.put(
@@ -81,6 +89,33 @@ impl Queues {
             Schedule { next, last: schedule.last.max(at), ..schedule },
             next.time,
         );
+    }
+
+    /// Whether a flow has begun with this key. It frees its group while it waits, so only this keeps a schedule's flows apart.
+    fn has_flow_with(&self, id: QueueId, key: &Arc<str>) -> bool {
+        let Some(queue) = self.queues.get(&id).filter(|_| self.level >= Level::SIGNALS) else {
+            return false;
+        };
+        let mut holders = queue.live_with(key).take(MOST_HOLDERS);
+        holders.any(|id| queue.if_saved(id, |it| Some(it.resumes())) == Some(true))
+    }
+
+    /// A job begins to wait. If its schedule has fired again before it first saved, that firing must not run beside it.
+    pub(super) fn skip_overlapping_firing(&mut self, job: Link) {
+        let firing = || {
+            let queue = self.queues.get(&job.queue).filter(|_| self.level >= Level::SIGNALS)?;
+            let key = Arc::clone(queue.record(job.id)?.key()?);
+            let later = queue.live_with(&key).take(MOST_HOLDERS).find(|id| *id > job.id)?;
+            let record = queue.record(later).filter(|it| it.lease == 0 && it.flow().is_none())?;
+            let time = record.value.content().options().due_time?;
+            let mut schedules = self.schedules.of(job.queue, "").map(|it| &it.schedule);
+            schedules
+                .any(|it| it.last_pushed() == time && it.item.options().key.as_ref() == Some(&key))
+                .then_some(later)
+        };
+        if let Some(id) = firing() {
+            self.remove_items(job.queue, &[id], EventKind::Replaced);
+        }
     }
 
     /// All schedules in the order in which they are tried: that time in milliseconds since 1970, the version, the schedule.

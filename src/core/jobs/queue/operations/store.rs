@@ -14,6 +14,7 @@ use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::MAX_NAMES;
 use crate::model::operation::work::{Content, JobReply, Link, NewIds, State};
 use crate::model::operation::{Name, QueueId, Rejection};
+use crate::model::types::Level;
 
 /// What a batch will store.
 struct Planned<'a> {
@@ -216,7 +217,7 @@ impl Queues {
                 load.size += queue.size_of_first(true);
             }
             if let Some(parent) = new.target.parent.filter(|_| load.items > 0) {
-                load.size += size_of_links(queue, parent, load.items);
+                load.size += size_of_links(queue, parent, load.items, self.level);
             }
             Planned { new, kept: all, load }
         };
@@ -295,6 +296,7 @@ impl Queues {
         let id = id.unwrap_or_else(|| self.make(Name::from(new.target.name)));
         self.note(id, |events| events.pushed += load.items);
         let (how, clock) = ((self.least_id, self.admission().saves_runs()), self.clock);
+        let is_prepaid = self.level >= Level::SIGNALS;
         let first = self.change(id, |queue, shared| {
             let items = new.items.into_iter().filter(|item| !item.is_skipped());
             let ids = items.zip(kept).map(|(mut item, mut kept)| {
@@ -314,7 +316,8 @@ impl Queues {
                 }
                 if let Some(parent) = new.target.parent {
                     let (details, _) = item.options.get_or_insert_default();
-                    details.flow.get_or_insert_default().parent = Some(parent);
+                    let flow = details.flow.get_or_insert_default();
+                    (flow.parent, flow.is_prepaid) = (Some(parent), is_prepaid);
                 }
                 queue.push_content(kept, item.options, how)
             });
@@ -325,9 +328,10 @@ impl Queues {
 }
 
 /// What so many new items of a queue take more as children.
-fn size_of_links(queue: Option<&StoredQueue>, parent: Link, count: u64) -> Size {
+fn size_of_links(queue: Option<&StoredQueue>, parent: Link, count: u64, level: Level) -> Size {
+    let prepaid = if level >= Level::SIGNALS { Size::PREPAID } else { Size::default() };
     let is_first = queue.is_none_or(|queue| !queue.has_child_of(parent));
-    (0..count).map(|_| Size::of_link(parent)).sum::<Size>()
+    (0..count).map(|_| Size::of_link(parent) + prepaid).sum::<Size>()
         + Size::of_parents(is_first.into())
         + queue.map_or(Size::FLOWS, StoredQueue::size_of_first_flow)
 }

@@ -1,12 +1,13 @@
 //! What ends by itself, on two clocks.
 //!
 //! The replicated clock counts ticks. It ends leases, retry delays, debts, slots, kept keys, dead items and idle queues. The
-//! calendar ends due times, times to live and `max_age`. One operation ends at most [`MAX_TOUCHED`] things.
+//! calendar ends due times, times to live, waits for signals and `max_age`. One operation ends at most [`MAX_TOUCHED`] things.
 //!
 //! The removal of results, kept keys, dead items and idle queues is *cleaning*. One changed setting can make millions of those overdue.
 //! So from [`Level::SNOOZE`] on, cleaning has a budget of its own, and the clock does not wait for it.
 
 use crate::core::jobs::queue::items::deadlines::End;
+use crate::core::jobs::queue::items::item_record::ItemState;
 use crate::core::jobs::queue::items::ready_list::ReadyList;
 use crate::core::jobs::queue::items::work_state::WorkState;
 use crate::core::jobs::queue::items::{Now, StoredQueue};
@@ -79,9 +80,7 @@ impl Queues {
         while let Some((id, next)) = self.next_due(clock, &mut budget) {
             let Some(work) = self.queues.get(&id).and_then(StoredQueue::work) else { return };
             if let (_, End::Dead(item)) = next {
-                self.recorder.cause = KEEP_DEAD;
-                self.remove_items(id, &[item], EventKind::Removed);
-                self.recorder.cause = "";
+                self.remove_dead(id, item);
             } else if let (_, End::Result) = next {
                 // The budget has paid for the first one.
                 let sweep = |work: &mut WorkState, _: &mut ReadyList| {
@@ -119,6 +118,18 @@ impl Queues {
         }
     }
 
+    /// `keep_dead` is over for a job. It begins again if the job's handler still waits for memory.
+    fn remove_dead(&mut self, id: QueueId, item: u64) {
+        if self.send_handler(id, item).is_err() {
+            let state = ItemState::Dead { since: self.clock, waits: true };
+            self.change(id, |queue, _| queue.with_work(|work, ready| work.put(ready, item, state)));
+            return;
+        }
+        self.recorder.cause = KEEP_DEAD;
+        self.remove_items(id, &[item], EventKind::Removed);
+        self.recorder.cause = "";
+    }
+
     /// The calendar shows this, in milliseconds since 1970.
     pub(super) fn reach(&mut self, calendar: u64) {
         let now = self.now();
@@ -129,13 +140,14 @@ impl Queues {
                 self.remove_oldest(id);
                 continue;
             };
-            let expired = self.change(id, |queue, shared| {
-                let item = queue.with_work(|work, ready| work.end_timer(ready, now))??;
-                shared.recorder.of_item(EventKind::Expired, queue, item);
-                Some(())
+            let ended = self.change(id, |queue, shared| {
+                let (item, event) = queue.with_work(|work, ready| work.end_timer(ready, now))??;
+                shared.recorder.of_item(event, queue, item);
+                Some((item, event))
             });
-            if expired.flatten().is_some() {
+            if let Some((item, EventKind::Expired)) = ended.flatten() {
                 self.note(id, |events| events.expired += 1);
+                self.try_handler(id, item);
             }
         }
     }

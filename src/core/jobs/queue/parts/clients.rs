@@ -82,6 +82,10 @@ fn encode_result(result: Result<CachedReply, Rejection>, writer: &mut Writer<'_>
             | Rejection::RequestReused
             | Rejection::NameTaken
             | Rejection::WrongVersion { .. }
+            | Rejection::FlowsFull { .. }
+            | Rejection::KeyAmbiguous
+            | Rejection::JobDead
+            | Rejection::SignalsFull
             | Rejection::AnnotationsFull
             | Rejection::ItemNotFound
             | Rejection::SchedulesFull

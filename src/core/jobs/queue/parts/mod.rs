@@ -22,7 +22,7 @@
 //! records  14 | records, each with its length, to the end of the part; from level 3 on       likewise
 //! results  21 | parent's id, number and content of each, to the end of the part              likewise, after its records
 //! rates    30 | era | era, name, hand-outs left and slots of each group that holds any       likewise
-//! texts    16 | dead queue and annotations, as changes                                      likewise
+//! texts    16 | dead queue, annotations and handlers, as changes                            likewise
 //! key      11 | tick from which it is kept | key | its item's id, if a window keeps it      likewise
 //! schedule 12 | version | next try | schedule | skips, if any                               likewise
 //! topics   15 | pattern | is lossy: a subscription                                          likewise
@@ -97,7 +97,9 @@ const FULL: usize = 64 << 10;
 /// The longest part, in bytes.
 pub(crate) const MAX_STATE_PART: usize = {
     let integers = 1 + (INTEGERS_OF_PART + 2) * MAX_VARINT_LEN;
-    let contents = FULL + MAX_CONTENT + MAX_SAVED + MAX_ERROR + 2 * MAX_NAME + 40 * MAX_VARINT_LEN;
+    let record = MAX_CONTENT + MAX_SAVED + MAX_ERROR + 2 * MAX_NAME + 40 * MAX_VARINT_LEN;
+    // A mailbox and a failure together are shorter than a checkpoint.
+    let contents = FULL + record + MAX_SAVED;
     if integers > contents { integers } else { contents }
 };
 

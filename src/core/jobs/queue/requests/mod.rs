@@ -216,9 +216,9 @@ impl Requests {
         self.fit_budget();
     }
 
-    /// The first answer of the push with this one-time key, if it is still known.
-    pub(super) fn one_time_answer(&self, key: one_time::Key) -> Option<Executed> {
-        self.one_time.answer(key)
+    /// The first answer of the push or the signal with this one-time key, if it is still known.
+    pub(super) fn one_time_answer(&self, key: one_time::Key, is_signal: bool) -> Option<Executed> {
+        self.one_time.answer(key, is_signal)
     }
 
     /// As [`Self::keep`], for a push with a one-time name.

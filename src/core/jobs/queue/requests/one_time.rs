@@ -1,4 +1,4 @@
-//! The answers of pushes that had one-time names. Only the latest are kept, so a push whose name is unknown is executed.
+//! The answers of pushes and signals that had one-time names. Only the latest are kept, so a push whose name is unknown is executed.
 //!
 //! Nothing is kept of a push that was rejected: its retry is judged anew.
 
@@ -13,7 +13,7 @@ const ANSWER_BYTES: u64 = 84;
 
 /// A hash of a name, mixed with one of its push.
 pub(in crate::core::jobs::queue) type Key = (u64, u64);
-/// A key, the first id of its push, and the bits of the skipped items.
+/// A key, the first id of its push, and the bits of the skipped items. For a signal: the job's id, and whether it ended a wait.
 type Answer = (Key, u64, (u64, u64));
 
 #[derive(Clone, Debug, Default)]
@@ -34,23 +34,22 @@ impl OneTime {
     }
 
     /// The answer for a retry.
-    pub(super) fn answer(&self, key: Key) -> Option<Executed> {
+    pub(super) fn answer(&self, key: Key, is_signal: bool) -> Option<Executed> {
         let sequence = self.sequences.get(&key)?;
         let (_, first, (high, low)) = self.answers.get(&sequence)?;
         let mut ids =
             NewIds { skipped: u128::from(high) << 64 | u128::from(low), ..NewIds::default() };
         ids.firsts[0] = first;
-        Some(Executed {
-            sequence,
-            duplicate: true,
-            result: Ok(Reply::Job(JobReply::of_ids(ids, 1))),
-        })
+        let reply =
+            if is_signal { JobReply::Signalled(first, low > 0) } else { JobReply::of_ids(ids, 1) };
+        Some(Executed { sequence, duplicate: true, result: Ok(Reply::Job(reply)) })
     }
 
     pub(super) fn keep(&mut self, key: Key, executed: &Executed) {
         let (first, skipped) = match &executed.result {
             Ok(Reply::Job(JobReply::Pushed { first })) => (*first, 0),
             Ok(Reply::Job(JobReply::Stored(ids))) => (ids.firsts[0], ids.skipped),
+            Ok(Reply::Job(JobReply::Signalled(id, ends_wait))) => (*id, (*ends_wait).into()),
             _ => return,
         };
         let half = |bits: u128| u64::try_from(bits & u128::from(u64::MAX)).unwrap_or_default();

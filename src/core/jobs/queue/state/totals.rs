@@ -81,7 +81,10 @@ impl Queues {
         self.recorder.aim(self.sequence, id);
         let (leases, bodies, recorder) = (&mut self.leases, &mut self.bodies, &mut self.recorder);
         let changed = change(queue, &mut Shared { leases, bodies, recorder });
-        queue.settle_flows(&mut self.bodies, &mut |parent, shift| self.untold.add(parent, shift));
+        queue.settle_flows(&mut self.bodies, &mut |parent, shift, has| {
+            self.untold.add(parent, shift);
+            self.untold.note_queue(parent, id, has);
+        });
         let after = Tally::of(queue);
         drop(changing);
         self.settle(id, before, after);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::core::jobs::packed::Table;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::flows::{ChildCounts, Fate, Shift};
@@ -16,11 +17,35 @@ pub(in crate::core::jobs::queue) struct Untold {
     shifts: BTreeMap<Link, Shift>,
     /// The children that deleted queues had. No table is empty.
     deleted: Tree<QueueId, ChildCounts>,
+    /// The queues that hold children of each parent. It follows from the queues, and can still name a deleted one.
+    queues: Table<(Link, u64)>,
 }
 
 impl Untold {
     pub(in crate::core::jobs::queue) fn add(&mut self, parent: Link, shift: Shift) {
         self.shifts.entry(parent).or_default().add(shift);
+    }
+
+    /// A queue had children of this parent or not, and now has some or not.
+    pub(in crate::core::jobs::queue) fn note_queue(
+        &mut self,
+        parent: Link,
+        queue: QueueId,
+        has: [bool; 2],
+    ) {
+        if has[0] != has[1] {
+            self.queues.shift(&has.map(|it| it.then_some((parent, queue.cast_unsigned()))), &());
+        }
+    }
+
+    /// The queues that can hold children of a parent, from this one on.
+    pub(in crate::core::jobs::queue) fn queues_of(
+        &self,
+        parent: Link,
+        from: QueueId,
+    ) -> impl Iterator<Item = QueueId> {
+        let rest = self.queues.iter_from(&(parent, from.cast_unsigned()));
+        rest.map_while(move |((its, queue), ())| (its == parent).then_some(queue.cast_signed()))
     }
 
     /// Takes what the next parent has to learn.
@@ -35,7 +60,7 @@ impl Untold {
 
     /// A queue is deleted. Its jobs are freed outside the order, so only their counts can reach the parents.
     pub(in crate::core::jobs::queue) fn add_deleted(&mut self, id: QueueId, queue: &StoredQueue) {
-        if let Some(flows) = queue.flows().filter(|flows| flows.children > 0) {
+        if let Some(flows) = queue.flows().filter(|flows| !flows.children.is_empty()) {
             self.deleted.insert(id, flows.by_parent.clone());
         }
     }
@@ -83,6 +108,7 @@ impl Untold {
         if rest.remove(&parent) && rest.is_empty() {
             self.deleted.remove(&id);
         }
+        self.note_queue(parent, id, [true, false]);
         self.add(parent, Shift::of(live, Some(Fate::Live), Fate::Removed));
         self.add(parent, Shift::of(dead, Some(Fate::Dead), Fate::Removed));
         Some(())

@@ -1,4 +1,4 @@
-//! A delay, a time to live and a new schedule count from now. The replica that is called says when that is.
+//! A delay, a timeout, a time to live and a new schedule count from now. The replica that is called says when that is.
 //! `max_age` counts from the time of a push or a move, so a wrong clock must not give those.
 
 use std::sync::Arc;
@@ -32,13 +32,17 @@ impl Service {
         {
             *time = agreed;
         }
-        if !matches!(**work, JobOp::SetSchedule { .. }) && !work.items().any(counts_from_push) {
+        let has_timeout = matches!(&**work, JobOp::Save(Save { wait_for: Some(wait), .. }) if wait.timeout.is_some());
+        if !matches!(**work, JobOp::SetSchedule { .. })
+            && !has_timeout
+            && !work.items().any(counts_from_push)
+        {
             return Ok(());
         }
         let time = cluster.time_of_call(now).ok_or_else(|| Refusal::Unavailable {
             reason: Unavailable::ClocksDiffer,
             sent: false,
-            detail: "delays, times to live and schedules need a majority of replicas whose clocks agree within 5 s: \
+            detail: "delays, timeouts, times to live and schedules need a majority of replicas whose clocks agree within 5 s: \
                      see 'ftqueue status'"
                 .to_owned(),
         })?;
@@ -47,6 +51,9 @@ impl Service {
             // The API has checked both.
             let table = Timetable::new(&schedule.cron, &schedule.zone);
             schedule.next = table.map_or(NEVER, |table| table.first_after(time));
+        }
+        if let JobOp::Save(Save { wait_for: Some(wait), .. }) = work {
+            wait.time = time;
         }
         set_push_times(work, time, counts_from_push);
         Ok(())

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::core::jobs::queue::Growth;
 use crate::core::jobs::service::{Cluster, Service};
 use crate::core::messages::event::{CallId, Reason, Refusal};
-use crate::model::operation::work::{Content, JobOp, Released, Report};
+use crate::model::operation::work::{Content, ItemAction, JobOp, Released, Report};
 use crate::model::operation::{Command, IntegerOp, Operation};
 use crate::model::types::Instant;
 
@@ -28,15 +29,8 @@ impl Service {
         now: Instant,
         mut call: Call,
     ) -> Result<Call, Refusal> {
-        // Queues must stay manageable during an upgrade, though the timeline then lacks the caller.
-        if call.operation.actor().is_some()
-            && self.awaits_upgrade(cluster, &call.operation).is_some()
-        {
-            call.operation.set_actor(None);
-        }
         self.strip_unknown_extras(cluster, &mut call);
-        self.strip_unknown_defaults(cluster, &mut call.operation);
-        self.strip_unknown_snooze(cluster, &mut call.operation);
+        self.strip_unknown_details(cluster, &mut call.operation);
         if let Some(refusal) = self.refusal_of(cluster, now, &call) {
             return Err(refusal);
         }
@@ -60,28 +54,13 @@ impl Service {
         }
     }
 
-    /// A policy that was read can be sent back during an upgrade. No queue has the new settings yet, so turning them off is needless.
-    fn strip_unknown_defaults(&self, cluster: &impl Cluster, operation: &mut Operation) {
-        if self.awaits_upgrade(cluster, operation).is_some()
-            && let Command::Job(work) = &mut operation.command
-            && let JobOp::Set { changes, texts, .. } = Arc::make_mut(work)
-        {
-            changes.max_age.take_if(|seconds| *seconds == 0);
-            changes.max_idle.take_if(|seconds| *seconds == 0);
-            changes.key_window.take_if(|seconds| *seconds == 0);
-            texts.dead_queue.take_if(|name| name.is_empty());
-        }
-    }
-
-    /// Until all replicas know a snooze, its items go back as untried. A refusal would cost them an attempt.
-    fn strip_unknown_snooze(&self, cluster: &impl Cluster, operation: &mut Operation) {
-        if self.awaits_upgrade(cluster, operation).is_some()
-            && let Command::Job(work) = &mut operation.command
-            && let JobOp::Release { as_what, .. }
-            | JobOp::ById { report: Report::Release(as_what, _), .. } = Arc::make_mut(work)
-            && let Released::Snoozed(delay) = *as_what
-        {
-            *as_what = Released::Untried(delay);
+    /// Until all replicas know them, a call goes without the details that it can do without. So workers and operators go on during an upgrade.
+    fn strip_unknown_details(&self, cluster: &impl Cluster, operation: &mut Operation) {
+        let is_unknown = |operation: &Operation| self.awaits_upgrade(cluster, operation).is_some();
+        for strip in [without_details_of_0_6, without_details_of_0_5] {
+            if is_unknown(operation) {
+                strip(operation);
+            }
         }
     }
 
@@ -124,7 +103,20 @@ impl Service {
         operation: &Operation,
     ) -> Option<Refusal> {
         let refusal = self.refusal_for_disks(cluster, now, false)?;
-        match self.can_use_reserve(operation) {
+        let growth = match &operation.command {
+            Command::Job(work) => self.state.queues.growth_by(work),
+            _ => None,
+        };
+        let can_use_reserve = match growth {
+            Some(Growth::None) => return None,
+            // Such jobs can go on to wait. They must leave the reserve to those that have begun, and to small queues.
+            Some(Growth::First(queue)) => {
+                self.has_space_to_begin()
+                    || self.is_small_on_disk(Some(queue), push_bytes(operation).unwrap_or(0) as u64)
+            }
+            _ => self.can_use_reserve(operation),
+        };
+        match can_use_reserve {
             true => self.refusal_for_disks(cluster, now, true),
             false => Some(refusal),
         }
@@ -155,6 +147,52 @@ impl Service {
     fn exceeded_space(&self, cluster: &impl Cluster, operation: &Operation) -> Option<usize> {
         let (more, open) = (push_bytes(operation)?, self.calls.push_bytes());
         Some(self.space_for_pushes(cluster)).filter(|space| open > 0 && open + more > *space)
+    }
+}
+
+fn without_details_of_0_6(operation: &mut Operation) {
+    let Command::Job(work) = &mut operation.command else { return };
+    match Arc::make_mut(work) {
+        JobOp::Release { as_what, .. }
+        | JobOp::ById { report: Report::Release(as_what, _), .. } => {
+            if let Released::NotBegun(delay) = *as_what {
+                *as_what = Released::Untried(delay);
+            }
+        }
+        JobOp::Save(save) => save.finished_step = false,
+        JobOp::Move { is_trusted, .. } => *is_trusted = true,
+        // No task has a handler yet, and no queue the new settings. So turning them off is needless.
+        JobOp::Change { action: action @ ItemAction::CancelQuietly, .. } => {
+            *action = ItemAction::Cancel
+        }
+        JobOp::Set { changes, texts, .. } => {
+            changes.exempt_wakes.take_if(|is_on| !*is_on);
+            changes.private_results.take_if(|is_on| !*is_on);
+            changes.trusts_dead_queue = None;
+            texts.on_failure.retain(|_, is_on| *is_on);
+        }
+        _ => {}
+    }
+}
+
+/// A directory of release 0.4.0 is served as it is until all its replicas have started with this release.
+fn without_details_of_0_5(operation: &mut Operation) {
+    operation.set_actor(None);
+    let Command::Job(work) = &mut operation.command else { return };
+    match Arc::make_mut(work) {
+        JobOp::Release { as_what, .. }
+        | JobOp::ById { report: Report::Release(as_what, _), .. } => {
+            if let Released::Snoozed(delay) = *as_what {
+                *as_what = Released::Untried(delay);
+            }
+        }
+        JobOp::Set { changes, texts, .. } => {
+            changes.max_age.take_if(|seconds| *seconds == 0);
+            changes.max_idle.take_if(|seconds| *seconds == 0);
+            changes.key_window.take_if(|seconds| *seconds == 0);
+            texts.dead_queue.take_if(|name| name.is_empty());
+        }
+        _ => {}
     }
 }
 

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::core::jobs::queue::Taken;
+use crate::core::jobs::queue::{LONGEST_REFILL, Taken};
 use crate::core::jobs::service::{Cluster, Service};
 use crate::core::planted::planted;
 use crate::model::operation::{InternalOp, RatedGroup, SlotBatch};
@@ -15,8 +15,6 @@ use crate::model::types::Instant;
 const MARGIN: Duration = Duration::from_millis(20);
 /// Times are rounded up to this, in nanoseconds, so that a high rate needs few operations.
 const STEP: u64 = 10_000_000;
-/// Ticks are exact enough for a slot that is held longer.
-const LONGEST: Duration = Duration::from_secs(60);
 /// How many refills of groups can wait. Beyond that, the furthest are left to the ticks, which cost those the least.
 const MOST_OF_GROUPS: usize = 16_384;
 
@@ -33,7 +31,7 @@ pub(crate) struct Refills {
 impl Refills {
     /// A call of this replica has taken these.
     pub(in crate::core::jobs::service) fn note(&mut self, taken: impl Iterator<Item = Taken>) {
-        self.new.extend(taken.filter(|taken| taken.time <= LONGEST));
+        self.new.extend(taken.filter(|taken| taken.time <= LONGEST_REFILL));
     }
 
     /// When the next ones are freed.

@@ -87,6 +87,13 @@ impl Service {
         self.space_usage.is_short || cluster.cannot_spill()
     }
 
+    /// Whether a job can save its first long checkpoint. That can use an eighth of the log's reserve.
+    pub(in crate::core::jobs::service) fn has_space_to_begin(&self) -> bool {
+        let has_space =
+            |it: Space| it.free + self.log_reserve(it.size) / 8 >= self.reserve_to_drain();
+        self.space_usage.space.is_none_or(has_space)
+    }
+
     /// The most payload that a small queue has, in bytes.
     fn small_payload(&self) -> u64 {
         let (size, free) =

@@ -1,0 +1,96 @@
+//! Whether a flow can begin, or start more children (docs/internals/flows.md, Memory).
+//!
+//! Children and saved state pay ahead for all that they need to finish. So only what begins is refused, and a backlog of flows
+//! cannot fill the memory that it needs to drain.
+
+use super::arrivals::Commit;
+use super::overdraft::Credit;
+use super::{Admission, FOR_ITEMS, LAST};
+use crate::core::jobs::queue::size::Size;
+use crate::model::operation::work::Link;
+use crate::model::operation::{QueueId, Rejection};
+use crate::model::types::Level;
+
+/// The most live children of a parent that takes its turn. That keeps workers busy between two of its runs.
+const TURN: u64 = 2_000;
+/// It also has at most one for so many bytes that are left. So its children find room for theirs.
+const FOR_EACH_CHILD: u64 = 1 << 10;
+
+/// How many eighths of the last tenth a large queue can use. Each stage gets more than the one before, which it frees.
+#[derive(Clone, Copy)]
+pub(in crate::core::jobs::queue) enum Stage {
+    /// A job's first save, an early signal, or a failure handler.
+    New = 2,
+    /// The children of a job that has no parent.
+    Spawning = 3,
+    /// All else.
+    Begun = 4,
+}
+
+/// A job that starts children.
+#[derive(Clone, Copy)]
+pub(in crate::core::jobs::queue) struct Spawner {
+    pub(in crate::core::jobs::queue) job: Link,
+    pub(in crate::core::jobs::queue) is_child: bool,
+    /// Its live children, in all queues.
+    pub(in crate::core::jobs::queue) live: u64,
+}
+
+impl Admission<'_> {
+    /// Whether the rules of this file hold. Release 0.5.0 admitted children like pushes, and had only the last stage.
+    pub(in crate::core::jobs::queue) fn paces_flows(&self) -> bool {
+        self.level >= Level::SIGNALS && self.has_overdraft()
+    }
+
+    /// Refuses more saved state in a queue if it does not fit. A job with steps must save before it can finish, so even a large queue
+    /// has a part of the last tenth for that. Otherwise a full one could never drain.
+    pub(in crate::core::jobs::queue) fn admit_saved(
+        &self,
+        more: Size,
+        queue: QueueId,
+        stage: Stage,
+    ) -> Result<(), Rejection> {
+        let most = self.end_of(if self.paces_flows() { stage } else { Stage::Begun });
+        let drains = self.has_overdraft()
+            && more.lean <= self.room_with(Credit::Lasting)
+            && (self.contents.size.lean + more.lean <= most || !self.is_large(queue));
+        if drains { Ok(()) } else { self.admit(more, &[queue]) }
+    }
+
+    /// Flows take what they ask for until they hold as much as is still free. From then on parents take turns: each must wait
+    /// while a queue has many children of others. So one flow finishes before the next begins, and only its results must fit.
+    pub(super) fn admit_children(
+        &self,
+        spawner: Spawner,
+        commit: &Commit<'_>,
+        more: Size,
+    ) -> Result<(), Rejection> {
+        let after = self.used() + more.lean;
+        let is_roomy = after + self.contents.size.flows + more.flows <= self.limit();
+        if more.lean == 0 || is_roomy || self.stay_small(more.lean, commit.targets) {
+            return Ok(());
+        }
+        let stage = if spawner.is_child { Stage::Begun } else { Stage::Spawning };
+        let left = self.end_of(stage).checked_sub(self.contents.size.lean + more.lean);
+        let most = left.map_or(0, |left| (left / FOR_EACH_CHILD).clamp(1, TURN));
+        let is_crowded = |queue: &QueueId| self.children_of_others(spawner, *queue) > most / 4;
+        let crowded = commit.targets.iter().position(is_crowded);
+        if crowded.is_none() && spawner.live + commit.comes.items <= most {
+            return Ok(());
+        }
+        Err(Rejection::FlowsFull { batch: crowded.and_then(|it| it.try_into().ok()).unwrap_or(0) })
+    }
+
+    /// A child counts only those that were never delivered. The others can be its siblings, which wait for their turns too.
+    fn children_of_others(&self, spawner: Spawner, queue: QueueId) -> u64 {
+        let Some(flows) = self.contents.queues.get(&queue).and_then(|it| it.flows()) else {
+            return 0;
+        };
+        let (own, _) = flows.by_parent.get(&spawner.job).unwrap_or_default();
+        if spawner.is_child { flows.fresh } else { flows.live }.saturating_sub(own.into())
+    }
+
+    fn end_of(&self, stage: Stage) -> u64 {
+        self.limit() + self.memory() / FOR_ITEMS / LAST * stage as u64 / 8
+    }
+}

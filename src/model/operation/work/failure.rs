@@ -1,0 +1,67 @@
+//! What a failure handler is told of a job that has died.
+//!
+//! ```text
+//! failure  queue | id | task | cause | error | attempts | key
+//! ```
+
+use super::encoding::{read_text, text};
+use super::filter::Cause;
+use super::limits::{HANDLER, MAX_ERROR, MAX_NAME};
+use crate::model::codec::{Malformed, Reader, Writer};
+
+/// By their bytes.
+const CAUSES: [Cause; 3] = [Cause::Failed, Cause::Expired, Cause::Cancelled];
+
+/// The death of a job.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Failure {
+    /// The name of the queue in which it died.
+    pub queue: Box<str>,
+    /// Its id there.
+    pub id: u64,
+    /// Empty if it has none.
+    pub task: Box<str>,
+    /// Why it died.
+    pub cause: Cause,
+    /// Its last error. That of an expiry has some words more than [`MAX_ERROR`].
+    pub error: Box<str>,
+    /// How many of its deliveries counted.
+    pub attempts: u32,
+    /// Empty if it has none.
+    pub key: Box<str>,
+}
+
+impl Failure {
+    /// The name of its handler's task.
+    pub fn handler(&self) -> String {
+        format!("{}{HANDLER}", self.task)
+    }
+
+    /// The bytes of its texts.
+    pub(crate) fn bytes(&self) -> usize {
+        self.queue.len() + self.task.len() + self.error.len() + self.key.len()
+    }
+
+    pub(super) fn encode(&self, writer: &mut Writer<'_>) {
+        text(&self.queue, writer);
+        writer.varint(self.id);
+        text(&self.task, writer);
+        writer.count(CAUSES.iter().take_while(|it| **it != self.cause).count());
+        text(&self.error, writer);
+        writer.varint(self.attempts.into());
+        text(&self.key, writer);
+    }
+
+    pub(super) fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+        const WRONG: Malformed = Malformed("a failure has an impossible number");
+        Ok(Self {
+            queue: read_text(reader, MAX_NAME)?,
+            id: reader.varint()?,
+            task: read_text(reader, MAX_NAME)?,
+            cause: *CAUSES.get(usize::from(reader.u8()?)).ok_or(WRONG)?,
+            error: read_text(reader, MAX_ERROR + MAX_NAME)?,
+            attempts: u32::try_from(reader.varint()?).map_err(|_| WRONG)?,
+            key: read_text(reader, MAX_NAME)?,
+        })
+    }
+}

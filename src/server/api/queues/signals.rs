@@ -1,0 +1,89 @@
+//! The requests and responses of signals.
+
+use tonic::Status;
+
+use super::QueuesService;
+use super::answered::{Answered, unanswerable};
+use super::request::Check;
+use super::times::{length, now, timestamp};
+use crate::model::operation::work::limits::{MAX_AHEAD, MAX_SIGNAL};
+use crate::model::operation::work::{JobOp, JobReply, Mailbox, Signal, WaitFor};
+use crate::net::proto::signal_wait::State;
+use crate::net::proto::{
+    self, SendSignalRequest, SendSignalResponse, get_item_request, send_signal_request,
+};
+use crate::server::api::executor::Call;
+
+impl QueuesService {
+    pub(super) async fn signal(
+        &self,
+        mut call: Call,
+        request: SendSignalRequest,
+    ) -> Result<SendSignalResponse, Status> {
+        let SendSignalRequest { queue, by, name, body, text, one_time_name } = request;
+        let mut check = Check::default();
+        if let Some(name) = check.one_time_name(one_time_name, false) {
+            call.name_once(&name);
+        }
+        let by = by.map(|by| match by {
+            send_signal_request::By::Id(id) => get_item_request::By::Id(id),
+            send_signal_request::By::Key(key) => get_item_request::By::Key(key),
+        });
+        let (queue, by, name) =
+            (check.name("queue", queue), check.by(by), check.name("name", name));
+        let (field, value) =
+            if text.is_empty() { ("body", &body[..]) } else { ("text", text.as_bytes()) };
+        if !text.is_empty() && !body.is_empty() {
+            check.wrong("text", "is set as well as body: give one of them");
+        } else if value.len() > MAX_SIGNAL {
+            check.wrong(
+                field,
+                format!("has {} bytes, but may have up to {MAX_SIGNAL}", value.len()),
+            );
+        }
+        let sender = call.viewer().0.map(|caller| caller.name().into()).unwrap_or_default();
+        let signal = Signal { number: 0, name, value: value.into(), sender, time: now() };
+        let Answered { done, sequence, duplicate, .. } =
+            self.execute(call, check, JobOp::Signal { queue, by, signal }).await?;
+        let JobReply::Signalled(id, ended_wait) = done else { unanswerable(&done) };
+        Ok(SendSignalResponse { id, ended_wait, sequence, duplicate })
+    }
+}
+
+impl Check {
+    pub(super) fn wait_for(
+        &mut self,
+        proto::SignalWait { name, timeout, .. }: proto::SignalWait,
+    ) -> WaitFor {
+        const FIELD: &str = "wait_for.timeout";
+        let name = self.optional_name("wait_for.name", name).unwrap_or_default();
+        let timeout = timeout.map(|it| length(it).unwrap_or(u64::MAX));
+        match timeout {
+            None if name.is_empty() => {
+                self.wrong(FIELD, "is not set, but a wait without a name needs it")
+            }
+            Some(timeout) if timeout > MAX_AHEAD => {
+                self.wrong(FIELD, "is out of its range: 0 s to 366 days")
+            }
+            _ => {}
+        }
+        // The replica sets the time, by the clocks of a majority.
+        WaitFor { name, timeout, time: 0 }
+    }
+}
+
+pub(super) fn signal(Signal { number, name, value, sender, time }: &Signal) -> proto::Signal {
+    let (name, sender, send_time) = (name.to_string(), sender.to_string(), Some(timestamp(*time)));
+    proto::Signal { number: *number, name, body: value.to_vec(), sender, send_time }
+}
+
+pub(super) fn wait(mailbox: &Mailbox) -> Option<proto::SignalWait> {
+    let wait = mailbox.wait.as_ref()?;
+    let state = match mailbox.open_wait() {
+        Some(_) => State::Waiting,
+        None if wait.has_timed_out => State::TimedOut,
+        None => State::Signalled,
+    };
+    let (name, end_time) = (wait.name.to_string(), wait.end.map(timestamp));
+    Some(proto::SignalWait { name, timeout: None, end_time, state: state.into() })
+}

@@ -1,0 +1,263 @@
+//! `ChangeFlow`: the replica walks the flow in its own state, and orders a change for each slice and queue.
+//!
+//! So each operation names its queue, and the caller's rights on that can be checked before it is ordered.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use tonic::{Code, Status};
+
+use super::QueuesService;
+use super::request::Check;
+use crate::core::jobs::queue::{Lookup, Queues, Slice, Walk};
+use crate::model::operation::work::{By, ItemAction, JobOp, Link, Selection, State, StateSet};
+use crate::model::operation::{Name, Rejection};
+use crate::net::proto::change_flow_request::{self, Action};
+use crate::net::proto::{ChangeFlowRequest, ChangeFlowResponse, get_item_request};
+use crate::server::api::errors::Failure;
+use crate::server::api::executor::Call;
+use crate::server::callers::Right;
+
+/// A call begins no further slice after this time.
+const LONGEST: Duration = Duration::from_millis(500);
+
+/// What one walk through the flow does.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pass {
+    /// Cancels the live descendants, parents first.
+    Cancel,
+    /// The same again, until a walk finds none: a job can start children between the look at it and its cancel.
+    Recheck,
+    /// The same once it has found one.
+    Found,
+    /// Retries the dead ones, children first. A parent would otherwise find them dead, and die again.
+    Retry,
+    /// Removes all, children first.
+    Remove,
+}
+
+const PASSES: [Pass; 5] = [Pass::Cancel, Pass::Recheck, Pass::Found, Pass::Retry, Pass::Remove];
+
+/// How far the change of a flow is. A forged one reaches only queues that its caller can manage.
+#[derive(Clone, Copy)]
+struct Cursor {
+    pass: Pass,
+    walk: Walk,
+    /// A retry leaves alone what has run since it began.
+    before_lease: u64,
+}
+
+impl Cursor {
+    fn token(self) -> String {
+        let Walk { root, parent, after } = self.walk;
+        let jobs = [root, parent, after].map(|it| format!("{}.{}", it.queue, it.id)).join(".");
+        format!("{}.{}.{jobs}", self.pass as u8, self.before_lease)
+    }
+
+    fn of_token(token: &str) -> Option<Self> {
+        let numbers: Vec<u64> =
+            token.splitn(9, '.').map(|it| it.parse().ok()).collect::<Option<_>>()?;
+        let [pass, before_lease, a, b, c, d, e, f] = numbers[..] else { return None };
+        let [root, parent, after] =
+            [(a, b), (c, d), (e, f)].map(|(queue, id)| Link { queue: queue.cast_signed(), id });
+        let pass = *PASSES.get(usize::try_from(pass).ok()?)?;
+        Some(Self { pass, walk: Walk { root, parent, after }, before_lease })
+    }
+}
+
+/// One call's changes.
+struct Changer<'a> {
+    service: &'a QueuesService,
+    call: Call,
+    deadline: Instant,
+    queue: Name,
+    by: By,
+    action: Action,
+    counts: ChangeFlowResponse,
+}
+
+impl QueuesService {
+    pub(super) async fn change_whole_flow(
+        &self,
+        mut call: Call,
+        request: ChangeFlowRequest,
+    ) -> Result<ChangeFlowResponse, Status> {
+        let (begun, action, mut check) = (Instant::now(), request.action(), Check::default());
+        let ChangeFlowRequest { queue, by, action: _, page_token } = request;
+        let by = by.map(|by| match by {
+            change_flow_request::By::Id(id) => get_item_request::By::Id(id),
+            change_flow_request::By::Key(key) => get_item_request::By::Key(key),
+        });
+        let (queue, by) = (Name::from(&*check.name("queue", queue)), check.by(by));
+        if action == Action::Unspecified {
+            check.wrong("action", "is not set, or unknown");
+        }
+        let mut cursor = Cursor::of_token(&page_token);
+        if cursor.is_none() && !page_token.is_empty() {
+            check.wrong("page_token", "is not the next_page_token of a call before");
+        }
+        check.finish().map_err(Failure::Invalid)?;
+        call.method = Some("ChangeFlow");
+        let (deadline, longest) = (begun + call.timeout, LONGEST.min(call.timeout / 4));
+        let mut changer = Changer {
+            service: self,
+            call,
+            deadline,
+            queue,
+            by,
+            action,
+            counts: ChangeFlowResponse::default(),
+        };
+
+        // No job has the id 0. This checks the right and the level, and brings this replica up to date.
+        let probe =
+            if action == Action::Restart { ItemAction::Restart } else { ItemAction::Cancel };
+        changer.change_root(probe, 0, 0).await?;
+        if let Some(Cursor { walk, .. }) = cursor {
+            let queue = changer.queue.clone();
+            let is_its = move |it: &Queues| matches!(it.look_up_id(walk.root.queue), Lookup::Queue(name) if *name == queue);
+            // The flow's queue was deleted meanwhile, or the token is of another one.
+            if !changer.read(is_its).await? {
+                return Ok(changer.counts);
+            }
+        }
+        if cursor.is_none() {
+            cursor = changer.begin(None).await?;
+        }
+        while let Some(at) = cursor {
+            cursor = changer.go_on(at).await?;
+            if begun.elapsed() > longest {
+                break;
+            }
+        }
+        let next_page_token = cursor.map(Cursor::token).unwrap_or_default();
+        Ok(ChangeFlowResponse { next_page_token, ..changer.counts })
+    }
+}
+
+impl Changer<'_> {
+    /// Finds the first root, or the next one with the key of a cancel.
+    async fn begin(&mut self, after: Option<u64>) -> Result<Option<Cursor>, Status> {
+        let (queue, by, is_cancel) =
+            (self.queue.clone(), self.by.clone(), self.action == Action::Cancel);
+        let read = move |it: &Queues| {
+            let live =
+                is_cancel.then(|| it.root_of(&queue, &by, Some(after.unwrap_or(0)))).flatten();
+            (
+                live.or_else(|| it.root_of(&queue, &by, None).filter(|_| after.is_none())),
+                it.next_lease(),
+            )
+        };
+        let (root, before_lease) = self.read(read).await?;
+        let Some((root, state)) = root else {
+            let (rejection, sequence) = (Rejection::ItemNotFound, self.counts.sequence);
+            return after
+                .map(|_| None)
+                .ok_or_else(|| Failure::Rejected { rejection, sequence, duplicate: false }.into());
+        };
+        match self.action {
+            Action::Cancel => {
+                self.counts.jobs += self.change_root(ItemAction::Cancel, root.id, 0).await?
+            }
+            Action::Restart if state != Some(State::Dead) => return Ok(None),
+            _ => {}
+        }
+        let pass = if self.action == Action::Retry { Pass::Retry } else { Pass::Cancel };
+        Ok(Some(Cursor { pass, walk: Walk::of(root), before_lease }))
+    }
+
+    /// Changes one slice. None once all is done.
+    async fn go_on(
+        &mut self,
+        Cursor { pass, walk, before_lease }: Cursor,
+    ) -> Result<Option<Cursor>, Status> {
+        let (action, wanted): (_, fn(State) -> bool) = match pass {
+            Pass::Retry => (ItemAction::Retry, |state| state == State::Dead),
+            Pass::Remove => (ItemAction::Remove, |_| true),
+            _ => (ItemAction::CancelQuietly, |state| state != State::Dead),
+        };
+        let (viewer, goes_up) = (self.call.viewer(), action != ItemAction::CancelQuietly);
+        let read = move |it: &Queues| {
+            it.walk(walk, (wanted, goes_up), &|queue| viewer.has(Right::Manage, queue))
+        };
+        let Slice { mut jobs, unreached, removed, next } = self.read(read).await?;
+        let is_restart = self.action == Action::Restart;
+        if pass == Pass::Cancel && !is_restart || goes_up {
+            self.counts.unreached += unreached;
+        }
+        self.counts.gone += if pass == Pass::Retry { removed } else { 0 };
+
+        jobs.sort_by_key(|(depth, queue, _)| {
+            (if goes_up { -depth } else { *depth }, queue.clone())
+        });
+        for run in jobs.chunk_by(|one, next| one.1 == next.1) {
+            let ids = run.iter().map(|(.., id)| *id).collect();
+            let before_lease = if pass == Pass::Retry { before_lease } else { 0 };
+            match self.change(&run[0].1, action, ids, before_lease).await {
+                Ok(changed) if goes_up || !is_restart => self.counts.descendants += changed,
+                // A queue that was deleted meanwhile took its jobs along.
+                Err(status) if status.code() != Code::NotFound => return Err(status),
+                _ => {}
+            }
+        }
+
+        let pass = if pass == Pass::Recheck && !jobs.is_empty() { Pass::Found } else { pass };
+        let again = |pass| Ok(Some(Cursor { pass, walk: Walk::of(walk.root), before_lease }));
+        match (next, pass) {
+            (Some(walk), _) => Ok(Some(Cursor { pass, walk, before_lease })),
+            (None, Pass::Cancel | Pass::Found) => again(Pass::Recheck),
+            (None, Pass::Recheck) if is_restart => again(Pass::Remove),
+            (None, Pass::Recheck) if matches!(self.by, By::Key(_)) => {
+                self.begin(Some(walk.root.id)).await
+            }
+            (None, Pass::Recheck) => Ok(None),
+            (None, Pass::Retry) => {
+                self.counts.jobs +=
+                    self.change_root(ItemAction::Retry, walk.root.id, before_lease).await?;
+                Ok(None)
+            }
+            (None, Pass::Remove) => {
+                let changed =
+                    self.change_root(ItemAction::Restart, walk.root.id, before_lease).await?;
+                self.counts.jobs += changed;
+                // Each restart frees only some results.
+                let goes_on = changed == 0
+                    && self.read(move |it| it.is_restarting(walk.root, before_lease)).await?;
+                if goes_on { again(Pass::Remove) } else { Ok(None) }
+            }
+        }
+    }
+
+    async fn change_root(
+        &mut self,
+        action: ItemAction,
+        id: u64,
+        before_lease: u64,
+    ) -> Result<u64, Status> {
+        self.change(&self.queue.clone(), action, vec![id], before_lease).await
+    }
+
+    /// Gives how many jobs have changed.
+    async fn change(
+        &mut self,
+        queue: &Name,
+        action: ItemAction,
+        ids: Vec<u64>,
+        before_lease: u64,
+    ) -> Result<u64, Status> {
+        self.call.timeout = self.deadline.saturating_duration_since(Instant::now());
+        let selection = Selection { ids, states: StateSet::default(), before_lease };
+        let work = JobOp::Change { queue: queue.to_string().into(), action, selection };
+        let changed;
+        (changed, self.counts.sequence) =
+            self.service.execute(self.call.clone(), Check::default(), work).await?.changed();
+        Ok(changed.into())
+    }
+
+    async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Queues) -> T + Send + 'static,
+    ) -> Result<T, Failure> {
+        self.service.executor.replica().read(read).await.map_err(Failure::Refused)
+    }
+}
