@@ -23,6 +23,7 @@ func (w *Worker) newJob(item api.Item) (context.Context, *Job) {
 	job := &Job{Item: item, worker: w, handler: w.handlerOf(&item)}
 	job.Task = cmp.Or(job.handler.defaults.Task, shortened(item.Headers[taskHeader]))
 	job.saver.version, job.saver.children = value(item.Saved).Version, value(value(item.Saved).Children)
+	job.saver.size = len(value(item.Saved).Checkpoint)
 	ctx, stop := context.WithCancelCause(w.working)
 	job.stop = stop
 	w.keeper.hold(job)
@@ -36,7 +37,7 @@ func (w *Worker) handlerOf(item *api.Item) *handler {
 	}
 	var found []*handler
 	for _, h := range w.handlers {
-		if h.defaults.Queue == item.Queue && (item.Topic == "" || h.matches(item.Topic)) {
+		if h.defaults.Queue == item.Queue && !h.isOnFailure && (item.Topic == "" || h.matches(item.Topic)) {
 			found = append(found, h)
 		}
 	}
@@ -153,6 +154,7 @@ func (j *Job) run(ctx context.Context) error {
 			err = j.endFlow(ctx)
 		}
 		if err != nil {
+			j.forgetMismatch(ctx)
 			return err
 		}
 		return j.returned(result)
@@ -163,7 +165,7 @@ func (j *Job) run(ctx context.Context) error {
 func (j *Job) conclude(err error) error {
 	verdict := j.decide(nil)
 	if errors.Is(verdict, ErrWaiting) && !errors.Is(err, ErrWaiting) {
-		return j.mistake("its code caught the wait for children and returned %v: return that error, or wrap it with %%w", err)
+		return j.mistake("its code caught the wait and returned %v: return that error, or wrap it with %%w", err)
 	}
 	return cmp.Or(verdict, err)
 }

@@ -164,7 +164,7 @@ func (j *Job) runBatch(ctx context.Context, args any) error {
 	}
 	encoded, _ := marshal(map[string]any{"results": results})
 	if err := json.Unmarshal(encoded, args); err != nil {
-		return Reject(fmt.Errorf("the results of its children do not fit: %w", err))
+		return j.mismatch(ctx, "the results of its children do not fit: %w", err)
 	}
 	return nil
 }

@@ -1,13 +1,14 @@
 package ftqueue
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"iter"
 	"log/slog"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -56,14 +57,16 @@ func Spawn(ctx context.Context, job *Job, name string, children iter.Seq[NewJob]
 	if o.allowFailures {
 		return job.mistake("spawn %q has AllowFailures: give that to Join", name)
 	}
-	return job.logged("spawn", name, func(e *entry) error { return job.decide(job.spawn(ctx, e, children, o)) })
+	return job.logged(ctx, "spawn", name, func(e *entry) error { return job.decide(job.spawn(ctx, e, children, o)) })
 }
 
 func (j *Job) spawn(ctx context.Context, e *entry, children iter.Seq[NewJob], o flowOptions) error {
 	if e.Checked == 0 {
 		e.Checked = max(o.window, 1000)
 	}
-	differs := func() error { return j.mistake("%s %q: its input differs from that of an earlier run", e.Call, e.Name) }
+	differs := func(where string) error {
+		return j.mismatch(ctx, "%s %q: its input differs from that of an earlier run, in %s", e.Call, e.Name, where)
+	}
 	part := bundle{bytes: maxSaved}
 	var taken []spawned
 	flush := func() error {
@@ -71,7 +74,9 @@ func (j *Job) spawn(ctx context.Context, e *entry, children iter.Seq[NewJob], o 
 		part, taken = bundle{bytes: maxSaved}, taken[:0]
 		return err
 	}
+	// Only workers of 0.5.0 read head and last.
 	var head []byte
+	headFields := newTally(e.HeadFields)
 	seen, limit := 0, e.Sent+o.window-int(j.saver.counts().Live)
 	for child := range children {
 		if seen++; seen > e.Checked && seen < e.Sent {
@@ -81,20 +86,28 @@ func (j *Job) spawn(ctx context.Context, e *entry, children iter.Seq[NewJob], o 
 		if err := child.encode(); err != nil {
 			return Reject(err)
 		}
-		last := digest([]byte(child.Task), child.Body)
+		last, lastFields := digest([]byte(child.Task), child.Body), newTally(e.LastFields)
 		if seen <= e.Checked {
 			head = digest(head, last)
+			headFields.addChild(seen, child)
+		} else {
+			lastFields.addChild(seen, child)
+		}
+		if seen == e.Sent {
+			if path := cmp.Or(headFields.sums.difference(e.HeadFields), lastFields.sums.difference(e.LastFields)); path != "" {
+				return differs(fmt.Sprintf("the field %q", path))
+			}
 		}
 		switch {
-		case seen == e.Sent && (!bytes.Equal(head, e.Head) || !bytes.Equal(last, e.Last)), seen > e.Sent && e.Ended:
-			return differs()
+		case seen > e.Sent && e.Ended:
+			return differs("its length")
 		case seen <= e.Sent:
 			continue
 		case seen > limit:
 			if err := flush(); err != nil {
 				return err
 			}
-			return waiting(o.window / 2)
+			return waiting{children: uint64(o.window / 2)}
 		}
 		if err := j.Client().prepare(ctx, &child); err != nil {
 			return refused(err)
@@ -108,6 +121,7 @@ func (j *Job) spawn(ctx context.Context, e *entry, children iter.Seq[NewJob], o 
 			}
 		}
 		e.Sent, e.Head, e.Last = seen, head, last
+		e.HeadFields, e.LastFields = maps.Clone(headFields.sums), lastFields.sums
 		taken = append(taken, spawned{child, *e})
 	}
 	// An iterator that watches the context ends early, and has no way to say so.
@@ -115,7 +129,7 @@ func (j *Job) spawn(ctx context.Context, e *entry, children iter.Seq[NewJob], o 
 		return err
 	}
 	if seen < e.Sent {
-		return differs()
+		return differs("its length")
 	}
 	if j.flow.unjoined = true; !o.noResults {
 		j.flow.label += e.Sent
@@ -136,36 +150,57 @@ func digest(first, second []byte) []byte {
 // It returns [ErrWaiting] while a child is live.
 //
 // If a child has failed, this job is dead. With [AllowFailures], that child's result is the zero R instead.
+// So is that of a child which was skipped for its key, and that is no failure. See [Job.MissingResults].
 func Join[R any](ctx context.Context, job *Job, options ...FlowOption) (results []R, err error) {
 	f := &job.flow
-	err = job.logged("join", "", func(e *entry) error {
+	err = job.logged(ctx, "join", "", func(e *entry) error {
 		if e.Failed == nil && job.saver.counts().Live > 0 {
-			return job.decide(waiting(0))
+			return job.decide(waiting{})
 		}
 		labels := f.label - f.firstLabel
-		values := make([]R, labels)
+		values, has := make([]R, labels), make([]bool, labels)
 		reading := entry{Through: f.joined.Through}
 		counts, err := readResults(ctx, job, &reading, e, labels, func() error { return nil }, func(index int, result R) {
 			if index < 0 {
 				values = append(values, result)
 			} else {
-				values[index] = result
+				values[index], has[index] = result, true
 			}
 		})
 		if err == nil && e.Failed == nil {
 			e.Through = reading.Through
 			err = job.judgeChildren(ctx, e, counts, labels-reading.Got, optionsOf(options))
 		}
-		if err == nil && labels-reading.Got > *e.Failed {
+		if err == nil && labels-reading.Got > *e.Failed+f.newlySkipped(e) {
 			err = job.mistake("results that an earlier run has joined are lost: see `ftqueue check-bodies`")
 		}
 		if err == nil {
 			results, f.keepsResults = values, f.keepsResults || labels > 0
-			f.joined, f.firstLabel, f.unjoined = *e, f.label, false
+			f.pass(e)
+			for index := range labels {
+				if !has[index] {
+					f.missing = append(f.missing, index)
+				}
+			}
 		}
 		return job.decide(err)
 	})
 	return results, err
+}
+
+// FanOut is a [Spawn] of one child for each element, and its [Join]. So the compiler checks the types of arguments and results.
+// Earlier spawns must be joined first. Give the children options with [ResultTask.Using].
+func (t ResultTask[A, R]) FanOut(ctx context.Context, job *Job, name string, args []A, options ...FlowOption) ([]R, error) {
+	err := job.logged(ctx, "spawn", name, func(e *entry) error {
+		if job.flow.unjoined {
+			return job.mistake("earlier spawns must be joined before the fan-out %q", name)
+		}
+		return job.decide(job.spawn(ctx, e, t.Each(args), optionsOf(options)))
+	})
+	if err != nil {
+		return nil, err
+	}
+	return Join[R](ctx, job, options...)
 }
 
 // Fold is a [Spawn] and its [Join] for more results than fit into memory. It saves one value in their place.
@@ -195,7 +230,7 @@ func Fold[T, R any](ctx context.Context, job *Job, name string, children iter.Se
 		}
 		var counts api.Children
 		sent := e.Sent
-		if total, err = readValue[T](job, e); err == nil && e.Failed == nil {
+		if total, err = readValue[T](ctx, job, e); err == nil && e.Failed == nil {
 			counts, err = readResults(ctx, job, e, e, sent, savePage, func(_ int, result R) { total = function(total, result) })
 		}
 		if err == nil {
@@ -206,17 +241,48 @@ func Fold[T, R any](ctx context.Context, job *Job, name string, children iter.Se
 			err = job.judgeChildren(ctx, e, counts, e.Sent-e.Got, o)
 		}
 		if err == nil {
-			f.joined, f.firstLabel, f.unjoined = *e, f.label, false
-			total, err = readValue[T](job, e)
+			f.pass(e)
+			total, err = readValue[T](ctx, job, e)
 		}
 		return err
 	}
-	err = job.logged("fold", name, func(e *entry) error { return job.decide(fold(e)) })
+	err = job.logged(ctx, "fold", name, func(e *entry) error { return job.decide(fold(e)) })
 	return total, err
 }
 
 // FailedChildren returns how many children of the latest [Join], [Fold] or batch have failed.
 func (j *Job) FailedChildren() int { return value(j.flow.joined.Failed) }
+
+// SkippedChildren returns how many children of the latest [Join], [Fold] or batch were skipped for their keys.
+func (j *Job) SkippedChildren() int { return j.flow.skipped }
+
+// MissingResults returns the positions at which the latest [Join] or batch has no result, because the child failed or was skipped.
+func (j *Job) MissingResults() []int { return slices.Clone(j.flow.missing) }
+
+// pass makes this the latest join or fold.
+func (f *flow) pass(e *entry) {
+	f.skipped, f.missing = f.newlySkipped(e), nil
+	f.joined, f.firstLabel, f.unjoined = *e, f.label, false
+}
+
+// newlySkipped counts since the previous join. An entry of 0.5.0 has its skipped children only among the bad ones.
+func (f *flow) newlySkipped(e *entry) int {
+	return max(value(e.Skipped)-*cmp.Or(f.joined.Skipped, &f.joined.Bad), 0)
+}
+
+func badOf(counts api.Children) int { return int(counts.Dead + counts.Removed + counts.Skipped) }
+
+// reopen forgets the verdict of a join or fold whose failed children were retried, unless more than steps has built on it.
+func (j *Job) reopen(e *entry) {
+	f, counts := &j.flow, j.saver.counts()
+	if value(e.Failed) == 0 || (counts.Live == 0 && badOf(counts) >= e.Bad) {
+		return
+	}
+	if later := f.Log[f.cursor+1:]; !slices.ContainsFunc(later, func(e entry) bool { return e.Call != "step" }) {
+		e.Failed, f.Kept = nil, slices.Concat(f.Kept, later)
+		f.Log = append(f.Log[:f.cursor], *e)
+	}
+}
 
 // readResults passes the results of the unjoined labels to take, and advances Through and Got of reading.
 // A sibling has the index -1. If saved was judged in an earlier run, it stops where that run did.
@@ -228,6 +294,7 @@ func readResults[R any](ctx context.Context, job *Job, reading, saved *entry, la
 		}
 		job.saver.setCounts(page.Children)
 		counts := value(page.Children)
+		job.flow.firstFailure = page.FirstFailure
 		for _, row := range page.Results {
 			if saved.Failed != nil && row.Number > saved.Through {
 				return counts, nil
@@ -239,7 +306,7 @@ func readResults[R any](ctx context.Context, job *Job, reading, saved *entry, la
 			}
 			var typed R
 			if err := json.Unmarshal(result.Value, &typed); err != nil {
-				return counts, job.mistake("the result of child %s does not fit: %w", result.Child, err)
+				return counts, job.mismatch(ctx, "the result of child %s does not fit: %w", result.Child, err)
 			}
 			take(index, typed)
 			reading.Got += 1 - result.Siblings
@@ -267,13 +334,30 @@ func parseResult(body []byte, firstLabel, labels int) (result childResult, index
 // judgeChildren saves nothing if the join fails, so that a retry judges again.
 func (j *Job) judgeChildren(ctx context.Context, e *entry, counts api.Children, missing int, o flowOptions) error {
 	if counts.Live > 0 {
-		return waiting(0)
+		return waiting{}
 	}
-	e.Bad = int(counts.Dead + counts.Removed + counts.Skipped)
-	e.Failed = new(max(missing, e.Bad-j.flow.joined.Bad, 0))
+	if e.Bad, e.Skipped = badOf(counts), nil; e.Bad > 0 {
+		e.Skipped = new(int(counts.Skipped))
+	}
+	bad := max(e.Bad-j.flow.joined.Bad, 0)
+	e.Failed = new(max(max(missing, bad)-j.flow.newlySkipped(e), 0))
 	if *e.Failed > 0 && !o.allowFailures {
-		return Reject(fmt.Errorf("%d of its children failed: %d dead, %d removed, %d skipped; %d without a result",
-			*e.Failed, counts.Dead, counts.Removed, counts.Skipped, *e.Failed-max(e.Bad-j.flow.joined.Bad, 0)))
+		return Reject(fmt.Errorf("%d%s: %d dead, %d removed, %d skipped; %d without a result%s",
+			*e.Failed, joinFailed, counts.Dead, counts.Removed, counts.Skipped, max(missing-bad, 0), describe(j.flow.firstFailure)))
 	}
 	return j.record(ctx, e, api.SaveRequest{})
+}
+
+const joinFailed = " of its children failed"
+
+// describe ends the error of a join. The first cause must fit into the end that each ancestor keeps of its error.
+func describe(first *api.Failure) string {
+	if first == nil || first.ID == 0 {
+		return ""
+	}
+	text := first.Error
+	if !strings.Contains(text, joinFailed) {
+		text = cut(text, 200, 250)
+	}
+	return fmt.Sprintf("; the first is job %d of task %s: %s", first.ID, first.Task, text)
 }

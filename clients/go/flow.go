@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -12,20 +13,27 @@ import (
 	"ftqueue/api"
 )
 
-// ErrWaiting is what [Spawn], [Join] and [Fold] return if the job must wait for children. Return it like any other error.
+// ErrWaiting is what [Spawn], [Join], [Fold], [Signal.Wait] and [Sleep] return if the job must wait. Return it like any other error.
 // The worker then frees the slot, and the function runs again from the top later.
-var ErrWaiting = errors.New("the job waits for its children")
+var ErrWaiting = errors.New("the job waits for its children, a signal or a time")
 
-// waiting is how many children can still be live when the job runs again.
-type waiting uint64
+// waiting has the signal that a job waits for, or else how many children can still be live when it runs again.
+type waiting struct {
+	children uint64
+	signal   *api.SignalWait
+}
 
 func (waiting) Error() string { return ErrWaiting.Error() }
 func (waiting) Unwrap() error { return ErrWaiting }
 
 // A checkpoint has an entry for each call of a flow. docs/reference/task-convention.md explains the fields and the rules.
 type checkpoint struct {
-	Flow int     `json:"flow"`
-	Log  []entry `json:"log"`
+	Flow     int     `json:"flow"`
+	Code     string  `json:"code,omitzero"`
+	Mismatch int64   `json:"mismatch,omitzero"`
+	Log      []entry `json:"log"`
+	// The steps that followed a join which was then judged again.
+	Kept []entry `json:"kept,omitempty"`
 }
 
 type entry struct {
@@ -36,11 +44,17 @@ type entry struct {
 	Checked int             `json:"checked,omitzero"`
 	Head    []byte          `json:"head,omitzero"`
 	Last    []byte          `json:"last,omitzero"`
-	Ended   bool            `json:"ended,omitzero"`
-	Through uint64          `json:"through,omitzero"`
-	Got     int             `json:"got,omitzero"`
-	Bad     int             `json:"bad,omitzero"`
-	Failed  *int            `json:"failed,omitzero"`
+	// The inputs of Head by field, and that of Last if it is not among those.
+	HeadFields fields `json:"head_fields,omitempty"`
+	LastFields fields `json:"last_fields,omitempty"`
+	Ended      bool   `json:"ended,omitzero"`
+	Through    uint64 `json:"through,omitzero"`
+	Got        int    `json:"got,omitzero"`
+	Bad        int    `json:"bad,omitzero"`
+	Skipped    *int   `json:"skipped,omitzero"`
+	Failed     *int   `json:"failed,omitzero"`
+	Sender     string `json:"sender,omitzero"`
+	TimedOut   bool   `json:"timed_out,omitzero"`
 }
 
 // flow is one run's way through the checkpoint. Only the call that has set busy uses the fields below it.
@@ -48,16 +62,25 @@ type flow struct {
 	load      sync.Once
 	replaying atomic.Bool
 	busy      atomic.Bool
+	// Whether this run has finished a new step, which makes its attempt the first.
+	advanced atomic.Bool
 
 	checkpoint
 	cursor     int
 	failedStep string
 	// The next label, and the first one that no join covers.
 	label, firstLabel int
-	// The latest join or fold.
-	joined entry
+	// The latest join or fold, how many of its children were skipped, and the positions without a result.
+	joined  entry
+	skipped int
+	missing []int
 	// Whether a spawn has followed it, and whether later runs need the results of a join.
 	unjoined, keepsResults bool
+	firstFailure           *api.Failure
+	// The numbers of the signals that this run has read, and the sender of the latest wait's.
+	read         []uint64
+	sender       string
+	hasMadeSpace bool
 }
 
 // isReplaying reports whether the checkpoint has calls that this run has not reached yet.
@@ -65,9 +88,11 @@ func (j *Job) isReplaying() bool {
 	f := &j.flow
 	f.load.Do(func() {
 		if saved := value(j.Saved).Checkpoint; len(saved) > 0 && (json.Unmarshal(saved, &f.checkpoint) != nil || f.Flow != 1) {
-			_ = j.mistake("code changed: the checkpoint has another format")
+			// It cannot take a note of the first mismatch.
+			f.checkpoint = checkpoint{}
+			_ = j.decide(j.awaitOtherCode(j.PushTime, errors.New("code changed: the checkpoint has another format")))
 		}
-		f.Flow = 1
+		f.Flow, f.Log = 1, append([]entry{}, f.Log...)
 		f.replaying.Store(len(f.Log) > 0)
 	})
 	return f.replaying.Load()
@@ -84,7 +109,7 @@ func (j *Job) mistake(format string, args ...any) error {
 }
 
 // logged runs one call of a flow, with its entry. If that succeeds, the cursor moves on.
-func (j *Job) logged(call, name string, body func(*entry) error) error {
+func (j *Job) logged(ctx context.Context, call, name string, body func(*entry) error) error {
 	f, this := &j.flow, fmt.Sprintf("%s %q", call, name)
 	if !f.busy.CompareAndSwap(false, true) {
 		return j.mistake("%s began during another call: make the calls of a flow one at a time", this)
@@ -96,16 +121,20 @@ func (j *Job) logged(call, name string, body func(*entry) error) error {
 	}
 	switch verdict := j.decide(nil); {
 	case errors.Is(verdict, ErrWaiting):
-		return j.mistake("its code caught the wait for children, and went on to %s", this)
+		return j.mistake("its code caught the wait, and went on to %s", this)
 	case verdict != nil:
+		if IsFailure(verdict) {
+			j.log(slog.LevelWarn, "skips "+this+", because the attempt has failed. "+useOnFailure)
+		}
 		return verdict
 	case f.failedStep != "" && f.failedStep != this:
-		return j.mistake("%s follows %s, which failed: handle that error inside the step", this, f.failedStep)
-	case call != "join" && slices.ContainsFunc(f.Log[:f.cursor], func(e entry) bool { return e.Name == name && e.Call != "join" }):
+		return j.mistake("%s follows %s, which failed: handle that error inside the step. %s", this, f.failedStep, useOnFailure)
+	case isNamed(call) && slices.ContainsFunc(f.Log[:f.cursor], func(e entry) bool { return e.Name == name && isNamed(e.Call) }):
 		return j.mistake("the name %q is used twice", name)
 	case e.Call != call || e.Name != name:
-		return j.mistake("code changed: this run has %s where an earlier one had %s %q", this, e.Call, e.Name)
+		return j.mismatch(ctx, "code changed: this run has %s where an earlier one had %s %q", this, e.Call, e.Name)
 	}
+	j.reopen(&e)
 	f.replaying.Store(f.cursor+1 < len(f.Log))
 	f.failedStep = this
 	if err := body(&e); err != nil {
@@ -115,6 +144,10 @@ func (j *Job) logged(call, name string, body func(*entry) error) error {
 	return nil
 }
 
+const useOnFailure = "To act on the death of a job, use OnFailure (on_failure)"
+
+func isNamed(call string) bool { return call == "step" || call == "spawn" || call == "fold" }
+
 // spawned is a child, and the entry once it is sent.
 type spawned struct {
 	job   NewJob
@@ -123,8 +156,19 @@ type spawned struct {
 
 // with sets the entry of the current call, and returns the checkpoint.
 func (f *flow) with(e entry) []byte {
-	f.Log = append(f.Log[:f.cursor], e)
+	f.Log, f.Code, f.Mismatch = append(f.Log[:f.cursor], e), codeVersion(), 0
+	return f.encode()
+}
+
+// encode gives up the checks of inputs, the oldest first, before the checkpoint grows too large for their sake.
+func (f *flow) encode() []byte {
 	encoded, _ := marshal(f.checkpoint)
+	for i := 0; len(encoded) > maxSaved && i < len(f.Log); i++ {
+		if e := &f.Log[i]; e.HeadFields != nil {
+			e.HeadFields, e.LastFields = nil, nil
+			encoded, _ = marshal(f.checkpoint)
+		}
+	}
 	return encoded
 }
 
@@ -138,8 +182,8 @@ func (j *Job) record(ctx context.Context, e *entry, request api.SaveRequest, chi
 	if len(encoded) > maxSaved {
 		return j.mistake("with %s %q, the checkpoint has %d bytes, but can have only 64 KiB", e.Call, e.Name, len(encoded))
 	}
-	request.Checkpoint = &encoded
-	return j.decide(j.save(ctx, request, func(request *api.SaveRequest) {
+	request.Checkpoint, request.FinishedStep = &encoded, request.FinishedStep && !j.hasSingleAttempt()
+	err := j.decide(j.save(ctx, request, func(request *api.SaveRequest) {
 		children = children[:len(children)/2]
 		var half bundle
 		for _, child := range children {
@@ -150,6 +194,10 @@ func (j *Job) record(ctx context.Context, e *entry, request api.SaveRequest, chi
 			request.Checkpoint = new(j.flow.with(children[len(children)-1].entry))
 		}
 	}))
+	if err == nil && request.FinishedStep {
+		j.flow.advanced.Store(true)
+	}
+	return err
 }
 
 func (j *Job) setValue(e *entry, value any) (err error) {
@@ -159,33 +207,52 @@ func (j *Job) setValue(e *entry, value any) (err error) {
 	return nil
 }
 
-func readValue[T any](job *Job, e *entry) (value T, err error) {
+func readValue[T any](ctx context.Context, job *Job, e *entry) (value T, err error) {
 	if err := json.Unmarshal(e.Value, &value); err != nil {
-		return value, job.mistake("code changed: the saved value of %s %q does not fit: %w", e.Call, e.Name, err)
+		return value, job.mismatch(ctx, "code changed: the saved value of %s %q does not fit: %w", e.Call, e.Name, err)
 	}
 	return value, nil
 }
 
 // Step calls the function and saves its value. Later runs of the job skip the function. All get the value as read from JSON.
 // The function runs again if it fails, or if the worker dies before the save. All values of a job can have 64 KiB together.
+//
+// A finished step resets the job's attempts. In a graceful shutdown, a job that has one leaves before its next step:
+// Step returns [ErrStopped], and another worker goes on. Neither holds for a job with a single attempt.
 func Step[T any](ctx context.Context, job *Job, name string, function func() (T, error)) (result T, err error) {
-	err = job.logged("step", name, func(e *entry) error {
+	err = job.logged(ctx, "step", name, func(e *entry) error {
 		if e.Value == nil {
-			fresh, err := function()
-			if err != nil {
-				return err
-			}
-			if err := job.setValue(e, fresh); err != nil {
-				return err
-			}
-			if err := job.record(ctx, e, api.SaveRequest{}); err != nil {
+			if err := job.runStep(ctx, e, func() (any, error) { return function() }); err != nil {
 				return err
 			}
 		}
-		result, err = readValue[T](job, e)
+		result, err = readValue[T](ctx, job, e)
 		return err
 	})
 	return result, err
+}
+
+func (j *Job) runStep(ctx context.Context, e *entry, function func() (any, error)) error {
+	f := &j.flow
+	if i := slices.IndexFunc(f.Kept, func(kept entry) bool { return kept.Name == e.Name }); i >= 0 {
+		*e, f.Kept = f.Kept[i], slices.Concat(f.Kept[:i], f.Kept[i+1:])
+		return j.record(ctx, e, api.SaveRequest{})
+	}
+	hasStep := slices.ContainsFunc(f.Log, func(e entry) bool { return e.Call == "step" })
+	if j.worker.accepting.Err() != nil && hasStep && !j.hasSingleAttempt() {
+		return j.decide(&ending{error: ErrStopped, untried: true, silent: true})
+	}
+	if err := j.makeSpace(ctx); err != nil {
+		return j.decide(err)
+	}
+	fresh, err := function()
+	if err != nil {
+		return err
+	}
+	if err := j.setValue(e, fresh); err != nil {
+		return err
+	}
+	return j.record(ctx, e, api.SaveRequest{FinishedStep: true})
 }
 
 // endFlow follows a function that has succeeded.
@@ -204,7 +271,7 @@ func (j *Job) endFlow(ctx context.Context) error {
 		}
 	}
 	if j.isReplaying() {
-		return j.mistake("code changed: this run returned where an earlier one had %s %q", f.Log[f.cursor].Call, f.Log[f.cursor].Name)
+		return j.mismatch(ctx, "code changed: this run returned where an earlier one had %s %q", f.Log[f.cursor].Call, f.Log[f.cursor].Name)
 	}
 	return j.decide(nil)
 }

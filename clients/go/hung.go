@@ -52,7 +52,7 @@ func (j *Job) abandon() error {
 		}
 	})
 	// With one slot, each attempt of this job would end another worker.
-	if w.config.Concurrency == 1 && j.Attempts > 1 && strings.Contains(j.LastError, stillRuns) {
+	if w.config.Concurrency == 1 && j.attempt() > 1 && strings.Contains(j.LastError, stillRuns) {
 		return Reject(fmt.Errorf("it hung twice: %w", errHung))
 	}
 	return errHung

@@ -41,15 +41,25 @@ func (j *Job) Client() *Client { return j.worker.client }
 
 // Logger returns the worker's logger, with the job's task, queue, id and attempt.
 func (j *Job) Logger() *slog.Logger {
-	return j.worker.config.Logger.With("task", j.Task, "queue", j.Queue, "id", j.ID, "attempt", j.Attempts)
+	return j.worker.config.Logger.With("task", j.Task, "queue", j.Queue, "id", j.ID, "attempt", j.attempt())
 }
+
+// attempt is Attempts, until the run finishes a step.
+func (j *Job) attempt() uint32 {
+	if j.flow.advanced.Load() {
+		return 1
+	}
+	return j.Attempts
+}
+
+func (j *Job) hasSingleAttempt() bool { return j.handler.maxAttempts == 1 || value(j.MaxAttempts) == 1 }
 
 // IsLastAttempt reports whether the job is dead if this attempt fails.
 func (j *Job) IsLastAttempt() bool {
 	return j.reaches(j.handler.maxAttempts) || j.reaches(value(j.MaxAttempts))
 }
 
-func (j *Job) reaches(limit uint32) bool { return limit > 0 && j.Attempts >= limit }
+func (j *Job) reaches(limit uint32) bool { return limit > 0 && j.attempt() >= limit }
 
 // Then adds follow-ups. They are stored together with this job's ack: exactly once, and only if it succeeds.
 // There can be 100, with 1 MiB, for 8 queues and topics. If one cannot be added, this job fails.
@@ -83,6 +93,12 @@ func (j *Job) add(job NewJob, sibling bool) {
 	if sibling {
 		j.siblings++
 	}
+}
+
+func (j *Job) hasFollowUps() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.followUps.count > 0
 }
 
 // label is empty unless a parent wants this job's result.

@@ -95,5 +95,7 @@ func (w *Worker) stopCancelled(leases []uint64) {
 		// Renewals report a cluster that cannot be reached.
 		response, _ := w.client.API.CheckLeases(w.reporting, api.CheckLeasesRequest{Leases: part})
 		w.keeper.each(value(response).Cancelled, func(l *lease) { l.job.stop(ErrCancelled) })
+		// This is harmless for a job that has just been settled, because nothing reads its context any more.
+		w.keeper.each(value(response).Lost, func(l *lease) { l.job.stop(ErrLeaseLost) })
 	}
 }

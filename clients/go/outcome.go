@@ -25,6 +25,8 @@ type ending struct {
 	error
 	delay                 *time.Duration
 	dead, untried, snooze bool
+	// None of the job's code has run; the job keeps its last error.
+	notBegun, silent bool
 }
 
 func (e *ending) Unwrap() error { return e.error }
@@ -43,7 +45,7 @@ func Snooze(delay time.Duration, reason string) error {
 // Reject returns an error that makes the job dead at once.
 func Reject(err error) error { return &ending{error: cmp.Or(err, errors.New("rejected")), dead: true} }
 
-// IsFailure tells middleware whether an error costs an attempt. Snoozes and waits for children do not.
+// IsFailure tells middleware whether an error costs an attempt. Snoozes and waits do not.
 // Nor does a stop by [Worker.Abort], unless the job has a single attempt.
 func IsFailure(err error) bool {
 	end, _ := errors.AsType[*ending](err)
@@ -59,23 +61,29 @@ type PanicError struct {
 
 func (e *PanicError) Error() string { return fmt.Sprintf("panic: %v (at %s)", e.Value, e.place) }
 
-// misfit leaves the job to another release for up to a day, which costs no attempt.
-func (j *Job) misfit(err error) error {
+// misfit leaves a job that has not begun to another release.
+func (j *Job) misfit(err error) error { return j.leave(err, true) }
+
+// leave offers the job again for up to a day, which costs no attempt.
+func (j *Job) leave(err error, notBegun bool) error {
 	if delay, ok := j.nextOffer(); ok {
-		return &ending{error: err, delay: new(j.worker.spread(delay)), untried: true}
+		return &ending{error: err, delay: new(j.worker.spread(delay)), untried: true, notBegun: notBegun}
 	}
 	return err
 }
 
 // nextOffer returns how soon a job that cannot run yet is tried again, and whether that still costs no attempt.
 func (j *Job) nextOffer() (time.Duration, bool) {
-	age := min(time.Since(j.PushTime), time.Since(j.DueTime))
+	return offerAfter(min(time.Since(j.PushTime), time.Since(j.DueTime)))
+}
+
+func offerAfter(age time.Duration) (time.Duration, bool) {
 	return min(max(age/10, time.Second), time.Minute), age < 24*time.Hour
 }
 
 // excused ends a job that could not finish through no fault of its own. That costs no attempt, unless it has only one.
 func (j *Job) excused(err error) error {
-	single := j.handler.maxAttempts == 1 || value(j.MaxAttempts) == 1
+	single := j.hasSingleAttempt()
 	return &ending{error: err, dead: single, untried: !single}
 }
 
@@ -108,18 +116,24 @@ func (j *Job) judge(err error) api.ReleaseRequest {
 		text, end = text+"; a job cannot wait for more than 366 days", &ending{dead: true}
 	}
 	release := api.ReleaseRequest{Leases: []uint64{j.Lease}, Error: abridged(text), Delay: end.delay, Untried: end.untried, Snooze: end.snooze}
+	if release.NotBegun = end.notBegun; end.silent {
+		release.Error = ""
+	}
 	// The cluster applies the queue's limit, which an operator may have raised meanwhile.
 	if end.dead || (!end.untried && j.reaches(j.handler.maxAttempts)) {
 		release.Dead, release.Delay = true, nil
 	}
 	level, what := slog.LevelWarn, "failed"
 	switch {
-	case end.snooze || (end.untried && j.LastError == release.Error):
+	case end.snooze || end.silent || (end.untried && j.LastError == release.Error):
 		level, what = slog.LevelDebug, "runs again later"
 	case end.untried:
 		what = "does not count"
 	case end.dead || j.IsLastAttempt():
 		level, what = slog.LevelError, "failed; no attempt follows"
+		if j.hasFollowUps() {
+			what += ", and its follow-ups are discarded. " + useOnFailure
+		}
 	}
 	j.log(level, what, append([]any{"error", release.Error}, details...)...)
 	return release
@@ -128,13 +142,16 @@ func (j *Job) judge(err error) api.ReleaseRequest {
 func (j *Job) log(level slog.Level, what string, details ...any) {
 	// The name of an unknown task comes from outside, and must not pose as another line.
 	task := strings.Trim(strconv.Quote(j.Task), `"`)
-	j.Logger().Log(context.Background(), level, fmt.Sprintf("task %s: item %d of %s, attempt %d: %s", task, j.ID, j.Queue, j.Attempts, what), details...)
+	j.Logger().Log(context.Background(), level, fmt.Sprintf("task %s: item %d of %s, attempt %d: %s", task, j.ID, j.Queue, j.attempt(), what), details...)
 }
 
 // abridged fits an error into 1,000 bytes. It cuts the middle, because a wrapped error ends with its cause.
-func abridged(text string) string {
-	if len(text) > 1000 {
-		text = text[:400] + " … " + text[len(text)-590:]
+func abridged(text string) string { return cut(text, 400, 590) }
+
+// cut keeps about so many bytes of the start and the end.
+func cut(text string, start, end int) string {
+	if len(text) > start+end+10 {
+		text = text[:start] + " … " + text[len(text)-end:]
 	}
 	return strings.ToValidUTF8(text, "?")
 }

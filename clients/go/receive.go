@@ -182,7 +182,7 @@ func (w *Worker) runAlone(suspect api.Item, others []api.Item, untilEmpty bool) 
 // giveBack releases jobs that have not begun.
 func (w *Worker) giveBack(delay *time.Duration, items ...api.Item) {
 	if len(items) > 0 {
-		w.release(api.ReleaseRequest{Leases: leasesOf(items), Untried: true, Delay: delay})
+		w.release(api.ReleaseRequest{Leases: leasesOf(items), Untried: true, NotBegun: true, Delay: delay})
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -25,14 +26,18 @@ func (e *JobFailedError) Error() string {
 
 // Status says how far a job is.
 type Status struct {
-	// State is "ready", "running", "delayed", "waiting" for children, or "dead".
+	// State is "ready", "running", "delayed", "waiting" for children or a signal, "sleeping", or "dead".
 	// Afterwards it is "done" if the job has a kept result. Otherwise it is "gone": the job has succeeded or was removed.
 	State string
-	// Done and Total are from [Job.Progress]. While the job waits, they count its children. Both are 0 once it is done.
+	// Done and Total are from [Job.Progress]. While the job waits for children, they count those. Both are 0 once it is done.
+	// A dead or removed child is done only once a join has let it pass.
 	Done, Total uint64
 	Children    api.Children
 	// Error is that of the last attempt.
 	Error string
+	// Signal is the name of the signal that it waits for. Until is when that wait or its sleep ends, if it has a limit.
+	Signal string
+	Until  time.Time
 }
 
 // Fraction is for a progress bar: 0 to 1.
@@ -49,7 +54,19 @@ func (t Task[A]) Status(ctx context.Context, client *Client, id uint64) (Status,
 		return Status{}, invalid("no job has the id 0: its send was skipped")
 	}
 	f := finder{ctx: ctx, client: client, spec: t.spec}
-	item := f.byID(id)
+	return f.status(f.byID(id))
+}
+
+// StatusByKey is [Task.Status] for the newest job with this deduplication key.
+func (t Task[A]) StatusByKey(ctx context.Context, client *Client, key string) (Status, error) {
+	if key == "" {
+		return Status{}, invalid("the key is empty")
+	}
+	f := finder{ctx: ctx, client: client, spec: t.spec}
+	return f.status(f.byKey(shortened(key), 1))
+}
+
+func (f *finder) status(item *api.Item) (Status, error) {
 	switch {
 	case f.err != nil:
 		return Status{}, f.err
@@ -60,16 +77,34 @@ func (t Task[A]) Status(ctx context.Context, client *Client, id uint64) (Status,
 	}
 	states := map[api.State]string{api.StateReady: "ready", api.StateLeased: "running", api.StateDelayed: "delayed", api.StateDead: "dead"}
 	saved := value(item.Saved)
-	status := Status{states[item.State], value(saved.Progress).Done, value(saved.Progress).Total, value(saved.Children), item.LastError}
+	status := Status{State: states[item.State], Done: value(saved.Progress).Done, Total: value(saved.Progress).Total, Children: value(saved.Children), Error: item.LastError}
 	c := status.Children
 	if item.State == api.StateDelayed && saved.Wait != nil && c.Live > *saved.Wait {
 		status.State = "waiting"
 	}
 	if status.State == "waiting" || saved.Progress == nil {
-		status.Done = c.Done + c.Dead + c.Removed + c.Skipped
-		status.Total = status.Done + c.Live
+		status.Done = c.Done + c.Skipped + passedFailures(saved)
+		status.Total = c.Done + c.Skipped + c.Dead + c.Removed + c.Live
+	}
+	if wait := value(saved.WaitFor); item.State == api.StateDelayed && wait.State == api.WaitStateWaiting {
+		if status.State, status.Signal, status.Until = "waiting", wait.Name, wait.EndTime; wait.Name == "" {
+			status.State = "sleeping"
+		}
 	}
 	return status, nil
+}
+
+// passedFailures counts the dead and removed children that a join has allowed.
+func passedFailures(saved api.Saved) uint64 {
+	var stored checkpoint
+	if c := value(saved.Children); c.Dead+c.Removed > 0 && json.Unmarshal(saved.Checkpoint, &stored) == nil {
+		for _, e := range slices.Backward(stored.Log) {
+			if e.Failed != nil && e.Bad > 0 {
+				return min(uint64(max(e.Bad-*cmp.Or(e.Skipped, new(int(c.Skipped))), 0)), c.Dead+c.Removed)
+			}
+		}
+	}
+	return 0
 }
 
 // Result waits for a job in the task's queue, also through an outage, until ctx ends. The task needs [KeepResult].
@@ -169,6 +204,9 @@ func (f *finder) byKey(key string, least uint64) (newest *api.Item) {
 	}
 	if letter := f.letter(api.ItemFilter{Key: key}); letter != nil && letter.ID >= least {
 		newest, least = letter, letter.ID+1
+	}
+	if f.keepResult == 0 {
+		return newest
 	}
 	if done, err := strconv.ParseUint(string(value(f.kept("key", key)).Body), 10, 64); err == nil && done >= least {
 		return f.kept("id", done)

@@ -1,17 +1,27 @@
 package ftqueue
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
 	"ftqueue/api"
 )
 
-// How long a job of a flow waits for space. Parents and results can hold the very space that their children need.
-const spacePatience = time.Minute
+const (
+	// How long a job waits for space in its slot if leaving would repeat its work.
+	spacePatience = time.Minute
+	// How long any other job does, and how soon it comes back at the latest.
+	spaceBlip, spaceSnooze = 2 * time.Second, 10 * time.Second
+)
+
+// In a job's last error, this tells the next run how much space to get before it repeats a step.
+const noSpace = "no space for a checkpoint of "
 
 // saver makes the Save calls of one attempt.
 type saver struct {
@@ -20,6 +30,9 @@ type saver struct {
 	version uint64
 	// It may have been executed, so it is repeated before any other.
 	pending *api.SaveRequest
+	// The size of the stored checkpoint, and whether the latest call has begun a wait for a signal.
+	size  int
+	waits bool
 
 	mu       sync.Mutex
 	children api.Children
@@ -94,35 +107,51 @@ func (j *Job) flush(ctx context.Context) error {
 	s.pending.Lease = j.Lease
 	response, err := j.Client().API.Save(ctx, *s.pending)
 	if err == nil {
-		s.version, s.pending = s.pending.Version, nil
+		if s.pending.Checkpoint != nil {
+			s.size = len(*s.pending.Checkpoint)
+		}
+		s.version, s.pending, s.waits = s.pending.Version, nil, response.Waits
 		s.setCounts(response.Children)
 	}
 	return err
 }
 
-// save goes on through an outage, and for a minute while there is no space.
+// save goes on through an outage. If there is no space, it soon frees the slot: other jobs may have to run to make some.
 //
-// While the children's queue is at its limit, halve takes children out of the request. A late try of any of these
+// While children do not fit, halve takes some out of the request. A late try of any of these
 // requests can be the one that counts, so the run then ends.
 func (j *Job) save(ctx context.Context, request api.SaveRequest, halve func(*api.SaveRequest)) error {
-	var atLimit *Error
+	var refusal *Error
 	s := &j.saver
 	s.sending.Lock()
 	defer s.sending.Unlock()
-	for isQueued, pauses := false, time.Duration(0); ; {
-		switch err := j.flush(ctx); {
-		case reason(err) == "QUEUE_AT_LIMIT" && isQueued && len(s.pending.Children) > 0:
-			atLimit, _ = errors.AsType[*Error](err)
-			halve(s.pending)
-		case err == nil && atLimit != nil:
-			return j.makeWay(atLimit)
+	patience := spaceBlip
+	if j.hasSingleAttempt() {
+		patience = spacePatience
+	}
+	for isQueued := false; ; {
+		err := j.flush(ctx)
+		isFull := errors.Is(err, ErrFull) && reason(err) != "OVERLOADED"
+		switch {
+		case isFull && isQueued && len(s.pending.Children) > 0:
+			refusal, _ = errors.AsType[*Error](err)
+			// Only a wait needs to know which try has counted. An empty save would make a job that has no flow yet hold memory.
+			if halve(s.pending); len(s.pending.Children) == 0 && s.counts().Live == 0 {
+				s.pending = nil
+			}
+		case err == nil && refusal != nil:
+			return j.makeWay(refusal, request.Children[0])
 		case err == nil && isQueued:
 			return nil
 		case err == nil:
 			s.pending, isQueued = s.next(request), true
-		case errors.Is(err, ErrUnavailable) && reason(err) != "UPGRADE_UNDER_WAY" && j.worker.pause(ctx, err):
-		case errors.Is(err, ErrFull) && pauses < spacePatience && j.worker.pause(ctx, err):
-			pauses += poll
+		case isFull && patience > 0 && j.worker.pause(ctx, err):
+			patience -= poll
+		case isFull && !j.hasSingleAttempt():
+			size := cmp.Or(len(value(request.Checkpoint)), s.size)
+			delay, _ := j.nextOffer()
+			return Snooze(min(delay, spaceSnooze), fmt.Sprintf("%s%d bytes: %v", noSpace, size, err))
+		case (errors.Is(err, ErrUnavailable) || reason(err) == "OVERLOADED") && reason(err) != "UPGRADE_UNDER_WAY" && j.worker.pause(ctx, err):
 		default:
 			return j.failed("save", err)
 		}
@@ -130,13 +159,45 @@ func (j *Job) save(ctx context.Context, request api.SaveRequest, halve func(*api
 }
 
 // makeWay frees the worker, which may be the one that must empty the children's queue.
-func (j *Job) makeWay(refusal *Error) error {
+func (j *Job) makeWay(refusal *Error, children api.Batch) error {
 	if live := j.saver.counts().Live; live > 0 {
-		return waiting(live / 2)
+		return waiting{children: live / 2}
 	}
-	err := fmt.Errorf("no child fits into %q: %w", refusal.Metadata["queue"], refusal)
-	if delay, ok := j.nextOffer(); ok {
+	err := fmt.Errorf("no child fits into %q: %w", cmp.Or(refusal.Metadata["queue"], children.Queue, children.Topic), refusal)
+	delay, ok := j.nextOffer()
+	// A backlog of flows can take any time to drain.
+	if refusal.Reason != "QUEUE_AT_LIMIT" || refusal.Metadata["setting"] == "flows" {
+		delay, ok = min(delay, spaceSnooze), true
+	}
+	if ok {
 		return Snooze(delay, err.Error())
+	}
+	return err
+}
+
+// makeSpace gets the space that an earlier run lacked, so that a step does not run again until its value fits.
+func (j *Job) makeSpace(ctx context.Context) error {
+	f, size := &j.flow, 0
+	_, rest, _ := strings.Cut(j.LastError, noSpace)
+	if _, err := fmt.Sscanf(rest, "%d bytes", &size); err != nil || f.hasMadeSpace {
+		return nil
+	}
+	f.hasMadeSpace = true
+	encoded := f.encode()
+	padding := bytes.Repeat([]byte(" "), max(min(max(size, 0), maxSaved)-len(encoded), 0))
+	return j.save(ctx, api.SaveRequest{Checkpoint: new(append(encoded, padding...))}, nil)
+}
+
+// beginWait ends the lease of a job whose function has returned.
+func (j *Job) beginWait(ctx context.Context, wait waiting) error {
+	if wait.signal == nil {
+		return j.save(ctx, api.SaveRequest{Wait: &wait.children}, nil)
+	}
+	err := j.save(ctx, api.SaveRequest{WaitFor: wait.signal}, nil)
+	j.saver.sending.Lock()
+	defer j.saver.sending.Unlock()
+	if reason(err) == "UPGRADE_UNDER_WAY" || (err == nil && !j.saver.waits) {
+		return j.leave(errors.New("a wait for a signal or a time needs FTQueue 0.6.0 on all replicas: finish the upgrade"), false)
 	}
 	return err
 }

@@ -19,7 +19,7 @@ func (w *Worker) settle(ctx context.Context, job *Job, err error) {
 		job.log(slog.LevelWarn, cause.Error())
 		return
 	}
-	limit, waits := errors.AsType[waiting](err)
+	wait, waits := errors.AsType[waiting](err)
 	if err == nil || waits {
 		if !waits {
 			err = w.succeed(job)
@@ -27,7 +27,7 @@ func (w *Worker) settle(ctx context.Context, job *Job, err error) {
 		// This refusal means that a dead child was retried after the last join.
 		if waits || reason(err) == "CHILDREN_LIVE" {
 			w.awaitLastReceive()
-			err = job.save(w.reporting, api.SaveRequest{Wait: new(uint64(limit))}, nil)
+			err = job.beginWait(w.reporting, wait)
 		}
 		if errors.Is(err, ErrLeaseLost) || (err != nil && w.reporting.Err() != nil) {
 			job.log(slog.LevelWarn, "ended, but the cluster has not confirmed that: it may run again", "error", err)

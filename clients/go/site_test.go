@@ -1,9 +1,11 @@
 package ftqueue_test
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
+	"io"
 	"log/slog"
 	"os"
 	"reflect"
@@ -27,6 +29,7 @@ type site struct {
 	client *ftqueue.Client
 	worker *ftqueue.Worker
 	queue  string
+	log    bytes.Buffer
 }
 
 func newSite(t *testing.T, client *ftqueue.Client) *site {
@@ -54,6 +57,26 @@ func connect(t *testing.T, endpoints ...string) *ftqueue.Client {
 
 func onCluster(t *testing.T) *site { return newSite(t, connect(t, endpoint(t))) }
 
+// A proxy lets a test change or refuse the requests to a fake.
+type proxy struct {
+	*ftqueuetest.Fake
+	hook func(request any) error
+}
+
+func (p *proxy) intercept(hook func(request any) error) { p.hook = hook }
+
+func (p *proxy) Call(ctx context.Context, call api.Call, response any) error {
+	if err := p.hook(call.Request); err != nil {
+		return err
+	}
+	return p.Fake.Call(ctx, call, response)
+}
+
+func onFake(t *testing.T) (*site, *proxy) {
+	fake := &proxy{ftqueuetest.New(t), func(any) error { return nil }}
+	return newSite(t, must(ftqueue.NewClient(ftqueue.Config{Caller: fake}))), fake
+}
+
 // onBoth also shows that the fake acts as a cluster does.
 func onBoth(t *testing.T, test func(*site)) {
 	t.Parallel()
@@ -62,7 +85,7 @@ func onBoth(t *testing.T, test func(*site)) {
 }
 
 func (s *site) configure(config ftqueue.WorkerConfig) {
-	config.Logger = slog.New(slog.NewTextHandler(s.Output(), nil))
+	config.Logger = slog.New(slog.NewTextHandler(io.MultiWriter(s.Output(), &s.log), nil))
 	s.worker = ftqueue.NewWorker(s.client, config)
 }
 
@@ -107,6 +130,21 @@ func (s *site) isDead(id uint64, text string) {
 	s.Helper()
 	if job := s.job(id); job.State != api.StateDead || !strings.Contains(job.LastError, text) {
 		s.Errorf("the job has state %d and the error %q, but should be dead with %q", job.State, job.LastError, text)
+	}
+}
+
+// isOffered checks that the job comes again later, and has spent no attempt.
+func (s *site) isOffered(id uint64, text string) {
+	s.Helper()
+	job := s.job(id)
+	s.equal([]any{job.State, job.Attempts}, []any{api.StateDelayed, uint32(0)})
+	s.has(job.LastError, text)
+}
+
+func (s *site) has(text, part string) {
+	s.Helper()
+	if !strings.Contains(text, part) {
+		s.Errorf("%q lacks %q", text, part)
 	}
 }
 

@@ -35,7 +35,7 @@ type WorkerConfig struct {
 	Logger *slog.Logger
 	// Middleware wraps each attempt. The first one is outermost.
 	Middleware []Middleware
-	// NoDeclare leaves the subscriptions of its tasks to an operator.
+	// NoDeclare leaves the subscriptions and failure handlers of its tasks to an operator.
 	NoDeclare bool
 	// ShutdownTimeout is how long jobs have to finish in a graceful shutdown. Then the worker stops them, as [Worker.Abort] does.
 	// Default: no limit.
@@ -170,6 +170,7 @@ func (w *Worker) run(ctx context.Context, untilEmpty bool) error {
 	helpers.Go(w.sendAcks)
 	queues, err := w.declare()
 	if err == nil {
+		helpers.Go(w.declareHandlers(slices.Clone(queues)))
 		w.config.Logger.Info("worker started", "name", w.config.Name, "queues", slices.Clone(queues), "concurrency", w.config.Concurrency)
 		err = w.receiveAll(queues, untilEmpty)
 	}

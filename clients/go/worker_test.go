@@ -195,3 +195,25 @@ func TestMiddlewareLearnsWhetherAStoppedAttemptCounts(t *testing.T) {
 		})
 	}
 }
+
+func TestAJobThatHasNotBegunCostsNoRate(t *testing.T) {
+	s, _ := onFake(t)
+	must(s.client.API.SetQueue(s.ctx, api.SetQueueRequest{Queue: s.queue, Policy: &api.Policy{MaxPerHour: new(uint32(1))}}))
+	s.send(ftqueue.NewResultTask[number, int]("unknown", ftqueue.Queue(s.queue)), 0)
+	known := s.task("square", square)
+	id := s.send(known, 2)
+	s.drain()
+	s.equal(must(known.Status(s.ctx, s.client, id)).State, "gone")
+}
+
+func TestARemovedJobStopsBeforeItsNextRenewal(t *testing.T) {
+	s, _ := onFake(t)
+	s.configure(ftqueue.WorkerConfig{Lease: time.Hour, TimeLimit: time.Minute})
+	s.send(s.task("removed", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+		must(s.client.API.RemoveItems(ctx, api.RemoveItemsRequest{Queue: s.queue, IDs: []uint64{job.ID}}))
+		<-ctx.Done()
+		s.is(context.Cause(ctx), ftqueue.ErrLeaseLost)
+		return 0, nil
+	}), 0)
+	s.drain()
+}

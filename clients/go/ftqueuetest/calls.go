@@ -36,6 +36,10 @@ func (f *Fake) Call(ctx context.Context, call api.Call, response any) error {
 		name.Client = cmp.Or(name.Client, push.OneTimeName)
 	}
 
+	if signal, ok := request.(*api.SendSignalRequest); ok && signal.OneTimeName != "" {
+		name.Client = string(sent)
+	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	first, isRepeat := f.named[name]
@@ -71,6 +75,10 @@ func (f *Fake) execute(path string, request any) (any, error) {
 	case *api.SaveRequest:
 		done, err := f.save(r)
 		return done, f.noteFull(err, r.Lease)
+	case *api.SendSignalRequest:
+		return f.signal(r)
+	case *api.ChangeFlowRequest:
+		return f.changeFlow(r)
 	case *api.ReceiveRequest:
 		return f.receive(r)
 	case *api.AckRequest:
@@ -83,7 +91,10 @@ func (f *Fake) execute(path string, request any) (any, error) {
 		}
 		return &api.ReleaseResponse{Lost: f.each(r.Leases, func(j *job) { f.release(j, r) })}, nil
 	case *api.CheckLeasesRequest:
-		return &api.CheckLeasesResponse{Cancelled: filter(r.Leases, func(lease uint64) bool { return f.cancelled[lease] })}, nil
+		return &api.CheckLeasesResponse{
+			Cancelled: filter(r.Leases, func(lease uint64) bool { return f.cancelled[lease] }),
+			Lost:      filter(r.Leases, func(lease uint64) bool { return !f.cancelled[lease] && f.leased[lease] == nil }),
+		}, nil
 	case *api.ListResultsRequest:
 		return f.listResults(r)
 	case *api.GetItemRequest:
@@ -202,34 +213,6 @@ func (f *Fake) commit(r *api.CommitRequest) (*api.CommitResponse, error) {
 	return response, err
 }
 
-func (f *Fake) save(r *api.SaveRequest) (*api.SaveResponse, error) {
-	j := f.leased[r.Lease]
-	if j == nil {
-		return nil, errLost
-	}
-	if _, err := f.push(r.Children, nil, j); err != nil {
-		return nil, err
-	}
-	before := value(j.Saved)
-	j.Saved = &api.Saved{Version: r.Version, Wait: r.Wait, Checkpoint: *cmp.Or(r.Checkpoint, &before.Checkpoint), Progress: cmp.Or(r.Progress, before.Progress)}
-	j.allowsSiblings = j.allowsSiblings || r.AllowSiblings
-	if r.Wait != nil {
-		f.restart(j)
-	}
-	return &api.SaveResponse{Children: &j.children}, nil
-}
-
-func (f *Fake) listResults(r *api.ListResultsRequest) (_ *api.ListResultsResponse, err error) {
-	j := f.leased[value(r.Lease)]
-	if r.Job != nil {
-		j, err = f.get(&api.GetItemRequest{Queue: r.Job.Queue, ID: &r.Job.ID})
-	}
-	if j == nil {
-		return nil, cmp.Or[error](err, errLost)
-	}
-	return &api.ListResultsResponse{Results: j.results[min(int(r.After), len(j.results)):], Children: &j.children}, nil
-}
-
 func (f *Fake) setQueue(r *api.SetQueueRequest) (*api.SetQueueResponse, error) {
 	switch invalid, missing := checkSettings(r), f.mustExist(r.Queue); {
 	case invalid != nil:
@@ -251,5 +234,6 @@ func (f *Fake) counted(q *queue) api.Queue {
 	all := q.Queue
 	all.Ready, all.Leased, all.Delayed, all.Dead = in(api.StateReady), in(api.StateLeased), in(api.StateDelayed), in(api.StateDead)
 	all.Bytes, all.Children, all.WaitingParents = uint64(bytesOf(q.jobs)), count(func(j *job) bool { return j.Child }), count((*job).waits)
+	all.WaitingForSignals = count((*job).waitsForSignal)
 	return all
 }

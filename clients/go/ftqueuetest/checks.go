@@ -96,8 +96,10 @@ func checkSettings(r *api.SetQueueRequest) error {
 		return demand(len(keys) <= 200 && !slices.ContainsFunc(keys, isWrong), field, "can have 200 keys of 1 to 1,000 bytes")
 	}
 	isGiven := func(key string) bool { _, has := r.Annotations[key]; return has }
+	isNoTask := func(name string) bool { return name == "" || len(name) > 89 }
 	return cmp.Or(
 		checkName("queue", r.Queue),
+		demand(!slices.ContainsFunc(slices.Collect(maps.Keys(r.OnFailure)), isNoTask), "on_failure", "can have names of 1 to 89 bytes"),
 		inRange("lease_duration", r.LeaseDuration, 1, halfDay),
 		inRange("max_attempts", r.MaxAttempts, 0, 1_000_000),
 		inRange("policy.max_items", p.MaxItems, 0, 1<<48-1),
@@ -118,6 +120,26 @@ func checkSettings(r *api.SetQueueRequest) error {
 		checkKeys("annotations", slices.Collect(maps.Keys(r.Annotations))),
 		checkKeys("remove_annotations", r.RemoveAnnotations),
 		demand(!slices.ContainsFunc(r.RemoveAnnotations, isGiven), "remove_annotations", "has a key to set"),
+	)
+}
+
+func checkWait(r *api.SaveRequest) error {
+	wait := value(r.WaitFor)
+	return cmp.Or(
+		demand(r.WaitFor == nil || r.Wait == nil, "wait_for", "is set as well as wait"),
+		demand(len(wait.Name) <= 100, "wait_for.name", "is longer than 100 bytes"),
+		demand(r.WaitFor == nil || wait.Name != "" || wait.Timeout != nil, "wait_for.timeout", "must be set for a sleep"),
+		inRange("wait_for.timeout", wait.Timeout, 0, year),
+	)
+}
+
+func checkSignal(r *api.SendSignalRequest) error {
+	return cmp.Or(
+		checkName("name", r.Name),
+		demand(len(r.Body) == 0 || r.Text == "", "text", "is set as well as body"),
+		demand(len(r.Body) <= 16<<10, "body", "has more than 16 KiB"),
+		demand(len(r.Text) <= 16<<10, "text", "has more than 16 KiB"),
+		demand(len(r.OneTimeName) <= 64, "one_time_name", "is longer than 64 bytes"),
 	)
 }
 

@@ -95,7 +95,7 @@ func (f *Fake) noteFull(err error, leases ...uint64) error {
 	return err
 }
 
-// Advance moves the clock, for delays, retries, rates and all that expires.
+// Advance moves the clock, for delays, retries, rates, sleeps, timeouts of waits and all that expires.
 func (f *Fake) Advance(duration time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -23,6 +23,10 @@ type job struct {
 	results  []api.ChildResult
 	// hasRun is whether it was delivered since it joined its queue. An outdated job was replaced while it ran.
 	hasRun, isOutdated, allowsSiblings, hasFailed bool
+	// Whether its next delivery follows a wait, and which paces its latest one has counted in.
+	wakes      bool
+	spent      []string
+	lastSignal uint64
 }
 
 // family returns the counts in which the job appears. Without a parent, nobody reads them.
@@ -34,14 +38,12 @@ func (j *job) waits() bool {
 	return j.State == api.StateReady && j.Saved != nil && j.Saved.Wait != nil && j.children.Live > *j.Saved.Wait
 }
 
-func (j *job) die(cause api.Cause, when time.Time) {
-	j.State, j.cause, j.died, j.hasFailed = api.StateDead, cause, when, cause != api.CauseCancelled
-	j.family().Live--
-	j.family().Dead++
+func (j *job) waitsForSignal() bool {
+	return j.State == api.StateReady && value(value(j.Saved).WaitFor).State == api.WaitStateWaiting
 }
 
 func (f *Fake) state(j *job) api.State {
-	if j.State == api.StateReady && (j.due.After(f.now) || j.waits()) {
+	if j.State == api.StateReady && (j.due.After(f.now) || j.waits() || j.waitsForSignal()) {
 		return api.StateDelayed
 	}
 	return j.State
@@ -98,7 +100,7 @@ func (f *Fake) add(q *queue, j *job) {
 func (f *Fake) expire(j *job) {
 	if j.State == api.StateReady && !j.expiry.IsZero() && !j.expiry.After(f.now) {
 		j.LastError = strings.TrimSuffix("expired; last error: "+j.LastError, "; last error: ")
-		j.die(api.CauseExpired, later(j.expiry, j.PushTime))
+		f.die(j, api.CauseExpired, later(j.expiry, j.PushTime), true)
 	}
 }
 
@@ -109,6 +111,7 @@ func (f *Fake) sweep() {
 		isIdle := isOver(q.used, q.Policy.MaxIdle) && !slices.ContainsFunc(q.jobs, func(j *job) bool { return j.State == api.StateLeased })
 		for _, j := range slices.Clone(q.jobs) {
 			f.expire(j)
+			f.endWait(j)
 			isStale := j.State == api.StateDead && isOver(later(j.died, q.keepsDeadSince), q.Policy.KeepDead)
 			if isIdle || isStale || isOver(j.PushTime, q.Policy.MaxAge) {
 				f.remove(j, &j.family().Removed)
@@ -141,7 +144,7 @@ func (f *Fake) next(q *queue) (best *job) {
 	}
 	for _, j := range q.jobs {
 		isHeldUp := j.Group != "" && (isBlocked[j.Group] || isFull(leases[j.Group], p.MaxLeasedPerGroup))
-		if isHeldUp || f.state(j) != api.StateReady || !q.allows(j.Group, f.now) {
+		if isHeldUp || f.state(j) != api.StateReady || !q.allows(q.pacedGroup(j), f.now) {
 			continue
 		}
 		if best == nil || cmp.Or(
@@ -155,7 +158,7 @@ func (f *Fake) next(q *queue) (best *job) {
 }
 
 func (f *Fake) deliver(q *queue, j *job, lease *time.Duration) api.Item {
-	q.spend(j.Group, f.now)
+	j.spent, j.wakes = q.spend(q.pacedGroup(j), f.now), false
 	q.turns[j.Group] = f.nextPlace()
 	f.lastLease++
 	j.State, j.Lease, j.Attempts, j.hasRun, j.hasFailed = api.StateLeased, f.lastLease, j.Attempts+1, true, false
@@ -214,11 +217,14 @@ func (f *Fake) release(j *job, r *api.ReleaseRequest) {
 	if r.Untried {
 		j.Attempts, delay = j.Attempts-1, 0
 	}
+	if r.Untried && r.NotBegun && !r.Snooze {
+		q.refund(j.spent)
+	}
 	switch {
 	case j.isOutdated:
 		f.remove(j, &j.family().Removed)
 	case r.Dead || (!r.Untried && q.MaxAttempts > 0 && j.Attempts >= q.MaxAttempts):
-		j.die(api.CauseFailed, f.now)
+		f.die(j, api.CauseFailed, f.now, true)
 		f.moveDead(j, f.queues[*q.Policy.DeadQueue])
 	default:
 		j.due = f.now.Add(*cmp.Or(r.Delay, &delay))

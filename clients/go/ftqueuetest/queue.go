@@ -6,13 +6,14 @@ import (
 	"maps"
 	"math"
 	"reflect"
+	"slices"
 	"time"
 
 	"ftqueue/api"
 )
 
 // A queue has its jobs by id, its settings, and the limits that follow from those. Each field of its Policy is set, except
-// for rates that are off.
+// for rates and switches that are off.
 type queue struct {
 	api.Queue
 	jobs   []*job
@@ -50,7 +51,7 @@ func (p pace) share(round func(float64) float64) time.Duration {
 func newQueue(name string, now time.Time) *queue {
 	policy := &api.Policy{MaxLeasedPerGroup: new(uint32(1)), RetryDelay: new(time.Second), MaxRetryDelay: new(10 * time.Minute)}
 	for _, field := range reflect.ValueOf(policy).Elem().Fields() {
-		if field.IsNil() && field.Type() != reflect.TypeFor[*api.Rate]() {
+		if field.IsNil() && field.Type() != reflect.TypeFor[*api.Rate]() && field.Type() != reflect.TypeFor[*bool]() {
 			field.Set(reflect.New(field.Type().Elem()))
 		}
 	}
@@ -72,7 +73,12 @@ func (q *queue) change(r *api.SetQueueRequest, now time.Time) error {
 	if len(texts) > 200 || textBytes(texts) > 64<<10 {
 		return refusal("resource_exhausted", "ANNOTATIONS_FULL", "a queue can have 200 annotations, with 64 KiB")
 	}
-	q.Annotations, q.used = texts, now
+	handled := filter(q.OnFailure, func(task string) bool { _, isGiven := r.OnFailure[task]; return !isGiven })
+	handled = append(handled, filter(slices.Collect(maps.Keys(r.OnFailure)), func(task string) bool { return r.OnFailure[task] })...)
+	if slices.Sort(handled); len(handled) > 200 {
+		return demand(false, "on_failure", "can have 200 tasks in a queue")
+	}
+	q.Annotations, q.OnFailure, q.used = texts, handled, now
 	q.Paused, q.MaxAttempts = *cmp.Or(r.Paused, &q.Paused), *cmp.Or(r.MaxAttempts, &q.MaxAttempts)
 	q.LeaseDuration = wholeSeconds(*cmp.Or(r.LeaseDuration, q.LeaseDuration))
 
@@ -99,6 +105,11 @@ func (q *queue) change(r *api.SetQueueRequest, now time.Time) error {
 	}
 	if value(p.RatePerGroup).Count == 0 {
 		p.RatePerGroup = nil
+	}
+	for _, flag := range []**bool{&p.ExemptWakes, &p.PrivateResults} {
+		if !value(*flag) {
+			*flag = nil
+		}
 	}
 	maps.DeleteFunc(q.paces, func(name string, old pace) bool { return q.rates(name)[name] != old.rate })
 	return nil
@@ -128,7 +139,16 @@ func (q *queue) allows(group string, now time.Time) bool {
 	return true
 }
 
-func (q *queue) spend(group string, now time.Time) {
+// pacedGroup is empty if the job's next delivery is exempt from its group's rate.
+func (q *queue) pacedGroup(j *job) string {
+	if j.wakes && value(q.Policy.ExemptWakes) {
+		return ""
+	}
+	return j.Group
+}
+
+// spend returns the names of the paces that have counted the delivery.
+func (q *queue) spend(group string, now time.Time) (names []string) {
 	for name, rate := range q.rates(group) {
 		p, has := q.paces[name]
 		// Unused time is not saved up.
@@ -136,7 +156,17 @@ func (q *queue) spend(group string, now time.Time) {
 			p = pace{rate: rate, start: now}
 		}
 		p.count++
-		q.paces[name] = p
+		q.paces[name], names = p, append(names, name)
+	}
+	return names
+}
+
+func (q *queue) refund(names []string) {
+	for _, name := range names {
+		if p := q.paces[name]; p.count > 0 {
+			p.count--
+			q.paces[name] = p
+		}
 	}
 }
 

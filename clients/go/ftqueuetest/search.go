@@ -66,14 +66,14 @@ func (f *Fake) find(r *api.FindItemsRequest) (*api.FindItemsResponse, error) {
 func (f *Fake) change(r *api.ChangeItemsRequest, key string) (changed uint32, err error) {
 	found, err := f.search(r.Queue, api.ItemFilter{States: r.States, Key: key})
 	for _, j := range found {
-		if changed < maxTouched && among(r.IDs, j.ID) && (r.BeforeLease == 0 || j.Lease < r.BeforeLease) && f.act(j, r.Action) {
+		if changed < maxTouched && among(r.IDs, j.ID) && (r.BeforeLease == 0 || j.Lease < r.BeforeLease) && f.act(j, r.Action, true) {
 			changed++
 		}
 	}
 	return changed, err
 }
 
-func (f *Fake) act(j *job, action api.Action) bool {
+func (f *Fake) act(j *job, action api.Action, isHandled bool) bool {
 	switch isDead := j.State == api.StateDead; {
 	case action == api.ActionRemove:
 		f.remove(j, &j.family().Removed)
@@ -83,7 +83,7 @@ func (f *Fake) act(j *job, action api.Action) bool {
 			delete(f.leased, j.Lease)
 		}
 		j.LastError = "cancelled"
-		j.die(api.CauseCancelled, f.now)
+		f.die(j, api.CauseCancelled, f.now, isHandled)
 	case action != api.ActionCancel && isDead:
 		f.restart(j)
 	case action == api.ActionRetryNow && j.due.After(f.now):

@@ -28,6 +28,8 @@ func fill(random *rand.Rand, value reflect.Value) {
 		for i := range value.Len() {
 			fill(random, value.Index(i))
 		}
+	case value.Type() == reflect.TypeFor[map[string]bool]():
+		value.Set(reflect.ValueOf(map[string]bool{"on": true, "off": false}))
 	case value.Kind() == reflect.Map:
 		value.Set(reflect.ValueOf(map[string]string{"": "é", "key": ""}))
 	default:

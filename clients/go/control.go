@@ -1,0 +1,101 @@
+package ftqueue
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"ftqueue/api"
+)
+
+// A JobRef names a stored job by its ID or by its deduplication Key. [Task.ByID] and [Task.ByKey] make one.
+type JobRef struct {
+	Queue string
+	ID    uint64
+	Key   string
+}
+
+// ByID names a job in the task's queue.
+func (t Task[A]) ByID(id uint64) JobRef { return JobRef{Queue: t.spec.defaults.Queue, ID: id} }
+
+// ByKey names a job in the task's queue by its deduplication key.
+func (t Task[A]) ByKey(key string) JobRef { return JobRef{Queue: t.spec.defaults.Queue, Key: key} }
+
+func (r JobRef) target() (id *uint64, key *string, err error) {
+	switch {
+	case (r.ID == 0) == (r.Key == ""):
+		return nil, nil, invalid("name a job either by a key, or by an id other than 0, which a skipped send returns")
+	case r.ID != 0:
+		return &r.ID, nil, nil
+	}
+	return nil, new(shortened(r.Key)), nil
+}
+
+// Cancel makes a job dead, and stops it if it runs. Its children go on. By key, it cancels all jobs with that key.
+// It reports whether there was a job to cancel.
+func (c *Client) Cancel(ctx context.Context, job JobRef) (cancelled bool, err error) {
+	_, key, err := job.target()
+	search := api.FindItemsRequest{Queue: job.Queue, IDsOnly: true, Filter: &api.ItemFilter{
+		Key: value(key), States: []api.State{api.StateReady, api.StateDelayed, api.StateLeased},
+	}}
+	for more := true; more && err == nil; more = search.PageToken != "" {
+		page := &api.FindItemsResponse{IDs: []uint64{job.ID}}
+		if key != nil {
+			page, err = c.API.FindItems(ctx, search)
+		}
+		if search.PageToken = value(page).NextPageToken; len(value(page).IDs) > 0 {
+			var response *api.ChangeItemsResponse
+			response, err = c.API.ChangeItems(ctx, api.ChangeItemsRequest{Queue: job.Queue, Action: api.ActionCancel, IDs: page.IDs})
+			cancelled = cancelled || value(response).Changed > 0
+		}
+	}
+	if errors.Is(err, ErrNotFound) {
+		return cancelled, nil
+	}
+	return cancelled, err
+}
+
+// A FlowChange counts what a call has done to a flow. With an error, it has the counts so far: repeat the call.
+type FlowChange struct {
+	// Jobs is how many of the named jobs have changed, and Descendants how many of their descendants.
+	Jobs, Descendants uint64
+	// Unreached descendants are in queues that the caller cannot manage. Gone ones were removed, and cannot be retried.
+	Unreached, Gone uint64
+}
+
+// CancelFlow cancels a job and its descendants, also those that start meanwhile. By key, it cancels all jobs with that key.
+// It needs FTQueue 0.6.0, and the permission manage on each queue of the flow. It fails with [ErrNotFound] if there is no such job.
+func (c *Client) CancelFlow(ctx context.Context, job JobRef) (FlowChange, error) {
+	return c.changeFlow(ctx, job, api.FlowActionCancel)
+}
+
+// RetryFlow retries a job's dead descendants, and then the job if it is dead. Finished steps and children do not run again.
+// By key, it takes the newest job. Otherwise it is like [Client.CancelFlow].
+func (c *Client) RetryFlow(ctx context.Context, job JobRef) (FlowChange, error) {
+	return c.changeFlow(ctx, job, api.FlowActionRetry)
+}
+
+// RestartFlow is [Client.RetryFlow] from the start, for a dead job: it first removes its descendants, steps and results.
+func (c *Client) RestartFlow(ctx context.Context, job JobRef) (FlowChange, error) {
+	return c.changeFlow(ctx, job, api.FlowActionRestart)
+}
+
+func (c *Client) changeFlow(ctx context.Context, job JobRef, action api.FlowAction) (sum FlowChange, err error) {
+	request := api.ChangeFlowRequest{Queue: job.Queue, Action: action}
+	request.ID, request.Key, err = job.target()
+	for more := true; more && err == nil; more = request.PageToken != "" {
+		var response *api.ChangeFlowResponse
+		response, err = c.API.ChangeFlow(ctx, request)
+		page := value(response)
+		sum = FlowChange{sum.Jobs + page.Jobs, sum.Descendants + page.Descendants, sum.Unreached + page.Unreached, sum.Gone + page.Gone}
+		request.PageToken = page.NextPageToken
+	}
+	return sum, explainOld(err, "a change of a whole flow")
+}
+
+func explainOld(err error, what string) error {
+	if errors.Is(err, ErrUnsupported) {
+		return fmt.Errorf("%s needs FTQueue 0.6.0 on all replicas: %w", what, err)
+	}
+	return err
+}

@@ -1,0 +1,122 @@
+package ftqueue_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ftqueue"
+	"ftqueue/api"
+)
+
+// rewrite changes the checkpoint of the next ready job, as if another program had written it.
+func (s *site) rewrite(pattern, replacement string) {
+	job := must(s.client.API.Receive(s.ctx, api.ReceiveRequest{Queues: []string{s.queue}})).Items[0]
+	changed := regexp.MustCompile(pattern).ReplaceAll(job.Saved.Checkpoint, []byte(replacement))
+	must(s.client.API.Save(s.ctx, api.SaveRequest{Lease: job.Lease, Version: job.Saved.Version + 1, Checkpoint: &changed, Wait: new(uint64(1000))}))
+}
+
+func TestDeployThatChangesOnlyTheFormOfAnInputLetsItsFlowsGoOn(t *testing.T) {
+	const first = `{"to": {"name": "ada", "age": 0}, "tags": ["a", "b"], "old": 1}`
+	for name, c := range map[string]struct{ later, drop, wanted string }{
+		"order":        {later: `{"old": 1, "tags": ["b", "a"], "to": {"age": 0, "name": "ada"}}`},
+		"fields":       {later: `{"to": {"name": "ada", "title": "Dr"}, "tags": ["a", "b"], "new": [1]}`},
+		"of 0.5.0":     {later: `{"new": 1}`, drop: `,"head_fields":{.*?}`},
+		"value":        {later: strings.Replace(first, "0", "1", 1), wanted: `input differs from that of an earlier run, in the field "to.age"`},
+		"list":         {later: strings.Replace(first, `"b"`, `"c"`, 1), wanted: `"tags[]"`},
+		"emptied list": {later: strings.Replace(first, `"a", "b"`, ``, 1), wanted: `"tags"`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, fake := onFake(t)
+			args, child := first, ftqueue.NewTask[json.RawMessage]("child", ftqueue.Queue("elsewhere"))
+			id := s.send(s.task("parent", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+				err := ftqueue.Spawn(ctx, job, "parts", child.Each([]json.RawMessage{[]byte(args)}))
+				return 0, errors.Join(err, ftqueue.Snooze(time.Hour, "has passed"))
+			}), 0)
+			s.drain()
+			fake.Advance(time.Hour)
+			s.rewrite(c.drop, "")
+			args = c.later
+			if s.drain(); c.wanted == "" {
+				s.isOffered(id, "has passed")
+			} else {
+				s.isDead(id, c.wanted)
+			}
+		})
+	}
+}
+
+func TestDeployLeavesAJobToOtherCodeForADay(t *testing.T) {
+	s, fake := onFake(t)
+	addsStep := false
+	order := s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+		if addsStep {
+			_, _ = ftqueue.Step(ctx, job, "added", func() (int, error) { return 0, nil })
+		}
+		if _, err := amount.Wait(ctx, job, time.Hour); !errors.Is(err, ftqueue.ErrNoSignal) {
+			return 0, err
+		}
+		return 0, ftqueue.Snooze(time.Minute, "has timed out")
+	})
+	fake.intercept(func(request any) error {
+		if r, ok := request.(*api.SaveRequest); ok && r.Checkpoint != nil {
+			*r.Checkpoint = regexp.MustCompile(`"code":"\w+"`).ReplaceAll(*r.Checkpoint, []byte(`"code":"other"`))
+		}
+		return nil
+	})
+	id := s.send(order, 0)
+	run := func(isNew bool, after time.Duration) {
+		addsStep = isNew
+		fake.Advance(after)
+		s.drain()
+	}
+	hasMismatch := func() bool { return strings.Contains(string(s.job(id).Saved.Checkpoint), `"mismatch"`) }
+	run(false, 0)
+	run(true, time.Hour)
+	s.isOffered(id, `waits for a worker with other code: code changed: this run has step "added"`)
+	s.equal(hasMismatch(), true)
+	// The note of the mismatch has not made the job wait for another hour.
+	run(false, time.Minute)
+	s.isOffered(id, "has timed out")
+	s.equal(hasMismatch(), false)
+
+	run(true, time.Minute)
+	fake.Advance(time.Minute)
+	s.rewrite(`"mismatch":\d+`, fmt.Sprint(`"mismatch":`, time.Now().Add(-24*time.Hour).Unix()))
+	s.drain()
+	s.isDead(id, "code changed")
+}
+
+func TestStepsResetTheAttemptsAndAShutdownLeavesBeforeTheNextOne(t *testing.T) {
+	onBoth(t, func(s *site) {
+		running, stop := context.WithCancel(s.ctx)
+		defer stop()
+		var calls []int
+		long := s.task("long", func(ctx context.Context, job *ftqueue.Job, _ int) (_ int, err error) {
+			for n := 0; n < 4 && err == nil; n++ {
+				_, err = ftqueue.Step(ctx, job, fmt.Sprint(n), func() (time.Time, error) {
+					isFirst := !slices.Contains(calls, n)
+					if calls = append(calls, n); isFirst {
+						return time.Time{}, ftqueue.Retry(0, errors.New("busy"))
+					}
+					if n == 2 {
+						stop()
+					}
+					return time.Now(), nil
+				})
+			}
+			return 1, err
+		}, keep, ftqueue.MaxAttempts(2))
+		id := s.send(long, 0)
+		s.is(s.worker.RunUntilEmpty(running), nil)
+		s.equal([]any{calls, s.job(id).Attempts, s.job(id).LastError}, []any{[]int{0, 0, 1, 1, 2, 2}, uint32(0), "busy"})
+		s.drain()
+		s.equal(must(long.Result(s.ctx, s.client, id)), 1)
+	})
+}

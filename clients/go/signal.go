@@ -1,0 +1,150 @@
+package ftqueue
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"reflect"
+	"slices"
+	"time"
+
+	"ftqueue/api"
+)
+
+// ErrNoSignal is what [Signal.Wait] returns after its timeout. The function can go on with further calls.
+var ErrNoSignal = errors.New("the wait for a signal has timed out")
+
+// NoTimeout lets [Signal.Wait] wait for ever.
+const NoTimeout = forever
+
+// A Signal is what a sender and a waiting job share: a name, and the type T of the value. It needs FTQueue 0.6.0.
+type Signal[T any] struct{ name string }
+
+// NewSignal defines a signal. Its name can have 1 to 100 bytes.
+func NewSignal[T any](name string) Signal[T] { return Signal[T]{name} }
+
+// Send gives a value to one job, and reports whether that has ended its wait. Otherwise the job keeps it for a later wait.
+// The value can have 16 KiB as JSON. The only option is [IdempotencyKey].
+//
+// It fails with [ErrNotFound] if there is no such job, and with [ErrFull] if the job has too many unread signals.
+// Other reasons are JOB_DEAD and KEY_AMBIGUOUS.
+func (s Signal[T]) Send(ctx context.Context, client *Client, job JobRef, value T, options ...Option) (endedWait bool, err error) {
+	given := NewJob{}.with(nil, options)
+	if !reflect.DeepEqual(given, NewJob{once: given.once}) {
+		return false, invalid("the only option of a signal is IdempotencyKey")
+	}
+	if len(given.once) > 64 {
+		given.once = fmt.Sprintf("%x", sha256.Sum256([]byte(given.once)))
+	}
+	request := api.SendSignalRequest{Queue: job.Queue, Name: s.name, OneTimeName: cmp.Or(given.once, rand.Text())}
+	if request.Body, err = marshal(value); err != nil {
+		return false, invalid("cannot encode the signal %q: %v", s.name, err)
+	}
+	if request.ID, request.Key, err = job.target(); err != nil {
+		return false, err
+	}
+	response, err := client.API.SendSignal(ctx, request)
+	return err == nil && response.EndedWait, explainOld(err, "a signal")
+}
+
+// Wait returns the value of the job's next signal with this name, also of one that came earlier. See [Job.SignalSender].
+// Until then it returns [ErrWaiting], and the job takes no slot. After the timeout it returns [ErrNoSignal].
+// The timeout is up to 366 days, or [NoTimeout]. A value that is no T is logged and dropped.
+func (s Signal[T]) Wait(ctx context.Context, job *Job, timeout time.Duration) (result T, err error) {
+	if s.name == "" {
+		return result, job.mistake("a signal needs a name")
+	}
+	var timedOut bool
+	err = job.logged(ctx, "wait", s.name, func(e *entry) error {
+		fits := func(encoded []byte) error { return json.Unmarshal(encoded, new(T)) }
+		if err := job.await(ctx, e, timeout, fits); err != nil {
+			return err
+		}
+		if timedOut, job.flow.sender = e.TimedOut, e.Sender; !timedOut {
+			result, err = readValue[T](ctx, job, e)
+		}
+		return err
+	})
+	if timedOut {
+		return result, ErrNoSignal
+	}
+	return result, err
+}
+
+// SignalSender returns the name of the caller that sent the signal of the latest [Signal.Wait]. It is empty without a callers file.
+func (j *Job) SignalSender() string { return j.flow.sender }
+
+// Sleep returns [ErrWaiting] until the time has passed: up to 366 days. The job takes no slot meanwhile. It needs FTQueue 0.6.0.
+func Sleep(ctx context.Context, job *Job, duration time.Duration) error {
+	return job.logged(ctx, "sleep", "", func(e *entry) error { return job.await(ctx, e, duration, nil) })
+}
+
+func (e *entry) isOpenWait() bool {
+	return (e.Call == "wait" || e.Call == "sleep") && e.Value == nil && !e.TimedOut
+}
+
+// hasTimedOut is only for an entry that came with the delivery.
+func (j *Job) hasTimedOut(e entry) bool {
+	wait := value(value(j.Saved).WaitFor)
+	return e.isOpenWait() && wait.Name == e.Name && wait.State == api.WaitStateTimedOut
+}
+
+// await gives the entry an outcome, or ends the run.
+func (j *Job) await(ctx context.Context, e *entry, timeout time.Duration, fits func([]byte) error) error {
+	f := &j.flow
+	isNew := f.cursor == len(f.Log)
+	switch {
+	case !e.isOpenWait():
+		return nil
+	case timeout > longestDelay && (timeout != NoTimeout || e.Name == ""):
+		return j.mistake("%s %q: a job cannot wait for more than 366 days", e.Call, e.Name)
+	case !isNew && j.hasTimedOut(*e):
+		e.TimedOut = true
+		return j.record(ctx, e, api.SaveRequest{FinishedStep: true})
+	}
+	for _, signal := range value(j.Saved).Signals {
+		if signal.Name != e.Name || slices.Contains(f.read, signal.Number) {
+			continue
+		}
+		f.read = append(f.read, signal.Number)
+		encoded := signalValue(signal.Body)
+		err := fits(encoded)
+		if err == nil {
+			e.Value, e.Sender = encoded, signal.Sender
+			return j.record(ctx, e, api.SaveRequest{FinishedStep: true, ReadSignal: signal.Number})
+		}
+		j.log(slog.LevelWarn, "drops a signal whose value does not fit", "signal", e.Name, "sender", signal.Sender, "error", err)
+		// Without a checkpoint, the wait keeps its deadline.
+		if err := j.save(ctx, api.SaveRequest{ReadSignal: signal.Number}, nil); err != nil {
+			return j.decide(err)
+		}
+	}
+	if isNew {
+		if err := j.record(ctx, e, api.SaveRequest{}); err != nil {
+			return err
+		}
+	}
+	wait := api.SignalWait{Name: e.Name}
+	if timeout != NoTimeout {
+		wait.Timeout = new(max(timeout, 0))
+	}
+	return j.decide(waiting{signal: &wait})
+}
+
+// signalValue lets a sender in a shell leave out the value, or its quotes.
+func signalValue(body []byte) []byte {
+	switch {
+	case len(body) == 0:
+		return []byte("null")
+	case json.Valid(body):
+		return bytes.TrimSpace(body)
+	}
+	encoded, _ := marshal(string(body))
+	return encoded
+}

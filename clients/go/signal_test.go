@@ -1,0 +1,93 @@
+package ftqueue_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"ftqueue"
+	"ftqueue/api"
+	"ftqueue/ftqueuetest"
+)
+
+var amount = ftqueue.NewSignal[int]("amount")
+
+func TestSignalsCountOnceEarlyOrLateAndOneThatDoesNotFitIsDropped(t *testing.T) {
+	onBoth(t, func(s *site) {
+		child := s.task("square", square)
+		order := s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (sum int, err error) {
+			err = ftqueue.Spawn(ctx, job, "beside", child.Each(numbers(1)))
+			for round := 0; round < 2 && err == nil; round++ {
+				var n int
+				n, err = amount.Wait(ctx, job, time.Hour)
+				sum = 10*sum + n
+			}
+			return sum, err
+		}, keep)
+		key := ftqueue.Key(fmt.Sprintf("%0200d", 0))
+		id := s.send(order, 0, key)
+		for range 2 {
+			s.equal(must(amount.Send(s.ctx, s.client, order.ByID(id), 1, ftqueue.IdempotencyKey(fmt.Sprintf("%070d", 0)))), false)
+		}
+		s.drain()
+		before := must(order.StatusByKey(s.ctx, s.client, fmt.Sprintf("%0200d", 0)))
+		s.equal([]any{before.State, before.Signal, time.Until(before.Until).Round(time.Hour)}, []any{"waiting", "amount", time.Hour})
+
+		must(ftqueue.NewSignal[string]("amount").Send(s.ctx, s.client, order.ByID(id), "many"))
+		s.drain()
+		s.equal(must(order.Status(s.ctx, s.client, id)), before)
+
+		s.equal(must(amount.Send(s.ctx, s.client, order.ByKey(fmt.Sprintf("%0200d", 0)), 2)), true)
+		s.drain()
+		s.equal(must(order.Result(s.ctx, s.client, id)), 12)
+		s.is(failure(amount.Send(s.ctx, s.client, order.ByID(id), 3)), ftqueue.ErrNotFound)
+		s.is(failure(amount.Send(s.ctx, s.client, order.ByID(0), 3)), ftqueue.ErrInvalidRequest)
+	})
+}
+
+func TestSignalThatComesAfterTheTimeoutIsForTheNextWait(t *testing.T) {
+	fake := ftqueuetest.New(t)
+	s := newSite(t, fake.Client)
+	order := s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+		if n, err := amount.Wait(ctx, job, time.Hour); !errors.Is(err, ftqueue.ErrNoSignal) {
+			return -n, err
+		}
+		if err := ftqueue.Sleep(ctx, job, time.Minute); err != nil {
+			return 0, err
+		}
+		return amount.Wait(ctx, job, ftqueue.NoTimeout)
+	}, keep, ftqueue.MaxAttempts(1))
+	id := s.send(order, 0)
+	fake.Run(s.worker)
+	fake.Advance(time.Hour)
+	s.equal(must(amount.Send(s.ctx, s.client, order.ByID(id), 7)), false)
+	fake.Run(s.worker)
+	s.equal(must(order.Status(s.ctx, s.client, id)).State, "sleeping")
+	fake.Advance(time.Minute)
+	fake.Run(s.worker)
+	s.equal(must(order.Result(s.ctx, s.client, id)), 7)
+}
+
+func TestSignalsAndHandlersWaitForTheEndOfAnUpgrade(t *testing.T) {
+	s, fake := onFake(t)
+	fake.intercept(func(request any) error {
+		switch r := request.(type) {
+		case *api.SaveRequest:
+			r.WaitFor = nil
+		case *api.SetQueueRequest:
+			r.OnFailure = nil
+		case *api.ChangeFlowRequest:
+			return &ftqueue.Error{Code: "unimplemented"}
+		}
+		return nil
+	})
+	nap := s.task("nap", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) { return 0, ftqueue.Sleep(ctx, job, 0) })
+	nap.OnFailure(s.worker, func(context.Context, *ftqueue.Job, ftqueue.Failure[number]) error { return nil })
+	id := s.send(nap, 0)
+	s.drain()
+	s.isOffered(id, "finish the upgrade")
+	s.has(s.log.String(), "cannot declare failure handlers")
+	s.has(failure(s.client.CancelFlow(s.ctx, nap.ByID(id))).Error(), "needs FTQueue 0.6.0")
+}
