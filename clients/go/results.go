@@ -26,7 +26,7 @@ func (e *JobFailedError) Error() string {
 
 // Status says how far a job is.
 type Status struct {
-	// State is "ready", "running", "delayed", "waiting" for children or a signal, "sleeping", or "dead".
+	// State is "ready", "running", "delayed", "waiting" for children or a signal, or "dead". A job that sleeps is delayed.
 	// Afterwards it is "done" if the job has a kept result. Otherwise it is "gone": the job has succeeded or was removed.
 	State string
 	// Done and Total are from [Job.Progress]. While the job waits for children, they count those. Both are 0 once it is done.
@@ -87,8 +87,8 @@ func (f *finder) status(item *api.Item) (Status, error) {
 		status.Total = c.Done + c.Skipped + c.Dead + c.Removed + c.Live
 	}
 	if wait := value(saved.WaitFor); item.State == api.StateDelayed && wait.State == api.WaitStateWaiting {
-		if status.State, status.Signal, status.Until = "waiting", wait.Name, wait.EndTime; wait.Name == "" {
-			status.State = "sleeping"
+		if status.Signal, status.Until = wait.Name, wait.EndTime; wait.Name != "" {
+			status.State = "waiting"
 		}
 	}
 	return status, nil

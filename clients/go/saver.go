@@ -135,8 +135,13 @@ func (j *Job) save(ctx context.Context, request api.SaveRequest, halve func(*api
 		switch {
 		case isFull && isQueued && len(s.pending.Children) > 0:
 			refusal, _ = errors.AsType[*Error](err)
+			halve(s.pending)
+			// It is not this parent's turn, so fewer children would be refused too.
+			for refusal.Metadata["setting"] == "flows" && len(s.pending.Children) > 0 {
+				halve(s.pending)
+			}
 			// Only a wait needs to know which try has counted. An empty save would make a job that has no flow yet hold memory.
-			if halve(s.pending); len(s.pending.Children) == 0 && s.counts().Live == 0 {
+			if len(s.pending.Children) == 0 && s.counts().Live == 0 {
 				s.pending = nil
 			}
 		case err == nil && refusal != nil:

@@ -17,7 +17,8 @@ import (
 	"ftqueue/api"
 )
 
-// ErrNoSignal is what [Signal.Wait] returns after its timeout. The function can go on with further calls.
+// ErrNoSignal matches the error of [Signal.Wait] after its timeout. The function can go on with further calls.
+// If it returns that error, the job is dead: another attempt would only get it again.
 var ErrNoSignal = errors.New("the wait for a signal has timed out")
 
 // NoTimeout lets [Signal.Wait] wait for ever.
@@ -72,7 +73,7 @@ func (s Signal[T]) Wait(ctx context.Context, job *Job, timeout time.Duration) (r
 		return err
 	})
 	if timedOut {
-		return result, ErrNoSignal
+		return result, Reject(fmt.Errorf("%w: %q", ErrNoSignal, s.name))
 	}
 	return result, err
 }

@@ -177,16 +177,21 @@ func (j *job) failure() *api.Failure {
 	return &api.Failure{Queue: j.Queue, ID: j.ID, Task: j.Task, Cause: j.cause, Error: j.LastError, Attempts: j.Attempts, Key: j.Key}
 }
 
-// die adds the job of the task's failure handler, if it has one and that is wanted.
 func (f *Fake) die(j *job, cause api.Cause, when time.Time, isHandled bool) {
 	j.State, j.cause, j.died, j.hasFailed = api.StateDead, cause, when, cause != api.CauseCancelled
 	j.family().Live--
 	j.family().Dead++
-	if q := f.queues[j.Queue]; isHandled && j.Failure == nil && slices.Contains(q.OnFailure, j.Task) {
+	j.needsHandler = isHandled && j.Failure == nil
+	f.handleDeath(j)
+}
+
+// handleDeath adds the job of the task's failure handler, if it has one.
+func (f *Fake) handleDeath(j *job) {
+	if q := f.queues[j.Queue]; j.needsHandler && j.State == api.StateDead && slices.Contains(q.OnFailure, j.Task) {
 		headers := maps.Clone(j.Headers)
 		headers["task"] = j.Task + ".on_failure"
 		handler := f.newJob(api.Batch{Queue: j.Queue}, api.NewItem{Body: j.Body, Headers: headers})
-		handler.Failure = j.failure()
+		handler.Failure, j.needsHandler = j.failure(), false
 		f.add(q, handler)
 	}
 }

@@ -22,8 +22,8 @@ type job struct {
 	children api.Children
 	results  []api.ChildResult
 	// hasRun is whether it was delivered since it joined its queue. An outdated job was replaced while it ran.
-	hasRun, isOutdated, allowsSiblings, hasFailed bool
-	// Whether its next delivery follows a wait, and which paces its latest one has counted in.
+	hasRun, isOutdated, allowsSiblings, hasFailed, needsHandler bool
+	// Whether its next or present delivery follows a wait, and which paces its latest one has counted in.
 	wakes      bool
 	spent      []string
 	lastSignal uint64
@@ -112,6 +112,8 @@ func (f *Fake) sweep() {
 		for _, j := range slices.Clone(q.jobs) {
 			f.expire(j)
 			f.endWait(j)
+			// In production the workers have declared their handlers long ago, but a test runs its worker last.
+			f.handleDeath(j)
 			isStale := j.State == api.StateDead && isOver(later(j.died, q.keepsDeadSince), q.Policy.KeepDead)
 			if isIdle || isStale || isOver(j.PushTime, q.Policy.MaxAge) {
 				f.remove(j, &j.family().Removed)
@@ -158,7 +160,7 @@ func (f *Fake) next(q *queue) (best *job) {
 }
 
 func (f *Fake) deliver(q *queue, j *job, lease *time.Duration) api.Item {
-	j.spent, j.wakes = q.spend(q.pacedGroup(j), f.now), false
+	j.spent = q.spend(q.pacedGroup(j), f.now)
 	q.turns[j.Group] = f.nextPlace()
 	f.lastLease++
 	j.State, j.Lease, j.Attempts, j.hasRun, j.hasFailed = api.StateLeased, f.lastLease, j.Attempts+1, true, false
@@ -219,6 +221,8 @@ func (f *Fake) release(j *job, r *api.ReleaseRequest) {
 	}
 	if r.Untried && r.NotBegun && !r.Snooze {
 		q.refund(j.spent)
+	} else {
+		j.wakes = false
 	}
 	switch {
 	case j.isOutdated:
