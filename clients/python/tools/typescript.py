@@ -10,7 +10,6 @@ import api
 _TYPES = {
     "bigint": ("bigint", "bigint | number"),
     "bytes": ("Uint8Array", "Uint8Array"),
-    "map": ("Record<string, string>", "Record<string, string>"),
     "Duration": ("number", "Duration"),
     "Timestamp": ("Date", "Date"),
 }
@@ -84,6 +83,8 @@ def _interface(message: Any, *, is_input: bool) -> str:
         text = _TYPES[kind][is_input] if kind in _TYPES else kind
         if field.enum_type:
             text = " | ".join(json.dumps(value.name) for value in field.enum_type.values if value.number)
+        elif kind == "map":
+            text = f"Record<string, {_kind(field.message_type.fields_by_name['value'])}>"
         elif api.inner(field):
             text = _name(field.message_type, is_input)
         if form == "list":

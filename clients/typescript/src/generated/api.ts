@@ -201,7 +201,7 @@ export interface SetQueueRequest {
   mustBeNew?: boolean;
   annotations?: Record<string, string>;
   removeAnnotations?: string[];
-  onFailure?: Record<string, string>;
+  onFailure?: Record<string, boolean>;
 }
 
 export interface PolicyInput {
