@@ -2,6 +2,7 @@ import { type Caller, Client } from "./client/client.js";
 import { chosenName } from "./client/names.js";
 import type { ClientOptions } from "./client/settings.js";
 import type { Item, PolicyInput, ScheduleInput } from "./generated/api.js";
+import { declareHandlers, ON_FAILURE } from "./tasks/failure.js";
 import { newEvent, type Outgoing, type SendOptions } from "./tasks/items.js";
 import type { Hook, Logger } from "./tasks/registry.js";
 import { keepResults } from "./tasks/results.js";
@@ -79,8 +80,14 @@ export class App {
     return (await this.client.call("Publish", { topic, items, request: chosenName(idempotencyKey) }, { timeout, signal })).stored;
   }
 
-  /** Stores the declared settings, schedules and subscriptions, as a starting worker does. It removes nothing. */
+  /** Stores the declared settings, schedules, subscriptions and failure handlers, as a starting worker does. It removes only handlers. */
   async declare(): Promise<void> {
+    await this.declareQueues();
+    await declareHandlers(this);
+  }
+
+  /** @internal */
+  async declareQueues(): Promise<void> {
     for (const [queue, { lease, maxAttempts, paused, ...policy }] of this.#settings) {
       await this.client.call("SetQueue", { queue, leaseDuration: lease, maxAttempts, paused, policy });
     }
@@ -103,8 +110,10 @@ export class App {
   }
 
   /** @internal */
-  taskOf({ queue, topic, headers }: Item): AnyTask | undefined {
-    if (!topic && headers.task) return this.#tasks.get(headers.task);
+  taskOf({ queue, topic, headers: { task: name }, failure }: Item): AnyTask | undefined {
+    const handler = name?.endsWith(ON_FAILURE) ? this.#tasks.get(name.slice(0, -ON_FAILURE.length))?.failureTask : undefined;
+    if (handler && (failure || !topic)) return handler;
+    if (!topic && name) return this.#tasks.get(name);
     const fitting = [...this.#tasks.values()].filter((task) => task.queue === queue && (!topic || task.handles(topic)));
     return fitting.length === 1 ? fitting[0] : undefined;
   }

@@ -7,8 +7,10 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { App, Client, type ClientOptions } from "ftqueue";
+import { Fake } from "ftqueue/testing";
 
 export const BINARY = process.env.FTQUEUE_BINARY ?? "ftqueue";
 for (const name of Object.keys(process.env)) if (name.startsWith("FTQUEUE_")) delete process.env[name];
@@ -38,6 +40,21 @@ export function newApp(options: ClientOptions = {}) {
   const [queue, log] = [`queue-${++apps}`, [] as string[]];
   const note = (line: string) => log.push(line);
   return { app: new App({ ...options, queue, logger: { info: note, warn: note, error: note } }), queue, log };
+}
+
+/** Returns a `test` that runs on these replicas and on the fake. */
+export function bothWays(options: ClientOptions) {
+  return (name: string, check: (app: App, run: () => Promise<void>, log: string[]) => Promise<void>): void => {
+    test(name, () => {
+      const { app, log } = newApp(options);
+      return check(app, () => app.run({ untilEmpty: true, concurrency: 1 }), log);
+    });
+    test(`${name}, on the fake`, () => {
+      const { app, log } = newApp(options);
+      const fake = new Fake(app);
+      return check(app, () => fake.run({ throwErrors: false }), log);
+    });
+  };
 }
 
 type Protocol = "tcp" | "udp";

@@ -1,25 +1,11 @@
 // Each of these runs on a replica and on the fake, so that the two cannot drift apart.
 
 import assert from "node:assert/strict";
-import { test } from "node:test";
-import { type App, isWait, type Job, JobFailed, NoResult, Reject, Retry, type Task } from "ftqueue";
-import { Fake } from "ftqueue/testing";
-import { newApp, startCluster } from "./support.ts";
+import { isWait, type Job, JobFailed, NoResult, Reject, Retry, type Task } from "ftqueue";
+import { bothWays, startCluster } from "./support.ts";
 
-const cluster = await startCluster(1);
+const onBoth = bothWays((await startCluster(1)).options);
 const numbers = (length: number) => Array.from({ length }, (_, n) => ({ n }));
-
-function onBoth(name: string, check: (app: App, run: () => Promise<void>) => Promise<void>): void {
-  test(name, () => {
-    const { app } = newApp(cluster.options);
-    return check(app, () => app.run({ untilEmpty: true, concurrency: 1 }));
-  });
-  test(`${name}, on the fake`, () => {
-    const { app } = newApp(cluster.options);
-    const fake = new Fake(app);
-    return check(app, () => fake.run({ throwErrors: false }));
-  });
-}
 
 onBoth("priorities, keys, delays and groups choose what runs", async (app, run) => {
   const ran: number[] = [];

@@ -7,6 +7,7 @@ import { CallError, is, isOutage } from "./errors.js";
 import type { Link } from "./link.js";
 import { Merger } from "./merge.js";
 import { type Name, Names, newName } from "./names.js";
+import { OlderReplicas } from "./older.js";
 import { Replicas } from "./replicas.js";
 import { type ClientOptions, type Settings, settingsOf } from "./settings.js";
 
@@ -33,6 +34,7 @@ export interface Caller {
 export class Client implements Caller {
   readonly #replicas: Replicas;
   readonly #names = new Names();
+  readonly #older = new OlderReplicas();
   readonly #merger = new Merger(
     this.#names,
     (name, request, ...limits) => this.#callAs(name, CALLS.Push, { ...request }, ...limits) as Promise<PushResponse>,
@@ -54,9 +56,11 @@ export class Client implements Caller {
     const limits = { timeout, isStrict: options.timeout !== undefined, signal: options.signal };
     const merged = method === "Push" && this.#merger.join(request as PushRequest, limits);
     if (merged) return (await merged) as Calls[M][1];
-    const fields = request as Fields;
+    let fields = request as Fields;
+    // Without a name, a signal could not be tried again.
+    if (method === "SendSignal" && !fields.oneTimeName) fields = { ...fields, oneTimeName: newName().client };
     const send = call.named && !fields.request ? this.#named : this.#tries;
-    return (await send.call(this, call, fields, timeout, options.signal)) as Calls[M][1];
+    return (await this.#older.call(fields, (known) => send.call(this, call, known, timeout, options.signal))) as Calls[M][1];
   }
 
   close(): void {

@@ -585,7 +585,7 @@ export interface Saved {
   progress?: Progress;
   children?: Children;
   wait?: bigint;
-  signals: Signal[];
+  signals?: Signal[];
   waitFor?: SignalWait;
 }
 
@@ -645,7 +645,7 @@ export interface RenewResponse {
 
 export interface CheckLeasesResponse {
   cancelled: bigint[];
-  lost: bigint[];
+  lost?: bigint[];
 }
 
 export interface ReleaseResponse {
@@ -657,7 +657,7 @@ export interface SaveResponse {
   children?: Children;
   sequence: bigint;
   duplicate: boolean;
-  waits: boolean;
+  waits?: boolean;
 }
 
 export interface ListResultsResponse {
@@ -710,8 +710,8 @@ export interface Queue {
   annotations: Record<string, string>;
   children: bigint;
   waitingParents: bigint;
-  waitingForSignals: bigint;
-  onFailure: string[];
+  waitingForSignals?: bigint;
+  onFailure?: string[];
 }
 
 export interface Policy {

@@ -1,7 +1,7 @@
 // The errors by which an attempt chooses what follows.
 
 import { is } from "../client/errors.js";
-import type { Item } from "../generated/api.js";
+import type { Item, SaveRequest } from "../generated/api.js";
 import { clamp, DAY, type Duration, MINUTE, millis } from "../time.js";
 
 /** Fails the attempt. The next one begins after `delay`, up to 366 days; by default as the queue says. */
@@ -34,24 +34,36 @@ export class Reject extends Error {
 }
 
 /** This worker's code cannot run the job, but that of another release may. */
-export class Misfit extends Error {}
+export class Misfit extends Error {
+  /** In milliseconds. By default it follows from the job's age. */
+  readonly delay?: number;
 
-/** How soon a job that cannot run yet is tried again. After a day there is no such delay: its attempts count. */
-export function nextOffer({ pushTime, dueTime }: Item): number | undefined {
-  const age = Date.now() - Math.max(Number(pushTime ?? 0), Number(dueTime ?? 0));
-  return age < DAY ? clamp(age / 10, 1000, MINUTE) : undefined;
-}
-
-/** Ends a parent's function until at most `live` children are left. */
-export class Wait extends Error {
-  override name = "Wait";
-
-  constructor(readonly live: number) {
-    super("the job waits for its children: throw this again if you catch it");
+  constructor(message: string, options: { delay?: number; cause?: unknown } = {}) {
+    super(message, options);
+    this.delay = options.delay;
   }
 }
 
-/** Whether the error only ends a parent's function until its children are done. A `catch` must throw it again. */
+/** How soon a job that cannot run yet is tried again. After a day there is no such delay: its attempts count. */
+export function nextOffer({ pushTime, dueTime }: Item): number | undefined {
+  return offerAfter(Math.max(Number(pushTime ?? 0), Number(dueTime ?? 0)));
+}
+
+export function offerAfter(since: number): number | undefined {
+  const age = Date.now() - since;
+  return age < DAY ? clamp(age / 10, 1000, MINUTE) : undefined;
+}
+
+/** Ends a job's function until it can go on. Without `until`, the job only leaves a worker that stops. */
+export class Wait extends Error {
+  override name = "Wait";
+
+  constructor(readonly until?: Pick<SaveRequest, "wait" | "waitFor">) {
+    super("the job waits, and runs again later: throw this again if you catch it");
+  }
+}
+
+/** Whether the error only ends a job's function for now: for children, a signal, a sleep or a shutdown. A `catch` must throw it again. */
 export function isWait(error: unknown): boolean {
   return causes(error).some((each) => each instanceof Wait);
 }

@@ -83,6 +83,11 @@ export function cut(text: string, most: number): string {
   return text.slice(0, new TextEncoder().encodeInto(text, new Uint8Array(most)).read).toWellFormed();
 }
 
+/** Text from outside must not pose as another log line, or steer a terminal. */
+export function oneLine(text: string): string {
+  return text.replace(/[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu, (it) => `\\u${it.charCodeAt(0).toString(16).padStart(4, "0")}`);
+}
+
 /** Fits a name into 100 bytes, as the libraries of all languages do. */
 export function shortened(name: string): string {
   return Buffer.byteLength(name) <= 100 ? name : `${cut(name, 35)}#${sha256(name)}`;

@@ -1,7 +1,11 @@
+import { checkOptions } from "../client/settings.js";
 import type { Item } from "../generated/api.js";
+import { type Duration, millis } from "../time.js";
+import type { Inputs, Joined, JoinOptions, Source, SpawnOptions } from "./children.js";
 import { Reject } from "./endings.js";
-import type { Flow, Inputs, Joined, JoinOptions, Source, SpawnOptions } from "./flow.js";
+import type { Flow } from "./flow.js";
 import { type JobOptions, LABEL, newEvent, type Outgoing } from "./items.js";
+import { asSignal, type Signal, type WaitOptions } from "./signal.js";
 import type { AnyTask, Task } from "./task.js";
 
 /** What a `Job` needs of the worker's attempt. */
@@ -11,6 +15,7 @@ interface Run {
   readonly label?: string;
   readonly signal: AbortSignal;
   readonly flow: Flow;
+  readonly hasFlow: boolean;
   follow(encode: () => Outgoing): void;
 }
 
@@ -69,6 +74,25 @@ export class Job {
     return this.#run.flow.step(name, run);
   }
 
+  /**
+   * Returns the value of the next signal with this name, also of one that came earlier. Throws `WaitTimeout`.
+   * To wait, it ends the function, which later runs again. That holds no worker.
+   */
+  waitFor<T = unknown>(signal: Signal<T> | string, options: WaitOptions = {}): Promise<T> {
+    checkOptions(options, ["timeout"]);
+    return this.#run.flow.waitFor(asSignal(signal), options.timeout === undefined ? undefined : millis(options.timeout));
+  }
+
+  /** The caller that sent the signal which `waitFor` has last returned. Empty if the cluster has no callers file. */
+  get signalSender(): string {
+    return this.#run.hasFlow ? this.#run.flow.sender : "";
+  }
+
+  /** Waits for up to 366 days, like `waitFor`. */
+  sleep(duration: Duration): Promise<void> {
+    return this.#run.flow.sleep(millis(duration));
+  }
+
   /** Starts a child for each input, exactly once. The inputs must be the same in each run. */
   spawn<A extends object, R>(
     name: string,
@@ -76,14 +100,20 @@ export class Job {
     inputs: Inputs<NoInfer<A>>,
     options: SpawnOptions<A> = {},
   ): Promise<void> {
-    return this.#run.flow.spawn(name, this.#source(task, inputs, options));
+    return this.#run.flow.children.spawn(name, this.#source(task, inputs, options));
   }
 
-  /** The results of the children since the last join, in order. To wait, it ends the function, which later runs again. */
+  /**
+   * The results of the children since the last join, in order. To wait, it ends the function, which later runs again.
+   * Their task gives the type. With options, the type shows the `null` of a child that has failed, or was skipped for its key.
+   */
+  join<A extends object, R>(task: Task<A, R>): Promise<R[]>;
+  join<A extends object, R>(task: Task<A, R>, options: JoinOptions): Promise<Joined<R>>;
   join<R = unknown>(): Promise<R[]>;
   join<R = unknown>(options: JoinOptions): Promise<Joined<R>>;
-  join({ allowFailures = false }: JoinOptions = {}): Promise<unknown[]> {
-    return this.#run.flow.join(allowFailures);
+  join(first: AnyTask | JoinOptions = {}, second: JoinOptions = {}): Promise<unknown[]> {
+    const [{ allowFailures = false }, task] = "handle" in first ? [second, first.name] : [first];
+    return this.#run.flow.children.join(allowFailures, task);
   }
 
   /** A spawn and its join that keep one value in place of all results. `reduce` gets them by arrival. */
@@ -95,11 +125,11 @@ export class Job {
     reduce: (value: T, result: R) => T,
     { allowFailures = false, ...options }: Omit<SpawnOptions<A>, "results"> & JoinOptions = {},
   ): Promise<T> {
-    return this.#run.flow.fold(name, this.#source(task, inputs, options), initial, reduce, allowFailures);
+    return this.#run.flow.children.fold(name, this.#source(task, inputs, options), initial, reduce, allowFailures);
   }
 
   #source<A extends object, R>(task: Task<A, R>, inputs: Inputs<A>, options: SpawnOptions<A>): Source<A> {
     const { window, results, siblings, ...rest } = options;
-    return { inputs, window, results, siblings, encode: (args) => task.outgoing(args, rest) };
+    return { task: task.name, inputs, window, results, siblings, encode: (args) => task.outgoing(args, rest) };
   }
 }

@@ -28,7 +28,8 @@ export interface Registry {
   readonly logger: Logger;
   readonly hooks: readonly Hook[];
   readonly schedules: ScheduleInput[];
-  declare(): Promise<void>;
+  /** All of `declare` but the failure handlers. */
+  declareQueues(): Promise<void>;
   handled(): AnyTask[];
   taskOf(item: Item): AnyTask | undefined;
   hooked(outgoing: Outgoing, idempotencyKey?: string): Outgoing;

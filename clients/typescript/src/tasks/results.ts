@@ -4,6 +4,7 @@ import type { Caller } from "../client/client.js";
 import { ignore, is, isOutage } from "../client/errors.js";
 import type { Children, Item, ItemFilterInput } from "../generated/api.js";
 import { clamp, type Duration, LONGEST_DELAY, sleep } from "../time.js";
+import { readCheckpoint, skippedAt } from "./checkpoint.js";
 import { type Outgoing, shortened, TYPED } from "./items.js";
 import { bytes, readObject, write } from "./json.js";
 import { unwrap, wrap } from "./values.js";
@@ -15,6 +16,21 @@ const STATES = { STATE_READY: "ready", STATE_LEASED: "running", STATE_DELAYED: "
 /** What `send` has returned, also as a string; or the newest job with a key. */
 export type JobRef = bigint | string | null | { key: string };
 
+/** A job in a request. */
+export interface Target {
+  queue: string;
+  id?: bigint;
+  key?: string;
+}
+
+export function targetOf(queue: string, job: JobRef): Target {
+  if (job === null) throw new TypeError("the send was skipped because of its key, so name the job by { key }");
+  if (typeof job !== "object") return { queue, id: BigInt(job) };
+  // An empty key would be no filter.
+  if (!job.key) throw new TypeError("the key cannot be empty");
+  return { queue, key: shortened(job.key) };
+}
+
 export interface ResultOptions {
   /** If the job was sent to another queue than the task's. */
   queue?: string;
@@ -25,7 +41,7 @@ export interface ResultOptions {
 
 /** It has no `bigint`, so it can go into a JSON response. */
 export interface Status {
-  /** `waiting` is for children. `done` needs a kept result. A job that is `gone` has succeeded or was removed. */
+  /** `waiting` is for children or a signal. A job that sleeps is `delayed`. `done` needs a kept result. A job that is `gone` has succeeded or was removed. */
   state: "ready" | "running" | "delayed" | "waiting" | "dead" | "done" | "gone";
   /** The job's own progress, or that of its children while it waits. Both are 0 once it is done. */
   done: number;
@@ -35,6 +51,10 @@ export interface Status {
   children: Record<keyof Children, number>;
   /** Of the last attempt; empty if there is none. */
   error: string;
+  /** The name of the signal that it waits for. */
+  signal?: string;
+  /** When that wait or its sleep ends, in RFC 3339. */
+  until?: string;
 }
 
 /** The job is dead. */
@@ -54,6 +74,18 @@ export class NoResult extends Error {
 export function counts(children?: Children): Status["children"] {
   const count = (name: keyof Children) => Number(children?.[name] ?? 0);
   return { live: count("live"), done: count("done"), dead: count("dead"), removed: count("removed"), skipped: count("skipped") };
+}
+
+/** How many children count as progress. A failed one does only once a join has allowed it. */
+function passed({ done, skipped, dead, removed }: Status["children"], checkpoint?: Uint8Array): number {
+  let allowed = 0;
+  try {
+    const join = dead + removed ? readCheckpoint(checkpoint).log.findLast(({ bad }) => typeof bad === "number") : undefined;
+    if (join?.bad) allowed = clamp(join.bad - skippedAt(join, skipped), 0, dead + removed);
+  } catch {
+    // A worker without a library can save anything.
+  }
+  return done + skipped + allowed;
 }
 
 function resultsOf(queue: string): string {
@@ -112,15 +144,18 @@ export class Results {
 
   async status(job: JobRef): Promise<Status> {
     const found = await this.#find(job);
-    const { wait, progress } = found?.saved ?? {};
+    const { wait, waitFor, progress, checkpoint } = found?.saved ?? {};
     const children = counts(found?.saved?.children);
     let state: Status["state"] = found?.queue === this.queue ? STATES[found.state] : found ? "done" : "gone";
     if (state === "delayed" && wait !== undefined && children.live > wait) state = "waiting";
     const all = Object.values(children).reduce((sum, count) => sum + count);
     const [done, total] =
-      progress && state !== "waiting" ? [Number(progress.done), Number(progress.total)] : [all - children.live, all];
+      progress && state !== "waiting" ? [Number(progress.done), Number(progress.total)] : [passed(children, checkpoint), all];
     const fraction = state === "done" ? 1 : total && Math.min(done / total, 1);
-    return { state, done, total, fraction, children, error: found?.lastError ?? "" };
+    const status = { state, done, total, fraction, children, error: found?.lastError ?? "" };
+    if (state !== "delayed" || waitFor?.state !== "STATE_WAITING") return status;
+    const until = waitFor.endTime && { until: waitFor.endTime.toISOString() };
+    return { ...status, ...(waitFor.name && { state: "waiting", signal: waitFor.name }), ...until };
   }
 
   /** The job or its result. The job comes first: in another order, its ack could fall between two calls. */

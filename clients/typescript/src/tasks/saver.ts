@@ -1,10 +1,12 @@
 import type { Caller } from "../client/client.js";
 import { type CallError, is, isOutage } from "../client/errors.js";
-import type { ChildResult, Item, ProgressInput, SaveRequest } from "../generated/api.js";
+import type { ChildResult, Failure, Item, ProgressInput, SaveRequest } from "../generated/api.js";
 import { MINUTE, sleep } from "../time.js";
 import { counts } from "./results.js";
 
 const PAUSE = 500;
+/** How long a `Save` without children is repeated while there is no space. */
+const PATIENCE = 2000;
 const PROGRESS_EVERY = 1000;
 
 /** The calls of a flow on one lease. One `Save` is in flight at a time, and none overtakes one that has not succeeded. */
@@ -13,6 +15,7 @@ export class Saver {
   children;
   /** From the latest page of results. A join judges by these, because newer counts would show results as missing. */
   listed = counts();
+  firstFailure?: Failure;
   #version: bigint;
   #pending?: SaveRequest;
   #last: Promise<unknown> = Promise.resolve();
@@ -31,21 +34,27 @@ export class Saver {
   }
 
   /**
-   * While the children's queue is at its limit, the next of `smaller` replaces the request, and at last an empty one does.
+   * While children find no space, the next of `smaller` replaces the request, and at last an empty one does.
    * It then returns the refusal. A late try of any of them can be the one that counts, so the run must end.
+   * `isPatient` repeats a request without children for a minute.
    */
-  save(request: SaveRequest, smaller?: Iterator<SaveRequest>): Promise<CallError | undefined> {
+  save(request: SaveRequest, smaller?: Iterator<SaveRequest>, isPatient = false): Promise<CallError | undefined> {
+    const patience = isPatient ? MINUTE : PATIENCE;
     const saving = this.#last.then(async () => {
-      await this.#sendPending();
+      await this.#sendPending(patience);
       const shared = { progress: this.#progress, lease: this.item.lease, version: this.#version + 1n };
       this.#progress = undefined;
       for (let refusal: CallError | undefined; ; request = smaller?.next().value ?? {}) {
+        const hasChildren = Boolean(request.children?.length);
+        this.#pending = undefined;
+        // Without live children the job is released, which also stops late tries. A first Save would only take memory.
+        if (refusal && !hasChildren && !this.children.live) return refusal;
         this.#pending = { ...request, ...shared };
         try {
-          await this.#sendPending();
+          await this.#sendPending(hasChildren ? 0 : patience);
           return refusal;
         } catch (error) {
-          if (!is(error, "QUEUE_AT_LIMIT") || !request.children) throw error;
+          if (!is(error, "RESOURCE_EXHAUSTED") || !hasChildren) throw error;
           refusal = error as CallError;
         }
       }
@@ -71,6 +80,7 @@ export class Saver {
       more = page.more;
       after = Number(page.results.at(-1)?.number ?? after);
       this.children = this.listed = counts(page.children);
+      this.firstFailure = page.firstFailure;
       yield page.results;
     }
   }
@@ -82,23 +92,23 @@ export class Saver {
     this.#timer = setTimeout(() => this.#report(), PROGRESS_EVERY).unref();
   }
 
-  async #sendPending(): Promise<void> {
+  async #sendPending(patience: number): Promise<void> {
     const request = this.#pending;
     if (!request) return;
-    this.children = counts((await this.#persist(() => this.client.call("Save", request))).children);
+    this.children = counts((await this.#persist(() => this.client.call("Save", request), patience)).children);
     this.#pending = undefined;
     this.#version++;
   }
 
   /** It gives up on a full cluster, because parents can hold the very space that their children need. */
-  async #persist<T>(call: () => Promise<T>): Promise<T> {
+  async #persist<T>(call: () => Promise<T>, patience = 0): Promise<T> {
     for (let refusals = 0; ; await sleep(PAUSE)) {
       this.signal.throwIfAborted();
       try {
         return await call();
       } catch (error) {
-        if (is(error, "UPGRADE_UNDER_WAY", "QUEUE_AT_LIMIT")) throw error;
-        if (!isOutage(error) && !(is(error, "RESOURCE_EXHAUSTED") && ++refusals < MINUTE / PAUSE)) throw error;
+        if (is(error, "UPGRADE_UNDER_WAY")) throw error;
+        if (!isOutage(error) && !(is(error, "RESOURCE_EXHAUSTED") && ++refusals <= patience / PAUSE)) throw error;
       }
     }
   }

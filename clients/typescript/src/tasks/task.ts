@@ -1,16 +1,19 @@
+import { randomUUID } from "node:crypto";
+import type { CallOptions } from "../client/client.js";
 import { CallError } from "../client/errors.js";
-import { chosenName } from "../client/names.js";
+import { chosenName, sha256 } from "../client/names.js";
 import { checkOptions } from "../client/settings.js";
-import type { JobId } from "../generated/api.js";
 import { type Duration, millis } from "../time.js";
 import { asBatch } from "./batch.js";
-import type { JoinOptions } from "./flow.js";
+import { cancelOnly, changeFlow } from "./change.js";
+import type { JoinOptions } from "./children.js";
+import { type FailureHandler, ON_FAILURE, runHandler } from "./failure.js";
 import { JOB_OPTIONS, type JobOptions, newItem, type Outgoing, Parcel, type SendOptions } from "./items.js";
 import type { Job } from "./job.js";
 import type { Registry } from "./registry.js";
-import { type JobRef, type ResultOptions, Results, type Status } from "./results.js";
+import { type JobRef, type ResultOptions, Results, type Status, targetOf } from "./results.js";
+import { asSignal, bodyOf, type Signal } from "./signal.js";
 import { stripped } from "./strip.js";
-import { cancelFlow, retryFlow } from "./tree.js";
 import { type Revive, revived } from "./values.js";
 
 /** Runs one attempt. If it returns, the job is done. If it throws, the job gets another attempt. */
@@ -39,9 +42,22 @@ export interface TaskOptions<A> extends JobOptions<A> {
   parse?: (args: unknown) => A;
   /** For arguments and results from other languages: fields with these names always get these types, at any depth. A result itself is named `result`. */
   revive?: Revive;
+  /** Runs once for each job of this task that dies, also by a crash, a cancel or an expiry. The task's name can then have 89 bytes. */
+  onFailure?: FailureHandler<NoInfer<A>>;
 }
 
-const TASK_OPTIONS = ["maxAttempts", "timeLimit", "keepResult", "topics", "lossy", "batch", "batchQueues", "parse", "revive"];
+const TASK_OPTIONS = [
+  "maxAttempts",
+  "timeLimit",
+  "keepResult",
+  "topics",
+  "lossy",
+  "batch",
+  "batchQueues",
+  "parse",
+  "revive",
+  "onFailure",
+];
 
 export function matches(pattern: string, topic: string): boolean {
   return pattern.endsWith("*") ? topic.startsWith(pattern.slice(0, -1)) : topic === pattern;
@@ -51,6 +67,10 @@ export function matches(pattern: string, topic: string): boolean {
 export class Task<A extends object, R = void> {
   /** @internal */
   handler?: Handler<A, R>;
+  /** @internal */
+  failureTask?: AnyTask;
+  /** @internal */
+  isFailureTask = false;
   readonly #app: Registry;
 
   constructor(
@@ -69,9 +89,16 @@ export class Task<A extends object, R = void> {
     this.#app = app;
   }
 
-  /** Sets the function, so that senders need not import it. */
-  handle(handler: Handler<A, R>): this {
+  /** Sets the functions, so that senders need not import them. */
+  handle(handler: Handler<A, R>, { onFailure = this.options.onFailure }: { onFailure?: FailureHandler<A> } = {}): this {
     if (this.handler) throw new TypeError(`the task '${this.name}' has a handler already`);
+    if (onFailure) {
+      if (Buffer.byteLength(this.name + ON_FAILURE) > 100)
+        throw new RangeError("with onFailure, a task's name can have 89 bytes");
+      this.failureTask = new Task<object, unknown>(this.#app, this.name + ON_FAILURE, this.queue, {});
+      this.failureTask.isFailureTask = true;
+      this.failureTask.handle((_, job) => runHandler(onFailure, this.options, job));
+    }
     this.handler = handler;
     return this;
   }
@@ -129,14 +156,46 @@ export class Task<A extends object, R = void> {
     return new Results(this.#app.client, queue, signal, Boolean(this.options.keepResult)).status(job);
   }
 
-  /** Cancels a job and its descendants, and returns how many those were. After a `CallError`, call it again. */
-  async cancel(id: bigint | string | null, { queue = this.queue }: { queue?: string } = {}): Promise<number> {
-    return cancelFlow(this.#app.client, jobId(queue, id));
+  /**
+   * Cancels a job, or all with a key, and their descendants unless `children` is false. Returns how many jobs those were.
+   * After a `CallError`, call it again.
+   */
+  async cancel(
+    job: bigint | string | null | { key: string },
+    { queue = this.queue, children = true }: { queue?: string; children?: boolean } = {},
+  ): Promise<number> {
+    const target = targetOf(queue, job);
+    return children ? changeFlow(this.#app.client, target, "ACTION_CANCEL") : cancelOnly(this.#app.client, target);
   }
 
-  /** Retries a dead job and its dead descendants, and returns how many those were. Finished children do not run again. */
-  async retry(id: bigint | string | null, { queue = this.queue }: { queue?: string } = {}): Promise<number> {
-    return retryFlow(this.#app.client, jobId(queue, id));
+  /**
+   * Retries a dead job and its dead descendants, and returns how many those were. Finished steps and children do not run again,
+   * unless `fromStart` removes them.
+   */
+  async retry(
+    job: bigint | string | null | { key: string },
+    { queue = this.queue, fromStart = false }: { queue?: string; fromStart?: boolean } = {},
+  ): Promise<number> {
+    return changeFlow(this.#app.client, targetOf(queue, job), fromStart ? "ACTION_RESTART" : "ACTION_RETRY");
+  }
+
+  /**
+   * Sends a value of up to 16 KiB to a job's `waitFor`. Returns whether that has ended a wait; otherwise the job keeps it.
+   * Throws `CallError`, with reasons such as `ITEM_NOT_FOUND`, `KEY_AMBIGUOUS`, `JOB_DEAD` and `SIGNALS_FULL`.
+   */
+  async signal<T = unknown>(
+    job: JobRef,
+    signal: Signal<T> | string,
+    value: NoInfer<T>,
+    options: CallOptions & { queue?: string; idempotencyKey?: string } = {},
+  ): Promise<boolean> {
+    checkOptions(options, ["queue", "idempotencyKey", "timeout", "signal"]);
+    const { queue = this.queue, idempotencyKey = randomUUID(), ...limits } = options;
+    if (!idempotencyKey) throw new TypeError("idempotencyKey cannot be empty");
+    const typed = asSignal(signal);
+    const oneTimeName = Buffer.byteLength(idempotencyKey) > 64 ? sha256(idempotencyKey) : idempotencyKey;
+    const fields = { name: typed.name, body: bodyOf(typed, value), oneTimeName };
+    return (await this.#app.client.call("SendSignal", { ...targetOf(queue, job), ...fields }, limits)).endedWait;
   }
 
   /** @internal */
@@ -183,9 +242,4 @@ export class Task<A extends object, R = void> {
     }
     return ids;
   }
-}
-
-function jobId(queue: string, id: bigint | string | null): JobId {
-  if (id === null) throw new TypeError("the send was skipped because of its key, so there is no job");
-  return { queue, id: BigInt(id) };
 }

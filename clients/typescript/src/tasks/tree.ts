@@ -1,4 +1,4 @@
-// Cancels or retries a job with its descendants. A parent has no list of its children, so each level is a search.
+// Cancels or retries a flow on replicas of release 0.5.0, which lack ChangeFlow. A parent has no list of its children, so each level is a search.
 
 import type { Caller } from "../client/client.js";
 import { CallError, ignore } from "../client/errors.js";
@@ -74,6 +74,8 @@ async function* search(
   }
 }
 
-async function* pages<P extends { nextPageToken: string }>(get: (token: string) => Promise<P | undefined>): AsyncGenerator<P> {
+export async function* pages<P extends { nextPageToken: string }>(
+  get: (token: string) => Promise<P | undefined>,
+): AsyncGenerator<P> {
   for (let page = await get(""); page; page = page.nextPageToken ? await get(page.nextPageToken) : undefined) yield page;
 }

@@ -89,6 +89,8 @@ export function checkSettings(request: api.SetQueueRequest): void {
   }
   const agrees = !policy.rate || policy.maxPerHour === undefined || policy.maxPerHour === perHour(policy.rate);
   demand(agrees, "policy.maxPerHour", "differs from policy.rate");
+  const isNamed = Object.keys(request.onFailure ?? {}).every((task) => task && Buffer.byteLength(task) <= 89);
+  demand(isNamed, "onFailure", "must have names of 1 to 89 bytes");
   demand(policy.deadQueue !== queue, "policy.deadQueue", "is the queue itself");
   demand(!(request.mustExist && request.mustBeNew), "mustBeNew", "is set as well as must_exist");
   for (const [field, keys] of Object.entries({ annotations: Object.keys(annotations), removeAnnotations })) {

@@ -27,8 +27,9 @@ export class Fake {
     this.#app = app;
     this.#real = app.client;
     app.client = this.#replica;
-    // At once, so that a test can publish before it runs a worker.
-    for (const { queue, options } of app.handled()) {
+    // At once, so that a test can publish or cancel before it runs a worker.
+    for (const { name, queue, options, failureTask } of app.handled()) {
+      if (failureTask) this.#replica.call("SetQueue", { queue, onFailure: { [name]: true } }).catch(() => {});
       for (const pattern of options.topics ?? []) {
         // `run` declares it again, and throws if it is refused.
         this.#replica.call("Subscribe", { subscription: { queue, pattern, lossy: options.lossy } }).catch(() => {});
@@ -72,7 +73,7 @@ export class Fake {
     stop.signal.throwIfAborted();
   }
 
-  /** Moves the clock of the queues, for delays, retries, rates and all that expires. */
+  /** Moves the clock of the queues, for delays, retries, sleeps, rates and all that expires. */
   advance(time: Duration): void {
     this.#replica.store.advance(millis(time));
   }

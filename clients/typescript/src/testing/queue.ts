@@ -1,7 +1,7 @@
 import { CallError } from "../client/errors.js";
 import type * as api from "../generated/api.js";
 import { MINUTE } from "../time.js";
-import { HOUR, perHour } from "./checks.js";
+import { demand, HOUR, perHour } from "./checks.js";
 
 const DURATIONS = ["retryDelay", "maxRetryDelay", "keepKeys", "keepDead", "maxAge", "maxIdle", "keyWindow"] as const;
 
@@ -30,6 +30,11 @@ export interface Stored {
   children?: api.Children;
   results: (Uint8Array | undefined)[];
   allowsSiblings?: boolean;
+  /** Its next delivery ends a wait. */
+  isWoken?: boolean;
+  /** Gives the rates back what its delivery has spent. */
+  refund?: () => void;
+  lastSignal?: bigint;
 }
 
 /** A queue's jobs and settings, and the limits that follow from those. */
@@ -40,9 +45,11 @@ export class Queue {
     ...{ maxItems: 0n, maxBytes: 0n, maxLeased: 0, maxLeasedPerGroup: 1, maxPerHour: 0, deadQueue: "" },
     ...{ retryDelay: 1000, maxRetryDelay: 10 * MINUTE, retryJitter: false },
     ...{ keepKeys: 0, keepDead: 0, maxAge: 0, maxIdle: 0, keyWindow: 0 },
-    ...({} as { rate?: Rate; ratePerGroup?: Rate }),
+    ...({} as { rate?: Rate; ratePerGroup?: Rate; exemptWakes?: boolean; privateResults?: boolean }),
   };
   keepsDeadSince = 0;
+  /** The tasks that have a failure handler. */
+  onFailure: string[] = [];
   /** Until when keys stay taken. */
   readonly kept = new Map<string, number>();
   /** When each group was last served, or else created. The lowest one is next. Jobs without a group have the oldest. */
@@ -69,6 +76,13 @@ export class Queue {
     if (texts.length > 200 || Buffer.byteLength(texts.flat().join("")) > 64 << 10) {
       throw new CallError("a queue can have 200 annotations, with 64 KiB", "RESOURCE_EXHAUSTED", "ANNOTATIONS_FULL", "executed");
     }
+    const handlers = new Map([
+      ...this.onFailure.map((task) => [task, true] as const),
+      ...Object.entries(request.onFailure ?? {}),
+    ]);
+    const onFailure = [...handlers.keys()].filter((task) => handlers.get(task)).sort();
+    demand(onFailure.length <= 200, "onFailure", "can have 200 tasks");
+    this.onFailure = onFailure;
     const leaseDuration = wholeSeconds(request.leaseDuration ?? this.settings.leaseDuration);
     this.settings = { paused, maxAttempts, leaseDuration, annotations };
 
@@ -82,27 +96,33 @@ export class Queue {
     if (policy.rate) policy.maxPerHour = perHour(policy.rate);
     if (!policy.rate?.count || policy.rate.period === HOUR) delete policy.rate;
     if (!policy.ratePerGroup?.count) delete policy.ratePerGroup;
+    for (const field of ["exemptWakes", "privateResults"] as const) if (!policy[field]) delete policy[field];
     for (const name of this.#paces.keys()) {
       const [old, present] = [before, this.#rates("group")].map((rates) => rates.get(name && "group"));
       if (old?.count !== present?.count || old?.period !== present?.period) this.#paces.delete(name);
     }
   }
 
-  /** Whether the rates allow a delivery of this group. They spread deliveries evenly over whole seconds. */
-  allows(group: string, now: number): boolean {
-    return [...this.#rates(group)].every(([name, rate]) => {
+  /** Whether the rates allow a delivery of this job. They spread deliveries evenly over whole seconds. */
+  allows(job: Stored, now: number): boolean {
+    return [...this.#ratesOf(job)].every(([name, rate]) => {
       const pace = this.#paces.get(name);
       return !pace || now >= pace.start + 1000 * Math.floor((pace.count * rate.period) / rate.count / 1000);
     });
   }
 
-  spend(group: string, now: number): void {
-    for (const [name, rate] of this.#rates(group)) {
+  spend(job: Stored, now: number): void {
+    const rates = this.#ratesOf(job);
+    for (const [name, rate] of rates) {
       const pace = this.#paces.get(name);
       // Unused time is not saved up.
       if (pace && now < pace.start + wholeSeconds((pace.count * rate.period) / rate.count)) pace.count++;
       else this.#paces.set(name, { start: now, count: 1 });
     }
+    const paces = Array.from(rates.keys(), (name) => this.#paces.get(name));
+    job.refund = () => {
+      for (const pace of paces) if (pace) pace.count--;
+    };
   }
 
   /** Whether it would grow by these changes, and end above a limit. */
@@ -112,6 +132,10 @@ export class Queue {
     if (maxItems && more > 0 && this.jobs.size + more > maxItems) return true;
     const moreBytes = maxBytes ? bytesOf(come) - bytesOf(go) : 0;
     return moreBytes > 0 && bytesOf(this.jobs) + moreBytes > maxBytes;
+  }
+
+  #ratesOf({ item, isWoken }: Stored): Map<string, Rate> {
+    return this.#rates(isWoken && this.policy.exemptWakes ? "" : item.group);
   }
 
   #rates(group: string): Map<string, Rate> {

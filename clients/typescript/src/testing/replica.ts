@@ -5,10 +5,11 @@ import { CallError, is } from "../client/errors.js";
 import type * as api from "../generated/api.js";
 import { CALLS } from "../generated/tables.js";
 import { checkName, checkRanges, checkSchedule, checkSettings, checkSubscription, demand } from "./checks.js";
+import { changeFlow, checkSave, childrenOf, named, save, signal } from "./flows.js";
 import { Pushes } from "./pushes.js";
 import { bytesOf, type Queue, type Stored } from "./queue.js";
 import { change, page, select, unsupported } from "./search.js";
-import { Store, waitsForChildren } from "./store.js";
+import { failureOf, isDead, Store, waitsForChildren, waitsForSignal } from "./store.js";
 
 type Methods = { [M in keyof api.Calls]?: (request: api.Calls[M][0]) => object };
 
@@ -24,7 +25,9 @@ export class Replica implements Caller {
     const execute = this.#methods[method] as ((request: unknown) => object) | undefined;
     if (!execute) throw unsupported(`call ${method}`);
     const request = copy<api.PushRequest>(CALLS[method].input, given);
-    const name = request.request ? `${request.request.number} ${request.request.client}` : request.oneTimeName;
+    // With the same one-time name, another request is another call.
+    const once = request.oneTimeName && JSON.stringify(encode(CALLS[method].input, request));
+    const name = request.request ? `${request.request.number} ${request.request.client}` : once;
     try {
       const [first, response] = (name && this.#responses.get(name)) || [request, execute(request)];
       if (!isDeepStrictEqual(first, request)) {
@@ -75,21 +78,26 @@ export class Replica implements Caller {
       checkRanges(request);
       return { lost: this.#each(request, (job) => this.store.release(job, request)) };
     },
-    CheckLeases: ({ leases = [] }) => ({ cancelled: leases.filter((lease) => this.store.cancelled.has(lease)) }),
-    Save: ({ lease, version, checkpoint, progress, children = [], wait, allowSiblings }) => {
-      const job = this.store.holder(lease);
-      const before = job.item.saved;
-      this.pushes.push(children, [], job);
-      [checkpoint, progress] = [checkpoint ?? before?.checkpoint, progress ?? before?.progress];
-      job.item.saved = copy<api.Saved>("Saved", { version, checkpoint, progress, wait });
-      job.allowsSiblings ||= allowSiblings;
-      if (wait !== undefined) this.store.restart(job);
-      return { children: job.children ?? {} };
+    CheckLeases: ({ leases = [] }) => ({
+      cancelled: leases.filter((lease) => this.store.cancelled.has(lease)),
+      lost: leases.filter((lease) => !this.store.cancelled.has(lease) && !this.store.leased.has(lease)),
+    }),
+    Save: (request) => {
+      checkSave(request);
+      const job = this.store.holder(request.lease);
+      this.pushes.push(request.children ?? [], [], job);
+      save(this.store, job, request);
+      return { children: job.children ?? {}, waits: Boolean(request.waitFor) };
     },
     ListResults: ({ lease, job, after }) => {
-      const { children = {}, results } = job ? this.#job(job) : this.store.holder(lease);
-      return { results: results.map((body, at) => ({ number: at + 1, body })).slice(Number(after)), children };
+      const parent = job ? this.#job(job) : this.store.holder(lease);
+      const { children = {}, results } = parent;
+      const dead = parent.children?.dead ? childrenOf(this.store, parent).find(isDead) : undefined;
+      const page = results.map((body, at) => ({ number: at + 1, body })).slice(Number(after));
+      return { results: page, children, firstFailure: dead && failureOf(dead) };
     },
+    SendSignal: (request) => signal(this.store, request),
+    ChangeFlow: (request) => changeFlow(this.store, request),
     GetItem: (request) => ({ item: this.store.show(this.#job(request)) }),
     ListItems: ({ state, ...rest }) => page(this.store, { ...rest, filter: { states: state && [state] } }),
     FindItems: (request) => {
@@ -120,7 +128,9 @@ export class Replica implements Caller {
     },
     GetQueue: ({ queue }) => ({ queue: this.#counted(this.store.existing(queue)) }),
     ListQueues: ({ prefix = "" }) => ({
-      queues: byName(this.store.queues).flatMap((queue) => (queue.name.startsWith(prefix) ? this.#counted(queue) : [])),
+      queues: byName(this.store.queues).flatMap((queue) =>
+        queue.name.startsWith(prefix) ? { ...this.#counted(queue), onFailure: [] } : [],
+      ),
     }),
     Subscribe: ({ subscription = {} }) => {
       checkSubscription(subscription);
@@ -162,17 +172,16 @@ export class Replica implements Caller {
     });
   }
 
-  #job({ queue, id, key }: api.GetItemRequest): Stored {
-    const job = [...this.store.existing(queue).jobs].findLast(({ item }) => (key ? item.key === key : item.id === id));
-    if (!job) throw new CallError("the queue has no such job", "NOT_FOUND", "ITEM_NOT_FOUND", "executed");
-    return job;
+  #job(request: api.GetItemRequest): Stored {
+    return named(this.store, request).at(-1) as Stored;
   }
 
-  #counted({ name, settings, policy, jobs }: Queue): object {
+  #counted({ name, settings, policy, jobs, onFailure }: Queue): object {
     const states = Map.groupBy(jobs, (job) => this.store.state(job).replace("STATE_", "").toLowerCase());
     const counts = Object.fromEntries(Array.from(states, ([state, all]) => [state, all.length]));
-    const [children, waitingParents] = [(job: Stored) => job.parent, waitsForChildren].map((it) => [...jobs].filter(it).length);
-    return { name, ...settings, policy, ...counts, bytes: bytesOf(jobs), children, waitingParents };
+    const kinds = [(job: Stored) => job.parent, waitsForChildren, waitsForSignal];
+    const [children, waitingParents, waitingForSignals] = kinds.map((it) => [...jobs].filter(it).length);
+    return { name, ...settings, policy, ...counts, bytes: bytesOf(jobs), children, waitingParents, waitingForSignals, onFailure };
   }
 }
 

@@ -46,13 +46,14 @@ export function change(store: Store, request: api.ChangeItemsRequest, key?: stri
   return found.slice(0, PAGE).filter((job) => job.item.lease < (beforeLease || Infinity) && act(store, job, action)).length;
 }
 
-function act(store: Store, job: Stored, action: api.ChangeItemsRequest["action"]): boolean {
+/** Returns whether the job has changed. */
+export function act(store: Store, job: Stored, action: api.ChangeItemsRequest["action"], isHandled = true): boolean {
   if (action === "ACTION_REMOVE") {
     store.remove(job);
   } else if (action === "ACTION_CANCEL") {
     if (isDead(job)) return false;
     job.item.lastError = "cancelled";
-    store.kill(job, "CAUSE_CANCELLED");
+    store.kill(job, "CAUSE_CANCELLED", store.now, isHandled);
   } else if (isDead(job)) {
     store.restart(job);
   } else {

@@ -1,5 +1,7 @@
+import { decode } from "../client/codec.js";
 import { CallError } from "../client/errors.js";
 import type * as api from "../generated/api.js";
+import { ON_FAILURE } from "../tasks/failure.js";
 import { cut } from "../tasks/items.js";
 import { Queue, type Stored, wholeSeconds } from "./queue.js";
 
@@ -52,7 +54,8 @@ export class Store {
   }
 
   state(job: Stored): api.Item["state"] {
-    return job.item.state === "STATE_READY" && (job.due > this.now || waitsForChildren(job)) ? "STATE_DELAYED" : job.item.state;
+    const isHeld = job.due > this.now || waitsForChildren(job) || waitsForSignal(job);
+    return job.item.state === "STATE_READY" && isHeld ? "STATE_DELAYED" : job.item.state;
   }
 
   show(job: Stored): api.Item {
@@ -87,7 +90,7 @@ export class Store {
     const job = this.#next(queue);
     if (!job) return;
     const { item } = job;
-    queue.spend(item.group, this.now);
+    queue.spend(job, this.now);
     queue.turns.set(item.group, ++this.#lastPlace);
     job.hasRun = true;
     Object.assign(item, { state: "STATE_LEASED", lease: ++this.lastLease, attempts: item.attempts + 1 });
@@ -102,11 +105,13 @@ export class Store {
     this.remove(job, "done");
   }
 
-  release(job: Stored, { error = "", delay, untried, dead, snooze }: api.ReleaseRequest): void {
+  release(job: Stored, { error = "", delay, untried, dead, snooze, notBegun }: api.ReleaseRequest): void {
     const { item } = job;
     const { settings, policy } = this.#endLease(job);
     item.lastError = cut(error, 1000) || item.lastError;
     if (untried) item.attempts--;
+    if (untried && notBegun && !snooze) job.refund?.();
+    else job.isWoken = false;
     if (job.isOutdated) {
       this.remove(job);
     } else if (dead || (!untried && item.attempts >= (settings.maxAttempts || Infinity))) {
@@ -131,15 +136,21 @@ export class Store {
       [job.expiry, job.item.expireTime] = [Infinity, undefined];
     }
     Object.assign(job.item, { state: "STATE_READY", attempts: 0 });
-    Object.assign(job, { died: undefined, cause: undefined, hasRun: false, isOutdated: false });
+    Object.assign(job, { died: undefined, cause: undefined, hasRun: false, isOutdated: false, isWoken: false });
     [job.due, job.place] = [this.now, [this.now, ++this.#lastPlace]];
   }
 
-  kill(job: Stored, cause: api.ItemFilterInput["cause"], time = this.now): void {
+  kill(job: Stored, cause: api.ItemFilterInput["cause"], time = this.now, isHandled = true): void {
     this.#revoke(job, "cancelled");
     [job.item.state, job.died, job.cause] = ["STATE_DEAD", time, cause];
     count(job, "live", -1n);
     count(job, "dead", 1n);
+    const { queue: name, body, headers } = job.item;
+    const queue = this.existing(name);
+    if (!isHandled || job.item.failure || !queue.onFailure.includes(headers.task ?? "")) return;
+    const fields = { body, headers: { ...headers, task: headers.task + ON_FAILURE }, failure: failureOf(job) };
+    const item = { ...(decode("Item", {}) as api.Item), ...fields, state: "STATE_READY" as const, pushTime: new Date(this.now) };
+    this.add(queue, { item, pushed: this.now, due: this.now, expiry: Infinity, place: [0, 0], results: [] });
   }
 
   remove(job: Stored, how: "removed" | "done" = "removed"): void {
@@ -173,8 +184,8 @@ export class Store {
       const held = leases.get(group)?.length ?? 0;
       // In a group that runs in order, a job that waits for its retry holds up the others.
       const isBlocked = maxLeasedPerGroup === 1 && waiting.some((job) => job.hasRun && job.due > this.now);
-      if ((group && (isBlocked || held >= (maxLeasedPerGroup || Infinity))) || !queue.allows(group, this.now)) continue;
-      for (const job of waiting.filter((it) => this.state(it) === "STATE_READY")) {
+      if (group && (isBlocked || held >= (maxLeasedPerGroup || Infinity))) continue;
+      for (const job of waiting.filter((it) => this.state(it) === "STATE_READY" && queue.allows(it, this.now))) {
         const rank = [-job.item.priority, held, Number(queue.turns.get(group)), ...job.place];
         const difference = rank.map((value, at) => value - (best?.rank[at] ?? Infinity)).find(Boolean) ?? 0;
         if (difference < 0) best = { job, rank };
@@ -185,6 +196,8 @@ export class Store {
 
   #expire(job: Stored): void {
     const { item } = job;
+    const wait = item.saved?.waitFor;
+    if (wait?.state === "STATE_WAITING" && Number(wait.endTime) <= this.now) wait.state = "STATE_TIMED_OUT";
     if (item.state !== "STATE_READY" || job.expiry > this.now) return;
     item.lastError = item.lastError ? `expired; last error: ${item.lastError}` : "expired";
     this.kill(job, "CAUSE_EXPIRED", Math.max(job.expiry, job.pushed));
@@ -206,6 +219,14 @@ export function isDead({ item }: Stored): boolean {
 
 export function waitsForChildren({ item, children }: Stored): boolean {
   return item.state === "STATE_READY" && (children?.live ?? 0) > (item.saved?.wait ?? Infinity);
+}
+
+export function waitsForSignal({ item, isWoken }: Stored): boolean {
+  return item.state === "STATE_READY" && isWoken === true && item.saved?.waitFor?.state === "STATE_WAITING";
+}
+
+export function failureOf({ item: { queue, id, headers, lastError, attempts, key }, cause }: Stored): api.Failure {
+  return { queue, id, task: headers.task ?? "", cause, error: lastError, attempts, key };
 }
 
 export function count({ parent }: Stored, field: keyof api.Children, change: bigint): void {

@@ -2,7 +2,7 @@ import type { Item } from "../generated/api.js";
 import { partsOf } from "../tasks/batch.js";
 import { Misfit, Reject, storable, Wait } from "../tasks/endings.js";
 import { Flow } from "../tasks/flow.js";
-import { argumentsOf, BATCH, LABEL, MAX_SAVED, type Outgoing, Parcel } from "../tasks/items.js";
+import { argumentsOf, BATCH, LABEL, MAX_SAVED, type Outgoing, oneLine, Parcel } from "../tasks/items.js";
 import { Job } from "../tasks/job.js";
 import { readObject, write } from "../tasks/json.js";
 import type { Registry } from "../tasks/registry.js";
@@ -41,6 +41,8 @@ export class Attempt {
   /** Ends with the function, which can ignore its signal. */
   running?: Promise<void>;
   stopped?: Stop;
+  /** Whether the job's function was called. */
+  hasBegun = false;
   readonly #abort = new AbortController();
   #flow?: Flow;
   #siblings = 0;
@@ -50,6 +52,7 @@ export class Attempt {
   constructor(
     private readonly app: Registry,
     readonly item: Item,
+    private readonly draining: AbortSignal,
   ) {
     this.task = app.taskOf(item);
     this.label = item.child ? item.headers[LABEL] : undefined;
@@ -61,12 +64,16 @@ export class Attempt {
   }
 
   get flow(): Flow {
-    this.#flow ??= new Flow(this.app, this.item, this.signal);
+    this.#flow ??= new Flow(this.app, this);
     return this.#flow;
   }
 
   get hasFlow(): boolean {
     return this.#flow !== undefined;
+  }
+
+  get isStopping(): boolean {
+    return this.draining.aborted;
   }
 
   get isSingle(): boolean {
@@ -96,6 +103,10 @@ export class Attempt {
     return `task ${this.task?.name ?? headers.task ?? "(none)"}: item ${id} of ${queue}, attempt ${attempts}`;
   }
 
+  warn(text: string): void {
+    this.app.logger.warn(oneLine(`${this} ${text}`));
+  }
+
   stop(why: Stop["why"]): void {
     // Once the function has ended, its own ack or wait can be what ended the lease.
     if (this.stopped || (this.#hasEnded && why !== "forced")) return;
@@ -107,7 +118,7 @@ export class Attempt {
 
   follow(encode: () => Outgoing): void {
     if (this.#hasEnded) throw new Error(`${this} has ended, so it can have no further follow-up`);
-    this.#flow?.checkFollowUp();
+    this.#flow?.log.checkFollowUp();
     this.#add(this.app.hooked(storable("a follow-up", encode)));
   }
 
@@ -129,7 +140,7 @@ export class Attempt {
       if (!this.stopped) throw error;
     } finally {
       this.#hasEnded = true;
-      this.#flow?.saver.close();
+      this.#flow?.log.saver.close();
       for (const cancel of timers) cancel();
     }
     // A function that returns because of its signal has not done its work.
@@ -162,12 +173,15 @@ export class Attempt {
     // A checkpoint must be checked even if today's code makes no call of a flow. That of a dead letter can be another task's.
     if (this.item.saved && !this.item.source) this.#flow = this.flow;
     try {
-      const value = await task.handler?.(await this.#arguments(task), job);
+      // A failure handler reads the arguments itself, because it runs even if they do not fit.
+      const args = task.isFailureTask ? {} : await this.#arguments(task);
+      this.hasBegun = true;
+      const value = await task.handler?.(args, job);
       await this.#flow?.returned();
       if (this.stopped) throw this.stopped;
       storable("the result", () => this.#keep(task, value));
     } catch (error) {
-      throw this.#flow ? this.#flow.threw(error) : error;
+      throw this.#flow ? await this.#flow.log.threw(error) : error;
     }
   }
 
@@ -181,8 +195,8 @@ export class Attempt {
       const queues = [(this.item.source ?? this.item).queue, ...(options.batchQueues ?? [])];
       const allows = (queue = "", name?: string) =>
         queues.includes(queue) || this.app.handled().some((task) => task.name === name && task.queue === queue);
-      await this.flow.spawn(BATCH, { inputs: partsOf(body, allows), encode: (part) => part(), siblings: true });
-      args.results = await this.flow.join(readObject(body)?.allow_failures === true);
+      await this.flow.children.spawn(BATCH, { inputs: partsOf(body, allows), encode: (part) => part(), siblings: true });
+      args.results = await this.flow.children.join(readObject(body)?.allow_failures === true);
     }
     args = revived(args, options.revive) as typeof args;
     try {

@@ -19,7 +19,7 @@ export const PATIENCE = 10_000;
 export const [WAITING, RUNNING, ONCE, DONE] = [0, 1, 2, 3];
 
 /** How both threads give back a delivery that never began. */
-export const NOT_BEGUN = { untried: true };
+export const NOT_BEGUN = { untried: true, notBegun: true };
 
 /** The last error of each job that ran when a block ended its worker. */
 export const BLOCKED = "stopped, because the event loop was blocked: it runs alone next time";

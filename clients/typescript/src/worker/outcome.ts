@@ -2,8 +2,8 @@
 
 import { inspect, types } from "node:util";
 import type { ReleaseRequest } from "../generated/api.js";
-import { causes, Misfit, nextOffer, Reject, Retry, Snooze } from "../tasks/endings.js";
-import { cut } from "../tasks/items.js";
+import { causes, Misfit, nextOffer, Reject, Retry, Snooze, Wait } from "../tasks/endings.js";
+import { cut, oneLine } from "../tasks/items.js";
 import type { Logger } from "../tasks/registry.js";
 import { LONGEST_DELAY } from "../time.js";
 import { type Attempt, Stop } from "./attempt.js";
@@ -22,6 +22,10 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
   const delay = thrown instanceof Retry || thrown instanceof Snooze ? thrown.delay : undefined;
   if (delay && delay > LONGEST_DELAY)
     return judge(attempt, new Reject("a job can wait for up to 366 days", { cause: thrown }), logger);
+  if (thrown instanceof Wait) {
+    log("info", "leaves before its next step, because its worker stops");
+    return { untried: true };
+  }
   if (thrown instanceof Snooze) {
     const error = cut(thrown.message ? `snoozed: ${thrown.message}` : "snoozed", ROOM_FOR_CAUSES);
     log("info", `runs again in ${thrown.delay / 1000} s: ${error}`);
@@ -29,10 +33,10 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
   }
 
   const error = describe(thrown) + (attempt.running ? `; its function ${STILL_RUNS}` : "");
-  const offer = nextOffer(item);
-  if (thrown instanceof Misfit && offer) {
+  const offer = thrown instanceof Misfit && (thrown.delay ?? nextOffer(item));
+  if (offer) {
     if (item.lastError !== error) log("warn", `waits for another worker: ${error}`);
-    return { error, delay: offer, untried: true };
+    return { error, delay: offer, untried: true, notBegun: !attempt.hasBegun };
   }
   const [ofTask, ofQueue] = [task?.options.maxAttempts || Infinity, item.maxAttempts || Infinity];
   const stop = thrown instanceof Stop ? thrown.why : undefined;
@@ -45,6 +49,8 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
   // The cluster applies the queue's limit, which an operator may have raised meanwhile.
   const dead = thrown instanceof Reject || stop === "forced" || item.attempts >= ofTask;
   const ending = dead || item.attempts >= ofQueue ? "; no attempt follows" : "";
+  if (ending && attempt.followUps.count)
+    log("warn", "sends none of its follow-ups, because it has failed: to act on a failure, use onFailure");
   log(thrown instanceof Retry && !ending ? "info" : "error", `failed: ${error}${ending}`, isFault(thrown) ? frames(thrown) : []);
   return dead ? { error, dead } : { error, delay };
 }
@@ -53,7 +59,7 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
 export function isFault(thrown: unknown): boolean {
   return thrown instanceof Stop
     ? thrown.why === "limit"
-    : ![Retry, Snooze, Reject, Misfit].some((kind) => thrown instanceof kind);
+    : ![Retry, Snooze, Reject, Misfit, Wait].some((kind) => thrown instanceof kind);
 }
 
 /** The error, its causes, and its place in the user's code. A long message pushes none of these out. */
@@ -63,11 +69,6 @@ export function describe(thrown: unknown): string {
   const text = all.map((each) => cut(summary(each), room)).join("; cause: ");
   const place = all.flatMap(frames).find((frame) => !frame.includes("node_modules"));
   return place ? `${text}; at ${cut(place.replace(/^ +at /, "").slice(-ROOM_FOR_PLACE), ROOM_FOR_PLACE)}` : text;
-}
-
-/** Text from outside must not pose as another log line, or steer a terminal. */
-export function oneLine(text: string): string {
-  return text.replace(/[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu, (it) => `\\u${it.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
 function summary(error: unknown): string {

@@ -1,12 +1,11 @@
 import { is, isOutage } from "../client/errors.js";
 import type { CommitRequest, ReceiveResponse, ReleaseRequest } from "../generated/api.js";
 import { Reject, refused, Wait } from "../tasks/endings.js";
-import { MAX_BYTES, MAX_JOBS } from "../tasks/items.js";
+import { MAX_BYTES, MAX_JOBS, oneLine } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
 import { keepResults } from "../tasks/results.js";
 import { MINUTE, millis, sleep } from "../time.js";
 import { type Attempt, Stop } from "./attempt.js";
-import { oneLine } from "./outcome.js";
 
 const PAUSE = 500;
 const WARN_EVERY = 10_000;
@@ -133,7 +132,7 @@ export class Settler {
         } catch (error) {
           if (is(error, "LEASE_LOST"))
             return this.app.logger.warn(oneLine(`${attempt} is done, but its lease was gone: it may run again`));
-          if (is(error, "CHILDREN_LIVE")) throw new Wait(0);
+          if (is(error, "CHILDREN_LIVE")) throw new Wait({ wait: 0 });
           // The next call has a new name.
           if (is(error, "REQUEST_FORGOTTEN")) continue;
           if (!is(error, "RESOURCE_EXHAUSTED")) throw refused("the ack, result or follow-ups", error);

@@ -117,9 +117,11 @@ async function keepWatching(watch: Watch): Promise<void> {
 
 async function keepChecking(): Promise<void> {
   for (; ; await sleep(CHECK_EVERY)) {
-    await inParts([...held.keys()], async (leases) =>
-      stop((await heard(client.call("CheckLeases", { leases }))).cancelled, "cancelled"),
-    );
+    await inParts([...held.keys()], async (leases) => {
+      const { cancelled, lost = [] } = await heard(client.call("CheckLeases", { leases }));
+      stop(cancelled, "cancelled");
+      stop(lost, "lost");
+    });
   }
 }
 

@@ -5,14 +5,15 @@ import { Client } from "../client/client.js";
 import { ignore, is, isOutage } from "../client/errors.js";
 import { checkOptions } from "../client/settings.js";
 import type { Item } from "../generated/api.js";
-import { causes, Reject, refused, Wait } from "../tasks/endings.js";
-import { chunks, MAX_JOBS, MAX_QUEUES } from "../tasks/items.js";
+import { causes, Reject, Wait } from "../tasks/endings.js";
+import { declareHandlers } from "../tasks/failure.js";
+import { chunks, MAX_JOBS, MAX_QUEUES, oneLine } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
 import { after, type Duration, millis, onAbort, within } from "../time.js";
 import { Attempt, GRACE, Stop } from "./attempt.js";
 import { Keeper } from "./keeper.js";
 import { DONE, isSuspect, NOT_BEGUN, now, ONCE, RUNNING } from "./marks.js";
-import { isFault, judge, oneLine, STILL_RUNS } from "./outcome.js";
+import { isFault, judge, STILL_RUNS } from "./outcome.js";
 import { Pace } from "./pace.js";
 import { Settler } from "./settler.js";
 import { onSignals } from "./signals.js";
@@ -26,6 +27,7 @@ const POLL = 500;
 const CLEARING = 30_000;
 // The delay of a job that this worker leaves to another.
 const PASS_ON = 5000;
+const DECLARE_EVERY = 30_000;
 
 export interface WorkOptions {
   /** How many jobs run at once. Default: 8. */
@@ -205,7 +207,10 @@ export class Worker {
   }
 
   async #begin(): Promise<void> {
-    if (this.options.declare ?? true) await this.app.declare();
+    if (this.options.declare ?? true) {
+      await this.app.declareQueues();
+      await this.#declareHandlers();
+    }
     for (const { name, queue, options } of this.app.handled().filter((task) => this.#queues.includes(task.queue))) {
       await this.#settler.keepResults(queue, millis(options.keepResult ?? 0));
       if (!options.maxAttempts) continue;
@@ -215,6 +220,22 @@ export class Worker {
     }
     if (this.#keeper)
       this.app.logger.info(`worker ${this.#name} runs up to ${this.#concurrency} jobs of ${this.#queues.join(", ")}`);
+  }
+
+  /** Jobs must run even if this fails. */
+  async #declareHandlers(): Promise<void> {
+    try {
+      await declareHandlers(this.app, this.#queues);
+    } catch (error) {
+      if (isOutage(error) && !is(error, "UPGRADE_UNDER_WAY")) throw error;
+      this.app.logger.error(oneLine(`cannot declare the failure handlers, so jobs can die without them; trying again: ${error}`));
+      void this.#declareLater();
+    }
+  }
+
+  async #declareLater(): Promise<void> {
+    await this.#until(() => this.#isDraining, DECLARE_EVERY);
+    if (!this.#isDraining) await this.#declareHandlers().catch(() => this.#declareLater());
   }
 
   async #work(): Promise<void> {
@@ -245,7 +266,7 @@ export class Worker {
       this.#receiving = receiving.catch(() => {});
       const items = await receiving;
       this.#stopEarlier(items ?? []);
-      let attempts = (items ?? []).map((item) => new Attempt(this.app, item));
+      let attempts = (items ?? []).map((item) => new Attempt(this.app, item, this.#draining.signal));
       for (const attempt of attempts) this.#held.set(attempt.item.lease, attempt);
       if (this.#hasSuspect) attempts = await this.#passOnFragile(attempts);
       suspect = attempts.find(({ item, isSpent }) => isSuspect(item) && !isSpent);
@@ -329,7 +350,7 @@ export class Worker {
     } catch (thrown) {
       const isLost = attempt.hasFlow && causes(thrown).some((cause) => is(cause, "LEASE_LOST"));
       const error = attempt.stopped ?? (isLost ? new Stop("lost") : thrown);
-      this.onError?.(error);
+      if (!(error instanceof Wait)) this.onError?.(error);
       if (isFault(error)) this.#pace.failed(attempt.item);
       // With one slot, each attempt of such a job would end another worker.
       const hasHung = attempt.item.attempts > 1 && attempt.item.lastError.includes(STILL_RUNS);
@@ -357,10 +378,8 @@ export class Worker {
       this.#pace.succeeded();
       await this.#settler.succeed(attempt);
     } catch (error) {
-      if (!(error instanceof Wait)) throw error;
-      await attempt.flow.saver.save({ wait: error.live }).catch((cause) => {
-        throw refused("the wait", cause);
-      });
+      if (!(error instanceof Wait && error.until)) throw error;
+      await attempt.flow.log.wait(error.until);
     }
   }
 

@@ -1,0 +1,46 @@
+// Cancels and retries.
+
+import type { Caller } from "../client/client.js";
+import { CallError, is } from "../client/errors.js";
+import type { ChangeFlowRequest } from "../generated/api.js";
+import { chunks } from "./items.js";
+import type { Target } from "./results.js";
+import { cancelFlow, pages, retryFlow } from "./tree.js";
+
+/** Returns how many jobs have changed, with the descendants. */
+export async function changeFlow(client: Caller, target: Target, action: ChangeFlowRequest["action"]): Promise<number> {
+  let [changed, unreached] = [0, 0];
+  try {
+    for await (const page of pages((pageToken) => client.call("ChangeFlow", { ...target, action, pageToken }))) {
+      changed += Number(page.jobs + page.descendants);
+      unreached += Number(page.unreached);
+    }
+  } catch (error) {
+    if (!is(error, "UNIMPLEMENTED", "UPGRADE_UNDER_WAY") || action === "ACTION_RESTART") throw error;
+    const { queue, id } = (await client.call("GetItem", target)).item;
+    if (action === "ACTION_RETRY") return changed + (await retryFlow(client, { queue, id }));
+    for (const each of await idsOf(client, target)) changed += await cancelFlow(client, { queue, id: each });
+    return changed;
+  }
+  if (!unreached) return changed;
+  const message = `${unreached} descendants of the job in ${target.queue} are beyond the caller's permissions`;
+  throw new CallError(message, "PERMISSION_DENIED", "RIGHT_MISSING", "unknown");
+}
+
+/** Their children go on. */
+export async function cancelOnly(client: Caller, target: Target): Promise<number> {
+  await client.call("GetItem", target);
+  let changed = 0;
+  for (const ids of chunks(await idsOf(client, target), 1000)) {
+    changed += (await client.call("ChangeItems", { queue: target.queue, action: "ACTION_CANCEL", ids })).changed;
+  }
+  return changed;
+}
+
+async function idsOf(client: Caller, { queue, id, key }: Target): Promise<bigint[]> {
+  if (id !== undefined) return [id];
+  const ids: bigint[] = [];
+  const find = (pageToken: string) => client.call("FindItems", { queue, filter: { key }, idsOnly: true, pageToken });
+  for await (const page of pages(find)) ids.push(...page.ids);
+  return ids;
+}

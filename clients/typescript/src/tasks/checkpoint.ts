@@ -1,0 +1,87 @@
+// What a flow saves, by docs/reference/task-convention.md.
+
+import { Misfit, storable } from "./endings.js";
+import { MAX_SAVED } from "./items.js";
+import { isPlain, read, readObject, write } from "./json.js";
+import { unwrap, wrap } from "./values.js";
+
+export const OTHER_CODE = "waits for a worker with other code: ";
+
+/** One call of the job's function. */
+export interface Entry {
+  call: "step" | "spawn" | "join" | "fold" | "wait" | "sleep";
+  name: string;
+  value?: unknown;
+  typed?: string;
+  sent?: number;
+  checked?: number;
+  /** Only workers of release 0.5.0 compare `head` and `last`. */
+  head?: string;
+  last?: string;
+  /** See inputs.ts. They count only if `hashed` equals `sent`, because a worker of release 0.5.0 does not update them. */
+  fields?: Record<string, string>;
+  hashed?: number;
+  ended?: boolean;
+  through?: number;
+  got?: number;
+  bad?: number;
+  skipped?: number;
+  failed?: number;
+  sender?: string;
+  timed_out?: boolean;
+  /** The end of a wait that the cluster has forgotten, in milliseconds since 1970. */
+  until?: number;
+}
+
+export interface Checkpoint {
+  log: Entry[];
+  /** The steps that followed a join which was judged again. */
+  spare?: Entry[];
+  /** The version of the code that wrote the log. */
+  code?: string;
+  /** When the job first met code that does not fit, in seconds since 1970. */
+  mismatch?: number;
+}
+
+export function readCheckpoint(data?: Uint8Array): Checkpoint {
+  if (!data?.length) return { log: [] };
+  const { flow, log, spare, code, mismatch } = readObject(data) ?? {};
+  if (flow !== 1 || !isLog(log)) throw new Misfit(`${OTHER_CODE}code changed: the checkpoint has another format`);
+  return {
+    log,
+    spare: isLog(spare) ? spare : undefined,
+    code: typeof code === "string" ? code : undefined,
+    mismatch: typeof mismatch === "number" ? mismatch : undefined,
+  };
+}
+
+export function writeCheckpoint(checkpoint: Checkpoint): Uint8Array {
+  const whole = write({ flow: 1, ...checkpoint });
+  if (whole.length <= MAX_SAVED) return whole;
+  // A check must not be what makes it too long.
+  return write({ flow: 1, ...checkpoint, log: checkpoint.log.map(({ fields: _, hashed: __, ...rest }) => rest) });
+}
+
+function isLog(value: unknown): value is Entry[] {
+  return Array.isArray(value) && value.every(isPlain);
+}
+
+export function title({ call, name }: Entry): string {
+  return call === "join" || call === "sleep" ? call : `${call} '${name}'`;
+}
+
+export function keep(entry: Entry, value: unknown): void {
+  // An entry without a value reads as `undefined`, and is shorter.
+  const wrapped = value === undefined ? { value, typed: undefined } : storable(title(entry), () => wrap(value));
+  Object.assign(entry, wrapped);
+}
+
+/** A copy, because the function can go on to change it. */
+export function kept({ value, typed }: Entry): unknown {
+  return unwrap(read(write({ value, typed })) as Entry);
+}
+
+/** How many children were skipped up to this join, if `skipped` are by now. Release 0.5.0 did not note it. */
+export function skippedAt(entry: Pick<Entry, "bad" | "skipped">, skipped: number): number {
+  return entry.skipped ?? Math.min(skipped, entry.bad ?? 0);
+}

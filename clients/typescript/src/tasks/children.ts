@@ -1,0 +1,246 @@
+// Spawns, joins and folds, by docs/reference/task-convention.md.
+
+import type { ChildResult, Failure, SaveRequest } from "../generated/api.js";
+import { type Entry, keep, kept, skippedAt, title } from "./checkpoint.js";
+import { Reject, storable, Wait } from "./endings.js";
+import { differingField, InputCheck, numbered } from "./inputs.js";
+import { cut, type JobOptions, LABEL, MAX_BYTES, MAX_SAVED, type Outgoing, Parcel } from "./items.js";
+import { readObject } from "./json.js";
+import type { Log } from "./log.js";
+import type { Registry } from "./registry.js";
+import { unwrap } from "./values.js";
+
+// In bytes. With the counts before it, it fits into a job's last error.
+const ROOM_FOR_CHILD = 480;
+
+export type Inputs<A> = Iterable<A> | AsyncIterable<A>;
+
+export interface SpawnOptions<A> extends JobOptions<A> {
+  /** The most children that are live at once. Default: 10,000. */
+  window?: number;
+  /** False for children whose workers only ack, such as those of SQS. */
+  results?: boolean;
+  /** Lets the children call `job.sibling`. */
+  siblings?: boolean;
+}
+
+export interface JoinOptions {
+  /** Goes on if children have failed, with `null` for their results. By default the parent is then dead. */
+  allowFailures?: boolean;
+}
+
+/** Results in order. Each `null` is a child that has failed, or that was skipped because of its key. */
+export type Joined<R> = (R | null)[] & { readonly failed: number; readonly skipped: number };
+
+export interface Source<A> extends Pick<SpawnOptions<A>, "window" | "results" | "siblings"> {
+  /** The children's task, if they have one in common. */
+  task?: string;
+  inputs: Inputs<A>;
+  encode(input: A): Outgoing;
+}
+
+/** A child, and what changes in the entry once it is sent. */
+interface Taken {
+  child: Outgoing;
+  sent(): Partial<Entry>;
+}
+
+/** The children of one run. */
+export class Children {
+  #nextLabel = 0;
+  /** Where the previous join or fold has ended. */
+  #joined: { label: number; through: number; bad: number; skipped?: number } = { label: 0, through: 0, bad: 0 };
+  /** The tasks of the spawns since then. */
+  readonly #unjoined = new Set<string | undefined>();
+  #mustKeepResults = false;
+
+  constructor(
+    private readonly app: Registry,
+    private readonly log: Log,
+  ) {}
+
+  get hasUnjoined(): boolean {
+    return this.#unjoined.size > 0;
+  }
+
+  spawn<A>(name: string, source: Source<A>): Promise<void> {
+    return this.log.call({ call: "spawn", name }, (entry) => this.#send(entry, source));
+  }
+
+  /** With `task`, all children must be of that task. */
+  join(allowFailures: boolean, task?: string): Promise<unknown[]> {
+    const { log } = this;
+    return log.call({ call: "join", name: "" }, async (entry) => {
+      const other = task && [...this.#unjoined].find((name) => name !== task);
+      if (other) log.mistake(`the join of '${task}' also covers children of '${other}': join those first`);
+      if (this.#forgetsVerdict(entry)) entry.through = undefined;
+      const isNew = entry.failed === undefined;
+      if (isNew && log.saver.children.live) throw new Wait({ wait: 0 });
+      const values: unknown[] = new Array(this.#nextLabel - this.#joined.label).fill(null);
+      let [missing, through] = [values.length, this.#joined.through];
+      for await (const page of log.saver.results(through)) {
+        const own = page.filter(({ number }) => number <= (entry.through ?? Infinity));
+        for (const { index, value, siblings } of this.#covered(own, this.#nextLabel)) {
+          values[index ?? values.length] = value;
+          missing += siblings - 1;
+        }
+        through = Number(own.at(-1)?.number ?? through);
+        if (own.length < page.length) break;
+      }
+      if (isNew) await this.#judge(Object.assign(entry, { through }), missing, allowFailures);
+      const { failed = 0 } = entry;
+      const skipped = this.#newlySkipped(entry.skipped);
+      if (missing > failed + skipped) log.mistake("results that an earlier run has joined are lost: see `ftqueue check-bodies`");
+      this.#mustKeepResults ||= values.length > 0;
+      this.#pass(entry);
+      return Object.defineProperties(values, { failed: { value: failed }, skipped: { value: skipped } });
+    });
+  }
+
+  fold<A, R, T>(
+    name: string,
+    source: Source<A>,
+    initial: T,
+    reduce: (value: T, result: R) => T,
+    allowFailures: boolean,
+  ): Promise<T> {
+    const { log } = this;
+    return log.call({ call: "fold", name }, async (entry) => {
+      if (this.hasUnjoined) throw new Reject(`join the earlier children before ${title(entry)}`);
+      if (entry.through === undefined) {
+        keep(entry, initial);
+        entry.through = this.#joined.through;
+        if (this.#mustKeepResults) this.app.logger.warn(`${title(entry)} follows a join, so its results stay until the job ends`);
+      }
+      this.#forgetsVerdict(entry);
+      const { sent = 0, through = 0, failed } = entry;
+      // The check of the inputs comes first. Code that does not fit must not save, or the checkpoint would pass for its own.
+      await this.#send(entry, source, async () => {
+        for await (const page of failed === undefined ? log.saver.results(through) : []) {
+          let folded = kept(entry) as T;
+          for (const { value, siblings } of this.#covered(page, this.#nextLabel + sent)) {
+            folded = reduce(folded, value as R);
+            entry.got = (entry.got ?? 0) + 1 - siblings;
+          }
+          keep(entry, folded);
+          entry.through = Number(page.at(-1)?.number ?? entry.through);
+          if (page.length) await log.save(entry, { dropResultsThrough: this.#mustKeepResults ? 0 : entry.through });
+        }
+      });
+      if (entry.sent !== sent) throw new Wait({ wait: 0 });
+      if (failed === undefined) await this.#judge(entry, sent - (entry.got ?? 0), allowFailures);
+      this.#pass(entry);
+      return kept(entry) as T;
+    });
+  }
+
+  /** Saves with the first half of these children, with the first quarter, and so on. */
+  *#halves(entry: Entry, taken: Taken[], allowSiblings?: boolean): Generator<SaveRequest> {
+    for (let count = taken.length >> 1; count; count >>= 1) {
+      const parcel = new Parcel();
+      for (const { child } of taken.slice(0, count)) parcel.add(child);
+      const checkpoint = this.log.checkpointWith({ ...entry, ...taken[count - 1]?.sent(), ended: false });
+      yield { checkpoint, children: parcel.batches, allowSiblings };
+    }
+  }
+
+  /** Checks the inputs that earlier runs have sent, and sends as many more as the window allows. */
+  async #send<A>(entry: Entry, source: Source<A>, onceChecked?: () => Promise<void>): Promise<void> {
+    const { log } = this;
+    const { inputs, encode, window = 10_000, results = true, siblings } = source;
+    if (!Number.isSafeInteger(window) || window < 1) log.mistake(`the window of ${title(entry)} must be a whole number from 1`);
+    const { sent = 0, checked = Math.max(window, 1000) } = entry;
+    const differs = (how: string) =>
+      log.mismatch(`the input differs from that of an earlier run of ${title(entry)}, in ${how}: compute it in a step`);
+    const check = new InputCheck(checked, entry.fields);
+    let [count, end] = [0, Infinity];
+    let latest = (): Partial<Entry> => ({ sent: 0, head: "", last: "" });
+    let parcel = new Parcel(MAX_BYTES - MAX_SAVED);
+    const taken: Taken[] = [];
+    const begin = async () => {
+      await onceChecked?.();
+      end = sent + Math.max(window - log.saver.children.live, 0);
+    };
+    const flush = async (ended: boolean) => {
+      Object.assign(entry, latest(), { checked, ended });
+      const smaller = this.#halves(entry, taken.splice(0), siblings);
+      await log.save(entry, { children: parcel.batches, allowSiblings: siblings }, smaller);
+      parcel = new Parcel(MAX_BYTES - MAX_SAVED);
+    };
+
+    for await (const [index, input] of numbered(inputs, checked, sent - 1)) {
+      if (index >= sent && entry.ended) differs(`its length, which was ${sent}`);
+      if (index === sent) await begin();
+      if (index === end) {
+        if (parcel.count) await flush(false);
+        throw new Wait({ wait: Math.floor(window / 2) });
+      }
+      const child = storable(`input ${index} of ${title(entry)}`, () => encode(input));
+      if (index >= sent) {
+        this.app.hooked(child);
+        if (results) child.item.headers[LABEL] = String(this.#nextLabel + index);
+        while (!parcel.add(child)) await flush(false);
+      }
+      [count, latest] = [index + 1, check.add(index, child)];
+      if (index >= sent) taken.push({ child, sent: latest });
+      const field = count === sent && differingField(entry, latest());
+      if (field) differs(`the field '${field}'`);
+    }
+    if (count < sent) differs(`its length, which was at least ${sent}`);
+    if (count === sent) await begin();
+    if (!entry.ended) await flush(true);
+    if (results) this.#nextLabel += count;
+    this.#unjoined.add(source.task);
+  }
+
+  /** The results whose labels lie between the previous join and `end`. That of a sibling has no index. */
+  *#covered(page: ChildResult[], end: number): Generator<{ index?: number; value: unknown; siblings: number }> {
+    for (const { body } of page) {
+      const { child, value = null, typed, siblings = 0 } = readObject(body) ?? {};
+      const [, digits, isSibling] = (typeof child === "string" && /^(\d+)(\+?)$/.exec(child)) || [];
+      const label = Number(digits);
+      if (label >= this.#joined.label && label < end && typeof siblings === "number") {
+        yield { index: isSibling ? undefined : label - this.#joined.label, value: unwrap({ value, typed }), siblings };
+      }
+    }
+  }
+
+  /** Failed children were retried since the verdict, and no later children depend on it. */
+  #forgetsVerdict(entry: Entry): boolean {
+    const { live, dead, removed, skipped } = this.log.saver.children;
+    const hasChanged = live > 0 || dead + removed + skipped < (entry.bad ?? 0);
+    if (!entry.failed || !hasChanged || this.log.ahead.slice(1).some(({ call }) => call !== "step")) return false;
+    this.log.setAside();
+    entry.failed = entry.bad = entry.skipped = undefined;
+    return true;
+  }
+
+  async #judge(entry: Entry, missing: number, allowFailures: boolean): Promise<void> {
+    const { listed, firstFailure } = this.log.saver;
+    const { live, dead, removed, skipped } = listed;
+    if (live) throw new Wait({ wait: 0 });
+    const bad = dead + removed + skipped;
+    const newlyBad = Math.max(bad - this.#joined.bad, 0);
+    const failed = Math.max(Math.max(missing, newlyBad) - this.#newlySkipped(skipped), 0);
+    if (failed && !allowFailures) {
+      const counts = `${dead} dead, ${removed} removed, ${skipped} skipped, ${Math.max(missing - newlyBad, 0)} without a result`;
+      throw new Reject(`${failed} of its children failed: ${counts}${firstFailure ? `; first: ${tell(firstFailure)}` : ""}`);
+    }
+    await this.log.save(Object.assign(entry, { bad, skipped, failed }));
+  }
+
+  #newlySkipped(skipped = 0): number {
+    return Math.max(skipped - skippedAt(this.#joined, skipped), 0);
+  }
+
+  #pass({ through = 0, bad = 0, skipped }: Entry): void {
+    this.#joined = { label: this.#nextLabel, through, bad, skipped };
+    this.#unjoined.clear();
+  }
+}
+
+/** Of nested failures it keeps the innermost, which has the cause. */
+function tell({ task, id, error }: Failure): string {
+  const inner = error.lastIndexOf("; first: ");
+  return `task ${task || "(none)"}, job ${id}: ${cut(inner < 0 ? error : `…${error.slice(inner)}`, ROOM_FOR_CHILD)}`;
+}

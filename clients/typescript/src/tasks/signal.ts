@@ -1,0 +1,64 @@
+// The values that a job can wait for.
+
+import type { Duration } from "../time.js";
+import { Reject } from "./endings.js";
+import { read, write } from "./json.js";
+import { type Revive, revived, wrap } from "./values.js";
+
+export interface SignalOptions<T> {
+  /** Checks the value at each send, and in the job. The job drops a signal that does not fit, and goes on waiting. */
+  parse?: (value: unknown) => T;
+  /** A signal is plain JSON, so name its dates and bigints, as for a task. The value itself is named `value`. */
+  revive?: Revive;
+}
+
+export interface WaitOptions {
+  /** Up to 366 days, from the first run that comes to this wait. Default: no limit. */
+  timeout?: Duration;
+}
+
+/** No signal has come in time. The function can catch this, and go on. Otherwise the job is dead. */
+export class WaitTimeout extends Reject {
+  override name = "WaitTimeout";
+}
+
+/** The name of a signal and the type of its value, for `job.waitFor` and `task.signal`. */
+export class Signal<T = unknown> {
+  /** The name has 1 to 100 bytes. */
+  constructor(
+    readonly name: string,
+    readonly options: Readonly<SignalOptions<T>> = {},
+  ) {
+    if (!name || Buffer.byteLength(name) > 100) throw new RangeError("the name of a signal has 1 to 100 bytes");
+  }
+}
+
+export function asSignal<T>(signal: Signal<T> | string): Signal<T> {
+  return typeof signal === "string" ? new Signal(signal) : signal;
+}
+
+/** Throws if the JSON does not fit. */
+export function typedValue<T>({ options }: Signal<T>, plain: unknown): T {
+  const value = revived(plain, options.revive, "value");
+  return options.parse ? options.parse(value) : (value as T);
+}
+
+/** Throws unless the value arrives with its types. */
+export function bodyOf<T>(signal: Signal<T>, value: T): Uint8Array {
+  const { value: plain, typed } = wrap(value ?? null);
+  const body = write(plain);
+  const arriving = typedValue(signal, read(body));
+  if (typed && !signal.options.parse && wrap(arriving).typed !== typed) {
+    throw new TypeError(`the signal '${signal.name}' is plain JSON: name its dates and bigints in revive, and convert the rest`);
+  }
+  return body;
+}
+
+/** Any sender can have written it, such as a shell. */
+export function plainValue(body: Uint8Array): unknown {
+  try {
+    return body.length ? read(body) : null;
+  } catch {
+    return new TextDecoder().decode(body);
+  }
+}

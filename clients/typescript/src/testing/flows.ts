@@ -1,0 +1,109 @@
+// The fake's answers to the calls that save a job, signal it, or change it with its descendants.
+
+import { CallError } from "../client/errors.js";
+import type * as api from "../generated/api.js";
+import { LONGEST_DELAY } from "../time.js";
+import { checkName, demand } from "./checks.js";
+import type { Stored } from "./queue.js";
+import { act } from "./search.js";
+import { isDead, type Store } from "./store.js";
+
+const MOST_SIGNALS = 32;
+
+export function checkSave({ wait, waitFor }: api.SaveRequest): void {
+  if (!waitFor) return;
+  demand(wait === undefined, "waitFor", "is set as well as wait");
+  demand(Buffer.byteLength(waitFor.name ?? "") <= 100, "waitFor.name", "can have up to 100 bytes");
+  demand(waitFor.name || waitFor.timeout !== undefined, "waitFor.timeout", "is needed for a sleep");
+  const timeout = Number(waitFor.timeout ?? 0);
+  demand(timeout >= 0 && timeout <= LONGEST_DELAY, "waitFor.timeout", "must be 0 s to 366 days");
+}
+
+/** All of a `Save` but its children. The request is a decoded one. */
+export function save(store: Store, job: Stored, request: api.SaveRequest): void {
+  const { version, checkpoint, progress, wait, waitFor, readSignal } = request as api.SaveRequest & Partial<api.Saved>;
+  const saved = savedOf(job);
+  Object.assign(saved, { version, wait }, checkpoint && { checkpoint, waitFor: undefined }, progress && { progress });
+  saved.signals = saved.signals.filter(({ number }) => number !== readSignal);
+  job.allowsSiblings ||= request.allowSiblings;
+  if (request.finishedStep) job.item.attempts = 1;
+  if (wait === undefined && !waitFor) return;
+  store.restart(job);
+  job.isWoken = true;
+  if (!waitFor) return;
+  const { name = "", timeout } = waitFor;
+  const endTime = timeout === undefined ? undefined : new Date(store.now + Number(timeout));
+  if (saved.waitFor?.name !== name) saved.waitFor = { name, endTime };
+  if (saved.waitFor.state === "STATE_TIMED_OUT") return;
+  saved.waitFor.state = saved.signals.some((it) => it.name === name) ? "STATE_SIGNALLED" : "STATE_WAITING";
+  store.advance(0);
+}
+
+export function signal(store: Store, request: api.SendSignalRequest): object {
+  const { name = "", text } = request;
+  const body = text ? new TextEncoder().encode(text) : (request.body ?? new Uint8Array());
+  checkName("name", name);
+  demand(!(text && request.body?.length), "text", "is set as well as body");
+  demand(body.length <= 16 << 10, "body", "can have up to 16 KiB");
+  const [job, other] = named(store, request).filter((it) => !isDead(it));
+  if (other) throw new CallError("several jobs have this key", "FAILED_PRECONDITION", "KEY_AMBIGUOUS", "executed");
+  if (!job) throw new CallError("the job is dead", "FAILED_PRECONDITION", "JOB_DEAD", "executed");
+  const { signals, waitFor } = savedOf(job);
+  if (signals.length >= MOST_SIGNALS || signals.reduce((sum, it) => sum + it.body.length, body.length) > 32 << 10) {
+    throw new CallError("a job keeps up to 32 unread signals, with 32 KiB", "RESOURCE_EXHAUSTED", "SIGNALS_FULL", "executed");
+  }
+  job.lastSignal = (job.lastSignal ?? 0n) + 1n;
+  signals.push({ number: job.lastSignal, name, body, sender: "", sendTime: new Date(store.now) });
+  const endedWait = waitFor?.name === name && waitFor.state === "STATE_WAITING";
+  if (endedWait) waitFor.state = "STATE_SIGNALLED";
+  return { id: job.item.id, endedWait };
+}
+
+export function changeFlow(store: Store, request: api.ChangeFlowRequest): object {
+  const { action } = request;
+  demand(action, "action", "must be an action, such as ACTION_CANCEL");
+  const total = { jobs: 0, descendants: 0, gone: 0 };
+  for (const root of named(store, request).slice(action === "ACTION_CANCEL" ? 0 : -1)) {
+    const below = descendants(store, root);
+    if (action === "ACTION_CANCEL") {
+      total.jobs += Number(act(store, root, action));
+      // Only the job itself gets a failure handler.
+      total.descendants += below.filter((job) => act(store, job, action, false)).length;
+    } else if (action === "ACTION_RETRY") {
+      total.gone += [root, ...below].reduce((sum, job) => sum + Number(job.children?.removed ?? 0), 0);
+      total.descendants += below.toReversed().filter((job) => act(store, job, action)).length;
+      total.jobs += Number(act(store, root, action));
+    } else if (isDead(root)) {
+      for (const job of below) store.remove(job);
+      Object.assign(root, { children: undefined, results: [], allowsSiblings: false });
+      root.item.saved = undefined;
+      store.restart(root);
+      [total.jobs, total.descendants] = [1, below.length];
+    }
+  }
+  return total;
+}
+
+export function childrenOf(store: Store, parent: Stored): Stored[] {
+  return [...store.queues.values()].flatMap(({ jobs }) => [...jobs].filter((job) => job.parent === parent));
+}
+
+/** From the top. */
+function descendants(store: Store, root: Stored): Stored[] {
+  const found = [root];
+  for (const job of found) if (job.children) found.push(...childrenOf(store, job));
+  return found.slice(1);
+}
+
+/** The jobs with this id or key, the oldest first. Throws if there is none. */
+export function named(store: Store, { queue, id, key }: api.GetItemRequest): Stored[] {
+  demand(id || key, "id", "or key must be set");
+  const jobs = [...store.existing(queue).jobs].filter(({ item }) => (key ? item.key === key : item.id === id));
+  if (!jobs.length) throw new CallError("the queue has no such job", "NOT_FOUND", "ITEM_NOT_FOUND", "executed");
+  return jobs;
+}
+
+function savedOf({ item }: Stored) {
+  item.saved ??= { version: 0n, checkpoint: new Uint8Array() };
+  return Object.assign(item.saved, { signals: item.saved.signals ?? [] });
+}

@@ -1,0 +1,227 @@
+// Flows that meet other code, a shutdown, retries and a full cluster.
+
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { type App, type api, CallError, type Job, Reject, Retry } from "ftqueue";
+import { Fake } from "ftqueue/testing";
+import { newApp, scratch } from "./support.ts";
+
+function faked() {
+  const made = newApp();
+  const fake = new Fake(made.app);
+  const run = () => {
+    fake.advance("1m");
+    return fake.run({ throwErrors: false });
+  };
+  const job = async (id: bigint | null) => (await made.app.client.call("GetItem", { queue: made.queue, id: id ?? 0n })).item;
+  const saved = async (id: bigint | null) => JSON.parse(new TextDecoder().decode((await job(id)).saved?.checkpoint));
+  return { ...made, fake, run, job, saved };
+}
+
+function refuseSaves(app: App, refusal: (request: api.SaveRequest) => CallError | false | undefined): void {
+  const call = app.client.call.bind(app.client);
+  app.client.call = (method, request) => {
+    const error = method === "Save" && refusal(request as api.SaveRequest);
+    return error ? Promise.reject(error) : call(method, request);
+  };
+}
+
+const set = (...members: unknown[]) => new Set(members);
+const INPUTS: Record<string, [first: object[], second: object[], differs?: string]> = {
+  "the order of sets and keys": [
+    [{ a: set(1, set(2, 3)), b: new Map().set(1, 2).set(3, 4) }],
+    [{ b: new Map().set(3, 4).set(1, 2), a: set(set(3, 2), 1) }],
+  ],
+  "new and removed fields": [[{ list: [{ old: 1, n: 1 }] }], [{ list: [{ n: 1, added: {} }], more: 2 }]],
+  "a default for an optional field": [
+    [{ lang: "de" }, {}],
+    [{ lang: "de" }, { lang: "en" }],
+  ],
+  "the order of inputs": [[{ n: 1 }, { n: 2 }], [{ n: 2 }, { n: 1 }], "the field 'n'"],
+  "the order of a list": [[{ a: { ids: [1, 2] } }], [{ a: { ids: [2, 1] } }], "the field 'a.ids[]'"],
+  "the values of a map": [[{ m: new Map().set(1, 2).set(3, 4) }], [{ m: new Map().set(1, 4).set(3, 2) }], "the field 'm[]'"],
+  "a time": [[{ at: new Date(1) }], [{ at: new Date(2), added: 1 }], "the field 'at'"],
+  "the count": [[{}, {}], [{}], "its length"],
+};
+
+for (const [what, [first, second, differs]] of Object.entries(INPUTS)) {
+  test(`a spawn's check ${differs ? "finds" : "ignores"} ${what}`, async () => {
+    const { app, run } = faked();
+    const child = app.task("child", () => {});
+    const parent = app.task("parent", (_, job) => job.spawn("all", child, job.item.saved ? second : first));
+    const id = await parent.send({});
+    await run();
+    const { state, error } = await parent.status(id);
+    assert.equal(state, differs ? "dead" : "gone", error);
+    assert(error.includes(differs ?? ""), error);
+  });
+}
+
+test("a job waits for code that fits, keeps its timeout meanwhile, and is dead after a day", async (context) => {
+  context.after(() => delete process.env.FTQUEUE_CODE_VERSION);
+  const { app, run, job, saved } = faked();
+  const task = app.task("task", async (_, job) => {
+    await job.step(process.env.FTQUEUE_CODE_VERSION === "other" ? "other" : "first", () => {});
+    await job.sleep("30s");
+    await job.waitFor("end");
+  });
+  const deploy = (version: string) => {
+    process.env.FTQUEUE_CODE_VERSION = version;
+    return run();
+  };
+  const id = await task.send({});
+  await deploy("one");
+  await deploy("other");
+  const { lastError, attempts } = await job(id);
+  assert.match(lastError, /^waits for a worker with other code: code changed.*'other'/);
+  assert.deepEqual([attempts, (await saved(id)).code], [0, "one"]);
+  await deploy("two");
+  assert.deepEqual([(await task.status(id)).signal, (await saved(id)).mismatch], ["end", undefined]);
+  await task.signal(id, "end", null);
+  await deploy("other");
+  const later = Date.now() + 86_400_000;
+  context.mock.method(Date, "now", () => later);
+  await deploy("other");
+  assert.equal((await task.status(id)).state, "dead");
+});
+
+test("the version of the code follows the project's sources, also those that are not loaded", () => {
+  const cwd = scratch();
+  const code = new URL("../dist/tasks/code.js", import.meta.url);
+  for (const folder of ["bin", "lib", "node_modules"]) mkdirSync(join(cwd, folder));
+  const main = `import { codeVersion } from "${code}"; console.log(codeVersion());`;
+  const versionAfter = (file: string, text: string, start = "bin/main.mjs") => {
+    writeFileSync(join(cwd, file), text);
+    return execFileSync("node", [start], { cwd, encoding: "utf8" });
+  };
+  for (const file of ["package.json", "main.mjs"]) writeFileSync(join(cwd, file), file === "main.mjs" ? main : "{}");
+  const first = versionAfter("bin/main.mjs", main);
+  assert.equal(versionAfter("node_modules/cache.js", "1", "main.mjs"), first);
+  assert.notEqual(versionAfter("lib/lazy.ts", "1"), first);
+});
+
+test("each finished step resets the attempts", async () => {
+  const { app, run } = faked();
+  const failed = new Set<number>();
+  const flaky = (n: number) => failed.has(n) || Promise.reject(failed.add(n) && new Retry("busy", { delay: 0 }));
+  const steps = async (_: object, job: Job) => {
+    for (let n = 0; n < 8; n++) await job.step(`step ${n}`, () => flaky(n));
+  };
+  const task = app.task("task", steps, { maxAttempts: 2 });
+  const id = await task.send({});
+  await run();
+  assert.equal((await task.status(id)).state, "gone");
+});
+
+for (const maxAttempts of [1, 5]) {
+  test(`at a shutdown, a job with ${maxAttempts} attempts ${maxAttempts > 1 ? "leaves at its next step" : "goes on"}`, async () => {
+    const { app, log, job } = faked();
+    const stop = new AbortController();
+    let hasEnded = false;
+    const steps = async (_: object, job: Job) => {
+      await job.step("first", () => stop.abort());
+      // Code that wraps the errors of its steps is no mistake.
+      await job.step("second", () => (hasEnded = true)).catch(() => assert.fail("wrapped"));
+    };
+    const id = await app.task("task", steps, { maxAttempts }).send({});
+    await app.run({ signal: stop.signal, concurrency: 1 });
+    assert.equal(hasEnded, maxAttempts === 1);
+    if (hasEnded) return;
+    const { state, attempts, lastError } = await job(id);
+    assert.deepEqual([state, attempts, lastError], ["STATE_READY", 0, ""]);
+    assert.doesNotMatch(log.join(), /failed/);
+  });
+}
+
+test("children that are skipped for their key are no failure, also in later runs", async () => {
+  const { app, run } = faked();
+  const child = app.task("child", () => 1, { key: "same" });
+  const flow = async (_: object, job: Job) => {
+    await job.spawn("three", child, [{}, {}, {}]);
+    const joined = await job.join(child, {});
+    return [joined, joined.skipped, joined.failed, await job.fold("sum", child, [{}, {}], 0, (sum, n) => sum + n)];
+  };
+  const parent = app.task("parent", flow, { keepResult: "1h" });
+  const id = await parent.send({});
+  await run();
+  assert.deepEqual(await parent.result(id, { timeout: 0 }), [[1, null, null], 2, 0, 1]);
+});
+
+for (const kind of ["join", "fold"]) {
+  test(`a retry judges a ${kind} again, and runs no step twice`, async () => {
+    const { app, run } = faked();
+    const ran: string[] = [];
+    const child = app.task("child", () => (ran.length ? 1 : Promise.reject(new Reject("no"))));
+    const parent = app.task("parent", async (_, job) => {
+      const options = { allowFailures: true };
+      if (kind === "join") await job.spawn("one", child, [{}]);
+      const [got] = kind === "join" ? await job.join(child, options) : [await job.fold("sum", child, [{}], 0, Math.max, options)];
+      if (!got) await job.step("alert", () => ran.push("alert"));
+      else await job.sleep(0);
+      await job.step("audit", () => ran.push("audit"));
+      if (!got) throw new Reject("incomplete");
+    });
+    const id = await parent.send({});
+    await run();
+    assert.equal((await parent.status(id)).done, 1);
+    await parent.retry(id);
+    await run();
+    assert.deepEqual([(await parent.status(id)).state, ran], ["gone", ["alert", "audit"]]);
+  });
+}
+
+for (const [reason, metadata] of [
+  ["ITEMS_FULL", {}],
+  ["QUEUE_AT_LIMIT", { setting: "flows" }],
+] as const) {
+  test(`after ${reason}, a parent snoozes at once and saves nothing, also after a day`, async (context) => {
+    const { app, run, job } = faked();
+    let room = 0;
+    const refusal = new CallError("full", "RESOURCE_EXHAUSTED", reason, "executed", metadata);
+    refuseSaves(app, ({ children }) => (children?.[0]?.items?.length ?? 0) > room && refusal);
+    const child = app.task("child", () => {});
+    const parent = app.task("parent", (_, job) => job.spawn("all", child, [{}, {}, {}, {}, {}]), { maxAttempts: 1 });
+    const id = await parent.send({});
+    const later = Date.now() + 2 * 86_400_000;
+    context.mock.method(Date, "now", () => later);
+    await run();
+    const { lastError, saved, timeLeft } = await job(id);
+    assert.deepEqual([lastError, saved, timeLeft], [`snoozed: no child fits into '${child.queue}': full`, undefined, 10_000]);
+    room = 2;
+    await run();
+    assert.equal((await parent.status(id)).state, "gone");
+  });
+}
+
+test("a step whose value found no space runs again only once it fits", async ({ mock }) => {
+  const real = setTimeout;
+  mock.method(globalThis, "setTimeout", (action: () => void, ms: number) => real(action, ms / 500));
+  const { app, run, job } = faked();
+  let [room, runs] = [500, 0];
+  refuseSaves(
+    app,
+    ({ checkpoint = [] }) => checkpoint.length > room && new CallError("full", "RESOURCE_EXHAUSTED", "ITEMS_FULL"),
+  );
+  const task = app.task("task", (_, job) => job.step("long", () => `${runs++}`.repeat(1000)));
+  const id = await task.send({});
+  for (const _ of [1, 2, 3]) await run();
+  const { lastError, attempts } = await job(id);
+  assert.match(lastError, /no space for a checkpoint of 10\d\d bytes/);
+  assert.deepEqual([runs, attempts], [1, 0]);
+  room = Infinity;
+  await run();
+  assert.deepEqual([runs, (await task.status(id)).state], [2, "gone"]);
+});
+
+test("a job of an unknown task gives its slot of a rate back", async () => {
+  const { app, queue, fake } = faked();
+  app.queue(queue, { rate: { count: 1, period: "1d" } });
+  await app.task("unknown").send({});
+  const task = app.task("task", () => {});
+  const id = await task.send({});
+  await fake.run({ throwErrors: false });
+  assert.equal((await task.status(id)).state, "gone");
+});

@@ -1,0 +1,219 @@
+// Signals, failure handlers and changes of whole flows. Most run on a replica and on the fake.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http2";
+import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
+import { test } from "node:test";
+import { type App, type Failure, type Job, Reject, Signal, type Task, WaitTimeout } from "ftqueue";
+import { Fake } from "ftqueue/testing";
+import { bothWays, newApp, startCluster, until } from "./support.ts";
+
+const { options, endpoints } = await startCluster(1);
+const onBoth = bothWays(options);
+const KEPT = { keepResult: "1h" } as const;
+
+function asCount(value: unknown): number {
+  return typeof value === "number" ? value : assert.fail("not a number");
+}
+
+onBoth("signals arrive in order, once each, also early, and one that does not fit is dropped", async (app, run, log) => {
+  const count = new Signal("count", { parse: asCount });
+  const seen = new Signal<{ at: Date }>("seen", { revive: { at: "date" } });
+  const task = app.task("task", async (_, job) => [await job.waitFor(count), await job.waitFor(count), await job.waitFor(seen)], {
+    ...KEPT,
+    maxAttempts: 1,
+  });
+  const id = await task.send({}, { key: "é".repeat(80) });
+  const key = { key: "é".repeat(80) };
+  for (const _ of [1, 2]) assert.equal(await task.signal(key, count, 1, { idempotencyKey: "k".repeat(80) }), false);
+  await task.signal(id, "count", "two");
+  await run();
+  const { state, signal, until } = await task.status(key);
+  assert.deepEqual([state, signal, until], ["waiting", "count", undefined]);
+  assert.match(log.join(), /drops a signal 'count'.*not a number/);
+  await assert.rejects(task.signal(id, "seen", { at: new Date(0) }), /revive/);
+  assert.deepEqual([await task.signal(id, seen, { at: new Date(0) }), await task.signal(id, count, 2)], [false, true]);
+  await run();
+  assert.deepEqual(await task.result(id, { timeout: 0 }), [1, 2, { at: new Date(0) }]);
+  await assert.rejects(task.signal(id, count, 3), { reason: "ITEM_NOT_FOUND" });
+});
+
+onBoth("a job goes on after a timeout and a sleep, between a spawn and its join", async (app, run) => {
+  const child = app.task("child", () => 7);
+  const timedOut = (error: unknown) => (error instanceof WaitTimeout ? "late" : Promise.reject(error));
+  const task = app.task(
+    "task",
+    async (_, job) => {
+      await job.spawn("one", child, [{}]);
+      const first = await job.waitFor("approval", { timeout: 0 }).catch(timedOut);
+      await job.sleep(0);
+      return [first, await job.join(child), await job.waitFor("approval", { timeout: "1h" })];
+    },
+    KEPT,
+  );
+  const id = await task.send({});
+  const waitsLong = async () => Date.parse((await task.status(id)).until ?? "") > Date.now() + 60_000;
+  await until("it waits for the second time", () => run().then(waitsLong));
+  await app.client.call("SendSignal", { queue: task.queue, id: id ?? 0n, name: "approval", text: "not JSON" });
+  await run();
+  assert.deepEqual(await task.result(id, { timeout: 0 }), ["late", [7], "not JSON"]);
+});
+
+test("sleeps and timeouts follow the fake's clock, and a dropped signal keeps the deadline", async () => {
+  const { app } = newApp();
+  const fake = new Fake(app);
+  const task = app.task("task", async (_, job) => {
+    await job.sleep("1d");
+    await job.waitFor(new Signal("count", { parse: asCount }), { timeout: "3d" });
+  });
+  const id = await task.send({});
+  const states = [];
+  for (const pause of ["0s", "23h", "1h", "2d", "1d"] as const) {
+    fake.advance(pause);
+    if (pause === "2d") await task.signal(id, "count", "many");
+    await fake.run({ throwErrors: false });
+    states.push((await task.status(id)).state);
+  }
+  assert.deepEqual(states, ["delayed", "delayed", "waiting", "waiting", "dead"]);
+  assert.match((await task.status(id)).error, /'count' has not come in time/);
+});
+
+onBoth("a failure handler gets each death, with the arguments if they fit", async (app, run, log) => {
+  const got: unknown[] = [];
+  const onFailure = async ({ id, cause, error }: Failure, args: { at: Date } | undefined, job: Job) => {
+    await job.sleep(0);
+    got.push([id, cause, error.split(";")[0], args]);
+  };
+  const parse = (args: unknown) => (Object(args).at ? (args as { at: Date }) : assert.fail());
+  const other = app.task("other", () => {});
+  const task = app.task<{ at: Date }>("task", { parse }).handle(
+    (_, job) => {
+      job.followUp(other, {});
+      throw new Reject("no");
+    },
+    { onFailure },
+  );
+  await app.declare();
+  await task.send({ at: new Date(0) });
+  const items = ["task", "task.on_failure"].map((name) => ({ key: name, headers: { task: name } }));
+  await app.client.call("Push", { queue: task.queue, items });
+  assert.equal(await task.cancel({ key: "task" }, { children: false }), 1);
+  await until("both handlers have run", () => run().then(() => got.length >= 2));
+  assert.deepEqual(got.sort(), [
+    [1n, "failed", "no", { at: new Date(0) }],
+    [2n, "cancelled", "cancelled", undefined],
+  ]);
+  assert.match((await task.status(3n)).error, /only the cluster/);
+  assert.match(log.join(), /none of its follow-ups.*onFailure/);
+});
+
+onBoth("a worker declares its handlers in each queue, and removes those that are gone", async (app, run) => {
+  const task = app.task("task", () => {}, { onFailure: () => {} });
+  app.task("plain", () => {}, { queue: `${task.queue}-b` });
+  await app.client.call("SetQueue", { queue: task.queue, onFailure: { plain: true, foreign: true } });
+  await run();
+  const listed = async (queue: string) => (await app.client.call("GetQueue", { queue })).queue.onFailure?.sort();
+  assert.deepEqual([await listed(task.queue), await listed(`${task.queue}-b`)], [["foreign", "task"], ["task"]]);
+});
+
+onBoth("the first cause survives nested joins, and a step in a catch is not lost silently", async (app, run, log) => {
+  const level: Task<{ n: number }> = app.task("level", async ({ n }: { n: number }, job) => {
+    if (!n) throw new Reject(`the disk is full ${"x".repeat(900)}`);
+    await job.spawn("below", level, [{ n: n - 1 }]);
+    await job.join().catch((error) => (error instanceof Reject ? job.step("undo", () => {}) : Promise.reject(error)));
+  });
+  const id = await level.send({ n: 8 });
+  await run();
+  assert.match((await level.status(id)).error, /^1 of its children failed.*first: task level, job 2: .*job 9: the disk is full/);
+  assert.match(log.join(), /step 'undo' does not run.*onFailure/);
+});
+
+onBoth("a cancelled flow shows no progress, fires one handler, and can start again by its key", async (app, run) => {
+  const failures: string[] = [];
+  const onFailure = ({ task }: Failure) => failures.push(task);
+  const child = app.task("child", () => {}, { delay: "1h", onFailure });
+  let steps = 0;
+  const parent = app.task(
+    "parent",
+    async (_, job) => {
+      await job.step("count", () => steps++);
+      await job.spawn("two", child, [{}, {}]);
+    },
+    { key: "flow", onFailure },
+  );
+  await parent.send({});
+  await run();
+  assert.equal(await parent.cancel({ key: "flow" }), 3);
+  await run();
+  const { done, total } = await parent.status({ key: "flow" });
+  assert.deepEqual([done, total, failures], [0, 2, ["parent"]]);
+  await parent.retry({ key: "flow" }, { fromStart: true });
+  await run();
+  const { children } = await parent.status({ key: "flow" });
+  assert.deepEqual([steps, children.live, children.dead + children.removed], [2, 2, 0]);
+});
+
+/** Passes calls on, but refuses what release 0.5.0 does not know, in its words. */
+async function olderReplica(): Promise<string> {
+  const headers = { "content-type": "application/json" };
+  const server = createServer(async (request, response) => {
+    const body = await text(request);
+    const [, field] = /"(finishedStep|notBegun|waitFor|onFailure|privateResults)"/.exec(body) ?? [];
+    const message = `the request cannot be read: ${field} is unknown: the body must be an object with fields among …`;
+    const refuse = (status: number, code: string, reason: string) =>
+      response.writeHead(status, headers).end(JSON.stringify({ code, reason, message }));
+    if (field) return refuse(400, "invalid_argument", "REQUEST_MALFORMED");
+    if (request.url.endsWith("ChangeFlow")) return refuse(404, "unimplemented", "METHOD_UNKNOWN");
+    const url = `http://${endpoints[0]}${request.url}`;
+    const real: { status: number; text(): Promise<string> } = Object(await fetch(url, { method: "POST", headers, body }));
+    response.writeHead(real.status, headers).end(await real.text());
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+test("a replica of release 0.5.0 runs steps, cancels and retries, and ignores nothing silently", async () => {
+  const { app, queue, log } = newApp({ ...options, endpoints: await olderReplica() });
+  const child = app.task("child", { queue: "nobody" });
+  const flow = async (_: object, job: Job) => {
+    await job.step("step", () => {});
+    await job.spawn("one", child, [{}]);
+    await job.sleep("1h");
+  };
+  const task = app.task("task", flow, { onFailure: () => {} });
+  const [id, unknown] = [await task.send({}), await app.task("unknown").send({})];
+  await app.run({ untilEmpty: true });
+  assert.match((await task.status(id)).error, /finish the upgrade/);
+  assert.match((await task.status(unknown)).error, /has no task/);
+  assert.match(log.join(), /cannot declare the failure handlers/);
+  assert.deepEqual([await task.cancel(id), await task.retry(id)], [2, 2]);
+  app.queue(queue, { privateResults: true });
+  await assert.rejects(app.declare(), /too old for .*privateResults/);
+});
+
+// The compiler is the test.
+export async function mistakes(app: App, job: Job): Promise<unknown> {
+  const size = app.task("size", ({ page }: { page: number }) => page, {
+    // @ts-expect-error: the arguments may not fit
+    onFailure: (_, args) => args.page,
+  });
+  const total = app.task("total", ({ results }: { results: string[] }) => results, { batch: true });
+  const approval = new Signal<boolean>("approval");
+  // @ts-expect-error: the field has another name
+  await job.spawn("a", size, [{ pages: 1 }]);
+  // @ts-expect-error: the results are numbers
+  const texts: string[] = await job.join(size);
+  // @ts-expect-error: a failed child leaves null
+  const sizes: number[] = await job.join(size, { allowFailures: true });
+  // @ts-expect-error: the last task takes other results
+  total.after(size, [{ page: 1 }]);
+  // @ts-expect-error: the value is a boolean
+  await size.signal(1n, approval, "yes");
+  // @ts-expect-error: the same
+  const answer: string = await job.waitFor(approval);
+  // @ts-expect-error: the handler takes other arguments
+  app.task("other", ({ page }: { page: number }) => page, { onFailure: (_, args?: { page: string }) => args });
+  return [texts, sizes, answer];
+}
