@@ -89,7 +89,7 @@ def test_a_batch_gives_its_task_the_results_and_the_failures(either, app, echo, 
         return n / 2
 
     def plain(job, results, tag: Decimal):
-        seen.append((results, results.failed, results.missing, tag))
+        seen.append((results, results.failed, results.skipped, results.missing, tag))
 
     async def awaited(job, results, tag: Decimal):
         plain(job, results, tag)
@@ -99,7 +99,7 @@ def test_a_batch_gives_its_task_the_results_and_the_failures(either, app, echo, 
     either.run(app)
     end.after(echo, numbers(1, -1), allow_failures=True).after(half, numbers(Decimal(1), Decimal(1))).send(Decimal(7))
     either.run(app, raise_errors=False)
-    assert seen == [([], 0, [], 0), ([1, None, Decimal("0.5"), None], 2, [1, 3], 7)]
+    assert seen == [([], 0, 0, [], 0), ([1, None, Decimal("0.5"), None], 1, 1, [1, 3], 7)]
 
 
 def test_a_sender_follows_a_flow_to_its_end(either, app, echo):
@@ -134,7 +134,7 @@ def test_children_without_results_still_fail_a_join(either, app, echo):
 
     id = parent.send()
     either.run(app, raise_errors=False)
-    assert parent.status(id).error == "1 of its children failed: 1 dead, 0 removed, 0 skipped because of their keys"
+    assert parent.status(id).error.startswith("1 of its children failed: 1 dead, 0 removed, 0 skipped")
 
 
 def test_a_child_that_cannot_return_is_dead_at_once_and_alone(either, app):
@@ -242,6 +242,9 @@ MISTAKES = [
     ("a mapping of arguments for each", lambda job, echo: job.spawn("a", echo, {"n": 1})),
     ("at least 1", lambda job, echo: job.spawn("a", echo, [], window=0)),
     ("earlier spawns", lambda job, echo: (job.spawn("a", echo, []), job.fold("b", echo, [], 0, max))),
+    ("cannot start both", lambda job, echo: job.spawn("a", [echo.child(1), echo._app.tasks["parent"].child()])),
+    ("covers the spawns", lambda job, echo: (job.spawn("a", []), job.join(job.spawn("b", [])))),
+    ("up to 366 days", lambda job, echo: job.sleep(1e9)),
     ("not a child", lambda job, echo: job.sibling(echo, 1)),
 ]
 

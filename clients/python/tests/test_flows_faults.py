@@ -46,7 +46,7 @@ def test_a_save_whose_response_is_lost_counts_once(cluster, app, echo):
     def save(request, send):
         response = send(request)
         tries.setdefault(request.version, []).append(request)
-        if len(tries[request.version]) == 1 and not request.HasField("wait"):
+        if len(tries[request.version]) == 1 and not request.HasField("wait") and not request.children:
             # The client does not repeat after this code, so the flow must.
             raise Refusal("RESOURCE_EXHAUSTED", "STORAGE_FULL", replicas="0")
         return response
@@ -98,28 +98,56 @@ def test_long_arguments_and_results_are_split_over_requests(cluster, app, echo):
     assert parent.result(id) == list(range(40))
 
 
-def test_a_save_without_space_fails_the_attempt_and_the_next_resumes(cluster, client, app, echo, monkeypatch):
-    monkeypatch.setattr(values, "SPACE_PATIENCE", 0.1)
+def test_a_step_that_finds_no_space_costs_no_attempt_and_waits_until_its_value_fits(cluster, app, monkeypatch):
+    monkeypatch.setattr(values, "BRIEF_PATIENCE", 0.1)
+    refused, calls = [], []
 
     def save(request, send):
-        if request.version > 1:
+        if len(refused) < 4 and len(request.checkpoint) > 1000:
+            if request.checkpoint not in refused or request.checkpoint.endswith(b" "):
+                refused.append(request.checkpoint)
             raise Refusal("RESOURCE_EXHAUSTED", "ITEMS_FULL", outcome="not_executed")
         return send(request)
 
-    @app.task(max_attempts=2)
-    def parent(job):
-        with contextlib.suppress(Exception):
-            job.spawn("parts", echo.using(queue="small"), [{"n": n} for n in range(101)])
+    @app.task(max_attempts=2, keep_result=60)
+    def task(job):
+        return len(job.step("long", lambda: calls.append(job.item.last_error) or "x" * 1000))
 
-    id = parent.send()
-    client.set_queue("default", retry_delay=0.001)
+    id = task.send()
     with proxy(cluster, Save=save):
-        until(lambda: app.run(until_empty=True) or parent.status(id).state == "dead")
+        app.run(until_empty=True, retry_at_once=True)
+    assert task.result(id, timeout=0) == 1000 and len(set(map(len, refused))) == 1
+    assert len(calls) == 2 and f"no space for a checkpoint of {len(refused[0])} bytes" in calls[1]
+
+
+def test_a_parent_without_space_for_children_saves_nothing_and_frees_its_slot(cluster, client, app, echo):
+    def save(request, send):
+        raise Refusal("RESOURCE_EXHAUSTED", "ITEMS_FULL", outcome="not_executed")
+
+    end = app.task(lambda job, results: None, name="end", max_attempts=1)
+    id = end.after(echo, [{"n": 1}] * 4).send()
+    with proxy(cluster, Save=save) as replica:
+        app.run(until_empty=True)
+    sizes = [sum(len(it.items) for it in each.children) for each in replica.requests if type(each) is pb.SaveRequest]
     job = client.get_item("default", id=id)
-    assert (job.state, job.attempts) == ("dead", 2) and "ITEMS_FULL" in job.last_error
-    client.retry_flow("default", id)
-    cluster.run(app)
-    assert (parent.status(id).state, client.get_queue("small").children) == ("waiting", 101)
+    assert set(sizes) == {4, 2, 1} and (job.attempts, job.saved) == (0, None) and "no child fits into" in job.last_error
+
+
+def test_a_replica_of_0_5_0_ignores_no_wait_and_no_handler_silently(cluster, client, app, caplog):
+    def save(request, send):
+        request.ClearField("wait_for")
+        return send(request)
+
+    def set_queue(request, send):
+        request.ClearField("on_failure")
+        return send(request)
+
+    task = app.task(lambda job: job.sleep(0), name="task", on_failure=lambda job, failure, arguments: None)
+    id = task.send()
+    with proxy(cluster, Save=save, SetQueue=set_queue):
+        app.run(until_empty=True)
+    job = client.get_item("default", id=id)
+    assert job.attempts == 0 and "finish the upgrade" in job.last_error and "get no on_failure" in caplog.text
 
 
 def test_a_refused_save_that_is_executed_late_doubles_no_child(cluster, app, echo):
@@ -154,7 +182,7 @@ def test_a_child_that_is_retried_after_the_join_delays_the_ack(cluster, client, 
 
     id = end.after(child, [{}], allow_failures=True).send()
     cluster.run(app, raise_errors=False)
-    assert (runs, end.status(id).state, counts(client, "after")) == ([1, 1], "gone", (1, 0, 0, 0))
+    assert (runs, end.status(id).state, counts(client, "after")) == ([1, 0], "gone", (1, 0, 0, 0))
 
 
 def test_a_whole_flow_is_cancelled_and_retried(cluster, client, app, echo):
@@ -171,12 +199,17 @@ def test_a_whole_flow_is_cancelled_and_retried(cluster, client, app, echo):
     top = ftqueue.JobId("trees", id)
     assert [job.parent for job in client.find_items("trees", ftqueue.Filter(parent=top))] == [top, top]
     assert client.get_queue("trees").waiting_parents == 4
-    with proxy(cluster, FindItems=deny), pytest.raises(ftqueue.Denied, match="2 children of job 1"):
+
+    def too_old(request, send):
+        raise Refusal("UNIMPLEMENTED", "")
+
+    with proxy(cluster, FindItems=deny, ChangeFlow=too_old), pytest.raises(ftqueue.Denied, match="2 children of job 1"):
         app.client.cancel_flow("trees", id)
     assert client.cancel_flow("trees", id) == 6
     cluster.run(app)
     assert (tree.result(other), tree.status(id).error) == (2, "cancelled")
-    assert client.retry_flow("trees", id) == 7
+    with proxy(cluster, ChangeFlow=too_old):
+        assert app.client.retry_flow("trees", id) == 7
     cluster.run(app)
     assert tree.result(id) == 4
     with pytest.raises(ftqueue.NotFound):

@@ -6,15 +6,16 @@
 import sys
 
 from . import _generated
+from ._flows.protocols import NewChild, Spawned
 from ._flows.status import JobStatus
 from ._flows.values import Joined, SpawnOptions, Waiting
 from ._plain.settings import ClientOptions
 from ._tasks.app import App
 from ._tasks.hooks import Hook, Send, add_hook, remove_hook
-from ._tasks.job import FlowError, Job, JobStopped, Reject, Retry, Snooze
+from ._tasks.job import FlowError, Job, JobStopped, Reject, Retry, Snooze, WaitTimeout
 from ._tasks.result_task import ResultTask
 from ._tasks.results import JobFailed, NoResult
-from ._tasks.task import Task, TaskOptions
+from ._tasks.task import Task, TaskOptions, TypedTask
 from ._tasks.worker import WorkOptions
 from .client import AsyncClient, Client
 from .errors import (
@@ -34,6 +35,7 @@ from .values import (
     Change,
     Children,
     ChildResult,
+    Failure,
     Filter,
     Item,
     ItemOptions,
@@ -53,6 +55,8 @@ from .values import (
     Saved,
     Schedule,
     Scoped,
+    Signal,
+    SignalWait,
     Source,
     State,
     Subscription,
@@ -70,6 +74,7 @@ __all__ = [
     "ClientOptions",
     "Denied",
     "Error",
+    "Failure",
     "Filter",
     "FlowError",
     "ForkError",
@@ -88,6 +93,7 @@ __all__ = [
     "LeaseKeeper",
     "LeaseLost",
     "Moved",
+    "NewChild",
     "NewItem",
     "NoResult",
     "NotFound",
@@ -108,15 +114,20 @@ __all__ = [
     "Schedule",
     "Scoped",
     "Send",
+    "Signal",
+    "SignalWait",
     "Snooze",
     "Source",
     "SpawnOptions",
+    "Spawned",
     "State",
     "Subscription",
     "Task",
     "TaskOptions",
+    "TypedTask",
     "Unavailable",
     "Unsupported",
+    "WaitTimeout",
     "Waiting",
     "WorkOptions",
     "add_hook",

@@ -1,4 +1,4 @@
-"""Notices cancelled jobs. Renewals would notice them too, but only after a third of a lease."""
+"""Notices cancelled jobs and lost leases. Renewals would notice them too, but only after a third of a lease."""
 
 import contextlib
 import queue
@@ -6,7 +6,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping
 
-from ._plain import items
+from ._plain import items, pb
 from ._plain.steps import run
 from .client import Client
 from .errors import Error, Unsupported
@@ -15,6 +15,8 @@ from .errors import Error, Unsupported
 _AFTER = 0.5
 _EVERY = 1.0
 _IF_TOO_OLD = 60.0
+# For the holder of a lease to drop it after its own ack or release.
+_SETTLING = 0.2
 # One try gets at least a quarter of this, so that a busy replica is not taken for a failed one.
 _TIMEOUT = 4.0
 
@@ -25,7 +27,7 @@ class Cancellations:
     Args:
         held: Gives the leases to watch, each with the monotonic time at which it was received.
         on_cancelled: Gets leases whose items were cancelled. It can get one twice.
-        on_lost: Gets the other leases of `explain`.
+        on_lost: Gets the other leases that no longer count: those of `explain`, and held ones.
     """
 
     def __init__(
@@ -54,19 +56,25 @@ class Cancellations:
             while not self._lost.empty():
                 lost += self._lost.get()
             before = time.monotonic() - _AFTER
-            cancelled = self._ask([*lost, *(lease for lease, since in self._held().items() if since < before)])
+            cancelled, ended = self._ask([*lost, *(lease for lease, since in self._held().items() if since < before)])
             if cancelled:
                 self._on_cancelled(cancelled)
+            if news := set(ended).difference(lost):
+                time.sleep(_SETTLING)
+                lost += news & self._held().keys()
             if others := [lease for lease in lost if lease not in cancelled]:
                 self._on_lost(others)
 
-    def _ask(self, leases: list[int]) -> list[int]:
+    def _ask(self, leases: list[int]) -> tuple[list[int], list[int]]:
+        """Those that were cancelled, and the others that no longer count."""
         if time.monotonic() < self._silent_until:
-            return []
+            return [], []
         try:
-            return run(items.check_leases(self._session, leases))
+            requests = (pb.CheckLeasesRequest(leases=some) for some in items.hundreds(list(dict.fromkeys(leases))))
+            answers = [run(self._session.call("CheckLeases", request)) for request in requests]
         except Error as error:
             # Renewals already report a cluster that cannot be reached.
             if isinstance(error, Unsupported):
                 self._silent_until = time.monotonic() + _IF_TOO_OLD
-            return []
+            return [], []
+        return [it for answer in answers for it in answer.cancelled], [it for answer in answers for it in answer.lost]

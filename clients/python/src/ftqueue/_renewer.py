@@ -92,15 +92,15 @@ def main() -> None:
 def _keep(
     client: Client, held: dict[int, _Lease], worker: int, goes_on: Callable[[], bool], tell: Callable[..., None]
 ) -> None:
-    def cancelled(numbers: list[int]) -> None:
+    def ended(how: str, numbers: list[int]) -> None:
         for number in numbers:
             held.pop(number, None)
-        tell(cancelled=numbers)
+        tell(**{how: numbers})
 
     def received() -> dict[int, float]:
         return {number: lease.received for number, lease in held.copy().items()}
 
-    cancellations = Cancellations(client, received, cancelled, lambda numbers: tell(lost=numbers))
+    cancellations = Cancellations(client, received, lambda it: ended("cancelled", it), lambda it: ended("lost", it))
 
     warned = -math.inf
     while goes_on():

@@ -130,6 +130,7 @@ class Client(BaseClient):
     save = _blocking(flows.save)
     list_results = _blocking(flows.list_results)
     find_children = _blocking(flows.find_children)
+    send_signal = _blocking(flows.send_signal)
     cancel_flow = _blocking(flows.cancel_flow)
     retry_flow = _blocking(flows.retry_flow)
 
@@ -190,6 +191,7 @@ class AsyncClient(BaseClient):
     save = _awaited(flows.save)
     list_results = _awaited(flows.list_results)
     find_children = _awaited(flows.find_children)
+    send_signal = _awaited(flows.send_signal)
     cancel_flow = _awaited(flows.cancel_flow)
     retry_flow = _awaited(flows.retry_flow)
 

@@ -124,13 +124,63 @@ class Children:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Signal:
+    """A named value that was sent to a job.
+
+    Attributes:
+        number: It rises with each signal to one job, from 1.
+        sender: The name of the caller that sent it; empty without a callers file.
+    """
+
+    number: int
+    name: str
+    body: bytes
+    sender: str
+    send_time: datetime | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SignalWait:
+    """A job's wait for a signal, or for a time.
+
+    Attributes:
+        name: That of the signal; empty for a sleep.
+        end_time: When its timeout ends, if it has one.
+    """
+
+    name: str
+    state: Literal["waiting", "signalled", "timed_out"]
+    end_time: datetime | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Failure:
+    """The death of a job.
+
+    Attributes:
+        queue: Where it died. `id` is its id there.
+        error: Its last error.
+    """
+
+    queue: str
+    id: int
+    task: str
+    key: str
+    cause: Literal["failed", "expired", "cancelled"]
+    error: str
+    attempts: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Saved:
     """What a job has saved.
 
     Attributes:
-        version: That of its last save, from 1.
+        version: That of its last save, from 1. It is 0 if the job has only got signals.
         checkpoint: Only from `receive` and `get_item`.
         wait: It is not delivered while more children than this are live.
+        signals: Those that it has not read, by arrival. Only from `receive` and `get_item`.
+        wait_for: Its last wait for a signal or a time, until it saves a checkpoint.
     """
 
     version: int
@@ -138,6 +188,8 @@ class Saved:
     progress: Progress | None = None
     children: Children = Children()
     wait: int | None = None
+    signals: Sequence[Signal] = ()
+    wait_for: SignalWait | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -150,11 +202,16 @@ class ChildResult:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResultPage:
-    """A page of `list_results`, whether more follow, and the job's children as they are now."""
+    """A page of `list_results`, whether more follow, and the job's children as they are now.
+
+    Attributes:
+        first_failure: On the last page, the job's first dead child.
+    """
 
     results: Sequence[ChildResult]
     more: bool
     children: Children
+    first_failure: Failure | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -178,6 +235,7 @@ class Item:
         saved: Its checkpoint, progress and children; None if it has never saved.
         child: Another job has started it.
         parent: For a listed child, that job, if the caller can read its queue.
+        failure: For the job of a failure handler, the death that it is for.
     """
 
     id: int
@@ -207,6 +265,7 @@ class Item:
     saved: Saved | None = None
     child: bool = False
     parent: JobId | None = None
+    failure: Failure | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -283,6 +342,10 @@ class QueueSettings(TypedDict, total=False):
     """The same limit for any period. Give only one of the two."""
     rate_per_group: Rate | tuple[int, Seconds] | None
     """The same limit for each group. Jobs without a group are exempt. A count of 0 turns it off."""
+    exempt_wakes: bool
+    """A job that wakes from a wait does not count against `rate_per_group`."""
+    private_results: bool
+    """Only a caller with the permission `read` on this queue can start children in it, and so get their results."""
     max_leased_per_group: int
     """1 in a new queue, which keeps each group in order."""
     retry_delay: Seconds
@@ -324,6 +387,8 @@ class Policy:
     max_idle: float = 0
     key_window: float = 0
     dead_queue: str = ""
+    exempt_wakes: bool = False
+    private_results: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -345,6 +410,8 @@ class Queue:
     """How many of its jobs, in all states, are children."""
     waiting_parents: int = 0
     """How many of its delayed jobs wait for their children."""
+    waiting_for_signals: int = 0
+    """How many of its delayed jobs wait for a signal, or sleep."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

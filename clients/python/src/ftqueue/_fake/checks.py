@@ -26,6 +26,7 @@ _RANGES = {
     "priority": (-9, 9),
     "delay": (0, _YEAR),
     "ttl": (0.001, _YEAR),
+    "timeout": (0, _YEAR),
     "lease_duration": (1, _HALF_DAY),
     "max_attempts": (0, 1_000_000),
     "max_items": (0, 2**48 - 1),
@@ -96,6 +97,7 @@ def settings(request: pb.SetQueueRequest) -> None:
         require(is_whole or not rate.count, f"policy.{field}.period", "must be whole seconds, from 1 s to 366 days")
     if policy.HasField("rate") and policy.HasField("max_per_hour"):
         require(policy.max_per_hour == per_hour(policy.rate), "policy.max_per_hour", "differs from policy.rate")
+    require(all(1 <= len(it.encode()) <= 89 for it in request.on_failure), "on_failure", "needs names of 1 to 89 bytes")
     require(policy.dead_queue != request.queue, "policy.dead_queue", "is the queue itself")
     require(not (request.must_exist and request.must_be_new), "must_be_new", "is set as well as must_exist")
     for field in ("annotations", "remove_annotations"):

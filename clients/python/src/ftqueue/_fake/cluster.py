@@ -3,12 +3,15 @@
 import asyncio
 import contextlib
 import dataclasses
+import math
 import sys
 from collections.abc import Collection, Iterator
 from typing import Any, Self, TypedDict, Unpack
 
+from .._flows.pause import pause
 from .._flows.values import Ending
 from .._plain import convert, pb
+from .._plain.steps import run
 from .._tasks import outcome, results
 from .._tasks.app import App, redirect_apps
 from .._tasks.events import matches
@@ -82,7 +85,7 @@ class FakeCluster:
         return [view(each, "done") for each in self._replica.pushes.events if matches(pattern, each.item.topic)]
 
     def advance(self, time: Seconds) -> None:
-        """Moves the clock of delays, retries, rates and all that expires. It runs no job, and Python's clocks stay as they are."""
+        """Moves the clock of delays, sleeps, timeouts, retries, rates and all that expires. It runs no job, and Python's clocks stay as they are."""
         if not convert.seconds(time) >= 0:
             raise ValueError(f"the clock can only move forward, not by {time!r}")
         self._caller.flush()
@@ -138,7 +141,9 @@ class FakeCluster:
     def _next(self, queues: Collection[str], skip_delays: bool) -> Entry | None:
         store = self._store
         while not (entry := store.next_ready(queues)) and skip_delays:
-            if not (later := [time for time in map(store.allowed_at, store.waiting(queues)) if time > store.now]):
+            if not (
+                later := [time for time in map(store.allowed_at, store.waiting(queues)) if store.now < time < math.inf]
+            ):
                 break
             store.advance(min(later), polled=queues)
         return entry
@@ -192,7 +197,13 @@ class FakeCluster:
 
     def _release(self, job: Job, back: outcome.GiveBack) -> None:
         self._client.release(
-            [job.item], error=back.error, delay=back.delay, untried=back.untried, snooze=back.snooze, dead=back.dead
+            [job.item],
+            error=back.error,
+            delay=back.delay,
+            untried=back.untried,
+            snooze=back.snooze,
+            dead=back.dead,
+            not_begun=back.not_begun,
         )
 
     def _succeeded(self, job: Job) -> Error | None:
@@ -200,8 +211,9 @@ class FakeCluster:
         ending = job._ending or Ending()
         results = {job.item.lease: ending.result} if ending.result else {}
         try:
-            if ending.wait is not None:
-                self._client.save(job.item, ending.version + 1, wait=ending.wait)
+            if not ending.is_done:
+                if back := run(pause(self._client._session, job, ending)):
+                    self._release(job, back)
             else:
                 self._client.commit(
                     [job.item], job.follow_ups, publishes=job.events, siblings=job._siblings, results=results

@@ -38,6 +38,7 @@ class Queue:
                 getattr(policy, field.name).SetInParent()
         self.settings = pb.Queue(name=name, max_attempts=20, lease_duration={"seconds": 60}, policy=policy)
         self.policy = self.settings.policy
+        self._hide_unset()
         self.last_id = last_id
         # When a worker last used it, and when `keep_dead` was turned on.
         self.used = self.keeps_dead_since = now
@@ -57,6 +58,11 @@ class Queue:
         if len(texts) > 200 or sum(len(f"{key}{text}".encode()) for key, text in texts.items()) > 64 << 10:
             message = "a queue can have 200 annotations, with 64 KiB"
             raise Full(message, code="RESOURCE_EXHAUSTED", reason="ANNOTATIONS_FULL", outcome="executed")
+        handled = {
+            name for name in (*self.settings.on_failure, *request.on_failure) if request.on_failure.get(name, True)
+        }
+        checks.require(len(handled) <= 200, "on_failure", "can have 200 tasks")
+        self.settings.on_failure[:] = sorted(handled)
         self.settings.annotations.clear()
         self.settings.annotations.update(texts)
 
@@ -79,6 +85,7 @@ class Queue:
             policy.ClearField("rate")
         if not policy.rate_per_group.count:
             policy.ClearField("rate_per_group")
+        self._hide_unset()
         after = self._rates("group")
         self._paces = {
             name: pace
@@ -95,11 +102,20 @@ class Queue:
         for name, rate in self._rates(group).items():
             self._paces.setdefault(name, _Pace()).spend(rate, now)
 
+    def refund(self, group: str) -> None:
+        for name in self._rates(group).keys() & self._paces.keys():
+            self._paces[name].count = max(self._paces[name].count - 1, 0)
+
     def exceeds(self, sizes: list[int], more: int, more_bytes: int) -> bool:
         """Whether jobs of these sizes would grow, and end above a limit."""
         return (more > 0 and 0 < self.policy.max_items < len(sizes) + more) or (
             more_bytes > 0 and 0 < self.policy.max_bytes < sum(sizes) + more_bytes
         )
+
+    def _hide_unset(self) -> None:
+        for name in ("exempt_wakes", "private_results"):
+            if not getattr(self.policy, name):
+                self.policy.ClearField(name)
 
     def _rates(self, group: str) -> dict[str, pb.Rate]:
         policy, rates = self.policy, {}

@@ -21,7 +21,7 @@ class Replica:
         self.store = store = Store()
         self.pushes = Pushes(store)
         self.lock = threading.RLock()
-        # These run after each call that can have cancelled a running job.
+        # These run after each call, because it can have cancelled a running job.
         self.on_cancel: list[Callable[[], None]] = []
         self._answers: dict[tuple[str, int], tuple[Any, Any]] = {}
         self._looks: tuple[object, int] = (None, 0)
@@ -33,7 +33,12 @@ class Replica:
             "Ack": lambda it: {"lost": self._each(_leases(it), store.ack)},
             "Renew": lambda it: {"lost": self._each(_leases(it), lambda _: None)},
             "Release": self._release,
-            "CheckLeases": lambda it: {"cancelled": [lease for lease in it.leases if lease in store.cancelled]},
+            "CheckLeases": lambda it: {
+                "cancelled": [lease for lease in it.leases if lease in store.cancelled],
+                "lost": [lease for lease in it.leases if lease not in store.cancelled and not store.holder(lease)],
+            },
+            "SendSignal": lambda it: flows.send_signal(store, it),
+            "ChangeFlow": lambda it: flows.change_flow(store, it),
             "Save": lambda it: flows.save(store, self.pushes, it),
             "ListResults": lambda it: flows.list_results(store, it),
             "GetItem": self._get_item,
@@ -66,7 +71,11 @@ class Replica:
             raise unsupported(f"answer {method}")
         request = getattr(pb, f"{method}Request").FromString(data)
         with self.lock:
-            return bytes(pb.METHODS[method][1](**self._once(method, request)).SerializeToString())
+            answer = bytes(pb.METHODS[method][1](**self._once(method, request)).SerializeToString())
+            self.store.fire_handlers()
+            for check in self.on_cancel:
+                check()
+            return answer
 
     def _once(self, method: str, request: Any) -> Any:
         if hasattr(request, "request") and request.HasField("request"):
@@ -135,8 +144,6 @@ class Replica:
         checks.require(1 <= len(request.ids) <= 1000, "ids", "must have 1 to 1,000 numbers")
         wanted, action = pb.ItemFilter(states=request.states), _ACTIONS[request.action]
         changed = search.change(self.store, request.queue, action, request.ids, wanted, request.before_lease)
-        for check in self.on_cancel:
-            check()
         return {"changed": changed}
 
     def _get_item(self, request: pb.GetItemRequest) -> dict[str, Any]:
@@ -178,6 +185,7 @@ class Replica:
         queue.bytes = sum(entry.size for entry in entries)
         queue.children = sum(entry.item.child for entry in entries)
         queue.waiting_parents = sum(it.status == "waiting" and self.store.waits_for_children(it) for it in entries)
+        queue.waiting_for_signals = sum(entry.waits_for_signal for entry in entries)
         return queue
 
 

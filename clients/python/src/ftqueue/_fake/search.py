@@ -5,9 +5,8 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from .._plain import pb
-from .store import Entry, Store, unsupported
+from .store import CAUSES, Entry, Store, unsupported
 
-_CAUSES = ("", "failed", "expired", "cancelled")
 # By field of a filter: whether a job matches its value.
 _TESTS: dict[str, Callable[[Entry, pb.Item, Any], bool]] = {
     "states": lambda _, item, states: item.state in states,
@@ -19,7 +18,7 @@ _TESTS: dict[str, Callable[[Entry, pb.Item, Any], bool]] = {
     "headers": lambda _, item, headers: dict(headers).items() <= dict(item.headers).items(),
     "since_time": lambda _, item, time: item.push_time.ToMilliseconds() >= time.ToMilliseconds(),
     "before_time": lambda _, item, time: item.push_time.ToMilliseconds() < time.ToMilliseconds(),
-    "cause": lambda entry, _, cause: entry.cause == _CAUSES[cause],
+    "cause": lambda entry, _, cause: entry.cause == CAUSES[cause],
     "source_queue": lambda _, item, queue: item.HasField("source") and queue in ("", item.source.queue),
     "source_ids": lambda _, item, ids: item.source.id in ids,
     "parent": lambda _, item, parent: item.parent == parent,
@@ -68,12 +67,14 @@ def change(
         elif action == "cancel" and entry.status != "dead":
             if entry.status == "leased":
                 store.cancelled.add(entry.item.lease)
-            store.kill(entry, "cancelled")
             entry.item.last_error = "cancelled"
+            store.kill(entry, "cancelled")
         elif action != "cancel" and entry.status == "dead":
             entry.item.attempts, entry.expiry, entry.cause = 0, math.inf, ""
             entry.item.ClearField("expire_time")
             store.make_ready(entry)
+        elif action == "retry_now" and entry.waits_for_signal and not entry.item.saved.wait_for.name:
+            entry.item.saved.wait_for.state = pb.SignalWait.STATE_TIMED_OUT
         elif action == "retry_now" and entry.status == "waiting" and entry.due > store.now:
             entry.due, entry.place = store.now, min(entry.place, (store.now, entry.place[1]))
         else:

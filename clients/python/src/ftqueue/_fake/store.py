@@ -7,10 +7,14 @@ import itertools
 import math
 import time
 from collections.abc import Collection, Iterable
+from typing import Any
 
+from .._flows.values import ON_FAILURE
 from .._plain import convert, pb
 from ..errors import LeaseLost, NotFound
 from .queue import Queue
+
+CAUSES = ("", "failed", "expired", "cancelled")
 
 
 def unsupported(what: str) -> NotImplementedError:
@@ -24,6 +28,9 @@ class Entry:
     Attributes:
         status: `waiting`, `leased` or `dead` in a queue. Otherwise `done`, `moved` as a dead letter, `removed` or `skipped`.
         is_outdated: A job with `replace` has come while it ran, so it gets no further attempt.
+        deadline: When its wait for a signal times out.
+        is_woken: Its next or present delivery follows a wait.
+        failure: Its death, until a handler has it.
     """
 
     new: pb.NewItem
@@ -42,6 +49,14 @@ class Entry:
     children: "list[Entry]" = dataclasses.field(default_factory=list)
     results: list[bytes] = dataclasses.field(default_factory=list)
     allows_siblings: bool = False
+    deadline: float = math.inf
+    signals_so_far: int = 0
+    is_woken: bool = False
+    failure: pb.Failure | None = None
+
+    @property
+    def waits_for_signal(self) -> bool:
+        return self.status == "waiting" and self.item.saved.wait_for.state == pb.SignalWait.STATE_WAITING
 
     @property
     def is_stored(self) -> bool:
@@ -119,7 +134,9 @@ class Store:
     def state(self, entry: Entry) -> str:
         if entry.status != "waiting":
             return "dead" if entry.status == "moved" else entry.status
-        return "delayed" if entry.due > self.now or self.waits_for_children(entry) else "ready"
+        return (
+            "delayed" if entry.due > self.now or entry.waits_for_signal or self.waits_for_children(entry) else "ready"
+        )
 
     def show(self, entry: Entry) -> pb.Item:
         item = pb.Item(state=convert.state(self.state(entry)), task=entry.item.headers.get("task"))  # type: ignore[arg-type]
@@ -144,6 +161,9 @@ class Store:
         """Moves the clock, while a worker waits at the queues in `polled`. Call it also after a change of settings."""
         self.now = to
         self.use(polled)
+        for entry in self.entries:
+            if entry.deadline <= to and entry.item.saved.wait_for.state == pb.SignalWait.STATE_WAITING:
+                entry.item.saved.wait_for.state = pb.SignalWait.STATE_TIMED_OUT
         for name, queue in list(self.queues.items()):
             policy, entries = queue.policy, self.of_queue(name)
             is_idle = 0 < policy.max_idle.seconds <= to - queue.used and all(it.status != "leased" for it in entries)
@@ -158,19 +178,24 @@ class Store:
                     self.remove(entry)
             if is_idle:
                 self._used_ids = max(self._used_ids, self.queues.pop(name).last_id)
+        self.fire_handlers()
 
     def use(self, queues: Iterable[str]) -> None:
         for name in self.queues.keys() & queues:
             self.queues[name].used = self.now
 
     def waiting(self, queues: Collection[str]) -> list[Entry]:
-        """The jobs that wait only for their turn, or for a time."""
+        """The jobs that wait only for their turn, for a time, or for a signal."""
         served = {name for name, queue in self.queues.items() if name in queues and not queue.settings.paused}
         found = [each for each in self.entries if each.status == "waiting" and each.item.queue in served]
         return [each for each in found if not self.waits_for_children(each)]
 
     def allowed_at(self, entry: Entry) -> float:
-        return max(entry.due, self.queues[entry.item.queue].allows_at(entry.item.group))
+        by_rate = self.queues[entry.item.queue].allows_at(self._rated_group(entry))
+        return max(entry.due, by_rate, entry.deadline if entry.waits_for_signal else 0)
+
+    def _rated_group(self, entry: Entry) -> str:
+        return "" if entry.is_woken and self.queues[entry.item.queue].policy.exempt_wakes else entry.item.group
 
     def next_ready(self, queues: Collection[str]) -> Entry | None:
         """Among the next jobs of these queues, by priority and then by time."""
@@ -180,7 +205,7 @@ class Store:
 
     def lease(self, entry: Entry, seconds: int = 0) -> pb.Item:
         queue = self.queues[entry.item.queue]
-        queue.spend(entry.item.group, self.now)
+        queue.spend(self._rated_group(entry), self.now)
         queue.turns[entry.item.group] = next(self._places)
         self.last_lease += 1
         entry.status, entry.item.lease = "leased", self.last_lease
@@ -193,9 +218,11 @@ class Store:
         )
         return item
 
-    def wait(self, entry: Entry, live: int) -> None:
-        entry.item.saved.wait, entry.item.attempts = live, 0
+    def wait(self, entry: Entry) -> None:
+        entry.item.attempts = 0
         self.make_ready(entry)
+        entry.is_woken = True
+        self.advance(self.now)
 
     def ack(self, entry: Entry) -> None:
         entry.status, queue = "done", self.queues[entry.item.queue]
@@ -207,6 +234,10 @@ class Store:
         item, queue = entry.item, self.queues[entry.item.queue]
         policy, queue.used = queue.policy, self.now
         item.attempts -= request.untried
+        if request.untried and request.not_begun and not request.snooze:
+            queue.refund(self._rated_group(entry))
+        else:
+            entry.is_woken = False
         item.last_error = request.error.encode()[:1000].decode(errors="ignore") or item.last_error
         if entry.is_outdated:
             self.remove(entry)
@@ -230,6 +261,23 @@ class Store:
 
     def kill(self, entry: Entry, cause: str) -> None:
         entry.status, entry.cause, entry.died = "dead", cause, self.now
+        entry.failure = None if entry.item.HasField("failure") else self.failure_of(entry)
+
+    def failure_of(self, entry: Entry) -> pb.Failure:
+        item = entry.item
+        same = {name: getattr(item, name) for name in ("queue", "id", "key", "attempts")}
+        cause: Any = CAUSES.index(entry.cause)
+        return pb.Failure(task=item.headers.get("task"), cause=cause, error=item.last_error, **same)
+
+    def fire_handlers(self) -> None:
+        """Also for earlier deaths: in production the workers have declared long ago, but a test runs them last."""
+        for entry in [each for each in self.entries if each.failure and each.status in ("dead", "moved")]:
+            failure, queue = entry.failure, self.queues.get(entry.item.queue)
+            if failure and queue and failure.task in queue.settings.on_failure:
+                headers = {**entry.item.headers, "task": failure.task + ON_FAILURE}
+                handler, entry.failure = self.new_entry(pb.NewItem(body=entry.item.body, headers=headers), ""), None
+                handler.item.failure.CopyFrom(failure)
+                self.add(failure.queue, handler)
 
     def remove(self, entry: Entry) -> None:
         entry.status = "removed"
@@ -246,26 +294,25 @@ class Store:
         closed = {group for group, count in leases.items() if 0 < most <= count}
         # In a group that runs in order, a job that waits for its retry holds up the others.
         closed |= {each.item.group for each in waiting if most == 1 and each.deliveries and each.due > self.now}
-        groups = {each.item.group for each in waiting} - (closed - {""})
-        groups = {group for group in groups if queue.allows_at(group) <= self.now}
         return min(
-            (each for each in waiting if each.due <= self.now and each.item.group in groups),
+            (each for each in waiting if self.allowed_at(each) <= self.now and each.item.group not in closed - {""}),
             key=lambda it: (-it.item.priority, leases[it.item.group], queue.turns[it.item.group], it.place),
             default=None,
         )
 
     def _expire(self, entry: Entry) -> None:
         if entry.status == "waiting" and entry.expiry <= self.now:
-            self.kill(entry, "expired")
-            entry.died, last = max(entry.expiry, entry.pushed), entry.item.last_error
+            last = entry.item.last_error
             entry.item.last_error = f"expired; last error: {last}" if last else "expired"
+            self.kill(entry, "expired")
+            entry.died = max(entry.expiry, entry.pushed)
 
     def _move_dead(self, entry: Entry, target: str) -> None:
         if target not in self.queues or entry.parent or entry.children:
             return
         if self.queues[target].exceeds([each.size for each in self.of_queue(target)], 1, entry.size):
             return
-        letter = dataclasses.replace(entry, item=copy.deepcopy(entry.item), expiry=math.inf)
+        letter = dataclasses.replace(entry, item=copy.deepcopy(entry.item), expiry=math.inf, failure=None)
         item, entry.status = letter.item, "moved"
         if not item.HasField("source"):
             item.source.queue, item.source.id = item.queue, item.id

@@ -20,10 +20,10 @@ def leave(job: Job, _: object, error: BaseException | None, __: object) -> bool:
         return False
     flow.saver.quiet()
     job._progress = flow.saver.progress
-    if error is None or (wait := flow.wait_after(error)) is None:
+    if error is None or (ending := flow.ending_after(error)) is None:
         return False
     job.follow_ups, job.events, job._siblings = {}, {}, {}
-    job._ending = Ending(flow.saver.version, wait)
+    job._ending = ending
     return True
 
 

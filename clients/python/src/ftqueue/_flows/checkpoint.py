@@ -1,10 +1,15 @@
 """The log of a parent's calls, and how values are written in it and in results."""
 
+import contextlib
 import copy
 import json
+import time
+from collections.abc import Callable
 from typing import Any
 
+from .._json.load import MISFITS
 from .._json.notes import to_text
+from .._json.tags import tagged, untagged
 from .._tasks.arguments import RETURNED, TYPED, ReturnCodec
 from .._tasks.job import FlowError
 from .values import MAX_SAVED
@@ -14,43 +19,98 @@ _FORMAT = 1
 _ADVICE = "Each run must make the same calls. After a deploy, roll back and retry the job"
 
 
-class Log:
-    """The entries of earlier runs, and how far this run has come in them."""
+class Mismatch(FlowError):
+    """The run does not fit the checkpoint. That is a mistake only if the same code has written it."""
 
-    def __init__(self, checkpoint: bytes) -> None:
+
+class Log:
+    """The entries of earlier runs, and how far this run has come in them. `code` gives this program's fingerprint.
+
+    Attributes:
+        size: The bytes of the latest checkpoint.
+    """
+
+    def __init__(self, checkpoint: bytes, code: Callable[[], str]) -> None:
         entries = parse(checkpoint)
-        if entries is None:
-            raise FlowError(f"the code changed: the checkpoint has another format. {_ADVICE}")
-        self._entries, self._cursor = entries, 0
+        self._is_foreign, self._entries, self._cursor = entries is None, entries or [], 0
+        self._checkpoint, self._code, self.size = checkpoint, code, len(checkpoint)
+        whole = to_object(checkpoint)
+        self._writer, since, kept = whole.get("code"), whole.get("mismatch"), whole.get("kept")
+        self.mismatch = since if type(since) is int and 0 < since < 1 << 53 else None
+        # The steps that have followed a join which is judged again.
+        self._kept = [it for it in kept if type(it) is dict] if isinstance(kept, list) else []
 
     @property
     def is_behind(self) -> bool:
-        return self._cursor < len(self._entries)
+        return self._is_foreign or self._cursor < len(self._entries)
+
+    @property
+    def is_own(self) -> bool:
+        return self._writer == self._code()
+
+    @property
+    def has_step(self) -> bool:
+        return any(entry.get("call") == "step" for entry in self._entries)
 
     def take(self, call: str, name: str) -> Entry:
         """The entry of this call. A new one has only `call` and `name`, and joins the log when it is first written."""
         new = {"call": call, "name": name}
         if not self.is_behind:
-            return new
-        entry = self._entries[self._cursor]
-        if title(entry) != title(new):
+            if kept := next((it for it in self._kept if title(it) == title(new)), None):
+                self._kept.remove(kept)
+                self._append(kept)
+            return kept or new
+        if self._is_foreign or title(entry := self._entries[self._cursor]) != title(new):
             raise self.changed(f"calls {title(new)}")
         self._cursor += 1
         return entry
 
-    def changed(self, does: str) -> FlowError:
-        before = title(self._entries[self._cursor])
-        return FlowError(f"the code changed: this run {does} where an earlier run called {before}. {_ADVICE}")
+    def has(self, entry: Entry) -> bool:
+        return bool(self._cursor) and self._entries[self._cursor - 1] is entry
 
-    def write(self, entry: Entry) -> bytes:
-        """The checkpoint, with this entry as its last."""
-        if not self._entries or self._entries[-1] is not entry:
-            self._entries.append(entry)
-            self._cursor += 1
-        checkpoint = to_bytes({"flow": _FORMAT, "log": self._entries})
+    def reopen(self) -> bool:
+        """Makes the present entry the last, if only steps follow it. Those keep their values."""
+        later = self._entries[self._cursor :]
+        if any(entry.get("call") != "step" for entry in later):
+            return False
+        self._kept += later
+        del self._entries[self._cursor :]
+        return True
+
+    def changed(self, does: str) -> FlowError:
+        if self._is_foreign:
+            return Mismatch(f"the code changed: the checkpoint has another format. {_ADVICE}")
+        before = title(self._entries[self._cursor])
+        return Mismatch(f"the code changed: this run {does} where an earlier run called {before}. {_ADVICE}")
+
+    def write(self, entry: Entry | None = None, least: int = 0) -> bytes:
+        """The checkpoint, with this entry as its last, and padded to `least` bytes."""
+        if entry is not None and not self.has(entry):
+            self._append(entry)
+        self._writer, self.mismatch = self._code(), None
+        kept = {"kept": self._kept} if self._kept else {}
+        checkpoint = to_bytes({"flow": _FORMAT, "code": self._writer, "log": self._entries, **kept})
         if len(checkpoint) > MAX_SAVED:
-            raise FlowError(f"with {title(entry)} the checkpoint has {len(checkpoint):,} bytes, but it can have 64 KiB")
+            what = title(entry or self._entries[-1])
+            raise FlowError(f"with {what} the checkpoint has {len(checkpoint):,} bytes, but it can have 64 KiB")
+        checkpoint = checkpoint.ljust(min(least, MAX_SAVED))
+        self.size = len(checkpoint)
         return checkpoint
+
+    def with_mismatch(self, *, timed_out: bool) -> bytes | None:
+        """The checkpoint as it came, with the present time. None if it has no room for that."""
+        whole = to_object(self._checkpoint)
+        match whole:
+            case {"log": [*_, {"call": "wait" | "sleep"} as last]} if timed_out and "value" not in last:
+                last["timed_out"] = True
+        with contextlib.suppress(ValueError):
+            if whole and len(checkpoint := to_bytes(whole | {"mismatch": int(time.time())})) <= MAX_SAVED:
+                return checkpoint
+        return None
+
+    def _append(self, entry: Entry) -> None:
+        self._entries.append(entry)
+        self._cursor += 1
 
 
 def parse(checkpoint: bytes) -> list[Entry] | None:
@@ -77,14 +137,33 @@ def pack(codec: ReturnCodec, value: object, of: str) -> Entry:
     return to_object(body) | ({"typed": headers[TYPED]} if headers else {})
 
 
+def keep(entry: Entry, codec: ReturnCodec, value: object) -> None:
+    """`pack` for a value that only this job reads. So common classes need no annotation."""
+    try:
+        fields = pack(codec, value, title(entry))
+    except FlowError as error:
+        try:
+            plain, tags = tagged(value)
+            fields = {RETURNED: json.loads(to_text(plain)), "tags": tags}
+        except MISFITS:
+            raise error from None
+        if not tags:
+            raise
+    for name in ("typed", "tags"):
+        entry.pop(name, None)
+    entry |= fields
+
+
 def unpack(codec: ReturnCodec | None, fields: Entry, of: str) -> Any:
     # A change that the function makes to the value must not reach the next checkpoint.
     value = copy.deepcopy(fields.get(RETURNED))
     headers = {TYPED: typed} if isinstance(typed := fields.get("typed"), str) else {}
     try:
+        if "tags" in fields:
+            return untagged(value, fields["tags"])
         return codec.decode({RETURNED: value}, headers)[RETURNED] if codec else value
-    except ValueError as error:
-        raise FlowError(f"the value of {of} does not fit its annotation: {error}") from error.__cause__
+    except (*MISFITS, LookupError) as error:
+        raise Mismatch(f"the value of {of} does not fit its annotation: {error}") from error.__cause__
 
 
 def to_bytes(plain: object) -> bytes:

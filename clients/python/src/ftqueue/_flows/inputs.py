@@ -9,7 +9,9 @@ from .._plain import convert
 from .._tasks import limits
 from .._tasks.job import FlowError
 from ..values import NewItem
-from .checkpoint import Entry, title
+from .checkpoint import Entry, Mismatch, title
+from .fields import Fields
+from .protocols import NewChild
 
 _LEAST_CHECKED = 1000
 # The rest of a request is for the checkpoint and the headers of hooks.
@@ -20,6 +22,10 @@ class Child(NamedTuple):
     queue: str
     task: str
     item: NewItem
+
+    @classmethod
+    def of(cls, new: NewChild[Any]) -> "Child":
+        return cls(new._task.queue, new._task.name, new._task._item(new._args, new._kwargs))
 
 
 class Input:
@@ -41,7 +47,7 @@ class Input:
         self._entry, self._given, self._make = entry, given, make
         self._rest = iter(given if isinstance(given, Iterable) else given(0))
         if "sent" not in entry:
-            entry.update(sent=0, checked=max(window, _LEAST_CHECKED), head="", last="", ended=False)
+            entry.update(sent=0, checked=max(window, _LEAST_CHECKED), head="", last="", ended=False, fields=[0, "", ""])
         self._check()
         self.next = self._read()
         if isinstance(given, Sized) and entry.setdefault("total", len(given)) != len(given):
@@ -63,16 +69,25 @@ class Input:
         return taken
 
     def _check(self) -> None:
-        sent, head = self._entry["sent"], ""
+        sent, head, last = self._entry["sent"], Fields(), Fields()
+        match self._entry.get("fields"):
+            # A worker of 0.5.0 writes none, and does not update them. Then only the count is checked.
+            case [count, *texts] if count == sent and len(texts) == 2:
+                earlier = [Fields(text) for text in texts]
+            case _:
+                earlier = [Fields(), Fields()]
         checked = min(sent, self._entry["checked"])
         for _ in range(checked):
-            head = _hash(self._read_sent(), head)
-        if head != self._entry["head"]:
-            raise self._differs(f"one of its first {checked} elements has changed")
+            _add(head, self._read_sent())
+        if path := head.difference(earlier[0]):
+            raise self._differs(f"one of its first {checked} elements has changed, in {path:.200}")
         if sent > checked:
             self._rest = self._from(sent - 1, at=checked)
-            if _hash(self._read_sent()) != self._entry["last"]:
-                raise self._differs(f"its element {sent - 1} has changed")
+            _add(last, self._read_sent())
+            if path := last.difference(earlier[1]):
+                raise self._differs(f"its element {sent - 1} has changed, in {path:.200}")
+        # Further children continue these, which can have new fields.
+        self._entry["fields"] = [sent, str(head), str(last)]
 
     def _from(self, start: int, at: int) -> Iterator[Any]:
         given = self._given
@@ -90,20 +105,30 @@ class Input:
 
     def _differs(self, how: str) -> FlowError:
         advice = "Build it from the job's arguments and the values of steps, in a fixed order"
-        return FlowError(f"{title(self._entry)}: the input differs from that of an earlier run: {how}. {advice}")
+        return Mismatch(f"{title(self._entry)}: the input differs from that of an earlier run: {how}. {advice}")
 
 
 def counted(entry: Entry, children: list[Child]) -> Entry:
     """The entry once these children are sent too."""
-    head = entry["head"]
+    if not children:
+        return entry
+    sent, head = entry["sent"] + len(children), entry["head"]
+    fields, last = Fields(entry["fields"][1]), Fields()
     for child in children[: max(entry["checked"] - entry["sent"], 0)]:
         head = _hash(child, head)
-    last = _hash(children[-1]) if children else entry["last"]
-    return entry | {"sent": entry["sent"] + len(children), "head": head, "last": last}
+        _add(fields, child)
+    if sent > entry["checked"]:
+        _add(last, children[-1])
+    return entry | {"sent": sent, "head": head, "last": _hash(children[-1]), "fields": [sent, str(fields), str(last)]}
+
+
+def _add(fields: Fields, child: Child) -> None:
+    # Not the options: a due time or a trace id differs in each run.
+    fields.add(child.task, child.item.body)
 
 
 def _hash(child: Child, before: str = "") -> str:
-    # Not the options: a due time or a trace id differs in each run.
+    """What a worker of 0.5.0 checks. It can get the job during an upgrade or after a rollback."""
     body = child.item.body
     data = f"{before} {child.task} ".encode() + (body.encode() if isinstance(body, str) else body)
     return hashlib.blake2b(data, digest_size=8).hexdigest()

@@ -4,7 +4,7 @@ import bisect
 import dataclasses
 import logging
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
 from .._plain.steps import Steps
@@ -12,15 +12,16 @@ from .._tasks.arguments import ReturnCodec
 from .._tasks.hooks import Send, around_send
 from .._tasks.job import FlowError, Job, Reject
 from .._tasks.task import Task
-from ..values import Children, ChildResult, NewItem
-from .checkpoint import Entry, pack, title, to_object, unpack
-from .flow import Flow
+from ..values import ChildResult, Failure, NewItem, ResultPage
+from .checkpoint import Entry, Mismatch, keep, title, to_object, unpack
 from .inputs import Child, Input, counted
-from .protocols import Spawnable
-from .values import LABEL, Inputs, Joined, SpawnOptions
+from .protocols import NewChild, Spawnable, Spawned
+from .values import LABEL, Ending, Joined, SpawnOptions
+from .waiter import Waiter
 
 log = logging.getLogger("ftqueue")
 _WINDOW = 10_000
+_OF_A_PARENT = re.compile(r"[0-9]+ of its children failed")
 _LABELS = re.compile(r"([0-9]{1,19})(\+?)")
 
 
@@ -28,21 +29,20 @@ class ChildrenFailed(FlowError, Reject):
     """The fault is not in the parent's code, so the log has no traceback, and its task is not slowed down."""
 
 
-class Parent(Flow):
+class Parent(Waiter):
     def __init__(self, task: Task[Any], job: Job) -> None:
         super().__init__(task, job)
-        # The labels that the next join covers, and whether it covers a spawn at all.
+        # The labels that the next join covers, and the names of their spawns.
         self._labels = range(0)
-        self._must_join = False
+        self._spawns: list[str] = []
         # From which label on each codec reads the results.
         self._codecs: list[tuple[int, ReturnCodec | None]] = []
         self._previous: Entry = {"through": 0, "bad": 0}
         self._needs_results = False
 
-    def spawn(self, name: str, task: Spawnable, inputs: Inputs, options: SpawnOptions) -> Steps[None]:
+    def spawn(self, name: str, task: Spawnable | None, inputs: Any, options: SpawnOptions) -> Steps[None]:
         with self._calling("spawn", name) as entry:
-            self._codecs.append((self._labels.stop, task._return_codec))
-            yield from self._send(entry, self._input(entry, inputs, _maker(task), options), options)
+            yield from self._send(entry, self._input(entry, inputs, self._maker(task), options), options)
 
     def spawn_children(self, name: str, children: list[Child], options: SpawnOptions) -> Steps[None]:
         """`spawn` for jobs of any tasks."""
@@ -50,11 +50,14 @@ class Parent(Flow):
             self._codecs += enumerate((self._codec_of(child.task) for child in children), self._labels.stop)
             yield from self._send(entry, self._input(entry, children, lambda child: child, options), options)
 
-    def join(self, allow_failures: bool) -> Steps[Joined]:
+    def join(self, allow_failures: bool, spawns: Sequence[Spawned[Any]] = ()) -> Steps[Joined]:
         with self._calling("join", "") as entry:
+            if spawns and [getattr(it, "name", None) for it in spawns] != self._spawns:
+                raise FlowError(f"this join covers the spawns {self._spawns}: give it all of them in order, or none")
+            yield from self._reconsider(entry)
             is_new, labels = "failed" not in entry, self._labels
             if is_new and self.saver.children.live:
-                yield from self._wait(0)
+                yield from self._wait(Ending(wait=0))
             through, got = self._previous["through"], 0
             found: dict[int, Any] = {}
             of_siblings: list[Any] = []
@@ -72,41 +75,45 @@ class Parent(Flow):
                     break
             if is_new:
                 entry["through"] = through
-                yield from self._judge(entry, page.children, len(labels) - got, allow_failures)
-            elif len(labels) - got > entry["failed"]:
+                yield from self._judge(entry, page, len(labels) - got, allow_failures)
+            skipped = self._newly_skipped(entry.get("skipped", 0))
+            if len(labels) - got > entry["failed"] + skipped:
                 raise FlowError("results that an earlier run has joined are lost: see `ftqueue check-bodies`")
             self._needs_results |= bool(labels)
             self._joined(entry)
             missing = [at for at, label in enumerate(labels) if label not in found]
-            return Joined([*map(found.get, labels), *of_siblings], failed=entry["failed"], missing=missing)
+            return Joined(
+                [*map(found.get, labels), *of_siblings], failed=entry["failed"], missing=missing, skipped=skipped
+            )
 
     def fold(
         self,
         name: str,
-        task: Spawnable,
-        inputs: Inputs,
+        task: Spawnable | None,
+        inputs: Any,
         initial: Any,
         function: Callable[[Any, Any], Any],
         allow_failures: bool,
         options: SpawnOptions,
     ) -> Steps[Any]:
         with self._calling("fold", name) as entry:
-            if self._must_join or not options.get("results", True):
+            if self._spawns or not options.get("results", True):
                 raise FlowError(f"{title(entry)} needs results, and a join of all earlier spawns")
             codec = self._codec(function)
-            self._codecs.append((self._labels.stop, task._return_codec))
             if "through" not in entry:
-                entry.update(pack(codec, initial, title(entry)), through=self._previous["through"], got=0)
+                keep(entry, codec, initial)
+                entry.update(through=self._previous["through"], got=0)
                 if self._needs_results:
                     log.warning("%r keeps all results of %s, because it follows a join", self._job, title(entry))
-            source = self._input(entry, inputs, _maker(task), options)
-            counts = None if "failed" in entry else (yield from self._absorb(entry, codec, function))
+            source = self._input(entry, inputs, self._maker(task), options)
+            yield from self._reconsider(entry)
+            last = None if "failed" in entry else (yield from self._absorb(entry, codec, function))
             sent = entry["sent"]
             yield from self._send(entry, source, options)
             if entry["sent"] > sent:
-                yield from self._wait(0)
-            if counts:
-                yield from self._judge(entry, counts, sent - entry["got"], allow_failures)
+                yield from self._wait(Ending(wait=0))
+            if last:
+                yield from self._judge(entry, last, sent - entry["got"], allow_failures)
             self._joined(entry)
             return unpack(codec, entry, title(entry))
 
@@ -117,10 +124,10 @@ class Parent(Flow):
             raise FlowError(f"the function returned during {title(self._current)}: an await is missing")
         if self._failed and self._failed["call"] != "step":
             raise self._went_on(self._failed)
-        if self._must_join:
+        if self._spawns:
             yield from self.join(allow_failures=False)
         if self._log.is_behind:
-            raise self._log.changed("returns")
+            self._fail(self._log.changed("returns"))
         if self.saver.children.total:
             yield from self._hand_over()
 
@@ -131,7 +138,7 @@ class Parent(Flow):
         if not isinstance(window, int) or window < 1:
             raise FlowError(f"the window of {title(entry)} must be at least 1, not {window!r}")
         if entry.setdefault("results", results) != results:
-            raise FlowError(f"the code changed: an earlier run called {title(entry)} with results={not results}")
+            raise Mismatch(f"the code changed: an earlier run called {title(entry)} with results={not results}")
         return Input(entry, given, make, window)
 
     def _send(self, entry: Entry, source: Input, options: SpawnOptions) -> Steps[None]:
@@ -140,13 +147,13 @@ class Parent(Flow):
         most = entry["sent"] + window - self.saver.children.live
         while not entry["ended"]:
             if source.next and entry["sent"] >= most:
-                yield from self._wait(window // 2)
+                yield from self._wait(Ending(wait=window // 2))
             label = first + entry["sent"] if entry["results"] else None
             before, taken = entry.copy(), source.take(most - entry["sent"])
             fields = {"children": self._prepare(taken, label), "allow_siblings": options.get("siblings", False)}
             yield from self._save(entry, smaller=self._halves(entry, before, taken, fields), **fields)
         self._labels = range(self._labels.start, first + (entry["sent"] if entry["results"] else 0))
-        self._must_join = True
+        self._spawns.append(entry["name"])
 
     def _halves(self, entry: Entry, before: Entry, taken: list[Child], fields: Entry) -> Iterator[Entry]:
         """The fields of a save with the first half of these children, with the first quarter, and so on."""
@@ -169,8 +176,8 @@ class Parent(Flow):
         with around_send(self._task._app._hooks, send) as whole:
             return {queue: whole}
 
-    def _absorb(self, entry: Entry, codec: ReturnCodec, function: Callable[[Any, Any], Any]) -> Steps[Children]:
-        """Folds the results that have arrived. Returns the counts at the moment when there were no more."""
+    def _absorb(self, entry: Entry, codec: ReturnCodec, function: Callable[[Any, Any], Any]) -> Steps[ResultPage]:
+        """Folds the results that have arrived. Returns the last page."""
         labels = range(self._labels.stop, self._labels.stop + entry["sent"])
         while True:
             page = yield from self._judged(self.saver.results(entry["through"]))
@@ -180,12 +187,12 @@ class Parent(Flow):
                     for _, value, siblings in self._read(page.results, labels):
                         total = function(total, value)
                         entry["got"] += 1 - siblings
-                entry.pop("typed", None)
-                entry.update(pack(codec, total, title(entry)), through=page.results[-1].number)
+                keep(entry, codec, total)
+                entry["through"] = page.results[-1].number
                 yield from self._save(entry, drop_results_through=0 if self._needs_results else entry["through"])
             if not page.more:
-                counts: Children = page.children
-                return counts
+                last: ResultPage = page
+                return last
 
     def _read(self, results: Iterable[ChildResult], labels: range) -> Iterator[tuple[int | None, Any, int]]:
         """For each result of these children: its label or None for a sibling, its value, and its count of siblings."""
@@ -203,29 +210,67 @@ class Parent(Flow):
     def _codec_of(self, name: str) -> ReturnCodec | None:
         return task._return_codec if (task := self._task._app.tasks.get(name)) else None
 
-    def _judge(self, entry: Entry, counts: Children, missing: int, allow_failures: bool) -> Steps[None]:
+    def _reconsider(self, entry: Entry) -> Steps[None]:
+        """Forgets a verdict if failed children were retried since."""
+        counts = self.saver.children
+        if entry.get("failed") and (counts.live or counts.failed < entry["bad"]) and self._log.reopen():
+            for name in ("failed", "bad", "skipped"):
+                entry.pop(name, None)
+            # Otherwise a child that dies again, beside one that succeeds, could bring the old verdict back.
+            yield from self._save(entry)
+
+    def _judge(self, entry: Entry, last: ResultPage, missing: int, allow_failures: bool) -> Steps[None]:
+        counts = last.children
         if counts.live:
-            yield from self._wait(0)
+            yield from self._wait(Ending(wait=0))
         ended_badly = counts.failed - self._previous["bad"]
-        if (failed := max(missing, ended_badly, 0)) and not allow_failures:
+        failed = max(max(missing, ended_badly) - self._newly_skipped(counts.skipped), 0)
+        if failed and not allow_failures:
             why = f"{counts.dead} dead, {counts.removed} removed, {counts.skipped} skipped because of their keys"
             if missing > ended_badly:
                 why += f"; {missing} without a result. If their workers only ack, spawn with results=False"
-            raise ChildrenFailed(f"{failed} of its children failed: {why}")
-        entry.update(bad=counts.failed, failed=failed)
+            raise ChildrenFailed(f"{failed} of its children failed: {why}{_first(last.first_failure)}")
+        entry.update(bad=counts.failed, skipped=counts.skipped, failed=failed)
         yield from self._save(entry)
 
+    def _newly_skipped(self, skipped: int) -> int:
+        before = self._previous["skipped"] if "skipped" in self._previous else min(skipped, self._previous["bad"])
+        return max(skipped - int(before), 0)
+
     def _joined(self, entry: Entry) -> None:
-        self._previous, self._must_join = entry, False
+        self._previous, self._spawns = entry, []
         self._labels = range(self._labels.stop, self._labels.stop)
         self._codecs.clear()
 
+    def _maker(self, task: Spawnable | None) -> Callable[[Any], Child]:
+        """For one spawn. Its first child tells how to read the results, because a later run skips most others."""
+        first: Spawnable | None = None
 
-def _maker(task: Spawnable) -> Callable[[Mapping[str, Any]], Child]:
-    def make(arguments: Mapping[str, Any]) -> Child:
-        try:
-            return Child(task.queue, task.name, task._item((), arguments))
-        except TypeError as error:
-            raise FlowError(str(error)) from None
+        def make(given: Any) -> Child:
+            nonlocal first
+            child = NewChild(task, (), given) if task else given
+            if not isinstance(child, NewChild):
+                raise FlowError(f"expected what task.child(…) returns, not a {type(given).__name__}")
+            if not first:
+                first = child._task
+                self._codecs.append((self._labels.stop, first._return_codec))
+            if child._task.name != first.name:
+                raise FlowError(f"one spawn cannot start both {first.name} and {child._task.name}: make two")
+            try:
+                return Child.of(child)
+            except TypeError as error:
+                raise FlowError(str(error)) from None
 
-    return make
+        return make
+
+
+def _first(failure: Failure | None) -> str:
+    """The cluster keeps 1,000 bytes of an error. The first cause is at the start of a leaf's, and at the end of a parent's."""
+    if not failure:
+        return ""
+    error = failure.error.encode()
+    if not _OF_A_PARENT.match(failure.error):
+        error = error[:450]
+    elif len(error) > 650:
+        error = error[:45] + b" ... " + error[-600:]
+    return f"; first {failure.task or 'job':.100} {failure.id}: {error.decode(errors='ignore')}"

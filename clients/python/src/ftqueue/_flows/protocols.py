@@ -1,12 +1,15 @@
 """What `Job` needs of a task and of a flow, which both need `Job`."""
 
-from collections.abc import Callable, Mapping
-from typing import Any, Protocol
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Generic, Protocol, TypeVar
 
 from .._plain.steps import Steps
 from .._tasks.arguments import ReturnCodec
-from ..values import NewItem, Progress
-from .values import Inputs, Joined, SpawnOptions
+from ..values import NewItem, Progress, Seconds
+from .values import Joined, SpawnOptions
+
+R_co = TypeVar("R_co", covariant=True)
 
 
 class Spawnable(Protocol):
@@ -19,8 +22,27 @@ class Spawnable(Protocol):
     def _item(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> NewItem: ...
 
 
+@dataclass(frozen=True, slots=True)
+class NewChild(Generic[R_co]):
+    """A task with its arguments. `Task.child` makes one. Type checkers know its result."""
+
+    _task: Spawnable
+    _args: tuple[Any, ...]
+    _kwargs: Mapping[str, Any]
+
+
+@dataclass(frozen=True, slots=True)
+class Spawned(Generic[R_co]):
+    """What `Job.spawn` returns. Give it to `Job.join`, so that type checkers know the results."""
+
+    name: str
+
+
+NewChildren = Iterable[NewChild[R_co]] | Callable[[int], Iterable[NewChild[R_co]]]
+
+
 class FlowCalls(Protocol):
-    """A `Parent`."""
+    """A `Parent`. Without a task, the inputs are `NewChildren`."""
 
     def progress(self, progress: Progress) -> None: ...
 
@@ -28,15 +50,19 @@ class FlowCalls(Protocol):
 
     async def step_async(self, name: str, function: Callable[..., object], call: Callable[[], object]) -> Any: ...
 
-    def spawn(self, name: str, task: Spawnable, inputs: Inputs, options: SpawnOptions) -> Steps[None]: ...
+    def wait_for(self, name: str, timeout: Seconds | None, hint: Any) -> Steps[Any]: ...
 
-    def join(self, allow_failures: bool) -> Steps[Joined]: ...
+    def sleep(self, time: Seconds) -> Steps[None]: ...
+
+    def spawn(self, name: str, task: Spawnable | None, inputs: Any, options: SpawnOptions) -> Steps[None]: ...
+
+    def join(self, allow_failures: bool, spawns: Sequence[Spawned[Any]] = ()) -> Steps[Joined]: ...
 
     def fold(
         self,
         name: str,
-        task: Spawnable,
-        inputs: Inputs,
+        task: Spawnable | None,
+        inputs: Any,
         initial: Any,
         function: Callable[[Any, Any], Any],
         allow_failures: bool,

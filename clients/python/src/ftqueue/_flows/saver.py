@@ -13,12 +13,9 @@ from .._plain.session import Session
 from .._plain.steps import Steps, Wait, run
 from ..errors import Error, Full, LeaseLost
 from ..values import Item, Progress, ResultPage, Saved
-from . import values
 
 log = logging.getLogger("ftqueue")
 T = TypeVar("T")
-_AT_LIMIT = "QUEUE_AT_LIMIT"
-_NOT_REPEATED = ("UPGRADE_UNDER_WAY", _AT_LIMIT)
 # In seconds.
 _PROGRESS_EVERY = 1.0
 _PAUSE = 0.5
@@ -46,33 +43,40 @@ class Saver:
         self._reported = -math.inf
         self._is_quiet = self._has_warned = False
 
-    def save(self, smaller: Iterable[dict[str, Any]] = (), **fields: Any) -> Steps[Full | None]:
+    def save(self, patience: float, smaller: Iterable[dict[str, Any]] = (), **fields: Any) -> Steps[Full | None]:
         """`Client.save`, with the latest progress. Without fields it only saves what is left to save.
 
-        While the children's queue is at its limit, the next of `smaller` replaces the fields, and at last none do. It
-        then returns the refusal. A late try of any of them can be the one that counts, so the run must end.
+        It waits `patience` seconds for space, but never with children. While those find none, the next of `smaller`
+        replaces the fields, and at last none do. It then returns the refusal. A late try of any of them can be the one
+        that counts, so the run must end.
         """
         # Threads and asyncio share this lock, so neither can block on it.
         while not self._sending.acquire(blocking=False):
             yield Wait(_TURN)
         try:
-            yield from self._persist(self._send_pending)
+            yield from self._persist(self._send_pending, patience)
             self._prepare(fields)
             refusal, rest = None, iter(smaller)
             while True:
                 try:
-                    yield from self._persist(self._send_pending)
+                    yield from self._persist(self._send_pending, 0 if fields.get("children") else patience)
                     return refusal
                 except Full as error:
-                    if error.reason != _AT_LIMIT or not fields:
+                    if not fields.get("children"):
                         raise
-                    refusal, fields = error, next(rest, {})
+                    # It is another flow's turn, however few the children are.
+                    refusal, fields = error, {} if error.metadata.get("setting") == "flows" else next(rest, {})
+                    if not fields and not self.children.live:
+                        # The job will be released, so no save needs the next version.
+                        self.quiet()
+                        self._pending = None
+                        return refusal
                     self._pending = fields | {"progress": self.progress}
         finally:
             self._sending.release()
 
     def results(self, after: int) -> Steps[ResultPage]:
-        page = yield from self._persist(lambda: flows.list_results(self._session, self._item, after=after))
+        page = yield from self._persist(lambda: flows.list_results(self._session, self._item, after=after), 0)
         self.children = page.children
         return page
 
@@ -120,15 +124,15 @@ class Saver:
             self._timer, self._reported = None, time.monotonic()
             self._schedule()
 
-    def _persist(self, call: Callable[[], Steps[T]]) -> Steps[T]:
+    def _persist(self, call: Callable[[], Steps[T]], patience: float) -> Steps[T]:
         give_up = math.inf
         while True:
             try:
                 return (yield from call())
             except Error as error:
                 if isinstance(error, Full):
-                    give_up = min(give_up, time.monotonic() + values.SPACE_PATIENCE)
-                if not error.temporary or error.reason in _NOT_REPEATED or time.monotonic() >= give_up:
+                    give_up = min(give_up, time.monotonic() + patience)
+                if not error.temporary or error.reason == "UPGRADE_UNDER_WAY" or time.monotonic() >= give_up:
                     raise
                 self._warn(error)
             yield Wait(_PAUSE)

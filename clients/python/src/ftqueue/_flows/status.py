@@ -3,10 +3,11 @@
 from dataclasses import dataclass, field
 from typing import Literal
 
+from .._plain import flows
 from .._plain.session import Session
 from .._plain.steps import Steps
 from .._tasks import letters, results
-from ..values import Children, Item, Progress, Saved
+from ..values import Children, Item, Progress, Saved, SignalWait
 from .checkpoint import parse
 
 
@@ -15,12 +16,13 @@ class JobStatus:
     """How far a job is.
 
     Attributes:
-        state: `waiting` is for its children, and `delayed` for a time. `done` needs `keep_result`. Without a kept
-            result, a job that has succeeded is `gone`, like one that was removed or never sent.
-        done: Its own progress. But it counts the children that have ended while it waits for them, or reports none.
+        state: `waiting` is for its children or a signal, and `delayed` for a time. `done` needs `keep_result`.
+            Without a kept result, a job that has succeeded is `gone`, like one that was removed or never sent.
+        done: Its own progress. But it counts its finished children while it waits for them, or reports none.
         total: 0 if it is unknown. Both numbers are 0 once the job is done or gone.
         progress: Only its own.
         error: Why its last attempt failed.
+        wait_for: The signal that it waits for, and until when. A sleep has an empty name.
     """
 
     state: Literal["ready", "running", "delayed", "waiting", "dead", "done", "gone"]
@@ -29,6 +31,7 @@ class JobStatus:
     progress: Progress | None = None
     children: Children = field(default_factory=Children)
     error: str = ""
+    wait_for: SignalWait | None = None
 
     @property
     def fraction(self) -> float:
@@ -38,13 +41,12 @@ class JobStatus:
         return min(self.done / self.total, 1.0) if self.total else 0.0
 
 
-def status(session: Session, queue: str, id: int, *, keeps_result: bool) -> Steps[JobStatus]:
-    if not id:
-        raise TypeError("give an id: a send that was skipped has none")
+def status(session: Session, queue: str, id: int | None, key: str | None, *, keeps_result: bool) -> Steps[JobStatus]:
+    which = flows.which(id or None, key)
     if keeps_result:
-        item = yield from results.find(session, queue, id, None)
+        item = yield from results.find(session, queue, id, key)
     else:
-        item = (yield from results.get(session, queue, id=id)) or (yield from letters.find(session, queue, id=id))
+        item = (yield from results.get(session, queue, **which)) or (yield from letters.find(session, queue, **which))
     return _of(item) if item and item.queue == queue else JobStatus(state="done" if item else "gone")
 
 
@@ -52,8 +54,12 @@ def _of(item: Item) -> JobStatus:
     saved = item.saved or Saved(version=0)
     children, shown = saved.children, saved.progress
     if not shown or children.live or saved.wait is not None:
-        shown = Progress(children.total - children.live, children.total + _unsent(saved))
+        shown = Progress(children.done + children.skipped + _passed(saved), children.total + _unsent(saved))
+    wait_for = (
+        saved.wait_for if item.state == "delayed" and saved.wait_for and saved.wait_for.state == "waiting" else None
+    )
     waits = item.state == "delayed" and saved.wait is not None and children.live > saved.wait
+    waits |= bool(wait_for and wait_for.name)
     return JobStatus(
         state="waiting" if waits else "running" if item.state == "leased" else item.state,
         done=shown.done,
@@ -61,7 +67,14 @@ def _of(item: Item) -> JobStatus:
         progress=saved.progress,
         children=children,
         error=item.last_error,
+        wait_for=wait_for,
     )
+
+
+def _passed(saved: Saved) -> int:
+    """The failed children that joins have allowed."""
+    allowed = sum(failed for entry in parse(saved.checkpoint) or () if type(failed := entry.get("failed")) is int)
+    return max(min(allowed, saved.children.dead + saved.children.removed), 0)
 
 
 def _unsent(saved: Saved) -> int:

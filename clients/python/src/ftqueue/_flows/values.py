@@ -2,14 +2,27 @@
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any, TypedDict
+from typing import TYPE_CHECKING, Any, TypedDict
+
+if TYPE_CHECKING:
+    from typing_extensions import TypeVar
+
+    # With the default, a plain `Joined` is still a complete type.
+    V = TypeVar("V", default=Any)
+else:
+    from typing import TypeVar
+
+    V = TypeVar("V")
 
 LABEL = "ftqueue-child"
 BATCH = "ftqueue-batch"
 # The most bytes of a checkpoint, and of a result.
 MAX_SAVED = 64 << 10
-# Seconds for which a save or a result waits for space. A flow can hold the very space that it needs.
+# Seconds for which a result waits for space, or the save of a job with a single attempt. Other saves wait briefly.
 SPACE_PATIENCE = 60.0
+BRIEF_PATIENCE = 2.0
+# Ends the name of a failure handler's task.
+ON_FAILURE = ".on_failure"
 
 Inputs = Iterable[Mapping[str, Any]] | Callable[[int], Iterable[Mapping[str, Any]]]
 
@@ -25,36 +38,52 @@ class SpawnOptions(TypedDict, total=False):
     """From now on, this job's children can call `Job.sibling`."""
 
 
-class Joined(list[Any]):
+class Joined(list[V]):
     """What children have returned: in the order of their inputs, and then what siblings have, by arrival.
 
     Attributes:
         failed: How many children have failed, including siblings.
+        skipped: How many were never stored, because their keys were taken. That is no failure.
         missing: The positions of those that returned no result. The list has None there.
     """
 
-    def __init__(self, values: Iterable[Any] = (), *, failed: int = 0, missing: Iterable[int] = ()) -> None:
+    def __init__(
+        self, values: Iterable[V] = (), *, failed: int = 0, missing: Iterable[int] = (), skipped: int = 0
+    ) -> None:
         super().__init__(values)
-        self.failed, self.missing = failed, list(missing)
+        self.failed, self.missing, self.skipped = failed, list(missing), skipped
 
 
 class Waiting(BaseException):
-    """Ends a parent's run, so that it waits for its children without a worker. Code that catches it must raise it again."""
+    """Ends a run, so that its job waits without a worker. Code that catches it must raise it again."""
 
 
 @dataclass
 class Ending:
-    """What the worker needs to settle a parent or a child whose run has not failed.
+    """What the worker needs to settle a job of a flow whose run has not failed.
 
     Attributes:
-        version: That of its last save, if it has children; otherwise 0.
+        version: That of its last save. It is 0 for a job that is done and has no children.
         wait: It is not done, but waits until no more than this many children are live.
         result: For its parent.
+        wait_for: It waits for this signal, or with an empty name only for `timeout`.
+        delay: It goes back untried for so many seconds, with the error `why`, once `checkpoint` is saved.
+        size: The bytes of its present checkpoint.
     """
 
     version: int = 0
     wait: int | None = None
     result: bytes | None = None
+    wait_for: str | None = None
+    timeout: float | None = None
+    delay: float | None = None
+    why: str = ""
+    checkpoint: bytes = b""
+    size: int = 0
+
+    @property
+    def is_done(self) -> bool:
+        return self.wait is None and self.wait_for is None and self.delay is None
 
 
 def sibling_label(label: str) -> str:

@@ -8,6 +8,7 @@ from google.protobuf.duration_pb2 import Duration
 
 from ..values import (
     Children,
+    Failure,
     Filter,
     Item,
     JobId,
@@ -21,6 +22,8 @@ from ..values import (
     Saved,
     Schedule,
     Seconds,
+    Signal,
+    SignalWait,
     Source,
     State,
     Subscription,
@@ -32,6 +35,8 @@ MAX_ITEMS = 100
 MAX_BYTES = 1 << 20
 _EPOCH = datetime.fromtimestamp(0, UTC)
 _STATES: tuple[State, ...] = get_args(State)
+_CAUSES: dict[int, Any] = {2: "expired", 3: "cancelled"}
+_WAIT_STATES: dict[int, Any] = {2: "signalled", 3: "timed_out"}
 _DURATIONS = ("retry_delay", "max_retry_delay", "keep_keys", "keep_dead", "max_age", "max_idle", "key_window")
 
 
@@ -187,7 +192,13 @@ def item(message: pb.Item) -> Item:
         saved=saved(message.saved) if message.HasField("saved") else None,
         child=message.child,
         parent=JobId(message.parent.queue, message.parent.id) if message.HasField("parent") else None,
+        failure=failure(message.failure) if message.HasField("failure") else None,
     )
+
+
+def failure(message: pb.Failure) -> Failure:
+    same = {name: getattr(message, name) for name in ("queue", "id", "task", "key", "error", "attempts")}
+    return Failure(cause=_CAUSES.get(message.cause, "failed"), **same)
 
 
 def saved(message: pb.Saved) -> Saved:
@@ -197,7 +208,17 @@ def saved(message: pb.Saved) -> Saved:
         progress=Progress(message.progress.done, message.progress.total) if message.HasField("progress") else None,
         children=children(message.children),
         wait=message.wait if message.HasField("wait") else None,
+        signals=tuple(
+            Signal(number=it.number, name=it.name, body=it.body, sender=it.sender, send_time=_time(it, "send_time"))
+            for it in message.signals
+        ),
+        wait_for=_signal_wait(message.wait_for) if message.HasField("wait_for") else None,
     )
+
+
+def _signal_wait(message: pb.SignalWait) -> SignalWait:
+    state = _WAIT_STATES.get(message.state, "waiting")
+    return SignalWait(name=message.name, state=state, end_time=_time(message, "end_time"))
 
 
 def children(message: pb.Children) -> Children:
@@ -251,6 +272,7 @@ def queue(message: pb.Queue) -> Queue:
         bytes=message.bytes,
         children=message.children,
         waiting_parents=message.waiting_parents,
+        waiting_for_signals=message.waiting_for_signals,
         policy=Policy(**policy) if message.HasField("policy") else None,
     )
 

@@ -1,15 +1,15 @@
 """The calls of flows. Each becomes a method of `Client` and of `AsyncClient`."""
 
 import contextlib
+import secrets
 from collections.abc import Iterable, Mapping
+from typing import Any
 
-from ..errors import Denied, NotFound
-from ..values import Change, Children, ChildResult, Filter, Item, JobId, NewItem, Progress, ResultPage, State
-from . import convert, find, pb, queues
+from ..errors import Denied, Error, NotFound, Unsupported
+from ..values import Children, ChildResult, Filter, Item, JobId, NewItem, Progress, ResultPage, Seconds, State
+from . import convert, find, pb, queues, walk
 from .session import Session
 from .steps import Steps
-
-_LIVE: tuple[State, ...] = ("ready", "leased", "delayed")
 
 
 def save(
@@ -23,6 +23,10 @@ def save(
     drop_results_through: int = 0,
     wait: int | None = None,
     allow_siblings: bool = False,
+    finished_step: bool = False,
+    wait_for: str | None = None,
+    timeout: Seconds | None = None,
+    read_signal: int = 0,
 ) -> Steps[Children]:
     """Stores a running job's checkpoint and progress, and starts its children, all or nothing. Returns their counts.
 
@@ -35,9 +39,14 @@ def save(
         drop_results_through: Removes the results up to this number, the first 1,000 of them.
         wait: Ends the lease. The job is delivered again once no more than this many children are live.
         allow_siblings: From now on, its children can add children to it.
+        finished_step: The checkpoint has a newly finished step, so the present attempt becomes the first.
+        wait_for: Ends the lease. The job is delivered again once it has a signal with this name, or after `timeout`,
+            which is up to 366 days. An empty name waits only for that time.
+        read_signal: Removes the signal with this number.
 
     Raises:
         LeaseLost: The lease no longer counts.
+        Unsupported: The replica is too old for `wait_for`. It has saved the rest, and the lease goes on.
     """
     request = pb.SaveRequest(
         lease=convert.lease(lease),
@@ -48,8 +57,15 @@ def save(
         drop_results_through=drop_results_through,
         wait=wait,
         allow_siblings=allow_siblings,
+        finished_step=finished_step,
+        wait_for=None if wait_for is None else pb.SignalWait(name=wait_for, timeout=convert.duration(timeout)),
+        read_signal=read_signal,
     )
-    return convert.children((yield from session.call("Save", request)).children)
+    answer = yield from session.call("Save", request)
+    if wait_for is not None and not answer.waits:
+        message = "the replica does not know signals: upgrade all replicas"
+        raise Unsupported(message, code="UNIMPLEMENTED", reason="REPLICA_TOO_OLD")
+    return convert.children(answer.children)
 
 
 def list_results(session: Session, of: Item | int | JobId, *, after: int = 0, limit: int = 1000) -> Steps[ResultPage]:
@@ -66,7 +82,8 @@ def list_results(session: Session, of: Item | int | JobId, *, after: int = 0, li
         request = pb.ListResultsRequest(lease=convert.lease(of), after=after, page_size=limit)
     page = yield from session.call("ListResults", request)
     results = [ChildResult(number=each.number, body=each.body) for each in page.results]
-    return ResultPage(results=results, more=page.more, children=convert.children(page.children))
+    first = convert.failure(page.first_failure) if page.HasField("first_failure") else None
+    return ResultPage(results=results, more=page.more, children=convert.children(page.children), first_failure=first)
 
 
 def find_children(
@@ -74,86 +91,102 @@ def find_children(
 ) -> Steps[list[Item]]:
     """Lists up to `limit` stored children of a job, in all queues that the caller can read. Dead ones tell why it failed."""
     # Otherwise a missing permission on the parent's queue would look like no children.
-    yield from _counts(session, parent := JobId(queue, id))
+    yield from walk.counts_of(session, parent := JobId(queue, id))
     found: list[Item] = []
-    for name in (yield from _queues_with_children(session)):
+    for name in (yield from walk.queues_with_children(session)):
         if (left := limit - len(found)) > 0:
             with contextlib.suppress(Denied, NotFound):
                 found += yield from find.find_items(session, name, Filter(parent=parent, state=state), limit=left)
     return found
 
 
-def cancel_flow(session: Session, queue: str, id: int) -> Steps[int]:
-    """Cancels a job and then its descendants. Returns how many jobs that were. After an error, call it again.
+def send_signal(
+    session: Session,
+    queue: str,
+    id: int | None,
+    name: str,
+    body: bytes | str = b"",
+    *,
+    key: str | None = None,
+    request_id: str | None = None,
+) -> Steps[bool]:
+    """Sends a named value to one job. Returns whether that has ended a wait. Otherwise the job keeps it for a later one.
+
+    Args:
+        id: None to name the job by `key`.
+        name: 1 to 100 bytes.
+        body: Up to 16 KiB. A task reads it as JSON.
+        request_id: An idempotency key: with the same one, the same signal counts once.
 
     Raises:
         NotFound: There is no such job.
-        Denied: Some children are in a queue that the caller cannot read or change.
+        Full: The job has 32 signals, or 32 KiB, that it has not read.
+        Error: With the reason `JOB_DEAD`, or `KEY_AMBIGUOUS` if several jobs have the key.
     """
-    yield from queues.get_item(session, queue, id=id)
-    total, parents = (yield from find.change_items(session, queue, "cancel", [id])), [JobId(queue, id)]
-    for parent in parents:
-        # A child can add siblings and end between the search and the change.
-        before = None
-        while (counts := (yield from _counts(session, parent))).live:
-            changed = yield from _change_children(session, parent, "cancel", _LIVE)
-            if not changed and counts == before:
-                raise _hidden(parent, counts.live)
-            total, before = total + changed, counts
-        parents += yield from _parents_below(session, parent)
-    return total
+    if request_id == "":
+        raise ValueError("request_id cannot be empty")
+    data, once = body.encode() if isinstance(body, str) else body, request_id or secrets.token_hex(16)
+    request = pb.SendSignalRequest(queue=queue, name=name, body=data, one_time_name=once, **which(id, key))
+    return bool((yield from session.call("SendSignal", request)).ended_wait)
 
 
-def retry_flow(session: Session, queue: str, id: int) -> Steps[int]:
+def cancel_flow(session: Session, queue: str, id: int | None = None, *, key: str | None = None) -> Steps[int]:
+    """Cancels a job, or all with a key, and their descendants. Returns how many jobs that were.
+
+    After an error, call it again.
+
+    Raises:
+        NotFound: There is no such job.
+        Denied: Some children are in a queue that the caller cannot manage.
+    """
+    return _change(session, pb.ChangeFlowRequest(queue=queue, action="ACTION_CANCEL", **which(id, key)))
+
+
+def retry_flow(
+    session: Session, queue: str, id: int | None = None, *, key: str | None = None, from_start: bool = False
+) -> Steps[int]:
     """Retries the dead descendants of a job, and then the job. Returns how many jobs that were.
 
     Parents resume from their checkpoints, and finished children do not run again. It raises as `cancel_flow` does.
+
+    Args:
+        key: Without an id, the newest job with this key.
+        from_start: For a dead job: removes its descendants, its checkpoint and its results, so that all runs again.
     """
-    yield from queues.get_item(session, queue, id=id)
-    total, parents = 0, [JobId(queue, id)]
-    for parent in parents:
-        parents += yield from _parents_below(session, parent)
-    # A parent that ran before its children were live again would fail at once.
-    for parent in reversed(parents):
-        if (counts := (yield from _counts(session, parent))).dead:
-            changed = yield from _change_children(session, parent, "retry", ("dead",))
-            if not changed and counts == (yield from _counts(session, parent)):
-                raise _hidden(parent, counts.dead)
-            total += changed
-    return total + (yield from find.change_items(session, queue, "retry", [id]))
+    action = "ACTION_RESTART" if from_start else "ACTION_RETRY"
+    return _change(session, pb.ChangeFlowRequest(queue=queue, action=action, **which(id, key)))
 
 
-def _hidden(parent: JobId, count: int) -> Denied:
-    message = f"{count} children of job {parent.id} of queue {parent.queue!r} are beyond the caller's permissions"
-    return Denied(message, code="PERMISSION_DENIED", reason="RIGHT_MISSING")
+def which(id: int | None, key: str | None) -> dict[str, Any]:
+    """The field that names a job."""
+    if (id is None) == (not key):
+        raise TypeError("give either an id or a key: a send that was skipped has no id")
+    return {"key": key} if key else {"id": id}
 
 
-def _counts(session: Session, parent: JobId) -> Steps[Children]:
-    try:
-        return (yield from list_results(session, parent, limit=1)).children
-    except NotFound:
-        return Children()
+def lacks_upgrade(error: Error) -> bool:
+    return isinstance(error, Unsupported) or error.reason == "UPGRADE_UNDER_WAY"
 
 
-def _queues_with_children(session: Session) -> Steps[list[str]]:
-    listed = yield from queues.list_queues(session)
-    return [queue.name for queue in listed if queue.children]
-
-
-def _change_children(session: Session, parent: JobId, change: Change, states: tuple[State, ...]) -> Steps[int]:
-    total = 0
-    for queue in (yield from _queues_with_children(session)):
-        # The queue may hold only the children of other flows. The parent's counts tell.
-        with contextlib.suppress(Denied, NotFound):
-            total += yield from find.change_items(session, queue, change, Filter(parent=parent, state=states))
-    return total
-
-
-def _parents_below(session: Session, parent: JobId) -> Steps[list[JobId]]:
-    found: list[JobId] = []
-    wanted = convert.item_filter(Filter(parent=parent, has_children=True))
-    for queue in (yield from _queues_with_children(session)):
-        with contextlib.suppress(Denied, NotFound):
-            ids, _ = yield from find.select(session, pb.FindItemsRequest(queue=queue, filter=wanted, ids_only=True))
-            found += [JobId(queue, id) for id in ids]
-    return found
+def _change(session: Session, request: pb.ChangeFlowRequest) -> Steps[int]:
+    changed = unreached = 0
+    while True:
+        try:
+            answer = yield from session.call("ChangeFlow", request)
+        except Error as error:
+            if not lacks_upgrade(error) or request.action == request.ACTION_RESTART:
+                raise
+            break
+        changed += int(answer.jobs + answer.descendants)
+        unreached += answer.unreached
+        request.page_token = answer.next_page_token
+        if not request.page_token:
+            if unreached:
+                message = (
+                    f"{unreached} children of that job of queue {request.queue!r} are beyond the caller's permissions"
+                )
+                raise Denied(message, code="PERMISSION_DENIED", reason="RIGHT_MISSING")
+            return changed
+    job = yield from queues.get_item(session, request.queue, **which(None if request.key else request.id, request.key))
+    by_walk = walk.cancel_flow if request.action == request.ACTION_CANCEL else walk.retry_flow
+    return changed + (yield from by_walk(session, request.queue, job.id))

@@ -178,6 +178,7 @@ def release(
     untried: bool = False,
     dead: bool = False,
     snooze: bool = False,
+    not_begun: bool = False,
 ) -> Steps[list[int]]:
     """Gives any number of leased items back.
 
@@ -188,6 +189,7 @@ def release(
         untried: The job was not begun, so this does not count as an attempt.
         dead: Another attempt would not help.
         snooze: The job asks to run later. This is `untried`, but outside a group the item joins the end of the queue.
+        not_begun: None of the job's code has run. This is `untried`, and the delivery does not count against a rate.
 
     Returns:
         The leases that no longer count. After a failover, these can include leases that the first try has released.
@@ -196,7 +198,13 @@ def release(
     lost: list[int] = []
     for some in hundreds(_numbers(leases)):
         request = pb.ReleaseRequest(
-            leases=some, error=text, delay=convert.duration(delay), untried=untried or snooze, dead=dead, snooze=snooze
+            leases=some,
+            error=text,
+            delay=convert.duration(delay),
+            untried=untried or snooze or not_begun,
+            dead=dead,
+            snooze=snooze,
+            not_begun=not_begun,
         )
         lost += (yield from session.call("Release", request)).lost
     return lost

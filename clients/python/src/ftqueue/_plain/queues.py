@@ -48,9 +48,11 @@ def set_queue(
             request.annotations[key] = text
 
     def lacks(answer: pb.SetQueueResponse) -> str | None:
-        for field, _ in request.policy.ListFields():
+        for field, value in request.policy.ListFields():
             # The release is checked before the call, and a response lacks this one when it is off.
             if field.name == "rate_per_group":
+                continue
+            if field.name in ("exempt_wakes", "private_results") and not value:
                 continue
             if answer.queue.HasField("policy") and not answer.queue.policy.HasField(field.name):
                 return "a rate with this period" if field.name == "rate" else f"the setting {field.name}"

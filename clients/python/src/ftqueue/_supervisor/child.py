@@ -171,6 +171,8 @@ class _Child:
                     stop.set_result(why)
                 case Log(record):
                     asyncio.get_running_loop().call_soon(self._log, logging.makeLogRecord(record))
+                case messages.Drain():
+                    self._host.drain()
                 case Exit():
                     self._exits.set()
         if self._channel.is_closed:
@@ -192,6 +194,8 @@ class _Child:
                 self._began[place] = time.monotonic()
             return time.monotonic() < deadline
 
+        lease = job.item.lease
+        job._on_step = lambda: self._channel.send(messages.Stepped(lease))
         try:
             back = await self._host.run(job, stop, may_begin)
             sends = ({}, {}, {}) if back else (job.follow_ups, job.events, job._siblings)

@@ -60,6 +60,10 @@ class Log:
     record: dict[str, Any]
 
 
+class Drain:
+    """From the parent: the worker is stopping, so jobs leave before their next step."""
+
+
 class Exit:
     """From the parent, to a child that has no jobs, or only stuck ones."""
 
@@ -96,6 +100,13 @@ class Began:
 
     lease: int
     time_limit: float | None
+
+
+@dataclass
+class Stepped:
+    """The job has finished a step, so its attempt counts as the first."""
+
+    lease: int
 
 
 @dataclass

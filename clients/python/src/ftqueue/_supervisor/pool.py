@@ -14,6 +14,7 @@ from ..values import Item
 from .attempt import Attempt
 from .children import Children
 from .code import Code
+from .messages import Drain
 from .process import BEGIN_WITHIN, Process
 
 log = logging.getLogger("ftqueue")
@@ -95,6 +96,9 @@ class Pool:
 
     def drain(self) -> None:
         """Starts no more jobs and no more children."""
+        for child in () if self._is_draining else self.children.all:
+            if child.attempts:
+                child.channel.post(Drain())
         self._is_draining = True
         self._arrange()
 

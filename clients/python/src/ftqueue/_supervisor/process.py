@@ -228,6 +228,8 @@ class Process:
                 self._threads_to_stop = threads
             case Began(lease, limit) if attempt := self.attempts.get(lease):
                 attempt.begin(self._heard, limit)
+            case messages.Stepped(lease) if attempt := self.attempts.get(lease):
+                attempt.job._stepped()
             case Ended(lease, back) if attempt := self.attempts.get(lease):
                 self.memory = message.memory
                 self._look_at(attempt)

@@ -2,9 +2,11 @@
 
 import asyncio
 import contextlib
+import logging
 from collections.abc import Callable, Coroutine, Iterator, Mapping
 from typing import Any, ClassVar, Concatenate, ParamSpec, TypeVar, Unpack, overload
 
+from .._flows.values import ON_FAILURE
 from .._plain import topics
 from .._plain.settings import ClientOptions, Endpoints
 from .._plain.steps import run, run_async
@@ -12,6 +14,7 @@ from ..client import AsyncClient, Client
 from ..values import ItemOptions, NewItem, Published, QueueSettings, Seconds
 from .declared import Declared
 from .events import new_event
+from .failures import Handlers
 from .hooks import Hook, Send, around_send
 from .job import Job
 from .keys import TaskKeys
@@ -19,10 +22,11 @@ from .lifespan import Lifespan
 from .result_task import ResultDecorator, ResultTask
 from .results import Bounds
 from .signals import handle_signals
-from .task import Task, TaskOptions
+from .task import Task, TaskDecorator, TaskOptions, TypedTask
 from .undo import remember_all
 from .worker import Worker, WorkOptions
 
+log = logging.getLogger("ftqueue")
 P = ParamSpec("P")
 R = TypeVar("R")
 H = TypeVar("H", bound=Callable[[], object])
@@ -76,10 +80,17 @@ class App:
         return (App._redirected or self._clients)[1]
 
     @overload
-    def task(self, function: Callable[Concatenate[Job, P], object], /, **options: Unpack[TaskOptions]) -> Task[P]: ...
+    def task(
+        self, function: Callable[Concatenate[Job, P], Coroutine[Any, Any, R]], /, **options: Unpack[TaskOptions]
+    ) -> TypedTask[P, R]: ...
 
     @overload
-    def task(self, /, **options: Unpack[TaskOptions]) -> Callable[[Callable[Concatenate[Job, P], object]], Task[P]]: ...
+    def task(
+        self, function: Callable[Concatenate[Job, P], R], /, **options: Unpack[TaskOptions]
+    ) -> TypedTask[P, R]: ...
+
+    @overload
+    def task(self, /, **options: Unpack[TaskOptions]) -> TaskDecorator: ...
 
     @overload
     def task(
@@ -118,18 +129,19 @@ class App:
 
         def add(function: Callable[..., object]) -> Task[Any]:
             task: Task[Any] = (
-                Task(self, function, options)
+                TypedTask(self, function, options)
                 if keep_result is None
                 else ResultTask(self, function, options, keep_result)
             )
             if task.name in self.tasks:
                 raise ValueError(f"the app has a task {task.name} already: give this one another name")
+            handler = self._handler(task, options["on_failure"]) if "on_failure" in options else None
             if "cron" in options:
                 task.schedule(options["cron"], time_zone=options.get("time_zone", ""))
             self._declared.add_subscriptions(task.queue, task.topics, options.get("lossy", False))
             self._keys.add(task.name, task.queue, options.get("key", ""), replace=options.get("replace", False))
             self._keys.check_debounce(task.queue, self._declared.settings)
-            self.tasks[task.name] = task
+            self.tasks |= {each.name: each for each in (task, handler) if each}
             return task
 
         return add(function) if function else add
@@ -202,7 +214,7 @@ class App:
         self._keys.check_debounce(name, self._declared.settings)
 
     def declare(self, *, prune: bool = False) -> None:
-        """Stores the declared settings, schedules and subscriptions in the cluster. Workers do that by themselves.
+        """Stores the declared settings, schedules, subscriptions and failure handlers. Workers do that by themselves.
 
         Args:
             prune: Also delete, in the app's queues, schedules that any app once declared and this one does not.
@@ -211,6 +223,7 @@ class App:
             run(remember_all(self.client._session, self._declared))
         run(self._declared.store_all(self.client._session))
         run(Bounds(self.client._session).extend(self.tasks.values()))
+        run(Handlers(self.client._session, self.tasks, self._queues()).declare())
         for queue in self._all_queues() if prune else ():
             run(self._declared.prune(self.client._session, queue))
 
@@ -234,6 +247,17 @@ class App:
     def run(self, **options: Unpack[WorkOptions]) -> None:
         """`work` for a program without an event loop."""
         asyncio.run(self.work(**options))
+
+    def _handler(self, task: Task[Any], function: Callable[..., object]) -> Task[Any]:
+        if len(task.name.encode()) > 100 - len(ON_FAILURE):
+            raise ValueError(f"with on_failure, the name of the task {task.name} can have up to 89 bytes")
+        handler: Task[Any] = Task(self, function, {"name": task.name + ON_FAILURE, "queue": task.queue})
+        if len(handler._signature.parameters) < 2:
+            raise TypeError(f"the on_failure of the task {task.name} must take (job, failure, arguments)")
+        if task.topics:
+            log.warning("the on_failure of the task %s does not run for events, because those name no task", task.name)
+        handler._handles = task
+        return handler
 
     def _publishing(
         self, topic: str, arguments: Mapping[str, Any] | None, request_id: str | None, options: ItemOptions

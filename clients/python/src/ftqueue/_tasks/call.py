@@ -6,6 +6,7 @@ import contextvars
 import functools
 import inspect
 import json
+import logging
 import threading
 import time
 import traceback
@@ -25,6 +26,8 @@ from .offshoots import Offshoots
 from .task import Task
 from .threads import Threads
 from .time_limit import TimeLimit
+
+log = logging.getLogger("ftqueue")
 
 
 class Call:
@@ -113,6 +116,12 @@ def _arguments(task: Task[Any], job: Job) -> Iterator[tuple[dict[str, Any], batc
         plain = json.loads(job.item.body or "{}")
     except (ValueError, RecursionError):
         plain = None
+    if task._handles:
+        if not job.item.failure:
+            raise Reject("only the cluster can send a failure handler")
+        given = job.item.failure, _of_the_dead(task._handles, job, plain)
+        yield dict(zip(task._signature.parameters, given, strict=False)), None
+        return
     if not isinstance(plain, dict):
         raise Reject("the body is not a JSON object")
     jobs = None
@@ -138,6 +147,19 @@ def _arguments(task: Task[Any], job: Job) -> Iterator[tuple[dict[str, Any], batc
         except TypeError as error:
             raise misfit(job.item, TypeError(f"the arguments do not fit {task.name}: {error}")) from None
         raise
+
+
+def _of_the_dead(task: Task[Any], job: Job, plain: Any) -> dict[str, Any]:
+    """The arguments that a failure handler gets. They may be why the job has died, so they stay JSON unless they fit."""
+    if isinstance(plain, dict) and BATCH in job.item.headers:
+        plain = plain.get("arguments")
+    if not isinstance(plain, dict):
+        return {}
+    try:
+        return task._codec.decode(plain, job.item.headers)
+    except Exception as error:  # noqa: BLE001 - a constructor can raise anything
+        log.warning("%r gets the arguments as plain JSON: %r", job, str(error))
+        return plain
 
 
 @contextlib.contextmanager

@@ -46,5 +46,8 @@ class Host(Protocol):
     async def run(self, job: Job, stop: asyncio.Future[str]) -> GiveBack | None:
         """Returns None if the job has succeeded. `stop` is set to the reason if it must stop."""
 
+    def drain(self) -> None:
+        """The worker is stopping, so jobs leave before their next step."""
+
     def close(self) -> None:
         """The worker has ended."""

@@ -2,21 +2,19 @@
 
 import dataclasses
 import logging
-import operator
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+import sys
+from collections.abc import Callable, Mapping, Sequence
 from datetime import timedelta
-from typing import Any, ParamSpec, Protocol, TypeVar, Unpack, cast, overload
+from typing import Any, ParamSpec, Protocol, Unpack
 
-from .._flows.protocols import FlowCalls, Spawnable
-from .._flows.values import LABEL, Ending, Inputs, Joined, SpawnOptions, sibling_label
+from .._flows.methods import FlowMethods
+from .._flows.values import LABEL, Ending, sibling_label
 from .._plain import convert
-from .._plain.steps import run, run_async
 from ..values import Item, ItemOptions, NewItem, Progress, Seconds
 from . import events, limits
 
 log = logging.getLogger("ftqueue")
 P = ParamSpec("P")
-T = TypeVar("T")
 _MAX_QUEUES = 8
 _LONGEST_DELAY = 366 * 86_400
 
@@ -69,6 +67,10 @@ class FlowError(Refused):
     """
 
 
+class WaitTimeout(TimeoutError, Reject):
+    """`Job.wait_for` has got no signal in time. Unless the job catches this, it is dead at once."""
+
+
 class JobStopped(BaseException):
     """Raised in a job's thread at its time limit, if it is cancelled or loses its lease, or if the worker must end."""
 
@@ -84,7 +86,7 @@ class Sendable(Protocol[P]):
     def _follow_up(self, item: NewItem) -> NewItem: ...
 
 
-class Job:
+class Job(FlowMethods):
     """One attempt at an item.
 
     Attributes:
@@ -97,10 +99,14 @@ class Job:
     """
 
     # Most jobs are in no flow, and never set these.
-    _flow: FlowCalls | None = None
-    _new_flow: Callable[[], FlowCalls] | None = None
     _ending: Ending | None = None
     _progress: Progress | None = None
+    _has_stepped = False
+    # Its host sets these: to learn of a finished step, and to tell that the worker is stopping.
+    _on_step: Callable[[], None] | None = None
+    _must_leave: Callable[[], bool] | None = None
+    # It has noted a follow-up or made a step inside `except`.
+    _reacts = False
 
     def __init__(self, item: Item, *, task: str = "") -> None:
         self.item = item
@@ -130,13 +136,13 @@ class Job:
 
     @property
     def attempts(self) -> int:
-        """1 at the first attempt."""
+        """1 at the first attempt, and again after each newly finished step."""
         return self.item.attempts
 
     @property
     def waiting(self) -> bool:
-        """For a hook, after the function: the run has ended only to wait for children, so the job is not done."""
-        return self._ending is not None and self._ending.wait is not None
+        """For a hook, after the function: the run has ended only to go on later, so the job is not done."""
+        return self._ending is not None and not self._ending.is_done
 
     def then(self, task: Sendable[P], /, *args: P.args, **kwargs: P.kwargs) -> None:
         """Sends a task if this job succeeds, in one step with its ack. So it is neither lost nor sent twice.
@@ -169,111 +175,19 @@ class Job:
         except (TypeError, ValueError) as error:
             raise Refused(f"cannot publish to {topic!r}: {error}") from None
 
-    def progress(self, done: int, total: int = 0) -> None:
-        """Reports how far the job is, for `Task.status` and the web console. `total` is 0 if it is unknown.
-
-        It returns at once, so call it as often as you like, also in asyncio. The latest numbers are saved once a second.
-
-        Raises:
-            TypeError: A number is not an integer.
-            ValueError: A number is negative, or has over 64 bits.
-        """
-        done, total = operator.index(done), operator.index(total)
-        if not (0 <= done < 1 << 64 and 0 <= total < 1 << 64):
-            raise ValueError(f"progress cannot be {done} of {total}")
-        if self._new_flow:
-            self._calls().progress(Progress(done, total))
-
-    def step(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
-        """Calls the function and saves its value. Later runs of this job get that value without the call.
-
-        The value travels as a task's result does. All values of a job can have about 64 KiB together. If the worker
-        dies before the save, the step runs again.
-        """
-        return cast(T, self._calls().step(name, function, lambda: function(*args, **kwargs)))
-
-    @overload
-    async def step_async(
-        self, name: str, function: Callable[P, Awaitable[T]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> T: ...
-
-    @overload
-    async def step_async(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T: ...
-
-    async def step_async(self, name: str, function: Callable[..., object], /, *args: Any, **kwargs: Any) -> Any:
-        """`step` for asyncio. The function can be async or plain."""
-        return await self._calls().step_async(name, function, lambda: function(*args, **kwargs))
-
-    def spawn(self, name: str, task: Spawnable, inputs: Inputs, **options: Unpack[SpawnOptions]) -> None:
-        """Starts a child for each mapping of keyword arguments. Each is sent once, however often this job runs.
-
-        Args:
-            inputs: They must be the same in each run. For many windows of them, give a sequence, or a function that
-                gives them from a position on. Any other iterable is read from its start in each run.
-
-        Raises:
-            Waiting: The window is full.
-        """
-        run(self._calls().spawn(name, task, inputs, options))
-
-    async def spawn_async(self, name: str, task: Spawnable, inputs: Inputs, **options: Unpack[SpawnOptions]) -> None:
-        """`spawn` for asyncio."""
-        await run_async(self._calls().spawn(name, task, inputs, options))
-
-    def join(self, *, allow_failures: bool = False) -> Joined:
-        """Returns the results of the children since the previous join, once all have ended.
-
-        Raises:
-            Waiting: Some are live. That frees the worker, and the function runs again from the top when they have ended.
-            FlowError: A child is dead, was removed or skipped, or returned no result; unless `allow_failures`.
-        """
-        return run(self._calls().join(allow_failures))
-
-    async def join_async(self, *, allow_failures: bool = False) -> Joined:
-        """`join` for asyncio."""
-        return await run_async(self._calls().join(allow_failures))
-
-    def fold(
-        self,
-        name: str,
-        task: Spawnable,
-        inputs: Inputs,
-        initial: T,
-        function: Callable[[T, Any], T],
-        *,
-        allow_failures: bool = False,
-        **options: Unpack[SpawnOptions],
-    ) -> T:
-        """`spawn` and `join` for any number of children: it keeps one value in place of their results.
-
-        `function` gets the value so far and a result, by arrival, and returns the next value. That is saved like a step's.
-        """
-        return cast(T, run(self._calls().fold(name, task, inputs, initial, function, allow_failures, options)))
-
-    async def fold_async(
-        self,
-        name: str,
-        task: Spawnable,
-        inputs: Inputs,
-        initial: T,
-        function: Callable[[T, Any], T],
-        *,
-        allow_failures: bool = False,
-        **options: Unpack[SpawnOptions],
-    ) -> T:
-        """`fold` for asyncio. The function is plain."""
-        folding = self._calls().fold(name, task, inputs, initial, function, allow_failures, options)
-        return cast(T, await run_async(folding))
-
     @property
     def _label(self) -> str:
         return self.item.headers.get(LABEL, "") if self.item.child else ""
 
-    def _calls(self) -> FlowCalls:
-        if not self._new_flow:
-            raise RuntimeError("only a task's function can save, while a worker or ftqueue.testing.FakeCluster runs it")
-        # Several threads of the job can report their first progress at once.
-        return self._flow or cast(FlowCalls, vars(self).setdefault("_flow", self._new_flow()))
+    def _stepped(self) -> None:
+        """The cluster has saved a newly finished step, which makes this attempt the first."""
+        self.item, self._has_stepped = dataclasses.replace(self.item, attempts=1, suspect=False), True
+        if self._on_step:
+            self._on_step()
+
+    def _watch_handling(self) -> None:
+        handled = sys.exception()
+        self._reacts |= handled is not None and not isinstance(handled, WaitTimeout)
 
     def _follow(self, among: dict[str, list[NewItem]], task: Sendable[P], item: NewItem) -> None:
         item = task._follow_up(item)
@@ -291,6 +205,7 @@ class Job:
         if target not in among and len(batches) == _MAX_QUEUES:
             raise ValueError(f"the follow-ups of a job can go to at most {_MAX_QUEUES} queues and topics")
         self._follow_up_bytes = size
+        self._watch_handling()
         among.setdefault(target, []).append(item)
 
     def __repr__(self) -> str:

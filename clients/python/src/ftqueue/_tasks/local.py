@@ -59,6 +59,7 @@ class Local:
         # The jobs that go on although they were stopped, each with its queue and id.
         self._stuck: dict[asyncio.Task[None], tuple[str, int]] = {}
         self.stopping: set[Call] = set()
+        self._is_draining = False
         follow_pools()
 
     def slots(self) -> int:
@@ -76,7 +77,7 @@ class Local:
         """`may_begin` is called just before the job's code, in its thread."""
         if not (task := self.tasks.get(job.task)):
             return self._raised(job, unknown_task(job.item))
-        job._max_attempts = task.max_attempts
+        job._max_attempts, job._must_leave = task.max_attempts, lambda: self._is_draining
         self._started += 1
         self._running += 1
         try:
@@ -92,6 +93,9 @@ class Local:
         With more, that would work only until two jobs run at once. So the hooks get their own, and the first job fails.
         """
         return self._threads.shared() if self._concurrency == 1 else Threads()
+
+    def drain(self) -> None:
+        self._is_draining = True
 
     def close(self) -> None:
         for left in self._stuck:

@@ -36,4 +36,9 @@ def next_offer(item: Item) -> float | None:
     """In how many seconds a job that cannot run yet is tried again. None if its attempts must count by now."""
     times = [time for time in (item.push_time, item.due_time) if time]
     age = (datetime.now(UTC) - max(times)).total_seconds() if times else _PATIENCE
+    return offer_after(age)
+
+
+def offer_after(age: float) -> float | None:
+    """The same for a job that has waited for so many seconds."""
     return min(max(age / 10, _SHORTEST), _LONGEST) if age < _PATIENCE else None

@@ -37,9 +37,10 @@ class GiveBack:
     snooze: bool = False
     dead: bool = False
     is_fault: bool = False
+    not_begun: bool = False
 
 
-NOT_BEGUN = GiveBack(untried=True)
+NOT_BEGUN = GiveBack(untried=True, not_begun=True)
 
 
 def is_suspect(item: Item) -> bool:
@@ -57,7 +58,7 @@ def raised(job: Job, error: BaseException) -> GiveBack:
         # Only once for each item: its last error shows that this has happened before.
         level = logging.DEBUG if job.item.last_error else logging.WARNING
         log.log(level, "%r waits for another worker: %s", job, str(error))
-        return GiveBack(str(error), error.wait, untried=True)
+        return GiveBack(str(error), error.wait, untried=True, not_begun=not job._ending)
     text, inner = describe(error), leaves(error)
     retry = longest_retry(inner)
     delay = None if retry is None or retry.delay is None else seconds(retry.delay)
@@ -72,6 +73,9 @@ def raised(job: Job, error: BaseException) -> GiveBack:
         level = logging.WARNING if _is_last(job) else logging.INFO
     trace = error if is_fault and error.__traceback__ else None
     back = failed(job, text, is_final=is_final, level=level, trace=trace)
+    if job._reacts or (job._follow_up_bytes and (back.dead or _is_last(job))):
+        message = "%r has failed, so it sends no follow-up, and a retry must repeat its steps: react with on_failure"
+        log.warning(message, job)
     return dataclasses.replace(back, delay=None if back.dead else delay, is_fault=is_fault)
 
 
@@ -122,7 +126,7 @@ def shared_process(job: Job, why: str, *, is_likely: bool) -> GiveBack:
 
     Once can be bad luck. After the second time in a row it runs alone, so that it either finishes or is found out.
     """
-    before = job.item.last_error
+    before = "" if job._has_stepped else job.item.last_error
     if before.startswith(_NOT_KEPT):
         # A full cluster drops the marks, so only the count of attempts can end a series of crashes.
         return failed(job, _INTERRUPTED + why)

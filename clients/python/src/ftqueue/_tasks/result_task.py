@@ -12,13 +12,13 @@ from . import results
 from .arguments import HEADER, RETURNED
 from .job import Job, Refused
 from .limits import shortened
-from .task import Owner, Task, TaskOptions
+from .task import Owner, TaskOptions, TypedTask
 
 P = ParamSpec("P")
 R = TypeVar("R")
 
 
-class ResultTask(Task[P], Generic[P, R]):
+class ResultTask(TypedTask[P, R], Generic[P, R]):
     """What `App.task` makes with `keep_result`."""
 
     def __init__(self, app: Owner, function: Callable[..., object], options: TaskOptions, keep_result: Seconds) -> None:

@@ -5,6 +5,7 @@ import dataclasses
 import logging
 from collections.abc import Callable, Mapping
 
+from .._flows.values import ON_FAILURE
 from .._renewer import Keeper
 from ..values import Item
 from . import outcome
@@ -151,7 +152,7 @@ def task_of(tasks: Mapping[str, TaskFacts], item: Item) -> TaskFacts | None:
     # The right to publish must not let a caller choose among the subscriber's tasks.
     if HEADER in item.headers and not item.topic:
         return tasks.get(item.headers[HEADER])
-    of_queue = [task for task in tasks.values() if task.queue == item.queue]
+    of_queue = [task for task in tasks.values() if task.queue == item.queue and not task.name.endswith(ON_FAILURE)]
     if item.topic:
         of_queue = [task for task in of_queue if any(matches(pattern, item.topic) for pattern in task.topics)]
     return of_queue[0] if len(of_queue) == 1 else None

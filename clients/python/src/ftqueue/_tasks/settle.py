@@ -1,9 +1,7 @@
 """Reports how jobs ended. It retries for as long as the cluster is down, so that a finished job does not run again."""
 
 import asyncio
-import contextlib
 import dataclasses
-import functools
 import logging
 import math
 import time
@@ -12,6 +10,7 @@ from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
 from .._flows import values
+from .._flows.pause import no_space, pause
 from .._flows.values import Ending
 from .._plain.steps import run_async
 from ..client import AsyncClient
@@ -100,7 +99,7 @@ class Settler:
         except Error as error:
             why = f"its {'result or ' if job._keep_result or job._ending else ''}follow-ups were refused: {error}"
             if job.waiting:
-                await self.release(job, outcome.failed(job, f"it cannot wait for its children: {error}"))
+                await self.release(job, outcome.failed(job, f"it cannot wait: {error}"))
             elif not has_follow_ups and not job._ending:
                 log.error("%r is done, but the cluster refuses its ack: %s", job, error)
             elif isinstance(error, Full) and self._draining.is_set():
@@ -133,7 +132,13 @@ class Settler:
     async def _release(self, job: Job, back: GiveBack, delay: float | None) -> None:
         try:
             await self._client.release(
-                [job.item], error=back.error, delay=delay, untried=back.untried, snooze=back.snooze, dead=back.dead
+                [job.item],
+                error=back.error,
+                delay=delay,
+                untried=back.untried,
+                snooze=back.snooze,
+                dead=back.dead,
+                not_begun=back.not_begun,
             )
         except Error as error:
             is_too_old = isinstance(error, InvalidRequest) or error.reason == "UPGRADE_UNDER_WAY"
@@ -143,7 +148,7 @@ class Settler:
             await self._release(job, back, _LONGEST_OLD_DELAY)
 
     async def _end_in_flow(self, job: Job, ending: Ending, *, can_share: bool) -> None:
-        if ending.wait is None:
+        if ending.is_done:
             if (
                 ending.result
                 and can_share
@@ -158,11 +163,14 @@ class Settler:
                     raise
             # A dead child was retried since the join.
             ending.wait = 0
-        log.debug("%r waits for its children", job)
-        save = functools.partial(self._client.save, job.item, ending.version + 1, wait=ending.wait)
-        # A repeat gets this if the job has woken meanwhile. In any case its next run goes on from the checkpoint.
-        with contextlib.suppress(LeaseLost):
-            await self.persist(save, for_space=values.SPACE_PATIENCE)
+        try:
+            back = await self.persist(
+                lambda: run_async(pause(self._client._session, job, ending)), for_space=values.BRIEF_PATIENCE
+            )
+        except Full as error:
+            back = outcome.raised(job, no_space(job.item, ending.size, error))
+        if back:
+            await self.release(job, back)
 
     async def _commit_results(self, parts: list[tuple[int, bytes]]) -> bool:
         """After a refusal, each job must find out by itself whether it was the cause."""

@@ -6,18 +6,22 @@ import inspect
 import logging
 import re
 import string
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import Any, Concatenate, Generic, ParamSpec, Protocol, Self, Unpack
+from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
+from typing import Any, Concatenate, Generic, Literal, ParamSpec, Protocol, Self, TypeVar, Unpack, overload
 
 from .._flows import batch
 from .._flows.inputs import Child
+from .._flows.protocols import NewChild
 from .._flows.status import JobStatus, status
-from .._flows.values import BATCH
+from .._flows.values import BATCH, Joined
 from .._json.hints import signature_of
-from .._plain import convert
-from .._plain.steps import run, run_async
+from .._json.notes import to_text
+from .._json.write import write
+from .._plain import convert, find, flows
+from .._plain.steps import Steps, run, run_async
 from ..client import AsyncClient, Client
-from ..values import ItemOptions, NewItem, Scoped, Seconds, key_within
+from ..errors import NotFound
+from ..values import Failure, Filter, ItemOptions, NewItem, Scoped, Seconds, key_within
 from . import limits
 from .arguments import HEADER, Codec, ReturnCodec, passed_on
 from .declared import Declared
@@ -28,6 +32,10 @@ from .signature import check_ran, signature_without_job
 
 log = logging.getLogger("ftqueue")
 P = ParamSpec("P")
+Q = ParamSpec("Q")
+R = TypeVar("R")
+R_co = TypeVar("R_co", covariant=True)
+F_co = TypeVar("F_co", covariant=True)
 
 
 class TaskOptions(ItemOptions, total=False):
@@ -56,6 +64,15 @@ class TaskOptions(ItemOptions, total=False):
     """Queues in which its batches can start any job, with the worker's permissions. See `Task.after`."""
     strict: bool
     """All arguments and the result follow their annotations, also those that are JSON. By default as in the app."""
+    on_failure: Callable[[Job, Failure, dict[str, Any]], object]
+    """Runs as a job of its own after each death of a job of this task. It gets that job's arguments by name."""
+
+
+class _HasFunction(Protocol[F_co]):
+    """Lets type checkers take the parameter `results` out of a task's."""
+
+    @property
+    def function(self) -> F_co: ...
 
 
 class Owner(Protocol):
@@ -113,6 +130,8 @@ class Task(Generic[P]):
         self._check_templates()
         self._check_defaults()
         self._request_id: str | None = None
+        # For a failure handler, the task that it is for.
+        self._handles: Task[Any] | None = None
 
     def using(self, *, queue: str | None = None, request_id: str | None = None, **options: Unpack[ItemOptions]) -> Self:
         """The same task with other options, as in `remind.using(delay=60).send(user=7)`.
@@ -127,14 +146,39 @@ class Task(Generic[P]):
         other._request_id = self._request_id if request_id is None else request_id
         return other
 
+    def child(self, /, *args: P.args, **kwargs: P.kwargs) -> NewChild[Any]:
+        """This task with these arguments, for `Job.spawn`, `Job.fold` and `after`. It sends nothing."""
+        return NewChild(self, args, kwargs)
+
+    @overload
     def after(
         self, task: "Task[Any]", arguments: Iterable[Mapping[str, Any]], *, allow_failures: bool = False
-    ) -> "Task[...]":
-        """This task as the end of a batch, as in `report.after(render, pages).send(book="atlas")`.
+    ) -> "Task[...]": ...
 
-        The send stores one job. That runs `task` for each mapping of keyword arguments, and then this function, whose
-        parameter `results` gets what `Job.join` returns. Call `after` again to add jobs of another task. The send
-        raises `ValueError` if all arguments together have over 1 MiB.
+    @overload
+    def after(
+        self: _HasFunction[Callable[Concatenate[Job, Joined[R], Q], object]],
+        children: Iterable[NewChild[R]],
+        /,
+        *,
+        allow_failures: Literal[False] = False,
+    ) -> "Task[Q]": ...
+
+    @overload
+    def after(
+        self: _HasFunction[Callable[Concatenate[Job, Joined[R | None], Q], object]],
+        children: Iterable[NewChild[R]],
+        /,
+        *,
+        allow_failures: bool,
+    ) -> "Task[Q]": ...
+
+    def after(self: Any, task: Any, arguments: Any = None, *, allow_failures: bool = False) -> Any:
+        """This task as the end of a batch, as in `report.after([render.child(page=1)]).send(book="atlas")`.
+
+        The send stores one job. That runs the children, and then this function, whose parameter `results` gets what
+        `Job.join` returns. Type checkers expect it first. The send raises `ValueError` if all arguments together have
+        over 1 MiB. Instead of children, give a task and a mapping of keyword arguments for each.
 
         The worker starts only jobs in the batch's queue, its app's tasks in their queues, and jobs in `batch_queues`.
 
@@ -145,19 +189,58 @@ class Task(Generic[P]):
         if not self._batch and batch.RESULTS not in parameters:
             raise TypeError(f"the task {self.name} needs a parameter {batch.RESULTS!r} to end a batch")
         before = self._batch or batch.Batch([], allow_failures=False)
-        children = [Child(task.queue, task.name, task._item((), each)) for each in arguments]
+        children = list(map(Child.of, task if arguments is None else (NewChild(task, (), it) for it in arguments)))
         other = copy.copy(self)
         other._signature = inspect.Signature([each for name, each in parameters.items() if name != batch.RESULTS])
         other._batch = batch.Batch(before.children + children, before.allow_failures or allow_failures)
         return other
 
-    def status(self, id: int) -> JobStatus:
-        """The state and the progress of the job with this id. It does not wait, and needs the permission `read`."""
-        return run(status(self._app.client._session, self.queue, id, keeps_result=bool(self.keep_result)))
+    def status(self, id: int | None = None, *, key: str | None = None) -> JobStatus:
+        """The state and the progress of the job with this id, or of the newest with this key.
 
-    async def status_async(self, id: int) -> JobStatus:
+        It does not wait, and needs the permission `read`.
+        """
+        return run(self._status(id, key))
+
+    async def status_async(self, id: int | None = None, *, key: str | None = None) -> JobStatus:
         """`status` for asyncio."""
-        return await run_async(status(self._app.client._session, self.queue, id, keeps_result=bool(self.keep_result)))
+        return await run_async(self._status(id, key))
+
+    def signal(self, job: int | str | None, name: str, value: object = None, *, request_id: str | None = None) -> bool:
+        """Sends a value of up to 16 KiB to `Job.wait_for`. Returns whether that has ended a wait.
+
+        `Client.send_signal` explains `request_id` and the errors. It needs the permission `signal`.
+
+        Args:
+            job: Its id, or its key.
+        """
+        return run(self._signal(job, name, value, request_id))
+
+    async def signal_async(
+        self, job: int | str | None, name: str, value: object = None, *, request_id: str | None = None
+    ) -> bool:
+        """`signal` for asyncio."""
+        return await run_async(self._signal(job, name, value, request_id))
+
+    def cancel(self, id: int | None = None, *, key: str | None = None, with_children: bool = False) -> int:
+        """Cancels the job with this id, or all with this key. Returns how many jobs that were: 0 if none is left.
+
+        Args:
+            with_children: Also their descendants, as `Client.cancel_flow` does.
+        """
+        return run(self._cancel(id, key, with_children))
+
+    async def cancel_async(self, id: int | None = None, *, key: str | None = None, with_children: bool = False) -> int:
+        """`cancel` for asyncio."""
+        return await run_async(self._cancel(id, key, with_children))
+
+    def retry(self, id: int | None = None, *, key: str | None = None, from_start: bool = False) -> int:
+        """`Client.retry_flow` for a job of this task."""
+        return self._app.client.retry_flow(self.queue, id, key=self._stored(key), from_start=from_start)
+
+    async def retry_async(self, id: int | None = None, *, key: str | None = None, from_start: bool = False) -> int:
+        """`retry` for asyncio."""
+        return await self._app.async_client.retry_flow(self.queue, id, key=self._stored(key), from_start=from_start)
 
     def send(self, /, *args: P.args, **kwargs: P.kwargs) -> int | None:
         """Stores an item for a worker. Returns its id, or None if it was skipped because of its key.
@@ -200,6 +283,26 @@ class Task(Generic[P]):
         self._app._declared.add_schedule(
             self.queue, name or self.name, cron, time_zone, self._item((), arguments or {})
         )
+
+    def _stored(self, key: str | None) -> str | None:
+        return key and limits.shortened(key_within(self.name, key))
+
+    def _status(self, id: int | None, key: str | None) -> Steps[JobStatus]:
+        return status(self._app.client._session, self.queue, id, self._stored(key), keeps_result=bool(self.keep_result))
+
+    def _signal(self, job: int | str | None, name: str, value: object, request_id: str | None) -> Steps[bool]:
+        id, key = (None, self._stored(job)) if isinstance(job, str) else (job, None)
+        body = to_text(write(value)[0]).encode(errors="backslashreplace")
+        return flows.send_signal(self._app.client._session, self.queue, id, name, body, key=key, request_id=request_id)
+
+    def _cancel(self, id: int | None, key: str | None, with_children: bool) -> Steps[int]:
+        session, which = self._app.client._session, flows.which(id, self._stored(key))
+        with contextlib.suppress(NotFound):
+            if with_children:
+                return (yield from flows.cancel_flow(session, self.queue, **which))
+            chosen = Filter(state=("ready", "leased", "delayed"), **which) if id is None else [id]
+            return (yield from find.change_items(session, self.queue, "cancel", chosen))
+        return 0
 
     def _push(self, items: list[NewItem]) -> list[int | None]:
         if not has_hooks(self._app._hooks):
@@ -282,6 +385,23 @@ class Task(Generic[P]):
 
     def __repr__(self) -> str:
         return f"<task {self.name} of queue {self.queue!r}>"
+
+
+class TypedTask(Task[P], Generic[P, R_co]):
+    """What `App.task` makes: a task whose result type checkers know."""
+
+    def child(self, /, *args: P.args, **kwargs: P.kwargs) -> NewChild[R_co]:
+        return NewChild(self, args, kwargs)
+
+
+class TaskDecorator(Protocol):
+    """For type checkers: the result of an `async def` is what it returns when it is awaited."""
+
+    @overload
+    def __call__(self, function: Callable[Concatenate[Job, P], Coroutine[Any, Any, R]], /) -> TypedTask[P, R]: ...
+
+    @overload
+    def __call__(self, function: Callable[Concatenate[Job, P], R], /) -> TypedTask[P, R]: ...
 
 
 _ITEM_OPTIONS = ItemOptions.__annotations__.keys()

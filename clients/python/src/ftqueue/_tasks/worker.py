@@ -18,6 +18,7 @@ from ..errors import Error, NotFound, Unavailable
 from ..leases import LeaseKeeper
 from ..values import Item, Seconds
 from .declared import Declared
+from .failures import Handlers
 from .health import serve_health
 from .host import GRACE, Host
 from .job import Job
@@ -100,6 +101,7 @@ class Worker:
             raise ValueError("max_backoff cannot be negative")
         self._pace = Pace(max_backoff, tasks)
         self._rounds: asyncio.Task[None] | None = None
+        self._handlers: asyncio.Task[None] | None = None
         self._host, self._keeper = (
             self._in_this_process(runs, concurrency)
             if isinstance(runs, Mapping)
@@ -157,6 +159,7 @@ class Worker:
     def drain(self) -> None:
         """Receives no more items, and ends when the jobs have."""
         self._draining.set()
+        self._host.drain()
         self._runner.changed.set()
 
     def abort(self) -> None:
@@ -212,6 +215,9 @@ class Worker:
             self._rounds = asyncio.create_task(release.keep())
         elif declared := self._declared:
             await self._settler.persist(lambda: run_async(declared.store_all(self._client._session)))
+        handlers = Handlers(self._client._session, self._tasks, self._queues, may_set=bool(self._declared))
+        await self._settler.persist(lambda: run_async(handlers.begin()))
+        self._handlers = asyncio.create_task(handlers.keep())
         own = [task for task in self._tasks.values() if task.queue in self._queues]
         await self._settler.persist(lambda: run_async(self._settler.bounds.extend(own)))
         await self._settler.persist(self._check_attempts)
@@ -232,6 +238,8 @@ class Worker:
     async def _leave(self) -> None:
         """A worker that only finishes its jobs no longer speaks for its release."""
         release, self._release = self._release, None
+        if self._handlers:
+            self._handlers.cancel()
         if self._rounds:
             self._rounds.cancel()
             await asyncio.wait([self._rounds], timeout=_LAST_CALL)
@@ -383,7 +391,7 @@ class Worker:
             # A lease that ended instead would cost an attempt. But a worker that is stopping does not wait for long.
             while True:
                 try:
-                    await self._client.with_timeout(2 * _LAST_CALL).release(items, untried=True, delay=delay)
+                    await self._client.with_timeout(2 * _LAST_CALL).release(items, not_begun=True, delay=delay)
                     return
                 except Unavailable:
                     self._settler.is_cut_off = True

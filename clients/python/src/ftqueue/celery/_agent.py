@@ -18,6 +18,7 @@ import subprocess
 import threading
 import traceback
 import weakref
+from collections.abc import Iterable
 from typing import Any
 
 from kombu.exceptions import OperationalError
@@ -182,11 +183,13 @@ class Line:
             raise result
         return result
 
-    def close(self) -> None:
+    def close(self, not_begun: Iterable[int] = ()) -> None:
         """Waits until the last acks are stored, and the other items are given back."""
         if os.getpid() != self._parent:
             return
         with self.stream, self._calls, contextlib.suppress(Unreachable):
+            for lease in not_begun:
+                self.command("settle", False, lease, "not_begun", "")
             self.command("close")
             self.stream.settimeout(3 * self._agent.options.client.timeout)
             while True:

@@ -14,8 +14,8 @@ from ..errors import Error, NotFound, Unavailable
 from ..values import Item, NewItem, QueueSettings
 from ._options import Options
 
-# What becomes of an item: it is acked, or released in one of three ways.
-Fate = Literal["done", "untried", "failed", "dead"]
+# What becomes of an item: it is acked, or released in one of four ways.
+Fate = Literal["done", "not_begun", "untried", "failed", "dead"]
 # In seconds: the highest max_age and max_idle.
 LONGEST_KEEPING = 366 * 86_400
 # The timeout of calls that can be lost, and for how long they are left out after a refusal.
@@ -111,7 +111,9 @@ class Broker:
             if fate == "done":
                 self.client.ack(leases)
             else:
-                self.client.release(leases, error=why, untried=fate == "untried", dead=fate == "dead")
+                self.client.release(
+                    leases, error=why, untried=fate == "untried", dead=fate == "dead", not_begun=fate == "not_begun"
+                )
 
     def size(self, queue: str) -> int:
         with _for_kombu(), contextlib.suppress(NotFound):

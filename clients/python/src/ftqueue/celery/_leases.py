@@ -125,7 +125,7 @@ class Leases:
         with self._lock:
             self._subscriptions.pop(queue, None)
             on_the_way = [lease for lease, item in self._held.items() if item.queue == queue and lease not in kept]
-            self.settle(on_the_way, "untried", "")
+            self.settle(on_the_way, "not_begun", "")
 
     def settle(self, leases: Iterable[int], fate: Fate, why: str) -> None:
         with self._lock:
@@ -241,7 +241,7 @@ class Leases:
                     self._received[item.lease] = time.monotonic()
                     deliveries.append(Delivery(self._subscriptions[item.queue], item.lease, item.attempts, item.body))
                 else:
-                    self.settle([item.lease], "untried", "")
+                    self.settle([item.lease], "not_begun", "")
         return deliveries
 
     def _renew_until_stopped(self) -> None:
@@ -283,6 +283,7 @@ class Leases:
         with self._lock:
             for lease in leases:
                 if (item := self._held.get(lease)) and lease not in self._cancelled:
+                    self._lost.add(lease)
                     self._tell(f"the lease of item {item.id} of {item.queue} is lost: its task can run twice")
 
     def _report_until_stopped(self) -> None:

@@ -20,7 +20,13 @@ def _note_consumer(sender: object, **_: object) -> None:
     _consumers.add(sender)
 
 
+def _note_request(request: Any, **_: object) -> None:
+    if note := getattr(request.message.channel, "note_request", None):
+        note(request)
+
+
 signals.worker_ready.connect(_note_consumer)
+signals.task_received.connect(_note_request)
 
 
 def cancelled(channel: object, item: Cancelled) -> None:

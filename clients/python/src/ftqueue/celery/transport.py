@@ -67,6 +67,8 @@ class Channel(virtual.Channel):
         # Leases that are not settled yet: those from the agent, with whether they are no-ack, and those of basic_get.
         self._delivered: dict[int, bool] = {}
         self._fetched: set[int] = set()
+        # Celery's requests for the former. They tell at the end which tasks have not begun.
+        self._requests: dict[int, Any] = {}
 
     def basic_publish(self, message: dict[str, Any], exchange: str, routing_key: str, **_: Any) -> None:
         message["properties"]["delivery_info"].update(exchange=exchange, routing_key=routing_key)
@@ -331,6 +333,10 @@ class Channel(virtual.Channel):
         table = [kind.prepare_bind(queue, exchange, key, None) for key in keys]
         return bool(kind.lookup(table, exchange, str(delivery.get("routing_key")), None))
 
+    def note_request(self, request: Any) -> None:
+        if request.message.delivery_tag in self._delivered:
+            self._requests[request.message.delivery_tag] = request
+
     def message_to_python(self, raw_message: Any) -> Any:
         return raw_message
 
@@ -351,6 +357,7 @@ class Channel(virtual.Channel):
             self._settle(lease, "untried")
 
     def _settle(self, lease: int, fate: Fate, why: str = "") -> None:
+        self._requests.pop(lease, None)
         if lease in self._fetched:
             self._fetched.remove(lease)
             self._call("settle", [lease], fate, why)
@@ -369,7 +376,10 @@ class Channel(virtual.Channel):
             # A forked child has closed the socket, and shares the poller with its parent.
             if self._hub and line.stream.fileno() in self._hub.readers:
                 self._hub.remove(line.stream)
-            line.close()
+            requests, self._requests = self._requests, {}
+            line.close(
+                [lease for lease, it in requests.items() if not it.time_start and self._delivered.get(lease) is False]
+            )
 
     def _name(self, queue: str) -> str:
         return _names.queue(self._options.prefix, queue)

@@ -1,0 +1,71 @@
+"""A canonical form of a spawn's input: one short hash for each path of fields, such as `order.lines[].price`.
+
+The order of keys and of the members of arrays does not count: JSON cannot tell which arrays were sets. A path that only
+one of two runs has is a new or a removed field, and does not count either.
+"""
+
+import base64
+import contextlib
+import hashlib
+import json
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import Any
+
+# Further paths are not checked.
+_MOST = 24
+_BYTES = 3
+
+
+class Fields:
+    """Continues the hashes in a text that `str` has given."""
+
+    def __init__(self, text: str = "") -> None:
+        data = b""
+        with contextlib.suppress(ValueError, TypeError):
+            data = base64.b64decode(text)
+        parts = [data[at : at + _BYTES] for at in range(0, len(data), _BYTES)]
+        self._hashes = dict(zip(parts[::2], parts[1::2], strict=False))
+        self._paths: dict[bytes, str] = {}
+
+    def add(self, task: str, body: bytes | str) -> None:
+        """The next child."""
+        for path, leaves in (("its task", [task]), *_leaves(json.loads(body))):
+            key = _hash(ascii(path).encode())
+            if key in self._hashes or len(self._hashes) < _MOST:
+                self._paths[key] = path
+                self._hashes[key] = _hash(self._hashes.get(key, b"") + ascii(sorted(map(ascii, leaves))).encode())
+
+    def difference(self, earlier: "Fields") -> str | None:
+        """The first path that both have, with other values."""
+        return next(
+            (it for key, it in self._paths.items() if earlier._hashes.get(key) not in (None, self._hashes[key])), None
+        )
+
+    def __str__(self) -> str:
+        return base64.b64encode(b"".join(key + each for key, each in self._hashes.items())).decode()
+
+
+def _leaves(arguments: Any) -> Iterator[tuple[str, list[Any]]]:
+    """By path, the shortest first: the plain values, and the lengths of the arrays."""
+    level: dict[str, list[Any]] = {"": [arguments]}
+    while level:
+        below = defaultdict[str, list[Any]](list)
+        for path, values in sorted(level.items()):
+            leaves = []
+            for value in values:
+                if type(value) is dict:
+                    for name, each in value.items():
+                        below[f"{path}.{name}"].append(each)
+                elif type(value) is list:
+                    below[f"{path}[]"] += value
+                    leaves.append([len(value)])
+                else:
+                    leaves.append(value)
+            if leaves:
+                yield f"the field {path[1:]}", leaves
+        level = below
+
+
+def _hash(data: bytes) -> bytes:
+    return hashlib.blake2b(data, digest_size=_BYTES).digest()

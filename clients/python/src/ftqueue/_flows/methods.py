@@ -1,0 +1,258 @@
+"""The methods of `Job` that save: progress, steps, waits and children."""
+
+import operator
+from collections.abc import Awaitable, Callable
+from typing import Any, Literal, ParamSpec, TypeVar, Unpack, cast, overload
+
+from .._plain.steps import Steps, run, run_async
+from ..values import Progress, Seconds
+from .protocols import FlowCalls, NewChildren, Spawnable, Spawned
+from .values import Inputs, Joined, SpawnOptions
+
+P = ParamSpec("P")
+R = TypeVar("R")
+T = TypeVar("T")
+
+
+class FlowMethods:
+    # Most jobs are in no flow, and never set these.
+    _flow: FlowCalls | None = None
+    _new_flow: Callable[[], FlowCalls] | None = None
+    signal_sender = ""
+    """The caller whose signal `wait_for` has last returned; empty without a callers file."""
+
+    def progress(self, done: int, total: int = 0) -> None:
+        """Reports how far the job is, for `Task.status` and the web console. `total` is 0 if it is unknown.
+
+        It returns at once, so call it as often as you like, also in asyncio. The latest numbers are saved once a second.
+
+        Raises:
+            TypeError: A number is not an integer.
+            ValueError: A number is negative, or has over 64 bits.
+        """
+        done, total = operator.index(done), operator.index(total)
+        if not (0 <= done < 1 << 64 and 0 <= total < 1 << 64):
+            raise ValueError(f"progress cannot be {done} of {total}")
+        if self._new_flow:
+            self._calls().progress(Progress(done, total))
+
+    def step(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+        """Calls the function and saves its value. Later runs of this job get that value without the call.
+
+        The value travels as a task's result does. All values of a job can have about 64 KiB together. If the worker
+        dies before the save, the step runs again.
+        """
+        return cast(T, self._calls().step(name, function, lambda: function(*args, **kwargs)))
+
+    @overload
+    async def step_async(
+        self, name: str, function: Callable[P, Awaitable[T]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> T: ...
+
+    @overload
+    async def step_async(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T: ...
+
+    async def step_async(self, name: str, function: Callable[..., object], /, *args: Any, **kwargs: Any) -> Any:
+        """`step` for asyncio. The function can be async or plain."""
+        return await self._calls().step_async(name, function, lambda: function(*args, **kwargs))
+
+    @overload
+    def wait_for(self, name: str, timeout: Seconds | None = None) -> Any: ...
+
+    @overload
+    def wait_for(self, name: str, timeout: Seconds | None = None, *, expect: type[T]) -> T: ...
+
+    def wait_for(self, name: str, timeout: Seconds | None = None, *, expect: Any = Any) -> Any:
+        """Returns the value of the next signal with this name, also of one that has come early. See `Task.signal`.
+
+        Args:
+            timeout: Up to 366 days. By default there is no limit.
+            expect: The value is converted to this type. A signal that does not fit is logged and dropped.
+
+        Raises:
+            Waiting: There is none yet. That frees the worker, and the function runs again from the top later.
+            WaitTimeout: None has come in time.
+        """
+        return run(self._calls().wait_for(name, timeout, expect))
+
+    @overload
+    async def wait_for_async(self, name: str, timeout: Seconds | None = None) -> Any: ...
+
+    @overload
+    async def wait_for_async(self, name: str, timeout: Seconds | None = None, *, expect: type[T]) -> T: ...
+
+    async def wait_for_async(self, name: str, timeout: Seconds | None = None, *, expect: Any = Any) -> Any:
+        """`wait_for` for asyncio."""
+        return await run_async(self._calls().wait_for(name, timeout, expect))
+
+    def sleep(self, time: Seconds) -> None:
+        """Waits for up to 366 days without a worker. It raises `Waiting`, as `wait_for` does."""
+        run(self._calls().sleep(time))
+
+    async def sleep_async(self, time: Seconds) -> None:
+        """`sleep` for asyncio."""
+        await run_async(self._calls().sleep(time))
+
+    @overload
+    def spawn(self, name: str, children: NewChildren[R], /, **options: Unpack[SpawnOptions]) -> Spawned[R]: ...
+
+    @overload
+    def spawn(self, name: str, task: Spawnable, inputs: Inputs, **options: Unpack[SpawnOptions]) -> None: ...
+
+    def spawn(self, name: str, task: Any, inputs: Any = None, **options: Unpack[SpawnOptions]) -> Any:
+        """Starts children of one task. Each is sent once, however often this job runs.
+
+        Give what `Task.child` returns, or the task and a mapping of keyword arguments for each child. They must be the
+        same in each run. For many windows of them, give a sequence, or a function that gives them from a position on.
+        Any other iterable is read from its start in each run.
+
+        Raises:
+            Waiting: The window is full.
+        """
+        return run(self._spawn(name, task, inputs, options))
+
+    @overload
+    async def spawn_async(
+        self, name: str, children: NewChildren[R], /, **options: Unpack[SpawnOptions]
+    ) -> Spawned[R]: ...
+
+    @overload
+    async def spawn_async(
+        self, name: str, task: Spawnable, inputs: Inputs, **options: Unpack[SpawnOptions]
+    ) -> None: ...
+
+    async def spawn_async(self, name: str, task: Any, inputs: Any = None, **options: Unpack[SpawnOptions]) -> Any:
+        """`spawn` for asyncio."""
+        return await run_async(self._spawn(name, task, inputs, options))
+
+    @overload
+    def join(self, *, allow_failures: bool = False) -> Joined: ...
+
+    @overload
+    def join(self, *spawns: Spawned[R], allow_failures: Literal[False] = False) -> Joined[R]: ...
+
+    @overload
+    def join(self, *spawns: Spawned[R], allow_failures: bool) -> Joined[R | None]: ...
+
+    def join(self, *spawns: Spawned[Any], allow_failures: bool = False) -> Joined:
+        """Returns the results of the children since the previous join, once all have ended.
+
+        Args:
+            spawns: None, or all since the previous join, in order. They give the results their type.
+
+        Raises:
+            Waiting: Some are live. That frees the worker, and the function runs again from the top when they have ended.
+            FlowError: A child is dead, was removed, or returned no result; unless `allow_failures`.
+        """
+        return run(self._calls().join(allow_failures, spawns))
+
+    @overload
+    async def join_async(self, *, allow_failures: bool = False) -> Joined: ...
+
+    @overload
+    async def join_async(self, *spawns: Spawned[R], allow_failures: Literal[False] = False) -> Joined[R]: ...
+
+    @overload
+    async def join_async(self, *spawns: Spawned[R], allow_failures: bool) -> Joined[R | None]: ...
+
+    async def join_async(self, *spawns: Spawned[Any], allow_failures: bool = False) -> Joined:
+        """`join` for asyncio."""
+        return await run_async(self._calls().join(allow_failures, spawns))
+
+    @overload
+    def fold(
+        self,
+        name: str,
+        children: NewChildren[R],
+        initial: T,
+        function: Callable[[T, R], T],
+        /,
+        *,
+        allow_failures: bool = False,
+        **options: Unpack[SpawnOptions],
+    ) -> T: ...
+
+    @overload
+    def fold(
+        self,
+        name: str,
+        task: Spawnable,
+        inputs: Inputs,
+        initial: T,
+        function: Callable[[T, Any], T],
+        *,
+        allow_failures: bool = False,
+        **options: Unpack[SpawnOptions],
+    ) -> T: ...
+
+    def fold(
+        self,
+        name: str,
+        task: Any,
+        inputs: Any,
+        initial: Any,
+        function: Any = None,
+        *,
+        allow_failures: bool = False,
+        **options: Unpack[SpawnOptions],
+    ) -> Any:
+        """`spawn` and `join` for any number of children: it keeps one value in place of their results.
+
+        `function` gets the value so far and a result, by arrival, and returns the next value. That is saved like a step's.
+        """
+        return run(self._fold(name, (task, inputs, initial, function), allow_failures, options))
+
+    @overload
+    async def fold_async(
+        self,
+        name: str,
+        children: NewChildren[R],
+        initial: T,
+        function: Callable[[T, R], T],
+        /,
+        *,
+        allow_failures: bool = False,
+        **options: Unpack[SpawnOptions],
+    ) -> T: ...
+
+    @overload
+    async def fold_async(
+        self,
+        name: str,
+        task: Spawnable,
+        inputs: Inputs,
+        initial: T,
+        function: Callable[[T, Any], T],
+        *,
+        allow_failures: bool = False,
+        **options: Unpack[SpawnOptions],
+    ) -> T: ...
+
+    async def fold_async(
+        self,
+        name: str,
+        task: Any,
+        inputs: Any,
+        initial: Any,
+        function: Any = None,
+        *,
+        allow_failures: bool = False,
+        **options: Unpack[SpawnOptions],
+    ) -> Any:
+        """`fold` for asyncio. The function is plain."""
+        return await run_async(self._fold(name, (task, inputs, initial, function), allow_failures, options))
+
+    def _spawn(self, name: str, task: Any, inputs: Any, options: SpawnOptions) -> Steps[Spawned[Any] | None]:
+        task, inputs = (None, task) if inputs is None else (task, inputs)
+        yield from self._calls().spawn(name, task, inputs, options)
+        return None if task else Spawned(name)
+
+    def _fold(self, name: str, given: tuple[Any, ...], allow_failures: bool, options: SpawnOptions) -> Steps[Any]:
+        task, inputs, initial, function = cast(Any, (None, *given[:3]) if given[3] is None else given)
+        return self._calls().fold(name, task, inputs, initial, function, allow_failures, options)
+
+    def _calls(self) -> FlowCalls:
+        if not self._new_flow:
+            raise RuntimeError("only a task's function can save, while a worker or ftqueue.testing.FakeCluster runs it")
+        # Several threads of the job can report their first progress at once.
+        return self._flow or cast(FlowCalls, vars(self).setdefault("_flow", self._new_flow()))

@@ -1,0 +1,275 @@
+"""Flows meet ordinary code, other releases and retries."""
+
+import json
+import operator
+import time
+import uuid
+from datetime import UTC, datetime
+from decimal import Decimal
+from pathlib import Path
+
+import pydantic
+import pytest
+from support import TIMEOUT, python, running, until
+from test_flows import app, echo, either, numbers  # noqa: F401 - fixtures
+
+import ftqueue
+from ftqueue._flows.fields import Fields
+
+pytestmark = pytest.mark.ftqueue(replicas=1)
+# ruff: noqa: F811 - the fixtures
+
+
+@pytest.fixture
+def deploy(monkeypatch):
+    monkeypatch.setenv("FTQUEUE_CODE_VERSION", "old")
+    return lambda name: monkeypatch.setenv("FTQUEUE_CODE_VERSION", name)
+
+
+def edit_checkpoint(fake, change):
+    saved = fake._store.entries[0].item.saved
+    change(whole := json.loads(saved.checkpoint))
+    saved.checkpoint = json.dumps(whole).encode()
+
+
+class Order(pydantic.BaseModel):
+    tags: set[int]
+    prices: dict[str, int]
+
+
+class NewOrder(Order):
+    gift: bool = False
+
+
+@pytest.mark.parametrize("is_of_0_5_0", [False, True])
+def test_the_order_of_sets_and_keys_and_a_new_field_kill_no_flow(ftqueue_fake, app, is_of_0_5_0):
+    # 0 and 8 share a bucket, so the set keeps the order of their arrival.
+    orders = [Order(tags={0, 8}, prices={"a": 1, "b": 2}), NewOrder(tags={8, 0}, prices={"b": 2, "a": 1})]
+    assert list(orders[0].tags) != list(orders[1].tags)
+
+    @app.task
+    def child(job, n, order: Order):
+        return n
+
+    @app.task(keep_result=60)
+    def parent(job):
+        order = orders[job.item.saved.children.total // 2 % 2 if job.item.saved else 0]
+        return job.join(job.spawn("parts", [child.child(n, order) for n in range(6)], window=2))
+
+    id = parent.send()
+    ftqueue_fake.run_one(app)
+    if is_of_0_5_0:
+        edit_checkpoint(ftqueue_fake, lambda whole: (whole.pop("code"), whole["log"][0].pop("fields")))
+    ftqueue_fake.run(app)
+    assert parent.result(id) == list(range(6))
+
+
+def test_a_real_difference_is_named_and_the_hashes_are_bounded():
+    def fields(*bodies):
+        made = Fields()
+        for body in bodies:
+            made.add("task", json.dumps(body))
+        return made
+
+    one, two = ({"order": {"lines": [{"price": price}], "tags": []}} for price in (1, 2))
+    earlier = Fields(str(fields(one, two)))
+    assert fields(one, two).difference(earlier) is None
+    assert fields(two, one).difference(earlier) == "the field order.lines[].price"
+    assert fields(one, {"order": two["order"] | {"tags": ["a"]}}).difference(earlier) == "the field order.tags"
+    assert len(str(fields(dict.fromkeys(range(1000))))) < 200
+
+
+def release(*steps):
+    app = ftqueue.App()
+
+    @app.task(keep_result=60, max_attempts=2)
+    def order(job):
+        done = [job.step(name, str, name) for name in steps if name != "late"]
+        try:
+            done.append(job.wait_for("approval", timeout=3600))
+        except ftqueue.WaitTimeout:
+            done.append("timeout")
+        return done + [job.step(name, str, name) for name in steps if name == "late"]
+
+    return app, order
+
+
+def test_a_job_waits_for_code_that_fits_and_keeps_its_timeout(ftqueue_fake, deploy):
+    old, order = release("a")
+    id = order.send()
+    ftqueue_fake.run(old)
+    ftqueue_fake.advance(3600)
+    deploy("bad")
+    for _ in range(3):
+        job = ftqueue_fake.run_one(release("a", "b")[0], order)
+    assert (job.state, job.attempts) == ("delayed", 0)
+    assert job.last_error.startswith("waits for a worker with other code: ") and "step 'b'" in job.last_error
+    deploy("new")
+    ftqueue_fake.run_one(release("a", "late")[0], order)
+    assert order.result(id) == ["a", "timeout", "late"]
+
+
+@pytest.mark.parametrize("fits_in_between", [False, True])
+def test_a_mismatch_is_final_a_day_after_the_first(ftqueue_fake, deploy, fits_in_between):
+    (old, order), (new, _) = release("a"), release("b")
+    order.send()
+    ftqueue_fake.run(old)
+    deploy("new")
+    ftqueue_fake.run_one(new, order)
+    edit_checkpoint(ftqueue_fake, lambda whole: whole.update(mismatch=whole["mismatch"] - 86_400))
+    if fits_in_between:
+        deploy("old")
+        ftqueue_fake.run_one(old, order)
+        deploy("new")
+    assert ftqueue_fake.run_one(new, order, raise_errors=False).state == ("delayed" if fits_in_between else "dead")
+
+
+def test_the_fingerprint_follows_the_sources_and_not_the_imports(tmp_path):
+    def fingerprint(more="pass"):
+        show = "from ftqueue._flows.fingerprint import fingerprint; print(fingerprint(shop.tasks.work))"
+        return python(f"import shop.tasks; {more}; {show}", cwd=tmp_path)
+
+    (tmp_path / "shop").mkdir()
+    (tmp_path / "shop/tasks.py").write_text("def work(job): ...")
+    (tmp_path / "lazy.py").write_text("")
+    first = fingerprint()
+    assert fingerprint("import lazy") == first
+    # A process whose files are replaced under it must not take the new code for its own.
+    during = fingerprint("import ftqueue, time; time.sleep(0.05); open('lazy.py', 'w').write('x = 1')")
+    assert len({first, during, fingerprint()}) == 3
+
+
+def test_each_step_can_fail_once_and_common_values_keep_their_classes(either, app):
+    functions = [uuid.uuid4, datetime.now, Path.cwd, lambda: {1: (Decimal("0.10"), {datetime.now(UTC).date()})}]
+    made, seen = {}, []
+
+    def flaky(at):
+        if at not in made:
+            made[at] = functions[at]()
+            raise ftqueue.Retry(delay=0)
+        return made[at]
+
+    app.queue("default", max_attempts=3)
+
+    @app.task(max_attempts=3)
+    def task(job):
+        seen.append([job.step(str(at), flaky, at) for at in range(4)])
+        assert type(job.step("id", uuid.uuid4)) is uuid.UUID and type(job.step("now", datetime.now)) is datetime
+
+    task.send()
+    either.run(app)
+    assert seen == [list(made.values())]
+
+
+STEPS = """
+import os, sys, time, ftqueue
+
+app = ftqueue.App()
+
+def first():
+    print("first", flush=True)
+    while not os.path.exists("open"):
+        time.sleep(0.05)
+
+@app.task(max_attempts=int(os.environ["ATTEMPTS"]))
+def long(job):
+    job.step("first", first)
+    try:
+        for n in range(600):
+            job.step(str(n), time.sleep, 0.1)
+            if job._max_attempts == 1 and n == 5:
+                return
+    except BaseException:
+        job.step("cleanup", int)
+
+if __name__ == "__main__":
+    app.run()
+"""
+
+
+@pytest.mark.parametrize(("command", "attempts"), [("tasks.py", 5), ("-m ftqueue tasks", 5), ("tasks.py", 1)])
+def test_at_sigterm_a_job_leaves_before_its_next_step(client, tmp_path, monkeypatch, command, attempts):
+    (tmp_path / "tasks.py").write_text(STEPS)
+    monkeypatch.setenv("ATTEMPTS", str(attempts))
+    client.send("default", "{}", headers={"task": "long"})
+    with running(*command.split(), cwd=tmp_path) as worker:
+        assert worker.stdout.readline() == "first\n"
+        worker.terminate()
+        (tmp_path / "open").touch()
+        assert worker.wait(TIMEOUT) == 0
+    left = [(job.state, job.attempts, job.last_error) for job in client.list_items("default")]
+    assert left == [("ready", 0, "")] * (attempts > 1)
+
+
+def test_a_supervisor_knows_that_a_crash_follows_a_new_step(client, tmp_path):
+    (tmp_path / "tasks.py").write_text("""
+import os, ftqueue
+app = ftqueue.App()
+
+@app.task(max_attempts=2)
+def long(job):
+    job.step("a", int)
+    if not os.path.exists("failed"):
+        open("failed", "x").close()
+        raise ftqueue.Retry(delay=0)
+    job.step("b", int)
+    if not os.path.exists("crashed"):
+        open("crashed", "x").close()
+        os._exit(1)
+""")
+    client.send("default", "{}", headers={"task": "long"})
+    with running("-m", "ftqueue", "tasks", cwd=tmp_path):
+        until(lambda: all(job.state == "dead" for job in client.list_items("default")))
+    assert client.list_items("default") == []
+
+
+@pytest.mark.parametrize("folds", [False, True])
+def test_a_retry_judges_a_join_again_and_repeats_no_step(either, app, folds):
+    broken, calls = {1}, []
+
+    @app.task
+    def child(job, n):
+        if n in broken:
+            raise ftqueue.Reject("broken")
+        return n
+
+    @app.task(keep_result=60, key="k")
+    def parent(job):
+        children = [child.child(n) for n in (1, 2)]
+        if folds:
+            total = job.fold("parts", children, 0, operator.add, allow_failures=True)
+        else:
+            total = sum(filter(None, job.join(job.spawn("parts", children), allow_failures=True)))
+        if total < 3:
+            job.step("alert", calls.append, "alert")
+        job.step("log", calls.append, "log")
+        if total < 3:
+            raise ftqueue.Reject("incomplete")
+        return total
+
+    id = parent.send()
+    either.run(app, raise_errors=False)
+    assert parent.status(key="k").fraction == 1
+    broken.clear()
+    assert parent.retry(key="k") == 2
+    either.run(app)
+    assert (parent.result(id), calls) == (3, ["alert", "log"])
+
+
+def test_a_cancelled_flow_shows_what_was_done_and_starts_anew(either, app, echo):
+    starts = []
+
+    @app.task(keep_result=60, key=ftqueue.Scoped("k"), queue="parents")
+    def parent(job):
+        job.step("start", starts.append, time.time())
+        keyed = [echo.using(key="same").child(n) for n in range(2)]
+        return job.join(job.spawn("parts", [*keyed, echo.child(2)]))
+
+    id, key = parent.send(), ftqueue.Scoped("k")
+    either.run(app, queues=["parents"])
+    assert parent.cancel(key=key, with_children=True) == 3
+    status = parent.status(key=key)
+    assert (status.state, status.done, status.total) == ("dead", 1, 3)
+    parent.retry(id, from_start=True)
+    either.run(app)
+    assert (parent.result(id), len(starts), parent.cancel(key=key)) == ([0, None, 2], 2, 0)

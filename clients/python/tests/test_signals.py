@@ -1,0 +1,134 @@
+"""Signals, sleeps and failure handlers."""
+
+import asyncio
+import contextlib
+from dataclasses import dataclass
+from decimal import Decimal
+
+import pytest
+from test_flows import app, echo, either  # noqa: F401 - fixtures
+
+import ftqueue
+
+pytestmark = pytest.mark.ftqueue(replicas=1)
+# ruff: noqa: F811 - the fixtures
+
+
+@dataclass
+class Bid:
+    amount: Decimal
+
+
+def test_signals_count_once_in_order_and_a_timeout_looks_different(either, app, echo, caplog):
+    @app.task(keep_result=60, key="k", max_attempts=1)
+    async def auction(job):
+        await job.spawn_async("parts", [echo.child(7)])
+        bids = [await job.wait_for_async("bid", expect=Bid) for _ in range(2)]
+        await job.sleep_async(0)
+        with pytest.raises(ftqueue.WaitTimeout):
+            await job.wait_for_async("bid", 0)
+        return [*(str(bid.amount) for bid in bids), await job.wait_for_async("end"), *await job.join_async()]
+
+    id = auction.send()
+    assert [auction.signal(id, "bid", Bid(Decimal("0.10")), request_id="a") for _ in range(2)] == [False, False]
+    either.run(app)
+    status = auction.status(id)
+    assert (status.state, status.wait_for.name, status.wait_for.end_time) == ("waiting", "bid", None)
+    assert auction.signal("k", "bid", "nonsense")
+    either.run(app)
+    assert "drops a signal" in caplog.text and asyncio.run(auction.signal_async("k", "bid", {"amount": 2}))
+    app.client.send_signal("default", id, "end", "not JSON")
+    while auction.status(id).state not in ("done", "dead"):
+        either.run(app)
+    assert auction.result(id) == ["0.10", "2", "not JSON", 7]
+    with pytest.raises(ftqueue.NotFound):
+        auction.signal(id, "bid")
+
+
+@pytest.mark.parametrize("misfit", ["yes", None, [True]])
+def test_a_dropped_signal_and_an_early_run_leave_the_deadline(ftqueue_fake, app, misfit):
+    task = app.task(lambda job: job.wait_for("ok", 100, expect=bool), name="task")
+    id = task.send()
+    ftqueue_fake.run(app)
+    ftqueue_fake.advance(60)
+    task.signal(id, "ok", misfit)
+    ftqueue_fake.run(app)
+    assert ftqueue_fake.run_one(app, task).state == "delayed"
+    ftqueue_fake.advance(40)
+    assert not task.signal(id, "ok", True)
+    job = ftqueue_fake.run_one(app, raise_errors=False)
+    assert (job.state, "has not come in time" in job.last_error) == ("dead", True)
+
+
+def test_the_fake_skips_sleeps_but_no_wait_without_a_timeout(ftqueue_fake, app):
+    task = app.task(lambda job: ([job.sleep(86_400) for _ in range(3)], job.wait_for("end")), name="task")
+    id = task.send()
+    ftqueue_fake.run(app)
+    assert (task.status(id).state, task.status(id).wait_for.name) == ("delayed", "")
+    ftqueue_fake.run(app, skip_delays=True)
+    assert task.status(id).wait_for.name == "end"
+
+
+def test_each_death_gets_one_handler_with_its_arguments(either, app):
+    seen = []
+    note = app.task(lambda job, what: seen.append(tuple(what)), name="note")
+
+    async def handler(job, failure, arguments):
+        await job.step_async("step", int)
+        job.then(note, [failure.task, failure.cause, repr(arguments)])
+
+    @app.task(on_failure=handler)
+    def child(job, price: Decimal):
+        raise ftqueue.Reject("declined")
+
+    @app.task(on_failure=handler)
+    def end(job, results, tag):
+        pass
+
+    app.declare()
+    end.after([child.child(Decimal(1))]).send(tag="t")
+    child.cancel(child.send(Decimal(2)))
+    child.cancel(app.client.send("default", '{"price": "x"}', headers={"task": "child", "ftqueue-typed": '["price"]'}))
+    forged = app.client.send("default", "{}", headers={"task": "child.on_failure"})
+    either.run(app, raise_errors=False)
+    assert sorted(seen) == [
+        ("child", "cancelled", "{'price': 'x'}"),
+        ("child", "cancelled", "{'price': Decimal('2')}"),
+        ("child", "failed", "{'price': Decimal('1')}"),
+        ("end", "failed", "{'tag': 't'}"),
+    ]
+    assert app.client.get_item("default", id=forged).state == "dead"
+
+    later = ftqueue.App()
+    again = later.task(lambda job: 1 / 0, name="child", max_attempts=1)
+    again.send()
+    either.run(later, raise_errors=False)
+    assert [job.id for job in app.client.list_items("default") if job.task == "child.on_failure"] == [forged]
+
+
+def test_the_first_cause_survives_any_nesting(ftqueue_fake, app):
+    @app.task
+    def nest(job, depth):
+        if not depth:
+            raise ftqueue.Reject("the disk is full" + "!" * 2000)
+        job.spawn("below", [nest.child(depth - 1)])
+
+    id = nest.send(12)
+    ftqueue_fake.run(app, raise_errors=False)
+    assert "first nest 13: the disk is full" in nest.status(id).error
+
+
+@pytest.mark.parametrize("kind", ["follow-up", "step after a join"])
+def test_what_an_except_loses_points_to_on_failure(ftqueue_fake, app, echo, caplog, kind):
+    @app.task
+    def task(job):
+        try:
+            1 / 0 if kind == "follow-up" else job.join(job.spawn("parts", [echo.child(-1)]))
+        except Exception:
+            with contextlib.suppress(Exception):
+                job.then(echo, 1) if kind == "follow-up" else job.step("refund", int)
+            raise
+
+    task.send()
+    ftqueue_fake.run(app, raise_errors=False, retry_at_once=False)
+    assert "on_failure" in caplog.text
