@@ -63,6 +63,9 @@ check ruff check --no-cache --output-format concise . "$root/examples/shop"
 check ruff format --no-cache --config pyproject.toml --diff --quiet . "$root/examples/shop" "$root/examples/upload"
 check mypy --cache-dir "$work/mypy"
 
+# Only test_types.py needs it. Its wheels have the checker and Node, so it asks no npm registry.
+check pip install --quiet 'pyright[nodejs]==1.1.414'
+
 # Most tests wait for leases, so more of them than cores can run at once.
 rm -f "$work/tests.xml"
 check pytest --quiet -p no:cacheprovider --numprocesses 3 --junit-xml "$work/tests.xml"
