@@ -108,6 +108,21 @@ def find(*ids: int, queue: str = Q, **wanted: Any) -> Call:
     return Call("FindItems", {"queue": queue, "filter": wanted, "ids_only": True}, {"ids": list(ids)})
 
 
+def save(delivery: int, version: int, **fields: Any) -> Call:
+    return Call("Save", {"lease": delivery, "version": version, **fields})
+
+
+def signal(name: str, ends: bool = False, **fields: Any) -> Call:
+    """For job 1, unless a key or another id is given."""
+    which = {} if "key" in fields else {"id": 1}
+    return Call("SendSignal", {"queue": Q, "name": name, **which, **fields}, {"ended_wait": ends})
+
+
+def change_flow(action: str, jobs: int, descendants: int, **which: Any) -> Call:
+    request = {"queue": Q, "action": f"ACTION_{action}", **(which or {"id": 1})}
+    return Call("ChangeFlow", request, {"jobs": jobs, "descendants": descendants, "next_page_token": ""})
+
+
 def schedule(cron: str = "@yearly", **fields: Any) -> Call:
     return Call("SetSchedule", {"schedule": {"queue": Q, "name": "s", "cron": cron, **fields}})
 
