@@ -66,11 +66,11 @@ pub(super) fn of_status(status: &Status) -> Option<Failure> {
 
 /// The words `HTTP/1.1`, read as the head of a frame, give it an impossible length.
 pub(super) fn of_frame(error: &h2::Error) -> Option<Failure> {
-    (error.is_library() && error.reason() == Some(h2::Reason::FRAME_SIZE_ERROR)).then(|| {
-        Failure::lost(format!(
-            "it does not speak HTTP/2: name a gRPC port, or turn HTTP/2 on in the proxy; {PAGE}"
-        ))
-    })
+    let message = format!(
+        "it does not speak HTTP/2: name a gRPC port, or turn HTTP/2 on in the proxy; {PAGE}"
+    );
+    let is_other = error.is_library() && error.reason() == Some(h2::Reason::FRAME_SIZE_ERROR);
+    is_other.then(|| Failure { is_misconfigured: true, ..Failure::lost(message) })
 }
 
 /// A proxy answers for a replica that is away, and can do so with any status.

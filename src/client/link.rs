@@ -111,6 +111,8 @@ impl Link {
         Box::pin(async move {
             // Calls are small and wait for nothing, so no packet is held back.
             stream.set_nodelay(true).map_err(|error| failed(&error))?;
+            // So it ends with a reset. After a plain close, HAProxy keeps a Receive open, which would take a job.
+            drop(stream.set_zero_linger());
             let name = credentials.name.as_deref().unwrap_or_else(|| endpoint.host());
             let given_name = credentials.name.as_deref();
             let credentials = credentials.read().await.map_err(Failure::misconfigured)?;

@@ -132,7 +132,11 @@ pub(super) async fn call<C: Cluster>(
             }
         }
         maybe_executed |= any_unknown(&failures);
-        if !failures.is_empty() {
+        // A wrong setting says more than a later round that was cut short, or whose connection closed too early to show it.
+        let tells =
+            |(_, it): &(_, Failure)| it.is_misconfigured || it.cause == FailureCause::Replica;
+        let is_misconfigured = last_round.iter().all(|(_, failure)| failure.is_misconfigured);
+        if !failures.is_empty() && (!is_misconfigured || failures.iter().any(tells)) {
             last_round = failures;
         }
         let now = Instant::now();
