@@ -86,6 +86,20 @@ def test_a_prefetched_task_that_is_cancelled_does_not_start_until_it_is_retried(
     assert worker.said("logged") == [f"item {id} of queue '{site.queue}' was cancelled" for id in (prefetched, slow)]
 
 
+def test_a_prefetched_task_that_goes_back_spends_no_rate(site):
+    worker = site.worker()
+    site.send("note", "slow", 2 * LEASE)
+    wait_for("the start", lambda: worker.said("started"))
+    with ftqueue.Client(site.replicas.endpoints) as client:
+        client.set_queue(site.queue, max_per_hour=1)
+        site.send("note", "prefetched")
+        site.wait_until(leased=2)
+        worker.process.terminate()
+        assert worker.ended() == 0
+        assert len(client.receive(site.queue, wait=10)) == 1
+    assert worker.said("started") == ["slow"]
+
+
 def test_a_task_is_acked_early_by_default(site):
     site.configure(task_acks_late=False)
     worker = site.worker()

@@ -42,7 +42,7 @@ class Flow:
         def waits():
             job = self.job()
             assert job.state != "dead", job.last_error
-            return job.state == "delayed" and job.saved.children.live == count
+            return job.state == "delayed" and job.saved and job.saved.children.live == count
 
         self.bench.until(f"it waits for {count} children", waits)
         return self.client.receive("other", max_items=100, lease=600)

@@ -90,3 +90,13 @@ def test_the_shutdown_timeout_stops_only_the_jobs_that_outlast_it(bench):
     assert bench.done() == [short]
     assert [(job.id, job.state, job.attempts) for job in bench.jobs()] == [(long, "ready", 0)]
     assert "shutdown timeout" in bench.log()
+
+
+@only("python", "supervisor")
+def test_a_removed_job_stops_before_its_next_renewal(bench):
+    bench.set(lease=3600)
+    removed, other = bench.send("hold", 2)
+    bench.start(concurrency=1)
+    bench.until("one runs", lambda: bench.notes("tick"))
+    bench.client.remove_items(QUEUE, ids=[removed])
+    bench.until("the other has its slot", lambda: other in bench.begun())
