@@ -28,11 +28,12 @@ mod test_tools;
 
 pub use client::{
     Answered, Batch, CallError, Cause, Change, ChildResult, Children, Client, ClientOptions,
-    Commit, Endpoint, Filter, Flow, FlowChange, InvalidBatch, InvalidEndpoint, Item, ItemState,
-    Job, JobId, JobSource, Joined, KeyInfo, Moved, Named, NewItem, NewJob, NewSchedule,
-    NewSubscription, Outcome, Page, Policy, Progress, Published, Queue, QueueInfo, QueueSettings,
-    QueueUpdate, Rate, Receive, ReceiveOptions, Received, Release, Remove, Results, ResultsOf,
-    Save, Saved, Schedule, Selection, Spawn, Subscription, Trouble, Worker,
+    Commit, Endpoint, Filter, Flow, FlowAction, FlowChange, InvalidBatch, InvalidEndpoint, Item,
+    ItemState, Job, JobFailure, JobId, JobSource, Joined, KeyInfo, Leases, Moved, Named, NewItem,
+    NewJob, NewSchedule, NewSignal, NewSubscription, Outcome, Page, Policy, Progress, Published,
+    Queue, QueueInfo, QueueSettings, QueueUpdate, Rate, Receive, ReceiveOptions, Received, Release,
+    Remove, Results, ResultsOf, Save, Saved, Schedule, Selection, Signal, SignalWait, Signalled,
+    Spawn, Subscription, Target, Trouble, WaitState, Worker,
 };
 pub use model::operation::{QueueId, RequestName};
 

@@ -8,8 +8,9 @@ use std::mem::take;
 use std::ops::Deref;
 use std::time::{Duration, SystemTime};
 
-use super::saved::{Children, JobId, Progress, Saved};
-use super::types::{Item, NewItem, Receive};
+use super::saved::{Children, JobFailure, JobId, Progress, Saved};
+use super::signals::{Signal, SignalWait, WaitState};
+use super::types::{Item, ItemState, NewItem, Receive};
 use super::{duration, given, time};
 use crate::net::proto;
 
@@ -123,6 +124,7 @@ pub struct Job {
     source: Option<Box<JobSource>>,
     saved: Option<Box<Saved>>,
     parent: Option<Box<JobId>>,
+    failure: Option<Box<JobFailure>>,
 }
 
 /// The queue in which a job died. If it has died in several, this is the first one.
@@ -230,6 +232,22 @@ impl Job {
         self.saved()?.children
     }
 
+    /// The signals that it has not read, by arrival.
+    pub fn signals(&self) -> &[Signal] {
+        self.saved().map_or(&[], |saved| &saved.signals)
+    }
+
+    /// The wait for a signal or the sleep that it is in now, if any.
+    pub fn signal_wait(&self) -> Option<&SignalWait> {
+        let wait = self.saved()?.wait_for.as_ref()?;
+        (wait.state == WaitState::Waiting && self.state == ItemState::Delayed).then_some(wait)
+    }
+
+    /// If it is a [failure handler's](crate::QueueUpdate::on_failure) job: the death that it is for.
+    pub fn failure(&self) -> Option<&JobFailure> {
+        self.failure.as_deref()
+    }
+
     /// Whether another job has started it as a child.
     pub fn is_child(&self) -> bool {
         self.is_child
@@ -268,6 +286,7 @@ impl From<proto::Item> for Job {
             is_child: item.child,
             saved: item.saved.take().map(|saved| Box::new(saved.into())),
             parent: item.parent.take().map(|it| Box::new(JobId { queue: it.queue, id: it.id })),
+            failure: item.failure.take().map(|it| Box::new(it.into())),
             item: item.into(),
         }
     }

@@ -6,7 +6,9 @@ mod find;
 mod fixed;
 mod jobs;
 mod keys;
+mod leases;
 mod moves;
+mod old_walk;
 mod receive;
 mod release;
 mod retry;
@@ -14,6 +16,7 @@ mod save;
 mod saved;
 mod schedules;
 mod settings;
+mod signals;
 mod topics;
 mod tree;
 mod types;
@@ -24,16 +27,18 @@ pub use self::commit::Commit;
 pub use self::find::{Cause, Change, Filter, Selection};
 pub use self::jobs::{Job, JobSource, NewJob, ReceiveOptions, Received};
 pub use self::keys::KeyInfo;
+pub use self::leases::Leases;
 pub use self::moves::Moved;
 pub use self::release::Release;
 pub use self::save::{ChildResult, Results, ResultsOf, Save};
 pub(crate) use self::saved::grouped;
-pub use self::saved::{Children, JobId, Progress, Saved};
+pub use self::saved::{Children, JobFailure, JobId, Progress, Saved, Target};
 pub use self::schedules::{NewSchedule, Schedule};
 pub use self::settings::{Policy, QueueInfo, QueueUpdate, Rate};
+pub use self::signals::{NewSignal, Signal, SignalWait, Signalled, WaitState};
 pub(crate) use self::topics::publish_request;
 pub use self::topics::{NewSubscription, Published, Subscription};
-pub use self::tree::FlowChange;
+pub use self::tree::{FlowAction, FlowChange};
 pub use self::types::{Item, ItemState, NewItem, Page, Queue, QueueSettings, Receive, Remove};
 use super::{Answered, CallError, Called, Client, Failure, Named, Push};
 use crate::net::calls::{Fields as _, Version};
@@ -117,10 +122,18 @@ impl Client {
         leases: &[u64],
         release: Release,
     ) -> Result<Answered<Vec<u64>>, CallError> {
-        let Release { error, delay, untried, dead, snooze, summary: _ } = release;
+        let Release { error, delay, untried, dead, snooze, not_begun, summary: _ } = release;
         let (leases, delay) = (leases.to_vec(), delay.map(duration));
-        let request =
-            ReleaseRequest { leases, error, delay, untried, dead, snooze, ..Default::default() };
+        let request = ReleaseRequest {
+            leases,
+            error,
+            delay,
+            untried,
+            dead,
+            snooze,
+            not_begun,
+            ..Default::default()
+        };
         self.call(request).await.typed(|answer| Some(answer.lost))
     }
 
@@ -136,16 +149,16 @@ impl Client {
         update: QueueUpdate,
     ) -> Result<Answered<QueueInfo>, CallError> {
         let request = SetQueueRequest { queue: queue.to_owned(), ..update.0 };
-        let newest = request.newest();
+        let (newest, asked) = (request.newest(), request.clone());
         let mut called = self.call(request).await;
         // The replica on this connection knows policies. But a proxy can pass each call to another one.
         if let Ok(Answered { answer, .. }) = &called.result
             && let Some(field) = newest
             && let Some(queue) = &answer.queue
-            && queue
-                .policy
-                .as_ref()
-                .is_none_or(|it| field.since >= Version(0, 4, 0) && it.max_age.is_none())
+            && queue.policy.as_ref().is_none_or(|it| {
+                field.since >= Version(0, 4, 0) && it.max_age.is_none()
+                    || settings::lacks_flow_settings(queue, &asked)
+            })
         {
             let why = "an older replica changed the settings, but ignored a part of the update: upgrade it, and call again";
             called.result = Err(Failure::bad_answer(why));

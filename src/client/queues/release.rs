@@ -15,6 +15,7 @@ pub struct Release {
     pub(in crate::client) untried: bool,
     pub(in crate::client) dead: bool,
     pub(in crate::client) snooze: bool,
+    pub(in crate::client) not_begun: bool,
     /// What a worker logs in place of the error.
     pub(in crate::client) summary: Option<String>,
 }
@@ -29,6 +30,12 @@ impl Release {
     /// The work was not begun: this counts as no attempt, and the item gets its old position in the queue.
     pub fn untried() -> Self {
         Self { untried: true, ..Self::default() }
+    }
+
+    /// As [`Self::untried`], and none of the job's code has run. So the delivery does not count against a
+    /// [rate](crate::QueueUpdate::rate) either. Replicas before 0.6.0 do count it.
+    pub fn not_begun() -> Self {
+        Self { not_begun: true, ..Self::untried() }
     }
 
     /// The job asks to run again after this [delay](Self::delay), at no cost of an attempt. It then joins the end of its queue;
@@ -62,7 +69,7 @@ impl Release {
     /// The failure is permanent: the item is dead at once, with no further attempt.
     #[must_use]
     pub fn dead(self) -> Self {
-        Self { dead: true, untried: false, snooze: false, ..self }
+        Self { dead: true, untried: false, snooze: false, not_begun: false, ..self }
     }
 
     /// The worker has ended a job that had begun. That costs no attempt, unless the job must not run twice.

@@ -1,7 +1,9 @@
 //! The calls of flows. A [`Flow`](crate::Flow) makes them for a worker's job.
 
-use super::{Children, NewJob, page};
-use crate::client::{Answered, CallError, Client};
+use std::time::Duration;
+
+use super::{Children, JobFailure, NewJob, duration, page};
+use crate::client::{Answered, CallError, Client, Failure};
 use crate::net::proto::list_results_request::By;
 use crate::net::proto::{self, Batch, ListResultsRequest, SaveRequest};
 
@@ -64,6 +66,37 @@ impl Save {
         self.0.allow_siblings = true;
         self
     }
+
+    /// The checkpoint has a newly finished step. The present attempt becomes the first, and the job is no suspect. Replicas
+    /// before 0.6.0 ignore this.
+    #[must_use]
+    pub fn finished_step(mut self) -> Self {
+        self.0.finished_step = true;
+        self
+    }
+
+    /// Ends the lease and resets the attempts. The job is delivered again once it has a signal with this name, or after the
+    /// timeout: up to 366 days. If [`Saved::wait_for`](crate::Saved::wait_for) has the same name and this save has no
+    /// checkpoint, that wait goes on with its own timeout. It needs replicas of 0.6.0.
+    #[must_use]
+    pub fn wait_for(mut self, name: impl Into<String>, timeout: Option<Duration>) -> Self {
+        let (name, timeout) = (name.into(), timeout.map(duration));
+        self.0.wait_for = Some(proto::SignalWait { name, timeout, ..Default::default() });
+        self
+    }
+
+    /// The same without a signal.
+    #[must_use]
+    pub fn sleep(self, time: Duration) -> Self {
+        self.wait_for("", Some(time))
+    }
+
+    /// Removes the signal with this [number](crate::Signal::number). Keep its value in this save's checkpoint.
+    #[must_use]
+    pub fn read_signal(mut self, number: u64) -> Self {
+        self.0.read_signal = number;
+        self
+    }
 }
 
 /// Whose results [`Client::list_results`] gives.
@@ -86,6 +119,8 @@ pub struct Results {
     pub more: bool,
     /// The job's children, as they are now.
     pub children: Children,
+    /// Only on the last page: its first dead child, unless the caller can neither read that one's queue nor work on it.
+    pub first_failure: Option<JobFailure>,
 }
 
 /// What a child has returned.
@@ -106,9 +141,16 @@ impl Client {
     ///
     /// # Errors
     /// A [`CallError`]. Its reason is `LEASE_LOST`, `WRONG_VERSION`, or one of [`Self::send_jobs`]. Until all replicas run
-    /// 0.5.0, it is `METHOD_UNKNOWN` or `UPGRADE_UNDER_WAY`.
+    /// 0.5.0, it is `METHOD_UNKNOWN` or `UPGRADE_UNDER_WAY`. The same holds for 0.6.0 and a wait for a signal or a sleep. Behind
+    /// a proxy, an older replica can save the rest without that wait: the reason is then `BAD_ANSWER`, and the lease goes on.
     pub async fn save(&self, save: Save) -> Result<Answered<Children>, CallError> {
-        self.call(save.0).await.typed(|answer| Some(answer.children.unwrap_or_default().into()))
+        let waits = save.0.wait_for.is_some();
+        let mut called = self.call(save.0).await;
+        if waits && called.result.as_ref().is_ok_and(|it| !it.answer.waits) {
+            let why = "an older replica saved the job, but ignored its wait: upgrade all replicas to 0.6.0 or later";
+            called.result = Err(Failure::bad_answer(why));
+        }
+        called.typed(|answer| Some(answer.children.unwrap_or_default().into()))
     }
 
     /// Up to `size` results with numbers above `after`. `size` is 1,000 at most, and long results make a page shorter.
@@ -138,6 +180,7 @@ impl Client {
                     entries,
                     more: answer.more,
                     children: answer.children.unwrap_or_default().into(),
+                    first_failure: answer.first_failure.map(JobFailure::from),
                 })
             },
         )

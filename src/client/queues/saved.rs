@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use crate::net::proto;
+use super::{Cause, Signal, SignalWait, given};
+use crate::net::proto::{self, item_filter};
 
 /// Names one job.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -14,11 +15,47 @@ pub struct JobId {
     pub id: u64,
 }
 
+/// A job in a queue, by its id or by its key. An id converts to one.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Target<'a> {
+    /// Its id.
+    Id(u64),
+    /// Its [deduplication key](crate::NewJob::key).
+    Key(&'a str),
+}
+
+impl From<u64> for Target<'_> {
+    fn from(id: u64) -> Self {
+        Self::Id(id)
+    }
+}
+
+/// The death of a job.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct JobFailure {
+    /// The queue in which it died.
+    pub queue: String,
+    /// Its id there.
+    pub id: u64,
+    /// Its task, if it has one.
+    pub task: Option<String>,
+    /// Its key, if it has one.
+    pub key: Option<String>,
+    /// Why it died. A cause that this version of the client does not know is [`Cause::Failed`].
+    pub cause: Cause,
+    /// Its last error.
+    pub error: String,
+    /// How many attempts it had.
+    pub attempts: u32,
+}
+
 /// The state that [`Client::save`](crate::Client::save) has stored with a job.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 #[non_exhaustive]
 pub struct Saved {
-    /// The version of its last save, from 1.
+    /// The version of its last save, from 1. It is 0 if the job has only got signals.
     pub version: u64,
     /// Its checkpoint. It is empty in a list of jobs.
     pub checkpoint: Vec<u8>,
@@ -28,6 +65,11 @@ pub struct Saved {
     pub children: Option<Children>,
     /// It is not delivered while more children than this are live.
     pub wait: Option<u64>,
+    /// The signals that it has not read, by arrival.
+    pub signals: Vec<Signal>,
+    /// What [`Save::wait_for`](crate::Save::wait_for) or [`Save::sleep`](crate::Save::sleep) has begun. It stays until the job
+    /// saves a checkpoint.
+    pub wait_for: Option<SignalWait>,
 }
 
 /// How far a job is, in a unit of its choice.
@@ -108,7 +150,21 @@ impl From<proto::Saved> for Saved {
             progress: saved.progress.map(|it| Progress { done: it.done, total: it.total }),
             children: saved.children.map(Children::from),
             wait: saved.wait,
+            signals: saved.signals.into_iter().map(Signal::from).collect(),
+            wait_for: saved.wait_for.map(SignalWait::from),
         }
+    }
+}
+
+impl From<proto::Failure> for JobFailure {
+    fn from(failure: proto::Failure) -> Self {
+        let cause = match failure.cause() {
+            item_filter::Cause::Expired => Cause::Expired,
+            item_filter::Cause::Cancelled => Cause::Cancelled,
+            item_filter::Cause::Failed | item_filter::Cause::Unspecified => Cause::Failed,
+        };
+        let proto::Failure { queue, id, task, key, error, attempts, .. } = failure;
+        Self { queue, id, task: given(task), key: given(key), cause, error, attempts }
     }
 }
 

@@ -143,6 +143,28 @@ impl QueueUpdate {
         self.policy(|policy| policy.dead_queue = Some(name.into()))
     }
 
+    /// Whether a job that wakes from a wait is exempt from [`Self::rate_per_group`]. It needs replicas of release 0.6.0 or
+    /// later, as do the next two methods.
+    #[must_use]
+    pub fn exempt_wakes(self, exempt: bool) -> Self {
+        self.policy(|policy| policy.exempt_wakes = Some(exempt))
+    }
+
+    /// Whether only a caller with `read` on this queue can start children in it, and so get their results.
+    #[must_use]
+    pub fn private_results(self, private: bool) -> Self {
+        self.policy(|policy| policy.private_results = Some(private))
+    }
+
+    /// Turns a task's failure handler on or off. Each death of such a task's job then adds a job of the task
+    /// `TASK.on_failure` to the queue: see [`Job::failure`](crate::Job::failure). A queue can have 200, for names of up to 89
+    /// bytes.
+    #[must_use]
+    pub fn on_failure(mut self, task: impl Into<String>, is_on: bool) -> Self {
+        self.0.on_failure.insert(task.into(), is_on);
+        self
+    }
+
     /// Adds or replaces an annotation: a text for people and programs, such as an owner. A queue has at most 200, with keys
     /// of 1 to 1,000 bytes, and 64 KiB in all. More are refused with `ANNOTATIONS_FULL`.
     #[must_use]
@@ -177,6 +199,16 @@ impl QueueUpdate {
         change(self.0.policy.get_or_insert_default());
         self
     }
+}
+
+/// Whether the answer lacks something of 0.6.0 that the update has turned on.
+pub(super) fn lacks_flow_settings(queue: &proto::Queue, asked: &proto::SetQueueRequest) -> bool {
+    let lacks = |flag: fn(&proto::Policy) -> bool| {
+        asked.policy.as_ref().is_some_and(flag) && !queue.policy.as_ref().is_some_and(flag)
+    };
+    lacks(proto::Policy::exempt_wakes)
+        || lacks(proto::Policy::private_results)
+        || asked.on_failure.iter().any(|(task, is_on)| *is_on && !queue.on_failure.contains(task))
 }
 
 impl From<QueueSettings> for QueueUpdate {
@@ -220,6 +252,10 @@ pub struct Policy {
     pub max_idle: Duration,
     /// How long a key is taken after its push; zero if there is no window.
     pub key_window: Duration,
+    /// Whether a job that wakes from a wait is exempt from [`Self::rate_per_group`].
+    pub exempt_wakes: bool,
+    /// Whether a caller needs `read` to start children in the queue.
+    pub private_results: bool,
 }
 
 /// A limit on hand-outs, such as 500 a day.
@@ -252,6 +288,8 @@ impl From<proto::Policy> for Policy {
             max_age: length(policy.max_age),
             max_idle: length(policy.max_idle),
             key_window: length(policy.key_window),
+            exempt_wakes: policy.exempt_wakes(),
+            private_results: policy.private_results(),
         }
     }
 }
@@ -263,6 +301,8 @@ pub struct QueueInfo {
     policy: Option<Policy>,
     children: u64,
     waiting_parents: u64,
+    waiting_for_signals: u64,
+    on_failure: Vec<String>,
     bytes: u64,
     dead_queue: Option<String>,
     annotations: BTreeMap<String, String>,
@@ -289,6 +329,16 @@ impl QueueInfo {
         self.waiting_parents
     }
 
+    /// How many of its delayed jobs wait for a signal, or sleep.
+    pub fn waiting_for_signals(&self) -> u64 {
+        self.waiting_for_signals
+    }
+
+    /// The tasks that have a [failure handler](QueueUpdate::on_failure). As with annotations, a list of queues lacks them.
+    pub fn on_failure(&self) -> &[String] {
+        &self.on_failure
+    }
+
     /// The queue that gets its dead jobs, if it has [one](QueueUpdate::dead_queue).
     pub fn dead_queue(&self) -> Option<&str> {
         self.dead_queue.as_deref()
@@ -311,6 +361,8 @@ impl From<proto::Queue> for QueueInfo {
             bytes: queue.bytes,
             children: queue.children,
             waiting_parents: queue.waiting_parents,
+            waiting_for_signals: queue.waiting_for_signals,
+            on_failure: take(&mut queue.on_failure),
             dead_queue,
             annotations,
             queue: queue.into(),

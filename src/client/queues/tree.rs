@@ -1,22 +1,26 @@
-//! Cancels or retries jobs with all their descendants. A parent has no list of its children, so each level is a search.
+//! Cancels, retries or restarts jobs with all their descendants.
 
 use std::collections::BTreeSet;
+use std::ops::Add;
 
-use super::ItemState::{Dead, Delayed, Leased, Ready};
-use super::{Change, Children, Filter, JobId, Selection};
+use super::Target;
 use crate::client::{CallError, Client};
+use crate::net::proto::ChangeFlowRequest;
+use crate::net::proto::change_flow_request::{Action, By};
 
-const PAGE: u32 = 1_000;
-/// Each search for one parent's children walks the whole queue. For more parents than this, one listing is cheaper.
-const FEW: usize = 16;
-/// How often a search must miss live children before they count as out of reach. A sibling can arrive in a queue that the search
-/// has passed.
-const MISSES: u32 = 5;
+/// What [`Client::change_flow`] does.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum FlowAction {
+    /// Cancels the job and its descendants, also those that start meanwhile. Only the job itself gets a failure handler.
+    Cancel,
+    /// Retries the dead descendants, the deepest first, and then the job if it is dead.
+    Retry,
+    /// Only for a dead job: removes its descendants, its checkpoint and its results, and retries it from the start.
+    Restart,
+}
 
-/// Jobs at the same depth.
-type Level = BTreeSet<JobId>;
-
-/// The counts of [`Client::cancel_with_children`] and [`Client::retry_with_children`].
+/// The counts of [`Client::change_flow`], [`Client::cancel_with_children`] and [`Client::retry_with_children`].
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 #[non_exhaustive]
 pub struct FlowChange {
@@ -24,15 +28,66 @@ pub struct FlowChange {
     pub jobs: u64,
     /// How many of their descendants have changed.
     pub descendants: u64,
-    /// How many descendants should change too, but are in no queue that the caller can read.
+    /// How many descendants should change too, but are in queues on which the caller lacks the permission.
     pub unreached: u64,
-    /// How many descendants cannot be retried, because they were removed or skipped.
+    /// How many descendants cannot be retried, because they were removed.
     pub gone: u64,
 }
 
+impl Add for FlowChange {
+    type Output = Self;
+
+    fn add(self, other: Self) -> Self {
+        Self {
+            jobs: self.jobs.saturating_add(other.jobs),
+            descendants: self.descendants.saturating_add(other.descendants),
+            unreached: self.unreached.saturating_add(other.unreached),
+            gone: self.gone.saturating_add(other.gone),
+        }
+    }
+}
+
 impl Client {
-    /// Cancels jobs, then their children, and so on downwards. That includes children which start meanwhile. After each step,
-    /// `progress` gets the counts so far. The caller needs `read` and `manage` on all queues of the flow.
+    /// Changes a job and its descendants, in all queues. With a key, a cancel takes all jobs that have it, and the other
+    /// actions the newest one. About twice a second, `progress` gets the counts so far. The caller needs `manage` on all
+    /// queues of the flow.
+    ///
+    /// # Errors
+    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` or `ITEM_NOT_FOUND` if there is no such job. Until all replicas run
+    /// 0.6.0, it is `METHOD_UNKNOWN` or `UPGRADE_UNDER_WAY`. What earlier steps did stays, and another call continues the work.
+    pub async fn change_flow<'a>(
+        &self,
+        queue: &str,
+        job: impl Into<Target<'a>>,
+        action: FlowAction,
+        mut progress: impl FnMut(FlowChange),
+    ) -> Result<FlowChange, CallError> {
+        let by = Some(match job.into() {
+            Target::Id(id) => By::Id(id),
+            Target::Key(key) => By::Key(key.to_owned()),
+        });
+        let mut request = ChangeFlowRequest { queue: queue.to_owned(), by, ..Default::default() };
+        request.set_action(match action {
+            FlowAction::Cancel => Action::Cancel,
+            FlowAction::Retry => Action::Retry,
+            FlowAction::Restart => Action::Restart,
+        });
+        let mut counts = FlowChange::default();
+        loop {
+            let page = self.call(request.clone()).await.typed(Some)?.answer;
+            let (jobs, descendants) = (page.jobs, page.descendants);
+            let (unreached, gone) = (page.unreached, page.gone);
+            counts = counts + FlowChange { jobs, descendants, unreached, gone };
+            progress(counts);
+            request.page_token = page.next_page_token;
+            if request.page_token.is_empty() {
+                return Ok(counts);
+            }
+        }
+    }
+
+    /// [Cancels](FlowAction::Cancel) the flows of these jobs, as [`Self::change_flow`] does. It skips ids that no job has.
+    /// It also works with replicas of 0.5.0, more slowly; the caller then needs `read` too.
     ///
     /// # Errors
     /// As [`Self::change_jobs`]. Another call continues the work.
@@ -40,35 +95,12 @@ impl Client {
         &self,
         queue: &str,
         ids: &[u64],
-        mut progress: impl FnMut(FlowChange),
+        progress: impl FnMut(FlowChange),
     ) -> Result<FlowChange, CallError> {
-        let (named, mut counts) = (ids.iter().copied().collect(), FlowChange::default());
-        counts.jobs = self.change_jobs(queue, Change::Cancel, &named, drop).await?;
-        progress(counts);
-        let live = Filter::default().state(Ready).state(Leased).state(Delayed);
-        let mut parents: Level = jobs_in(queue, &named).collect();
-        while !parents.is_empty() {
-            let mut misses = 0;
-            loop {
-                let found = self.children_of(&parents, &live).await?;
-                self.change_found(Change::Cancel, &found, &mut counts, &mut progress).await?;
-                // Only the parents' counts are exact.
-                let left =
-                    if found.is_empty() { self.sum_of(&parents).await?.live } else { continue };
-                misses += 1;
-                if left == 0 || misses == MISSES {
-                    counts.unreached += left;
-                    break;
-                }
-            }
-            // These are dead now, so none of them becomes a parent later.
-            parents = self.parents_below(&parents).await?;
-        }
-        Ok(counts)
+        self.change_flows(queue, ids, FlowAction::Cancel, progress).await
     }
 
-    /// Retries the dead descendants of jobs, the deepest first, and then those jobs if they are dead. So each parent waits for
-    /// its children again. `progress` and the permissions are those of [`Self::cancel_with_children`].
+    /// The same for a [retry](FlowAction::Retry). So each parent waits for its children again.
     ///
     /// # Errors
     /// As [`Self::change_jobs`]. Another call continues the work.
@@ -76,129 +108,43 @@ impl Client {
         &self,
         queue: &str,
         ids: &[u64],
-        mut progress: impl FnMut(FlowChange),
+        progress: impl FnMut(FlowChange),
     ) -> Result<FlowChange, CallError> {
-        let (named, mut counts) = (ids.iter().copied().collect(), FlowChange::default());
-        let (mut levels, mut parents) = (Vec::new(), Level::from_iter(jobs_in(queue, &named)));
-        while !parents.is_empty() {
-            let below = self.parents_below(&parents).await?;
-            levels.push(std::mem::replace(&mut parents, below));
-        }
-        for parents in levels.iter().rev() {
-            let sum = self.sum_of(parents).await?;
-            let found = self.children_of(parents, &Filter::default().state(Dead)).await?;
-            let seen: u64 = found.iter().map(|(_, jobs)| jobs.ids().len() as u64).sum();
-            counts.unreached += sum.dead.saturating_sub(seen);
-            counts.gone += sum.removed + sum.skipped;
-            self.change_found(Change::Retry, &found, &mut counts, &mut progress).await?;
-        }
-        counts.jobs = self.change_jobs(queue, Change::Retry, &named, drop).await?;
-        Ok(counts)
+        self.change_flows(queue, ids, FlowAction::Retry, progress).await
     }
 
-    /// The queues that hold children of any job, as far as the caller has a permission on them.
-    pub(crate) async fn queues_with_children(&self) -> Result<Vec<String>, CallError> {
-        let (mut names, mut next) = (Vec::new(), None);
-        loop {
-            let page = self.describe_queues("", PAGE, next.as_deref()).await?.answer;
-            names.extend(
-                page.entries.iter().filter(|it| it.children() > 0).map(|it| it.name.clone()),
-            );
-            next = page.next;
-            if next.is_none() {
-                return Ok(names);
-            }
-        }
-    }
-
-    async fn change_found(
-        &self,
-        change: Change,
-        found: &[(String, Selection)],
-        counts: &mut FlowChange,
-        progress: &mut impl FnMut(FlowChange),
-    ) -> Result<(), CallError> {
-        for (queue, jobs) in found {
-            let before = counts.descendants;
-            let note = |(_, changed)| {
-                counts.descendants = before + changed;
-                progress(*counts);
-            };
-            self.change_jobs(queue, change, jobs, note).await?;
-        }
-        Ok(())
-    }
-
-    async fn parents_below(&self, parents: &Level) -> Result<Level, CallError> {
-        let found = self.children_of(parents, &Filter::default().has_children()).await?;
-        Ok(found.iter().flat_map(|(queue, jobs)| jobs_in(queue, jobs)).collect())
-    }
-
-    /// The children that match, with the names of their queues. No selection is empty.
-    async fn children_of(
-        &self,
-        parents: &Level,
-        filter: &Filter,
-    ) -> Result<Vec<(String, Selection)>, CallError> {
-        let mut all = Vec::new();
-        for queue in self.queues_with_children().await? {
-            match self.children_in(&queue, parents, filter).await {
-                // It can belong to other flows. The parents' counts show whether it matters.
-                Err(error) if ["RIGHT_MISSING", "QUEUE_NOT_FOUND"].contains(&error.reason()) => {}
-                found => all.extend(found?.into_iter().map(|jobs| (queue.clone(), jobs))),
-            }
-        }
-        all.retain(|(_, jobs)| !jobs.ids().is_empty());
-        Ok(all)
-    }
-
-    async fn children_in(
+    /// The same for any action.
+    pub(crate) async fn change_flows(
         &self,
         queue: &str,
-        parents: &Level,
-        filter: &Filter,
-    ) -> Result<Vec<Selection>, CallError> {
-        let (mut found, mut next) = (Vec::new(), None);
-        if parents.len() <= FEW {
-            for parent in parents {
-                found.push(
-                    self.select_jobs(queue, &filter.clone().parent(&parent.queue, parent.id))
-                        .await?,
-                );
-            }
-            return Ok(found);
-        }
-        loop {
-            let page = self.find_jobs(queue, filter, PAGE, next.as_deref()).await?.answer;
-            let children = page
-                .entries
-                .iter()
-                .filter(|job| job.parent().is_some_and(|it| parents.contains(it)));
-            found.push(children.map(|job| job.id).collect());
-            next = page.next;
-            if next.is_none() {
-                return Ok(found);
-            }
-        }
-    }
-
-    /// The children of all these jobs that are not done.
-    async fn sum_of(&self, parents: &Level) -> Result<Children, CallError> {
-        let mut sum = Children::default();
-        for JobId { queue, id } in parents {
-            let children = match self.get_job(queue, *id).await {
+        ids: &[u64],
+        action: FlowAction,
+        mut progress: impl FnMut(FlowChange),
+    ) -> Result<FlowChange, CallError> {
+        // No job has the id 0, which stands for a skipped one.
+        let ids = Vec::from_iter(BTreeSet::from_iter(ids.iter().copied().filter(|id| *id > 0)));
+        let mut counts = FlowChange::default();
+        for (at, &id) in ids.iter().enumerate() {
+            let mut note = |more| progress(counts + more);
+            let error = match self.change_flow(queue, id, action, &mut note).await {
+                Ok(more) => {
+                    counts = counts + more;
+                    continue;
+                }
                 Err(error) if error.reason() == "ITEM_NOT_FOUND" => continue,
-                job => job?.answer.children().unwrap_or_default(),
+                Err(error) => error,
             };
-            sum.live += children.live;
-            sum.dead += children.dead;
-            sum.removed += children.removed;
-            sum.skipped += children.skipped;
+            let is_old =
+                error.failure().is_unknown_method() || error.reason() == "UPGRADE_UNDER_WAY";
+            let rest = match action {
+                FlowAction::Cancel if is_old => {
+                    self.walk_to_cancel(queue, &ids[at..], note).await?
+                }
+                FlowAction::Retry if is_old => self.walk_to_retry(queue, &ids[at..], note).await?,
+                _ => return Err(error),
+            };
+            return Ok(counts + rest);
         }
-        Ok(sum)
+        Ok(counts)
     }
-}
-
-fn jobs_in(queue: &str, jobs: &Selection) -> impl Iterator<Item = JobId> {
-    jobs.ids().iter().map(move |&id| JobId { queue: queue.to_owned(), id })
 }

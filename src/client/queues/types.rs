@@ -97,7 +97,7 @@ pub enum ItemState {
     Ready,
     /// A worker has it.
     Leased,
-    /// It waits for its due time, for the time of its next attempt, or for its children.
+    /// It waits for its due time, for the time of its next attempt, for its children, or for a signal.
     Delayed,
     /// Its last attempt failed, or it expired. It stays until it is retried or removed.
     Dead,
