@@ -23,6 +23,8 @@ PERMISSIVE = {"Apache-2.0", "BSD-3-Clause", "ISC", "MIT", "Unicode-3.0", "Zlib"}
 NOTICE_FILE = re.compile(r"(licen[cs]e|unlicense|copying|copyright|notice)(?!.*\.rs$)", re.IGNORECASE)
 # Crates that are published without their licence file, and a crate of the same project that has it.
 SIBLINGS = {"asn1-rs-impl": "asn1-rs", "tonic-prost": "tonic", "tonic-prost-build": "tonic"}
+# Cargo compiles these for macOS, but the program has nothing of them: see whoami in Cargo.toml.
+UNLINKED = {"objc2-core-foundation", "objc2-system-configuration"}
 INTRODUCTION = """\
 The program ftqueue is licensed under the MIT licence or the Apache License 2.0, as you choose.
 It contains the works below, which have their own terms.
@@ -68,7 +70,7 @@ def is_permissive(licence: str) -> bool:
 def crates(target: str) -> list[dict[str, Any]]:
     """The dependencies, also those of the build, because the program contains code that they generate."""
     tree = output("cargo", "tree", "--quiet", "--locked", "--edges=normal,build", "--prefix=none", f"--target={target}")
-    used = set(re.findall(r"^(\S+) v(\S+)", tree, re.MULTILINE))
+    used = {it for it in re.findall(r"^(\S+) v(\S+)", tree, re.MULTILINE) if it[0] not in UNLINKED}
     host = output("rustc", "--print=host-tuple")
     platforms = [f"--filter-platform={it}" for it in sorted({host, target})]
     metadata = output("cargo", "metadata", "--quiet", "--locked", "--format-version=1", *platforms)
