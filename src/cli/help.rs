@@ -3,9 +3,10 @@
 use clap::{Command, Subcommand as _};
 
 /// The headings, each with its commands.
-const GROUPS: [(&str, &str); 9] = [
+const GROUPS: [(&str, &str); 10] = [
     ("Send jobs and work on them", "send schedule work receive ack release"),
     ("Send jobs to several queues", "publish subscribe unsubscribe subscriptions"),
+    ("Send jobs in a database transaction", "relay outbox-schema"),
     (
         "Manage queues",
         "queues tasks workers peek events timeline search key set pause resume retry cancel move purge delete",

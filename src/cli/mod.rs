@@ -17,6 +17,7 @@ mod memory;
 mod offline;
 mod output;
 mod queues;
+mod relay;
 mod replicas;
 mod secure;
 mod serve;
@@ -85,6 +86,12 @@ enum Command {
 
     #[command(flatten)]
     Call(Call<CallArguments>),
+
+    /// Send the jobs of a transactional outbox in PostgreSQL to the cluster
+    Relay(relay::RelayArguments),
+
+    /// Print the SQL that creates an outbox in PostgreSQL, with the function ftqueue_send
+    OutboxSchema(relay::schema::SchemaArguments),
 
     /// Call queues of integers at a prompt
     Shell(shell::ShellArguments),
@@ -173,6 +180,8 @@ pub fn run() -> ExitCode {
         Command::Cluster(arguments) => block_on(Box::pin(cluster::run(arguments))),
         Command::Queues(command) => block_on(Box::pin(queues::run(command))),
         Command::Call(call) => block_on(Box::pin(call::run(call))),
+        Command::Relay(arguments) => block_on(Box::pin(relay::run(arguments))),
+        Command::OutboxSchema(arguments) => relay::schema::run(&arguments),
         Command::Shell(arguments) => block_on(Box::pin(shell::run(arguments))),
         Command::Health(arguments) => block_on(Box::pin(health::run(arguments))),
         Command::Status(arguments) => block_on(Box::pin(status::run(arguments))),

@@ -33,7 +33,7 @@ const LAYERS: [&str; 6] = ["server", "net", "core", "core::jobs", "core::message
 
 /// How a line of the log is written.
 #[derive(Clone, Copy, Debug, Default, ValueEnum)]
-pub(super) enum Format {
+pub(in crate::cli) enum Format {
     /// For people
     #[default]
     Text,
@@ -105,7 +105,7 @@ fn targets(filter: &str) -> Result<Targets, String> {
 ///
 /// # Errors
 /// Says what is wrong with the filter, or that there is a log already.
-pub(super) fn begin(filter: &str, format: Format) -> Result<(), String> {
+pub(in crate::cli) fn begin(filter: &str, format: Format) -> Result<(), String> {
     let filter = targets(filter)?;
     let builder = NonBlockingBuilder::default().buffered_lines_limit(MOST_LINES).lossy(true);
     let (lines, writer) = builder.thread_name("log").finish(io::stderr());

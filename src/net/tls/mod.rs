@@ -35,4 +35,6 @@ pub(crate) use connector::{Connector, server_name};
 pub(crate) use dates::Dates;
 #[cfg(feature = "server")]
 pub(crate) use identity::{Identity, Protocol};
+#[cfg(feature = "server")]
+pub(crate) use pem::PROVIDER;
 pub(crate) use stream::Stream;

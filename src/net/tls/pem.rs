@@ -17,7 +17,7 @@ use crate::net::watched::File;
     deprecated,
     reason = "ring has no post-quantum key exchange, but builds far faster: docs/internals/security.md"
 )]
-pub(super) static PROVIDER: LazyLock<Arc<CryptoProvider>> =
+pub(crate) static PROVIDER: LazyLock<Arc<CryptoProvider>> =
     LazyLock::new(|| Arc::new(rustls::crypto::ring::default_provider()));
 
 /// All sections of one kind.

@@ -1,0 +1,241 @@
+//! The relay's loop. A *sweep* visits each queue and topic that has rows, a page of them at a time.
+//!
+//! The targets of a page are sent to side by side, and share their commits. Each has one batch in flight, which keeps its order.
+
+use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until};
+use tracing::{error, info, warn};
+
+use super::arguments::RelayArguments;
+use super::metrics::Metrics;
+use super::pace::Pace;
+use super::request::{self, Sent};
+use super::table::{BATCHES_AHEAD, Change, Claim, PAGE, Row, Table};
+use crate::cli::exit::Exit;
+use crate::client::Client;
+use crate::model::text::shown;
+use crate::net::tasks;
+
+/// The first wait after a row or a notification. It doubles up to `--poll`. Not every commit notifies, and more are likely.
+const SHORTEST_WAIT: Duration = Duration::from_millis(5);
+/// How long a batch is left to the relay that made it.
+const PATIENCE: Duration = Duration::from_millis(200);
+/// The shortest and the longest wait after a failure of the database.
+const RECONNECT: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
+/// A reading that takes longer has probably searched a backlog of events that wait for another topic.
+const SLOW_READING: Duration = Duration::from_millis(100);
+const CENSUS_EVERY: Duration = Duration::from_secs(5);
+const WARN_EVERY: Duration = Duration::from_secs(60);
+
+/// What a sweep has found.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Found {
+    Nothing,
+    /// Rows that another relay took first, or that a transaction has locked.
+    Taken,
+    /// Rows that have moved on, so more may be ready.
+    Work,
+}
+
+pub(super) struct Relay {
+    table: Table,
+    client: Client,
+    poll: Duration,
+    until_empty: bool,
+    metrics: Arc<Metrics>,
+    stopping: watch::Receiver<bool>,
+    paces: BTreeMap<String, Pace>,
+    /// When the table is counted next. None if nobody can read the metrics.
+    census: Option<Instant>,
+}
+
+impl Relay {
+    pub(super) fn new(
+        table: Table,
+        arguments: &RelayArguments,
+        metrics: Arc<Metrics>,
+        stopping: watch::Receiver<bool>,
+    ) -> Self {
+        let RelayArguments { poll, until_empty, .. } = *arguments;
+        let (client, paces) = (arguments.connection.client(), BTreeMap::new());
+        let census = arguments.health.as_ref().map(|_| Instant::now());
+        Self { table, client, poll, until_empty, metrics, stopping, paces, census }
+    }
+
+    pub(super) async fn run(mut self) -> Exit {
+        let (mut wait, mut warned) = (SHORTEST_WAIT, None);
+        while !*self.stopping.borrow() {
+            let swept = self.sweep().await;
+            self.metrics.database(swept.as_ref().err(), self.table.database.is_listening());
+            if swept.is_ok() && warned.take().is_some() {
+                info!("the database works again");
+            }
+            let pause = match swept {
+                Ok(Found::Work) => {
+                    wait = SHORTEST_WAIT;
+                    continue;
+                }
+                Ok(Found::Nothing) if self.until_empty => {
+                    let has_failed = self.paces.values().any(|pace| pace.has_failed);
+                    return if has_failed { Exit::Refused } else { Exit::Ok };
+                }
+                Ok(_) => wait.min(self.poll),
+                Err(why) if self.until_empty => {
+                    error!("{why}");
+                    return Exit::Unreachable;
+                }
+                Err(why) => {
+                    if is_time_to_warn(&mut warned) {
+                        warn!("{why}; trying again");
+                    }
+                    wait.clamp(RECONNECT.0, RECONNECT.1)
+                }
+            };
+            let now = Instant::now();
+            let resumes = self.paces.values().map(|pace| pace.resume).filter(|at| *at > now);
+            wait = tokio::select! {
+                () = sleep_until(resumes.fold(now + pause, Instant::min)) => 2 * pause,
+                () = self.table.database.notified() => SHORTEST_WAIT,
+                _ = self.stopping.changed() => wait,
+            };
+        }
+        Exit::Ok
+    }
+
+    async fn sweep(&mut self) -> Result<Found, String> {
+        let (mut found, mut seen, mut after) = (Found::Nothing, HashSet::new(), String::new());
+        loop {
+            self.count().await?;
+            let mut page = self.read(&after).await?;
+            after = page.last().cloned().unwrap_or_default();
+            page.sort();
+            found = found.max(self.send(&page).await?);
+            let is_last = page.len() < PAGE || *self.stopping.borrow();
+            seen.extend(page);
+            if is_last {
+                break;
+            }
+        }
+        self.paces.retain(|target, _| seen.contains(target));
+        if !self.paces.values().any(|pace| pace.has_failed) {
+            self.metrics.cluster(None);
+        }
+        Ok(found)
+    }
+
+    async fn count(&mut self) -> Result<(), String> {
+        if self.census.is_some_and(|due| due <= Instant::now()) {
+            let (oldest, dead) = self.table.census().await?;
+            self.metrics.census(oldest, dead);
+            self.census = Some(Instant::now() + CENSUS_EVERY);
+        }
+        Ok(())
+    }
+
+    /// Gives the targets of the next page, whose paces then have their first rows.
+    async fn read(&mut self, after: &str) -> Result<Vec<String>, String> {
+        self.table.database.connect().await?;
+        let begun = Instant::now();
+        let paused = self.paces.iter().filter(|(_, pace)| pace.resume > begun);
+        let paused: Vec<_> = paused.map(|(target, _)| target.as_str()).collect();
+        let page = self.table.look(after, &paused).await?;
+        let (took, mut targets) = (begun.elapsed(), Vec::new());
+        for (target, rows) in page {
+            let pace = self.paces.entry(target.clone()).or_insert_with(Pace::new);
+            if rows.is_empty() && pace.resume <= begun && took > SLOW_READING && !self.until_empty {
+                // The other targets must not wait for that search each time.
+                pace.resume = Instant::now() + 10 * took;
+            }
+            pace.plan(rows);
+            targets.push(target);
+        }
+        Ok(targets)
+    }
+
+    /// Sends the rows that were read. One commit ends a target's batch and begins its next.
+    async fn send(&mut self, page: &[String]) -> Result<Found, String> {
+        let patience = if self.until_empty { Duration::ZERO } else { PATIENCE };
+        let (mut found, mut changes) = (Found::Nothing, Vec::new());
+        for step in 0.. {
+            let goes_on = step < BATCHES_AHEAD && !*self.stopping.borrow();
+            let next = |target: &String| self.paces.get_mut(target)?.next(target, patience);
+            let claims: Vec<_> = page.iter().filter(|_| goes_on).filter_map(next).collect();
+            if claims.is_empty() && changes.is_empty() {
+                break;
+            }
+            let batches = self.table.advance(&changes, &claims).await?;
+            let mut calls = JoinSet::new();
+            for (claim, rows) in claims.into_iter().zip(batches) {
+                if rows.is_empty() {
+                    self.pace(&claim).start_over();
+                    found = found.max(Found::Taken);
+                } else {
+                    calls.spawn(tasks::erased(call(self.client.clone(), claim, rows)));
+                }
+            }
+            changes.clear();
+            for (claim, sent) in calls.join_all().await {
+                found = found.max(self.note(&claim, &sent));
+                changes.push((claim, sent.change));
+            }
+            changes.sort_by(|(one, _), (other, _)| one.target.cmp(&other.target));
+        }
+        for target in page {
+            self.paces.entry(target.clone()).and_modify(Pace::start_over);
+        }
+        Ok(found)
+    }
+
+    fn note(&mut self, claim: &Claim, Sent { change, rows, failure }: &Sent) -> Found {
+        let (metrics, target) = (self.metrics.clone(), || shown(&claim.target));
+        let pace = self.pace(claim);
+        if let Change::Delete { .. } = change {
+            pace.stored();
+            metrics.sent(*rows);
+            metrics.cluster(None);
+            return Found::Work;
+        }
+        metrics.call_failed();
+        pace.start_over();
+        match change {
+            Change::SetDead(ids, why) => {
+                error!(to = target(), ?ids, "rows are dead: {}", shown(why))
+            }
+            Change::Dissolve(_) => pace.shrink(),
+            Change::Delete { .. } | Change::Note(_) => {}
+        }
+        let Some(failure) = failure else {
+            pace.has_failed = false;
+            return Found::Work;
+        };
+        pace.failed();
+        if is_time_to_warn(&mut pace.warned) {
+            warn!(to = target(), "rows stay in the outbox: {}", shown(failure.to_string()));
+        }
+        let is_of_all = failure.is_temporary() || failure.code() == "UNAUTHENTICATED";
+        metrics.cluster(is_of_all.then(|| failure.to_string()));
+        Found::Nothing
+    }
+
+    fn pace(&mut self, claim: &Claim) -> &mut Pace {
+        self.paces.entry(claim.target.clone()).or_insert_with(Pace::new)
+    }
+}
+
+async fn call(client: Client, claim: Claim, rows: Vec<Row>) -> (Claim, Sent) {
+    let sent = request::send(&client, &claim, rows).await;
+    (claim, sent)
+}
+
+fn is_time_to_warn(last: &mut Option<Instant>) -> bool {
+    let is_time = last.is_none_or(|last| last.elapsed() >= WARN_EVERY);
+    if is_time {
+        *last = Some(Instant::now());
+    }
+    is_time
+}
