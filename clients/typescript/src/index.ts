@@ -5,6 +5,7 @@ export { type Caller, type CallOptions, Client } from "./client/client.js";
 export { CallError, type Outcome } from "./client/errors.js";
 export type { ClientOptions } from "./client/settings.js";
 export type * as api from "./generated/api.js";
+export { Outbox, type OutboxOptions, type OutboxSendOptions, type Query, type Transaction } from "./outbox.js";
 export type { Inputs, Joined, JoinOptions, SpawnOptions } from "./tasks/children.js";
 export { isWait, Reject, Retry, Snooze } from "./tasks/endings.js";
 export type { Failure, FailureHandler } from "./tasks/failure.js";

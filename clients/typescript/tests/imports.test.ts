@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
 // The files and folders of src, from the bottom.
-const ORDER = ["runtime", "time", "schema", "generated", "client", "tasks", "worker", "app", "testing", "index"];
+const ORDER = ["runtime", "time", "schema", "generated", "client", "tasks", "worker", "app", "outbox", "testing", "index"];
 const source = fileURLToPath(new URL("../src", import.meta.url));
 
 function level(path: string): number {
