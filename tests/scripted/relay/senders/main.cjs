@@ -1,0 +1,34 @@
+// A sender in TypeScript's library, with node-postgres: see plain.py.
+
+const { createInterface } = require("node:readline");
+const { App, Outbox } = require("ftqueue");
+const { Pool } = require("pg");
+
+const app = new App();
+const charge = app.task("charge");
+const outbox = new Outbox(app);
+const pool = new Pool({ connectionString: process.argv[2] });
+pool.on("error", () => {}).on("connect", (client) => client.on("error", () => {}));
+
+async function send({ order, topic, padding = "", rollback, options: { due_time, once, ...rest } }) {
+  const options = { ...rest, dueTime: due_time && new Date(due_time), idempotencyKey: once };
+  const client = await pool.connect();
+  try {
+    await client.query("BEGIN");
+    await client.query("INSERT INTO orders VALUES ($1)", [order]);
+    if (topic === undefined) await outbox.send(client, charge, { order, padding }, options);
+    else await outbox.publish((sql, values) => client.query(sql, values), topic, { order, padding }, options);
+    await client.query(rollback ? "ROLLBACK" : "COMMIT");
+  } catch (error) {
+    client.release(true);
+    throw error;
+  }
+  client.release();
+}
+
+(async () => {
+  for await (const line of createInterface(process.stdin)) {
+    const failed = (error) => (error instanceof RangeError ? "invalid" : `failed ${error.message}`);
+    console.log(await send(JSON.parse(line)).then(() => "ok", failed));
+  }
+})();
