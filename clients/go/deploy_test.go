@@ -115,7 +115,7 @@ func TestStepsResetTheAttemptsAndAShutdownLeavesBeforeTheNextOne(t *testing.T) {
 		}, keep, ftqueue.MaxAttempts(2))
 		id := s.send(long, 0)
 		s.is(s.worker.RunUntilEmpty(running), nil)
-		s.equal([]any{calls, s.job(id).Attempts, strings.Contains(s.job(id).LastError, "stopped")}, []any{[]int{0, 0, 1, 1, 2, 2}, uint32(0), false})
+		s.equal([]any{calls, s.job(id).Attempts, s.job(id).LastError}, []any{[]int{0, 0, 1, 1, 2, 2}, uint32(0), ""})
 		s.drain()
 		s.equal(must(long.Result(s.ctx, s.client, id)), 1)
 	})

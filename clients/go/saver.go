@@ -140,8 +140,8 @@ func (j *Job) save(ctx context.Context, request api.SaveRequest, halve func(*api
 			for refusal.Metadata["setting"] == "flows" && len(s.pending.Children) > 0 {
 				halve(s.pending)
 			}
-			// Only a wait needs to know which try has counted. An empty save would make a job that has no flow yet hold memory.
-			if len(s.pending.Children) == 0 && s.counts().Live == 0 {
+			// Only a wait needs to know which try has counted. And a first save, even an empty one, takes memory that is scarce.
+			if len(s.pending.Children) == 0 && s.counts().Live == 0 && !isOwnLimit(refusal) {
 				s.pending = nil
 			}
 		case err == nil && refusal != nil:
@@ -163,6 +163,11 @@ func (j *Job) save(ctx context.Context, request api.SaveRequest, halve func(*api
 	}
 }
 
+// isOwnLimit tells a queue's max_items or max_bytes from a lack of space in the cluster.
+func isOwnLimit(refusal *Error) bool {
+	return refusal.Reason == "QUEUE_AT_LIMIT" && refusal.Metadata["setting"] != "flows"
+}
+
 // makeWay frees the worker, which may be the one that must empty the children's queue.
 func (j *Job) makeWay(refusal *Error, children api.Batch) error {
 	if live := j.saver.counts().Live; live > 0 {
@@ -171,7 +176,7 @@ func (j *Job) makeWay(refusal *Error, children api.Batch) error {
 	err := fmt.Errorf("no child fits into %q: %w", cmp.Or(refusal.Metadata["queue"], children.Queue, children.Topic), refusal)
 	delay, ok := j.nextOffer()
 	// A backlog of flows can take any time to drain.
-	if refusal.Reason != "QUEUE_AT_LIMIT" || refusal.Metadata["setting"] == "flows" {
+	if !isOwnLimit(refusal) {
 		delay, ok = min(delay, spaceSnooze), true
 	}
 	if ok {

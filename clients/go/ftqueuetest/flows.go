@@ -28,7 +28,7 @@ func (f *Fake) save(r *api.SaveRequest) (*api.SaveResponse, error) {
 	}
 	j.Saved, j.allowsSiblings = &saved, j.allowsSiblings || r.AllowSiblings
 	if r.FinishedStep {
-		j.Attempts = 1
+		j.Attempts, j.LastError = 1, ""
 	}
 	if r.Wait != nil || r.WaitFor != nil {
 		f.restart(j)
