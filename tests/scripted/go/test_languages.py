@@ -86,3 +86,27 @@ def test_dates_and_integers_cross_between_python_and_typescript(cluster: Cluster
         assert later.result(later.send(at, id), timeout=90) is None
     cluster.run(app, queues=["python"])
     assert sorted(arrived) == [(at + timedelta(seconds=1), id + 1, {"a"}) for id in (7, 2**63)]
+
+
+@app.task(keep_result=3600)
+def finish(job) -> list[str]:
+    return job.wait_for("baton", timeout=3600, expect=list[str])
+
+
+@foreign.task(name="runner", queue="go")
+def runner(job, key: str) -> None:
+    raise NotImplementedError
+
+
+def test_a_signal_goes_from_each_language_to_a_job_of_another(cluster: Cluster) -> None:
+    # Each library must shorten it in the same way.
+    key = "é" * 80
+    id = finish.using(key=key).send()
+    cluster.run(app, queues=["python"])
+    runner.using(queue="node", key=key).send(key)
+    in_go = runner.using(key=key).send(key)
+    wait_for("the wait in Go", lambda: runner.status(in_go).state == "waiting")
+    assert runner.signal(key, "baton", ["python"])
+    wait_for("the signal from TypeScript", lambda: finish.status(id).state != "waiting")
+    cluster.run(app, queues=["python"])
+    assert finish.result(id, timeout=90) == ["python", "go", "node"]

@@ -19,6 +19,10 @@ type sentence struct {
 	End     string   `json:"end"`
 }
 
+type runner struct {
+	Key string `json:"key"`
+}
+
 func main() {
 	client, err := ftqueue.NewClient(ftqueue.Config{})
 	if err != nil {
@@ -31,6 +35,14 @@ func main() {
 	join := ftqueue.NewResultTask[sentence, string]("sentence", ftqueue.Queue("go"), ftqueue.KeepResult(time.Hour), ftqueue.BatchQueues("node"))
 	join.Handle(worker, func(_ context.Context, _ *ftqueue.Job, args sentence) (string, error) {
 		return strings.Join(args.Results, " ") + args.End, nil
+	})
+	baton := ftqueue.NewSignal[[]string]("baton")
+	ftqueue.NewTask[runner]("runner", ftqueue.Queue("go")).Handle(worker, func(ctx context.Context, job *ftqueue.Job, args runner) error {
+		names, err := baton.Wait(ctx, job, time.Hour)
+		if err == nil {
+			_, err = baton.Send(ctx, client, ftqueue.JobRef{Queue: "node", Key: args.Key}, append(names, "go"), ftqueue.IdempotencyKey("go"))
+		}
+		return err
 	})
 	log.Fatal(worker.Run(context.Background()))
 }

@@ -9,4 +9,7 @@ app.task("later", ({ at, id }, job) => job.followUp(arrival, { at: new Date(at.g
   revive: { at: "date", id: "bigint" },
   keepResult: "1h",
 });
+const finish = app.task("finish", { queue: "python" });
+const runner = async ({ key }, job) => void (await finish.signal({ key }, "baton", [...(await job.waitFor("baton")), "node"]));
+app.task("runner", runner, { queue: "node" });
 await app.run();
