@@ -76,7 +76,7 @@ export function changeFlow(store: Store, request: api.ChangeFlowRequest): object
     } else if (isDead(root)) {
       for (const job of below) store.remove(job);
       Object.assign(root, { children: undefined, results: [], allowsSiblings: false });
-      root.item.saved = undefined;
+      root.item.saved &&= { version: root.item.saved.version, checkpoint: new Uint8Array() };
       store.restart(root);
       [total.jobs, total.descendants] = [1, below.length];
     }
