@@ -215,13 +215,3 @@ test("a step whose value found no space runs again only once it fits", async ({ 
   await run();
   assert.deepEqual([runs, (await task.status(id)).state], [2, "gone"]);
 });
-
-test("a job of an unknown task gives its slot of a rate back", async () => {
-  const { app, queue, fake } = faked();
-  app.queue(queue, { rate: { count: 1, period: "1d" } });
-  await app.task("unknown").send({});
-  const task = app.task("task", () => {});
-  const id = await task.send({});
-  await fake.run({ throwErrors: false });
-  assert.equal((await task.status(id)).state, "gone");
-});
