@@ -2,7 +2,7 @@
 
 from bench import QUEUE, only
 
-WITH_TASKS = ("python", "supervisor")
+WITH_TASKS = ("python", "supervisor", "typescript")
 ALL = WITH_TASKS
 
 
