@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import re
 
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 from google.protobuf.message import DecodeError, Message
@@ -23,8 +24,9 @@ _CLASSES = {
     "UNIMPLEMENTED": errors.Unsupported,
 }
 _NEVER_EXECUTED = ("INVALID_ARGUMENT", "UNIMPLEMENTED", "UNAUTHENTICATED", "PERMISSION_DENIED")
-# For a response that is not a replica's, as gRPC reads it. Any other counts as a lost connection.
-_HTTP_CODES = {401: "UNAUTHENTICATED", 403: "PERMISSION_DENIED", 404: "UNIMPLEMENTED"}
+# With these statuses, a proxy has not passed the request on.
+_HTTP_REFUSALS = (401, 403, 404, 405, 415)
+_PROXIES = "see docs/operations/proxies.md"
 _NOT_CONNECTED = ("failed to connect to all addresses", "errors resolving", "DNS resolution failed")
 
 
@@ -68,7 +70,48 @@ def of_response(endpoint: str, status: int, body: bytes) -> Error:
             case {"code": str(code), "message": str(message), "reason": str(reason), "metadata": dict(metadata)}:
                 code = "CANCELLED" if code == "canceled" else code.upper()
                 return of_status(endpoint, code, message, reason, {key: str(it) for key, it in metadata.items()})
-    return of_status(endpoint, _HTTP_CODES.get(status, "UNAVAILABLE"), f"HTTP {status}: {body[:200]!r}")
+    return _of_proxy(endpoint, status, f"HTTP {status}: {body[:100]!r}")
+
+
+def of_grpc(endpoint: str, code: str, message: str, reason: str, metadata: dict[str, str]) -> Error:
+    """Every refusal of a replica has a reason. Without one, the status comes from gRPC itself or from a proxy."""
+    if reason:
+        return of_status(endpoint, code, message, reason, metadata)
+    if found := re.search(r"http2 header with status: (\d+)", message):
+        if found[1] == "415":
+            cure = "name a gRPC port, and let a proxy speak HTTP/2 to the replicas"
+            return not_connected(f"{endpoint}: the call arrived as HTTP/1.1, but gRPC needs HTTP/2: {cure}; {_PROXIES}")
+        return _of_proxy(endpoint, int(found[1]), f"HTTP {found[1]}")
+    # Envoy words its own responses so.
+    statuses = {"UNAUTHENTICATED": 401, "PERMISSION_DENIED": 403, "UNIMPLEMENTED": 0 if message else 404}
+    if status := 413 if message == "Payload Too Large" else statuses.get(code):
+        return _of_proxy(endpoint, status, f"{code} {message[:100]}".rstrip())
+    return of_status(endpoint, code, message)
+
+
+def _of_proxy(endpoint: str, status: int, said: str) -> Error:
+    """A proxy answers for a replica that is away, and can do so with any status. Only 413 is final."""
+    metadata = {"http_status": str(status)}
+    if status == 413:
+        cure = "raise its limit to 2 MiB, or send less at once"
+        message = f"{endpoint}: a proxy refused the request as too large (HTTP 413): {cure}; {_PROXIES}"
+        return of_status(endpoint, "INVALID_ARGUMENT", message, "REQUEST_TOO_LARGE", metadata)
+    message = f"the response is not a replica's ({said}): check that the proxy leads to a ready replica; {_PROXIES}"
+    is_refusal = status in _HTTP_REFUSALS
+    error = not_connected(f"{endpoint}: {message}") if is_refusal else of_status(endpoint, "UNAVAILABLE", message)
+    error.metadata = metadata
+    return error
+
+
+def decode(kind: type[Message], response: bytes) -> Message | None:
+    try:
+        return kind.FromString(response)
+    except DecodeError:
+        return None
+
+
+def undecodable(endpoint: str) -> Error:
+    return _of_proxy(endpoint, 200, "HTTP 200, with a body that is no message")
 
 
 def of_status(

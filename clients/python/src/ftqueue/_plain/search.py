@@ -120,6 +120,5 @@ def _is_verified(place: dict[str, Any], settings: Settings) -> bool:
 
 def _status(link: Link, settings: Settings) -> dict[str, Any]:
     answer = run(link.call(pb.METHODS["Status"][0], b"", settings.failover_after))
-    if isinstance(answer, Error):
-        return {}
-    return MessageToDict(pb.StatusResponse.FromString(answer), preserving_proto_field_name=True)
+    status = None if isinstance(answer, Error) else failure.decode(pb.StatusResponse, answer)
+    return {} if status is None else MessageToDict(status, preserving_proto_field_name=True)

@@ -130,10 +130,12 @@ class Session:
                 call = link.call(path, request.SerializeToString(), try_timeout)
                 result = yield from replicas.waiting_for(link, call, rest)
                 if isinstance(result, bytes):
-                    answer = answer_class.FromString(result)
-                    if not (lacking := lacks(answer)):
+                    if (answer := failure.decode(answer_class, result)) is None:
+                        result = failure.undecodable(link.endpoint)
+                    elif lacking := lacks(answer):
+                        result = failure.too_old(link.endpoint, lacking)
+                    else:
                         return answer
-                    result = failure.too_old(link.endpoint, lacking)
                 elif isinstance(result, Unsupported):
                     result = failure.too_old(link.endpoint, f"the call {method}")
                 elif older.lacks_topics(request, result):
@@ -153,7 +155,7 @@ class Session:
             if is_final or refusals > len(replicas) or (maybe_executed and not repeatable):
                 error = result
                 break
-            if _VAGUENESS.get(result.reason, 0) <= _VAGUENESS.get(error.reason, 0):
+            if _vagueness(result) <= _vagueness(error):
                 error = result
 
             failures += 1
@@ -164,12 +166,18 @@ class Session:
                 yield Wait(max(min(random.uniform(0, pause), left), 0))
                 pause = min(2 * pause, _LONGEST_PAUSE)
 
-        # An invalid request is invalid at every try, so none of them was executed.
-        if maybe_executed and error.outcome == "not_executed" and error.code != "INVALID_ARGUMENT":
+        # An invalid request is invalid at every try, so none of them was executed. But proxies can differ in limits.
+        is_invalid = error.code == "INVALID_ARGUMENT" and error.reason != "REQUEST_TOO_LARGE"
+        if maybe_executed and error.outcome == "not_executed" and not is_invalid:
             error.outcome = "unknown"
         if "outcome" in error.metadata:
             error.metadata["outcome"] = error.outcome
         raise error
+
+
+def _vagueness(error: Error) -> int:
+    """A proxy's response counts as an answer."""
+    return 0 if "http_status" in error.metadata else _VAGUENESS.get(error.reason, 0)
 
 
 def _share(seconds: float, replicas: Replicas) -> float:

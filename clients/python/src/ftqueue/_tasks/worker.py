@@ -12,6 +12,7 @@ from typing import Any, TypedDict
 
 from .._plain.convert import MAX_ITEMS, seconds
 from .._plain.steps import run_async
+from .._plain.transport.poll import Poll
 from .._renewer import Keeper, ThreadKeeper
 from ..client import AsyncClient, Client
 from ..errors import Error, NotFound, Unavailable
@@ -115,6 +116,7 @@ class Worker:
         self._has_started = False
         # When the Receive in flight began.
         self._asked = 0.0
+        self._poll = Poll()
         # How many items of the last Receive went back with a delay.
         self._skipped = 0
         # Suspects come in a row, and all but one of a Receive would go back.
@@ -185,6 +187,8 @@ class Worker:
             self.drain()
             # Let a Receive in flight finish. Otherwise its items would stay leased until their leases end.
             await asyncio.wait([receiving], timeout=max(self._asked + _LAST_CALL - time.monotonic(), 0))
+            if self._poll.hang_up():
+                await asyncio.wait([receiving], timeout=_WAIT + _LAST_CALL)
             receiving.cancel()
             await asyncio.wait([receiving])
             await self._leave()
@@ -324,7 +328,13 @@ class Worker:
         receive = functools.partial(self._client.receive, queues, max_items=most, lease=lease, worker=self._name)
         if not (acks := self._piggyback.leases()):
             self._piggyback.close()
-            return await receive(wait=wait)
+            try:
+                with self._poll.watching():
+                    return await receive(wait=wait)
+            except Error:
+                if self._poll.has_hung_up:
+                    return []
+                raise
         try:
             items = await receive(wait=0, acks=acks)
         except Error:

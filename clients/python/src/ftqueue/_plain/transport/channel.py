@@ -107,4 +107,4 @@ class Channel:
     def _error(self, status: grpc.RpcError) -> Error:
         trailers: Any = status.trailing_metadata() or ()
         reason, metadata = failure.error_info(dict(trailers).get("grpc-status-details-bin", b""))
-        return failure.of_status(self.endpoint, status.code().name, status.details() or "", reason, metadata)
+        return failure.of_grpc(self.endpoint, status.code().name, status.details() or "", reason, metadata)

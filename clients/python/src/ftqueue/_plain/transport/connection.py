@@ -6,6 +6,7 @@ import socket
 import ssl
 import time
 import weakref
+import zlib
 from typing import NamedTuple
 
 import httptools
@@ -33,13 +34,12 @@ class _Reader:
     def __init__(self) -> None:
         self.parser = httptools.HttpResponseParser(self)
         self.responses: list[Response] = []
-        self.has_heartbeats = self.keeps_alive = False
-        self._content_type = b""
+        self.has_heartbeats = self.keeps_alive = self.is_gzip = False
+        self._headers: dict[bytes, bytes] = {}
         self._body: list[bytes] = []
 
     def on_header(self, name: bytes, value: bytes) -> None:
-        if name.lower() == b"content-type":
-            self._content_type = value
+        self._headers[name.lower()] = value
 
     def on_body(self, body: bytes) -> None:
         self._body.append(body)
@@ -48,9 +48,19 @@ class _Reader:
         if (status := self.parser.get_status_code()) < 200:
             self.has_heartbeats |= status == 102
         else:
-            self.responses.append(Response(status, self._content_type, b"".join(self._body)))
+            self.responses.append(Response(status, self._headers.get(b"content-type", b""), b"".join(self._body)))
+            self.is_gzip = self._headers.get(b"content-encoding") == b"gzip"
             self.keeps_alive = self.parser.should_keep_alive()
-        self._content_type, self._body = b"", []
+        self._headers, self._body = {}, []
+
+
+def _unzip(response: Response) -> Response:
+    reader = zlib.decompressobj(wbits=31)
+    with contextlib.suppress(zlib.error):
+        body = reader.decompress(response.body, _LONGEST_RESPONSE)
+        if reader.eof:
+            return response._replace(body=body)
+    raise ConnectionError(f"its response is not valid gzip, or has over {_LONGEST_RESPONSE >> 20} MiB")
 
 
 class Connection:
@@ -58,7 +68,7 @@ class Connection:
 
     Attributes:
         silence: After so many seconds without a byte, an exchange fails.
-        is_reusable: Whether the last exchange has ended, and the peer takes another.
+        is_reusable: Whether no exchange is unfinished, and the peer takes another.
         last_used: When a byte last moved.
     """
 
@@ -66,8 +76,8 @@ class Connection:
         self._socket, self._process = connected, os.getpid()
         self._reader = _Reader()
         self.silence = silence
-        self.is_reusable = False
-        self.last_used = 0.0
+        self.is_reusable = True
+        self.last_used = time.monotonic()
         connected.setblocking(False)
         _all.add(self)
 
@@ -98,7 +108,7 @@ class Connection:
             room = self._read(room)
             if reader.responses:
                 # In this order, an interrupt cannot leave the response for the next call.
-                response = reader.responses.pop(0)
+                response = _unzip(reader.responses.pop(0)) if reader.is_gzip else reader.responses.pop(0)
                 self.is_reusable = reader.keeps_alive and not unsent and not reader.responses
                 return response
             if now >= deadline:
@@ -109,14 +119,21 @@ class Connection:
 
     def interrupt(self) -> None:
         """Ends the connection, from any thread. Its descriptor stays open, because an exchange may wait on it."""
-        if self._process == os.getpid():
-            with contextlib.suppress(OSError):
-                # The method of a TLS socket would first turn encryption off, while another thread can still write.
-                socket.socket.shutdown(self._socket, socket.SHUT_RDWR)
+        self._shut(socket.SHUT_RDWR)
+
+    def end_requests(self) -> None:
+        """Closes this side's half. A response can still arrive."""
+        self._shut(socket.SHUT_WR)
 
     def close(self) -> None:
         self.interrupt()
         self._socket.close()
+
+    def _shut(self, how: int) -> None:
+        if self._process == os.getpid():
+            with contextlib.suppress(OSError):
+                # The method of a TLS socket would first turn encryption off, while another thread can still write.
+                socket.socket.shutdown(self._socket, how)
 
     def _write(self, unsent: memoryview) -> memoryview:
         try:

@@ -6,22 +6,23 @@ import random
 import socket
 import ssl
 import time
+from collections.abc import Callable
 from typing import Any
 
+from .. import failure
 from ..settings import Settings
 from ..steps import run
-from . import credentials
-from .connection import Connection
+from . import credentials, probe
+from .connection import Connection, Response
+from .probe import HEALTH
 
-HEALTH = "/grpc.health.v1.Health/Check"
-# HTTP/2's preface with empty settings. A server begins with its own settings: a frame of type 4, on stream 0.
-_SETTINGS = b"\x04\0\0\0\0\0"
-_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0" + _SETTINGS
+# A proxy gives these if it does not pass the health check's path, but can still pass the calls.
+_NOT_ROUTED = (401, 403, 404)
 Address = tuple[socket.AddressFamily, Any]
 
 
 class NeedsGrpc(Exception):
-    """The peer speaks HTTP/2, but not Connect with heartbeats. The argument says what it did."""
+    """gRPC passes, and Connect with heartbeats does not. The argument says what it did."""
 
 
 def resolve(endpoint: str) -> list[Address]:
@@ -37,10 +38,16 @@ def _host(endpoint: str) -> str:
 
 
 class Dialer:
-    """Raises `OSError` or `ValueError` if a file of the settings cannot be used."""
+    """Raises `OSError` or `ValueError` if a file of the settings cannot be used.
+
+    Attributes:
+        is_proxy: Connect passes, without heartbeats, and gRPC does not. New connections then need no check.
+    """
 
     def __init__(self, endpoint: str, address: Address, settings: Settings) -> None:
         self.endpoint, self.settings, self._address = endpoint, settings, address
+        self._authority = settings.tls_name or endpoint
+        self.is_proxy = False
         self._read_credentials()
 
     def refresh(self) -> None:
@@ -56,9 +63,12 @@ class Dialer:
         settings = self.settings
         self._tls = credentials.tls(settings, "http/1.1")
         headers = {
-            "host": settings.tls_name or self.endpoint,
+            "host": self._authority,
             "authorization": credentials.authorization(settings),
             "content-type": "application/proto",
+            "connect-protocol-version": 1,
+            # Without it, a proxy can choose any encoding.
+            "accept-encoding": "identity",
             # The kernel of a paused replica keeps its connections open. Only heartbeats tell it from a long wait.
             "connection": "heartbeat-ms",
             "heartbeat-ms": round(min(settings.failover_after / 4, 60) * 1000),
@@ -72,40 +82,45 @@ class Dialer:
 
     def dial(self) -> tuple[Connection, bytes]:
         """A new connection, and the response to its health check. It blocks, and raises `OSError` or `NeedsGrpc`."""
+        if self.is_proxy:
+            return Connection(self._connect(self._tls), math.inf), b""
         try:
-            connection, health = self._greet()
+            connection, response = self._greet()
         except (ConnectionRefusedError, ssl.SSLCertVerificationError):
             raise
         except (ConnectionError, ssl.SSLError) as error:
-            if self._speaks_http_2():
+            # A proxy without a live replica closes a connection as an old replica does. That must not load gRPC.
+            if self._probe(probe.speaks_http_2):
                 raise NeedsGrpc(str(error)) from None
             raise
-        if not connection.has_heartbeats():
-            if self._speaks_http_2():
-                connection.close()
+        if response.is_message() and connection.has_heartbeats():
+            return self._reusable(connection), response.body
+        if self._probe(lambda connected: probe.passes_grpc(connected, self._authority)):
+            if response.is_message():
                 raise NeedsGrpc("it sends no heartbeats, so it is a proxy or is short of connections")
-            connection.silence = math.inf
-        return connection, health
+            raise NeedsGrpc(f"it answers Connect with HTTP {response.status}")
+        if not response.is_message() and response.status not in _NOT_ROUTED:
+            refusal = failure.of_response(self.endpoint, response.status, response.body)
+            raise ConnectionError(refusal.message.removeprefix(f"{self.endpoint}: "))
+        self.is_proxy, connection.silence = True, math.inf
+        return self._reusable(connection), response.body if response.is_message() else b""
 
-    def _greet(self) -> tuple[Connection, bytes]:
+    def _greet(self) -> tuple[Connection, Response]:
         timeout = self.settings.failover_after
         connection = Connection(self._connect(self._tls), timeout)
         response = run(connection.exchange(self.request(HEALTH, b"", timeout), time.monotonic() + timeout))
-        if response and response.is_message() and connection.is_reusable:
-            return connection, response.body
-        connection.close()
         if not response:
             raise TimeoutError(f"it was silent for {timeout:g} s")
-        if response.is_message():
-            raise ConnectionError("it closes the connection after one request")
-        raise ConnectionError(f"it answers Connect with HTTP {response.status}")
+        return connection, response
 
-    def _speaks_http_2(self) -> bool:
-        """A proxy without a live replica closes a connection as an old replica does. That must not load gRPC."""
+    def _reusable(self, checked: Connection) -> Connection:
+        """Some proxies close each connection after one request."""
+        return checked if checked.is_reusable else Connection(self._connect(self._tls), checked.silence)
+
+    def _probe(self, ask: Callable[[socket.socket], bool]) -> bool:
         try:
-            with self._connect(credentials.tls(self.settings, "h2")) as probe, probe.makefile("rb") as reader:
-                probe.sendall(_PREFACE)
-                return reader.read(9)[3:] == _SETTINGS
+            with self._connect(credentials.tls(self.settings, "h2")) as connected:
+                return ask(connected)
         except (OSError, ValueError):
             return False
 

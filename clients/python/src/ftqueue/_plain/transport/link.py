@@ -1,7 +1,7 @@
 """The way to one replica.
 
-A link begins with Connect, and changes to gRPC for good if it must. A try chooses before it sends its first byte, and
-is never sent again here. So the change cannot double a request.
+A link begins with Connect, and changes to gRPC for good if it must, and if gRPC passes. A try chooses before it sends
+its first byte, and is never sent again here. So the change cannot double a request.
 """
 
 import copy
@@ -15,9 +15,11 @@ from typing import TYPE_CHECKING
 from ...errors import Error, ForkError
 from .. import failure, fork
 from ..steps import Steps, Try, Wait, run
+from . import poll
 from .connection import Connection
-from .dialer import HEALTH, Dialer, NeedsGrpc
+from .dialer import Dialer, NeedsGrpc
 from .pool import MAX_CONNECTIONS, Pool
+from .probe import HEALTH
 
 if TYPE_CHECKING:
     from .channel import Channel
@@ -61,7 +63,9 @@ class Link:
         try:
             if path.endswith("/Receive"):
                 self._receives.add(this)
-                if len(self._receives) > MAX_RECEIVES:
+                if self._dialer.is_proxy:
+                    self._pool.limit = MAX_CONNECTIONS + max(len(self._receives) - MAX_RECEIVES, 0)
+                elif len(self._receives) > MAX_RECEIVES:
                     fork.check()
                     self._pool.retire(NeedsGrpc(f"over {MAX_RECEIVES} receives are in flight"))
             taken = self._pool.end or (yield from self._pool.take(deadline))
@@ -88,19 +92,27 @@ class Link:
             self._channel.add_done_callback(_close)
 
     def _by_connect(self, connection: Connection, path: str, message: bytes, deadline: float) -> Steps[bytes | Error]:
+        watch = poll.current.get() or poll.Poll()
         try:
+            watch.connection = connection
             if (left := deadline - time.monotonic()) <= 0:
                 return failure.not_sent()
             response = yield from connection.exchange(self._dialer.request(path, message, left), deadline)
         except OSError as error:
+            if watch.has_hung_up:
+                return failure.closed()
             # They would otherwise wait for the same silence again.
             self._pool.fail_waiting(failure.not_connected(f"{self.endpoint}: {error}"))
             return failure.of_status(self.endpoint, "UNAVAILABLE", str(error))
         finally:
+            watch.connection = None
+            connection.is_reusable &= not watch.has_hung_up
             self._pool.give(connection)
         if not response:
             return failure.of_status(self.endpoint, "DEADLINE_EXCEEDED", "")
         if not response.is_message():
+            if watch.has_hung_up:
+                return failure.closed()
             return failure.of_response(self.endpoint, response.status, response.body)
         return response.body
 

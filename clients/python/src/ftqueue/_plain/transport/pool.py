@@ -33,6 +33,8 @@ class Pool:
         self._idle: list[Connection] = []
         self._waiting: deque[Future[Taken]] = deque()
         self._opening = 0
+        # Where gRPC cannot take over, the link raises it for receives that wait.
+        self.limit = MAX_CONNECTIONS
         self._is_trimming = False
         # Once this is set, all calls get it in place of a connection.
         self.end: Error | NeedsGrpc | None = None
@@ -67,7 +69,7 @@ class Pool:
     def give(self, connection: Connection) -> None:
         """Takes back what `take` handed out, in any state."""
         with self._lock:
-            connection.is_reusable &= len(self._all) <= MAX_CONNECTIONS
+            connection.is_reusable &= len(self._all) <= self.limit
             self._offer(connection)
 
     def fail_waiting(self, why: Error | NeedsGrpc) -> None:
@@ -115,7 +117,7 @@ class Pool:
         connection.close()
 
     def _grow(self, *, past_limit: bool = False) -> None:
-        if past_limit or self._opening < min(len(self._waiting), MAX_CONNECTIONS - len(self._all)):
+        if past_limit or self._opening < min(len(self._waiting), self.limit - len(self._all)):
             # In a job's context, the supervisor would take the thread for work that the job has left running.
             contextvars.Context().run(threading.Thread(target=self._open, name="ftqueue-pool", daemon=True).start)
             self._opening += 1
