@@ -194,3 +194,34 @@ test("300 senders and a pipeline lose and double nothing when their replica is k
   assert.equal(new Set(ids).size, ids.length);
   assert.equal((await app.client.call("GetQueue", { queue: "second" })).queue.ready, BigInt(ids.length));
 });
+
+test("an IPv6 address works, and every header has a value", async (t) => {
+  const server = http2.createServer((request, response) => {
+    response.setHeader("content-type", "application/json").end(request.authority.startsWith("[::1]:") ? "{}" : "");
+  });
+  if (!(await listen(server, 0, "::1").catch(() => {}))) return t.skip("this machine has no ::1");
+  const real = http2.connect;
+  const values: unknown[] = [];
+  // Bun refuses a header that is undefined.
+  t.mock.method(http2, "connect", (url: string, options: object) => {
+    const session = real(url, options);
+    const request = session.request.bind(session);
+    session.request = (headers = {}) => {
+      values.push(...Object.values(headers));
+      return request(headers);
+    };
+    return session;
+  });
+  await new Client({ endpoints: `[::1]:${(server.address() as AddressInfo).port}` }).call("Push", push);
+  assert(values.length && values.every((value) => typeof value === "string"), `${values}`);
+});
+
+test("a script ends if the first address of a name refuses", () => {
+  const script = `
+    import dns from "node:dns";
+    import { Client } from "ftqueue";
+    dns.lookup = (_, __, found) => found(null, ["127.0.0.0", "127.0.0.1"].map((address) => ({ address, family: 4 })));
+    await new Client({ endpoints: "${cluster.endpoints[0]?.replace("127.0.0.1", "both.test")}", timeout: "60s" }).call("ListQueues", {});
+  `;
+  execFileSync(process.execPath, ["--input-type=module", "--eval", script], { cwd: import.meta.dirname, timeout: 60_000 });
+});

@@ -134,8 +134,9 @@ export class Client implements Caller {
         // A try costs at most its share, however long the event loop was blocked.
         left -= clamp(spent, 0, share) + pause;
         if (isFinal || left < 1 || (isRefusal && ++refusals > replicas.count) || (maybeExecuted && !isRepeatable)) {
-          // An invalid request was invalid at every try.
-          if (maybeExecuted && best.outcome === "not_executed" && !is(best, "INVALID_ARGUMENT")) best.outcome = "unknown";
+          // An invalid request was invalid at every try. But proxies can differ in their limits.
+          const isInvalid = is(best, "INVALID_ARGUMENT") && !is(best, "REQUEST_TOO_LARGE");
+          if (maybeExecuted && best.outcome === "not_executed" && !isInvalid) best.outcome = "unknown";
           throw best;
         }
         if (wait) [wait, message.wait] = [0, "0s"];

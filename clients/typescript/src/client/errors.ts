@@ -21,7 +21,9 @@ export class CallError extends Error {
 }
 
 const NEVER_EXECUTED = ["INVALID_ARGUMENT", "UNIMPLEMENTED", "UNAUTHENTICATED", "PERMISSION_DENIED"];
-const CODES: Record<number, string> = { 401: "UNAUTHENTICATED", 403: "PERMISSION_DENIED", 404: "UNIMPLEMENTED" };
+// With these statuses, a proxy has not passed the request on.
+const HTTP_REFUSALS = [401, 403, 404, 405, 415];
+export const PROXIES = "see docs/operations/proxies.md";
 
 /** Whether the error has one of these codes or reasons. */
 export function is(error: unknown, ...names: string[]): boolean {
@@ -45,14 +47,23 @@ export function ofResponse(endpoint: string, status: number, body: unknown): Cal
   const sent: Partial<CallError> = Object(body);
   const { reason, metadata = {} } = sent;
   // Without a reason it comes from a proxy, or from a replica that is too busy to explain.
-  if (typeof reason !== "string") {
-    const outcome = CODES[status] ? "not_executed" : "unknown";
-    return new CallError(`${endpoint}: unexpected HTTP ${status}`, CODES[status] ?? "UNAVAILABLE", "BAD_RESPONSE", outcome);
-  }
-  const code = String(sent.code).toUpperCase();
+  if (typeof reason !== "string" || typeof sent.code !== "string") return ofProxy(endpoint, status);
+  const code = sent.code.toUpperCase();
   const isRefused = metadata.outcome === "not_executed" || NEVER_EXECUTED.includes(code);
   // That reason is about earlier tries, which the client knows of.
   if (reason === "REQUEST_FORGOTTEN") return new CallError(String(sent.message), code, reason, "not_executed", metadata);
   const outcome = metadata.sequence ? "executed" : isRefused ? "not_executed" : "unknown";
   return new CallError(String(sent.message), code, reason, outcome, metadata);
+}
+
+/** A proxy answers for a replica that is away, and can do so with any status. Only 413 is final. */
+function ofProxy(endpoint: string, status: number): CallError {
+  const metadata = { http_status: `${status}` };
+  if (status === 413) {
+    const what = "a proxy refused the request as too large (HTTP 413): raise its limit to 2 MiB, or send less at once";
+    return new CallError(`${endpoint}: ${what}; ${PROXIES}`, "INVALID_ARGUMENT", "REQUEST_TOO_LARGE", "not_executed", metadata);
+  }
+  const what = `the response is not a replica's (HTTP ${status}): check that the proxy leads to a ready replica`;
+  const outcome = HTTP_REFUSALS.includes(status) ? "not_executed" : "unknown";
+  return new CallError(`${endpoint}: ${what}; ${PROXIES}`, "UNAVAILABLE", "BAD_RESPONSE", outcome, metadata);
 }

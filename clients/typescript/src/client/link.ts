@@ -1,21 +1,25 @@
 import dns from "node:dns";
 import http2 from "node:http2";
+import { isIP } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { checkServerIdentity } from "node:tls";
+import { gunzipSync } from "node:zlib";
 import type { Call } from "../schema.js";
 import { onAbort, within } from "../time.js";
 import { decode } from "./codec.js";
-import { CallError, ofResponse } from "./errors.js";
+import { CallError, ofResponse, PROXIES } from "./errors.js";
 import { authorization, pem, type Settings } from "./settings.js";
 
 // A replica has failed once it is silent for this many beats, which make up `failoverAfter`.
 const BEATS = 4;
 const LONGEST_RESPONSE = 64 << 20;
+const NO_HTTP_2 = `it does not speak HTTP/2: name a gRPC port, or turn HTTP/2 on in the proxy; ${PROXIES}`;
+type Head = http2.IncomingHttpHeaders & http2.IncomingHttpStatusHeader;
 
 /** One HTTP/2 connection to one replica. It keeps the process alive only during calls. */
 export class Link {
   readonly #session: http2.ClientHttp2Session;
-  readonly #authorization: string | undefined;
+  readonly #headers: http2.OutgoingHttpHeaders;
   readonly #ready = Promise.withResolvers<void>();
   readonly #beat: number;
   #state: "resolving" | "connecting" | "ready" = "connecting";
@@ -32,7 +36,19 @@ export class Link {
     turn = 0,
   ) {
     this.#beat = settings.failoverAfter / BEATS;
-    this.#authorization = authorization(settings);
+    const { tlsName } = settings;
+    const bearer = authorization(settings);
+    this.#headers = {
+      ":method": "POST",
+      // Proxies route by it. Node's own choice lacks the brackets of an IPv6 address.
+      ":authority": isIP(tlsName) === 6 ? `[${tlsName}]` : tlsName || endpoint,
+      "content-type": "application/json",
+      "connect-protocol-version": "1",
+      // Without it, a proxy can choose any encoding.
+      "accept-encoding": "identity",
+      ...(bearer && { authorization: bearer }),
+    };
+    const name = tlsName || endpoint.replace(/^\[|\]?:\d+$/g, "");
     const lookup = (host: string, _: unknown, found: (error: Error | null, addresses: dns.LookupAddress[]) => void) => {
       this.#state = "resolving";
       dns.lookup(host, { all: true }, (error, all = []) => {
@@ -47,13 +63,20 @@ export class Link {
       cert: pem(settings.tlsCert),
       key: pem(settings.tlsKey),
       rejectUnauthorized: true,
-      checkServerIdentity: (host, certificate) => checkServerIdentity(settings.tlsName || host, certificate),
+      // SNI cannot be an address, or end with a dot.
+      servername: isIP(name) ? "" : name.replace(/\.$/, ""),
+      checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate),
       // In MB. With the default of 10, a burst of long jobs breaks the connection.
       maxSessionMemory: 1000,
       settings: { enablePush: false, initialWindowSize: 2 << 20 },
     });
     this.#session.unref();
-    this.#session.on("error", (error) => this.close(error.message || error.code));
+    // Each further address of a name gets a new socket, which does not inherit that.
+    this.#session.once("connect", () => this.#session.unref());
+    this.#session.on("error", (error) => {
+      const isOther = this.#state !== "ready" && /^ERR_HTTP2_ERROR$|NO_APPLICATION_PROTOCOL/.test(error.code);
+      this.close(isOther ? NO_HTTP_2 : error.message || error.code);
+    });
     this.#session.on("close", () => this.close());
     // A paused replica's kernel still accepts connections. Nothing is sent before the replica itself has spoken.
     this.#session.once("remoteSettings", () => {
@@ -100,24 +123,20 @@ export class Link {
   }
 
   async #exchange(call: Call, body: string, timeout: number, signal?: AbortSignal): Promise<unknown> {
-    const stream = this.#session.request({
-      ":method": "POST",
-      ":path": call.path,
-      "content-type": "application/json",
-      "connect-timeout-ms": Math.ceil(timeout),
-      authorization: this.#authorization,
-    });
+    const stream = this.#session.request({ ...this.#headers, ":path": call.path, "connect-timeout-ms": `${Math.ceil(timeout)}` });
     const ended = Promise.withResolvers<true>();
-    let headers: http2.IncomingHttpHeaders & http2.IncomingHttpStatusHeader = {};
-    let text = "";
+    let headers: Head = {};
+    const pieces: Buffer[] = [];
+    let length = 0;
     stream.on("response", (received) => {
       this.#silentBeats = 0;
       headers = received;
     });
-    stream.setEncoding("utf8").on("data", (piece) => {
+    stream.on("data", (piece: Buffer) => {
       this.#silentBeats = 0;
-      text += piece;
-      if (text.length > LONGEST_RESPONSE) this.close("the response is too long");
+      pieces.push(piece);
+      length += piece.length;
+      if (length > LONGEST_RESPONSE) this.close("the response is too long");
     });
     for (const event of ["end", "error", "close"]) stream.on(event, () => ended.resolve(true));
     stream.end(body);
@@ -131,10 +150,15 @@ export class Link {
     if (!stream.closed && !stream.readableEnded) stream.close(http2.constants.NGHTTP2_CANCEL);
     signal?.throwIfAborted();
     if (!hasEnded) throw new CallError(`${this.endpoint}: no response came in time`, "DEADLINE_EXCEEDED", "NO_ANSWER", "unknown");
-    return this.#read(call, headers[":status"], headers["content-type"] ?? "", text);
+    // A proxy closes a connection after so many requests, and refuses those that have crossed its notice.
+    if (stream.rstCode === http2.constants.NGHTTP2_REFUSED_STREAM && !headers[":status"]) {
+      throw new CallError(`${this.endpoint}: it takes no more calls on this connection`, "UNAVAILABLE", "NOT_CONNECTED");
+    }
+    return this.#read(call, headers, Buffer.concat(pieces));
   }
 
-  #read(call: Call, status: number | undefined, type: string, text: string): unknown {
+  #read(call: Call, headers: Head, body: Buffer): unknown {
+    const { ":status": status, "content-type": type = "", "content-encoding": encoding } = headers;
     if (type.startsWith("application/grpc")) {
       const message = `the replica at ${this.endpoint} is too old: this library needs FTQueue 0.5.0 or later`;
       throw new CallError(message, "UNIMPLEMENTED", "REPLICA_TOO_OLD");
@@ -149,6 +173,7 @@ export class Link {
     }
     let error: CallError;
     try {
+      const text = (encoding === "gzip" ? gunzipSync(body, { maxOutputLength: LONGEST_RESPONSE }) : body).toString();
       if (status === 200 && type.startsWith("application/json")) return decode(call.output, JSON.parse(text));
       error = ofResponse(this.endpoint, status, JSON.parse(text));
     } catch {
