@@ -3,13 +3,16 @@ package ftqueue
 import (
 	"bytes"
 	"cmp"
+	"compress/gzip"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"reflect"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -19,13 +22,18 @@ import (
 	"ftqueue/internal/wire"
 )
 
-const maxResponse = 16 << 20
+const (
+	maxResponse = 16 << 20
+	seeProxies  = "see docs/operations/proxies.md"
+)
 
 // A link is one HTTP/2 connection to one replica. Pings close it if the replica falls silent.
 type link struct {
 	endpoint, address string
 	scheme, token     string
-	conn              *http.ClientConn
+	// Proxies route by it.
+	authority string
+	conn      *http.ClientConn
 	// Whether the replica could serve when the link was made.
 	serves bool
 	users  sync.WaitGroup
@@ -39,11 +47,15 @@ func dial(ctx context.Context, config *Config, endpoint, address string) (*link,
 	if err = cmp.Or(err, tlsErr); err != nil {
 		return nil, notConnected(err)
 	}
-	l := &link{endpoint: endpoint, address: address, scheme: "http", token: token}
+	l := &link{endpoint: endpoint, address: address, scheme: "http", token: token, authority: cmp.Or(config.TLSName, endpoint)}
+	if strings.Contains(config.TLSName, ":") {
+		l.authority = "[" + config.TLSName + "]"
+	}
 	if secure != nil {
 		l.scheme = "https"
 	}
 	transport := &http.Transport{
+		DialContext:        dialTCP,
 		TLSClientConfig:    secure,
 		DisableCompression: true,
 		Protocols:          new(http.Protocols),
@@ -51,37 +63,78 @@ func dial(ctx context.Context, config *Config, endpoint, address string) (*link,
 	}
 	transport.Protocols.SetHTTP2(true)
 	transport.Protocols.SetUnencryptedHTTP2(true)
-	if l.conn, err = transport.NewClientConn(ctx, l.scheme, address); err != nil {
-		return nil, notConnected(fmt.Errorf("%s: %w", endpoint, err))
-	}
-	health, _, err := l.exchange(ctx, http.MethodGet, "/health", http.Header{}, nil)
-	if err != nil {
+	if err := l.open(ctx, transport); err != nil {
 		l.close()
+		if noHTTP2.MatchString(err.Error()) {
+			err = errors.New("it does not speak HTTP/2: name a gRPC port, or turn HTTP/2 on in the proxy; " + seeProxies)
+		}
 		return nil, notConnected(fmt.Errorf("%s: %w", endpoint, err))
 	}
-	l.serves = health.StatusCode == http.StatusOK && !speaksOnlyGRPC(health)
 	return l, nil
 }
 
+// dialTCP makes a connection that ends with a reset. After a plain close, HAProxy keeps a Receive open, which would take a job.
+func dialTCP(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, network, address)
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0)
+	}
+	return conn, err
+}
+
+// net/http exports none of these errors. If their words change, a failure is merely less exact.
+var (
+	// The peer answers in HTTP/1.1, or offers only that in TLS.
+	noHTTP2 = regexp.MustCompile(`frame too large|no application protocol`)
+	// A proxy closes a connection after so many requests, and refuses those that have crossed its notice.
+	notTaken = regexp.MustCompile(`client conn not usable|graceful shutdown GOAWAY|REFUSED_STREAM`)
+)
+
+// open connects, and asks whether the replica serves.
+func (l *link) open(ctx context.Context, transport *http.Transport) (err error) {
+	if l.conn, err = transport.NewClientConn(ctx, l.scheme, l.address); err != nil {
+		return err
+	}
+	health, _, err := l.exchange(ctx, http.MethodGet, "/health", http.Header{}, nil)
+	if err != nil {
+		return err
+	}
+	l.serves = health.StatusCode == http.StatusOK && !speaksOnlyGRPC(health)
+	// Some proxies close each connection after one request.
+	if l.conn.Available() == 0 {
+		l.close()
+		l.conn, err = transport.NewClientConn(ctx, l.scheme, l.address)
+	}
+	return err
+}
+
 func (l *link) close() {
-	if l != nil {
+	if l != nil && l.conn != nil {
 		_ = l.conn.Close()
 	}
 }
 
 func (l *link) exchange(ctx context.Context, method, path string, header http.Header, body []byte) (*http.Response, []byte, error) {
-	url := l.scheme + "://" + strings.Replace(l.endpoint, "%", "%25", 1) + path
+	url := l.scheme + "://" + strings.Replace(l.authority, "%", "%25", 1) + path
 	request, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
 	if err != nil {
 		return nil, nil, err
 	}
+	// Without it, a proxy can choose any encoding.
+	header.Set("Accept-Encoding", "identity")
 	request.Header = header
 	response, err := l.conn.RoundTrip(request)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer func() { _ = response.Body.Close() }()
-	body, err = io.ReadAll(http.MaxBytesReader(nil, response.Body, maxResponse))
+	content := response.Body
+	if response.Header.Get("Content-Encoding") == "gzip" {
+		if content, err = gzip.NewReader(content); err != nil {
+			return nil, nil, err
+		}
+	}
+	body, err = io.ReadAll(http.MaxBytesReader(nil, content, maxResponse))
 	return response, body, err
 }
 
@@ -90,8 +143,9 @@ func (l *link) try(ctx context.Context, call api.Call, message any, timeout time
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	header := http.Header{
-		"Content-Type":       {"application/proto"},
-		"Connect-Timeout-Ms": {strconv.FormatInt(max(timeout.Milliseconds(), 1), 10)},
+		"Content-Type":             {"application/proto"},
+		"Connect-Protocol-Version": {"1"},
+		"Connect-Timeout-Ms":       {strconv.FormatInt(max(timeout.Milliseconds(), 1), 10)},
 	}
 	if l.token != "" {
 		header.Set("Authorization", "Bearer "+l.token)
@@ -100,6 +154,8 @@ func (l *link) try(ctx context.Context, call api.Call, message any, timeout time
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return l.lost("NO_ANSWER", "no response came in time")
+	case err != nil && notTaken.MatchString(err.Error()):
+		return notConnected(fmt.Errorf("%s: %w", l.endpoint, err))
 	case err != nil:
 		return l.lost("CONNECTION_LOST", err.Error())
 	case response.StatusCode != http.StatusOK || response.Header.Get("Content-Type") != "application/proto":
@@ -122,8 +178,8 @@ func (l *link) refusal(response *http.Response, body []byte) *Error {
 		return notExecuted("unimplemented", "REPLICA_TOO_OLD", message)
 	}
 	err := new(Error)
-	if json.Unmarshal(body, err) != nil || err.Reason == "" {
-		return l.lost("CONNECTION_LOST", fmt.Sprintf("unexpected response: HTTP %d %.200q", response.StatusCode, body))
+	if json.Unmarshal(body, err) != nil || err.Reason == "" || err.Code == "" {
+		return l.ofProxy(response.StatusCode, body)
 	}
 	switch {
 	case err.Metadata["sequence"] != "":
@@ -135,6 +191,22 @@ func (l *link) refusal(response *http.Response, body []byte) *Error {
 	}
 	// It is true only of this try.
 	delete(err.Metadata, "outcome")
+	return err
+}
+
+// ofProxy is for a response that is not a replica's. A proxy answers for a replica that is away, and can do so with any status.
+// Only 413 is final.
+func (l *link) ofProxy(status int, body []byte) *Error {
+	const cure = "check that the proxy leads to a ready replica; " + seeProxies
+	err := l.lost("CONNECTION_LOST", fmt.Sprintf("the response is not a replica's (HTTP %d: %.100q): %s", status, body, cure))
+	switch status {
+	case http.StatusRequestEntityTooLarge:
+		const what = ": a proxy refused the request as too large (HTTP 413): raise its limit to 2 MiB, or send less at once; "
+		err = notExecuted("invalid_argument", "REQUEST_TOO_LARGE", l.endpoint+what+seeProxies)
+	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed:
+		err.Reason, err.Outcome = "NOT_CONNECTED", OutcomeNotExecuted
+	}
+	err.Metadata = map[string]string{"http_status": strconv.Itoa(status)}
 	return err
 }
 

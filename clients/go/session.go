@@ -17,7 +17,13 @@ const (
 )
 
 // The caller gets the least vague error of all tries. A replica's response says more than a failure to reach it.
-var vagueness = map[string]int{"NOT_SENT": 3, "NOT_CONNECTED": 2, "CONNECTION_LOST": 1, "NO_ANSWER": 1}
+// So does a proxy's.
+func vagueness(err *Error) int {
+	if err.Metadata["http_status"] != "" {
+		return 0
+	}
+	return map[string]int{"NOT_SENT": 3, "NOT_CONNECTED": 2, "CONNECTION_LOST": 1, "NO_ANSWER": 1}[err.Reason]
+}
 
 // A session turns a call into a series of tries.
 type session struct {
@@ -105,7 +111,7 @@ func (s *session) tryAll(ctx context.Context, call api.Call, response any) *Erro
 			result = err
 			break
 		}
-		if vagueness[err.Reason] <= vagueness[result.Reason] {
+		if vagueness(err) <= vagueness(result) {
 			result = err
 		}
 		if receive, ok := call.Request.(*api.ReceiveRequest); ok {
@@ -117,8 +123,9 @@ func (s *session) tryAll(ctx context.Context, call api.Call, response any) *Erro
 			pause = min(2*pause, time.Second)
 		}
 	}
-	// An invalid request is invalid at every try.
-	if maybeExecuted && result.Outcome == OutcomeNotExecuted && !result.Is(ErrInvalidRequest) {
+	// An invalid request is invalid at every try. But proxies can differ in their limits.
+	isInvalid := result.Is(ErrInvalidRequest) && result.Reason != "REQUEST_TOO_LARGE"
+	if maybeExecuted && result.Outcome == OutcomeNotExecuted && !isInvalid {
 		result.Outcome = OutcomeUnknown
 	}
 	return result
