@@ -41,6 +41,15 @@ def with_new_upgrades(release):
     return release
 
 
+def with_protocols(release, has_tls):
+    """The Services now say what each TCP port speaks."""
+    for name in ["ftqueue", "ftqueue-pods"]:
+        for port in release.objects["Service", name]["spec"]["ports"]:
+            if port["name"] != "ring":
+                port["appProtocol"] = "https" if has_tls else "kubernetes.io/h2c" if port["name"] == "grpc" else "http"
+    return release
+
+
 def check(checks, folder):
     if run("git", "cat-file", "-e", COMMIT, check=False).returncode != 0:
         print(f"SKIPPED: the comparison with the released chart needs the commit {COMMIT}")
@@ -56,7 +65,7 @@ def check(checks, folder):
     shutil.copy(old / "values.yaml", reused)
 
     for what, values in CASES.items():
-        old_hosts, expected = without_hosts(with_new_upgrades(Release(values, chart=old)))
+        old_hosts, expected = without_hosts(with_new_upgrades(with_protocols(Release(values, chart=old), "tlsSecret" in values)))
         for how, chart in [("given again", CHART), ("reused", reused)]:
             hosts, objects = without_hosts(Release(values, chart=chart))
             checks.equal(f"{what}, {how}: the objects are the same", objects, expected)

@@ -23,7 +23,8 @@ def check(checks):
 def chart(checks):
     off, on = Release({"callersSecret": "callers"}), Release(ON)
     checks.equal("SQS is off by default", of_sqs(off), ({}, [[], [], []]))
-    ports = [[{"name": "sqs", "containerPort": 9324}], [{"name": "sqs", "port": 9324, "targetPort": "sqs"}], []]
+    served = {"name": "sqs", "port": 9324, "targetPort": "sqs", "appProtocol": "https" if "tlsSecret" in ON else "http"}
+    ports = [[{"name": "sqs", "containerPort": 9324}], [served], []]
     checks.equal("the Service for callers leads to the SQS port", of_sqs(on), ({"FTQUEUE_SQS": "0.0.0.0:9324"}, ports))
     probes = ["startupProbe", "livenessProbe", "readinessProbe"]
     checks.equal("SQS changes no probe", [on.container[it] for it in probes], [off.container[it] for it in probes])

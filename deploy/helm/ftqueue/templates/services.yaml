@@ -1,3 +1,6 @@
+{{- /* Gateways and meshes choose by appProtocol how they speak to the replicas. gRPC needs HTTP/2. */ -}}
+{{- $http := ternary "http" "https" (empty .Values.tlsSecret) -}}
+{{- $grpc := ternary "kubernetes.io/h2c" "https" (empty .Values.tlsSecret) -}}
 # For callers: it leads to the replicas that can answer calls.
 apiVersion: v1
 kind: Service
@@ -7,12 +10,12 @@ metadata:
 spec:
   selector: {{- include "ftqueue.selector" . | nindent 4 }}
   ports:
-    - { name: grpc, port: 7000, targetPort: grpc }
+    - { name: grpc, port: 7000, targetPort: grpc, appProtocol: {{ $grpc }} }
     {{- if .Values.http.enabled }}
-    - { name: http, port: 7081, targetPort: http }
+    - { name: http, port: 7081, targetPort: http, appProtocol: {{ $http }} }
     {{- end }}
     {{- if (.Values.sqs).enabled }}
-    - { name: sqs, port: 9324, targetPort: sqs }
+    - { name: sqs, port: 9324, targetPort: sqs, appProtocol: {{ $http }} }
     {{- end }}
 ---
 # Gives each pod its host name.
@@ -27,8 +30,8 @@ spec:
   publishNotReadyAddresses: true
   selector: {{- include "ftqueue.selector" . | nindent 4 }}
   ports:
-    - { name: grpc, port: 7000, targetPort: grpc }
+    - { name: grpc, port: 7000, targetPort: grpc, appProtocol: {{ $grpc }} }
     - { name: ring, port: 7100, targetPort: ring, protocol: UDP }
     {{- if .Values.metrics.enabled }}
-    - { name: metrics, port: 7200, targetPort: metrics }
+    - { name: metrics, port: 7200, targetPort: metrics, appProtocol: {{ $http }} }
     {{- end }}
