@@ -10,7 +10,7 @@ from browser import PROXY, REBOUND, cells, press
 from nginx import nginx
 from playwright.sync_api import expect
 
-DOCUMENTED = re.search(r"```nginx\n(.*?)```", (Path(__file__).parents[3] / "docs/operations/console.md").read_text(), re.DOTALL)[1]
+DOCUMENTED = re.search(r"```nginx\n(location .*?)```", (Path(__file__).parents[3] / "docs/operations/proxies.md").read_text(), re.DOTALL)[1]
 PLAIN = "location /queues/ { proxy_pass http://127.0.0.1:7081/; }"
 REMOVE = """async (url) => {
     const body = JSON.stringify({ queue: "mail", state: "STATE_READY" });
