@@ -197,7 +197,7 @@ test("300 senders and a pipeline lose and double nothing when their replica is k
 
 test("an IPv6 address works, and every header has a value", async (t) => {
   const server = http2.createServer((request, response) => {
-    response.setHeader("content-type", "application/json").end(request.authority.startsWith("[::1]:") ? "{}" : "");
+    response.writeHead(200, { "content-type": "application/json" }).end(request.authority.startsWith("[::1]:") ? "{}" : "");
   });
   if (!(await listen(server, 0, "::1").catch(() => {}))) return t.skip("this machine has no ::1");
   const real = http2.connect;

@@ -126,13 +126,13 @@ export class Link {
     const stream = this.#session.request({ ...this.#headers, ":path": call.path, "connect-timeout-ms": `${Math.ceil(timeout)}` });
     const ended = Promise.withResolvers<true>();
     let headers: Head = {};
-    const pieces: Buffer[] = [];
+    const pieces: Uint8Array[] = [];
     let length = 0;
     stream.on("response", (received) => {
       this.#silentBeats = 0;
       headers = received;
     });
-    stream.on("data", (piece: Buffer) => {
+    stream.on("data", (piece: Uint8Array) => {
       this.#silentBeats = 0;
       pieces.push(piece);
       length += piece.length;
@@ -173,7 +173,9 @@ export class Link {
     }
     let error: CallError;
     try {
-      const text = (encoding === "gzip" ? gunzipSync(body, { maxOutputLength: LONGEST_RESPONSE }) : body).toString();
+      const text = (
+        encoding === "gzip" ? gunzipSync(new Uint8Array(body), { maxOutputLength: LONGEST_RESPONSE }) : body
+      ).toString();
       if (status === 200 && type.startsWith("application/json")) return decode(call.output, JSON.parse(text));
       error = ofResponse(this.endpoint, status, JSON.parse(text));
     } catch {
