@@ -2,7 +2,7 @@
 
 from bench import QUEUE, only
 
-WITH_TASKS = ("python", "supervisor", "typescript")
+WITH_TASKS = ("python", "supervisor", "typescript", "go")
 ALL = WITH_TASKS
 
 
