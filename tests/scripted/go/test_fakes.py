@@ -106,7 +106,13 @@ class Play:
     def _try(self, call: Call) -> str:
         """Returns how the outcome differs from the expected one, if it does."""
         try:
-            response = self._target.call(call.method, self.request(call))
+            response = self._target.call(call.method, request := self.request(call))
+            # A busy cluster needs more than one call.
+            while call.method == "ChangeFlow" and response.next_page_token:
+                request.page_token, before = response.next_page_token, response
+                response = self._target.call(call.method, request)
+                response.jobs += before.jobs
+                response.descendants += before.descendants
         except ftqueue.Error as error:
             wanted = call.expected
             is_right = isinstance(wanted, Refused) and error.reason == wanted.reason and wanted.field in error.message
