@@ -28,6 +28,7 @@ END $$;
 CREATE OR REPLACE TRIGGER ftqueue_wake AFTER INSERT ON {table} EXECUTE FUNCTION {wake}();
 
 -- Internal: the next four functions encode the parts of the protobuf message NewItem. A field without a value is empty.
+-- They are in PL/pgSQL, which keeps its plans from one transaction to the next.
 CREATE OR REPLACE FUNCTION {varint}(number bigint) RETURNS bytea LANGUAGE plpgsql IMMUTABLE STRICT AS $$
 DECLARE
     bytes bytea := '';
@@ -39,11 +40,15 @@ BEGIN
     RETURN bytes || set_byte(decode('00', 'hex'), 0, number::integer);
 END $$;
 
-CREATE OR REPLACE FUNCTION {field}(field integer, content bytea) RETURNS bytea LANGUAGE sql IMMUTABLE
-RETURN coalesce({varint}(field * 8 + 2) || {varint}(length(content)) || content, '');
+CREATE OR REPLACE FUNCTION {field}(field integer, content bytea) RETURNS bytea LANGUAGE plpgsql IMMUTABLE AS $$
+BEGIN
+    RETURN coalesce({varint}(field * 8 + 2) || {varint}(length(content)) || content, '');
+END $$;
 
-CREATE OR REPLACE FUNCTION {time}(seconds numeric) RETURNS bytea LANGUAGE sql IMMUTABLE
-RETURN {varint}(8) || {varint}(floor(seconds)::bigint) || {varint}(16) || {varint}((seconds % 1 * 1e9)::bigint);
+CREATE OR REPLACE FUNCTION {time}(seconds numeric) RETURNS bytea LANGUAGE plpgsql IMMUTABLE AS $$
+BEGIN
+    RETURN {varint}(8) || {varint}(floor(seconds)::bigint) || {varint}(16) || {varint}((seconds % 1 * 1e9)::bigint);
+END $$;
 
 -- A key or a group is shortened to 100 bytes as in the libraries: its first 35 bytes, #, and its SHA-256.
 CREATE OR REPLACE FUNCTION {short}(label text) RETURNS bytea LANGUAGE plpgsql STABLE STRICT AS $$
