@@ -24,7 +24,7 @@ give a password by a variable or by --password-file.
 
 Examples:
   ftqueue relay --database postgres://shop@localhost/shop
-  ftqueue relay --database 'postgres://shop@db.example.com/shop?sslmode=verify-full' --password-file db.txt --health :8080")]
+  ftqueue relay --database 'postgres://shop@db/shop?sslmode=verify-full' --password-file db.txt")]
 pub(crate) struct RelayArguments {
     /// The database, as postgres://USER@HOST:PORT/NAME?sslmode=… [default: by libpq's variables]
     #[arg(long, env = "FTQUEUE_DATABASE", value_name = "URL", hide_env_values = true)]
