@@ -32,8 +32,8 @@ pub use client::{
     ItemState, Job, JobFailure, JobId, JobSource, Joined, KeyInfo, Leases, Moved, Named, NewItem,
     NewJob, NewSchedule, NewSignal, NewSubscription, Outcome, Page, Policy, Progress, Published,
     Queue, QueueInfo, QueueSettings, QueueUpdate, Rate, Receive, ReceiveOptions, Received, Release,
-    Remove, Results, ResultsOf, Save, Saved, Schedule, Selection, Signal, SignalWait, Signalled,
-    Spawn, Subscription, Target, Trouble, WaitState, Worker,
+    Remove, Results, ResultsOf, Save, Saved, Schedule, Selection, Signal, SignalValue, SignalWait,
+    Signalled, Spawn, Subscription, Target, TimedOut, Trouble, WaitState, Worker,
 };
 pub use model::operation::{QueueId, RequestName};
 

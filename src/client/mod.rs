@@ -75,7 +75,9 @@ pub use queues::{
 };
 pub(crate) use queues::{grouped, publish_request, push_request};
 pub(crate) use worker::{BATCH, LABEL};
-pub use worker::{Batch, Flow, InvalidBatch, Joined, Spawn, Trouble, Worker};
+pub use worker::{
+    Batch, Flow, InvalidBatch, Joined, SignalValue, Spawn, TimedOut, Trouble, Worker,
+};
 
 /// A replica's answer to an operation that was executed and not rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -6,7 +6,7 @@ use std::time::SystemTime;
 use jiff::Timestamp;
 
 use crate::cli::flags::unknown_variables::{HEADER, ITEM};
-use crate::client::Job;
+use crate::client::{Cause, Job};
 use crate::model::text::{beginning, shown_apart};
 
 /// The most bytes of the variables of all headers. Linux refuses to start a program with a variable of 128 KiB, and with a
@@ -16,6 +16,12 @@ const HEADER_ROOM: usize = 100 << 10;
 /// Names and values. Of two with one name, the later one counts.
 pub(super) fn of(item: &Job) -> Vec<(String, String)> {
     let omitted = omitted(&item.headers);
+    let failure = item.failure();
+    let cause = |cause: Cause| match cause {
+        Cause::Failed => "failed",
+        Cause::Expired => "expired",
+        Cause::Cancelled => "cancelled",
+    };
     let own = [
         ("ID", Some(item.id.to_string())),
         ("ATTEMPT", Some(item.attempts.to_string())),
@@ -28,6 +34,14 @@ pub(super) fn of(item: &Job) -> Vec<(String, String)> {
         ("DUE_TIME", item.due_time().and_then(rfc3339)),
         ("SOURCE_QUEUE", item.source().map(|it| it.queue.clone())),
         ("SOURCE_ID", item.source().map(|it| it.id.to_string())),
+        ("FAILURE_QUEUE", failure.map(|it| it.queue.clone())),
+        ("FAILURE_ID", failure.map(|it| it.id.to_string())),
+        ("FAILURE_TASK", failure.and_then(|it| it.task.clone())),
+        ("FAILURE_KEY", failure.and_then(|it| it.key.clone())),
+        ("FAILURE_CAUSE", failure.map(|it| cause(it.cause).to_owned())),
+        ("FAILURE_ATTEMPTS", failure.map(|it| it.attempts.to_string())),
+        // With a zero byte, the command could never start.
+        ("FAILURE_ERROR", failure.map(|it| it.error.replace('\0', " "))),
         ("OMITTED_HEADERS", (!omitted.is_empty()).then(|| omitted.len().to_string())),
     ];
     let own = own.into_iter().filter_map(|(name, value)| Some((format!("{ITEM}{name}"), value?)));

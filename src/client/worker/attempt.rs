@@ -30,6 +30,21 @@ pub(super) struct Shared {
     pub(super) is_wary: AtomicBool,
 }
 
+/// What a running job and its worker tell each other.
+pub(super) struct Attempt {
+    pub(super) shared: Arc<Shared>,
+    /// Whether the job has finished a step, so that the cluster counts this attempt as the first.
+    pub(super) is_first_again: AtomicBool,
+    /// Whether the job's failure has cost it a follow-up, or a call in its error path.
+    pub(super) has_discarded: AtomicBool,
+}
+
+impl Attempt {
+    pub(super) fn new(shared: Arc<Shared>) -> Self {
+        Self { shared, is_first_again: false.into(), has_discarded: false.into() }
+    }
+}
+
 impl Worker {
     /// Runs a job to its end. Gives the job that came with its ack, if one did.
     pub(super) async fn see_through(
@@ -37,9 +52,9 @@ impl Worker {
         item: Job,
         since: Asked,
         running: impl Future<Output = Result<Ending, Stop>> + Send + 'static,
-        shared: Arc<Shared>,
+        attempt: Arc<Attempt>,
     ) -> Option<(Job, Asked)> {
-        let Shared { pace, cancellations, committer, is_stopping, .. } = &*shared;
+        let Shared { pace, cancellations, committer, is_stopping, .. } = &*attempt.shared;
         // A task of its own: a panic fails this item alone.
         let mut job = JoinSet::new();
         job.spawn(running);
@@ -58,9 +73,9 @@ impl Worker {
                 let ended = job.join_next().await.and_then(Result::ok);
                 ended.unwrap_or_else(|| Err(Release::interrupted(&item, "the worker was stopped").into()))
             }
-            () = cancellations.of(item.lease) => {
+            is_cancelled = cancellations.of(item.lease) => {
                 job.shutdown().await;
-                self.tell(Trouble::Cancelled(&item));
+                self.tell(if is_cancelled { Trouble::Cancelled(&item) } else { Trouble::Lost(&item) });
                 return None;
             }
             unkept = &mut keeping => {
@@ -75,7 +90,7 @@ impl Worker {
         };
         if matches!(&result, Ok(Ending::Done(commit, None)) if commit.is_empty()) {
             pace.succeeded(&item.queue);
-            return self.ack(&item, &shared).await;
+            return self.ack(&item, &attempt.shared).await;
         }
         // Boxed, so that a job which is only acked does not carry it.
         let mut reporting = Box::pin(async {
@@ -85,7 +100,7 @@ impl Worker {
                     self.tell(Trouble::Cancelled(&item))
                 }
                 Err(Stop::Lost) => self.tell(Trouble::Lost(&item)),
-                Err(Stop::Release(release)) => self.release(&item, release, pace).await,
+                Err(Stop::Release(release)) => self.release(&item, release, &attempt).await,
             }
         });
         tokio::select! {

@@ -1,4 +1,4 @@
-//! Tells running jobs that they were cancelled. A renewal would only find that out after a third of the lease.
+//! Tells running jobs that they were cancelled, or have lost their leases. A renewal would only find that out after a third of the lease.
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -10,7 +10,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::client::{CallError, Client};
 use crate::model::operation::work::limits::MAX_IDS;
-use crate::net::proto::CheckLeasesRequest;
+use crate::net::proto::{CheckLeasesRequest, CheckLeasesResponse};
 
 /// A job is watched once it has run this long. So quick jobs cost no call.
 const AFTER: Duration = Duration::from_millis(500);
@@ -22,7 +22,7 @@ const IF_TOO_OLD: Duration = Duration::from_secs(60);
 #[derive(Clone)]
 pub(super) struct Cancellations {
     client: Client,
-    watched: Arc<Mutex<BTreeMap<u64, oneshot::Sender<()>>>>,
+    watched: Arc<Mutex<BTreeMap<u64, oneshot::Sender<bool>>>>,
 }
 
 impl Cancellations {
@@ -31,13 +31,14 @@ impl Cancellations {
         Self { client: Client { unreached: None, ..client.clone() }, watched: Arc::default() }
     }
 
-    /// Ends if the job of this lease is cancelled, while [`Self::watch`] runs.
-    pub(super) async fn of(&self, lease: u64) {
+    /// Ends if this lease no longer counts, while [`Self::watch`] runs. Gives whether its job was cancelled.
+    pub(super) async fn of(&self, lease: u64) -> bool {
         sleep(AFTER).await;
         let (tell, told) = oneshot::channel();
         self.watched().insert(lease, tell);
-        if told.await.is_err() {
-            pending().await
+        match told.await {
+            Ok(is_cancelled) => is_cancelled,
+            Err(_) => pending().await,
         }
     }
 
@@ -49,10 +50,12 @@ impl Cancellations {
             let leases: Vec<u64> = self.watched().keys().copied().collect();
             for leases in leases.chunks(MAX_IDS) {
                 match self.ask(leases).await {
-                    Ok(cancelled) => {
-                        let jobs =
-                            cancelled.iter().filter_map(|lease| self.watched().remove(lease));
-                        jobs.for_each(|job| job.send(()).unwrap_or_default());
+                    Ok(CheckLeasesResponse { cancelled, lost }) => {
+                        for lease in cancelled.iter().chain(&lost) {
+                            if let Some(job) = self.watched().remove(lease) {
+                                job.send(cancelled.contains(lease)).unwrap_or_default();
+                            }
+                        }
                     }
                     Err(error) if error.failure().is_unknown_method() => {
                         sleep(IF_TOO_OLD).await;
@@ -66,15 +69,17 @@ impl Cancellations {
 
     /// Whether a lease that no longer counts is that of a cancelled job, as far as the cluster says so at once.
     pub(super) async fn explains(&self, lease: u64) -> bool {
-        timeout(EVERY, self.ask(&[lease])).await.is_ok_and(|it| it.is_ok_and(|it| !it.is_empty()))
+        timeout(EVERY, self.ask(&[lease]))
+            .await
+            .is_ok_and(|it| it.is_ok_and(|it| !it.cancelled.is_empty()))
     }
 
-    async fn ask(&self, leases: &[u64]) -> Result<Vec<u64>, CallError> {
+    async fn ask(&self, leases: &[u64]) -> Result<CheckLeasesResponse, CallError> {
         let called = self.client.call(CheckLeasesRequest { leases: leases.to_vec() }).await;
-        Ok(called.typed(Some)?.answer.cancelled)
+        Ok(called.typed(Some)?.answer)
     }
 
-    fn watched(&self) -> MutexGuard<'_, BTreeMap<u64, oneshot::Sender<()>>> {
+    fn watched(&self) -> MutexGuard<'_, BTreeMap<u64, oneshot::Sender<bool>>> {
         self.watched.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

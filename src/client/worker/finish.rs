@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::leases::Asked;
 use super::pace::Turn;
 use super::results::Committer;
-use super::saver::{Saver, Stop, WAIT_FOR_SPACE, is_full};
+use super::saver::{Saver, Stop, WAIT_FOR_SPACE, Wait, is_full};
 use super::{FIRST_PAUSE, PAUSE, Trouble, Worker};
 use crate::client::{CallError, Commit, Item, Job, Outcome, Release};
 
@@ -21,8 +21,8 @@ const ACK_BY_RECEIVE_WITHIN: Duration = Duration::from_millis(500);
 pub(super) enum Ending {
     /// Ack it, with these follow-ups. A job that has children brings its saver.
     Done(Commit, Option<Arc<Saver>>),
-    /// Run it again once at most so many of its children are live.
-    Waits(u64, Arc<Saver>),
+    /// Run it again after this wait.
+    Waits(Wait, Arc<Saver>),
 }
 
 impl Worker {
@@ -72,7 +72,7 @@ impl Worker {
     ) -> Result<(), Stop> {
         let (commit, parent) = match ending {
             Ending::Done(follow_ups, parent) => (follow_ups.ack(item.lease), parent),
-            Ending::Waits(live, saver) => return saver.wait(live).await,
+            Ending::Waits(wait, saver) => return saver.wait(wait).await,
         };
         let Err(outcome) = committer.share(&commit).await else { return Ok(()) };
         let (mut pause, mut maybe_done, mut has_told) =
@@ -83,11 +83,11 @@ impl Worker {
             match (error.reason(), &parent) {
                 ("LEASE_LOST", _) => return if maybe_done { Ok(()) } else { Err(Stop::Lost) },
                 // A dead child was retried after the join.
-                ("CHILDREN_LIVE", Some(saver)) => return saver.wait(0).await,
+                ("CHILDREN_LIVE", Some(saver)) => return saver.wait(Wait::Children(0)).await,
                 ("CHILDREN_LIVE", None) => {
                     return Err(refused("its ack was refused", &error).into());
                 }
-                ("SIBLINGS_NOT_ALLOWED", _) => {
+                ("SIBLINGS_NOT_ALLOWED" | "PERMISSION_DENIED", _) if has_siblings(&commit) => {
                     return Err(refused("its siblings were refused", &error).dead().into());
                 }
                 _ => {}
@@ -122,14 +122,17 @@ impl Worker {
 }
 
 /// How a job of a flow gives up. Other jobs wait on, and so do ordinary follow-ups at their queue's limit.
-fn out_of_space(Commit(commit): &Commit, is_parent: bool, error: &CallError) -> Option<Release> {
-    let has_siblings = commit.pushes.iter().any(|it| it.siblings);
-    let is_backpressure = error.reason() == "QUEUE_AT_LIMIT" && !commit.pushes.is_empty();
-    if has_siblings || !commit.results.is_empty() && !is_backpressure {
+fn out_of_space(commit: &Commit, is_parent: bool, error: &CallError) -> Option<Release> {
+    let is_backpressure = error.reason() == "QUEUE_AT_LIMIT" && !commit.0.pushes.is_empty();
+    if has_siblings(commit) || !commit.0.results.is_empty() && !is_backpressure {
         // Each further attempt would repeat its work.
         return Some(refused("its result or its siblings found no space", error).dead());
     }
     (is_parent && !is_backpressure).then(|| refused("its follow-ups found no space", error))
+}
+
+fn has_siblings(Commit(commit): &Commit) -> bool {
+    commit.pushes.iter().any(|it| it.siblings)
 }
 
 fn refused(what: &str, error: &CallError) -> Release {

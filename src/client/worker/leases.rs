@@ -90,7 +90,7 @@ impl Worker {
     /// Gives back items whose jobs have not started. If that fails, their leases end by themselves.
     pub(super) async fn give_back(&self, items: &[Job]) {
         if !items.is_empty()
-            && let Err(error) = self.client.release(&leases(items), Release::untried()).await
+            && let Err(error) = self.client.release(&leases(items), Release::not_begun()).await
         {
             self.tell(Trouble::Failed(&error));
         }
@@ -99,7 +99,7 @@ impl Worker {
     /// The same, however long no replica can be reached.
     pub(super) async fn give_back_surely(&self, items: &[Job]) {
         while !items.is_empty()
-            && let Err(error) = self.client.release(&leases(items), Release::untried()).await
+            && let Err(error) = self.client.release(&leases(items), Release::not_begun()).await
         {
             self.tell(Trouble::Failed(&error));
             if !error.is_temporary() {

@@ -4,9 +4,11 @@ mod attempt;
 mod cancellations;
 mod finish;
 mod flow;
+mod handlers;
 mod leases;
 mod name;
 mod pace;
+mod patience;
 mod release;
 mod results;
 mod saver;
@@ -23,11 +25,11 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use self::attempt::{Attempts, Shared};
+use self::attempt::{Attempt, Attempts, Shared};
 use self::cancellations::Cancellations;
 use self::finish::Ending;
 pub(crate) use self::flow::BATCH;
-pub use self::flow::{Batch, Flow, InvalidBatch, Joined, Spawn};
+pub use self::flow::{Batch, Flow, InvalidBatch, Joined, SignalValue, Spawn, TimedOut};
 use self::leases::Asked;
 use self::pace::{Pace, Turn};
 pub(crate) use self::results::LABEL;
@@ -49,8 +51,8 @@ const FIRST_PAUSE: Duration = Duration::from_millis(50);
 /// Works on the items of queues until it is stopped.
 ///
 /// Each item is done at least once: acked if its job ends well, given back if it fails or panics. While a job runs, its
-/// lease is renewed. If the lease is lost all the same, since the item was removed or no replica could be reached for long, the
-/// job is dropped. So is a job that is cancelled, within about 2 s. The worker outlives outages of the cluster.
+/// lease is renewed. If the job is cancelled or removed, or another worker has got it after an outage, it is
+/// dropped within about 2 s. The worker outlives outages of the cluster.
 /// It starts no job whose lease has ended, and runs a [suspect](Job::is_suspect) alone.
 ///
 /// Renewals are tasks on the caller's runtime, so a job must not block its thread: use [`tokio::task::spawn_blocking`].
@@ -76,6 +78,8 @@ pub struct Worker {
     client: Client,
     queues: Vec<String>,
     batch_queues: Vec<String>,
+    /// The tasks that have a failure handler.
+    handled: Vec<String>,
     name: String,
     parallel: usize,
     lease: Option<Duration>,
@@ -96,6 +100,7 @@ impl Worker {
             client,
             queues,
             batch_queues: Vec::new(),
+            handled: Vec::new(),
             name: name::of_this_process(),
             parallel: 1,
             lease: None,
@@ -154,6 +159,18 @@ impl Worker {
     #[must_use]
     pub fn batch_queues(self, queues: impl IntoIterator<Item = impl Into<String>>) -> Self {
         Self { batch_queues: queues.into_iter().map(Into::into).collect(), ..self }
+    }
+
+    /// Gives these tasks a failure handler in each of this worker's queues. Their names have up to 89 bytes.
+    ///
+    /// Each death of a job of the task `NAME`, also by a crash, a cancel or an expiry, then adds one job of the task
+    /// `NAME.on_failure`. That has the dead job's arguments, and [`Job::failure`]. Without the failure, it is dead at once.
+    ///
+    /// The worker changes its queues when it starts, unless they list these tasks already. If that is refused, it reports
+    /// [`Trouble::Undeclared`]. [`QueueUpdate::on_failure`](crate::QueueUpdate::on_failure) turns a handler off.
+    #[must_use]
+    pub fn on_failure(self, tasks: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        Self { handled: tasks.into_iter().map(Into::into).collect(), ..self }
     }
 
     /// Calls `tell` for each trouble. Renewals wait for it, so it must not block, as a write to a full pipe does.
@@ -240,12 +257,14 @@ impl Worker {
         Start: Fn(Job) -> Running,
         Running: Future<Output = Result<Commit, Release>> + Send + 'static,
     {
-        let start = move |item: Job| {
+        let start = move |item: Job, _| {
             let child = Child::of(&item);
-            let running = (!flow::is_batch(&item, self)).then(|| Box::pin(job(item)));
+            let running = match flow::is_batch(&item, self) {
+                true => Err(Release::failed("it is a batch, which needs Worker::run_flows")),
+                false => self.refuse_forged(&item).map(|()| Box::pin(job(item))),
+            };
             async move {
-                let unfit = || Release::failed("it is a batch, which needs Worker::run_flows");
-                let mut commit = running.ok_or_else(unfit)?.await?;
+                let mut commit = running?.await?;
                 if let Some(child) = child {
                     commit = child.returns(&(), commit)?;
                 }
@@ -271,8 +290,10 @@ impl Worker {
         T: serde::Serialize + Send + 'static,
     {
         let (worker, job) = (Arc::new(self.clone()), Arc::new(job));
-        self.run_any(move |item| Box::pin(Flow::new(worker.clone(), item).drive(job.clone())), stop)
-            .await
+        let start = move |item, attempt| {
+            Box::pin(Flow::new(worker.clone(), item, attempt).drive(job.clone()))
+        };
+        self.run_any(start, stop).await
     }
 
     async fn run_any<Start, Running>(
@@ -281,7 +302,7 @@ impl Worker {
         stop: impl Future<Output = ()>,
     ) -> Result<(), CallError>
     where
-        Start: Fn(Job) -> Running,
+        Start: Fn(Job, Arc<Attempt>) -> Running,
         Running: Future<Output = Result<Ending, Stop>> + Send + 'static,
     {
         let mut stop = pin!(async {
@@ -302,16 +323,24 @@ impl Worker {
         let mut watching = JoinSet::new();
         watching.spawn(erased(cancellations.clone().watch()));
         watching.spawn(erased(committing));
+        if !self.handled.is_empty() {
+            let refused = tokio::select! {
+                () = &mut stop => return Ok(()),
+                refused = Box::pin(self.declare(&self.queues)) => refused,
+            };
+            watching.spawn(erased(self.clone().declare_later(refused)));
+        }
         // Owns `job`, which need not be `Sync`. `alive` is dropped with the job's future.
         let start = move |jobs: &mut Attempts,
                           (item, since): (Job, Asked),
                           alive: Option<oneshot::Sender<()>>| {
-            let running = job(item.clone());
+            let attempt = Arc::new(Attempt::new(shared.clone()));
+            let running = job(item.clone(), attempt.clone());
             let running = async move {
                 let _alive = alive;
                 running.await
             };
-            jobs.spawn(self.clone().see_through(item, since, running, shared.clone()));
+            jobs.spawn(self.clone().see_through(item, since, running, attempt));
         };
         let mut jobs = Attempts::new();
         let (mut items, mut was_answered) = (Vec::new(), false);
@@ -446,6 +475,7 @@ impl Worker {
         match (&self.tell, trouble) {
             (Some(tell), _) => tell(trouble),
             (None, Trouble::Postponed { .. }) => tracing::info!("{trouble}"),
+            (None, Trouble::Undeclared { .. }) => tracing::error!("{trouble}"),
             (None, _) => tracing::warn!("{trouble}"),
         }
     }
@@ -457,6 +487,7 @@ impl fmt::Debug for Worker {
             client,
             queues,
             batch_queues,
+            handled,
             name,
             parallel,
             lease,
@@ -470,6 +501,7 @@ impl fmt::Debug for Worker {
             .field("client", client)
             .field("queues", queues)
             .field("batch_queues", batch_queues)
+            .field("on_failure", handled)
             .field("name", name)
             .field("parallel", parallel)
             .field("lease", lease)

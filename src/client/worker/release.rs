@@ -1,12 +1,13 @@
 //! The end of a job that did not succeed.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::pace::Pace;
+use super::attempt::Attempt;
 use super::{PAUSE, Trouble, Worker};
-use crate::client::{Job, Release};
+use crate::client::{Item, Job, Release};
 use crate::model::operation::work::limits::MAX_AHEAD;
 
 /// The longest delay that release 0.4.0 knows.
@@ -14,14 +15,22 @@ const LONGEST_OF_OLDER: Duration = Duration::from_secs(12 * 3_600);
 
 impl Worker {
     /// Reports how a job has ended and gives it back, however long no replica can be reached.
-    pub(super) async fn release(&self, item: &Job, release: Release, pace: &Pace) {
+    pub(super) async fn release(&self, job: &Job, release: Release, attempt: &Attempt) {
+        let first = attempt
+            .is_first_again
+            .load(Ordering::Relaxed)
+            .then(|| Item { attempts: 1, ..job.item.clone() });
+        let item = first.as_ref().unwrap_or(job);
         let mut release = within_limit(release);
         let why = release.summary.as_ref().unwrap_or(&release.error);
         if !release.untried {
             let is_at_limit = |most| (1..=item.attempts).contains(&most);
-            let is_last = release.dead || item.max_attempts().is_some_and(is_at_limit);
+            let is_last = release.dead || job.max_attempts().is_some_and(is_at_limit);
             self.tell(Trouble::AttemptFailed { item, error: why, is_last });
-            if let Some(pause) = pace.failed(&item.queue, item.id) {
+            if is_last && attempt.has_discarded.load(Ordering::Relaxed) {
+                self.tell(Trouble::Discarded(item));
+            }
+            if let Some(pause) = attempt.shared.pace.failed(&item.queue, item.id) {
                 self.tell(Trouble::Slowed(pause));
             }
         } else if !why.is_empty() {

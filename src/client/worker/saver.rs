@@ -2,22 +2,26 @@
 
 use std::future::pending;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, sleep};
 
+use super::patience::{first_due, next_try_for_space, pass_on};
 use super::{FIRST_PAUSE, PAUSE, Trouble, Worker};
-use crate::client::{Answered, CallError, Children, Job, Release, Results, ResultsOf, Save};
-use crate::net::proto::{Progress, SaveRequest};
+use crate::client::{Answered, CallError, Children, Job, Release, Results, ResultsOf};
+use crate::net::proto::{Progress, SaveRequest, SaveResponse, SignalWait};
 
-/// How long a flow waits for space. Its own parents and results can hold that space, so it must not wait for ever.
+/// How long work that must not be repeated waits for space. Parents and results can hold that space, so not for ever.
 pub(super) const WAIT_FOR_SPACE: Duration = Duration::from_secs(60);
+/// How long any other save waits for space. Its slot may be needed by the jobs that would make some.
+const BRIEFLY: Duration = Duration::from_secs(2);
+/// The next attempt reads the number that follows this in its last error.
+pub(super) const NO_SPACE: &str = "no space for a checkpoint of ";
 /// How often progress is saved on its own.
 const REPORT_EVERY: Duration = Duration::from_secs(1);
 /// One save can drop as many results.
 const PAGE: u32 = 1_000;
-const AT_LIMIT: &str = "QUEUE_AT_LIMIT";
 
 /// Why an attempt cannot go on.
 #[derive(Clone, Debug)]
@@ -33,8 +37,19 @@ impl From<Release> for Stop {
     }
 }
 
+/// What a job waits for without a worker.
+#[derive(Clone)]
+pub(super) enum Wait {
+    /// That at most so many are live.
+    Children(u64),
+    /// Its name, which is empty for a sleep, and the timeout.
+    Signal(String, Option<Duration>),
+}
+
 pub(super) struct Saver {
     pub(super) worker: Arc<Worker>,
+    pub(super) due: Option<SystemTime>,
+    pub(super) can_run_twice: bool,
     lease: u64,
     sent: Mutex<Sent>,
     /// What no save has taken yet.
@@ -44,16 +59,24 @@ pub(super) struct Saver {
 struct Sent {
     version: u64,
     /// A late try of it can still be executed. Another request of its version would then pass for a repeat.
-    pending: Option<Save>,
+    pending: Option<SaveRequest>,
+    /// The length of the latest checkpoint, saved or not.
+    length: usize,
+    /// Of the latest response.
+    children: Children,
+    waits: bool,
 }
 
 impl Saver {
     pub(super) fn new(worker: Arc<Worker>, job: &Job) -> Self {
-        let sent = Sent { version: job.saved().map_or(0, |it| it.version), pending: None };
+        let (version, length) = job.saved().map_or((0, 0), |it| (it.version, it.checkpoint.len()));
+        let children = job.children().unwrap_or_default();
         Self {
             worker,
+            due: first_due(job),
+            can_run_twice: job.can_run_twice(),
             lease: job.lease,
-            sent: Mutex::new(sent),
+            sent: Mutex::new(Sent { version, pending: None, length, children, waits: false }),
             progress: watch::Sender::new(None),
         }
     }
@@ -65,64 +88,132 @@ impl Saver {
     /// Saves the progress as it changes. Never ends, because the job can go on without that.
     pub(super) async fn report_progress<T>(&self) -> T {
         let mut noted = self.progress.subscribe();
-        while noted.wait_for(Option::is_some).await.is_ok()
-            && self.save(SaveRequest::default()).await.is_ok()
-        {
-            sleep(REPORT_EVERY).await;
+        while noted.wait_for(Option::is_some).await.is_ok() {
+            match self.save(SaveRequest::default()).await {
+                Ok(()) | Err(Stop::Release(Release { snooze: true, .. })) => {
+                    sleep(REPORT_EVERY).await
+                }
+                Err(_) => break,
+            }
         }
         pending().await
     }
 
     /// Adds the lease, the version and the progress. Can be dropped: the next call then completes this one.
-    pub(super) async fn save(&self, request: SaveRequest) -> Result<Children, Stop> {
-        Ok(self.save_part(request, |_| {}).await?.0)
+    pub(super) async fn save(&self, request: SaveRequest) -> Result<(), Stop> {
+        self.save_part(request, |_| {}).await.map(drop)
     }
 
-    /// While the children's queue is at its limit, `halve` takes children out of the request. This then also gives the refusal.
+    /// While its children find no space, `halve` takes some out of the request. This then also gives the refusal.
     /// A late try of any of these requests can be the one that counts, so the run must end.
     pub(super) async fn save_part(
         &self,
         request: SaveRequest,
-        mut halve: impl FnMut(&mut SaveRequest),
+        halve: impl FnMut(&mut SaveRequest),
     ) -> Result<(Children, Option<CallError>), Stop> {
-        let mut sent = self.sent.lock().await;
-        let client = &self.worker.client;
+        let sent = &mut *self.sent.lock().await;
+        match self.send(sent, request, halve).await {
+            Ok(refusal) => Ok((sent.children, refusal)),
+            Err(error) => Err(self.cannot_save(sent, &error)),
+        }
+    }
+
+    /// Ends the lease until that happens.
+    pub(super) async fn wait(&self, wait: Wait) -> Result<(), Stop> {
+        let mut request = SaveRequest::default();
+        match wait {
+            Wait::Children(live) => request.wait = Some(live),
+            Wait::Signal(name, timeout) => {
+                // The cluster refuses the longest one, and names the field.
+                let longest = prost_types::Duration { seconds: i64::MAX, nanos: 0 };
+                let timeout = timeout.map(|it| it.try_into().unwrap_or(longest));
+                request.wait_for = Some(SignalWait { name, timeout, ..SignalWait::default() });
+            }
+        }
+        let (sent, is_new_kind) = (&mut *self.sent.lock().await, request.wait_for.is_some());
+        match self.send(sent, request, |_| {}).await {
+            Ok(_) if sent.waits || !is_new_kind => return Ok(()),
+            Ok(_) => {}
+            // An earlier try can have succeeded, and the job can be running again.
+            Err(error) if error.reason() == "LEASE_LOST" => return Ok(()),
+            Err(error) if is_new_kind && needs_upgrade(&error) => {}
+            Err(error) => return Err(self.cannot_save(sent, &error)),
+        }
+        let why = "wait_for and sleep need 0.6.0 on all replicas: finish the upgrade";
+        Err(pass_on(self.due, Release::untried(), why.to_owned()).into())
+    }
+
+    async fn send(
+        &self,
+        sent: &mut Sent,
+        request: SaveRequest,
+        mut halve: impl FnMut(&mut SaveRequest),
+    ) -> Result<Option<CallError>, CallError> {
+        sent.length = request.checkpoint.as_ref().map_or(sent.length, Vec::len);
         if let Some(earlier) = &sent.pending {
-            self.insist(|| client.save(earlier.clone())).await.map_err(|it| cannot("save", &it))?;
+            self.call(earlier).await?;
         }
         sent.version += 1;
         let (lease, version, progress) =
             (self.lease, sent.version, self.progress.send_replace(None));
-        let save = sent.pending.insert(Save(SaveRequest { lease, version, progress, ..request }));
-        let mut at_limit = None;
-        let children = loop {
-            match self.insist(|| client.save(save.clone())).await {
-                Err(error) if error.reason() == AT_LIMIT && !save.0.children.is_empty() => {
-                    at_limit = Some(error);
-                    halve(&mut save.0);
+        let save = sent.pending.insert(SaveRequest { lease, version, progress, ..request });
+        let mut refusal = None;
+        let response = loop {
+            match self.call(save).await {
+                Err(error) if is_full(&error) && !save.children.is_empty() => {
+                    halve(save);
+                    // It is not this parent's turn, so fewer children would be refused too.
+                    while is_for_flows(&error) && !save.children.is_empty() {
+                        halve(save);
+                    }
+                    // Only a wait needs to know which try has counted. An empty save would make a new flow hold memory.
+                    if save.children.is_empty() && sent.children.live == 0 {
+                        return Ok(Some(error));
+                    }
+                    refusal = Some(error);
                 }
-                saved => break saved.map_err(|error| cannot("save", &error))?,
+                saved => break saved?,
             }
         };
-        sent.pending = None;
-        Ok((children, at_limit))
+        (sent.pending, sent.waits) = (None, response.waits);
+        sent.children = response.children.unwrap_or_default().into();
+        Ok(refusal)
     }
 
-    /// Ends the lease until at most so many children are live.
-    pub(super) async fn wait(&self, live: u64) -> Result<(), Stop> {
-        match self.save(SaveRequest { wait: Some(live), ..SaveRequest::default() }).await {
-            // An earlier try can have succeeded, and the job can be running again.
-            Ok(_) | Err(Stop::Lost) => Ok(()),
-            Err(stop) => Err(stop),
+    async fn call(&self, save: &SaveRequest) -> Result<SaveResponse, CallError> {
+        let patience = match self.can_run_twice {
+            _ if !save.children.is_empty() => Duration::ZERO,
+            true => BRIEFLY,
+            false => WAIT_FOR_SPACE,
+        };
+        // An upgrade can take days, so the job does not wait for it in its slot.
+        let is_final = |error: &CallError| save.wait_for.is_some() && needs_upgrade(error);
+        let call = || async { self.worker.client.call(save.clone()).await.typed(Some) };
+        self.insist(patience, is_final, call).await
+    }
+
+    fn cannot_save(&self, sent: &Sent, error: &CallError) -> Stop {
+        if !is_full(error) || !self.can_run_twice {
+            return cannot("save", error);
         }
+        let why = format!("{NO_SPACE}{} bytes: {}", sent.length, error.message());
+        Release::snooze(next_try_for_space(self.due)).because(why).into()
     }
 
     pub(super) async fn results_after(&self, number: u64) -> Result<Results, Stop> {
         let list = || self.worker.client.list_results(ResultsOf::Lease(self.lease), PAGE, number);
-        self.insist(list).await.map_err(|error| cannot("read its results", &error))
+        self.insist(BRIEFLY, |_| false, list)
+            .await
+            .map_err(|error| cannot("read its results", &error))
     }
 
-    async fn insist<T, F>(&self, call: impl Fn() -> F) -> Result<T, CallError>
+    /// Repeats a call through an outage, and for this long while there is no space.
+    async fn insist<T, F>(
+        &self,
+        patience: Duration,
+        is_final: impl Fn(&CallError) -> bool,
+        call: impl Fn() -> F,
+    ) -> Result<T, CallError>
     where
         F: Future<Output = Result<Answered<T>, CallError>>,
     {
@@ -130,7 +221,7 @@ impl Saver {
         loop {
             let error = match call().await {
                 Ok(answered) => return Ok(answered.answer),
-                Err(error) if ["LEASE_LOST", AT_LIMIT].contains(&error.reason()) => {
+                Err(error) if error.reason() == "LEASE_LOST" || is_final(&error) => {
                     return Err(error);
                 }
                 Err(error) => error,
@@ -141,7 +232,7 @@ impl Saver {
                 self.worker.tell(Trouble::Failed(&error));
             }
             let goes_on = match is_full(&error) {
-                true => full_since.get_or_insert_with(Instant::now).elapsed() < WAIT_FOR_SPACE,
+                true => full_since.get_or_insert_with(Instant::now).elapsed() < patience,
                 false => error.is_temporary(),
             };
             if !goes_on {
@@ -164,5 +255,14 @@ fn cannot(what: &str, error: &CallError) -> Stop {
 }
 
 pub(super) fn is_full(error: &CallError) -> bool {
-    [AT_LIMIT, "ITEMS_FULL", "QUEUES_FULL", "STORAGE_FULL"].contains(&error.reason())
+    ["QUEUE_AT_LIMIT", "ITEMS_FULL", "QUEUES_FULL", "STORAGE_FULL"].contains(&error.reason())
+}
+
+pub(super) fn needs_upgrade(error: &CallError) -> bool {
+    error.reason() == "UPGRADE_UNDER_WAY" || error.failure().is_unknown_method()
+}
+
+/// Whether children were refused because flows hold much of the memory.
+pub(super) fn is_for_flows(error: &CallError) -> bool {
+    error.metadata().get("setting").is_some_and(|it| it == "flows")
 }

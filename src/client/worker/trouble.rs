@@ -59,6 +59,24 @@ pub enum Trouble<'a> {
     Suspect(&'a Item),
     /// A [fold](crate::Flow::fold) of this job cannot free its results, because an earlier join needs its own in each run.
     ResultsKept(&'a Item),
+    /// The job is dead. The follow-ups of its last attempt were not sent, or calls in its error path were not made.
+    Discarded(&'a Item),
+    /// The value of a signal does not fit the job's [wait](crate::Flow::wait_for). The job goes on waiting.
+    #[non_exhaustive]
+    SignalDropped {
+        /// The job.
+        item: &'a Item,
+        /// Which signal, and what is wrong with it.
+        why: &'a str,
+    },
+    /// A queue has not taken the [failure handlers](super::Worker::on_failure). The worker works, and tries again later.
+    #[non_exhaustive]
+    Undeclared {
+        /// Its name.
+        queue: &'a str,
+        /// Why it has not.
+        why: &'a str,
+    },
 }
 
 impl fmt::Display for Trouble<'_> {
@@ -108,6 +126,20 @@ impl fmt::Display for Trouble<'_> {
                 about(f, "", item, "keeps all results of its fold in memory")?;
                 f.write_str("a join comes before the fold; make that a fold too")
             }
+            Self::Discarded(item) => {
+                about(f, "", item, "is dead")?;
+                f.write_str("its follow-ups, and any steps after its error, were discarded; to act on a death, use on_failure")
+            }
+            Self::SignalDropped { item, why } => {
+                about(f, "", item, "drops a signal")?;
+                write!(f, "{}", shown(why))
+            }
+            Self::Undeclared { queue, why } => write!(
+                f,
+                "cannot turn on the failure handlers (on_failure) of {}: {}; trying again later",
+                shown_apart(queue),
+                shown(why)
+            ),
             Self::Suspect(item) => {
                 about(f, "", item, "runs alone")?;
                 f.write_str(

@@ -79,14 +79,15 @@ async fn a_nested_batch_fails_upwards_and_one_retry_resumes_it() {
         job.then("out", (!job.is_child()).then(|| results.to_string()));
         Ok(results)
     });
-    client
-        .release(&[take(&client, "parts").await.lease], Release::failed("no").dead())
-        .await
-        .unwrap();
+    let cause = Release::failed(format!("no {} disk", "x".repeat(980))).dead();
+    client.release(&[take(&client, "parts").await.lease], cause).await.unwrap();
     // A worker that knows nothing of flows returns null.
     let plain = Worker::new(client.clone(), ["parts"]);
     tokio::spawn(async move { plain.run(async |_| Ok(()), pending()).await });
-    assert_eq!(death(&client, "top", 1).await, "1 of its children failed: 1 is dead");
+    let error = death(&client, "top", 1).await;
+    has(&error, "1 of its children failed: 1 is dead; the first is job 2 of task inner: 1 of");
+    has(&error, "the first is job 1 of task part: no x");
+    assert!(error.ends_with("x disk"), "{error}");
     assert_eq!(client.retry_with_children("top", &[1], drop).await.unwrap().descendants, 2);
     assert_eq!(output(&client).await, json!([[null, null]]));
 }
@@ -151,7 +152,7 @@ async fn mistakes_make_the_job_dead_and_say_why() {
         ("skipped", "inside the step"),
         ("large", "with step 'a', the checkpoint has over 64 KiB"),
         ("nan", "step 'a' does not survive as JSON"),
-        ("shorter", "input differs"),
+        ("shorter", "input differs from that of an earlier run of spawn 'parts': it is shorter"),
         ("longer", "input differs"),
         ("removed", "code changed: an earlier run saved spawn 'parts', but this one returns"),
         ("replaced", "caught the wait"),

@@ -1,8 +1,10 @@
 //! Flows through the commands and the Rust library. `tests/scripted/workers` has the cases that all libraries share.
 
 mod commands;
+mod deploys;
 mod library;
 mod shell;
+mod signals;
 
 use std::future::pending;
 use std::time::Duration;
@@ -12,6 +14,7 @@ use ftqueue::{
     Worker,
 };
 use serde_json::{Value, json};
+use tokio::sync::watch;
 
 use crate::cluster::work::{Running, json, ok, run};
 use crate::cluster::{Cluster, LIMIT};
@@ -48,6 +51,20 @@ where
         .parallel(50)
         .batch_queues(["top", "parts"]);
     tokio::spawn(async move { worker.run_flows(job, pending()).await.unwrap() });
+}
+
+/// As [`work`], and gives the worker's log.
+fn run_logged<F>(
+    worker: Worker,
+    job: impl Fn(Flow) -> F + Send + Sync + 'static,
+) -> watch::Receiver<String>
+where
+    F: Future<Output = Result<Value, Release>> + Send + 'static,
+{
+    let (log, lines) = watch::channel(String::new());
+    let worker = worker.on_trouble(move |it| log.send_modify(|log| *log += &format!("{it}\n")));
+    tokio::spawn(async move { worker.run_flows(job, pending()).await.unwrap() });
+    lines
 }
 
 fn part(n: u64) -> NewJob {

@@ -64,3 +64,18 @@ async fn a_command_handles_dead_letters_that_have_steps_or_were_batches() {
         .unwrap();
     assert_eq!(output(&client).await["arguments"], json!({ "n": 2 }));
 }
+
+#[tokio::test]
+async fn a_command_that_is_a_failure_handler_gets_the_failure() {
+    let (cluster, client) = start().await;
+    let update = ftqueue::QueueUpdate::default().on_failure("part", true);
+    client.update_queue("top", update).await.unwrap();
+    client.send_jobs("top", [part(1).key("k")]).await.unwrap();
+    let lease = take(&client, "top").await.lease;
+    client.release(&[lease], Release::failed("no\0good").dead()).await.unwrap();
+    let names = ["QUEUE", "ID", "TASK", "KEY", "CAUSE", "ATTEMPTS", "ERROR"];
+    let values = names.map(|name| format!("$FTQUEUE_ITEM_FAILURE_{name}")).join(" ");
+    let script = format!(r#"echo "\"{values}\"""#);
+    let _worker = Running::work(&cluster, &words("top --then out"), &script);
+    assert_eq!(output(&client).await, "top 1 part k failed 1 no good");
+}

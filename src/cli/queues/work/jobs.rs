@@ -71,7 +71,7 @@ impl Jobs {
         let permit = self.permits.clone().acquire_owned().await?;
         self.check_output();
         if *self.phase.borrow() > Phase::Works {
-            return Err(Release::untried());
+            return Err(Release::not_begun());
         }
         variables::warnings(&item.headers).into_iter().for_each(|warning| self.warn(warning));
         let WorkArguments { command, body_arg, time_limit, grace_period, .. } = &self.arguments;
@@ -139,11 +139,11 @@ impl Jobs {
             End::NotNow(why) => {
                 self.warn(format!("a job cannot start now: {why}; trying again"));
                 sleep(RETRY).await;
-                Err(Release::untried())
+                Err(Release::not_begun())
             }
             End::Broken(why) => {
                 self.give_up(&why);
-                Err(Release::untried())
+                Err(Release::not_begun())
             }
         }
     }

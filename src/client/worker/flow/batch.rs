@@ -168,10 +168,11 @@ impl Part {
     }
 }
 
-/// An event of a topic never is one. A worker without `batch_queues` gets a dead letter as it is.
+/// An event of a topic never is one, nor is a failure handler. A worker without `batch_queues` gets a dead letter as it is.
 pub(in crate::client::worker) fn is_batch(job: &Job, worker: &Worker) -> bool {
     job.headers.contains_key(BATCH)
         && job.topic().is_none()
+        && job.failure().is_none()
         && (job.source().is_none() || !worker.batch_queues.is_empty())
 }
 

@@ -11,8 +11,10 @@ use super::Flow;
 use super::run::{Run, Turn};
 use super::spawn::Spawn;
 use crate::client::worker::results::Labelled;
-use crate::client::{ChildResult, NewJob, Release, Trouble};
+use crate::client::{ChildResult, Children, JobFailure, NewJob, Release, Trouble};
 use crate::net::proto::SaveRequest;
+
+const FAILED: &str = "of its children failed";
 
 /// The outcome of a join or fold that allows failures.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -20,22 +22,35 @@ use crate::net::proto::SaveRequest;
 pub struct Joined<T> {
     /// What the children have returned.
     pub value: T,
-    /// How many children are dead, were removed or skipped, or gave no result.
+    /// How many children are dead, were removed, or gave no result.
     pub failed: u64,
+    /// How many were skipped, because their keys were taken. That is no failure.
+    pub skipped: u64,
+}
+
+impl Joined<()> {
+    fn with<T>(self, value: T) -> Joined<T> {
+        Joined { value, failed: self.failed, skipped: self.skipped }
+    }
 }
 
 impl Flow {
     /// Waits for the children since the previous join. Gives their results in the order of the inputs, and then those of
     /// siblings. The results stay in the cluster until this job ends: for very many, use [`Self::fold`].
     ///
+    /// A child that was skipped for its key counts as `null` if `T` accepts that, as an `Option` does. Otherwise it is left out.
+    ///
     /// # Errors
     /// One that ends the run, also in order to wait. Pass it on. The job is dead if a child has failed, or a result is no `T`.
     /// [`Client::retry_with_children`](crate::Client::retry_with_children) resumes it.
     pub async fn join<T: DeserializeOwned>(&self) -> Result<Vec<T>, Release> {
-        Ok(self.run.join(false).await?.value.into_iter().flatten().collect())
+        let values = self.run.join(false).await?.value.into_iter();
+        Ok(values.filter_map(|value| value.or_else(|| T::deserialize(Value::Null).ok())).collect())
     }
 
-    /// As [`Self::join`], with `None` for each child that has failed. A later retry of that child does not change the outcome.
+    /// As [`Self::join`], with `None` for each child that has failed or was skipped.
+    ///
+    /// If a failed child is retried, a later run judges again, unless this job has made further calls than steps.
     ///
     /// # Errors
     /// As [`Self::join`], except for failed children.
@@ -96,6 +111,9 @@ impl Flow {
                 .run
                 .die(format!("{} follows a spawn: join that first", turn.entry.call)));
         }
+        // First, because a save says that this program fits the checkpoint.
+        let mut inputs = inputs.into_iter();
+        turn.pass_sent(&options, &mut inputs, &mut job)?;
         if !turn.log.replays() {
             turn.entry.through = turn.log.through;
             turn.set_value(initial)?;
@@ -103,17 +121,17 @@ impl Flow {
                 self.run.saver.worker.tell(Trouble::ResultsKept(self));
             }
         } else if turn.entry.failed.is_none() {
+            turn.value::<V>()?;
             turn.add_results(add).await?;
         }
-        let (sent, children) = (turn.entry.sent, turn.log.children);
-        turn.send(&options, inputs.into_iter(), |input| (options.queue.clone(), job(input)))
-            .await?;
-        if turn.entry.sent > sent {
+        let (sent, children) = (turn.entry.inputs.sent, turn.log.children);
+        turn.send(&options, inputs, |input| (options.queue.clone(), job(input))).await?;
+        if turn.entry.inputs.sent > sent {
             return Err(self.run.wait(0));
         }
         turn.log.children = children;
-        let failed = turn.judge(allows_failures).await?;
-        turn.value().map(|value| Joined { value, failed }).inspect(|_| turn.end())
+        let verdict = turn.judge(allows_failures).await?;
+        turn.value().map(|value| verdict.with(value)).inspect(|_| turn.end())
     }
 }
 
@@ -151,12 +169,9 @@ impl Run {
             ));
         }
         turn.log.keeps_results |= !labels.is_empty();
-        let failed = turn.judge(allows_failures).await?;
+        let verdict = turn.judge(allows_failures).await?;
         turn.end();
-        Ok(Joined {
-            value: labels.map(|label| values.remove(&label)).chain(siblings).collect(),
-            failed,
-        })
+        Ok(verdict.with(labels.map(|label| values.remove(&label)).chain(siblings).collect()))
     }
 }
 
@@ -204,7 +219,7 @@ impl Turn<'_> {
             return Ok(None);
         };
         let unfit = |error| {
-            self.run.die(format!(
+            self.run.differ(format!(
                 "the result of child {label} does not fit {}: {error}",
                 self.entry.call
             ))
@@ -215,7 +230,7 @@ impl Turn<'_> {
     }
 
     /// Gives how many children have failed. Saves that, unless it makes the job dead: a retry then judges again.
-    async fn judge(&mut self, allows_failures: bool) -> Result<u64, Release> {
+    async fn judge(&mut self, allows_failures: bool) -> Result<Joined<()>, Release> {
         let (children, is_new) = (self.log.children, self.entry.failed.is_none());
         if is_new && children.live > 0 {
             return Err(self.run.wait(0));
@@ -223,19 +238,38 @@ impl Turn<'_> {
         let missing =
             (self.log.labels.end - self.log.labels.start).saturating_sub_signed(self.entry.got);
         let bad = children.failed().saturating_sub(self.log.bad);
-        let failed = *self.entry.failed.get_or_insert_with(|| missing.max(bad));
-        if failed > 0 && !allows_failures {
-            let mut causes = children.failures();
-            causes.extend((missing > bad).then(|| format!("{} gave no result", missing - bad)));
-            return Err(self
-                .run
-                .die(format!("{failed} of its children failed: {}", causes.join(", "))));
-        }
         if is_new {
             self.entry.bad = children.failed();
+            self.entry.skipped = (self.entry.bad > 0).then_some(children.skipped);
+        }
+        let skipped = self.log.skipped_by(&self.entry).saturating_sub(self.log.skipped);
+        let failed =
+            *self.entry.failed.get_or_insert_with(|| missing.max(bad).saturating_sub(skipped));
+        if failed > 0 && !allows_failures {
+            let mut causes = Children { skipped: 0, ..children }.failures();
+            causes.extend((missing > bad).then(|| format!("{} gave no result", missing - bad)));
+            let first = self.log.first_failure.as_ref().map(describe).unwrap_or_default();
+            return Err(self.run.die(format!("{failed} {FAILED}: {}{first}", causes.join(", "))));
+        }
+        if is_new {
             self.save(SaveRequest::default()).await?;
         }
         self.log.joined(&self.entry);
-        Ok(failed)
+        Ok(Joined { value: (), failed, skipped })
     }
+}
+
+/// A last error has 1,000 bytes. That of a failed join ends with its first cause, so its end stays whole at any depth.
+fn describe(JobFailure { id, task, error, .. }: &JobFailure) -> String {
+    let (head, tail) = if error.contains(FAILED) { (50, 600) } else { (250, 200) };
+    let error = match error.len() > head + tail {
+        true => {
+            let (end, start) =
+                (error.floor_char_boundary(head), error.ceil_char_boundary(error.len() - tail));
+            format!("{}…{}", &error[..end], &error[start..])
+        }
+        false => error.clone(),
+    };
+    let task = task.as_ref().map(|task| format!(" of task {task}")).unwrap_or_default();
+    format!("; the first is job {id}{task}: {error}")
 }

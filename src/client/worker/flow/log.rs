@@ -7,15 +7,26 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::inputs::Inputs;
 use crate::client::worker::results::{LONGEST, is_default};
-use crate::client::{Children, Job};
+use crate::client::worker::saver::NO_SPACE;
+use crate::client::{Children, Job, JobFailure, WaitState};
 
 const FORMAT: u32 = 1;
 
-#[derive(Serialize, Deserialize)]
-struct Checkpoint<T> {
+#[derive(Serialize, Deserialize, Default)]
+struct Checkpoint {
     flow: u32,
-    log: T,
+    /// The program whose calls these are.
+    #[serde(default, skip_serializing_if = "is_default")]
+    code: String,
+    /// Since when, in Unix seconds, only programs with other calls have got the job.
+    #[serde(skip_serializing_if = "is_default")]
+    mismatch: Option<u64>,
+    log: Vec<Entry>,
+    /// The steps after a join that was judged again, until a run calls them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    kept: Vec<Entry>,
 }
 
 #[derive(Serialize, Deserialize, Clone, PartialEq, Default)]
@@ -23,6 +34,12 @@ pub(super) struct Call {
     #[serde(rename = "call")]
     pub(super) kind: String,
     pub(super) name: String,
+}
+
+impl Call {
+    fn is_wait(&self) -> bool {
+        ["wait", "sleep"].contains(&&*self.kind)
+    }
 }
 
 impl fmt::Display for Call {
@@ -42,14 +59,8 @@ pub(super) struct Entry {
     pub(super) call: Call,
     #[serde(skip_serializing_if = "is_default")]
     pub(super) value: Value,
-    #[serde(skip_serializing_if = "is_default")]
-    pub(super) sent: u64,
-    #[serde(skip_serializing_if = "is_default")]
-    pub(super) checked: u64,
-    #[serde(skip_serializing_if = "is_default")]
-    pub(super) head: u64,
-    #[serde(skip_serializing_if = "is_default")]
-    pub(super) last: u64,
+    #[serde(flatten)]
+    pub(super) inputs: Inputs,
     #[serde(skip_serializing_if = "is_default")]
     pub(super) ended: bool,
     #[serde(skip_serializing_if = "is_default")]
@@ -61,13 +72,32 @@ pub(super) struct Entry {
     #[serde(skip_serializing_if = "is_default")]
     pub(super) bad: u64,
     #[serde(skip_serializing_if = "is_default")]
+    pub(super) skipped: Option<u64>,
+    #[serde(skip_serializing_if = "is_default")]
     pub(super) failed: Option<u64>,
+    /// Set if a signal has ended the wait.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) sender: Option<String>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) timed_out: bool,
 }
 
-/// The methods give a mistake in the job's code as their error.
+impl Entry {
+    pub(super) fn is_waiting(&self) -> bool {
+        self.call.is_wait() && self.sender.is_none() && !self.timed_out
+    }
+}
+
+/// Why a call cannot be made.
+pub(super) enum Unfit {
+    Mistake(String),
+    /// The program of another deploy may fit.
+    Mismatch(String),
+}
+
 #[derive(Default)]
 pub(super) struct Log {
-    entries: Vec<Entry>,
+    checkpoint: Checkpoint,
     /// Such a checkpoint is the function's own business, as long as it makes no call.
     is_foreign: bool,
     /// So is that of a dead letter: its handler is seldom the function that saved it.
@@ -78,74 +108,125 @@ pub(super) struct Log {
     open: Option<Call>,
     /// As of the latest response.
     pub(super) children: Children,
+    /// As of the latest page of results.
+    pub(super) first_failure: Option<JobFailure>,
     /// The labels that no join has covered.
     pub(super) labels: Range<u64>,
     pub(super) needs_join: bool,
     /// Those of the previous join or fold.
     pub(super) through: u64,
     pub(super) bad: u64,
+    pub(super) skipped: u64,
     /// Whether later runs read the results so far again.
     pub(super) keeps_results: bool,
+    /// The name of the wait whose timeout has woken the job.
+    timed_out: Option<String>,
+    /// By number.
+    pub(super) read_signals: BTreeSet<u64>,
+    /// The length of the checkpoint for which the previous run found no space.
+    pub(super) lacked: Option<usize>,
 }
 
 impl Log {
     pub(super) fn of(job: &Job) -> Self {
-        let entries = match job.saved().map_or(&[][..], |it| &it.checkpoint) {
-            [] => Some(Vec::new()),
-            bytes => serde_json::from_slice::<Checkpoint<_>>(bytes)
-                .ok()
-                .filter(|it| it.flow == FORMAT)
-                .map(|it| it.log),
+        let checkpoint = match job.saved().map_or(&[][..], |it| &it.checkpoint) {
+            [] => Some(Checkpoint { flow: FORMAT, ..Checkpoint::default() }),
+            bytes => {
+                serde_json::from_slice::<Checkpoint>(bytes).ok().filter(|it| it.flow == FORMAT)
+            }
         };
-        let children = job.children().unwrap_or_default();
+        let wait = job.saved().and_then(|it| it.wait_for.as_ref());
+        let lacked = job.last_error.split_once(NO_SPACE).and_then(|(_, it)| it.split_once(' '));
         Self {
-            is_foreign: entries.is_none(),
+            is_foreign: checkpoint.is_none(),
             is_letter: job.source().is_some(),
-            entries: entries.unwrap_or_default(),
-            children,
+            checkpoint: checkpoint.unwrap_or_default(),
+            children: job.children().unwrap_or_default(),
+            timed_out: wait
+                .filter(|it| it.state == WaitState::TimedOut)
+                .map(|it| it.name.clone().unwrap_or_default()),
+            lacked: lacked.and_then(|(bytes, _)| bytes.parse().ok()).filter(|it| *it <= LONGEST),
             ..Self::default()
         }
     }
 
     /// Whether an earlier run has come further.
     pub(super) fn replays(&self) -> bool {
-        self.cursor < self.entries.len()
+        self.cursor < self.checkpoint.log.len()
+    }
+
+    pub(super) fn has_finished_step(&self) -> bool {
+        self.checkpoint.log.iter().any(|it| it.call.kind == "step" || it.call.is_wait())
+    }
+
+    /// Whether the last entry is a wait whose time is over.
+    pub(super) fn has_timed_out(&self) -> bool {
+        let last = self.checkpoint.log.last().filter(|it| it.is_waiting());
+        last.is_some_and(|it| self.timed_out.as_ref() == Some(&it.call.name))
     }
 
     /// Gives the call's entry, which is empty unless the log [replays](Self::replays).
-    pub(super) fn begin(&mut self, call: Call) -> Result<Entry, String> {
+    pub(super) fn begin(&mut self, call: Call) -> Result<Entry, Unfit> {
         match self.open.replace(call.clone()) {
             Some(open) if open.kind != "step" => return Err(dropped(&open)),
             Some(open) if open != call => {
-                return Err(format!(
-                    "{call} follows {open}, which failed: handle the error inside the step, so that later runs take the same path"
-                ));
+                return Err(Unfit::Mistake(format!(
+                    "{call} follows {open}, which failed: handle the error inside the step, so that later runs take the same path. To act on a job's death, use on_failure"
+                )));
             }
-            None if call.kind != "join" && !self.names.insert(call.name.clone()) => {
-                return Err(format!(
+            None if call.kind != "join"
+                && !call.is_wait()
+                && !self.names.insert(call.name.clone()) =>
+            {
+                return Err(Unfit::Mistake(format!(
                     "the name of {call} is used twice: in a loop, add the index to it"
-                ));
+                )));
             }
             _ => {}
         }
-        match self.entries.get(self.cursor) {
+        self.forget_outdated_verdict(&call);
+        let calls = || format!("calls {call}");
+        match self.checkpoint.log.get(self.cursor) {
+            // It has no place to note a mismatch.
             None if self.is_foreign => {
-                Err(changed("a checkpoint of another format", &format!("calls {call}")))
+                Err(Unfit::Mistake(changed("a checkpoint of another format", &calls())))
             }
             None => Ok(Entry { call, ..Entry::default() }),
             Some(entry) if entry.call == call => Ok(entry.clone()),
-            Some(entry) => Err(changed(&entry.call, &format!("calls {call}"))),
+            Some(entry) => Err(Unfit::Mismatch(changed(&entry.call, &calls()))),
         }
+    }
+
+    /// A join or fold judges again if its failed children were retried, and only steps have relied on it.
+    fn forget_outdated_verdict(&mut self, call: &Call) {
+        let Checkpoint { log, kept, .. } = &mut self.checkpoint;
+        if let Some([entry, later @ ..]) = log.get_mut(self.cursor..)
+            && entry.call == *call
+            && entry.failed > Some(0)
+            && (self.children.live > 0 || self.children.failed() < entry.bad)
+            && later.iter().all(|it| it.call.kind == "step")
+        {
+            entry.failed = None;
+            kept.extend(log.drain(self.cursor + 1..));
+            log.pop_if(|it| it.call.kind == "join");
+        }
+    }
+
+    /// The value of a step that ran before a join was judged again.
+    pub(super) fn kept(&self, call: &Call) -> Option<Value> {
+        self.checkpoint.kept.iter().find(|it| it.call == *call).map(|it| it.value.clone())
     }
 
     /// Sets the entry of the open call, and gives the checkpoint.
     pub(super) fn put(&mut self, entry: &Entry) -> Result<Vec<u8>, String> {
-        self.entries.truncate(self.cursor);
-        self.entries.push(entry.clone());
-        let bytes = serde_json::to_vec(&Checkpoint { flow: FORMAT, log: &self.entries });
+        let Checkpoint { log, kept, .. } = &mut self.checkpoint;
+        kept.retain(|it| it.call != entry.call);
+        log.truncate(self.cursor);
+        log.push(entry.clone());
+        let bytes = self.encode();
         // The parser refuses deep nesting, which the writer allows.
-        match bytes.and_then(|it| serde_json::from_slice::<Value>(&it).map(|_| it)) {
-            Ok(bytes) if bytes.len() <= LONGEST => Ok(bytes),
+        match serde_json::from_slice::<Value>(&bytes) {
+            Ok(_) if bytes.len() <= LONGEST => Ok(bytes),
             Ok(_) => Err(format!(
                 "with {}, the checkpoint has over 64 KiB: store large values elsewhere, and save their names",
                 entry.call
@@ -154,23 +235,60 @@ impl Log {
         }
     }
 
+    /// The checks of spawns give way to the job's own values.
+    pub(super) fn encode(&mut self) -> Vec<u8> {
+        let encode = |it: &Checkpoint| serde_json::to_vec(it).unwrap_or_default();
+        let bytes = encode(&self.checkpoint);
+        if bytes.len() <= LONGEST {
+            return bytes;
+        }
+        self.checkpoint.log.iter_mut().for_each(|it| it.inputs.forget_fields());
+        encode(&self.checkpoint)
+    }
+
+    pub(super) fn is_of(&self, code: &str) -> bool {
+        !code.is_empty() && self.checkpoint.code == code
+    }
+
+    pub(super) fn mismatch(&self) -> Option<u64> {
+        self.checkpoint.mismatch
+    }
+
+    /// This program has made all calls of the log.
+    pub(super) fn adopt(&mut self, code: &str) {
+        (self.checkpoint.code, self.checkpoint.mismatch) = (code.to_owned(), None);
+    }
+
+    /// Gives the checkpoint. Saving it makes the cluster forget that a wait has timed out, so the entry takes that over.
+    pub(super) fn note_mismatch(&mut self, now: u64) -> Vec<u8> {
+        let has_timed_out = self.has_timed_out();
+        self.checkpoint.log.last_mut().into_iter().for_each(|it| it.timed_out |= has_timed_out);
+        self.checkpoint.mismatch = Some(now);
+        self.encode()
+    }
+
     /// The open call has succeeded.
     pub(super) fn advance(&mut self) {
         (self.cursor, self.open) = (self.cursor + 1, None);
     }
 
+    /// How many children were skipped up to this join or fold. An entry of 0.5.0 does not say.
+    pub(super) fn skipped_by(&self, entry: &Entry) -> u64 {
+        entry.skipped.unwrap_or_else(|| self.children.skipped.min(entry.bad))
+    }
+
     /// This join or fold covers all children so far.
     pub(super) fn joined(&mut self, entry: &Entry) {
-        (self.through, self.bad) = (entry.through, entry.bad);
+        (self.through, self.bad, self.skipped) = (entry.through, entry.bad, self.skipped_by(entry));
         (self.labels.start, self.needs_join) = (self.labels.end, false);
     }
 
     /// The function has returned.
-    pub(super) fn end(&self) -> Result<(), String> {
-        match (&self.open, self.entries.get(self.cursor)) {
+    pub(super) fn end(&self) -> Result<(), Unfit> {
+        match (&self.open, self.checkpoint.log.get(self.cursor)) {
             (Some(open), _) if open.kind != "step" => Err(dropped(open)),
             (_, Some(entry)) if !self.is_letter || self.cursor > 0 => {
-                Err(changed(&entry.call, "returns"))
+                Err(Unfit::Mismatch(changed(&entry.call, "returns")))
             }
             _ => Ok(()),
         }
@@ -183,6 +301,8 @@ pub(super) fn changed(earlier: impl fmt::Display, now: &str) -> String {
     )
 }
 
-fn dropped(call: &Call) -> String {
-    format!("{call} was dropped before its end: await each call of a flow, one at a time")
+fn dropped(call: &Call) -> Unfit {
+    Unfit::Mistake(format!(
+        "{call} was dropped before its end: await each call of a flow, one at a time"
+    ))
 }

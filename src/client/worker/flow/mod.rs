@@ -1,11 +1,15 @@
 //! Steps, progress, children and joins, by docs/reference/task-convention.md.
 //!
-//! A [`Flow`] is the function's handle on its [`run`], which replays the [`log`]. [`spawn`] and [`join`] have the calls about children.
+//! A [`Flow`] is the function's handle on its [`run`], which replays the [`log`]. [`spawn`] and [`join`] have the calls about children,
+//! and [`signal`] has the other waits.
 
 mod batch;
+mod code;
+mod inputs;
 mod join;
 mod log;
 mod run;
+mod signal;
 mod spawn;
 mod task;
 
@@ -21,21 +25,24 @@ pub(super) use self::batch::is_batch;
 pub use self::batch::{Batch, InvalidBatch};
 pub use self::join::Joined;
 use self::run::Run;
+pub use self::signal::{SignalValue, TimedOut};
 pub use self::spawn::Spawn;
+use super::attempt::Attempt;
 use super::finish::Ending;
 use super::results::Child;
 use super::saver::Stop;
 use crate::client::{Job, NewJob, Release, Worker};
-use crate::net::proto::SaveRequest;
 
-/// A running job of [`Worker::run_flows`]. It can save its place, start children and wait for them. It derefs to its [`Job`].
+/// A running job of [`Worker::run_flows`]. It can save its place, start children, and wait for them or for a signal. It derefs to its [`Job`].
 ///
 /// A job that waits frees its worker: the call returns an error, and **the function runs again from the top** afterwards. Calls
 /// that have succeeded before then return what they saved. So pass their errors on with `?`, and make the same calls in each run.
 ///
 /// These mistakes make the job dead at once, with its checkpoint: a name that is used twice, calls or inputs that differ between
-/// runs, a wait whose error is not passed on, two calls at a time, and saved values of over 64 KiB in all. If the cluster has no
-/// space for a save for a minute, the attempt fails.
+/// runs, a wait whose error is not passed on, two calls at a time, and saved values of over 64 KiB in all.
+///
+/// If the calls or inputs differ because another executable saved them, the job waits a day for a worker that fits. The variable
+/// `FTQUEUE_CODE_VERSION` replaces the executable's fingerprint. If the cluster has no space for a save, the job snoozes.
 #[derive(Clone)]
 pub struct Flow {
     job: Arc<Job>,
@@ -46,6 +53,9 @@ impl Flow {
     /// Awaits `work` and saves its value as JSON. Later runs return that value, and drop `work` without polling it.
     /// It can still run twice, if the worker dies before the save.
     ///
+    /// A finished step makes this attempt the first. If the worker is stopping, a job that has finished one begins no further
+    /// step, and goes to another worker at no cost. Neither holds in a queue with a single attempt.
+    ///
     /// # Errors
     /// That of `work`, or one that ends the run. After an error of `work`, the only call allowed is this step again.
     pub async fn step<T: Serialize + DeserializeOwned>(
@@ -55,8 +65,14 @@ impl Flow {
     ) -> Result<T, Release> {
         let mut turn = self.run.begin("step", name)?;
         if !turn.log.replays() {
-            turn.set_value(work.await?)?;
-            turn.save(SaveRequest::default()).await?;
+            if let Some(value) = turn.log.kept(&turn.entry.call) {
+                turn.entry.value = value;
+                turn.value::<T>()?;
+            } else {
+                turn.prepare_step().await?;
+                turn.set_value(work.await?)?;
+            }
+            turn.finish_step(0).await?;
         }
         turn.value().inspect(|_| turn.end())
     }
@@ -83,8 +99,8 @@ impl Flow {
         self.run.follow_up(|commit| commit.siblings(queue, jobs));
     }
 
-    pub(super) fn new(worker: Arc<Worker>, job: Job) -> Self {
-        Self { run: Arc::new(Run::new(worker, &job)), job: Arc::new(job) }
+    pub(super) fn new(worker: Arc<Worker>, job: Job, attempt: Arc<Attempt>) -> Self {
+        Self { run: Arc::new(Run::new(worker, &job, attempt)), job: Arc::new(job) }
     }
 
     /// Runs the function once.
@@ -97,6 +113,7 @@ impl Flow {
     {
         let (run, child) = (self.run.clone(), Child::of(&self.job));
         let running = async {
+            run.saver.worker.refuse_forged(&self)?;
             if is_batch(&self, &run.saver.worker) {
                 let body = Box::pin(batch::run(&run, &self.job)).await?;
                 let item = &mut Arc::make_mut(&mut self.job).item;
@@ -108,17 +125,21 @@ impl Flow {
                 Box::pin(run.join::<IgnoredAny>(false)).await?;
             }
             let (log, mut commit) = (run.log("the return")?, run.take_follow_ups());
-            log.end().map_err(|why| run.die(why))?;
+            log.end().map_err(|why| run.refuse(why))?;
             if let Some(child) = child {
                 commit = child.returns(&value, commit)?;
             }
             Ok(Ending::Done(commit, (log.children.total() > 0).then(|| run.saver.clone())))
         };
-        tokio::select! {
+        let error = tokio::select! {
             biased;
-            ended = running => ended.or_else(|error| run.judge(error)),
+            ended = running => match ended {
+                Ok(ending) => return Ok(ending),
+                Err(error) => error,
+            },
             never = async { Box::pin(run.saver.report_progress()).await } => never,
-        }
+        };
+        Box::pin(run.judge(error)).await
     }
 }
 

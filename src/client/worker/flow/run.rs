@@ -2,29 +2,31 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{self, Arc, PoisonError};
-use std::time::SystemTime;
+use std::time::{Duration, UNIX_EPOCH};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::sync::{Mutex, MutexGuard};
 
-use super::log::{Call, Entry, Log, changed};
-use super::task::next_offer;
+use super::code;
+use super::log::{Call, Entry, Log, Unfit, changed};
+use crate::client::worker::attempt::Attempt;
 use crate::client::worker::finish::Ending;
-use crate::client::worker::saver::{Saver, Stop};
+use crate::client::worker::patience::{next_offer, next_try_for_space};
+use crate::client::worker::saver::{Saver, Stop, Wait, is_for_flows};
 use crate::client::{CallError, Commit, Job, Release, Results, Worker};
 use crate::net::proto::SaveRequest;
 
 /// The error by which a call ends the function in order to wait.
-const WAITS: &str = "the job waits for its children";
-const CAUGHT: &str = "the function caught the wait for its children: pass the errors of spawn, join and fold on with `?`";
+const WAITS: &str = "the job waits, and will run again";
+const CAUGHT: &str = "the function caught the wait: pass the errors of spawn, join, fold, wait_for and sleep on with `?`";
 
 pub(super) struct Run {
     pub(super) saver: Arc<Saver>,
     /// Locked during a call.
     log: Mutex<Log>,
-    due: Option<SystemTime>,
+    attempt: Arc<Attempt>,
     replays: AtomicBool,
     notes: sync::Mutex<Notes>,
 }
@@ -32,7 +34,9 @@ pub(super) struct Run {
 #[derive(Default)]
 struct Notes {
     stop: Option<Stop>,
-    wait: Option<u64>,
+    /// Whether the stop is a mismatch.
+    is_mismatch: bool,
+    wait: Option<Wait>,
     follow_ups: Commit,
 }
 
@@ -44,11 +48,11 @@ pub(super) struct Turn<'a> {
 }
 
 impl Run {
-    pub(super) fn new(worker: Arc<Worker>, job: &Job) -> Self {
+    pub(super) fn new(worker: Arc<Worker>, job: &Job, attempt: Arc<Attempt>) -> Self {
         let (saver, log) = (Arc::new(Saver::new(worker, job)), Log::of(job));
         Self {
             saver,
-            due: job.first_due(),
+            attempt,
             replays: (log.replays() && job.source().is_none()).into(),
             log: log.into(),
             notes: sync::Mutex::default(),
@@ -56,10 +60,10 @@ impl Run {
     }
 
     pub(super) fn begin(&self, kind: &str, name: &str) -> Result<Turn<'_>, Release> {
-        let mut log = self.log(kind)?;
+        let mut log = self.log(kind).inspect_err(|_| self.discard())?;
         let entry = log
             .begin(Call { kind: kind.to_owned(), name: name.to_owned() })
-            .map_err(|why| self.die(why))?;
+            .map_err(|why| self.refuse(why))?;
         Ok(Turn { run: self, log, entry })
     }
 
@@ -86,17 +90,47 @@ impl Run {
         if let Ok(_held) = self.log("a follow-up") {
             let so_far = self.take_follow_ups();
             self.notes().follow_ups = add(so_far);
+        } else {
+            self.discard();
         }
+    }
+
+    fn discard(&self) {
+        self.attempt.has_discarded.store(true, Ordering::Relaxed);
+    }
+
+    /// Saves something other than an entry.
+    pub(super) async fn save(&self, request: SaveRequest) -> Result<(), Release> {
+        Box::pin(self.saver.save(request)).await.map_err(|stop| self.stop(stop))
     }
 
     pub(super) fn take_follow_ups(&self) -> Commit {
         std::mem::take(&mut self.notes().follow_ups)
     }
 
-    /// Gives the error that ends the function. So do the next two methods.
+    /// Gives the error that ends the function. So do the next five methods.
     pub(super) fn wait(&self, live: u64) -> Release {
-        self.notes().wait = Some(live);
+        self.wait_for(Wait::Children(live))
+    }
+
+    pub(super) fn wait_for(&self, wait: Wait) -> Release {
+        self.notes().wait = Some(wait);
         Release::failed(WAITS)
+    }
+
+    pub(super) fn refuse(&self, unfit: Unfit) -> Release {
+        match unfit {
+            Unfit::Mistake(why) => self.die(why),
+            Unfit::Mismatch(why) => self.differ(why),
+        }
+    }
+
+    /// The run does not fit what an earlier one has saved.
+    pub(super) fn differ(&self, why: String) -> Release {
+        let mut notes = self.notes();
+        notes.is_mismatch |= notes.stop.is_none();
+        drop(notes);
+        self.die(why)
     }
 
     pub(super) fn die(&self, why: impl Into<String>) -> Release {
@@ -118,22 +152,74 @@ impl Run {
         }
         let queue = refusal.metadata().get("queue").map_or("", String::as_str);
         let why = format!("no child fits into '{queue}': {}", refusal.message());
-        self.stop(Stop::Release(match next_offer(self.due) {
+        // The application has set a queue's limit. A backlog of flows can take any time to drain.
+        let delay = match refusal.reason() == "QUEUE_AT_LIMIT" && !is_for_flows(refusal) {
+            true => next_offer(self.saver.due),
+            false => Some(next_try_for_space(self.saver.due)),
+        };
+        self.stop(Stop::Release(match delay {
             Some(delay) => Release::snooze(delay).because(why),
             None => Release::failed(why),
         }))
     }
 
     /// What becomes of a job whose function ended with this error.
-    pub(super) fn judge(&self, error: Release) -> Result<Ending, Stop> {
-        let notes = self.notes();
-        match (&notes.stop, notes.wait) {
-            (Some(stop), _) => Err(stop.clone()),
-            (None, Some(live)) if error.error.contains(WAITS) => {
-                Ok(Ending::Waits(live, self.saver.clone()))
+    pub(super) async fn judge(&self, error: Release) -> Result<Ending, Stop> {
+        let (stop, is_mismatch, wait) = {
+            let notes = self.notes();
+            if notes.wait.is_none() && !notes.follow_ups.is_empty() {
+                self.discard();
+            }
+            (notes.stop.clone(), notes.is_mismatch, notes.wait.clone())
+        };
+        match (stop, wait) {
+            (Some(Stop::Release(dead)), _) if is_mismatch => {
+                Err(self.await_other_code(dead).await?.into())
+            }
+            (Some(stop), _) => Err(stop),
+            (None, Some(wait)) if error.error.contains(WAITS) => {
+                self.forget_mismatch(true).await;
+                Ok(Ending::Waits(wait, self.saver.clone()))
             }
             (None, Some(_)) => Err(Release::failed(CAUGHT).because(error.error).dead().into()),
-            (None, None) => Err(error.into()),
+            (None, None) => {
+                self.forget_mismatch(false).await;
+                Err(error.into())
+            }
+        }
+    }
+
+    /// A mismatch is a mistake if this program wrote the checkpoint. Otherwise the job waits a day for one that fits.
+    async fn await_other_code(&self, dead: Release) -> Result<Release, Stop> {
+        let code = code::of_this_program().await;
+        let Some(mut log) = self.log.try_lock().ok().filter(|log| !log.is_of(code)) else {
+            return Ok(dead);
+        };
+        let since =
+            log.mismatch().unwrap_or_else(|| UNIX_EPOCH.elapsed().unwrap_or_default().as_secs());
+        if log.mismatch().is_none() {
+            let checkpoint = Some(log.note_mismatch(since));
+            self.saver.save(SaveRequest { checkpoint, ..SaveRequest::default() }).await?;
+        }
+        Ok(match next_offer(UNIX_EPOCH.checked_add(Duration::from_secs(since))) {
+            Some(delay) => {
+                Release::untried().delay(delay).because("waits for a worker with other code")
+            }
+            None => Release::failed("no worker with other code came for a day").dead(),
+        }
+        .because(dead.error))
+    }
+
+    /// If this run has fitted, a later mismatch gets a day of its own.
+    async fn forget_mismatch(&self, waits: bool) {
+        if let Ok(mut log) = self.log.try_lock()
+            && log.mismatch().is_some()
+            && (waits || !log.replays())
+        {
+            log.adopt(code::of_this_program().await);
+            let request = SaveRequest { checkpoint: Some(log.encode()), ..SaveRequest::default() };
+            // The run's own end matters more.
+            drop(self.saver.save(request).await);
         }
     }
 
@@ -143,6 +229,29 @@ impl Run {
 }
 
 impl Turn<'_> {
+    /// Succeeds if a new step can run now.
+    pub(super) async fn prepare_step(&mut self) -> Result<(), Release> {
+        let Run { saver, attempt, .. } = self.run;
+        let is_stopping = attempt.shared.is_stopping.load(Ordering::Relaxed);
+        if is_stopping && saver.can_run_twice && self.log.has_finished_step() {
+            return Err(self.run.stop(Release::untried().into()));
+        }
+        // Otherwise the step would run again and again until its value fits.
+        let Some(length) = self.log.lacked.take() else { return Ok(()) };
+        self.log.adopt(code::of_this_program().await);
+        let mut padded = self.log.encode();
+        padded.resize(length.max(padded.len()), b' ');
+        self.run.save(SaveRequest { checkpoint: Some(padded), ..SaveRequest::default() }).await
+    }
+
+    /// Saves the entry of a step, or the outcome of a wait. This attempt becomes the first.
+    pub(super) async fn finish_step(&mut self, read_signal: u64) -> Result<(), Release> {
+        let finished_step = self.run.saver.can_run_twice;
+        self.save(SaveRequest { finished_step, read_signal, ..SaveRequest::default() }).await?;
+        self.run.attempt.is_first_again.store(finished_step, Ordering::Relaxed);
+        Ok(())
+    }
+
     /// Saves the entry, together with this request.
     pub(super) async fn save(&mut self, request: SaveRequest) -> Result<(), Release> {
         self.save_part(request, |_, _, _| {}).await
@@ -159,6 +268,7 @@ impl Turn<'_> {
         if let Some(stop) = stop {
             return Err(self.run.stop(stop));
         }
+        self.log.adopt(code::of_this_program().await);
         let checkpoint = Some(self.log.put(&self.entry).map_err(|why| self.run.die(why))?);
         let request = SaveRequest { checkpoint, ..request };
         let saving =
@@ -172,7 +282,7 @@ impl Turn<'_> {
         let page = Box::pin(self.run.saver.results_after(number))
             .await
             .map_err(|stop| self.run.stop(stop))?;
-        self.log.children = page.children;
+        (self.log.children, self.log.first_failure) = (page.children, page.first_failure.clone());
         Ok(page)
     }
 
@@ -193,7 +303,7 @@ impl Turn<'_> {
     pub(super) fn value<T: DeserializeOwned>(&self) -> Result<T, Release> {
         T::deserialize(&self.entry.value).map_err(|error| {
             self.run
-                .die(changed(&self.entry.call, &format!("expects another type there ({error})")))
+                .differ(changed(&self.entry.call, &format!("expects another type there ({error})")))
         })
     }
 

@@ -1,6 +1,7 @@
 //! Starts children, each once, and never more at a time than a window.
 
 use super::Flow;
+use super::inputs::Inputs;
 use super::log::{Entry, Log, changed};
 use super::run::{Run, Turn};
 use crate::client::worker::results::{LABEL, LONGEST};
@@ -57,10 +58,10 @@ impl Flow {
     /// [join](Self::join) joins first.
     ///
     /// The inputs must be the same in each run, in the same order. The first window of them and the last one sent are checked.
-    /// Those between are skipped by [`Iterator::nth`].
+    /// Those between are skipped by [`Iterator::nth`]. The check ignores new and removed fields, and any order inside one child.
     ///
     /// # Errors
-    /// One that ends the run, also in order to wait while the window or the children's queue is full. Pass it on.
+    /// One that ends the run, also in order to wait while the window, the children's queue or the cluster is full. Pass it on.
     pub async fn spawn<I: IntoIterator>(
         &self,
         options: Spawn,
@@ -78,10 +79,11 @@ impl Run {
     pub(super) async fn spawn<I: Iterator>(
         &self,
         options: &Spawn,
-        inputs: I,
-        child: impl FnMut(I::Item) -> (String, NewJob),
+        mut inputs: I,
+        mut child: impl FnMut(I::Item) -> (String, NewJob),
     ) -> Result<(), Release> {
         let mut turn = self.begin("spawn", &options.name)?;
+        turn.pass_sent(options, &mut inputs, |input| child(input).1)?;
         turn.send(options, inputs, child).await?;
         turn.end();
         Ok(())
@@ -89,25 +91,41 @@ impl Run {
 }
 
 impl Turn<'_> {
-    /// Succeeds once all inputs are sent.
+    /// Checks that the inputs begin with those that were sent.
+    pub(super) fn pass_sent<I: Iterator>(
+        &mut self,
+        options: &Spawn,
+        inputs: &mut I,
+        job: impl FnMut(I::Item) -> NewJob,
+    ) -> Result<(), Release> {
+        let entry = &mut self.entry;
+        if entry.inputs.sent == 0 {
+            (entry.inputs, entry.unlabelled) =
+                (Inputs::checking(options.window.max(CHECKED)), options.unlabelled);
+        } else if entry.unlabelled != options.unlabelled {
+            return Err(self
+                .run
+                .differ(changed(&entry.call, "differs in whether it expects results")));
+        }
+        let difference = match entry.inputs.replay(inputs, job) {
+            Ok(_) if entry.ended && inputs.next().is_some() => "it is longer".to_owned(),
+            Ok(again) => {
+                entry.inputs = again;
+                return Ok(());
+            }
+            Err(difference) => difference,
+        };
+        let call = &entry.call;
+        Err(self.run.differ(format!("the input differs from that of an earlier run of {call}: {difference}. Save it in a step, and give it a fixed order")))
+    }
+
+    /// Succeeds once all further inputs are sent.
     pub(super) async fn send<I: Iterator>(
         &mut self,
         options: &Spawn,
         mut inputs: I,
         mut child: impl FnMut(I::Item) -> (String, NewJob),
     ) -> Result<(), Release> {
-        if self.entry.sent == 0 {
-            (self.entry.checked, self.entry.unlabelled) =
-                (options.window.max(CHECKED), options.unlabelled);
-        } else if self.entry.unlabelled != options.unlabelled {
-            return Err(self
-                .run
-                .die(changed(&self.entry.call, "differs in whether it expects results")));
-        }
-        if self.pass_sent(&mut inputs, |input| child(input).1) != Some(true) {
-            let call = &self.entry.call;
-            return Err(self.run.die(format!("the input differs from that of an earlier run of {call}: save it in a step, and give it a fixed order")));
-        }
         let mut room = options.window.saturating_sub(self.log.children.live);
         let mut next = if self.entry.ended { None } else { inputs.next().map(&mut child) };
         while !self.entry.ended {
@@ -138,43 +156,20 @@ impl Turn<'_> {
 
     /// How many labels this call has given.
     pub(super) fn labelled(&self) -> u64 {
-        if self.entry.unlabelled { 0 } else { self.entry.sent }
-    }
-
-    /// Whether the inputs begin with those that were sent. None if they end before.
-    fn pass_sent<I: Iterator>(
-        &self,
-        inputs: &mut I,
-        mut job: impl FnMut(I::Item) -> NewJob,
-    ) -> Option<bool> {
-        let (entry, mut head, mut last) = (&self.entry, 0, 0);
-        for _ in 0..entry.sent.min(entry.checked) {
-            last = fingerprint(&job(inputs.next()?));
-            head = hash(head, &last.to_le_bytes());
-        }
-        if entry.sent > entry.checked {
-            last = fingerprint(&job(
-                inputs.nth(usize::try_from(entry.sent - entry.checked - 1).ok()?)?
-            ));
-        }
-        Some((head, last) == (entry.head, entry.last) && (!entry.ended || inputs.next().is_none()))
+        if self.entry.unlabelled { 0 } else { self.entry.inputs.sent }
     }
 
     /// Adds a child to the entry, and labels it.
     fn count(&mut self, mut job: NewJob) -> NewJob {
         let entry = &mut self.entry;
-        entry.last = fingerprint(&job);
-        if entry.sent < entry.checked {
-            entry.head = hash(entry.head, &entry.last.to_le_bytes());
-        }
         match entry.unlabelled {
             true => job.0.headers.remove(LABEL),
             false => job
                 .0
                 .headers
-                .insert(LABEL.to_owned(), (self.log.labels.end + entry.sent).to_string()),
+                .insert(LABEL.to_owned(), (self.log.labels.end + entry.inputs.sent).to_string()),
         };
-        entry.sent += 1;
+        entry.inputs.add(&job);
         job
     }
 }
@@ -201,16 +196,14 @@ impl Load {
             self.batches.len() - 1
         });
         self.batches[batch].items.push(job.0);
-        self.marks.push(Mark { batch, sent: entry.sent, head: entry.head, last: entry.last });
+        self.marks.push(Mark { batch, inputs: entry.inputs.clone() });
     }
 }
 
 /// The index of a child's batch, and the entry's fields once that child is sent.
 struct Mark {
     batch: usize,
-    sent: u64,
-    head: u64,
-    last: u64,
+    inputs: Inputs,
 }
 
 /// Leaves the first half of the children in a request, with their checkpoint.
@@ -218,29 +211,10 @@ fn halve(marks: &mut Vec<Mark>, request: &mut SaveRequest, entry: &mut Entry, lo
     for mark in marks.drain(marks.len() / 2..) {
         request.children[mark.batch].items.pop();
     }
-    request.checkpoint = marks.last().and_then(|&Mark { sent, head, last, .. }| {
-        (entry.sent, entry.head, entry.last, entry.ended) = (sent, head, last, false);
+    request.checkpoint = marks.last().and_then(|mark| {
+        (entry.inputs, entry.ended) = (mark.inputs.clone(), false);
         log.put(entry).ok()
     });
     // Batches are in the order of their first children, so those that stay keep their indexes.
     request.children.retain(|batch| !batch.items.is_empty() && request.checkpoint.is_some());
-}
-
-/// Other headers and the options can differ between runs, as a trace id or a due time does.
-fn fingerprint(NewJob(job): &NewJob) -> u64 {
-    hash(hash(0, job.headers.get("task").map_or(&[], String::as_bytes)), &job.body)
-}
-
-/// FNV-1a with a seed. Checkpoints hold its values, so it must never change.
-fn hash(seed: u64, bytes: &[u8]) -> u64 {
-    let step = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3);
-    bytes.iter().fold(seed ^ 0xcbf2_9ce4_8422_2325, step)
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn the_hash_is_that_of_stored_checkpoints() {
-        assert_eq!(super::hash(0, b"foobar"), 0x8594_4171_f739_67e8);
-    }
 }
