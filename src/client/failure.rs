@@ -3,10 +3,8 @@
 use std::collections::BTreeMap;
 use std::error::Error;
 
-use tonic::{Code, Status};
-use tonic_types::StatusExt as _;
+use tonic::Code;
 
-use super::foreign::{self, NotGrpc};
 use crate::model::operation::IntegerOp;
 
 /// What is known of an operation whose call failed.
@@ -137,44 +135,6 @@ impl Failure {
         }
     }
 
-    /// What a status says.
-    pub(crate) fn from_status(status: &Status) -> Self {
-        // Only a status that was created locally has a source. One that the replica sent has none.
-        match status.source() {
-            Some(_) if was_not_processed(status) => Self::not_connected(deepest(status)),
-            Some(_) => chain(status)
-                .find_map(|error| match error.downcast_ref::<NotGrpc>() {
-                    Some(response) => Some(response.failure()),
-                    None => foreign::of_frame(error.downcast_ref()?),
-                })
-                .unwrap_or_else(|| {
-                    Self::lost(format!("the connection was lost: {}", deepest(status)))
-                }),
-            None => Self::from_replica(status),
-        }
-    }
-
-    fn from_replica(status: &Status) -> Self {
-        let details = status.get_details_error_info();
-        let (reason, metadata) = match details {
-            Some(info) => (info.reason, info.metadata.into_iter().collect()),
-            None => match foreign::of_status(status) {
-                Some(failure) => return failure,
-                None => (String::new(), BTreeMap::new()),
-            },
-        };
-        let reason = if reason.is_empty() { code_name(status.code()).to_owned() } else { reason };
-        Self {
-            cause: FailureCause::Replica,
-            code: status.code(),
-            outcome: outcome(status.code(), &reason, &metadata),
-            reason,
-            message: status.message().to_owned(),
-            metadata,
-            is_misconfigured: false,
-        }
-    }
-
     /// Whether another try may succeed, at another replica or here a little later. A retry is safe: a request that changes
     /// state has a name, and is executed only once under it.
     pub(crate) fn allows_retry(&self) -> bool {
@@ -206,7 +166,7 @@ impl Failure {
     /// that one. Invalid arguments are the exception. An invalid request is invalid at every try, and a name that stands for
     /// another operation never stands for this one. But a request can be too large for only one of several proxies.
     pub(crate) fn after_unknown(mut self) -> Self {
-        let is_invalid = self.code == Code::InvalidArgument && self.reason != foreign::TOO_LARGE;
+        let is_invalid = self.code == Code::InvalidArgument && self.reason != TOO_LARGE;
         if self.outcome == Outcome::NotExecuted && !is_invalid {
             self.outcome = Outcome::Unknown;
             if let Some(said) = self.metadata.get_mut("outcome") {
@@ -218,7 +178,9 @@ impl Failure {
 }
 
 /// The reason of a refusal: the replicas no longer remember the request's number.
-const REQUEST_FORGOTTEN: &str = "REQUEST_FORGOTTEN";
+pub(super) const REQUEST_FORGOTTEN: &str = "REQUEST_FORGOTTEN";
+/// The reason of a request that a replica or a proxy refuses for its length.
+pub(super) const TOO_LARGE: &str = "REQUEST_TOO_LARGE";
 
 /// Whether executing the action twice differs from executing it once.
 pub(crate) fn changes_state(action: IntegerOp) -> bool {
@@ -231,40 +193,6 @@ pub(crate) fn changes_state(action: IntegerOp) -> bool {
     }
 }
 
-/// The outcome that a replica's refusal implies: from its metadata, or else from its code and reason.
-fn outcome(code: Code, reason: &str, metadata: &BTreeMap<String, String>) -> Outcome {
-    let sequence = metadata.get("sequence").and_then(|text| text.parse().ok());
-    match (sequence, metadata.get("outcome").map(String::as_str)) {
-        // The sequence is that of the refusal. What became of the original request is not known.
-        _ if reason == REQUEST_FORGOTTEN => Outcome::Unknown,
-        (Some(sequence), _) => Outcome::Executed { sequence },
-        (None, Some("not_executed")) => Outcome::NotExecuted,
-        (None, Some(_)) => Outcome::Unknown,
-        (None, None) => match code {
-            Code::InvalidArgument
-            | Code::Unimplemented
-            | Code::Unauthenticated
-            | Code::PermissionDenied => Outcome::NotExecuted,
-            Code::ResourceExhausted if reason == "OVERLOADED" => Outcome::NotExecuted,
-            _ => Outcome::Unknown,
-        },
-    }
-}
-
-/// Whether the call was certainly not processed, so that a retry is safe (RFC 9113, section 8.7). That is so if it waited
-/// for a connection that closed, if the peer refused its stream, or if the stream came after the last one that a GOAWAY
-/// accepts. h2 ends no other streams with a received GOAWAY: earlier ones continue, or end with the connection.
-fn was_not_processed(status: &Status) -> bool {
-    let waited = |error: &hyper::Error| error.is_canceled();
-    let refused = |error: &h2::Error| {
-        error.is_remote()
-            && (error.is_go_away() || error.reason() == Some(h2::Reason::REFUSED_STREAM))
-    };
-    chain(status).any(|error| {
-        error.downcast_ref().is_some_and(waited) || error.downcast_ref().is_some_and(refused)
-    })
-}
-
 /// The message at the end of the chain of sources: what the operating system said, without its number.
 pub(super) fn deepest(error: &(dyn Error + 'static)) -> String {
     let mut message = chain(error).last().map_or_else(String::new, ToString::to_string);
@@ -275,7 +203,9 @@ pub(super) fn deepest(error: &(dyn Error + 'static)) -> String {
 }
 
 /// An error and its sources.
-fn chain<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
+pub(super) fn chain<'a>(
+    error: &'a (dyn Error + 'static),
+) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
     std::iter::successors(Some(error), |&error| error.source())
 }
 
@@ -304,7 +234,8 @@ pub(crate) fn code_name(code: Code) -> &'static str {
 
 #[cfg(test)]
 mod tests {
-    use tonic_types::ErrorDetails;
+    use tonic::Status;
+    use tonic_types::{ErrorDetails, StatusExt as _};
 
     use super::*;
 

@@ -7,11 +7,9 @@ use hyper::header::CONTENT_TYPE;
 use hyper::{Response, StatusCode};
 use tonic::{Code, Status};
 
-use super::failure::{Failure, FailureCause, code_name};
+use super::failure::{Failure, FailureCause, TOO_LARGE, code_name};
 use crate::model::text::beginning;
 
-/// The reason of a request that a replica or a proxy refuses for its length.
-pub(super) const TOO_LARGE: &str = "REQUEST_TOO_LARGE";
 const PAGE: &str = "see docs/operations/proxies.md";
 
 /// A response that is not gRPC. tonic would read its body as a message.

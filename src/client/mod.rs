@@ -33,6 +33,7 @@ mod random;
 mod replica;
 mod replicas;
 mod retry;
+mod statuses;
 #[cfg(test)]
 pub(crate) mod test_replica;
 mod worker;
