@@ -114,6 +114,10 @@ impl Service {
                 self.has_space_to_begin()
                     || self.is_small_on_disk(Some(queue), push_bytes(operation).unwrap_or(0) as u64)
             }
+            // A refusal would cost the job its step, and the space comes within seconds. Clients repeat this one.
+            Some(Growth::Further) if self.awaits_snapshot(cluster) => {
+                return Some(Refusal::Backlogged { limit: self.space_for_pushes(cluster) });
+            }
             _ => self.can_use_reserve(operation),
         };
         match can_use_reserve {

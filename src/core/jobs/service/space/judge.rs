@@ -75,7 +75,7 @@ impl Service {
     }
 
     /// Whether half of the log's part of the reserve is gone too.
-    fn disk_is_tight(&self, cluster: &impl Cluster) -> bool {
+    pub(super) fn disk_is_tight(&self, cluster: &impl Cluster) -> bool {
         let is_tight =
             |space: Space| space.free + self.log_reserve(space.size) / 2 < self.reserve_to_drain();
         self.space_usage.is_short && self.space_usage.space.is_some_and(is_tight)

@@ -28,6 +28,14 @@ impl Service {
         self.reserve_for(sizes.now, sizes.drained)
     }
 
+    /// Whether the disk is tight only because of log entries that the next snapshot replaces.
+    pub(in crate::core::jobs::service) fn awaits_snapshot(&self, cluster: &impl Cluster) -> bool {
+        let Some(Space { size, free, log, .. }) = self.space_usage.space else { return false };
+        let sizes = self.state.queues.snapshot_sizes();
+        let needed = 2 * sizes.drained + self.log_reserve(size) / 2;
+        self.disk_is_tight(cluster) && !cluster.cannot_spill() && free.saturating_add(log) >= needed
+    }
+
     /// The next snapshot must fit beside the log's files. Two later ones must fit in their place.
     fn reserve_for(&self, next: u64, later: u64) -> u64 {
         let Some(Space { size, log, unfinished, .. }) = self.space_usage.space else { return 0 };
