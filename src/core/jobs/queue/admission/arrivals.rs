@@ -102,7 +102,11 @@ impl Admission<'_> {
         let goes: Load = leaving.iter().map(|(_, load)| *load).sum();
         self.admit_items(commit.comes.items, goes.items)?;
         match beside.spawner.filter(|_| self.paces_flows()) {
-            Some(spawner) => self.admit_children(spawner, commit, comes.beyond(goes.size))?,
+            Some(spawner) => self.admit_children(
+                spawner,
+                (commit.targets, commit.comes.items),
+                comes.beyond(goes.size),
+            )?,
             None => self.admit_growth(commit, comes, goes.size)?,
         }
         self.admit_queues(commit.new_queues, Size::default())?;

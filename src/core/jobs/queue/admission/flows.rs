@@ -3,7 +3,6 @@
 //! Children and saved state pay ahead for all that they need to finish. So only what begins is refused, and a backlog of flows
 //! cannot fill the memory that it needs to drain.
 
-use super::arrivals::Commit;
 use super::overdraft::Credit;
 use super::{Admission, FOR_ITEMS, LAST};
 use crate::core::jobs::queue::size::Size;
@@ -42,6 +41,11 @@ impl Admission<'_> {
         self.level >= Level::SIGNALS && self.has_overdraft()
     }
 
+    /// Whether flows hold so much memory that parents take turns, or soon will.
+    pub(in crate::core::jobs::queue) fn has_many_flows(&self) -> bool {
+        self.paces_flows() && self.used() + 2 * self.contents.size.flows > self.limit()
+    }
+
     /// Refuses more saved state in a queue if it does not fit. A job with steps must save before it can finish, so even a large queue
     /// has a part of the last tenth for that. Otherwise a full one could never drain.
     pub(in crate::core::jobs::queue) fn admit_saved(
@@ -62,20 +66,20 @@ impl Admission<'_> {
     pub(super) fn admit_children(
         &self,
         spawner: Spawner,
-        commit: &Commit<'_>,
+        (targets, children): (&[QueueId], u64),
         more: Size,
     ) -> Result<(), Rejection> {
         let after = self.used() + more.lean;
         let is_roomy = after + self.contents.size.flows + more.flows <= self.limit();
-        if more.lean == 0 || is_roomy || self.stay_small(more.lean, commit.targets) {
+        if more.lean == 0 || is_roomy || self.stay_small(more.lean, targets) {
             return Ok(());
         }
         let stage = if spawner.is_child { Stage::Begun } else { Stage::Spawning };
         let left = self.end_of(stage).checked_sub(self.contents.size.lean + more.lean);
         let most = left.map_or(0, |left| (left / FOR_EACH_CHILD).clamp(1, TURN));
         let is_crowded = |queue: &QueueId| self.children_of_others(spawner, *queue) > most / 4;
-        let crowded = commit.targets.iter().position(is_crowded);
-        if crowded.is_none() && spawner.live + commit.comes.items <= most {
+        let crowded = targets.iter().position(is_crowded);
+        if crowded.is_none() && spawner.live + children <= most {
             return Ok(());
         }
         Err(Rejection::FlowsFull { batch: crowded.and_then(|it| it.try_into().ok()).unwrap_or(0) })

@@ -56,7 +56,7 @@ use self::groups::{Groups, Role};
 use self::indexes::Position;
 use self::item_record::{ItemRecord, ItemState, end_of, short};
 use self::leases::Leases;
-use self::ready_list::{NO_PLACE, ReadyList, is_begun};
+use self::ready_list::{NO_PLACE, ReadyList};
 use self::tasks::Tasks;
 use self::value::Value;
 use self::work_state::{Payer, WorkState};
@@ -348,15 +348,11 @@ impl StoredQueue {
                 record.note_hand_out(lease.time);
                 record.attempts = record.attempts.saturating_add(1);
                 record.set_worker(lease.worker.cloned());
-                let payer = match record.group() {
-                    None => Payer::Ungrouped,
-                    Some(name) if !is_begun(record.place) => Payer::Group(Arc::clone(name)),
-                    Some(_) => {
-                        // Its retries keep this place, and they are not exempt.
-                        record.place = (id, 0);
-                        Payer::Exempt
-                    }
-                };
+                let payer = Payer::of(record);
+                if matches!(payer, Payer::Exempt) {
+                    // Its retries keep this place, and they are not exempt.
+                    record.place = (id, 0);
+                }
                 handed_out = Some((record.item(self.name.clone(), id, clock), payer));
             });
             let (item, payer) = handed_out?;

@@ -39,6 +39,17 @@ impl WorkState {
         });
     }
 
+    /// A child that has snoozed returns to the place of its push. It can be waiting for its turn to start children, and at the end
+    /// of the line it would get one try for each pass through all flows that have not begun.
+    pub(in crate::core::jobs::queue) fn keep_turn(&mut self, ready: &mut ReadyList, id: u64) {
+        self.change(ready, id, |record| {
+            let is_delayed = matches!(record.state, ItemState::Delayed { .. });
+            if is_delayed && record.parent().is_some() && record.group().is_none() {
+                record.place = (id, 0);
+            }
+        });
+    }
+
     /// Changes what a job has saved, if it is still there. Gives whether that wakes it.
     pub(in crate::core::jobs::queue) fn tell(
         &mut self,

@@ -10,7 +10,7 @@ use super::groups::Turns;
 use super::indexes::{Indexes, Position};
 use super::item_record::{ItemRecord, ItemState, end_of};
 use super::rate::Debt;
-use super::ready_list::{NO_PLACE, ReadyList};
+use super::ready_list::{NO_PLACE, ReadyList, is_begun};
 use super::record_table::RecordTable;
 use super::slots::{Rate, Slots};
 use super::value::Value;
@@ -49,6 +49,16 @@ pub(super) enum Payer {
     Group(Arc<str>),
     /// Nobody: it is the wake of a job in a group, with `exempt_wakes`.
     Exempt,
+}
+
+impl Payer {
+    pub(super) fn of(record: &ItemRecord) -> Self {
+        match record.group() {
+            None => Self::Ungrouped,
+            Some(_) if is_begun(record.place) => Self::Exempt,
+            Some(name) => Self::Group(Arc::clone(name)),
+        }
+    }
 }
 
 /// Whether the next attempt has to wait.
@@ -264,7 +274,8 @@ impl WorkState {
         if let Some((of_options, name)) = self.indexes.of_options.as_mut().zip(group.as_ref()) {
             of_options.groups.serve(Some(name));
         }
-        self.serve(group.map_or(Payer::Ungrouped, Payer::Group), None, now);
+        let payer = group.and_then(|_| self.records.get(id)).map(|record| Payer::of(&record));
+        self.serve(payer.unwrap_or(Payer::Ungrouped), None, now);
     }
 
     /// A worker gives an item back.

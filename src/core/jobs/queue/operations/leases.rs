@@ -188,6 +188,8 @@ impl Queues {
         self.each_lease(leases, |state, lease, (id, item)| {
             let (now, room) = (state.now(), state.admission().room_for_notes());
             let has_failed = as_what.is_failure();
+            let awaits_turn =
+                matches!(as_what, Released::Snoozed(1..)) && state.admission().has_many_flows();
             let released = state.change(id, |queue, shared| {
                 let kind = if has_failed { EventKind::Failed } else { EventKind::Released };
                 queue.end_attempt((item, kind), shared, |queue| {
@@ -198,6 +200,11 @@ impl Queues {
                 state.note(id, |events| events.failed += 1);
                 state.pass_on_dead(id, item);
             } else if released {
+                if awaits_turn {
+                    state.change(id, |queue, _| {
+                        queue.with_work(|work, ready| work.keep_turn(ready, item))
+                    });
+                }
                 // It can have expired meanwhile.
                 state.try_handler(id, item);
             }

@@ -197,7 +197,7 @@ impl Queues {
     }
 
     /// Plants a bug, if it is one of the state machine's.
-    pub(crate) fn plant(&mut self, bug: Option<PlantedBug>) {
+    pub fn plant(&mut self, bug: Option<PlantedBug>) {
         (self.planted, self.bodies.planted) = (bug, bug);
         self.requests.plant(bug);
     }
