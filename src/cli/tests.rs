@@ -53,7 +53,17 @@ fn every_flag_is_an_environment_variable() {
                 &["keep", "until_spare", "snooze", "from", "without_queue", "add_to"],
                 &["parent", "with_children", "flow_jobs", "batch_queue", "result"],
                 &["annotations", "remove_annotations", "scoped", "deleted"],
-                &["push", "work", "read", "manage", "publish", "subscribe", "backup", "admin"],
+                &[
+                    "push",
+                    "work",
+                    "read",
+                    "manage",
+                    "signal",
+                    "publish",
+                    "subscribe",
+                    "backup",
+                    "admin",
+                ],
                 &[
                     "since", "before", "kind", "follow", "now", "dry_run", "cause", "source",
                     "waiting",

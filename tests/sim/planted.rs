@@ -35,6 +35,7 @@ enum Run {
     Jobs(u64),
     Punctual(u64),
     Topics(u64),
+    Signals(u64),
 }
 
 impl Run {
@@ -46,6 +47,7 @@ impl Run {
             Self::Upgrade(seed) => drop(world(Options::before_upgrade(*seed)).run_upgrade()),
             Self::Backlog(seed) => drop(run_script(*seed, Some(bug))),
             Self::Links(name) => crate::links::run(name, Some(bug)),
+            Self::Signals(seed) => crate::oracle::signals::run_with(*seed, bug),
             Self::Bulk => drop(run_bulk(3, Some(bug))),
             Self::Changes(number) => {
                 drop(world(Options::of_seed(seed_with_changes(*number))).run())
@@ -71,7 +73,7 @@ fn every_planted_bug_is_caught() {
     runs.extend((1..=2 * SCRIPTS.len() as u64).map(Run::Backlog));
     runs.extend((1..=UPGRADES).map(Run::Upgrade).chain((1..=CHANGES).map(Run::Changes)));
     runs.extend((1..=PUNCTUAL).map(Run::Punctual).chain((1..=JOBS).map(Run::Jobs)));
-    runs.extend((1..=TOPICS).map(Run::Topics));
+    runs.extend((1..=TOPICS).map(Run::Topics).chain((0..20).map(Run::Signals)));
     runs.extend((1..=seeds).map(Run::Seed));
     // And `FTQ_BACKLOG=1` searches only where there is a backlog, `FTQ_JOBS=1` only where jobs have options.
     if from_environment("FTQ_BACKLOG") == Some(1) {

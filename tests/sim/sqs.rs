@@ -62,7 +62,7 @@ impl Sqs {
                 let from = self.random.pick(&[DEAD, DEAD, name]);
                 let ids = (1..80).filter(|_| self.random.per_mille(500)).collect();
                 let to = Some(self.random.pick(&QUEUES).into());
-                JobOp::Move { queue: from.into(), to, ids, time }
+                JobOp::Move { queue: from.into(), to, ids, time, is_trusted: true }
             }
             11 => JobOp::GetQueue { queue: name.into() },
             12 => JobOp::FreeOldestKeys { queue: name.into() },
@@ -171,7 +171,8 @@ impl Sqs {
             max_items: (queue == DEAD).then(|| self.random.pick(&[0, 0, 3])),
             ..SettingChanges::default()
         };
-        let texts = TextChanges { dead_queue: Some(dead_queue.into()), annotations };
+        let texts =
+            TextChanges { dead_queue: Some(dead_queue.into()), annotations, ..Default::default() };
         JobOp::Set { queue: queue.into(), changes, texts }
     }
 }

@@ -50,6 +50,7 @@ impl Attempt {
             drop_results_through: random.pick(&[0, self.tally.read, self.tally.read]),
             wait,
             allow_siblings: first == 0,
+            ..Save::default()
         })
     }
 }

@@ -8,7 +8,7 @@ use ftqueue::testing::{InternalOp, Level};
 
 use super::{Run, run_seeds};
 
-fn saved(item: &Item) -> Option<&Saved> {
+pub(super) fn saved(item: &Item) -> Option<&Saved> {
     item.flow.as_ref()?.saved.as_deref()
 }
 
@@ -51,7 +51,7 @@ impl Run {
     }
 
     /// Up to three jobs that have lease numbers. Most of them run.
-    fn delivered_jobs(&mut self, queue: &str) -> Vec<Item> {
+    pub(super) fn delivered_jobs(&mut self, queue: &str) -> Vec<Item> {
         let most = self.random.pick(&[1, 1, 2, 3]);
         let work = if self.random.per_mille(600) {
             let queues = vec![queue.into(), self.queue()];
@@ -82,7 +82,7 @@ impl Run {
         JobOp::Set { queue, changes, texts: Default::default() }
     }
 
-    fn save(&mut self, job: &Item) -> Save {
+    pub(super) fn save(&mut self, job: &Item) -> Save {
         let step = self.maybe(200, &[0, 0, 2]).unwrap_or(1);
         Save {
             lease: job.lease,
@@ -93,6 +93,9 @@ impl Run {
             drop_results_through: self.random.pick(&[0, 0, 1, u64::MAX]),
             wait: self.maybe(600, &[0, 0, 0, 1, 2, u64::MAX]),
             allow_siblings: self.random.per_mille(500),
+            finished_step: self.has_signals() && self.random.per_mille(300),
+            read_signal: if self.has_signals() { self.random.below(3) } else { 0 },
+            wait_for: None,
         }
     }
 
@@ -173,5 +176,5 @@ fn flows_are_those_of_the_model_beside_all_other_features() {
         "saved_late",
         "siblings_added",
     ];
-    run_seeds(&[150, 300, 500], &expected, 10);
+    run_seeds(&[150, 300, 500], 0, &expected, 10);
 }

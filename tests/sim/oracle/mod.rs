@@ -2,6 +2,7 @@
 
 mod flows;
 mod group_rate;
+pub(crate) mod signals;
 mod sqs;
 
 use std::collections::BTreeMap;
@@ -45,6 +46,8 @@ struct Run {
     sqs: u64,
     /// How many calls are those of flows, in thousandths.
     flows: u64,
+    /// The same for those of level 5.
+    signals: u64,
     /// The pushes that had one-time names.
     one_time: Vec<(Box<str>, Vec<Content>, Terms)>,
     long_bodies: u64,
@@ -78,6 +81,7 @@ impl Run {
             topics,
             sqs,
             flows,
+            signals: 0,
             one_time: Vec::new(),
             long_bodies: 0,
             requests: 0,
@@ -212,6 +216,7 @@ impl Run {
         let (id, lease) =
             (self.random.below(self.leases.len() as u64 + 5), self.maybe(700, &[1, 2]));
         let work = match self.random.below(110) {
+            _ if self.has_signals() && self.random.per_mille(self.signals) => self.about_signals(),
             _ if self.has_flows() && self.random.per_mille(self.flows) => self.about_flows(),
             _ if self.has_topics() && self.random.per_mille(self.topics) => self.about_topics(),
             _ if self.has_sqs() && self.random.per_mille(self.sqs) => self.about_sqs(),
@@ -424,7 +429,12 @@ impl Run {
         let woken = self.unbroken.take_woken();
         for (name, before) in QUEUES.into_iter().zip(before) {
             let available = self.unbroken.available(&Name::from(name));
-            assert_eq!(available, self.model.available(name), "{name} after {operation:?}");
+            let exact = self.model.available(name);
+            let least = if self.model.has_exempt(name) { exact.min(1) } else { exact };
+            assert!(
+                (least..=exact).contains(&available),
+                "{name} has {available}, not {exact}, after {operation:?}"
+            );
             assert!(
                 available <= before || woken.contains(&Name::from(name)),
                 "{name} wakes nobody: {operation:?}"
@@ -480,7 +490,7 @@ impl Run {
     fn check_tasks(&self) {
         for queue in QUEUES.map(Name::from) {
             let rows = self.unbroken.task_counts(&queue).unwrap_or_default();
-            for task in TASKS {
+            for task in TASKS.into_iter().chain(["a.on_failure"]) {
                 let counts =
                     rows.iter().find(|row| row.task == task).map_or([0; 4], |row| row.counts);
                 assert_eq!(counts, self.model.counts_of_task(&queue, task), "{task} in {queue}");
@@ -506,6 +516,9 @@ impl Run {
     fn drain(&mut self) {
         let queues = || QUEUES.map(Box::<str>::from).to_vec();
         for queue in queues() {
+            if self.has_signals() {
+                self.end_signals(&queue);
+            }
             let (paused, max_idle) = (Some(false), self.has_topics().then_some(0));
             let changes =
                 SettingChanges { paused, max_idle, keep_dead: Some(1), ..Default::default() };
@@ -566,29 +579,41 @@ impl Run {
     }
 }
 
+impl Run {
+    /// With a share of `signals`, the level rises to 5.
+    fn play(&mut self, seed: u64, signals: u64) {
+        self.signals = signals;
+        // Some runs without flows keep the effects of release 0.3.0 or 0.4.0 to their end.
+        let pace = if self.flows > 0 { 10 } else { 100 };
+        let upgrade = pace * self.random.pick(&[0, 1, 2, 4]);
+        let next_upgrade = upgrade + pace * [0, 0, 0, 1, 4][seed as usize % 5];
+        let last_upgrade = next_upgrade + [0, 0, 100][seed as usize % 3];
+        for step in 0..400 {
+            if step == upgrade {
+                self.execute(InternalOp::Raise { level: Level::RATES }.into());
+                self.execute(InternalOp::Limit { memory: 1 << 30 }.into());
+            }
+            if step == next_upgrade {
+                self.execute(InternalOp::Raise { level: Level::SNOOZE }.into());
+            }
+            if step == last_upgrade && signals > 0 {
+                self.execute(InternalOp::Raise { level: Level::SIGNALS }.into());
+            }
+            let command = self.command();
+            self.execute_with_any_terms(command);
+        }
+        self.drain();
+    }
+}
+
 /// The seeds take turns with these shares of flows. Each expected thing must happen more often than `least`.
-fn run_seeds(flows: &[u64], expected: &[&str], least: u64) {
+fn run_seeds(flows: &[u64], signals: u64, expected: &[&str], least: u64) {
     let mut seen = BTreeMap::new();
     let first = from_environment("FTQ_FIRST_SEED").unwrap_or(0);
     for seed in first..first + from_environment("FTQ_RUNS").unwrap_or(200) {
         println!("seed {seed}");
         let mut run = Run::new(seed, flows[seed as usize % flows.len()], seen);
-        // Some runs without flows keep the effects of release 0.3.0 or 0.4.0 to their end.
-        let pace = if run.flows > 0 { 10 } else { 100 };
-        let upgrade = pace * run.random.pick(&[0, 1, 2, 4]);
-        let next_upgrade = upgrade + pace * [0, 0, 0, 1, 4][seed as usize % 5];
-        for step in 0..400 {
-            if step == upgrade {
-                run.execute(InternalOp::Raise { level: Level::RATES }.into());
-                run.execute(InternalOp::Limit { memory: 1 << 30 }.into());
-            }
-            if step == next_upgrade {
-                run.execute(InternalOp::Raise { level: Level::SNOOZE }.into());
-            }
-            let command = run.command();
-            run.execute_with_any_terms(command);
-        }
-        run.drain();
+        run.play(seed, signals);
         std::mem::take(&mut run.model.seen)
             .into_iter()
             .for_each(|(kind, count)| run.hit(kind, count));
@@ -637,5 +662,5 @@ fn answers_are_those_of_the_model_also_across_snapshots() {
         "snoozed",
         "suspect",
     ];
-    run_seeds(&[0], &expected, 50);
+    run_seeds(&[0], 0, &expected, 50);
 }

@@ -17,6 +17,7 @@ pub(super) fn no_texts() -> TextChanges {
     TextChanges {
         dead_queue: Some("".into()),
         annotations: annotations.map(|key| (key.into(), None)).collect(),
+        ..Default::default()
     }
 }
 
@@ -157,7 +158,8 @@ impl Run {
     fn move_some(&mut self, queue: Box<str>) -> JobOp {
         let ids = BTreeSet::from_iter(self.ids(&queue, 0)).into_iter().collect();
         let to = self.maybe(900, &QUEUES);
-        let work = JobOp::Move { queue, to: to.map(Into::into), ids, time: self.now };
+        let work =
+            JobOp::Move { queue, to: to.map(Into::into), ids, time: self.now, is_trusted: true };
         let Some(to) = to.filter(|_| self.random.per_mille(400)) else { return work };
         let limit = |most| JobOp::Set {
             queue: to.into(),

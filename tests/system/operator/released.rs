@@ -258,10 +258,10 @@ fn holds_all_options(cluster: &Cluster) {
 /// Waits until each replica writes the format of this release.
 pub(super) fn until_the_format_has_changed(cluster: &Cluster) {
     for replica in &cluster.replicas {
-        wait_for("a segment of format 6", || {
+        wait_for("a segment of format 7", || {
             let files = fs::read_dir(&replica.data).unwrap().flatten();
             let mut contents = files.filter_map(|file| fs::read(file.path()).ok());
-            if contents.any(|it| it.starts_with(b"FTQLOG\0\x06")) {
+            if contents.any(|it| it.starts_with(b"FTQLOG\0\x07")) {
                 Ok(())
             } else {
                 Err(Value::Null)

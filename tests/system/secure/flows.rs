@@ -92,3 +92,148 @@ async fn a_flow_gives_nobody_more_than_their_permissions() {
     let page: ListResultsResponse = call(reader, "ListResults", list).await.unwrap();
     assert_eq!(page.results, [ChildResult { number: 1, body: b"42".into(), body_lost: false }]);
 }
+
+async fn push(line: &Line, queue: &str) {
+    assert_eq!(
+        outcome(line, "Commit", CommitRequest { pushes: one(queue, false), ..Default::default() })
+            .await,
+        "OK"
+    );
+}
+
+/// Saves a checkpoint of the next job, and releases that.
+async fn step_and_release(line: &Line, queue: &str, checkpoint: &str, dead: bool) {
+    let Item { lease, saved, .. } = receive(line, queue).await;
+    let (version, checkpoint) =
+        (saved.map_or(0, |it| it.version) + 1, Some(checkpoint.as_bytes().to_vec()));
+    assert_eq!(
+        outcome(line, "Save", SaveRequest { lease, version, checkpoint, ..Default::default() })
+            .await,
+        "OK"
+    );
+    let release =
+        ReleaseRequest { leases: vec![lease], dead, untried: !dead, ..Default::default() };
+    assert_eq!(outcome(line, "Release", release).await, "OK");
+}
+
+#[tokio::test]
+async fn a_caller_that_can_only_push_forges_no_step_and_a_dead_letter_takes_its_own_home() {
+    let site = Site::new();
+    site.add_caller(
+        "forger",
+        "work = ['own', 'failed']\nmanage = ['own', 'failed']\npush = ['own', 'orders']",
+    );
+    let cluster = site.start(1, &[]).await;
+    let line = Line::open(cluster.replicas[0].grpc, &tls(&site)).await.unwrap();
+    let [forger, admin] = &["forger", "admin"].map(|it| line.as_caller(&site, it));
+    let set = |queue: &str, to: &str| {
+        let policy = Some(Policy { dead_queue: Some(to.into()), ..Default::default() });
+        SetQueueRequest { queue: queue.into(), policy, ..Default::default() }
+    };
+    let moved = async |by, from: &str, to: &str| {
+        let request =
+            MoveItemsRequest { queue: from.into(), to_queue: to.into(), ..Default::default() };
+        assert_eq!(call::<MoveItemsResponse>(by, "MoveItems", request).await.unwrap().moved, 1);
+    };
+    let next_checkpoint = async || {
+        String::from_utf8(receive(admin, "orders").await.saved.unwrap().checkpoint).unwrap()
+    };
+    for request in [set("failed", ""), set("orders", "failed")] {
+        assert_eq!(outcome(admin, "SetQueue", request).await, "OK");
+    }
+    assert_eq!(outcome(forger, "SetQueue", set("own", "orders")).await, "OK");
+
+    for (mover, expected) in [(Some(forger), ""), (None, ""), (Some(admin), "approved")] {
+        push(forger, "own").await;
+        step_and_release(forger, "own", "approved", mover.is_none()).await;
+        if let Some(mover) = mover {
+            moved(mover, "own", "orders").await;
+        }
+        assert_eq!(next_checkpoint().await, expected);
+    }
+    for (is_edited, expected) in [(false, "paid"), (true, "")] {
+        push(admin, "orders").await;
+        step_and_release(admin, "orders", "paid", true).await;
+        if is_edited {
+            step_and_release(forger, "failed", "approved", false).await;
+        }
+        moved(forger, "failed", "").await;
+        assert_eq!(next_checkpoint().await, expected);
+    }
+}
+
+#[tokio::test]
+async fn a_queue_can_keep_its_results_and_a_signal_names_its_sender() {
+    let site = Site::new();
+    site.add_caller("lead", "work = ['flows']\npush = ['flows', 'parts']");
+    site.add_caller("ann", "signal = ['flows']");
+    let cluster = site.start(1, &[]).await;
+    let line = Line::open(cluster.replicas[0].grpc, &tls(&site)).await.unwrap();
+    let [lead, ann, admin] = &["lead", "ann", "admin"].map(|it| line.as_caller(&site, it));
+    push(lead, "flows").await;
+    let by = Some(send_signal_request::By::Id(1));
+    let signal = SendSignalRequest {
+        queue: "flows".into(),
+        by,
+        name: "approval".into(),
+        ..Default::default()
+    };
+    assert_eq!(outcome(lead, "SendSignal", signal.clone()).await, "RIGHT_MISSING");
+    assert_eq!(outcome(ann, "SendSignal", signal).await, "OK");
+    let Item { lease, saved, .. } = receive(lead, "flows").await;
+    assert_eq!(saved.unwrap().signals[0].sender, "ann");
+
+    for (is_private, expected) in [(true, "RIGHT_MISSING"), (false, "OK")] {
+        let policy = Some(Policy { private_results: Some(is_private), ..Default::default() });
+        let set = SetQueueRequest { queue: "parts".into(), policy, ..Default::default() };
+        assert_eq!(outcome(admin, "SetQueue", set).await, "OK");
+        let save =
+            SaveRequest { lease, version: 1, children: one("parts", false), ..Default::default() };
+        assert_eq!(outcome(lead, "Save", save).await, expected);
+    }
+    // An error can tell as much as a result.
+    let (leases, error) = (vec![receive(admin, "parts").await.lease], "secret".into());
+    assert_eq!(
+        outcome(
+            admin,
+            "Release",
+            ReleaseRequest { leases, error, dead: true, ..Default::default() }
+        )
+        .await,
+        "OK"
+    );
+    for (caller, expected) in [(lead, None), (admin, Some("secret"))] {
+        let list = ListResultsRequest {
+            by: Some(list_results_request::By::Lease(lease)),
+            ..Default::default()
+        };
+        let page: ListResultsResponse = call(caller, "ListResults", list).await.unwrap();
+        assert_eq!(page.first_failure.map(|it| it.error).as_deref(), expected);
+    }
+}
+
+#[tokio::test]
+async fn a_childs_worker_adds_only_so_many_siblings_unless_it_can_push_to_the_parents_queue() {
+    let site = Site::new();
+    site.add_caller("part", "work = ['parts']\npush = ['parts']");
+    let cluster =
+        site.start(1, &[("FTQUEUE_MEMORY", "64MiB"), ("FTQUEUE_DURABILITY", "async")]).await;
+    let line = Line::open(cluster.replicas[0].grpc, &tls(&site)).await.unwrap();
+    let [part, admin] = &["part", "admin"].map(|it| line.as_caller(&site, it));
+    push(admin, "flows").await;
+    let (lease, children) = (receive(admin, "flows").await.lease, one("parts", false));
+    let save =
+        SaveRequest { lease, version: 1, children, allow_siblings: true, ..Default::default() };
+    assert_eq!(outcome(admin, "Save", save).await, "OK");
+    let add = async |caller| {
+        let mut pushes = one("parts", true);
+        pushes[0].items.resize(100, NewItem::default());
+        let acks = vec![receive(caller, "parts").await.lease];
+        outcome(caller, "Commit", CommitRequest { acks, pushes, ..Default::default() }).await
+    };
+    // One for each 16 KiB.
+    for _ in 0..41 {
+        assert_eq!(add(part).await, "OK");
+    }
+    assert_eq!([add(part).await, add(admin).await], ["RIGHT_MISSING", "OK"]);
+}

@@ -13,7 +13,7 @@ use super::line::{Line, reason, tls};
 use super::site::{Site, client};
 
 /// The rights on queues, and then those on topics.
-const RIGHTS: [&str; 6] = ["push", "work", "read", "manage", "publish", "subscribe"];
+const RIGHTS: [&str; 7] = ["push", "work", "read", "manage", "signal", "publish", "subscribe"];
 
 /// How a request says which queue it means.
 #[derive(Clone, Copy, PartialEq)]
@@ -99,6 +99,17 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
             let by = Some(list_results_request::By::Lease(lease));
             row!("work", Lease, ListResultsRequest { by })
         }
+        "Queues/SendSignal" => {
+            let by = Some(send_signal_request::By::Id(item));
+            row!("signal", Name, SendSignalRequest { queue, by, name })
+        }
+        "Queues/ChangeFlow" => {
+            let (by, action) = (
+                Some(change_flow_request::By::Id(item)),
+                change_flow_request::Action::Retry.into(),
+            );
+            row!("manage", Name, ChangeFlowRequest { queue, by, action })
+        }
         "Queues/GetItem" => row!("read", Name, GetItemRequest { queue, by }),
         "Queues/FindItems" => row!("read", Name, FindItemsRequest { queue }),
         "Queues/ChangeItems" => row!("manage", Name, ChangeItemsRequest { queue, action, ids }),
@@ -149,7 +160,7 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
 
 /// What a caller gets who is named after its only right.
 fn expected(needs: &str, by: By, caller: &str, whose: Whose) -> &'static str {
-    let knows = whose == Whose::Own && RIGHTS[..4].contains(&caller);
+    let knows = whose == Whose::Own && RIGHTS[..5].contains(&caller);
     let has = whose == Whose::Own && needs == caller || knows && needs == "any";
     match by {
         _ if (needs, caller) == ("backup", "backup") => "OK",
@@ -228,7 +239,7 @@ async fn each_method_needs_its_right_and_no_other_will_do() {
     let cases = callers.flat_map(|caller| all.map(|whose| (caller, whose)));
     // For a caller without a right on queues, `none` has shown that a missing queue is like a foreign one.
     let cases =
-        cases.filter(|(caller, whose)| *whose != Whose::Missing || !RIGHTS[4..].contains(caller));
+        cases.filter(|(caller, whose)| *whose != Whose::Missing || !RIGHTS[5..].contains(caller));
     let mut numbers = 0..;
     for path in methods() {
         for (caller, whose) in

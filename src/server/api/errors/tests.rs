@@ -88,7 +88,27 @@ fn every_failure() -> Vec<Expected> {
                 "ANNOTATIONS_FULL",
                 "limit=200 limit_bytes=65536 sequence=12",
             ),
-            "the queue would have more than 200 annotations, or more than 65536 bytes of them: remove some",
+            "the queue would have more than 200 annotations, or more than 65536 bytes of them, or more than 200 failure handlers: remove some",
+        ),
+        (
+            rejected(Rejection::FlowsFull { batch: 0 }),
+            (Code::ResourceExhausted, "QUEUE_AT_LIMIT", "sequence=12 setting=flows"),
+            "flows hold much of the memory, so parents take turns: this one goes on when more children have ended",
+        ),
+        (
+            rejected(Rejection::KeyAmbiguous),
+            (Code::FailedPrecondition, "KEY_AMBIGUOUS", "sequence=12"),
+            "several jobs have this key: name the job by its id",
+        ),
+        (
+            rejected(Rejection::JobDead),
+            (Code::FailedPrecondition, "JOB_DEAD", "sequence=12"),
+            "the job has failed, has expired or was cancelled, so it takes no signal: retry it first",
+        ),
+        (
+            rejected(Rejection::SignalsFull),
+            (Code::ResourceExhausted, "SIGNALS_FULL", "limit=32 limit_bytes=32768 sequence=12"),
+            "the job would have more than 32 unread signals, or more than 32768 bytes of them: wait until it has read some",
         ),
         (
             rejected(Rejection::ChildrenLive { place: 0 }),

@@ -325,7 +325,13 @@ fn change(queue: &str, action: ItemAction, id: u64) -> Operation {
 }
 
 fn move_to(to: &str, queue: &str, id: u64) -> Operation {
-    call(JobOp::Move { queue: queue.into(), to: Some(to.into()), ids: vec![id], time: START })
+    call(JobOp::Move {
+        queue: queue.into(),
+        to: Some(to.into()),
+        ids: vec![id],
+        time: START,
+        is_trusted: true,
+    })
 }
 
 fn keyed(key: &str) -> ItemOptions {

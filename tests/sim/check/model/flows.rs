@@ -1,9 +1,9 @@
 //! The flows of the model. It counts live and dead children by searching all queues, and calls the missing ones removed.
 
-use ftqueue::testing::Rejection;
 use ftqueue::testing::work::{JobOp, JobReply, Link, Save, State, Whose};
+use ftqueue::testing::{Level, Rejection};
 
-use super::line::Known;
+use super::line::{Known, Line};
 use super::{Batch, Model};
 
 const LEASE_LOST: Rejection = Rejection::LeaseLost { place: 0 };
@@ -27,6 +27,13 @@ impl Model {
         if save.version != saved.version + 1 {
             return Err(Rejection::WrongVersion { saved: saved.version });
         }
+        let writes = save.checkpoint.is_some()
+            || !batches.is_empty()
+            || save.read_signal > 0
+            || save.wait_for.is_some();
+        if self.level >= Level::SIGNALS && (writes || job.flow.saved.is_none()) {
+            self.job(link).unwrap().settle_in(link.queue);
+        }
         if !batches.is_empty() {
             // From here on, not even its own children can replace it.
             self.job(link).unwrap().children_mut();
@@ -41,8 +48,8 @@ impl Model {
         self.note_use(link.queue);
         self.count_children();
         let children = self.job(link).unwrap().children().unwrap_or_default();
-        if let Some(most) = save.wait {
-            self.at(link.queue).begin_wait(link.id, most, clock);
+        if save.wait.is_some() || save.wait_for.is_some() {
+            self.at(link.queue).begin_wait(link.id, save.wait, clock);
         }
         self.hit("saved", true);
         self.hit("saved_late", job.state != State::Leased);
@@ -99,8 +106,16 @@ impl Model {
     /// Parents learn of changes at the end of each operation, and after the acks of a receive.
     pub(super) fn counted<T>(&mut self, change: impl FnOnce(&mut Self) -> T) -> T {
         let result = change(self);
-        self.count_children();
+        self.end_operation();
         result
+    }
+
+    pub(super) fn end_operation(&mut self) {
+        self.queues.values_mut().for_each(Line::send_handlers);
+        self.count_children();
+        for what in Vec::from_iter(self.queues.values_mut().flat_map(|it| it.seen.drain(..))) {
+            self.hit(what, true);
+        }
     }
 
     pub(super) fn count_children(&mut self) {
@@ -130,8 +145,10 @@ impl Model {
     /// Jobs that were just pushed become children. A skipped one has the id 0.
     fn adopt(&mut self, link: Link, queue: &str, ids: &[u64]) {
         for id in ids {
-            if let Some(child) = self.line(queue).unwrap().items.get_mut(id) {
-                child.flow.parent = Some(link);
+            let (is_prepaid, line) = (self.level >= Level::SIGNALS, self.line(queue).unwrap());
+            if let Some(child) = line.items.get_mut(id) {
+                (child.flow.parent, child.flow.is_prepaid) = (Some(link), is_prepaid);
+                line.go_ahead(*id);
             }
             if let Some(parent) = self.job(link) {
                 parent.started += 1;

@@ -35,10 +35,23 @@ impl GroupRates {
         group.and_then(|name| self.rates.get(name)).is_none_or(|rate| rate.allows(&self.settings))
     }
 
-    pub(super) fn serve(&mut self, group: Option<Arc<str>>, clock: u64) {
+    pub(super) fn serve(
+        &mut self,
+        group: Option<Arc<str>>,
+        (clock, level): (u64, Level),
+        lease: u64,
+    ) {
         if let Some(name) = group {
-            self.rates.entry(name).or_default().serve(&self.settings, (clock, Level::RATES));
+            self.rates.entry(name).or_default().serve(
+                &self.settings,
+                (clock, level.max(Level::RATES)),
+                lease,
+            );
         }
+    }
+
+    pub(super) fn give_back(&mut self, lease: u64) -> bool {
+        self.rates.values_mut().any(|rate| rate.give_back(lease))
     }
 
     pub(super) fn tick(&mut self, clock: u64) {

@@ -75,7 +75,7 @@ impl Model {
                     if line.items[&id].live_children() > 0 {
                         return Err(Rejection::ChildrenLive { place: 0 });
                     }
-                    line.serve(id, self.clock);
+                    line.serve(id, 0, self.clock);
                     line.finish(id, self.clock);
                 }
                 Answer::Item(item)
@@ -104,6 +104,10 @@ impl Model {
             }
             JobOp::Publish { .. } | JobOp::Finish { .. } => self.publish(work)?,
             JobOp::Save(save) => self.save(save, &batches_of(work))?,
+            JobOp::Signal { queue, by, signal } => {
+                let id = self.find(queue).ok_or(Rejection::NameNotFound)?;
+                self.at(id).signal(id, by, signal)?
+            }
             JobOp::ListResults { whose, after, most } => self.list_results(whose, *after, *most)?,
             JobOp::Subscribe { queue, pattern, lossy } => {
                 let is_new = self.line(queue).is_err();
@@ -145,8 +149,8 @@ impl Model {
                 }
                 JobReply::Lost(lost)
             }
-            JobOp::Move { queue, to, ids, time } => {
-                self.move_items((queue, to.as_deref()), ids, *time)?
+            JobOp::Move { queue, to, ids, time, is_trusted } => {
+                self.move_items((queue, to.as_deref()), ids, *time, *is_trusted)?
             }
             JobOp::GetQueue { queue } => {
                 let id = self.find(queue).ok_or(Rejection::NameNotFound)?;
@@ -247,7 +251,12 @@ impl Model {
             }
             InternalOp::Sweep { at } if *at == self.clock => self.sweep(),
             InternalOp::GiveBack { leases } => {
-                self.release(leases, Released::Untried(0), "");
+                let as_what = if self.level < Level::SIGNALS {
+                    Released::Untried(0)
+                } else {
+                    Released::NotBegun(0)
+                };
+                self.release(leases, as_what, "");
             }
             InternalOp::Due { now } => {
                 let ended: usize =
@@ -275,12 +284,17 @@ impl Model {
             }
             _ => {}
         }
-        self.count_children();
+        self.end_operation();
     }
 
     /// How many items of a queue receives could get now.
     pub(crate) fn available(&self, name: &str) -> u64 {
         self.find(name).map_or(0, |id| self.queues[&id].clone().available())
+    }
+
+    /// Whether a queue has a ready job that is exempt from its group's rate. Of those, the state machine counts only each group's first.
+    pub(crate) fn has_exempt(&self, name: &str) -> bool {
+        self.find(name).is_some_and(|id| self.queues[&id].has_exempt())
     }
 
     /// How many queues there are, and how many items.
@@ -298,11 +312,9 @@ impl Model {
     /// How many jobs with this header `task` are ready, leased, delayed and dead in a queue.
     pub(crate) fn counts_of_task(&self, queue: &Name, task: &str) -> [u64; 4] {
         let all =
-            self.queues.values().flat_map(|line| line.items.keys().map(|id| line.show(*id, 0)));
+            self.queues.values().filter(|it| it.name == *queue).flat_map(|it| it.items.values());
         let mut counts = [0; 4];
-        for item in
-            all.filter(|it| it.queue == *queue && it.content.headers().contains(&("task", task)))
-        {
+        for item in all.filter(|it| it.has_task(task)) {
             counts[item.state as usize] += 1;
         }
         counts
@@ -562,5 +574,6 @@ fn changed(settings: Settings, changes: &SettingChanges) -> Settings {
         ($($name:ident)*) => { Settings { $($name: changes.$name.unwrap_or(settings.$name)),* } };
     }
     changed!(paused lease max_attempts max_items max_bytes max_leased max_per_period max_leased_per_group retry_delay
-        max_retry_delay retry_jitter keep_keys keep_dead rate_period max_age max_idle key_window max_per_group group_period)
+        max_retry_delay retry_jitter keep_keys keep_dead rate_period max_age max_idle key_window max_per_group group_period
+        exempt_wakes private_results trusts_dead_queue)
 }

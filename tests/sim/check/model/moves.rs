@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use ftqueue::testing::work::JobReply;
-use ftqueue::testing::{QueueId, Rejection};
+use ftqueue::testing::{Level, QueueId, Rejection};
 
 use super::Model;
 use super::line::Known;
@@ -11,6 +11,7 @@ use super::line::Known;
 impl Model {
     /// What has just died of its attempts or of a release moves to its dead queue, if it can.
     pub(super) fn pass_on_dead(&mut self, from: QueueId) {
+        self.at(from).send_handlers();
         for id in std::mem::take(&mut self.at(from).just_died) {
             if self.letter(from, id).is_some() && self.queues[&from].holds_letter(id) {
                 self.at(from).items.get_mut(&id).unwrap().waits = true;
@@ -45,8 +46,11 @@ impl Model {
 
     fn send_letter(&mut self, from: QueueId, id: u64) {
         let Some((to, letter)) = self.letter(from, id) else { return };
-        let (is_long, had_source) = (letter.is_long(), self.queues[&from].items[&id].has_source());
-        let has_moved = self.transfer(from, to, vec![(id, letter)]).is_ok();
+        let (is_long, had_source) =
+            (letter.is_long(), self.queues[&from].items[&id].source().is_some());
+        let has_moved = self
+            .transfer([from, to], vec![(id, letter)], self.queues[&from].settings.trusts_dead_queue)
+            .is_ok();
         self.leases += u64::from(has_moved);
         self.hit("dead_letter", has_moved);
         self.hit("dead_letter_long", has_moved && is_long);
@@ -59,6 +63,7 @@ impl Model {
         (from, to): (&str, Option<&str>),
         ids: &[u64],
         time: u64,
+        is_trusted: bool,
     ) -> Result<JobReply, Rejection> {
         let find = |name| self.find(name).ok_or(Rejection::NameNotFound);
         let (from, to) = (find(from)?, find(to.unwrap_or(from))?);
@@ -67,7 +72,7 @@ impl Model {
         }
         let items = self.queues[&from].moved(ids, time);
         let count = items.len() as u32;
-        let result = self.transfer(from, to, items);
+        let result = self.transfer([from, to], items, is_trusted);
         self.hit("items_moved", result.is_ok() && count > 0);
         self.hit("move_refused", result.is_err());
         result.map(|()| JobReply::Changed(count))
@@ -76,13 +81,20 @@ impl Model {
     /// All or nothing. Each item comes with its old id.
     fn transfer(
         &mut self,
-        from: QueueId,
-        to: QueueId,
+        [from, to]: [QueueId; 2],
         items: Vec<(u64, Known)>,
+        is_trusted: bool,
     ) -> Result<(), Rejection> {
         let bytes = items.iter().map(|(_, item)| item.load()).sum();
         self.queues[&to].admit([items.len() as u64, bytes], [0, 0], 0)?;
-        for (id, item) in items {
+        for (id, mut item) in items {
+            if self.level >= Level::SIGNALS {
+                let source =
+                    self.queues[&from].items[&id].source().and_then(|name| self.find(name));
+                item.vouch(source.unwrap_or(from), to, is_trusted)
+                    .into_iter()
+                    .for_each(|it| self.hit(it, true));
+            }
             self.hit("checkpoint_moved", item.flow.checkpoint().is_some());
             self.at(from).remove(id);
             self.at(to).arrive(item);

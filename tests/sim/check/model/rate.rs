@@ -9,6 +9,8 @@ pub(super) struct Rate {
     debt: u64,
     /// For each hand-out that holds a slot: whether it is the fraction's, and the tick that frees it.
     held: Vec<(bool, u64)>,
+    /// The lease that took the fraction's slot last, and whether it has given that back.
+    holder: Option<(u64, bool)>,
 }
 
 impl Rate {
@@ -31,16 +33,32 @@ impl Rate {
         if held(false) < count / period {
             return Some((false, 1));
         }
-        (count % period > 0 && held(true) == 0).then(|| (true, period.div_ceil(count % period)))
+        let is_free = held(true) == 0 || self.holder.is_some_and(|(_, is_back)| is_back);
+        (count % period > 0 && is_free).then(|| (true, period.div_ceil(count % period)))
     }
 
-    pub(super) fn serve(&mut self, settings: &Settings, (clock, level): (u64, Level)) {
+    pub(super) fn serve(&mut self, settings: &Settings, (clock, level): (u64, Level), lease: u64) {
         if settings.max_per_period > 0 && (level < Level::RATES || self.debt > 0) {
             self.debt += 3_600;
         }
         if let Some((kind, seconds)) = self.free_slot(settings).filter(|_| level >= Level::RATES) {
-            self.held.push((kind, clock + u64::from(seconds) + 1));
+            let mut until = clock + u64::from(seconds) + 1;
+            if kind {
+                // A slot that came back gets a later tick, unless no replica measures its time.
+                let returned =
+                    self.held.iter().position(|it| it.0).map(|at| self.held.remove(at).1);
+                until = until.max(returned.filter(|_| seconds <= 60).map_or(0, |tick| tick + 1));
+                self.holder = (level >= Level::SIGNALS).then_some((lease, false));
+            }
+            self.held.push((kind, until));
         }
+    }
+
+    /// Gives whether that frees a slot.
+    pub(super) fn give_back(&mut self, lease: u64) -> bool {
+        let holds = self.holder == Some((lease, false)) && self.held.iter().any(|it| it.0);
+        self.holder = if holds { Some((lease, true)) } else { self.holder };
+        holds
     }
 
     pub(super) fn tick(&mut self, settings: &Settings, clock: u64) {

@@ -31,7 +31,11 @@ impl Model {
         let line = self.line(&queue).unwrap();
         let replaces = |key: &str| options.replace.is_some() && line.replaceable(key).is_some();
         let is_taken = options.key.as_ref().is_some_and(|key| line.is_taken(key) && !replaces(key));
-        if at <= schedule.last || self.store(&[], &[(&queue, &[item], 0)]).is_ok() {
+        let overlaps =
+            at > schedule.last && options.key.as_ref().is_some_and(|key| line.has_flow_with(key));
+        let is_taken = is_taken || overlaps;
+        self.hit("firing_beside_flow", overlaps);
+        if at <= schedule.last || overlaps || self.store(&[], &[(&queue, &[item], 0)]).is_ok() {
             if at > schedule.last && is_taken && self.level >= Level::RATES {
                 let skips = &mut schedule.skips;
                 if skips.last < schedule.last {

@@ -5,7 +5,7 @@ use ftqueue::testing::{Condition, Rejection, Terms};
 
 use super::Model;
 
-/// A push with a one-time name that was not rejected.
+/// A push or a signal with a one-time name that was not rejected.
 pub(super) struct Stored {
     name: [u64; 2],
     queue: Box<str>,
@@ -22,14 +22,28 @@ impl Model {
         terms: Terms,
         sequence: u64,
     ) -> (Result<JobReply, Rejection>, Option<u64>) {
-        let (Some(name), JobOp::Push { queue, items }) = (terms.one_time_name, work) else {
-            return (self.counted(|it| it.work(work, terms.condition)), None);
+        let (name, queue, bodies) = match (terms.one_time_name, work) {
+            (Some(name), JobOp::Push { queue, items }) => {
+                (name, queue, Vec::from_iter(items.iter().map(|it| it.body().to_vec())))
+            }
+            (Some(name), JobOp::Signal { queue, by, signal }) => (
+                name,
+                queue,
+                vec![format!("{by:?} {}", signal.name).into_bytes(), signal.value.to_vec()],
+            ),
+            _ => return (self.counted(|it| it.work(work, terms.condition)), None),
         };
-        let bodies: Vec<_> = items.iter().map(|it| it.body().to_vec()).collect();
         let is_same = |it: &&Stored| it.name == name && it.queue == *queue && it.bodies == bodies;
         if let Some(first) = self.stored.iter().find(is_same) {
             let answer = (Ok(first.reply.clone()), Some(first.sequence));
-            self.hit("one_time_push_repeated", true);
+            self.hit(
+                if matches!(work, JobOp::Push { .. }) {
+                    "one_time_push_repeated"
+                } else {
+                    "signal_repeated"
+                },
+                true,
+            );
             return answer;
         }
         let result = self.counted(|it| it.work(work, terms.condition));

@@ -197,6 +197,8 @@ service! {
         move_items_by_id MoveItemsByIdRequest MoveItemsByIdResponse,
         save SaveRequest SaveResponse,
         list_results ListResultsRequest ListResultsResponse,
+        send_signal SendSignalRequest SendSignalResponse,
+        change_flow ChangeFlowRequest ChangeFlowResponse,
         free_key FreeKeyRequest FreeKeyResponse,
         publish PublishRequest PublishResponse,
         subscribe SubscribeRequest SubscribeResponse,

@@ -8,9 +8,12 @@ use super::{Known, Line};
 
 impl Known {
     /// Whether it holds its key as a job that runs, or as one that waits. A job that resumes counts as running.
-    fn holds_key(&self, runs: bool) -> bool {
-        let resumes = self.flow.checkpoint().is_some() || self.children().is_some();
-        self.state != State::Dead && (self.runs() || resumes) == runs
+    pub(super) fn holds_key(&self, runs: bool) -> bool {
+        self.state != State::Dead && (self.runs() || self.resumes() || self.awaits_children) == runs
+    }
+
+    pub(super) fn resumes(&self) -> bool {
+        self.flow.checkpoint().is_some() || self.children().is_some()
     }
 }
 

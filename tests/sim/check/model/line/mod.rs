@@ -4,6 +4,7 @@ mod by_id;
 mod flows;
 mod keys;
 mod moves;
+mod signals;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -23,11 +24,23 @@ type Group = Option<Arc<str>>;
 
 /// An item with more bytes is kept as a stub.
 const SHORT: u64 = 256;
+/// Ordinary places begin here. A job that continues a flow has its id as its place.
+const PLACES: u64 = 1 << 40;
+
+/// At the same time, an item's timers end in this order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Timer {
+    Due,
+    Expiry,
+    Wait,
+}
 
 /// An item as the model knows it.
 #[derive(Clone)]
 pub(super) struct Known {
     content: Content,
+    /// For a handler with a long body: the dead job's content, which its stub leads to.
+    shared: Option<Content>,
     /// Whether `QPush` made it.
     is_integer: bool,
     pub(super) bytes: u64,
@@ -62,7 +75,7 @@ pub(super) struct Known {
     pub(super) flow: Flow,
     /// How many children it has ever got.
     pub(super) started: u64,
-    /// Whether it is delayed because too many of them are live.
+    /// Whether it is delayed because too many of them are live, or for a signal.
     awaits_children: bool,
 }
 
@@ -73,6 +86,7 @@ impl Known {
         let due = options.due_time.or_else(|| options.delay.map(|delay| pushed + delay));
         Self {
             content,
+            shared: None,
             is_integer: false,
             bytes,
             group: options.group,
@@ -105,6 +119,10 @@ impl Known {
         self.bytes > SHORT
     }
 
+    pub(super) fn has_task(&self, task: &str) -> bool {
+        self.content.headers().contains(&("task", task))
+    }
+
     pub(super) fn body(&self) -> &[u8] {
         self.content.body()
     }
@@ -131,6 +149,10 @@ pub(super) struct Line {
     pub(super) texts: Texts,
     /// The items that have died of their attempts or of a release in this step, in order.
     pub(super) just_died: Vec<u64>,
+    /// The items that have died in any way, and have not got their handlers yet.
+    owed: Vec<u64>,
+    /// What rare things have happened here.
+    pub(super) seen: Vec<&'static str>,
     /// The parents of the children that were acked since the last count.
     pub(super) acked_for: Vec<Link>,
     /// By parent and number.
@@ -169,6 +191,10 @@ pub(super) fn changed_texts(mut texts: Texts, changes: &TextChanges) -> Result<T
         texts.annotations.remove(key);
         texts.annotations.extend(value.clone().map(|value| (key.clone(), value)));
     }
+    for (task, is_on) in &changes.on_failure {
+        texts.on_failure.remove(task);
+        texts.on_failure.extend(is_on.then(|| task.clone()));
+    }
     let bytes: usize = texts.annotations.iter().map(|(key, value)| key.len() + value.len()).sum();
     let fits = texts.annotations.len() <= 200 && bytes <= 64 << 10;
     if fits { Ok(texts) } else { Err(Rejection::AnnotationsFull) }
@@ -182,6 +208,8 @@ impl Line {
             settings,
             texts: Texts::default(),
             just_died: Vec::new(),
+            owed: Vec::new(),
+            seen: Vec::new(),
             acked_for: Vec::new(),
             results: BTreeMap::new(),
             next_id,
@@ -189,7 +217,7 @@ impl Line {
             schedules,
             subscriptions: BTreeMap::new(),
             used_at: 0,
-            counter: 0,
+            counter: PLACES,
             turns,
             rate: Rate::default(),
             group_rates: GroupRates::default(),
@@ -246,6 +274,7 @@ impl Line {
         if is_ready {
             self.make_ready(id);
         }
+        self.go_ahead(id);
         id
     }
 
@@ -277,11 +306,16 @@ impl Line {
         ready
             .filter(|(id, item)| self.has_capacity(&item.group) && self.is_within_group_rate(**id))
             .min_by_key(|(_, item)| claim(item))
-            .map(|(id, _)| *id)
+            .map(|(id, _)| self.or_rival(*id))
     }
 
     pub(super) fn is_within_group_rate(&self, id: u64) -> bool {
-        self.group_rates.allows(self.items[&id].group.as_ref())
+        let item = &self.items[&id];
+        let is_ahead = |it: &Known| {
+            it.state == State::Ready && (-it.priority, it.place) < (-item.priority, item.place)
+        };
+        self.group_rates.allows(item.group.as_ref())
+            || item.is_begun() && !self.of(&item.group).any(is_ahead)
     }
 
     pub(super) fn allows(&self) -> bool {
@@ -298,11 +332,18 @@ impl Line {
         count
     }
 
-    pub(super) fn serve(&mut self, id: u64, clock: u64) {
+    /// A pop has the lease 0.
+    pub(super) fn serve(&mut self, id: u64, lease: u64, clock: u64) {
         self.counter += 1;
         self.turns.insert(self.items[&id].group.clone(), self.counter);
-        self.group_rates.serve(self.items[&id].group.clone(), clock);
-        self.rate.serve(&self.settings, (clock, self.level));
+        let item = self.item(id);
+        if item.group.is_some() && item.is_begun() {
+            item.place = item.first_place;
+            self.seen.push("wake_exempt");
+        } else {
+            self.group_rates.serve(self.items[&id].group.clone(), (clock, self.level), lease);
+        }
+        self.rate.serve(&self.settings, (clock, self.level), lease);
     }
 
     pub(super) fn hand_out(
@@ -312,7 +353,7 @@ impl Line {
         extras: &ReceiveExtras,
         clock: u64,
     ) {
-        self.serve(id, clock);
+        self.serve(id, lease, clock);
         let seconds = seconds.unwrap_or(self.settings.lease);
         let item = self.item(id);
         if item.past.first_time == 0 || item.attempts == 0 && item.past.source.is_none() {
@@ -363,7 +404,7 @@ impl Line {
         let settings = self.settings;
         let item = self.item(id);
         item.claimed = false;
-        if !matches!(as_what, Released::Untried(_) | Released::Snoozed(_)) || !error.is_empty() {
+        if matches!(as_what, Released::Failed(_) | Released::Dead) || !error.is_empty() {
             item.ended = 0;
             item.error = (!error.is_empty()).then(|| error.into());
         }
@@ -371,6 +412,14 @@ impl Line {
             Released::Dead => self.give_up(id, clock),
             Released::Untried(delay) => {
                 item.attempts -= 1;
+                self.take_back(id, delay, clock);
+            }
+            Released::NotBegun(delay) => {
+                item.attempts -= 1;
+                let lease = item.lease;
+                if self.rate.give_back(lease) | self.group_rates.give_back(lease) {
+                    self.seen.push("slot_given_back");
+                }
                 self.take_back(id, delay, clock);
             }
             Released::Snoozed(delay) => {
@@ -407,12 +456,20 @@ impl Line {
         match (action, item.state) {
             (ItemAction::Remove, _) => return self.remove(id),
             (ItemAction::RetryNow, State::Delayed) if !item.awaits_children => self.make_ready(id),
+            (ItemAction::RetryNow, State::Delayed)
+                if item.awaited().is_some_and(|it| it.name.is_empty()) =>
+            {
+                self.time_out(id)
+            }
             (ItemAction::Retry | ItemAction::RetryNow, _) => return self.retry(id),
-            (ItemAction::Cancel, State::Dead) => return false,
-            (ItemAction::Cancel, _) if item.is_integer && item.lease == 0 => return false,
-            (ItemAction::Cancel, _) => {
+            (ItemAction::Restart, _) => return self.restart(id),
+            (ItemAction::Cancel | ItemAction::CancelQuietly, state) => {
+                if state == State::Dead || item.is_integer && item.lease == 0 {
+                    return false;
+                }
                 (item.error, item.ended) = (Some("cancelled".into()), 0);
                 self.bury(id, clock);
+                self.owed.retain(|it| *it != id || action == ItemAction::Cancel);
             }
         }
         true
@@ -479,20 +536,25 @@ impl Line {
     pub(super) fn reach(&mut self, now: u64, clock: u64) -> usize {
         let mut timers = Vec::new();
         for (id, item) in self.items.iter().filter(|(_, item)| item.state != State::Dead) {
-            timers.extend(item.due.map(|time| (time, *id, false)));
-            timers.extend(item.expires.filter(|_| !item.has_expired).map(|time| (time, *id, true)));
+            timers.extend(item.due.map(|time| (time, *id, Timer::Due)));
+            timers.extend(
+                item.expires.filter(|_| !item.has_expired).map(|time| (time, *id, Timer::Expiry)),
+            );
+            timers.extend(item.awaited().and_then(|it| Some((it.end?, *id, Timer::Wait))));
         }
         timers.sort_unstable();
         timers.retain(|(time, ..)| *time <= now);
-        for &(_, id, expires) in &timers {
+        for &(_, id, timer) in &timers {
             let item = self.item(id);
-            item.has_expired = expires;
-            if !expires {
-                self.make_ready(id);
-            } else if item.state != State::Leased {
-                self.take_back(id, 0, clock);
+            item.has_expired |= timer == Timer::Expiry;
+            match timer {
+                Timer::Due => self.make_ready(id),
+                Timer::Expiry if item.state != State::Leased => self.take_back(id, 0, clock),
+                Timer::Wait if item.awaited().is_some() => self.time_out(id),
+                Timer::Expiry | Timer::Wait => {}
             }
         }
+        self.send_handlers();
         timers.len() + self.remove_aged(now)
     }
 
@@ -520,7 +582,12 @@ impl Line {
             counts,
             bytes,
             children: self.items.values().filter(|it| it.flow.parent.is_some()).count() as u64,
-            waiting_parents: self.items.values().filter(|it| it.awaits_children).count() as u64,
+            waiting_parents: self
+                .items
+                .values()
+                .filter(|it| it.awaits_children && it.awaited().is_none())
+                .count() as u64,
+            waiting_for_signals: self.items.values().filter_map(Known::awaited).count() as u64,
             texts: (self.texts != Texts::default()).then(|| Arc::new(self.texts.clone())),
         }
     }
@@ -533,7 +600,7 @@ impl Line {
             queue: self.name.clone(),
             id,
             lease: item.lease,
-            content: item.content.clone(),
+            content: item.shared.as_ref().unwrap_or(&item.content).clone(),
             attempts: item.attempts,
             last_error: item.error.clone(),
             suspect: item.ended == 2,
@@ -547,7 +614,7 @@ impl Line {
             expires: item.expires,
             worker: item.worker.clone(),
             past: (item.past != Past::default()).then(|| Box::new(item.past.clone())),
-            flow: (item.flow != Flow::default()).then(|| Box::new(item.flow.clone())),
+            flow: (item.flow != Flow::default()).then(|| Box::new(item.shown_flow())),
         }
     }
 
@@ -620,6 +687,7 @@ impl Line {
         (item.waits, item.awaits_children) = (false, false);
         let group = item.group.clone();
         self.drop_if_empty(&group);
+        self.owed.push(id);
     }
 
     fn drop_if_empty(&mut self, group: &Group) {

@@ -107,13 +107,20 @@ impl Line {
 }
 
 impl Known {
-    pub(crate) fn has_source(&self) -> bool {
-        self.past.source.is_some()
+    /// The name of the queue in which it died first.
+    pub(crate) fn source(&self) -> Option<&str> {
+        self.past.source.as_ref().map(|it| &*it.queue)
     }
 
     /// The same content and checkpoint, in an item that neither waits nor expires.
     fn anew(&self) -> Self {
-        let flow = self.flow.clone();
-        Self { due: None, expires: None, flow, ..Self::new(self.content.clone(), self.bytes) }
+        let (flow, shared) = (self.flow.clone(), self.shared.clone());
+        Self {
+            due: None,
+            expires: None,
+            flow,
+            shared,
+            ..Self::new(self.content.clone(), self.bytes)
+        }
     }
 }

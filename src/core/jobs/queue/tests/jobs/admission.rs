@@ -65,7 +65,7 @@ impl Run {
             }
             25 => JobOp::Remove { queue, which: Which::Ids(ids) },
             26 if level >= Level::RATES => {
-                JobOp::Move { queue, to: Some(self.queue()), ids, time: NOW }
+                JobOp::Move { queue, to: Some(self.queue()), ids, time: NOW, is_trusted: true }
             }
             26 | 27 => {
                 let dead_queue = Some(self.queue()).filter(|_| level >= Level::RATES);

@@ -23,12 +23,40 @@ fn random_work(random: &mut Random) -> JobOp {
     };
     let item = Content::with_options(9, &options, vec![("k", "v")], b"b");
     let some = |random: &mut Random| ["*", "t", "t*", "é*"][random.index(4)];
-    match random.below(33) {
+    match random.below(35) {
+        33 => {
+            let by = if random.below(2) == 0 { By::Id(7) } else { By::Key(name(random)) };
+            let (value, sender) = (b"true"[..].into(), "ann".into());
+            JobOp::Signal {
+                queue: name(random),
+                by,
+                signal: Signal { number: 0, name: name(random), value, sender, time: 9 },
+            }
+        }
+        34 => {
+            let wait_for = lease(random).map(|it| WaitFor {
+                name: name(random),
+                timeout: Some(it.into()),
+                time: 9,
+            });
+            let (finished_step, read_signal) = (random.below(2) == 0, random.below(3));
+            JobOp::Save(Save {
+                lease: 1,
+                version: 1,
+                finished_step,
+                read_signal,
+                wait_for,
+                ..Save::default()
+            })
+        }
         27 => {
             let annotations = [("a".into(), Some("é".into())), (name(random), None)].into();
             let texts = TextChanges {
                 dead_queue: (random.below(2) == 0).then(|| name(random)),
                 annotations,
+                on_failure: (0..random.below(3))
+                    .map(|it| (format!("t{it}").into(), it == 0))
+                    .collect(),
             };
             let changes = SettingChanges { key_window: lease(random), ..Default::default() };
             JobOp::Set { queue: name(random), changes, texts }
@@ -48,7 +76,13 @@ fn random_work(random: &mut Random) -> JobOp {
         }
         30 => {
             let to = (random.below(4) > 0).then(|| name(random));
-            JobOp::Move { queue: name(random), to, ids: (1..random.below(99)).collect(), time: 9 }
+            JobOp::Move {
+                queue: name(random),
+                to,
+                ids: (1..random.below(99)).collect(),
+                time: 9,
+                is_trusted: random.below(2) == 0,
+            }
         }
         31 => JobOp::FreeOldestKeys { queue: name(random) },
         32 => {

@@ -291,8 +291,11 @@ fn what_sqs_needs_takes_no_more_memory_than_it_counts_for() {
     fn annotate(queues: &mut Queues, count: u64) {
         for queue in 0..30 {
             let annotations = (0..count).map(|key| (format!("{key:03}").into(), Some("x".into())));
-            let texts =
-                TextChanges { dead_queue: Some("dead".into()), annotations: annotations.collect() };
+            let texts = TextChanges {
+                dead_queue: Some("dead".into()),
+                annotations: annotations.collect(),
+                ..Default::default()
+            };
             set_texts(queues, &format!("q{queue}"), SettingChanges::default(), texts);
         }
     }

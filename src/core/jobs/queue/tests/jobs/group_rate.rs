@@ -167,10 +167,7 @@ fn a_hundred_thousand_groups_wait_and_go_on_in_steps() {
         |it: &Queues| it.named(&Name::from("q")).unwrap().groups().unwrap().throttled()[0];
     let mut queues = rated(1, DAY, 128 << 20);
     (0..GROUPS / 100).for_each(|_| drop(push_hundred(&mut queues, "q", OWN_GROUP, 0).unwrap()));
-    for _ in 0..GROUPS / 100 {
-        let leases = receive(&mut queues, "q", 100, None).iter().map(|it| it.lease).collect();
-        internal(&mut queues, InternalOp::GiveBack { leases });
-    }
+    assert_eq!(fail_each(&mut queues, "q", Released::Untried(0), 0), GROUPS);
     let newcomer = push_with(&mut queues, "q", &[in_group("new")]);
     assert_eq!((work(&mut queues), throttled(&queues)), (newcomer, GROUPS));
 

@@ -23,7 +23,10 @@ pub(super) fn move_items(
     ids: Vec<u64>,
     time: u64,
 ) -> Result<JobReply, Rejection> {
-    call(queues, JobOp::Move { queue: from.into(), to: Some(to.into()), ids, time })
+    call(
+        queues,
+        JobOp::Move { queue: from.into(), to: Some(to.into()), ids, time, is_trusted: true },
+    )
 }
 
 fn source(item: &Item) -> Option<(&str, u64, u32)> {

@@ -93,7 +93,7 @@ fn annotations_change_key_by_key_within_their_limits() {
     let empty = queues.items_memory();
     let annotate = |queues: &mut Queues, changes: Vec<(String, Option<String>)>| {
         let annotations = changes.into_iter().map(|(key, it)| (key.into(), it.map(Into::into)));
-        let texts = TextChanges { dead_queue: None, annotations: annotations.collect() };
+        let texts = TextChanges { annotations: annotations.collect(), ..Default::default() };
         let set = JobOp::Set { queue: "q".into(), changes: Default::default(), texts };
         call(queues, set)?;
         let got = call(&mut again(queues), JobOp::GetQueue { queue: "q".into() });

@@ -17,7 +17,7 @@ pub(super) struct Shape {
     to_many: bool,
     pub batch: usize,
     pub body: usize,
-    error: usize,
+    pub error: usize,
     /// Choose options, settings, and the variants of calls.
     bits: u64,
 }
@@ -100,7 +100,11 @@ impl Driver {
             17 | 18 => {
                 let note = (self.counter.to_string().into(), Some("x".repeat(shape.error).into()));
                 let annotations = shape.has(23).then_some(note).into_iter().collect();
-                let texts = TextChanges { dead_queue: Some(self.queue(true)), annotations };
+                let texts = TextChanges {
+                    dead_queue: Some(self.queue(true)),
+                    annotations,
+                    ..Default::default()
+                };
                 JobOp::Set { queue: to, changes: shape.settings(self.queues.level()), texts }
             }
             19 => {
@@ -116,6 +120,7 @@ impl Driver {
                 }
             }
             20 => JobOp::Move {
+                is_trusted: true,
                 ids: self.ids(&queue),
                 queue,
                 to: Some(self.queue(true)),

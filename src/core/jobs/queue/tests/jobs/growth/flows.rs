@@ -3,7 +3,7 @@
 use super::*;
 
 /// How many kinds of steps there are.
-pub(super) const KINDS: u64 = 8;
+pub(super) const KINDS: u64 = 10;
 /// A checkpoint or a result with more bytes becomes a stub.
 const LONGEST_IN_MEMORY: usize = 254;
 
@@ -16,11 +16,25 @@ fn next_save(item: &Item) -> Save {
     Save { lease: item.lease, version, ..Default::default() }
 }
 
-/// Acks a job, or lets it wait for its live children.
+/// Does what the libraries do: a job that has begun saves one more step, and a child returns a result. Neither is ever refused.
 pub(super) fn finish_or_join(queues: &mut Queues, item: &Item) {
-    if saved(item).and_then(|it| it.children).is_some_and(|it| it.live > 0) {
-        call(queues, JobOp::Save(Save { wait: Some(0), ..next_save(item) })).unwrap();
-    } else {
+    let (is_child, longest) = (
+        item.flow.as_ref().is_some_and(|it| it.parent.is_some()),
+        Content::of_body(&[b'x'; LONGEST_IN_MEMORY]),
+    );
+    let wait = saved(item).and_then(|it| it.children).filter(|it| it.live > 0).map(|_| 0);
+    if saved(item).is_some() {
+        call(
+            queues,
+            JobOp::Save(Save { checkpoint: Some(longest.clone()), wait, ..next_save(item) }),
+        )
+        .unwrap();
+    }
+    if wait.is_none() && is_child {
+        let for_parents = ForParents { results: vec![(0, longest)], siblings: 0 };
+        let (acks, pushes, publications) = (vec![item.lease], Vec::new(), Vec::new());
+        call(queues, JobOp::Finish { acks, pushes, publications, for_parents }).unwrap();
+    } else if wait.is_none() {
         assert_eq!(call(queues, JobOp::Ack { leases: vec![item.lease] }), NONE_LOST);
     }
 }
@@ -28,6 +42,9 @@ pub(super) fn finish_or_join(queues: &mut Queues, item: &Item) {
 impl Driver {
     pub(super) fn flow_step(&mut self, kind: u64) {
         let (shape, queue) = (self.shape, self.queue(self.shape.from_many));
+        if kind >= 8 {
+            return self.signal_or_kill(queue, kind == 8);
+        }
         let most = if kind < 4 { shape.batch.min(30) } else { 1 };
         let mut jobs = self.receive(queue.clone(), most);
         if jobs.is_empty() {
@@ -50,6 +67,27 @@ impl Driver {
         }
         if let Some(job) = jobs.first() {
             self.call(JobOp::ListResults { whose: Whose::Lease(job.lease), after: 0, most: 5 });
+        }
+    }
+
+    /// Jobs get signals, or die with failure handlers.
+    fn signal_or_kill(&mut self, queue: Box<str>, signals: bool) {
+        let (shape, item) = (self.shape, Content::new(1, vec![("task", "t")], b""));
+        let texts = TextChanges { on_failure: [("t".into(), true)].into(), ..Default::default() };
+        self.call(JobOp::Set { queue: queue.clone(), changes: Default::default(), texts });
+        self.call(JobOp::Push { queue: queue.clone(), items: vec![item; shape.batch] });
+        for job in self.receive(queue.clone(), shape.batch) {
+            let (name, value) = ("n".repeat(100).into(), vec![0; shape.error].into());
+            let signal =
+                Signal { number: 0, name, value, sender: "s".repeat(64).into(), time: NOW };
+            self.call(match signals {
+                true => JobOp::Signal { queue: queue.clone(), by: By::Id(job.id + 1), signal },
+                false => JobOp::Release {
+                    leases: vec![job.lease],
+                    as_what: Released::Dead,
+                    error: "x".repeat(shape.error).into(),
+                },
+            });
         }
     }
 

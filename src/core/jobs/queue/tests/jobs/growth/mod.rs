@@ -214,7 +214,7 @@ fn no_call_grows_the_state_beyond_its_bounds_and_each_state_drains() {
 
 #[test]
 fn no_flow_grows_the_state_beyond_its_bounds_and_each_state_drains() {
-    grow_and_drain(true, 30);
+    grow_and_drain(true, 31);
 }
 
 /// So many kinds of calls must succeed.

@@ -53,6 +53,21 @@ impl Story {
         self.save(Save { wait: Some(0), drop_results_through: 1, ..Default::default() })
     }
 
+    /// With an empty name, job 1 sleeps for a millisecond.
+    pub(super) fn wait_for(&mut self, name: &str) -> &mut Self {
+        let wait =
+            WaitFor { name: name.into(), timeout: name.is_empty().then_some(1), time: self.now };
+        self.save(Save { wait_for: Some(wait), read_signal: 9, ..Default::default() })
+    }
+
+    /// Job 1 gets a signal, unless a later version has replaced it.
+    pub(super) fn signal(&mut self) -> &mut Self {
+        assert!(!self.outcome.iter().any(|it| it.starts_with('1')), "{}: 1 is early", self.name);
+        let sent = signals::send(&mut self.queues, By::Id(self.id), "yes", 0);
+        assert!(sent.is_ok() || self.setup.job.replace.is_some(), "{}: {sent:?}", self.name);
+        self
+    }
+
     pub(super) fn join(&mut self) -> &mut Self {
         self.spawn().wait()
     }

@@ -16,11 +16,28 @@ use prost_reflect::DescriptorPool;
 
 use self::flows::Role;
 use self::story::{Setup, Story};
-use self::table::{APART, ENDINGS, FEATURES, ROLES, ROUTES};
+use self::table::{APART, ENDINGS, FEATURES, ROLES, ROUTES, WAITED};
 use crate::net::proto::DESCRIPTORS;
 
 fn has(names: &str, name: &str) -> bool {
     names.split_whitespace().any(|it| it == name)
+}
+
+/// Outside groups, the jobs that continue a flow take turns with the others. So the two sides have no order.
+fn normal(outcome: &str, setup: &Setup, ending: &str) -> Vec<String> {
+    let mut jobs = Vec::from_iter(outcome.split_whitespace().map(str::to_owned));
+    let is_child = matches!(setup.role, Some(Role::Children | Role::Siblings));
+    if setup.has_handler || setup.job.group.is_none() && (is_child || has(WAITED, ending)) {
+        jobs.sort();
+    }
+    jobs
+}
+
+/// A schedule skips its firings while a flow has its key. `signals.rs` tests that.
+fn suits(route: &str, setup: &Setup, ending: &str) -> bool {
+    let is_flow =
+        setup.saves || setup.role.is_some() || has(WAITED, ending) || ending.starts_with("join");
+    !(has(route, "SetSchedule") && setup.job.key.is_some() && is_flow)
 }
 
 #[test]
@@ -36,11 +53,16 @@ fn each_pair_ends_as_users_expect() {
             let special = differences.iter().find(|(endings, _)| has(endings, ending));
             let expected = special.map_or(usual, |(_, outcome)| outcome);
             for (mix, features) in &mixes {
-                wrong.extend(ROUTES.iter().find_map(|route| {
-                    let pair = format!("{name} ({mix}), {ending}, by {route}");
-                    let outcome = Story::play(&pair, Setup::of(features), route, *end);
-                    (outcome != *expected).then(|| format!("{pair}: {outcome:?}, not {expected:?}"))
-                }));
+                let setup = Setup::of(features);
+                let normal = |outcome: &str| normal(outcome, &setup, ending);
+                wrong.extend(ROUTES.iter().filter(|it| suits(it, &setup, ending)).find_map(
+                    |route| {
+                        let pair = format!("{name} ({mix}), {ending}, by {route}");
+                        let outcome = Story::play(&pair, Setup::of(features), route, *end);
+                        (normal(&outcome) != normal(expected))
+                            .then(|| format!("{pair}: {outcome:?}, not {expected:?}"))
+                    },
+                ));
             }
         }
         for ending in differences.iter().flat_map(|(endings, _)| endings.split_whitespace()) {
@@ -62,12 +84,13 @@ fn jobs_of_flows_end_like_others_but_never_move_and_no_parent_is_replaced() {
                 let expected = Story::play(&pair, plain, ROUTES[0], *end);
                 // Topics and schedules start no children.
                 for route in ROUTES.iter().filter(|it| *role == Role::Parent || has(it, "Push")) {
-                    let tied = Setup { role: Some(*role), ..Setup::of(&[feature]) };
-                    assert_eq!(
-                        Story::play(&pair, tied, route, *end),
-                        expected,
-                        "{pair}, by {route}"
-                    );
+                    let tied = || Setup { role: Some(*role), ..Setup::of(&[feature]) };
+                    if suits(route, &tied(), ending) {
+                        let outcome = Story::play(&pair, tied(), route, *end);
+                        let [outcome, expected] =
+                            [&outcome, &expected].map(|it| normal(it, &tied(), ending));
+                        assert_eq!(outcome, expected, "{pair}, by {route}");
+                    }
                 }
             }
         }

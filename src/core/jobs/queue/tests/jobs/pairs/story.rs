@@ -18,6 +18,7 @@ pub(super) struct Setup {
     pub length: usize,
     pub queue: SettingChanges,
     pub has_dead_queue: bool,
+    pub has_handler: bool,
     /// Whether the queue is paused during the ending.
     pub pauses: bool,
     /// Whether job 1 saves its place when it begins.
@@ -52,12 +53,12 @@ impl Setup {
 
 pub(super) struct Story {
     pub name: String,
-    queues: Queues,
+    pub queues: Queues,
     pub setup: Setup,
     route: &'static str,
-    now: u64,
+    pub now: u64,
     /// Of job 1.
-    id: u64,
+    pub id: u64,
     pub lease: u64,
     pub outcome: Vec<String>,
     pub family: Family,
@@ -66,7 +67,7 @@ pub(super) struct Story {
 impl Story {
     /// Gives the outcome. Panics if a job loses a part of itself, or a snapshot a part of the state.
     pub(super) fn play(name: &str, mut setup: Setup, route: &'static str, end: End) -> String {
-        let (queues, family) = (lean_at(Level::SNOOZE, 1 << 30), Family::default());
+        let (queues, family) = (lean_at(Level::HIGHEST, 1 << 30), Family::default());
         setup.job.topic = has(route, "Publish").then(|| "order.paid".into());
         if has(route, "SetSchedule") {
             // The API refuses these for a schedule.
@@ -78,7 +79,7 @@ impl Story {
         let first = story.declare().send(1).receive("q").expect("job 1 is ready");
         (story.id, story.lease) = (first.id, first.lease);
         if story.setup.saves {
-            story.save(Save::default());
+            story.save(Save { finished_step: true, ..Save::default() });
         }
         if story.setup.role == Some(Role::Parent) {
             story.spawn().end_child();
@@ -169,6 +170,7 @@ impl Story {
                 while let Some(item) = self.receive(queue) {
                     self.outcome.push(self.label(&item));
                     self.call(JobOp::Ack { leases: vec![item.lease] });
+                    self.family.acks -= u64::from(item.flow.is_some_and(|it| it.failure.is_some()));
                 }
                 if let [0, _, 0, _] = self.queues.summary(queue).expect(&self.name).counts {
                     break;
@@ -184,7 +186,8 @@ impl Story {
             configure(&mut self.queues, queue, SettingChanges::default());
         }
         let dead_queue = self.setup.has_dead_queue.then(|| "failed".into());
-        let texts = TextChanges { dead_queue, ..Default::default() };
+        let on_failure = [("mail".into(), self.setup.has_handler)].into();
+        let texts = TextChanges { dead_queue, on_failure, ..Default::default() };
         set_texts(&mut self.queues, "q", self.setup.queue, texts);
         self.call(subscribe("q", "order.*", has(self.route, "Subscription.lossy")))
     }
@@ -225,6 +228,15 @@ impl Story {
 
     /// How an outcome names a job. Wherever it is, it must have what it was sent with.
     fn label(&self, item: &Item) -> String {
+        if let Some(failure) = item.flow.as_ref().and_then(|it| it.failure.as_ref()) {
+            assert_eq!(
+                (failure.id, item.content.options()),
+                (self.id, ItemOptions::default()),
+                "{}",
+                self.name
+            );
+            return "h1".to_owned();
+        }
         let long = item.content.stub().map(|it| self.queues.bodies().loose(it).expect(&self.name));
         let (content, Setup { job, headers, .. }) = (long.unwrap_or(&item.content), &self.setup);
         // A schedule gives the due time.
@@ -256,7 +268,7 @@ impl Story {
         self
     }
 
-    fn pass(&mut self, milliseconds: u64) -> &mut Self {
+    pub(super) fn pass(&mut self, milliseconds: u64) -> &mut Self {
         self.now += milliseconds;
         internal(&mut self.queues, InternalOp::Due { now: self.now });
         self

@@ -2,13 +2,13 @@
 //! what they get. At last job 3 is sent, and they work again.
 //!
 //! An outcome has the jobs that those workers ran, in their order, and then the jobs that are left, with their states. `@` names
-//! another queue. Write down what a user expects before you run the test.
+//! another queue, and `h` a failure handler. Write down what a user expects before you run the test.
 
 use super::super::lean::NOW;
 use super::flows::Role;
 use super::story::{Setup, Story};
-use crate::model::operation::work::ItemAction::{Cancel, Remove, Retry, RetryNow};
-use crate::model::operation::work::Released::{Dead, Failed, Snoozed, Untried};
+use crate::model::operation::work::ItemAction::{Cancel, CancelQuietly, Remove, Retry, RetryNow};
+use crate::model::operation::work::Released::{Dead, Failed, NotBegun, Snoozed, Untried};
 
 pub(super) type End = fn(&mut Story) -> &mut Story;
 
@@ -25,6 +25,7 @@ pub(super) const ENDINGS: &[(&str, &str, End, &str)] = &[
     ("stall",        "",                        |it| it.pass_an_hour().release(Failed(None)),     "2 1 3"),
     ("hurry",        "ACTION_RETRY_NOW",        |it| it.release(Failed(Some(99))).change(RetryNow), "2 1 3"),
     ("untried",      "Release.untried",         |it| it.release(Untried(0)),                      "1 2 3"),
+    ("not-begun",    "Release.not_begun",       |it| it.release(NotBegun(0)),                     "1 2 3"),
     ("snooze",       "Release.snooze Release.delay", |it| it.release(Snoozed(2)),                 "2 1 3"),
     ("reject",       "Release.dead",            |it| it.release(Dead),                            "2 3 1:dead"),
     ("revive",       "RetryItems",              |it| it.release(Dead).revive(),                   "2 1 3"),
@@ -43,14 +44,17 @@ pub(super) const ENDINGS: &[(&str, &str, End, &str)] = &[
     ("join-hurry",   "",                        |it| it.join().change(RetryNow).move_away().pause(false).work().end_child(), "2 1 3"),
     ("join-retry",   "",                        |it| it.join().change(Cancel).change(Retry).pause(false).work().end_child(), "2 1 3"),
     ("join-stall",   "",                        |it| it.join().pass_an_hour().end_child(),        "1 2 3"),
-    ("join-cancel",  "",                        |it| it.join().change(Cancel).end_child(),        "2 3 1:dead"),
+    ("join-cancel",  "ChangeFlow",              |it| it.join().change(CancelQuietly).end_child(), "2 3 1:dead"),
     ("join-remove",  "",                        |it| it.join().change(Remove).end_child(),        "2 3"),
+    ("wait-signal",  "SendSignal Save.wait_for", |it| it.wait_for("yes").move_away().pause(false).work().signal(), "2 1 3"),
+    ("wait-early",   "Save.read_signal",        |it| it.signal().wait_for("yes"),                 "1 2 3"),
+    ("wait-sleep",   "",                        |it| it.wait_for("").pass(5),                     "1 2 3"),
 ];
 
 const DONE: &str = "ack ack-in-next result late-ack";
-const AGAIN: &str = "crash fail overtaken stall hurry untried snooze";
+const AGAIN: &str = "crash fail overtaken stall hurry untried not-begun snooze";
 /// A wait ends the order of a group, and resets the attempts.
-const WAITED: &str = "no-wait join join-lost early-ack join-hurry join-retry join-stall";
+pub(super) const WAITED: &str = "no-wait join join-lost early-ack join-hurry join-retry join-stall wait-signal wait-early wait-sleep";
 const MOVED: &str = "move move-retry move-stall";
 const LAST_ATTEMPT: &str = "late-ack crash fail overtaken stall reject";
 
@@ -58,8 +62,11 @@ const LAST_ATTEMPT: &str = "late-ack crash fail overtaken stall reject";
 type Differences = &'static [(&'static str, &'static str)];
 
 /// Old data never runs after new data, unless an operator retries it, or it has started children.
-const LATEST_WINS: Differences =
-    &[(AGAIN, "2 3"), (MOVED, "2 3"), ("reject revive no-wait", "2 3")];
+const LATEST_WINS: Differences = &[
+    (AGAIN, "2 3"),
+    (MOVED, "2 3"),
+    ("reject revive no-wait wait-signal wait-early wait-sleep", "2 3"),
+];
 /// The key's job is done once. If it leaves undone, the key is free.
 #[rustfmt::skip]
 const DONE_ONCE: Differences = &[
@@ -85,7 +92,7 @@ pub(super) const FEATURES: &[Feature] = &[
     ("NewItem.due_time",                |it| it.job.due_time = Some(NOW + 5), &[]),
     ("NewItem.priority",                |it| it.job.priority = Some(3), &[]),
     ("NewItem.key",                     |it| it.job.key = Some("k".into()), &[]),
-    ("Save Save.checkpoint Save.progress", |it| it.saves = true, &[]),
+    ("Save Save.checkpoint Save.progress Save.finished_step", |it| it.saves = true, &[]),
     ("SetQueue.paused",                 |it| it.pauses = true, &[]),
     ("SetQueue.lease_duration",         |it| it.queue.lease = Some(20), &[]),
     ("Policy.max_items",                |it| it.queue.max_items = Some(3), &[]),
@@ -95,11 +102,16 @@ pub(super) const FEATURES: &[Feature] = &[
     ("Policy.retry_delay",              |it| it.queue.retry_delay = Some(2), &[]),
     ("Policy.max_retry_delay",          |it| it.queue.max_retry_delay = Some(1), &[]),
     ("Policy.retry_jitter",             |it| it.queue.retry_jitter = Some(true), &[]),
+    ("Policy.private_results",          |it| it.queue.private_results = Some(true), &[]),
     ("Policy.max_idle",                 |it| it.queue.max_idle = Some(3), &[]),
 
     ("NewItem.group",                   |it| it.job.group = Some("g".into()), &[(AGAIN, "1 2 3")]),
     ("Policy.max_leased_per_group",     |it| it.grouped().queue.max_leased_per_group = Some(2), &[("crash hurry", "1 2 3")]),
     ("Policy.rate_per_group",           |it| it.grouped().queue.max_per_group = Some(3_600), &[(AGAIN, "1 2 3")]),
+    ("Policy.exempt_wakes",             |it| (it.grouped().queue.max_per_group, it.queue.exempt_wakes) = (Some(3_600), Some(true)),
+        &[(AGAIN, "1 2 3")]),
+    ("SetQueue.on_failure",             |it| (it.headers, it.has_handler) = (vec![("task", "mail")], true),
+        &[("reject cancel", "h1 2 3 1:dead"), ("revive uncancel join-retry", "h1 2 1 3")]),
     ("NewItem.ttl",                     |it| (it.job.ttl, it.job.due_time) = (Some(60_000), None),
         &[("stall join-stall", "3 1:dead 2:dead"), ("move-stall", "3 2:dead 1@other:dead")]),
     ("Policy.max_age",                  |it| it.queue.max_age = Some(60), &[("stall join-stall", "3"), ("move-stall", "1@other 3")]),

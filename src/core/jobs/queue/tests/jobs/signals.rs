@@ -1,0 +1,144 @@
+//! What the simulator's oracle cannot reach of signals and failure handlers: their limits, and a full memory.
+
+use super::flows::checkpoint;
+use super::lean::*;
+use super::*;
+use crate::model::operation::work::limits::{MAX_SIGNAL, MAX_SIGNALS};
+use crate::model::types::Level;
+
+/// Sends a value of so many bytes to a job of the queue `q`.
+pub(super) fn send(
+    queues: &mut Queues,
+    by: By,
+    name: &str,
+    length: usize,
+) -> Result<JobReply, Rejection> {
+    let signal = Signal {
+        number: 0,
+        name: name.into(),
+        value: vec![0; length].into(),
+        sender: "ann".into(),
+        time: NOW,
+    };
+    call(queues, JobOp::Signal { queue: "q".into(), by, signal })
+}
+
+fn wait_for(queues: &mut Queues, lease: u64, name: &str) {
+    let wait_for = Some(WaitFor { name: name.into(), timeout: None, time: NOW });
+    call(queues, JobOp::Save(Save { wait_for, ..checkpoint(lease, 1, 9) })).unwrap();
+}
+
+#[test]
+fn other_signals_cannot_shut_out_the_one_that_a_job_waits_for() {
+    for (length, most) in [(0, MAX_SIGNALS), (MAX_SIGNAL, 2)] {
+        let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+        push(&mut queues, "q", &["order"]);
+        let lease = receive(&mut queues, "q", 1, None)[0].lease;
+        wait_for(&mut queues, lease, "approval");
+        (0..most).for_each(|_| {
+            assert_eq!(
+                send(&mut queues, By::Id(1), "noise", length),
+                Ok(JobReply::Signalled(1, false))
+            )
+        });
+        assert_eq!(send(&mut queues, By::Id(1), "noise", length), Err(Rejection::SignalsFull));
+        assert_eq!(
+            send(&mut queues, By::Id(1), "approval", length),
+            Ok(JobReply::Signalled(1, true))
+        );
+        assert_eq!(receive(&mut again(&queues), "q", 1, None).len(), 1);
+    }
+}
+
+#[test]
+fn a_dead_job_stays_until_its_handler_fits_and_each_gets_one() {
+    let mut queues = lean_at(Level::HIGHEST, 1 << 20);
+    configure(&mut queues, "failed", SettingChanges::default());
+    let texts = TextChanges {
+        on_failure: [("t".into(), true)].into(),
+        dead_queue: Some("failed".into()),
+        ..Default::default()
+    };
+    set_texts(&mut queues, "q", SettingChanges { keep_dead: Some(1), ..Default::default() }, texts);
+    let items = vec![Content::new(NOW, vec![("task", "t")], &[0; 200]); 20];
+    while call(&mut queues, JobOp::Push { queue: "q".into(), items: items.clone() }).is_ok() {}
+    let ids = ids_of(&listed(&mut queues, "q"));
+    let selection = Selection { ids: ids.clone(), states: StateSet::default(), before_lease: 0 };
+    let cancel = JobOp::Change { queue: "q".into(), action: ItemAction::Cancel, selection };
+    assert_eq!(
+        call(&mut queues, cancel),
+        Ok(JobReply::Changed(ids.len() as u32)),
+        "no death waits"
+    );
+    (0..5).for_each(|_| tick(&mut queues));
+    assert!(
+        queues.summary("q").unwrap().count(State::Dead) > 100,
+        "keep_dead spares those that owe a handler"
+    );
+
+    let mut handled = Vec::new();
+    for _ in 0..200 {
+        queues = again(&queues);
+        for job in take(&mut queues, "q").unwrap() {
+            handled.extend(job.flow.and_then(|it| it.failure).map(|it| it.id));
+            assert_eq!(call(&mut queues, JobOp::Ack { leases: vec![job.lease] }), NONE_LOST);
+        }
+        tick(&mut queues);
+        if !queues.needs_clock() && queues.summary("q").unwrap().count(State::Ready) == 0 {
+            break;
+        }
+    }
+    handled.sort_unstable();
+    assert_eq!(handled, ids);
+    assert_eq!(
+        queues.summary("failed").unwrap().counts,
+        [0; 4],
+        "a cancelled job is no dead letter"
+    );
+}
+
+#[test]
+fn the_flows_of_a_schedule_with_a_key_never_overlap() {
+    let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+    let options = ItemOptions { key: Some("k".into()), ..in_group("g") };
+    let ([name, cron, zone], next) = (["s", "c", "z"].map(Into::into), Occurrence::default());
+    let item = Content::with_options(1, &options, Vec::new(), b"");
+    let schedule = Schedule { name, cron, zone, item, next, last: 0, skips: Skips::default() };
+    call(&mut queues, JobOp::SetSchedule { queue: "q".into(), schedule }).unwrap();
+    let fire = |queues: &mut Queues, at| {
+        let (_, version, _) = queues.firings().next().unwrap();
+        internal(queues, InternalOp::Fire { version, now: at, at, next });
+        internal(queues, InternalOp::Due { now: at });
+        receive(queues, "q", 9, None)
+    };
+    let first = fire(&mut queues, 10).remove(0);
+    // This one is stored, because nothing shows yet that the first is a flow.
+    assert_eq!(fire(&mut queues, 20), []);
+    wait_for(&mut queues, first.lease, "approval");
+    assert_eq!(fire(&mut queues, 30), []);
+    send(&mut queues, By::Key("k".into()), "approval", 0).unwrap();
+    let leases = vec![receive(&mut queues, "q", 9, None)[0].lease];
+    assert_eq!(call(&mut queues, JobOp::Ack { leases }), NONE_LOST);
+    assert_eq!(fire(&mut queues, 40).len(), 1);
+}
+
+#[test]
+fn the_refill_of_a_delivery_that_never_began_frees_no_later_one() {
+    let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+    configure(
+        &mut queues,
+        "q",
+        SettingChanges { max_per_period: Some(1), rate_period: Some(10), ..Default::default() },
+    );
+    push(&mut queues, "q", &["a", "b"]);
+    let lease = receive(&mut queues, "q", 9, None)[0].lease;
+    let first = queues.drain_taken().next().unwrap();
+    assert_eq!(release(&mut queues, lease, Released::NotBegun(0), ""), NONE_LOST);
+    queues = again(&queues);
+    assert_eq!(ids_of(&receive(&mut queues, "q", 9, None)), [1]);
+    let second = queues.drain_taken().next().unwrap();
+    for (taken, expected) in [(first, 0), (second, 1)] {
+        internal(&mut queues, InternalOp::Refill { batch: taken.batch, count: taken.count });
+        assert_eq!(receive(&mut queues, "q", 9, None).len(), expected);
+    }
+}

@@ -1,0 +1,169 @@
+//! Draws what level 5 has brought: signals, waits, failure handlers, restarts, untrusted moves, and slots that come back.
+
+use ftqueue::testing::PlantedBug;
+use ftqueue::testing::work::{Item, Save, Signal, TextChanges, WaitFor};
+
+use super::*;
+
+const NAMES: [&str; 3] = ["yes", "yes", "no"];
+
+impl Run {
+    pub(super) fn has_signals(&self) -> bool {
+        self.unbroken.level() >= Level::SIGNALS
+    }
+
+    pub(super) fn about_signals(&mut self) -> JobOp {
+        let queue = self.queue();
+        match self.random.below(30) {
+            0..2 => self.declare(queue),
+            2..5 => {
+                let jobs = self.delivered_jobs(&queue);
+                let leases = jobs.iter().map(|it| it.lease).chain([0]).collect();
+                JobOp::Release {
+                    leases,
+                    as_what: Released::NotBegun(self.random.below(2) as u32),
+                    error: "".into(),
+                }
+            }
+            5..8 => {
+                use ItemAction::{Cancel, CancelQuietly, Restart, RetryNow};
+                let (ids, action) = (
+                    self.saved_ids(&queue),
+                    self.random.pick(&[Cancel, CancelQuietly, Restart, Restart, RetryNow]),
+                );
+                JobOp::Change {
+                    queue,
+                    action,
+                    selection: Selection { ids, states: Default::default(), before_lease: 0 },
+                }
+            }
+            8..11 => {
+                let (mut ids, to) = (self.saved_ids(&queue), Some(self.queue()));
+                ids.sort_unstable();
+                JobOp::Move {
+                    queue,
+                    to,
+                    ids,
+                    time: self.now,
+                    is_trusted: self.random.per_mille(300),
+                }
+            }
+            11..20 => {
+                let Some(job) = self.delivered_jobs(&queue).pop() else {
+                    return self.declare(queue);
+                };
+                let (save, name) = (self.save(&job), self.random.pick(&["yes", "yes", "no", ""]));
+                let timeout =
+                    self.maybe(if name.is_empty() { 1_000 } else { 700 }, &[0, 30, 30, 300]);
+                let wait_for = Some(WaitFor { name: name.into(), timeout, time: self.now });
+                JobOp::Save(Save {
+                    wait_for,
+                    wait: save.wait.filter(|_| self.random.per_mille(200)),
+                    ..save
+                })
+            }
+            _ => self.signal(queue),
+        }
+    }
+
+    /// Handlers, and the settings beside them.
+    fn declare(&mut self, queue: Box<str>) -> JobOp {
+        let on_failure = ["a", "b"].map(|task| (task.into(), self.random.per_mille(850))).into();
+        let rated = self.maybe(400, &[1, 1, 0]);
+        let changes = SettingChanges {
+            paused: Some(false),
+            max_attempts: self.maybe(300, &[1, 2]),
+            max_per_group: rated,
+            group_period: rated.map(|_| self.random.pick(&[1, 5, 90])),
+            exempt_wakes: self.maybe(500, &[true, true, false]),
+            trusts_dead_queue: self.maybe(500, &[true, false]),
+            ..Default::default()
+        };
+        JobOp::Set { queue, changes, texts: TextChanges { on_failure, ..Default::default() } }
+    }
+
+    /// It is sent first under a one-time name, and often twice.
+    fn signal(&mut self, queue: Box<str>) -> JobOp {
+        let by = match self.maybe(250, &["k", "l", "m"]) {
+            Some(key) => By::Key(key.into()),
+            None => By::Id(self.saved_ids(&queue)[0]),
+        };
+        let (name, value) =
+            (self.random.pick(&NAMES).into(), self.random.pick(&["", "true"]).as_bytes().into());
+        let signal = Signal { number: 0, name, value, sender: "ann".into(), time: self.now };
+        let work = JobOp::Signal { queue, by, signal };
+        let terms = Terms { one_time_name: Some([2, self.random.below(3)]), ..Terms::default() };
+        for _ in 0..self.random.pick(&[0, 0, 0, 2]) {
+            self.execute_with(work.clone().into(), terms);
+        }
+        work
+    }
+
+    /// One to three ids. Most are of jobs that have saved, if there are any.
+    fn saved_ids(&mut self, queue: &str) -> Vec<u64> {
+        let mut jobs = self.all_jobs(queue);
+        let prefers_saved = self.random.per_mille(800);
+        jobs.sort_by_cached_key(|it| {
+            (prefers_saved && flows::saved(it).is_none(), self.random.next())
+        });
+        jobs.iter().map(|it| it.id).chain([999]).take(self.random.between(1, 3) as usize).collect()
+    }
+
+    fn all_jobs(&mut self, queue: &str) -> Vec<Item> {
+        let list = JobOp::ListItems { queue: queue.into(), state: None, after: 0, most: 1_000 };
+        match self.execute(list.into()) {
+            Some(JobReply::Items(items, _)) => items,
+            _ => Vec::new(),
+        }
+    }
+
+    /// Before the workers drain the queues: nothing waits for a signal, and the settings take no memory.
+    pub(super) fn end_signals(&mut self, queue: &str) {
+        let on_failure = ["a", "b"].map(|task| (task.into(), false)).into();
+        let changes = SettingChanges { max_per_group: Some(0), ..Default::default() };
+        let texts = TextChanges { on_failure, ..Default::default() };
+        self.execute(JobOp::Set { queue: queue.into(), changes, texts }.into());
+        for job in self.all_jobs(queue) {
+            let wait = flows::saved(&job).and_then(|it| it.mailbox.as_ref()?.open_wait());
+            if let Some(name) = wait.filter(|it| it.end.is_none()).map(|it| it.name.clone()) {
+                let signal =
+                    Signal { number: 0, name, value: [].into(), sender: "".into(), time: 1 };
+                self.execute(
+                    JobOp::Signal { queue: queue.into(), by: By::Id(job.id), signal }.into(),
+                );
+            }
+        }
+    }
+}
+
+/// Panics if the state machine and the model differ.
+pub(crate) fn run_with(seed: u64, bug: PlantedBug) {
+    let mut run = Run::new(seed, 200, BTreeMap::new());
+    [&mut run.unbroken, &mut run.restored].into_iter().for_each(|it| it.plant(Some(bug)));
+    run.play(seed, 300);
+}
+
+#[test]
+fn signals_and_failure_handlers_are_those_of_the_model_beside_all_other_features() {
+    let expected = [
+        "JobDead",
+        "KeyAmbiguous",
+        "checkpoint_hidden",
+        "checkpoint_home_again",
+        "firing_beside_flow",
+        "handler_long",
+        "handler_of_cancel",
+        "handler_of_crash",
+        "handler_of_expiry",
+        "handler_of_failure",
+        "restarted",
+        "signal_early",
+        "signal_ends_wait",
+        "signal_late",
+        "signal_repeated",
+        "slot_given_back",
+        "wait_timed_out",
+        "wake_exempt",
+    ];
+    run_seeds(&[100, 300], 300, &expected, 5);
+}
