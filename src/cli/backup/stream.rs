@@ -82,11 +82,8 @@ fn pass(mut passing: Passing) -> Result<Summary, NotMade> {
 
 /// Makes durable what was written, if it went to a file.
 fn sync(out: &File) -> io::Result<()> {
-    match out.sync_all() {
-        // A pipe.
-        Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(()),
-        synced => synced,
-    }
+    // Each system has its own error for a pipe or a socket.
+    if out.metadata()?.is_file() { out.sync_all() } else { Ok(()) }
 }
 
 /// Pieces that are written before they can be read.

@@ -19,7 +19,7 @@ use tokio::task::AbortHandle;
 use tracing::info;
 
 use super::offload;
-use super::socket::KERNEL_BUFFER;
+use super::socket::{KERNEL_BUFFER, ask_for_buffer};
 use crate::core::messages::wire::{MAX_DATAGRAM, MAX_RUN};
 use crate::core::replica::Unreached;
 use crate::model::types::{Instant, MAX_SLOTS, ReplicaId};
@@ -213,7 +213,7 @@ fn connect(from: IpAddr, target: SocketAddr) -> io::Result<AsyncFd<UdpSocket>> {
         socket.set_only_v6(false)?;
     }
     socket.set_nonblocking(true)?;
-    socket.set_send_buffer_size(KERNEL_BUFFER)?;
+    ask_for_buffer(KERNEL_BUFFER, |size| socket.set_send_buffer_size(size))?;
     socket.bind(&from.into())?;
     socket.connect(&target.into())?;
     #[expect(deprecated, reason = "its successor is unsafe; a UdpSocket keeps what that asks for")]

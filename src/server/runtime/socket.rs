@@ -4,6 +4,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 use bytes::{Bytes, BytesMut};
+use rustix::io::Errno;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
@@ -64,7 +65,7 @@ impl RingSocket {
         };
         let local =
             socket.local_addr()?.as_socket().ok_or_else(|| io::Error::other("no address"))?;
-        socket.set_recv_buffer_size(wanted_buffer)?;
+        ask_for_buffer(wanted_buffer, |size| socket.set_recv_buffer_size(size))?;
         let (receive_buffer, capacity) = (receive_buffer(&socket)?, socket.recv_buffer_size()?);
         let socket = UdpSocket::from(socket);
         debug!(ring = %local, receive_buffer, "ring socket");
@@ -188,6 +189,27 @@ async fn bind_listed(listed: &Address) -> io::Result<Socket> {
     }
 }
 
+/// Sets a buffer of up to `size` bytes. Linux grants less than is asked for, but macOS refuses what is beyond its limit.
+///
+/// # Errors
+/// Those of `set`, also if it refuses the space for one datagram.
+pub(super) fn ask_for_buffer(
+    mut size: usize,
+    set: impl Fn(usize) -> io::Result<()>,
+) -> io::Result<()> {
+    loop {
+        match set(size) {
+            Err(error)
+                if Errno::from_io_error(&error) == Some(Errno::NOBUFS)
+                    && size > LARGEST_DATAGRAM =>
+            {
+                size /= 2;
+            }
+            done => return done,
+        }
+    }
+}
+
 /// How large a receive buffer the kernel granted, in bytes: at most what was asked for.
 fn receive_buffer(socket: &Socket) -> io::Result<usize> {
     let reported = socket.recv_buffer_size()?;
@@ -215,7 +237,7 @@ fn bind(address: SocketAddr) -> io::Result<Socket> {
     }
     socket.set_nonblocking(true)?;
 
-    socket.set_send_buffer_size(KERNEL_BUFFER)?;
+    ask_for_buffer(KERNEL_BUFFER, |size| socket.set_send_buffer_size(size))?;
     socket.bind(&address.into())?;
     Ok(socket)
 }
@@ -240,6 +262,22 @@ mod tests {
         let listed = first.local().to_string().parse().unwrap();
         let error = RingSocket::bind(&listed, None, 1_400, KERNEL_BUFFER).await.err().unwrap();
         assert_eq!(error.kind(), io::ErrorKind::AddrInUse);
+    }
+
+    #[test]
+    fn a_buffer_that_is_refused_is_halved_until_it_is_granted() {
+        let granted = std::cell::Cell::new(0);
+        let ask = |limit, refusal: Errno| {
+            ask_for_buffer(KERNEL_BUFFER, |size| {
+                granted.set(size);
+                if size > limit { Err(refusal.into()) } else { Ok(()) }
+            })
+            .map(|()| granted.get())
+            .ok()
+        };
+        assert_eq!(ask(1_500_000, Errno::NOBUFS), Some(1 << 20));
+        assert_eq!(ask(1_500_000, Errno::BADF), None);
+        assert_eq!(ask(0, Errno::NOBUFS), None);
     }
 
     /// Otherwise half of the needed size would pass for enough, without a message.
