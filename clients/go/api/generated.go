@@ -499,6 +499,9 @@ type Holder struct {
 	ParentID uint64 `wire:"9"`
 	// What those results take.
 	ParentBytes uint64 `wire:"10"`
+	// Only for the memory: what most of that queue is held for. `flows`: children, waiting parents, results and checkpoints;
+	// `signals`: jobs that wait for a signal, or sleep. Empty for neither. More words can be added.
+	HeldFor string `wire:"11"`
 }
 
 // A cluster's list of replicas.

@@ -141,6 +141,7 @@ fn holder(holder: &Holder) -> Value {
         "queue": holder.queue,
         "state": holder.state,
         "paused": holder.paused,
+        "held_for": holder.held_for,
         "prefix": holder.prefix,
         "prefix_bytes": holder.prefix_bytes,
         "small_queues_fit": holder.small_queues_fit,

@@ -3,6 +3,7 @@
 pub(super) mod json;
 mod security;
 mod space;
+mod stalls;
 pub(super) mod table;
 
 use std::io::{self, Write as _};
@@ -17,6 +18,7 @@ use super::exit::Exit;
 use super::flags::credentials::CredentialArguments;
 use super::output::screen::wrapped;
 use crate::client::{Credentials, Endpoint, Failure, FailureCause, Link};
+use crate::model::text::shown_json;
 use crate::net::proto::StatusResponse;
 use crate::server::monitor::diagnosis::{Answer, counted, diagnose, states_differ};
 
@@ -36,6 +38,8 @@ answer at slightly different moments.
 
 `memory full` and `disk full` say how near a replica is to refusing pushes, which it does at 100%. A warning appears from \
 80%. Copies, snapshots, backups and checks in progress are shown below the table.
+
+It also names the queues whose jobs wait for other code, for a worker that has their task, or for space.
 
 --verbose adds sizes, views, log positions and suspicions. `delivered`, `committed` and `durable` are numbers of log entries, \
 each of which is a view or many operations. `sequence` is the number of the last operation that was executed.
@@ -78,6 +82,11 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
     let asked = ask_all(arguments.endpoints, &arguments.credentials.get()).await;
     let mut failures = asked.iter().filter_map(|(_, answer)| answer.as_ref().err());
     let is_refused = failures.any(|failure| failure.code == Code::Unauthenticated);
+    let source = asked.iter().find(|(_, answer)| answer.as_ref().is_ok_and(|it| it.serving));
+    let stalls = match source {
+        Some((endpoint, _)) => stalls::ask(endpoint.clone(), arguments.credentials.get()).await,
+        None => Vec::new(),
+    };
     let answers: Vec<Answer> =
         asked.into_iter().map(|(at, answer)| (at.to_string(), answer.map_err(why))).collect();
     let serving = answers.iter().filter(|(_, answer)| serves(answer)).count();
@@ -85,13 +94,16 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
     let mut out = io::stdout().lock();
     if arguments.json {
         let replicas: Vec<_> = answers.iter().map(json::object).collect();
-        writeln!(out, "{}", json!({ "majority_serves": majority, "replicas": replicas }))?;
+        let stalls: Vec<_> = stalls.iter().map(stalls::object).collect();
+        let all = json!({ "majority_serves": majority, "replicas": replicas, "stalls": stalls });
+        writeln!(out, "{}", shown_json(all.to_string()))?;
     } else {
         let mut paragraphs: Vec<_> =
             diagnose(&answers, None).iter().map(ToString::to_string).collect();
         if is_refused {
             REFUSED.clone_into(&mut paragraphs[0]);
         }
+        paragraphs.extend(stalls::paragraphs(&stalls));
         paragraphs.iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
         let table = if arguments.verbose { table::wide(&answers) } else { table::narrow(&answers) };
         let table = table.trim_fmt();

@@ -61,9 +61,10 @@ declare namespace Monitor {
   interface ReplicaStatus { id: number; state: string; state_ms: number; detail: string; behind: number; copy_percent?: number; disk_free_bytes?: number; disk_is_short: boolean }
   interface Totals { queues: number; ready: number; leased: number; delayed: number; dead: number; in_per_second: number; out_per_second: number; failed_per_second: number; partial: boolean }
   interface History { end_time_ms: number; step_ms: number; ready: number[]; in_per_second: number[]; out_per_second: number[]; failed_per_second: number[]; slowest_call_ms: number[] }
-  interface QueueStatus { name: string; ready: number; leased: number; delayed: number; dead: number; bytes: number; paused: boolean; oldest_ms?: number; in_per_second: number; out_per_second: number; failed_per_second: number; workers: number; asked_ms?: number; hindrance: string; at_limit: boolean; trend: number[]; may: QueueRights; blocked_group?: BlockedGroup; waiting_parents: number }
+  interface QueueStatus { name: string; ready: number; leased: number; delayed: number; dead: number; bytes: number; paused: boolean; oldest_ms?: number; in_per_second: number; out_per_second: number; failed_per_second: number; workers: number; asked_ms?: number; hindrance: string; at_limit: boolean; trend: number[]; may: QueueRights; blocked_group?: BlockedGroup; waiting_parents: number; waiting_for_signals: number; stall?: Stall }
   interface QueueRights { push: boolean; read: boolean; manage: boolean; signal: boolean }
   interface BlockedGroup { group: string; item_id: number; oldest_ms: number }
+  interface Stall { cause: string; item_id: number; waits_for: string; advice: string }
   interface Event { time_ms: number; kind: string; text: string; queue: string; replica?: number }
   interface Finding { severity: string; kind: string; headline: string; advice: string }
   interface ListQueueStatusesResponse { queues: QueueStatus[]; next_after: string; serving: boolean }

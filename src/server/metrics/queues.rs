@@ -30,6 +30,8 @@ pub(super) fn of_queues(
     let help =
         "Jobs that wait for their children. They are among the delayed ones of ftqueue_items";
     families.gauge("waiting_parents", help, whole(stats.waiting_parents))?;
+    let help = "Jobs that wait for a signal, or sleep. They are among the delayed ones of ftqueue_items, and are no backlog";
+    families.gauge("waiting_for_signals", help, whole(stats.waiting_for_signals))?;
     families.gauge(
         "item_bytes",
         "The memory that all queues and their items take, without long bodies. At ftqueue_item_bytes_limit, pushes to large queues \

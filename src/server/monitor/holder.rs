@@ -1,7 +1,7 @@
 //! Which queue holds the memory or the disk, as far as a caller may know.
 
 use super::viewer::Viewer;
-use crate::core::jobs::queue::{Family, Holder};
+use crate::core::jobs::queue::{Family, HeldFor, Holder};
 use crate::net::proto;
 use crate::server::callers::Right;
 
@@ -29,7 +29,13 @@ pub(super) fn holder(
     let parent = largest.parent.filter(|(_, bytes)| *bytes >= largest.bytes / LARGE);
     let (parent_id, parent_bytes) =
         parent.filter(|_| viewer.has(Right::Read, &largest.name)).unwrap_or_default();
+    let held_for = match largest.held_for {
+        Some(HeldFor::Flows) => "flows",
+        Some(HeldFor::Signals) => "signals",
+        None => "",
+    };
     proto::Holder {
+        held_for: held_for.to_owned(),
         parent_id,
         parent_bytes,
         queue_bytes: largest.bytes,
@@ -53,6 +59,7 @@ mod tests {
                 paused: false,
                 bytes: 1_000,
                 parent: Some((7, bytes)),
+                held_for: None,
             };
             let memory_holder = Some(holder(Some(&largest), None, 1_000, true, &Viewer(None)));
             let advice = crate::server::monitor::diagnosis::memory_advice(&proto::Usage {
@@ -73,7 +80,14 @@ mod tests {
             ([0; 4], 100, ("mail", "", 100)),
             ([9, 0, 0, 0], 99, ("", "", 0)),
         ] {
-            let largest = Holder { name: "mail".into(), items, paused: false, bytes, parent: None };
+            let largest = Holder {
+                name: "mail".into(),
+                items,
+                paused: false,
+                bytes,
+                parent: None,
+                held_for: None,
+            };
             let told = holder(Some(&largest), None, 1_000, true, &Viewer(None));
             assert_eq!((&*told.queue, &*told.state, told.queue_bytes), expected);
         }

@@ -155,7 +155,8 @@ impl Watch {
 /// Higher ranks are listed first. Trouble that goes on counts for more than dead items, which can be old.
 fn rank(queue: &QueueStatus) -> (bool, bool, u64, u64) {
     let stands = !queue.hindrance.is_empty() && queue.ready > 0 || queue.blocked_group.is_some();
-    let is_in_trouble = stands || queue.at_limit || queue.failed_per_second > 0.0;
+    let is_in_trouble =
+        stands || queue.stall.is_some() || queue.at_limit || queue.failed_per_second > 0.0;
     let traffic = (queue.in_per_second + queue.out_per_second) * 1_000.0;
     let items = queue.ready + queue.leased + queue.delayed + queue.dead;
     (is_in_trouble || queue.dead > 0, is_in_trouble, items, traffic as u64)

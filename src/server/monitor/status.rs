@@ -6,9 +6,9 @@ use super::history::{milliseconds, wall_clock};
 use super::tracks::Obstacle;
 use super::viewer::Viewer;
 use super::watch::Watch;
-use crate::core::jobs::queue::{Hindrance, QueueFacts, Queues};
+use crate::core::jobs::queue::{Hindrance, QueueFacts, Queues, Stall};
 use crate::model::operation::Name;
-use crate::net::proto::{BlockedGroup, ListQueueStatusesResponse, QueueStatus};
+use crate::net::proto::{self, BlockedGroup, ListQueueStatusesResponse, QueueStatus};
 use crate::server::callers::Right;
 use crate::server::runtime::Refusal;
 
@@ -39,6 +39,34 @@ fn word(obstacle: Obstacle) -> &'static str {
         Obstacle::RatePerGroup => "rate_per_group",
         Obstacle::Groups => "groups",
     }
+}
+
+fn stall((stall, item_id): (Stall, u64)) -> proto::Stall {
+    let texts = match stall {
+        Stall::OtherCode => [
+            "other_code",
+            "a worker with other code",
+            "Their saved steps do not fit the code of the workers that got them. Finish the deploy, or start a worker with \
+             the code that they began with. After a day they are dead.",
+        ],
+        Stall::UnknownTask => [
+            "unknown_task",
+            "a worker that has their task",
+            "Finish the deploy, or start such a worker.",
+        ],
+        Stall::Checkpoint => [
+            "checkpoint_space",
+            "space for a checkpoint",
+            "They go on by themselves once memory or disk space is free.",
+        ],
+        Stall::Children => [
+            "children_space",
+            "space for their children",
+            "They go on by themselves as workers finish other jobs. Check that the children's queue has workers.",
+        ],
+    };
+    let [cause, waits_for, advice] = texts.map(str::to_owned);
+    proto::Stall { cause, item_id, waits_for, advice }
 }
 
 impl Watch {
@@ -129,6 +157,8 @@ impl Watch {
             dead,
             bytes: facts.summary.bytes,
             waiting_parents: facts.summary.waiting_parents,
+            waiting_for_signals: facts.summary.waiting_for_signals,
+            stall: facts.stall.map(stall),
             paused: settings.paused,
             oldest_ms: age(facts).map(milliseconds),
             in_per_second,

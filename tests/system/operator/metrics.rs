@@ -350,3 +350,18 @@ async fn other_requests_and_too_many_get_nothing() {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
+
+#[tokio::test]
+async fn a_job_that_sleeps_is_no_parent_and_no_backlog() {
+    let (cluster, addresses) = start(1, &[]).await;
+    let client = crate::secure::site::client(&cluster, ftqueue::ClientOptions::default());
+    client.send_jobs("orders", ["{}"]).await.unwrap();
+    let received = client.receive_jobs(&["orders"], ftqueue::ReceiveOptions::default()).await;
+    let save = ftqueue::Save::new(received.unwrap().answer.jobs[0].lease, 1);
+    client.save(save.sleep(std::time::Duration::from_secs(3_600))).await.unwrap();
+    crate::tool::until("it is counted", || sum(&addresses, "ftqueue_waiting_for_signals") > 0.0)
+        .await;
+    for metric in ["ftqueue_waiting_parents", "ftqueue_oldest_item_age_seconds"] {
+        assert!(sum(&addresses, metric) <= 0.0, "{metric}");
+    }
+}

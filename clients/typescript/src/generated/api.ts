@@ -477,6 +477,7 @@ export interface Holder {
   prefixBytes: bigint;
   parentId: bigint;
   parentBytes: bigint;
+  heldFor?: string;
 }
 
 export interface Configuration {

@@ -11,6 +11,8 @@ const LITTLE: u64 = 10;
 
 const LOOK: &str =
     "See 'ftqueue queues': start more workers for ready jobs, and retry or purge dead ones.";
+const DRAINS: &str = "Flows hold most of that. They drain by themselves if workers run their children, and parents take turns \
+    meanwhile. Check in 'ftqueue queues' that each of their queues has workers, and is not paused.";
 
 /// Whole sentences.
 pub(crate) fn memory_advice(usage: &Usage) -> String {
@@ -73,17 +75,29 @@ fn looks_like_command(name: &str) -> bool {
     name.contains('\'') || name.contains("--")
 }
 
+/// Whether flows that can still finish hold most of it.
+pub(super) fn has_live_flows(holder: &Holder) -> bool {
+    holder.held_for == "flows" && holder.state != "dead"
+}
+
 fn remedy(holder: &Holder) -> String {
     let name = argument(&holder.queue);
     let purge = |state: &str| format!("'ftqueue purge {name} --state {state}'");
+    let drains = if has_live_flows(holder) && !holder.paused { DRAINS } else { "" };
     if let id @ 1.. = holder.parent_id {
         return format!(
-            "Its job {id} holds {} of its children's results until it drops them or finishes. To give up that flow, run \
+            "{drains}{}Its job {id} holds {} of its children's results until it drops them or finishes. To give up that flow, run \
              'ftqueue purge {name} --id {id}'.",
+            if drains.is_empty() { "" } else { " " },
             ByteSize(holder.parent_bytes)
         );
     }
     match &*holder.state {
+        _ if !drains.is_empty() => drains.to_owned(),
+        "delayed" if holder.held_for == "signals" => format!(
+            "Its jobs mostly wait for a signal or sleep, so no worker frees them. 'ftqueue peek {name} --state delayed' shows \
+             for what, and until when."
+        ),
         "ready" if holder.paused => format!(
             "Its jobs are mostly ready, but it is paused: resume it with 'ftqueue resume {name}'."
         ),

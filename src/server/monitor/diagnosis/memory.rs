@@ -2,7 +2,7 @@
 
 use bytesize::ByteSize;
 
-use super::advice::memory_advice;
+use super::advice::{has_live_flows, memory_advice};
 use super::answers::{Answer, usages};
 use super::finding::{Finding, Severity};
 use super::share::{NEARLY_FULL, percent};
@@ -28,13 +28,16 @@ pub(super) fn diagnose(answers: &[Answer], seconds_until_full: Option<u64>) -> O
     let limit = ByteSize(usage.items_memory_limit_bytes);
     let small_fit = usage.memory_holder.as_ref().is_some_and(|holder| holder.small_queues_fit);
     let finding = if is_memory_full(usage.items_memory_bytes, usage.items_memory_limit_bytes) {
-        let advice = format!("Their jobs take the {limit} of memory that they may. Workers go on.");
+        let advice = format!("Their jobs take the {limit} of memory that they may.");
+        // Parents wait for their turns.
+        let all_run = !usage.memory_holder.as_ref().is_some_and(has_live_flows);
         Finding::new(
             Severity::Critical,
             "memory",
             "The queues are full; pushes are refused",
             advice,
         )
+        .and(all_run.then_some("Workers go on."))
         .and(small_fit.then_some(SMALL_QUEUES_GO_ON))
     } else if percent >= NEARLY_FULL {
         let advice = format!("Pushes are refused once their jobs take {limit} of memory.");

@@ -286,7 +286,7 @@ class Usage(_message.Message):
     def __init__(self, memory_bytes: _Optional[int] = ..., items_memory_bytes: _Optional[int] = ..., items_memory_limit_bytes: _Optional[int] = ..., disk_size_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_reserve_bytes: _Optional[int] = ..., disk_is_short: _Optional[bool] = ..., body_bytes: _Optional[int] = ..., loose_bytes: _Optional[int] = ..., missing_bodies: _Optional[int] = ..., missing_bytes: _Optional[int] = ..., lost_bodies: _Optional[int] = ..., copy_percent: _Optional[int] = ..., snapshot_percent: _Optional[int] = ..., backup_percent: _Optional[int] = ..., check_percent: _Optional[int] = ..., damaged_bodies: _Optional[int] = ..., disks_refuse_pushes: _Optional[bool] = ..., memory_holder: _Optional[_Union[Holder, _Mapping]] = ..., disk_holder: _Optional[_Union[Holder, _Mapping]] = ..., disks_lower_limit: _Optional[bool] = ...) -> None: ...
 
 class Holder(_message.Message):
-    __slots__ = ("total_bytes", "queue_bytes", "queue", "state", "paused", "small_queues_fit", "prefix", "prefix_bytes", "parent_id", "parent_bytes")
+    __slots__ = ("total_bytes", "queue_bytes", "queue", "state", "paused", "small_queues_fit", "prefix", "prefix_bytes", "parent_id", "parent_bytes", "held_for")
     TOTAL_BYTES_FIELD_NUMBER: _ClassVar[int]
     QUEUE_BYTES_FIELD_NUMBER: _ClassVar[int]
     QUEUE_FIELD_NUMBER: _ClassVar[int]
@@ -297,6 +297,7 @@ class Holder(_message.Message):
     PREFIX_BYTES_FIELD_NUMBER: _ClassVar[int]
     PARENT_ID_FIELD_NUMBER: _ClassVar[int]
     PARENT_BYTES_FIELD_NUMBER: _ClassVar[int]
+    HELD_FOR_FIELD_NUMBER: _ClassVar[int]
     total_bytes: int
     queue_bytes: int
     queue: str
@@ -307,7 +308,8 @@ class Holder(_message.Message):
     prefix_bytes: int
     parent_id: int
     parent_bytes: int
-    def __init__(self, total_bytes: _Optional[int] = ..., queue_bytes: _Optional[int] = ..., queue: _Optional[str] = ..., state: _Optional[str] = ..., paused: _Optional[bool] = ..., small_queues_fit: _Optional[bool] = ..., prefix: _Optional[str] = ..., prefix_bytes: _Optional[int] = ..., parent_id: _Optional[int] = ..., parent_bytes: _Optional[int] = ...) -> None: ...
+    held_for: str
+    def __init__(self, total_bytes: _Optional[int] = ..., queue_bytes: _Optional[int] = ..., queue: _Optional[str] = ..., state: _Optional[str] = ..., paused: _Optional[bool] = ..., small_queues_fit: _Optional[bool] = ..., prefix: _Optional[str] = ..., prefix_bytes: _Optional[int] = ..., parent_id: _Optional[int] = ..., parent_bytes: _Optional[int] = ..., held_for: _Optional[str] = ...) -> None: ...
 
 class Security(_message.Message):
     __slots__ = ("tls", "certificate_expires", "callers_hash", "cluster_keys", "warnings", "file_errors")

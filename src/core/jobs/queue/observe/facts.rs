@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::find::BlockedGroup;
 use super::lookup::Pattern;
+use super::stalls::Stall;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::item_record::{ItemState, short};
 use crate::core::jobs::queue::state::Queues;
@@ -24,6 +25,8 @@ pub(crate) struct QueueFacts {
     /// Whether its next item has a group, and most groups wait for their rate. Its age then says little about the workers.
     pub is_mostly_throttled: bool,
     pub blocked_group: Option<BlockedGroup>,
+    /// With the id of one such job.
+    pub stall: Option<(Stall, u64)>,
     /// Whether its next item is a dead letter.
     pub offers_letter: bool,
 }
@@ -74,6 +77,7 @@ impl StoredQueue {
             hindrance,
             is_mostly_throttled: throttled > others && self.first().is_some_and(has_group),
             blocked_group: self.blocked_group(),
+            stall: self.stall(),
             offers_letter: self
                 .first()
                 .and_then(|(id, _)| self.record(id))

@@ -27,6 +27,17 @@ pub struct Holder {
     pub bytes: u64,
     /// The id of its job whose results take the most memory, and those bytes. None in a holder of the disk.
     pub parent: Option<(u64, u64)>,
+    /// What at least half of it is held for. None in a holder of the disk.
+    pub held_for: Option<HeldFor>,
+}
+
+/// What a queue holds memory for, apart from a plain backlog.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum HeldFor {
+    /// Children, waiting parents, results and checkpoints.
+    Flows,
+    /// Jobs that wait for a signal, or sleep.
+    Signals,
 }
 
 impl Queues {
@@ -35,7 +46,15 @@ impl Queues {
         let id = self.rankings.most_memory()?;
         let queue = self.queues.get(&id)?;
         let parent = queue.flows().and_then(|flows| flows.results.largest());
-        Some(Holder { parent, ..self.holder(id, self.admission().counted(queue.size()))? })
+        let (summary, size) = (queue.report(id), queue.size());
+        let are_most = |jobs: u64| jobs > 0 && 2 * jobs >= summary.counts.iter().sum();
+        let held_for = if are_most(summary.waiting_for_signals) {
+            Some(HeldFor::Signals)
+        } else {
+            let are_linked = are_most(summary.children + summary.waiting_parents);
+            (are_linked || 2 * size.flows >= size.lean).then_some(HeldFor::Flows)
+        };
+        Some(Holder { parent, held_for, ..self.holder(id, self.admission().counted(size))? })
     }
 
     /// The queue whose bodies and headers are the longest together. None if each has less than 64 KiB.
@@ -108,6 +127,7 @@ impl Queues {
             paused: queue.settings().paused,
             bytes,
             parent: None,
+            held_for: None,
         })
     }
 }

@@ -22,6 +22,7 @@ pub(super) mod holders;
 pub(super) mod lookup;
 pub(super) mod on_disk;
 mod search;
+pub(super) mod stalls;
 pub(super) mod stats;
 pub(super) mod tasks;
 pub(super) mod tree;

@@ -33,6 +33,8 @@ pub struct QueueStats {
     pub items: [u64; 4],
     /// How many of the delayed ones wait for their children.
     pub waiting_parents: u64,
+    /// How many of them wait for a signal, or sleep.
+    pub waiting_for_signals: u64,
     /// How much memory queues and items count for, and from where on pushes are refused, in bytes.
     pub bytes: u64,
     /// See `bytes`.
@@ -84,7 +86,10 @@ impl QueueStats {
         let (items, pushed_at) = (queue.counts(), queue.next_pushed_at());
         self.last = id;
         self.queues += 1;
-        self.waiting_parents += queue.flows().map_or(0, |flows| flows.waiting.len());
+        if let Some(flows) = queue.flows() {
+            self.waiting_parents += flows.waiting.len() - flows.timeouts.len();
+            self.waiting_for_signals += flows.timeouts.len();
+        }
         self.items.iter_mut().zip(items).for_each(|(sum, count)| *sum += count);
         self.pushed_at = self.pushed_at.into_iter().chain(pushed_at).min();
         self.held = self.held.max(held);

@@ -91,6 +91,16 @@ fn the_advice_names_the_queue_and_fits_its_state() {
             true,
         ),
         (Holder { paused: true, ..holder("mail", "ready") }, "'ftqueue resume mail'", false),
+        (
+            Holder { held_for: "flows".into(), ..holder("mail", "ready") },
+            "drain by themselves",
+            false,
+        ),
+        (
+            Holder { held_for: "signals".into(), ..holder("mail", "delayed") },
+            "no worker frees",
+            false,
+        ),
         (holder("mail", "leased"), "'ftqueue workers mail'", false),
         (holder("mail", "delayed"), "'ftqueue purge mail --state delayed'", false),
         (holder("mail", "dead"), "'ftqueue purge mail --state dead'", false),
