@@ -4,7 +4,7 @@ use clap::{Command, Subcommand as _};
 
 /// The headings, each with its commands.
 const GROUPS: [(&str, &str); 10] = [
-    ("Send jobs and work on them", "send schedule work receive ack release"),
+    ("Send jobs and work on them", "send schedule signal work receive ack release"),
     ("Send jobs to several queues", "publish subscribe unsubscribe subscriptions"),
     ("Send jobs in a database transaction", "relay outbox-schema"),
     (

@@ -18,6 +18,11 @@ pub(super) const FILTER: &str = "filter";
 const CAUSES: [(&str, Cause); 3] =
     [("failed", Cause::Failed), ("expired", Cause::Expired), ("cancelled", Cause::Cancelled)];
 
+/// The word of `--cause`.
+pub(super) fn cause_name(cause: Cause) -> &'static str {
+    CAUSES.into_iter().find(|(_, it)| *it == cause).map_or("failed", |(name, _)| name)
+}
+
 /// A filter. An empty value is most likely a shell variable that is not set, so it is refused and does not mean "all".
 #[derive(Args, Debug)]
 #[group(id = FILTER, multiple = true)]

@@ -1,14 +1,20 @@
-//! What the commands say of parents and children, and `--with-children`.
+//! What the commands say of parents, children, signals and failure handlers; and `--with-children`.
 
 use std::io;
 
 use serde_json::json;
 
 use super::bulk::Bulk;
+use super::filter::{FilterArguments, Simple, cause_name};
+use super::json::since_1970;
 use super::{Caller, items, named, tell};
 use crate::cli::exit::Exit;
 use crate::cli::output::progress::Progress;
-use crate::client::{Change, Filter, FlowChange, ItemState, Job, grouped};
+use crate::cli::output::utc::utc;
+use crate::client::{
+    Change, Filter, FlowAction, FlowChange, ItemState, Job, Signal, Target, grouped,
+};
+use crate::model::text::{shown, shown_apart};
 use crate::net::proto::GetQueueReportRequest;
 
 /// For how many of the ids on a command line a hint is looked up.
@@ -25,6 +31,26 @@ pub(super) fn children_line(job: &Job) -> Option<String> {
     Some([vec![first], children.failures()].concat().join("; "))
 }
 
+/// A line each for its wait or sleep, for its unread signals, and for the death that it handles.
+pub(super) fn other_lines(job: &Job) -> Vec<String> {
+    let wait = job.signal_wait().map(|wait| {
+        let until = wait.end_time.map(|time| format!(" until {}", utc(since_1970(time))));
+        let what =
+            wait.name.as_deref().map(|name| format!("waits for signal {}", shown_apart(name)));
+        what.unwrap_or_else(|| "sleeps".to_owned()) + &until.unwrap_or_default()
+    });
+    let unread = |Signal { name, sender, .. }: &Signal| {
+        let from = sender.as_deref().map(|sender| format!(" from {}", shown_apart(sender)));
+        format!("unread signal {}{}", shown_apart(name), from.unwrap_or_default())
+    };
+    let failure = job.failure().map(|it| {
+        let (queue, cause) = (named(&it.queue), cause_name(it.cause));
+        let why = if it.error == cause { String::new() } else { format!(": {}", shown(&it.error)) };
+        format!("handles the death of {queue}, item {} ({cause}{why})", it.id)
+    });
+    wait.into_iter().chain(job.signals().iter().map(unread)).chain(failure).collect()
+}
+
 pub(super) fn waits_for_children(job: &Job) -> bool {
     let counts = job.saved().and_then(|saved| saved.children.zip(saved.wait));
     job.state == ItemState::Delayed && counts.is_some_and(|(children, wait)| children.live > wait)
@@ -34,8 +60,21 @@ fn counted(count: u64, one: &str, many: &str) -> String {
     format!("{} {}", grouped(count), if count == 1 { one } else { many })
 }
 
-/// Runs `cancel` or `retry` with `--with-children`.
-pub(super) async fn change(bulk: &Bulk<'_>, ids: &[u64]) -> io::Result<Exit> {
+/// Runs `cancel` or `retry` with `--with-children`, or `retry --from-start`.
+pub(super) async fn change(
+    bulk: &Bulk<'_>,
+    action: FlowAction,
+    ids: &[u64],
+    filter: &FilterArguments,
+) -> io::Result<Exit> {
+    let key = match filter.simple() {
+        Some(Simple::Key(key)) => Some(key),
+        _ if !ids.is_empty() => None,
+        _ => {
+            tell("name the flows by their ids, or by --key and no other filter");
+            return Ok(Exit::Usage);
+        }
+    };
     let (Bulk { caller, queue, .. }, [_, doing, done]) = (bulk, bulk.words());
     let bar = Progress::counting(doing, caller.json);
     let (show, mut so_far) = (bar.setter(), 0);
@@ -43,9 +82,9 @@ pub(super) async fn change(bulk: &Bulk<'_>, ids: &[u64]) -> io::Result<Exit> {
         so_far = counts.jobs + counts.descendants;
         show(so_far);
     };
-    let result = match bulk.change {
-        Change::Cancel => caller.client.cancel_with_children(queue, ids, note).await,
-        _ => caller.client.retry_with_children(queue, ids, note).await,
+    let result = match key {
+        Some(key) => caller.client.change_flow(queue, Target::Key(key), action, note).await,
+        None => caller.client.change_flows(queue, ids, action, note).await,
     };
     drop(bar);
     let FlowChange { jobs, descendants, unreached, gone } = match result {
@@ -53,17 +92,23 @@ pub(super) async fn change(bulk: &Bulk<'_>, ids: &[u64]) -> io::Result<Exit> {
         Err(error) => return bulk.failed(so_far, &error).await,
     };
     let below = |count| counted(count, "descendant", "descendants");
+    let is_restart = action == FlowAction::Restart;
+    let and = if is_restart { "from the start, and removed" } else { "and" };
     caller.done(
-        &format!("{done} {} of {} and {}", items(jobs), named(queue), below(descendants)),
+        &format!("{done} {} of {} {and} {}", items(jobs), named(queue), below(descendants)),
         &json!({ done: jobs, "descendants": descendants, "unreached": unreached, "gone": gone }),
     )?;
+    if is_restart && jobs < ids.len().max(1) as u64 {
+        caller.hint("only a dead job can start again: first cancel it with --with-children");
+    }
     if gone > 0 {
-        caller.hint(&format!("a job that was removed or skipped cannot be retried, and this flow has {}: send the flow again", grouped(gone)));
+        caller.hint(&format!("a job that was removed cannot be retried, and this flow has {}: send the flow again, or use --from-start", grouped(gone)));
     }
     if unreached > 0 {
         tell(&format!(
-            "{} could not be {done}: you need the permissions `read` and `manage` on all queues of the flow",
-            below(unreached)
+            "{} could not be {}: you need the permission `manage` on all queues of the flow",
+            below(unreached),
+            if is_restart { "removed" } else { done }
         ));
         return Ok(Exit::Refused);
     }

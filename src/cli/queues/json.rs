@@ -9,8 +9,12 @@ use base64::prelude::BASE64_STANDARD;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use super::filter::cause_name;
 use crate::cli::output::record::FailureRecord;
-use crate::client::{Children, Failure, Job, JobSource, Policy, QueueInfo, Saved, Schedule};
+use crate::client::{
+    Children, Failure, Job, JobFailure, JobSource, Policy, QueueInfo, Saved, Schedule, Signal,
+    SignalWait, WaitState,
+};
 
 /// A time in milliseconds since 1970.
 pub(super) fn since_1970(time: SystemTime) -> u64 {
@@ -60,6 +64,8 @@ pub(super) struct ItemRecord<'a> {
     child: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     parent: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    failure: Option<Value>,
     #[serde(flatten)]
     saved: Option<SavedRecord<'a>>,
 }
@@ -95,7 +101,47 @@ impl<'a> From<&'a Job> for ItemRecord<'a> {
             suspect: job.is_suspect(),
             child: job.is_child(),
             parent: job.parent().map(|it| json!({ "queue": it.queue, "id": it.id })),
+            failure: job.failure().map(failure),
             saved: job.saved().map(SavedRecord::from),
+        }
+    }
+}
+
+fn failure(JobFailure { queue, id, task, key, cause, error, attempts }: &JobFailure) -> Value {
+    let cause = cause_name(*cause);
+    json!({ "queue": queue, "id": id, "task": task, "key": key, "cause": cause, "error": error, "attempts": attempts })
+}
+
+fn wait_for(SignalWait { name, end_time, state }: &SignalWait) -> Value {
+    let state = match state {
+        WaitState::Waiting => "waiting",
+        WaitState::Signalled => "signalled",
+        WaitState::TimedOut => "timed_out",
+        WaitState::Unknown => "unknown",
+    };
+    json!({ "name": name, "end_time_ms": end_time.map(since_1970), "state": state })
+}
+
+/// A signal that a job has not read.
+#[derive(Serialize)]
+struct SignalRecord<'a> {
+    number: u64,
+    name: &'a str,
+    sender: Option<&'a str>,
+    send_time_ms: Option<u64>,
+    /// A list of jobs has none.
+    #[serde(flatten)]
+    body: Option<BodyRecord<'a>>,
+}
+
+impl<'a> From<&'a Signal> for SignalRecord<'a> {
+    fn from(signal: &'a Signal) -> Self {
+        Self {
+            number: signal.number,
+            name: &signal.name,
+            sender: signal.sender.as_deref(),
+            send_time_ms: signal.send_time.map(since_1970),
+            body: (!signal.body.is_empty()).then(|| signal.body.as_slice().into()),
         }
     }
 }
@@ -110,6 +156,10 @@ struct SavedRecord<'a> {
     children: Option<Value>,
     #[serde(skip_serializing_if = "Option::is_none")]
     wait: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    wait_for: Option<Value>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    signals: Vec<SignalRecord<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     checkpoint: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -126,6 +176,8 @@ impl<'a> From<&'a Saved> for SavedRecord<'a> {
                 json!({ "live": live, "done": done, "dead": dead, "removed": removed, "skipped": skipped })
             }),
             wait: saved.wait,
+            wait_for: saved.wait_for.as_ref().map(wait_for),
+            signals: saved.signals.iter().map(SignalRecord::from).collect(),
             checkpoint: text.filter(|text| !text.is_empty()),
             checkpoint_base64: text.is_none().then(|| BASE64_STANDARD.encode(&saved.checkpoint)),
         }
@@ -237,12 +289,16 @@ pub(super) struct QueueRecord<'a> {
     children: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     waiting_parents: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    waiting_for_signals: Option<u64>,
     /// A replica of release 0.2.0 has neither of these.
     #[serde(skip_serializing_if = "Option::is_none")]
     bytes: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     policy: Option<PolicyRecord<'a>>,
-    /// A list of queues has none.
+    /// A list of queues has neither of these.
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    on_failure: &'a [String],
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     annotations: &'a BTreeMap<String, String>,
 }
@@ -261,6 +317,8 @@ impl<'a> From<&'a QueueInfo> for QueueRecord<'a> {
             dead: queue.dead,
             children: Some(queue.children()).filter(|count| *count > 0),
             waiting_parents: Some(queue.waiting_parents()).filter(|count| *count > 0),
+            waiting_for_signals: Some(queue.waiting_for_signals()).filter(|count| *count > 0),
+            on_failure: queue.on_failure(),
             bytes: queue.bytes(),
             policy: queue.policy().map(|policy| PolicyRecord::new(policy, queue.dead_queue())),
             annotations: queue.annotations(),
@@ -289,6 +347,10 @@ struct PolicyRecord<'a> {
     key_window_ms: u128,
     #[serde(skip_serializing_if = "Option::is_none")]
     dead_queue: Option<&'a str>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    exempt_wakes: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    private_results: bool,
 }
 
 #[derive(Serialize)]
@@ -320,6 +382,8 @@ impl<'a> PolicyRecord<'a> {
             max_idle_ms: policy.max_idle.as_millis(),
             key_window_ms: policy.key_window.as_millis(),
             dead_queue,
+            exempt_wakes: policy.exempt_wakes,
+            private_results: policy.private_results,
         }
     }
 }

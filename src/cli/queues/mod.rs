@@ -24,6 +24,7 @@ mod schedule_body;
 mod search;
 mod send;
 mod settings;
+mod signal;
 mod skips;
 mod subscriptions;
 mod tables;
@@ -127,6 +128,9 @@ pub(crate) enum QueuesCommand {
     /// Send a job at fixed times, as cron does
     Schedule(schedule::ScheduleArguments),
 
+    /// Send a signal to a job that waits for it, such as an approval
+    Signal(signal::SignalArguments),
+
     /// Receive a job, for scripts: print its lease and its body
     Receive(leases::ReceiveArguments),
 
@@ -178,6 +182,7 @@ pub(crate) async fn run(command: QueuesCommand) -> io::Result<Exit> {
         QueuesCommand::Purge(arguments) => manage::purge(arguments).await,
         QueuesCommand::Delete(arguments) => manage::delete(arguments).await,
         QueuesCommand::Schedule(arguments) => interruptible(schedule::run(arguments)).await,
+        QueuesCommand::Signal(arguments) => interruptible(signal::run(arguments)).await,
         QueuesCommand::Receive(arguments) => interruptible(leases::receive(arguments)).await,
         QueuesCommand::Ack(arguments) => interruptible(leases::ack(arguments)).await,
         QueuesCommand::Release(arguments) => interruptible(leases::release(arguments)).await,

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use serde::Serialize;
 
 use crate::client::Client;
-use crate::net::proto::{BlockedGroup, ListQueueStatusesRequest, QueueStatus};
+use crate::net::proto::{BlockedGroup, ListQueueStatusesRequest, QueueStatus, Stall};
 
 /// A group that is blocked for less is not worth a note, in milliseconds.
 const BLOCKED_MS: u64 = 60_000;
@@ -21,6 +21,12 @@ pub(super) struct Motion {
     pub(super) at_limit: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     blocked_group: Option<Blocked>,
+    /// Its cause.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    stall: Option<String>,
+    /// The queue's own record has it.
+    #[serde(skip)]
+    waiting_for_signals: u64,
 }
 
 /// The fields are those of `BlockedGroup`.
@@ -47,6 +53,8 @@ pub(super) async fn of_page(
             hindrance,
             at_limit,
             blocked_group,
+            stall,
+            waiting_for_signals,
             ..
         } = status;
         let blocked =
@@ -61,6 +69,8 @@ pub(super) async fn of_page(
                 hindrance,
                 at_limit,
                 blocked_group: blocked_group.map(blocked),
+                stall: stall.map(|Stall { cause, .. }| cause),
+                waiting_for_signals,
             },
         )
     };
@@ -80,11 +90,19 @@ impl Motion {
             ("rate_per_group", _) => "rate per group",
             ("groups", _) => "groups wait",
             ("paused", _) => "paused",
-            _ => "",
+            _ => match self.stall.as_deref() {
+                Some("other_code") => "needs other code",
+                Some("unknown_task") => "unknown task",
+                Some("checkpoint_space" | "children_space") => "needs space",
+                _ => "",
+            },
         };
         let blocked = self.blocked_group.as_ref().filter(|it| it.oldest_ms >= BLOCKED_MS);
         let note = match blocked.filter(|_| matches!(note, "" | "groups wait")) {
             Some(group) => format!("group blocked {}", age(group.oldest_ms)),
+            None if note.is_empty() && self.waiting_for_signals > 0 => {
+                format!("{} on signal or sleep", self.waiting_for_signals)
+            }
             None => note.to_owned(),
         };
         [

@@ -20,11 +20,12 @@ use crate::client::{CallError, Moved, Selection};
     group = ArgGroup::new("target").required(true),
     after_help = "\
 Ready and delayed jobs move. They get new ids and all attempts of their new queue, keep their delays, and no key skips them. Jobs \
-that are leased or dead stay, and so do the parents and children of flows. So does a group while one of its jobs is leased, because it must keep its order. With --back, each job \
+that are leased or dead stay, and so do the parents and children of flows, and jobs that wait for a signal or sleep. So does a group while one of its jobs is leased, because it must keep its order. With --back, each job \
 returns to the queue in which it died: see `ftqueue set --dead-queue`. The command takes no more jobs than waited when it began, so \
 it ends even if they die again.
 
-It needs the permissions `manage` and `work` on NAME, and `push` on each target. A filter also needs `read`. After a failover, more jobs can have moved than it \
+It needs the permissions `manage` and `work` on NAME, and `push` on each target. A filter also needs `read`. Without `work` on the queue of --to, a job \
+loses its checkpoint and its signals there, and starts again. After a failover, more jobs can have moved than it \
 counts. None is lost or doubled.
 
 Examples:
@@ -103,7 +104,12 @@ pub(super) async fn run(
             }
             false => "",
         };
-        tell(&format!("{} stayed: {of_flows}{why}", items(stayed)));
+        let source = caller.client.get_queue(name).await;
+        let of_waits = match source.is_ok_and(|it| it.answer.waiting_for_signals() > 0) {
+            true => "a job stays while it waits for a signal or sleeps\n",
+            false => "",
+        };
+        tell(&format!("{} stayed: {of_flows}{of_waits}{why}", items(stayed)));
         tell(
             "an item also stays behind an earlier one of its group: pause the queue, let its jobs end, and move the whole group",
         );

@@ -163,8 +163,12 @@ fn row(job: &Job, source: Option<&JobSource>) -> Vec<String> {
         ("waits for", job.waits_for().map(|id| format!("item {id}"))),
     ];
     let line = |(name, value): (&str, Option<String>)| Some(format!("{name} {}", value?));
-    let details: Vec<_> =
-        details.into_iter().filter_map(line).chain(flows::children_line(job)).collect();
+    let details: Vec<_> = details
+        .into_iter()
+        .filter_map(line)
+        .chain(flows::children_line(job))
+        .chain(flows::other_lines(job))
+        .collect();
     let body = match job.is_body_lost() {
         true => "(lost)".to_owned(),
         false => set_apart(beginning(&job.body, BODY)),

@@ -39,6 +39,22 @@ pub(super) struct PolicyArguments {
     #[arg(long, value_name = "RATE")]
     rate_per_group: Option<Rate>,
 
+    /// Do not count it against --rate-per-group when a job wakes from a wait for its children or a signal, or from a sleep
+    #[arg(long)]
+    exempt_wakes: bool,
+
+    /// Turn --exempt-wakes off
+    #[arg(long, conflicts_with = "exempt_wakes")]
+    no_exempt_wakes: bool,
+
+    /// Only callers with the permission `read` or `work` here can start children in this queue, and so get their results
+    #[arg(long)]
+    private_results: bool,
+
+    /// Turn --private-results off
+    #[arg(long, conflicts_with = "private_results")]
+    no_private_results: bool,
+
     /// The delay after the first failed attempt, from 1s to 12h; 1s in a new queue. It doubles with each further one
     #[arg(long, value_name = "TIME", value_parser = positive_duration)]
     retry_delay: Option<Duration>,
@@ -91,7 +107,12 @@ impl PolicyArguments {
 
     /// Adds the flags that were given.
     pub(super) fn apply(&self, update: QueueUpdate) -> QueueUpdate {
-        let jitter = (self.retry_jitter || self.no_retry_jitter).then_some(self.retry_jitter);
+        let switch = |on: bool, off: bool| (on || off).then_some(on).into_iter();
+        let update =
+            switch(self.exempt_wakes, self.no_exempt_wakes).fold(update, QueueUpdate::exempt_wakes);
+        let update = switch(self.private_results, self.no_private_results)
+            .fold(update, QueueUpdate::private_results);
+        let jitter = switch(self.retry_jitter, self.no_retry_jitter);
         let update = self.max_items.into_iter().fold(update, QueueUpdate::max_items);
         let update = self.max_bytes.into_iter().fold(update, QueueUpdate::max_bytes);
         let update = self.max_leased.into_iter().fold(update, QueueUpdate::max_leased);
@@ -104,7 +125,7 @@ impl PolicyArguments {
             .fold(update, |update, rate| rate.apply_to_groups(update));
         let update = self.retry_delay.into_iter().fold(update, QueueUpdate::retry_delay);
         let update = self.max_retry_delay.into_iter().fold(update, QueueUpdate::max_retry_delay);
-        let update = jitter.into_iter().fold(update, QueueUpdate::retry_jitter);
+        let update = jitter.fold(update, QueueUpdate::retry_jitter);
         let update = self.keep_keys.into_iter().fold(update, QueueUpdate::keep_keys);
         let update = self.key_window.into_iter().fold(update, QueueUpdate::key_window);
         let dead_queue = self.dead_queue.as_deref().or_else(|| self.no_dead_queue.then_some(""));
@@ -144,6 +165,8 @@ pub(super) fn phrases(queue: &QueueInfo) -> Vec<String> {
         },
         Rate::of(policy).map(|rate| format!("rate {rate}")),
         Rate::of_groups(policy).map(|rate| format!("rate {rate} per group")),
+        policy.exempt_wakes.then(|| "wakes exempt".to_owned()),
+        policy.private_results.then(|| "private results".to_owned()),
         (!are_usual || policy.retry_jitter)
             .then(|| format!("retries after {first} to {longest}{jitter}")),
         (!keep_keys.is_zero()).then(|| format!("keys kept for {}", format_length(keep_keys))),

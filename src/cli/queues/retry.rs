@@ -10,7 +10,7 @@ use super::letters::{self, Places, left_in};
 use super::manage::QueueArguments;
 use super::{flows, interruptible, tell};
 use crate::cli::exit::Exit;
-use crate::client::{CallError, Cause, Change, Filter, ItemState, Selection};
+use crate::client::{CallError, Cause, Change, Filter, FlowAction, ItemState, Selection};
 use crate::model::operation::work::limits::MAX_IDS;
 
 /// The arguments of `retry`.
@@ -25,10 +25,13 @@ those out. With ids or a filter other than --state, it also moves dead letters b
 With --now, jobs that wait for their retry or their due time become ready too. Unless ids or a filter narrow that down, it asks \
 first; a script must pass --yes.
 
+--with-children and --from-start take ids, or --key for the newest job with that key.
+
 Examples:
   ftqueue retry mail --cause failed
   ftqueue retry mail 17 18
   ftqueue retry exports 7 --with-children
+  ftqueue retry orders --key order-17 --from-start
   ftqueue retry hooks --error 'HTTP 503' --since 3h
   ftqueue retry hooks --now --group customer-42")]
 pub(crate) struct RetryArguments {
@@ -44,8 +47,12 @@ pub(crate) struct RetryArguments {
     now: bool,
 
     /// First retry the dead children of these jobs, at any depth and in any queue
-    #[arg(long, requires = "ids", conflicts_with_all = [FILTER, "dry_run", "now"])]
+    #[arg(long, conflicts_with_all = ["dry_run", "now"])]
     with_children: bool,
+
+    /// Remove the children, checkpoints and results of these dead jobs, so that all their steps run again
+    #[arg(long, conflicts_with_all = ["dry_run", "now"])]
+    from_start: bool,
 
     #[command(flatten)]
     consent: ConsentArguments,
@@ -56,7 +63,7 @@ pub(crate) struct RetryArguments {
 /// Runs `retry`.
 pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
     use ItemState::{Dead, Delayed};
-    let RetryArguments { queue, ids, now, with_children, consent, filter } = arguments;
+    let RetryArguments { queue, ids, now, with_children, from_start, consent, filter } = arguments;
     let (change, states) =
         if now { (Change::RetryNow, &[Dead, Delayed][..]) } else { (Change::Retry, &[Dead][..]) };
     if filter.state().is_some_and(|state| !states.contains(&state)) {
@@ -64,8 +71,9 @@ pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
         return Ok(Exit::Usage);
     }
     let (mut bulk, named) = (queue.bulk(change), Selection::from_iter(ids));
-    if with_children {
-        return interruptible(flows::change(&bulk, named.ids())).await;
+    if with_children || from_start {
+        let action = if from_start { FlowAction::Restart } else { FlowAction::Retry };
+        return interruptible(flows::change(&bulk, action, named.ids(), &filter)).await;
     }
     let is_all = matches!(filter.simple(), Some(Simple::All | Simple::State(_)));
     // This changes nothing, so a signal may end the process.
@@ -179,9 +187,12 @@ Rust and Python notice within about 2 seconds. Other workers notice when they ne
 An id can be that of a running or a waiting job. A filter finds running jobs, unless it has --state or --waiting. It asks first; a script \
 must pass --yes. `ftqueue workers` shows which jobs run longest.
 
+--with-children takes ids, or --key for all jobs with that key. It does not ask.
+
 Examples:
   ftqueue cancel reports 17
   ftqueue cancel exports 7 --with-children
+  ftqueue cancel orders --key order-17 --with-children
   ftqueue cancel hooks --group customer-42 --waiting --yes")]
 pub(crate) struct CancelArguments {
     #[command(flatten)]
@@ -196,7 +207,7 @@ pub(crate) struct CancelArguments {
     waiting: bool,
 
     /// Also cancel the children of these jobs, at any depth and in any queue
-    #[arg(long, requires = "ids", conflicts_with_all = [FILTER, "dry_run", "waiting"])]
+    #[arg(long, conflicts_with_all = ["dry_run", "waiting"])]
     with_children: bool,
 
     #[command(flatten)]
@@ -215,7 +226,7 @@ pub(super) async fn cancel(arguments: CancelArguments) -> io::Result<Exit> {
         return Ok(Exit::Usage);
     }
     if with_children {
-        return interruptible(flows::change(&bulk, &ids)).await;
+        return interruptible(flows::change(&bulk, FlowAction::Cancel, &ids, &filter)).await;
     }
     if !ids.is_empty() {
         let named = Selection::from_iter(ids);

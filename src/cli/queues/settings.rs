@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::json::QueueRecord;
 use super::manage::QueueArguments;
-use super::options::{format_length, header};
+use super::options::{format_length, header, short_text};
 use super::policy::{PolicyArguments, phrases};
 use super::{Caller, named, names, tell};
 use crate::cli::exit::Exit;
@@ -42,6 +42,14 @@ pub(crate) struct SetArguments {
     #[command(flatten)]
     policy: PolicyArguments,
 
+    /// Add a job of the task TASK.on_failure for each death of this task's jobs; can be repeated. Our workers set this themselves
+    #[arg(long, value_name = "TASK", value_parser = short_text)]
+    on_failure: Vec<String>,
+
+    /// Turn this task's failure handler off; can be repeated
+    #[arg(long, value_name = "TASK", value_parser = short_text)]
+    no_on_failure: Vec<String>,
+
     /// Add or replace a text for people and programs, such as owner=billing; can be repeated
     #[arg(long = "annotation", value_name = "KEY=VALUE", value_parser = header)]
     annotations: Vec<(String, String)>,
@@ -62,14 +70,22 @@ pub(super) async fn set(arguments: SetArguments) -> io::Result<Exit> {
         lease_of_queue: lease,
         max_attempts,
         policy,
+        on_failure,
+        no_on_failure,
         annotations,
         remove_annotations,
         create,
     } = arguments;
+    if on_failure.iter().any(|task| no_on_failure.contains(task)) {
+        tell("--on-failure and --no-on-failure name the same task");
+        return Ok(Exit::Usage);
+    }
     let caller = queue.caller();
     let update = policy.apply(QueueSettings { paused: None, lease, max_attempts }.into());
     let update = annotations.into_iter().fold(update, |it, (key, value)| it.annotation(key, value));
     let update = remove_annotations.into_iter().fold(update, QueueUpdate::remove_annotation);
+    let update = on_failure.into_iter().fold(update, |it, task| it.on_failure(task, true));
+    let update = no_on_failure.into_iter().fold(update, |it, task| it.on_failure(task, false));
     let set = if create {
         caller.client.update_queue(&queue.name, update).await.map(|set| set.answer)
     } else {
@@ -106,7 +122,7 @@ async fn warn_if_missing(caller: &Caller, dead_queue: &str) {
     }
 }
 
-/// One line, and one more for each annotation.
+/// One line, and one more for each failure handler and annotation.
 fn settings_of(queue: &QueueInfo) -> String {
     let attempts = match queue.max_attempts {
         0 => "attempts without limit".to_owned(),
@@ -117,8 +133,10 @@ fn settings_of(queue: &QueueInfo) -> String {
     let policy: String = phrases(queue).iter().map(|phrase| format!(", {phrase}")).collect();
     let line = |(key, value): (&String, _)| format!("\n  {} = {}", shown_apart(key), shown(value));
     let annotations: String = queue.annotations().iter().map(line).collect();
+    let handler = |task: &String| format!("\n  failure handler for {}", shown_apart(task));
+    let handlers: String = queue.on_failure().iter().map(handler).collect();
     let (name, lease) = (named(&queue.name), format_length(queue.lease));
-    format!("{name}: lease {lease}, {attempts}{policy}{paused}{annotations}")
+    format!("{name}: lease {lease}, {attempts}{policy}{paused}{handlers}{annotations}")
 }
 
 /// The arguments of `pause`.

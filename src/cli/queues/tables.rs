@@ -30,11 +30,11 @@ const CLEAR: &str = "\x1b[H\x1b[2J";
 /// The arguments of `queues`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-`ready` jobs wait for a worker. `leased` jobs are with a worker. `delayed` jobs wait for their time or their next attempt. \
+`ready` jobs wait for a worker. `leased` jobs are with a worker. `delayed` jobs wait for their time, their next attempt, their children or a signal. \
 `dead` jobs expired, were cancelled or failed their last attempt: `ftqueue peek NAME --state dead` shows why, `ftqueue retry NAME` tries them again.
 
 `age` is that of the next ready job. `in/s` and `out/s` count the jobs that were pushed and done, over the last minute. `note` \
-says why ready jobs do not move.
+says why jobs do not move, or how many wait for a signal or sleep.
 
 The table leaves out the internal queues of our libraries, unless PREFIX begins with `ftqueue`.
 

@@ -61,7 +61,6 @@ async fn peek_events_and_move_explain_a_flow() {
 async fn one_command_cancels_a_tree_and_one_retries_it() {
     let (cluster, client) = start().await;
     ok(&cluster, &words("send top wide narrow"));
-    // Many parents at one depth are searched in another way than few.
     branch(&client, "top", "middle", 20).await;
     branch(&client, "top", "middle", 1).await;
     for _ in 0..21 {
@@ -94,30 +93,29 @@ async fn one_command_cancels_a_tree_and_one_retries_it() {
     assert_eq!(all().await, before);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_cancel_reaches_jobs_that_start_after_its_search() {
-    let (_cluster, client) = start().await;
-    client.send_jobs("top", ["{}"]).await.unwrap();
-    let save = Save::new(take(&client, "top").await.lease, 1).allow_siblings().wait(0);
-    client.save(save.children("a", ["idle"]).children("b", ["grows", "spawns"])).await.unwrap();
-    let (grows, spawns) = (take(&client, "b").await, take(&client, "b").await);
-    let mut meanwhile = Some(async {
-        client
-            .commit(Commit::default().ack(grows.lease).siblings("new", ["sibling"]))
-            .await
-            .unwrap();
-        client.save(Save::new(spawns.lease, 1).children("new", ["grandchild"])).await.unwrap();
-    });
-    let between_a_and_b = |counts: ftqueue::FlowChange| {
-        if let Some(calls) = meanwhile.take_if(|_| counts.descendants == 1) {
-            tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(calls));
-        }
-    };
-    let changed = client.cancel_with_children("top", &[1], between_a_and_b).await.unwrap();
+#[tokio::test]
+async fn a_flow_is_cancelled_retried_and_restarted_by_its_key() {
+    let (cluster, client) = start().await;
+    ok(&cluster, &words("send top book --key atlas"));
+    let save = Save::new(take(&client, "top").await.lease, 1).checkpoint("here").progress(0, 3);
+    client.save(save.children("parts", ["1", "2", "3"]).wait(0)).await.unwrap();
+    has(&run(&cluster, &words("retry top 1 --from-start")).2, "only a dead job can start again");
+    assert_eq!(run(&cluster, &words("cancel top --key other --with-children")).0, 1);
+    assert_eq!(run(&cluster, &words("cancel top --key atlas --group g --with-children")).0, 2);
+
+    let cancel = words("cancel top --key atlas --with-children");
+    assert_eq!(ok(&cluster, &cancel), "cancelled 1 item of top and 3 descendants\n");
+    has(&ok(&cluster, &words("peek top")), "0 of 3 children done; 3 are dead");
+    ok(&cluster, &words("retry top --key atlas --with-children"));
+    assert_eq!(counts(&client, "parts").await, [3, 0, 0]);
+    ok(&cluster, &cancel);
     assert_eq!(
-        (changed.descendants, changed.unreached, counts(&client, "new").await),
-        (4, 0, [0, 0, 2])
+        ok(&cluster, &words("retry top --key atlas --from-start")),
+        "retried 1 item of top from the start, and removed 3 descendants\n"
     );
+    assert_eq!(counts(&client, "parts").await, [0, 0, 0]);
+    let again = take(&client, "top").await;
+    assert!(again.saved().is_none_or(|it| it.checkpoint.is_empty()), "{again:?}");
 }
 
 #[tokio::test]

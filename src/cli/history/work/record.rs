@@ -1,6 +1,7 @@
 //! A call of `Queues` as a line: the request and the response as protobuf writes them in JSON.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -71,6 +72,8 @@ struct Request<'a> {
     must_exist: bool,
     #[serde(alias = "toQueue")]
     to_queue: String,
+    #[serde(alias = "onFailure")]
+    on_failure: BTreeMap<String, bool>,
 }
 
 /// A batch of a commit, a schedule or a subscription. A batch for a topic has no queue.
@@ -288,9 +291,8 @@ impl<'a> JsonLine<'a> {
                         "QUEUE_NOT_FOUND" => Told::NoQueue,
                         "QUEUES_FULL" | "ITEMS_FULL" | "REQUEST_REUSED" | "QUEUE_AT_LIMIT"
                         | "SCHEDULES_FULL" | "SUBSCRIPTIONS_FULL" | "TOO_MANY_COPIES"
-                        | "LEASE_LOST" | "ITEM_NOT_FOUND" | "QUEUE_EXISTS" | "ANNOTATIONS_FULL" => {
-                            Told::Refused
-                        }
+                        | "LEASE_LOST" | "ITEM_NOT_FOUND" | "QUEUE_EXISTS" | "ANNOTATIONS_FULL"
+                        | "KEY_AMBIGUOUS" | "JOB_DEAD" | "SIGNALS_FULL" => Told::Refused,
                         _ => {
                             return Err(format!(
                                 "{} is not executed with reason {reason:?}",
@@ -339,9 +341,13 @@ impl<'a> JsonLine<'a> {
             "ListSubscriptions" => {
                 other(queues_of(self.result.iter().flat_map(|it| &it.subscriptions)))
             }
-            "DeleteSchedule" | "Unsubscribe" => other(vec![queue()?]),
+            "DeleteSchedule" | "Unsubscribe" | "SendSignal" | "ChangeFlow" => other(vec![queue()?]),
             "Push" if request.items.iter().any(|it| it.options.are_set()) => other(vec![queue()?]),
-            "SetQueue" if request.policy.has_limits() => with_target(&request.policy.dead_queue)?,
+            "SetQueue"
+                if request.policy.has_limits() || request.on_failure.values().any(|it| *it) =>
+            {
+                with_target(&request.policy.dead_queue)?
+            }
             "MoveItems" | "MoveItemsById" => with_target(&request.to_queue)?,
             "Ack" | "Renew" | "Release" if !ids.is_empty() => other(vec![queue()?]),
             "RemoveItems" if request.key.is_some() => other(vec![queue()?]),

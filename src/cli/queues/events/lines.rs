@@ -127,7 +127,7 @@ fn line(event: &JobEvent, took: Option<u64>) -> String {
             .then(|| "removed by max-age".to_owned()),
         (event.kind == "removed" && event.error == KEEP_DEAD).then(|| "by keep-dead".to_owned()),
         (event.kind == "saved" && event.state == "delayed")
-            .then(|| "waits for its children".to_owned()),
+            .then(|| "waits for its children, a signal or a time".to_owned()),
         (event.kind == "dropped").then(|| "published, but the queue had no room".to_owned()),
         named("to", &event.to_queue).map(|to| format!("{to} as item {}", event.to_id)),
         named("task", &event.task),

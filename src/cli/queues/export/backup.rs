@@ -103,8 +103,9 @@ impl Backup {
         let Some(saved) = item.flow.as_mut().and_then(|flow| flow.saved.as_mut()) else {
             return Ok(());
         };
-        saved.checkpoint =
-            self.queues.whole_item(queue, item.id).and_then(|it| it.flow?.saved?.checkpoint);
+        if let Some(whole) = self.queues.whole_item(queue, item.id).and_then(|it| it.flow?.saved) {
+            *saved = whole;
+        }
         if let Some(stub) = saved.checkpoint.as_ref().and_then(Content::stub)
             && let Some(content) = self.body(stub)?
         {

@@ -31,6 +31,8 @@ pub(super) struct Output {
     lost: u64,
     /// Parents, children, and jobs with checkpoints.
     in_flows: u64,
+    /// Jobs with a wait or signals, and failure handlers.
+    with_signals: u64,
     held: Held,
     /// Whether a replica did not tell the place of a job in a group.
     lacks_places: bool,
@@ -61,8 +63,12 @@ impl Output {
             let has_state =
                 job.saved().is_some_and(|it| it.children.is_some() || !it.checkpoint.is_empty());
             self.in_flows += u64::from(job.is_child() || has_state);
-            let retry_time_ms = (retries && !flows::waits_for_children(&job))
-                .then(|| time.saturating_add(job.time_left.as_millis() as u64));
+            let has_signals =
+                job.saved().is_some_and(|it| it.wait_for.is_some() || !it.signals.is_empty());
+            self.with_signals += u64::from(has_signals || job.failure().is_some());
+            let waits = flows::waits_for_children(&job) || job.signal_wait().is_some();
+            let retry_time_ms =
+                (retries && !waits).then(|| time.saturating_add(job.time_left.as_millis() as u64));
             let line = Line { item: ItemRecord::from(&job), retry_time_ms, replace };
             self.lacks_places |= job.group().is_some() && places.is_empty();
             let key = match places.get(index) {
@@ -116,6 +122,12 @@ impl Output {
             tell(&format!(
                 "warning: an import cannot restore the parent, children or checkpoint of {} of them, and needs --flow-jobs. `ftqueue restore` keeps flows whole",
                 self.in_flows
+            ));
+        }
+        if self.with_signals > 0 {
+            tell(&format!(
+                "warning: an import cannot restore the wait, the signals or the handled failure of {} of them, and needs --flow-jobs",
+                self.with_signals
             ));
         }
         if self.lacks_places {

@@ -50,8 +50,9 @@ pub(super) struct Entry {
     /// Whether a worker has had it.
     pub(super) has_begun: bool,
     pub(super) has_topic: bool,
+    /// Whether it is a child or a failure handler: another job has started it.
     pub(super) is_child: bool,
-    /// Whether it has a checkpoint or children.
+    /// Whether it has a checkpoint, children, a wait or signals.
     has_state: bool,
     is_body_lost: bool,
     retry_time: Option<SystemTime>,
@@ -117,8 +118,9 @@ impl Entry {
             has_begun: attempts.is_some_and(|it| it != "0") || fields.0.contains_key("lease"),
             has_topic: fields.take("topic", text)?.is_some(),
             is_child: fields.take("child", flag)?.unwrap_or_default()
-                | fields.0.remove("parent").is_some(),
-            has_state: ["children", "checkpoint", "checkpoint_base64"]
+                | fields.0.remove("parent").is_some()
+                | fields.0.remove("failure").is_some(),
+            has_state: ["children", "checkpoint", "checkpoint_base64", "wait_for", "signals"]
                 .map(|name| fields.0.remove(name).is_some())
                 .contains(&true),
             is_body_lost: fields.take("body_lost", flag)?.unwrap_or_default(),

@@ -58,7 +58,7 @@ pub(crate) struct ImportArguments {
     #[arg(long)]
     dead: bool,
 
-    /// What to do with jobs that have a parent, children or a checkpoint. An import cannot restore those [default: stop]
+    /// What to do with failure handlers, and with jobs that have a parent, children, a checkpoint, a wait or signals. An import cannot restore those [default: stop]
     #[arg(long, value_name = "HOW")]
     flow_jobs: Option<FlowJobs>,
 
@@ -88,7 +88,7 @@ pub(crate) struct ImportArguments {
 enum FlowJobs {
     /// Skip them
     Skip,
-    /// Skip children. The others run from the top, and start new children
+    /// Skip children and failure handlers. The others run from the top, and start new children
     Rerun,
     /// Import all as ordinary jobs
     Detach,
@@ -230,6 +230,5 @@ impl ImportArguments {
     }
 }
 
-const IN_FLOW: &str =
-    "this job has a parent, children or a checkpoint, which an import cannot restore";
+const IN_FLOW: &str = "this job has a parent, children, a checkpoint, a wait, signals or a failure to handle, which an import cannot restore";
 const LAST_BATCH: &str = "one more batch may have been imported";

@@ -27,6 +27,9 @@ fn a_queue_with_options_is_left_out_and_others_are_not() {
     for reason in [
         ["Push", r#""queue":"Q","items":[{"delay":"5s","body":"YQ=="}]"#, r#""ids":["9"]"#],
         ["Push", r#""queue":"Q","items":[{"key":"k"}]"#, r#""ids":["0"]"#],
+        ["SendSignal", r#""queue":"Q","id":"1","name":"go""#, r#""id":"1","endedWait":true"#],
+        ["ChangeFlow", r#""queue":"Q","key":"k","action":"ACTION_CANCEL""#, r#""jobs":"1""#],
+        ["SetQueue", r#""queue":"Q","onFailure":{"ship":true}"#, r#""queue":{"name":"Q"}"#],
         ["SetQueue", r#""queue":"Q","policy":{"maxPerHour":1}"#, r#""queue":{"name":"Q"}"#],
         ["SetQueue", r#""queue":"Q","policy":{"rate":{"count":1}}"#, r#""queue":{"name":"Q"}"#],
         ["ListQueues", "", r#""queues":[{"name":"Q","policy":{"keepDead":"1s"}}]"#],
