@@ -58,7 +58,8 @@ def test_a_job_shows_its_progress_and_its_story_folds_its_saves(alone, page, loo
     alone.call("Save", lease=lease, version=3, children=[{"queue": "rows", "items": [item("x")]}], wait=0)
     alone.call("Ack", leases=alone.receive("rows"))
     press(page, "Reload")
-    story = ["pushed", "attempt 1: saved, to wait for its children (2 earlier saves)", "woken: enough children have ended"]
+    saved = "attempt 1: saved, to wait for children, a signal or a time (2 earlier saves)"
+    story = ["pushed", saved, "woken: its wait has ended"]
     expect(page.locator("#story td:nth-child(2)")).to_have_text(story)
     look("job-progress")
 
@@ -149,11 +150,8 @@ def test_a_failure_deep_in_a_flow_is_shown_and_retried_from_below(alone, page, l
     look("child")
     page.locator("#parent .name").last.click()
 
-    changed = []
-    page.on("request", lambda request: request.url.endswith("ChangeItems") and changed.append(request.post_data_json["queue"]))
     agree(page, "Retry the flow…", "Retry")
     expect(page.locator("#notice")).to_have_text("Retried 3 jobs.")
-    assert changed == [HTML, "chapters", "books"]
     expect(page.locator("h1")).to_have_text("Job 1 waits for 1 of 2 children")
 
 
@@ -163,11 +161,11 @@ def test_cancelling_wakes_no_parent_and_catches_a_late_sibling(alone, page):
     running = alone.receive("pages")
 
     def add_sibling(route):
-        if running and route.request.post_data_json["queue"] == "pages":
+        if running:
             alone.call("Commit", acks=[running.pop()], pushes=[{"queue": "notes", "items": [item("x")], "siblings": True}])
         route.continue_()
 
-    page.route("**/ChangeItems", add_sibling)
+    page.route("**/ChangeFlow", add_sibling)
     page.goto(alone.url("#/queues/books?id=1"))
     agree(page, "Cancel the flow…", "Cancel it")
     expect(page.locator("#notice")).to_have_text("Cancelled 9 jobs.")
@@ -203,5 +201,52 @@ def test_a_flow_says_what_the_caller_cannot_see_or_change(start, page, look, tmp
     # The cancel woke the root of the flow, which comes before the children in its queue.
     alone.bury("salaries", 2, "no")
     agree(page, "Retry the flow…", "Retry")
-    expect(page.locator("dialog .error")).to_contain_text("Retried 2 jobs, but not 1 child.")
-    assert (alone.counts("books"), alone.counts("pages")) == ({"dead": 1}, {"ready": 2})
+    expect(page.locator("dialog .error")).to_contain_text("Retried 3 jobs, but not 1 child.")
+    assert (alone.counts("books"), alone.counts("pages")) == ({"delayed": 1}, {"ready": 2})
+
+
+@pytest.mark.provokes("status of 401")
+def test_a_job_shows_its_wait_and_gets_a_signal(start, page, look, tmp_path, pytestconfig):
+    rights = {"ops": "admin = true", "ann": 'read = ["orders"]\nsignal = ["orders"]', "bob": 'read = ["*"]\nmanage = ["*"]'}
+    callers, tokens = make_callers(pytestconfig.option.binary, tmp_path, rights)
+    alone = start(replicas=1, flags=["--callers", callers], token=tokens["ops"])
+    alone.push("orders", "waits", "sleeps")
+    for lease, name in zip(alone.receive("orders", 2), [HTML, ""], strict=True):
+        alone.call("Save", lease=lease, version=1, waitFor={"name": name, "timeout": "86400s"})
+    alone.call("SendSignal", queue="orders", id=1, name="<b>note</b>", text=HTML)
+
+    page.goto(alone.url("#/queues/orders"))
+    sign_in(page, tokens["bob"])
+    expect(page.locator("#items td:nth-child(2)")).to_have_text([f"waits for the signal {HTML}", "sleeps"])
+    expect(page.locator(".verdict")).to_have_attribute("data-level", "ok")
+    page.locator("#items .name").first.click()
+    expect(page.locator("h1")).to_have_text(f"Job 1 waits for the signal {HTML}")
+    expect(page.locator(".verdict button")).to_have_text(["Cancel…", "Remove…", "Reload"])
+
+    page.evaluate("sessionStorage.clear()")
+    page.reload()
+    sign_in(page, tokens["ann"])
+    expect(page.locator("#signals td:not(:last-child)")).to_have_text(["<b>note</b>", HTML, "ops"])
+    look("signal")
+    press(page, "Send a signal…")
+    page.get_by_label("Value").fill("true")
+    look("send-signal")
+    press(page.locator("dialog"), "Send")
+    expect(page.locator("#notice")).to_have_text("The signal has ended the wait of job 1.")
+    expect(page.locator("h1")).to_have_text("Job 1 is ready")
+    last = alone.call("GetItem", queue="orders", id=1)["item"]["saved"]["signals"][-1]
+    assert (last["name"], base64.b64decode(last["body"]), last["sender"]) == (HTML, b"true", "ann")
+
+
+def test_a_stalled_job_and_a_failure_handler_are_explained(alone, page, look):
+    alone.call("SetQueue", queue="orders", onFailure={"ship": True})
+    alone.push("orders", "stalls", "dies", headers={"task": "ship"})
+    error = "waits for a worker with other code: step 'pay' is new"
+    alone.call("Release", leases=alone.receive("orders"), untried=True, delay="3600s", error=error)
+    page.goto(alone.url("#/queues/orders"))
+    expect(page.locator("h1")).to_have_text("Jobs of orders wait for a worker with other code")
+    look("stall")
+    alone.bury("orders", 1, HTML)
+    page.goto(alone.url("#/queues/orders?id=3"))
+    expect(page.locator("#failure dd")).to_have_text(["job 2 of orders", "ship", "failed", "1"])
+    expect(page.locator("#failure pre")).to_have_text(HTML)

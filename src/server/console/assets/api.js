@@ -76,7 +76,7 @@ export function call(method, message) {
 
 /**
  * The pages of a list. Each is asked for when it is needed.
- * @template {"FindItems" | "ListQueues"} Name
+ * @template {"ChangeFlow" | "FindItems" | "ListQueues"} Name
  * @param {Name} method
  * @param {object} message
  */

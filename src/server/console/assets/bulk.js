@@ -6,7 +6,7 @@ import { h } from "./dom.js";
 import { filterFacts, itemFilter } from "./filter.js";
 import { count, counted } from "./format.js";
 import { button, facts } from "./parts.js";
-import { childrenOf, waitsForChildren } from "./progress.js";
+import { childrenOf, isHeld } from "./progress.js";
 import { line } from "./text.js";
 
 /** @typedef {import("./filter.js").Filter} Filter */
@@ -32,7 +32,7 @@ import { line } from "./text.js";
  */
 
 /** The most ids that ChangeItems takes. */
-export const STEP = 1000;
+const STEP = 1000;
 
 /** @type {Record<"retry" | "sendBack" | "runNow" | "cancel" | "remove", Change>} */
 export const CHANGES = {
@@ -103,7 +103,7 @@ async function collect(queue, filter, progress) {
   const waiting = new Set();
   let parents = 0;
   for await (const { items = [] } of pages("FindItems", { queue, filter: { ...filter, hasChildren: true }, pageSize: STEP })) {
-    for (const { id } of items.filter(waitsForChildren)) waiting.add(id);
+    for (const { id } of items.filter(isHeld)) waiting.add(id);
     parents += items.filter((item) => childrenOf(item).stored > 0).length;
     if (progress.stopped()) break;
   }

@@ -42,7 +42,7 @@ export async function listHolders() {
 }
 
 /** A flow can reach into queues that are closed to the caller, or that were just deleted. @param {unknown} error */
-export function unlessOutOfReach(error) {
+function unlessOutOfReach(error) {
   if (!hasReason(error, "RIGHT_MISSING", "QUEUE_NOT_FOUND")) throw error;
   return undefined;
 }

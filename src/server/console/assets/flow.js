@@ -44,12 +44,12 @@ export async function loadFlow(queue, item, redraw) {
  * @returns {import("./parts.js").Finding | undefined}
  */
 export function flowFinding(item, { tree }) {
-  const { live, dead, removed, skipped, all } = childrenOf(item);
+  const { live, dead, removed, all } = childrenOf(item);
   if (waitsForChildren(item)) {
     const hindered = tree.readyIn().filter(({ hindrance }) => HINDRANCES.has(hindrance));
     const wait = Number(item.saved?.wait);
     return {
-      level: dead + removed + skipped > 0 || hindered.some(({ hindrance }) => STALLS.includes(hindrance)) ? "warning" : "note",
+      level: dead + removed > 0 || hindered.some(({ hindrance }) => STALLS.includes(hindrance)) ? "warning" : "note",
       headline: `Job ${item.id} ${waitText(item)}`,
       advice: [
         hindered.map(({ name, hindrance }) => ["Its flow waits in ", queueLink(name), `, which ${HINDRANCES.get(hindrance)}. `]),
@@ -59,7 +59,7 @@ export function flowFinding(item, { tree }) {
       ],
     };
   }
-  if (stateOf(item) !== "dead" || live + dead + removed + skipped === 0) return undefined;
+  if (stateOf(item) !== "dead" || live + dead + removed === 0) return undefined;
   const cancelled = item.lastError === "cancelled";
   const also = dead > 0 && `; ${count(dead)} of ${children(all)} ${dead === 1 ? "is" : "are"} dead`;
   return {
@@ -74,9 +74,8 @@ export function flowFinding(item, { tree }) {
 
 /** What no retry brings back. @param {Item} item */
 export function lostText(item) {
-  const { removed, skipped } = childrenOf(item);
-  const lost = [removed > 0 && children(removed, "removed"), skipped > 0 && children(skipped, "skipped")].filter(Boolean);
-  return lost.length > 0 && ` ${lost.join(" and ")} cannot be retried. If the job needs all its children, send it again.`;
+  const { removed } = childrenOf(item);
+  return removed > 0 && ` ${children(removed, "removed")} cannot be retried. If the job needs all its children, send it again.`;
 }
 
 /**

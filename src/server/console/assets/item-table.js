@@ -8,7 +8,7 @@ import { h } from "./dom.js";
 import { ALL_FIELDS, changed, filterForm, isFiltered, itemFilter, patternText, stateIn, taskLink } from "./filter.js";
 import { count, relative, seconds, span } from "./format.js";
 import { button, empty, entered, figure, itemLink, none, reload, table } from "./parts.js";
-import { progress, waitsForChildren, waitText } from "./progress.js";
+import { isHeld, progress, signalText, signalWait, waitsForChildren, waitText } from "./progress.js";
 import { link } from "./route.js";
 import { line } from "./text.js";
 
@@ -84,7 +84,7 @@ export function itemSection(queue, route, items) {
     return {
       states: state ? [state] : STATES.filter((one) => (isAll ? those(one).length : queue[one]) > 0),
       letters: rows.some((item) => item.source),
-      timed: isAll ? !those("delayed").every(waitsForChildren) : queue.delayed > queue.waiting_parents,
+      timed: isAll ? !those("delayed").every(isHeld) : queue.delayed > queue.waiting_parents,
     };
   };
   /** @type {(page: ItemPage, time: number) => import("./dom.js").Content} */
@@ -136,6 +136,8 @@ export function itemSection(queue, route, items) {
  */
 export function stateText(queue, item) {
   if (waitsForChildren(item)) return h("span.waits", {}, waitText(item));
+  const wait = signalWait(item);
+  if (wait) return h("span.waits", {}, signalText(wait));
   const left = stateOf(item) === "delayed" && item.timeLeft;
   return [
     h("span", { class: stateOf(item) === "dead" && "critical" }, stateOf(item)),
@@ -153,7 +155,7 @@ export function itemTable({ name: queue, may }, items, now) {
   /** @param {Item} item */
   const action = (item) =>
     stateOf(item) === "delayed"
-      ? !waitsForChildren(item) && button("Run now", () => runNow(queue, item.id))
+      ? !isHeld(item) && button("Run now", () => runNow(queue, item.id))
       : stateOf(item) === "leased" && button("Cancel…", () => cancelItem(queue, item));
   /**
    * A column that is left out if no item has a value for it.

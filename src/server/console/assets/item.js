@@ -11,8 +11,9 @@ import { count, counted, moment, relative, seconds, span } from "./format.js";
 import { itemSearch } from "./item-table.js";
 import { reach } from "./journal.js";
 import { button, empty, facts, itemLink, note, queueLink, reload, section, verdict } from "./parts.js";
-import { childrenOf, reportedProgress, waitsForChildren } from "./progress.js";
+import { childrenOf, isHeld, reportedProgress } from "./progress.js";
 import { link } from "./route.js";
+import { sendSignal, signalFinding, signalSection } from "./signals.js";
 import { eventTime, isTooOld, loadStory, storySection, wasStored, whither } from "./story.js";
 import { block, line } from "./text.js";
 
@@ -113,6 +114,17 @@ function origin({ queue, id, attempts = 0 }) {
   return [queueLink(queue), " as job ", itemLink(queue, id), `, after ${counted(attempts, "attempt")}`];
 }
 
+/** What a failure handler's job is for. @param {Queues.Failure} failure */
+function failureSection({ queue = "", id = "", task, cause = "", attempts, error }) {
+  const list = facts([
+    ["Dead job", ["job ", itemLink(queue, id), " of ", queueLink(queue)]],
+    ["Task", task && line(task)],
+    ["Cause", cause.replace("CAUSE_", "").toLowerCase()],
+    ["Attempts", count(attempts ?? 0)],
+  ]);
+  return section("failure", ["Failure ", note("that this job handles")], undefined, list, error && block(error));
+}
+
 /** @param {Record<string, string>} headers */
 function headerSection(headers) {
   const sorted = Object.entries(headers).toSorted(([one], [other]) => one.localeCompare(other));
@@ -184,7 +196,7 @@ function actions(queue, item, { tree }) {
     ],
     state === "dead" && button(`Retry${alone}`, () => retryItem(queue, item.id)),
     state === "ready" && item.source && button("Retry", () => retryLetter(queue, item.id)),
-    state === "delayed" && !waitsForChildren(item) && button("Run now", () => runNow(queue, item.id)),
+    state === "delayed" && !isHeld(item) && button("Run now", () => runNow(queue, item.id)),
     state !== "dead" && button(`Cancel${alone}…`, () => cancelItem(queue, item)),
     button("Remove…", () => removeItem(queue, item)),
   ];
@@ -200,9 +212,12 @@ function actions(queue, item, { tree }) {
 function itemView(queue, item, flow, story, now) {
   /** @param {string | undefined} time */
   const when = (time) => time && [moment(Date.parse(time), now), h("span.soft", {}, `, ${relative(Date.parse(time), now)}`)];
-  const buttons = h("div.buttons", {}, queue.may.manage && actions(queue.name, item, flow), reload(now));
+  const signal = queue.may.signal && stateOf(item) !== "dead" && button("Send a signal…", () => sendSignal(queue.name, item));
+  const buttons = h("div.buttons", {}, signal, queue.may.manage && actions(queue.name, item, flow), reload(now));
   return [
-    verdict(flowFinding(item, flow) ?? finding(queue.name, item), ancestry(item, flow), buttons),
+    verdict(signalFinding(item, now) ?? flowFinding(item, flow) ?? finding(queue.name, item), ancestry(item, flow), buttons),
+    signalSection(item, now),
+    item.failure && failureSection(item.failure),
     item.lastError && section("error", "Last error", undefined, block(item.lastError)),
     item.saved?.progress &&
       section("progress", ["Progress ", note("as the job last reported it")], undefined, reportedProgress(item)),

@@ -1,8 +1,9 @@
-// What a job has saved, in words and as a bar: its progress, and the counts of its children.
+// What a job has saved, in words and as a bar: its progress, the counts of its children, and what it waits for.
 
 import { stateOf } from "./api.js";
 import { h } from "./dom.js";
 import { count } from "./format.js";
+import { line } from "./text.js";
 
 /** The counts of a job's children. `stored` are those that a search can find. @param {Item | undefined} item */
 export function childrenOf(item) {
@@ -16,6 +17,22 @@ export function childrenOf(item) {
 /** Whether only its children can end a job's delay. @param {Item} item */
 export function waitsForChildren(item) {
   return stateOf(item) === "delayed" && childrenOf(item).live > Number(item.saved?.wait ?? Number.POSITIVE_INFINITY);
+}
+
+/** The wait for a signal, or the sleep, that a job is in. @param {Item} item */
+export function signalWait(item) {
+  const wait = item.saved?.waitFor;
+  return stateOf(item) === "delayed" && wait?.state === "STATE_WAITING" ? wait : undefined;
+}
+
+/** Whether a delayed job cannot be run now. One that sleeps can. @param {Item} item */
+export function isHeld(item) {
+  return waitsForChildren(item) || Boolean(signalWait(item)?.name);
+}
+
+/** @param {Queues.SignalWait} wait */
+export function signalText({ name }) {
+  return name ? ["waits for the signal ", line(name, 40)] : "sleeps";
 }
 
 /** Such as "1 child" or "2 dead children". @param {number} amount */
@@ -56,9 +73,9 @@ export function reportedProgress({ saved }) {
 
 /** One bar for a row. A waiting parent reports nothing, so its children say more than its last report. @param {Item} item */
 export function progress(item) {
-  const { live, done, stored, all } = childrenOf(item);
+  const { live, done, skipped, stored, all } = childrenOf(item);
   if (stored === 0 && item.saved?.progress) return reportedProgress(item);
   // A parent that wakes before all have ended starts more. A bar of those so far would always be nearly full.
   if (all > 0 && Number(item.saved?.wait) > 0) return reportedProgress(item) ?? bar(done, 0, 0, `${count(done)} done so far`);
-  return all > 0 && bar(done, all - live - done, all, `${count(done)} of ${count(all)} done`);
+  return all > 0 && bar(done + skipped, all - live - done - skipped, all, `${count(done)} of ${count(all)} done`);
 }

@@ -14,6 +14,10 @@ import { line } from "./text.js";
 const FAILING = 0.2;
 /** A blocked group, or a limit that lets the queue grow, is worth a warning once items wait this long. */
 const LATE_MS = 60_000;
+const STALLS = new Map([
+  ["other_code", "needs other code"],
+  ["unknown_task", "unknown task"],
+]);
 
 /** Such as "3 items wait". @param {QueueRow} queue */
 function waiting(queue) {
@@ -146,6 +150,20 @@ function blockedGroup({ name, blocked_group: blocked, may }) {
   };
 }
 
+/** @param {QueueRow} queue @returns {QueueFinding | undefined} */
+function stalled({ name, stall, may }) {
+  if (!stall) return undefined;
+  const id = String(stall.item_id);
+  return {
+    tag: STALLS.get(stall.cause) ?? "needs space",
+    // Parents take turns in any large backlog of flows.
+    level: stall.cause === "children_space" ? "note" : "warning",
+    headline: ["Jobs of ", line(name), ` wait for ${stall.waits_for}`],
+    advice: [stall.advice, " See the error of job ", may.read ? itemLink(name, id) : id, "."],
+    chart: "rates",
+  };
+}
+
 /** The gravest first. @param {QueueRow} queue @returns {QueueFinding[]} */
 export function queueFindings(queue) {
   const name = line(queue.name);
@@ -179,6 +197,7 @@ export function queueFindings(queue) {
         chart: "rates",
       },
     hindrance(queue),
+    stalled(queue),
     blockedGroup(queue),
     queue.dead > 0 && {
       tag: "",
@@ -203,8 +222,13 @@ export function gravestFirst(findings) {
 /** What to say of a queue without findings. @param {QueueRow} queue @returns {Finding} */
 export function queueIsWell(queue) {
   const busy = queue.ready + queue.leased > 0 || queue.in_per_second + queue.out_per_second > 0;
-  const [parents, timed] = [queue.waiting_parents, queue.delayed - queue.waiting_parents];
-  const held = [parents > 0 && counted(parents, "waiting flow"), timed > 0 && counted(timed, "delayed job")];
+  const { waiting_parents: parents, waiting_for_signals: asleep } = queue;
+  const timed = queue.delayed - parents - asleep;
+  const held = [
+    parents > 0 && counted(parents, "waiting flow"),
+    asleep > 0 && `${counted(asleep, "job")} asleep or waiting for a signal`,
+    timed > 0 && counted(timed, "delayed job"),
+  ];
   const idle = queue.delayed > 0 ? ` has ${held.filter(Boolean).join(" and ")}` : " is empty";
   const workers = queue.workers > 0 && ` It has ${counted(queue.workers, "worker")}.`;
   return { level: "ok", headline: [line(queue.name), busy ? " keeps up" : idle], advice: [flow(queue), workers], chart: "rates" };

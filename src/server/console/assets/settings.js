@@ -45,7 +45,7 @@ function periodLimit(rate) {
 }
 
 /** @param {Settings} settings */
-function settingList({ leaseDuration, maxAttempts, policy = {} }) {
+function settingList({ leaseDuration, maxAttempts, policy = {}, onFailure = [] }) {
   /** @type {(amount: number | string | undefined, format: (amount: number) => string, off?: string) => import("./dom.js").Content} */
   const unlessZero = (amount, format, off = "no limit") =>
     Number(amount ?? 0) > 0 ? format(Number(amount)) : h("span.soft", {}, off);
@@ -60,10 +60,13 @@ function settingList({ leaseDuration, maxAttempts, policy = {} }) {
     ["Concurrency per group", unlessZero(policy.maxLeasedPerGroup, count)],
     ["Rate limit", policy.rate ? periodLimit(policy.rate) : unlessZero(policy.maxPerHour, rateLimit)],
     ["Rate limit per group", policy.ratePerGroup ? periodLimit(policy.ratePerGroup) : h("span.soft", {}, "no limit")],
+    ["Wakes", policy.exemptWakes && "exempt from the rate limit per group"],
     seconds(policy.keyWindow) > 0
       ? ["Key window", `${exactSpan(seconds(policy.keyWindow))} from the push`]
       : ["Keys are kept", unlessZero(seconds(policy.keepKeys), exactSpan, "while the job waits")],
     ["Dead-letter queue", policy.deadQueue ? queueLink(policy.deadQueue) : h("span.soft", {}, "none")],
+    ["Failure handlers", onFailure.length > 0 && line(onFailure.join(", "), ANNOTATION)],
+    ["Results", policy.privateResults && "private"],
     ["Dead jobs are kept", unlessZero(seconds(policy.keepDead), exactSpan, "until they are removed")],
     ["Any job is removed after", unlessZero(seconds(policy.maxAge), exactSpan)],
     ["Deleted if idle for", unlessZero(seconds(policy.maxIdle), exactSpan)],

@@ -20,7 +20,7 @@ const WORDS = new Map([
   ["skipped", "a push with its key was skipped"],
   ["handed_out", "delivered"],
   ["released", "given back untried"],
-  ["woken", "woken: enough children have ended"],
+  ["woken", "woken: its wait has ended"],
   ["replaced", "replaced by a later push"],
   ["dropped", "dropped: published, but the queue had no room"],
 ]);
@@ -66,7 +66,7 @@ export function outcome(event) {
   if (isTooOld(event)) return h("span.warning", {}, "removed because of its age");
   if (event.kind === "moved") return h("span", {}, whither(event));
   const { kind, state } = event;
-  if (kind === "saved" && state !== "leased") return h("span", {}, "saved, to wait for its children");
+  if (kind === "saved" && state !== "leased") return h("span", {}, "saved, to wait for children, a signal or a time");
   const words = kind === "pushed" && state === "delayed" ? "pushed with a delay" : (WORDS.get(kind) ?? kind);
   return h("span", { class: TONES.get(kind) }, words);
 }
