@@ -2,8 +2,8 @@
 
 from bench import QUEUE, only
 
-WITH_TASKS = ("python", "supervisor", "typescript", "go")
-ALL = WITH_TASKS
+WITH_TASKS = ("python", "supervisor", "typescript", "go", "rust")
+ALL = (*WITH_TASKS, "shell")
 
 
 def receive(bench, wait):

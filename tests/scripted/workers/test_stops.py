@@ -92,7 +92,6 @@ def test_the_shutdown_timeout_stops_only_the_jobs_that_outlast_it(bench):
     assert "shutdown timeout" in bench.log()
 
 
-@only("python", "supervisor", "typescript", "go")
 def test_a_removed_job_stops_before_its_next_renewal(bench):
     bench.set(lease=3600)
     removed, other = bench.send("hold", 2)
