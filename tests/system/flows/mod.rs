@@ -4,11 +4,8 @@ mod commands;
 mod deploys;
 mod library;
 mod shell;
-<<<<<<< HEAD
 mod signals;
-=======
 mod waits;
->>>>>>> aaf5f0dd (cli: send signals, restart flows, and show waits and failure handlers)
 
 use std::future::pending;
 use std::time::Duration;
