@@ -61,3 +61,27 @@ def test_a_backlog_of_parents_drains_early_flows_first_and_leaves_room(caplog):
         work_until(app, is_over, raise_errors=True)
     assert "no child fits into" in caplog.text
     assert sorted(set(ran)) == sorted(ran) and len(ran) == 900 and finished[0] < 300
+
+
+def test_jobs_whose_checkpoints_have_filled_the_disk_can_finish(caplog):
+    caplog.set_level(logging.INFO, "ftqueue")
+    app, finished = ftqueue.App(), set()
+
+    @app.task
+    async def task(job):
+        await job.step_async("long", str, "x" * 60_000)
+        if not was_full:
+            raise ftqueue.Snooze(3600)
+        await job.step_async("short", int)
+        finished.add(job.id)
+
+    def is_over():
+        nonlocal was_full
+        if was_full := was_full or "no space for a checkpoint" in caplog.text:
+            client.change_items("default", "retry_now", ftqueue.Filter(state="delayed"))
+        return len(finished) == 400
+
+    was_full = False
+    with replica(FTQUEUE_MEMORY="256MiB", FTQUEUE_DISK_QUOTA="24MiB") as client:
+        task.send_many([{}] * 400)
+        work_until(app, is_over, raise_errors=True, concurrency=50)
