@@ -88,6 +88,7 @@ fn too_large() -> Failure {
         cause: FailureCause::Replica,
         code: Code::InvalidArgument,
         reason: TOO_LARGE.to_owned(),
+        metadata: [("http_status".to_owned(), "413".to_owned())].into(),
         ..Failure::not_connected(message)
     }
 }

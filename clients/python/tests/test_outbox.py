@@ -14,7 +14,7 @@ from support import until
 
 import ftqueue
 from ftqueue._outbox.table import Table
-from ftqueue._plain import pb
+from ftqueue._plain import failure, pb
 from ftqueue.sqlalchemy import Outbox
 from ftqueue.testing import redirect_apps
 
@@ -174,6 +174,17 @@ def test_a_stored_batch_keeps_its_name_while_it_is_forbidden_or_the_cluster_is_d
     assert numbers(client, "other") == [4]
     relay(db)
     assert numbers(client) == [1, 2, 3] and not left(db)
+
+
+@pytest.mark.parametrize("sent", [[1], [1, 2]])
+def test_a_stored_batch_keeps_its_name_while_a_proxy_refuses_its_size(db, client, sent):
+    send(db, sent)
+    die_before_the_delete(db)
+    refusal = failure._of_proxy("proxy:443", 413, "HTTP 413")
+    with mock.patch.object(type(client._session), "call_once", side_effect=refusal), pytest.raises(type(refusal)):
+        relay(db)
+    relay(db)
+    assert numbers(client) == sent and not left(db)
 
 
 def test_a_relay_outlasts_any_error_of_a_driver(ftqueue_fake, caplog):

@@ -44,7 +44,10 @@ pub(super) async fn send(client: &Client, claim: &Claim, rows: Vec<Row>) -> Sent
         }
         Err(error) => error,
     };
-    let (why, is_invalid) = (error.to_string(), error.code() == "INVALID_ARGUMENT");
+    // A proxy's refusal says nothing of the rows: another route may have stored them.
+    let is_invalid =
+        error.code() == "INVALID_ARGUMENT" && !error.metadata().contains_key("http_status");
+    let why = error.to_string();
     if error.reason() == "REQUEST_REUSED" || (is_invalid && rows.len() == 1) {
         sent(Change::SetDead(rows.iter().map(|row| row.id).collect(), why), None)
     } else if is_invalid || matches!(error.outcome(), Outcome::Executed { .. }) {

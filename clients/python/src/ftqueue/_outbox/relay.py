@@ -146,7 +146,8 @@ class Relay:
             pace.limit, pace.pause = min(2 * pace.limit, convert.MAX_ITEMS), 0
 
     def _failed(self, rows: list[Row], pace: _Pace, error: Error) -> None:
-        first, is_invalid = rows[0], isinstance(error, InvalidRequest)
+        # A proxy's refusal says nothing of the rows: another route may have stored them.
+        first, is_invalid = rows[0], isinstance(error, InvalidRequest) and "http_status" not in error.metadata
         if error.reason == "REQUEST_REUSED" or (is_invalid and len(rows) == 1):
             self._set_dead(rows, str(error))
             return
