@@ -4,6 +4,7 @@ import json
 import operator
 import time
 import uuid
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from decimal import Decimal
 from pathlib import Path
@@ -62,6 +63,34 @@ def test_the_order_of_sets_and_keys_and_a_new_field_kill_no_flow(ftqueue_fake, a
         edit_checkpoint(ftqueue_fake, lambda whole: (whole.pop("code"), whole["log"][0].pop("fields")))
     ftqueue_fake.run(app)
     assert parent.result(id) == list(range(6))
+
+
+class Line(pydantic.BaseModel):
+    sku: str
+    id: uuid.UUID = pydantic.Field(default_factory=uuid.uuid4, alias="lineId")
+
+
+@dataclass
+class Parcel:
+    lines: dict[str, list[Line]] = field(default_factory=dict)
+    token: uuid.UUID = field(default_factory=uuid.uuid4)
+
+
+@pytest.mark.parametrize(("later", "state"), [("desk", "gone"), ("pen", "dead")])
+def test_a_default_that_differs_in_each_run_kills_no_flow(ftqueue_fake, app, later, state):
+    @app.task
+    def child(job, parcel: Parcel):
+        pass
+
+    @app.task
+    def parent(job):
+        # As when a job from before a deploy lacks the field, and each run reads its arguments again.
+        line = Line(sku=later if job.item.saved else "desk")
+        job.spawn("parts", [child.child(Parcel({"home": [line]}))])
+
+    id = parent.send()
+    ftqueue_fake.run(app, raise_errors=False)
+    assert parent.status(id).state == state
 
 
 def test_a_real_difference_is_named_and_the_hashes_are_bounded():

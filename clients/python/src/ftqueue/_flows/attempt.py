@@ -34,7 +34,7 @@ def check_queues(task: Task[Any], job: Job, batch: Batch) -> None:
     A nested batch is more than its task: it can start any job in its own queue.
     """
     allowed = {(job.item.source or job.item).queue, *task._batch_queues}
-    for queue, name, item in batch.children:
+    for queue, name, item, _ in batch.children:
         known = None if BATCH in item.headers else task._app.tasks.get(name)
         if queue not in allowed and not (known and known.queue == queue):
             advice = f"add that queue to the batch_queues of {task.name}"

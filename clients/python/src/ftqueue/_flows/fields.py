@@ -1,16 +1,21 @@
 """A canonical form of a spawn's input: one short hash for each path of fields, such as `order.lines[].price`.
 
 The order of keys and of the members of arrays does not count: JSON cannot tell which arrays were sets. A path that only
-one of two runs has is a new or a removed field, and does not count either.
+one of two runs has is a new or a removed field, and does not count either. Nor does a field that was left
+to its default, which can be a new UUID in each run.
 """
 
 import base64
 import contextlib
+import dataclasses
 import hashlib
 import json
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Container, Iterator, Mapping
 from typing import Any
+
+from .._json.hints import ATOMS, is_model
+from .._json.unset import fields_of
 
 # Further paths are not checked.
 _MOST = 24
@@ -28,9 +33,9 @@ class Fields:
         self._hashes = dict(zip(parts[::2], parts[1::2], strict=False))
         self._paths: dict[bytes, str] = {}
 
-    def add(self, task: str, body: bytes | str) -> None:
-        """The next child."""
-        for path, leaves in (("its task", [task]), *_leaves(json.loads(body))):
+    def add(self, task: str, body: bytes | str, ignored: Container[str] = ()) -> None:
+        """The next child, without the paths that `defaulted` has given."""
+        for path, leaves in (("its task", [task]), *_leaves(json.loads(body), ignored)):
             key = _hash(ascii(path).encode())
             if key in self._hashes or len(self._hashes) < _MOST:
                 self._paths[key] = path
@@ -46,12 +51,35 @@ class Fields:
         return base64.b64encode(b"".join(key + each for key, each in self._hashes.items())).decode()
 
 
-def _leaves(arguments: Any) -> Iterator[tuple[str, list[Any]]]:
+def defaulted(value: Any, path: str = "") -> Iterator[str]:
+    """The paths of the fields whose values their classes have chosen."""
+    kind: Any = type(value)
+    if kind in ATOMS:
+        return
+    if isinstance(value, list | tuple | set | frozenset):
+        for each in value:
+            yield from defaulted(each, f"{path}[]")
+        return
+    for name, each in (value if isinstance(value, Mapping) else fields_of(value)).items():
+        if is_model(kind) and (field := kind.model_fields.get(name)):
+            is_default, name = name not in value.model_fields_set, field.serialization_alias or name
+        elif dataclasses.is_dataclass(kind):
+            # It does not record which fields were given, so this takes each that may have been made.
+            factory = kind.__dataclass_fields__[name].default_factory
+            is_default = factory not in (dataclasses.MISSING, list, dict, set)
+        else:
+            is_default = False
+        yield from [f"{path}.{name}"] if is_default else defaulted(each, f"{path}.{name}")
+
+
+def _leaves(arguments: Any, ignored: Container[str]) -> Iterator[tuple[str, list[Any]]]:
     """By path, the shortest first: the plain values, and the lengths of the arrays."""
     level: dict[str, list[Any]] = {"": [arguments]}
     while level:
         below = defaultdict[str, list[Any]](list)
         for path, values in sorted(level.items()):
+            if path in ignored:
+                continue
             leaves = []
             for value in values:
                 if type(value) is dict:

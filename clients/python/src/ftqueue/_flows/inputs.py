@@ -10,7 +10,7 @@ from .._tasks import limits
 from .._tasks.job import FlowError
 from ..values import NewItem
 from .checkpoint import Entry, Mismatch, title
-from .fields import Fields
+from .fields import Fields, defaulted
 from .protocols import NewChild
 
 _LEAST_CHECKED = 1000
@@ -22,10 +22,12 @@ class Child(NamedTuple):
     queue: str
     task: str
     item: NewItem
+    # None for a child of a batch, whose body never changes.
+    given: NewChild[Any] | None = None
 
     @classmethod
     def of(cls, new: NewChild[Any]) -> "Child":
-        return cls(new._task.queue, new._task.name, new._task._item(new._args, new._kwargs))
+        return cls(new._task.queue, new._task.name, new._task._item(new._args, new._kwargs), new)
 
 
 class Input:
@@ -124,7 +126,8 @@ def counted(entry: Entry, children: list[Child]) -> Entry:
 
 def _add(fields: Fields, child: Child) -> None:
     # Not the options: a due time or a trace id differs in each run.
-    fields.add(child.task, child.item.body)
+    new = child.given
+    fields.add(child.task, child.item.body, set(defaulted(new._task._named(new._args, new._kwargs))) if new else ())
 
 
 def _hash(child: Child, before: str = "") -> str:

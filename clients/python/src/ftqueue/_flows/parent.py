@@ -171,7 +171,7 @@ class Parent(Waiter):
             items = [
                 dataclasses.replace(it, headers={**it.headers, LABEL: str(n)}) for n, it in enumerate(items, label)
             ]
-        queue, task, _ = children[0]
+        queue, task, *_ = children[0]
         send = Send(task=task, queue=queue, items=items, follow_up=True, endpoints=self._job.endpoints)
         with around_send(self._task._app._hooks, send) as whole:
             return {queue: whole}

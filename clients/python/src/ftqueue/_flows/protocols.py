@@ -21,6 +21,8 @@ class Spawnable(Protocol):
 
     def _item(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> NewItem: ...
 
+    def _named(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> dict[str, Any]: ...
+
 
 @dataclass(frozen=True, slots=True)
 class NewChild(Generic[R_co]):

@@ -343,6 +343,9 @@ class Task(Generic[P]):
     def _takes_any(self) -> bool:
         return any(parameter.kind is parameter.VAR_KEYWORD for parameter in self._signature.parameters.values())
 
+    def _named(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> dict[str, Any]:
+        return dict(zip(self._signature.parameters, args, strict=False)) | dict(kwargs)
+
     def _item(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> NewItem:
         try:
             bound = self._signature.bind(*args, **kwargs)
