@@ -29,6 +29,20 @@ def test_scoped_keys_keep_tasks_and_topics_apart(any_cluster, caplog):
     assert "skip" not in caplog.text
 
 
+def test_a_task_with_scoped_keys_finds_its_own_job_by_a_plain_text(ftqueue_fake):
+    app = ftqueue.App()
+    order = app.task(lambda job, n: job.wait_for("go"), name="order", key=Scoped("{n}"), keep_result=60)
+    other = app.task(lambda job, n: None, name="other", key="{n}", delay=60)
+    id, bystander = order.send(7), other.send(7)
+    assert order.cancel(key="7") == 1
+    assert (order.status(id).state, other.status(bystander).state) == ("dead", "delayed")
+    assert order.retry(key="7") == 1
+    assert order.status(key="7").state == order.status(key="order:7").state == "ready"
+    order.signal("7", "go", "went")
+    ftqueue_fake.run(app)
+    assert order.result(key="7") == "went"
+
+
 def test_plain_keys_keep_their_meaning_and_warn(ftqueue_fake, caplog):
     app = ftqueue.App()
     mail = app.task(lambda job, user: None, name="mail", key="{user}")

@@ -7,7 +7,7 @@ from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast
 
 from .._plain import convert
 from .._plain.steps import Steps, run, run_async
-from ..values import Seconds, key_within
+from ..values import Item, Seconds, key_within
 from . import results
 from .arguments import HEADER, RETURNED
 from .job import Job, Refused
@@ -51,10 +51,16 @@ class ResultTask(TypedTask[P, R], Generic[P, R]):
     def _result(self, id: int | None, key: str | None, timeout: Seconds | None) -> Steps[R]:
         if not id and not key:
             raise TypeError("give an id or a key: a send that was skipped has no id, so ask by its key")
-        key = key and key_within(self.name, key)
+        own, key = self._stored(key), key and key_within(self.name, key)
         seconds = math.inf if timeout is None else convert.seconds(timeout)
-        found = yield from results.wait(self._app.client._session, self.queue, id, key and shortened(key), seconds)
-        if not found or found.body_lost or (not found.topic and found.headers.get(HEADER, self.name) != self.name):
+        session, stored = self._app.client._session, key and shortened(key)
+        # `using` can have given a job a plain key, although the task's keys are `Scoped`.
+        if own != stored and not self._is_own(
+            (yield from results.wait(session, self.queue, id, stored, seconds, ended=False))
+        ):
+            key = stored = own
+        found = yield from results.wait(session, self.queue, id, stored, seconds)
+        if not found or found.body_lost or not self._is_own(found):
             which = f"item {id}" if id else f"the key {key!r}"
             raise results.NoResult(f"{self.name} has neither a job nor a result for {which} in queue {self.queue!r}")
         if found.queue == self.queue:
@@ -64,6 +70,9 @@ class ResultTask(TypedTask[P, R], Generic[P, R]):
         except (ValueError, TypeError, KeyError, RecursionError):
             raise ValueError(f"the result of {self.name} is not a JSON object with {RETURNED!r}") from None
         return cast(R, self._return_codec.decode(plain, found.headers)[RETURNED])
+
+    def _is_own(self, item: Item | None) -> bool:
+        return bool(item and (item.topic or item.headers.get(HEADER, self.name) == self.name))
 
     def _returned(self, job: Job, value: object) -> None:
         super()._returned(job, value)

@@ -87,8 +87,13 @@ def _by_key(session: Session, queue: str, id: int | None, key: str) -> Steps[Ite
     return (yield from _result(session, queue, done)) if done >= (job.id + 1 if job else least) else job
 
 
-def wait(session: Session, queue: str, id: int | None, key: str | None, timeout: float) -> Steps[Item | None]:
-    """`find`, until the job has ended. Raises `TimeoutError`, or `Unavailable` if the last look got no answer."""
+def wait(
+    session: Session, queue: str, id: int | None, key: str | None, timeout: float, *, ended: bool = True
+) -> Steps[Item | None]:
+    """`find`, until the job has ended; without `ended`, until a replica answers.
+
+    Raises `TimeoutError`, or `Unavailable` if the last look got no answer.
+    """
     began = time.monotonic()
     while True:
         try:
@@ -97,7 +102,7 @@ def wait(session: Session, queue: str, id: int | None, key: str | None, timeout:
             if time.monotonic() >= began + timeout:
                 raise
         else:
-            if not found or found.queue != queue or found.state == "dead":
+            if not ended or not found or found.queue != queue or found.state == "dead":
                 return found
             if time.monotonic() >= began + timeout:
                 raise TimeoutError(f"item {found.id} of queue {queue!r} is still {found.state} after {timeout:g} s")

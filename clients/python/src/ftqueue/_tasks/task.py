@@ -285,6 +285,9 @@ class Task(Generic[P]):
         )
 
     def _stored(self, key: str | None) -> str | None:
+        """A plain text would find the job of another task, if this one's keys are `Scoped`."""
+        if key and isinstance(self._templates.get("key"), Scoped) and not key.startswith(f"{self.name}:"):
+            key = Scoped(key)
         return key and limits.shortened(key_within(self.name, key))
 
     def _status(self, id: int | None, key: str | None) -> Steps[JobStatus]:
