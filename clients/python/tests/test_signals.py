@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 from dataclasses import dataclass
 from decimal import Decimal
+from typing import Literal
 
 import pytest
 from test_flows import app, echo, either  # noqa: F401 - fixtures
@@ -58,6 +59,43 @@ def test_a_dropped_signal_and_an_early_run_leave_the_deadline(ftqueue_fake, app,
     assert not task.signal(id, "ok", True)
     job = ftqueue_fake.run_one(app, raise_errors=False)
     assert (job.state, "has not come in time" in job.last_error) == ("dead", True)
+
+
+@pytest.mark.parametrize(
+    ("hint", "sent", "got"),
+    [
+        (list[int] | None, None, None),
+        (Literal["yes", None], None, None),  # noqa: PYI061 - users write it
+        (None, None, None),
+        (list[Bid] | None, [{"amount": "2", "new": 1}], [Bid(Decimal(2))]),
+    ],
+)
+def test_a_signal_that_fits_is_not_dropped(ftqueue_fake, app, hint, sent, got):
+    seen = []
+    task = app.task(lambda job: seen.append(job.wait_for("ok", expect=hint)), name="task")
+    task.signal(task.send(), "ok", sent)
+    ftqueue_fake.run(app)
+    assert seen == [got]
+
+
+def test_a_retry_waits_again_if_the_timeout_was_the_cause_of_death(either, app):
+    timeouts, steps = [0], []
+
+    @app.task(keep_result=60)
+    def order(job):
+        job.step("hold", steps.append, "hold")
+        return job.wait_for("approval", timeouts[0])
+
+    id = order.send()
+    while order.status(id).state != "dead":
+        either.run(app, raise_errors=False)
+    timeouts[0] = 3600
+    assert order.retry(id) == 1
+    either.run(app, raise_errors=False)
+    assert (order.status(id).state, order.status(id).error) == ("waiting", "")
+    assert order.signal(id, "approval", "late")
+    either.run(app)
+    assert (order.result(id), steps) == ("late", ["hold"])
 
 
 def test_the_fake_skips_sleeps_but_no_wait_without_a_timeout(ftqueue_fake, app):

@@ -66,6 +66,7 @@ def fan_out(job: ftqueue.Job) -> int:
     report.after(pages).send(book=1)  # wrong
     report.after(pages, allow_failures=True)  # wrong
     job.wait_for("g", expect=int).upper()  # wrong
+    job.wait_for("g", expect=int | None)
     return sum(job.join(job.spawn("h", lambda start: pages[start:]))) + job.fold("i", pages, 0, add)
 
 def as_in_0_5_0(job: ftqueue.Job, any: ftqueue.Task[...]) -> ftqueue.Joined:

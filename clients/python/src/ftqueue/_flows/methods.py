@@ -62,6 +62,9 @@ class FlowMethods:
     @overload
     def wait_for(self, name: str, timeout: Seconds | None = None, *, expect: type[T]) -> T: ...
 
+    @overload
+    def wait_for(self, name: str, timeout: Seconds | None = None, *, expect: object) -> Any: ...
+
     def wait_for(self, name: str, timeout: Seconds | None = None, *, expect: Any = Any) -> Any:
         """Returns the value of the next signal with this name, also of one that has come early. See `Task.signal`.
 
@@ -80,6 +83,9 @@ class FlowMethods:
 
     @overload
     async def wait_for_async(self, name: str, timeout: Seconds | None = None, *, expect: type[T]) -> T: ...
+
+    @overload
+    async def wait_for_async(self, name: str, timeout: Seconds | None = None, *, expect: object) -> Any: ...
 
     async def wait_for_async(self, name: str, timeout: Seconds | None = None, *, expect: Any = Any) -> Any:
         """`wait_for` for asyncio."""

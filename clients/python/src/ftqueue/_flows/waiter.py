@@ -1,9 +1,12 @@
 """A run's waits for signals and for times."""
 
+import dataclasses
 import json
 import logging
-from typing import Any
+from types import NoneType
+from typing import Any, Literal
 
+from .._json.hints import ARRAYS, OBJECTS, choices, init_hints, split
 from .._json.notes import to_text
 from .._json.read import Reader
 from .._json.write import write
@@ -28,12 +31,18 @@ class Waiter(Flow):
         self._timed_out = saved.wait_for.name if saved.wait_for and saved.wait_for.state == "timed_out" else None
 
     def wait_for(self, name: str, timeout: Seconds | None, hint: Any) -> Steps[Any]:
+        late = f"the signal {name!r} has not come in time"
         with self._calling("wait", name) as entry:
+            if "timed_out" in entry and not self._log.is_behind and self._job.item.last_error == late:
+                # The job has died of this timeout, and was retried. The same outcome would only kill it again.
+                del entry["timed_out"]
+                self._timed_out = None
+                yield from self._save(entry)
             yield from self._decide(entry, timeout, hint)
             if "value" in entry:
                 self._job.signal_sender = entry.get("sender", "")
                 return _converted(entry["value"], hint, title(entry))
-        raise WaitTimeout(f"the signal {name!r} has not come in time")
+        raise WaitTimeout(late)
 
     def sleep(self, time: Seconds) -> Steps[None]:
         with self._calling("sleep", "") as entry:
@@ -75,16 +84,37 @@ def _parsed(body: bytes) -> Any:
     return value
 
 
+def _takes_null(choice: Any) -> bool:
+    kind, parts = split(choice)
+    return kind in (Any, NoneType) or (kind is Literal and None in parts)
+
+
+def _without_unknown(plain: Any, hint: Any) -> Any:
+    """A dataclass ignores further fields, as a model does. A webhook or a newer sender can add some at any time."""
+    kinds = [split(choice) for choice in choices([hint]) if choice is not NoneType]
+    # In a union, the fields choose the class.
+    kind, parts = kinds[0] if len(kinds) == 1 else (Any, ())
+    if type(plain) is dict and dataclasses.is_dataclass(kind):
+        known = init_hints(kind)
+        return {name: _without_unknown(each, known[name]) for name, each in plain.items() if name in known}
+    if type(plain) is dict and kind in OBJECTS and parts:
+        return {name: _without_unknown(each, parts[-1]) for name, each in plain.items()}
+    if type(plain) is list and kind in ARRAYS and parts and parts[1:] in ((), (...,)):
+        return [_without_unknown(each, parts[0]) for each in plain]
+    return plain
+
+
 def _converted(plain: Any, hint: Any, of: str) -> Any:
     # A copy, so that a change that the function makes does not reach the next checkpoint.
     plain = json.loads(to_text(plain))
+    hint = NoneType if hint is None else hint
     if hint is Any:
         return plain
     try:
-        value = Reader(follow=True).read(plain, [hint], None)
+        value = Reader(follow=True).read(_without_unknown(plain, hint), [hint], None)
         # That converts what it can. This refuses the rest.
         plain, note = write(value)
-        if value is None and not isinstance(None, hint):
+        if value is None and not any(map(_takes_null, choices([hint]))):
             raise TypeError("it is null")
         Reader(exact=True).read(plain, [hint], note)
     except Exception as error:  # noqa: BLE001 - a constructor can raise anything
