@@ -37,12 +37,9 @@ pub(super) async fn send(client: &Client, claim: &Claim, rows: Vec<Row>) -> Sent
         (_, queue) => Commit::default().send(queue, jobs),
     };
     let own = rows.first().and_then(|row| Some((row.request_id.clone()?, row.refusals)));
-    let error = match client.named(name(&claim.batch, own.as_ref())).commit(commit).await {
-        Ok(_) => {
-            let refused = own.filter(|(_, refusals)| *refusals > 0);
-            return sent(Change::Delete { refused }, None);
-        }
-        Err(error) => error,
+    let Err(error) = client.named(name(&claim.batch, own.as_ref())).commit(commit).await else {
+        let refused = own.filter(|(_, refusals)| *refusals > 0);
+        return sent(Change::Delete { refused }, None);
     };
     // A proxy's refusal says nothing of the rows: another route may have stored them.
     let is_invalid =

@@ -2,8 +2,6 @@
 
 use std::fs;
 
-use ftqueue::Commit;
-
 use super::*;
 use crate::secure::site::Site;
 

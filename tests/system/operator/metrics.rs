@@ -358,7 +358,7 @@ async fn a_job_that_sleeps_is_no_parent_and_no_backlog() {
     client.send_jobs("orders", ["{}"]).await.unwrap();
     let received = client.receive_jobs(&["orders"], ftqueue::ReceiveOptions::default()).await;
     let save = ftqueue::Save::new(received.unwrap().answer.jobs[0].lease, 1);
-    client.save(save.sleep(std::time::Duration::from_secs(3_600))).await.unwrap();
+    client.save(save.sleep(Duration::from_secs(3_600))).await.unwrap();
     crate::tool::until("it is counted", || sum(&addresses, "ftqueue_waiting_for_signals") > 0.0)
         .await;
     for metric in ["ftqueue_waiting_parents", "ftqueue_oldest_item_age_seconds"] {

@@ -177,11 +177,16 @@ impl Changer<'_> {
             _ => (ItemAction::CancelQuietly, |state| state != State::Dead),
         };
         let (viewer, goes_up) = (self.call.viewer(), action != ItemAction::CancelQuietly);
-        let read = move |it: &Queues| {
-            it.walk(walk, (wanted, goes_up), &|queue| viewer.has(Right::Manage, queue))
-        };
-        let Slice { mut jobs, unreached, removed, next } = self.read(read).await?;
         let is_restart = self.action == Action::Restart;
+        let read = move |it: &Queues| {
+            // A page can be repeated after the restart. It must not remove the children of the new run.
+            (!is_restart || it.is_dead_before(walk.root, before_lease)).then(|| {
+                it.walk(walk, (wanted, goes_up), &|queue| viewer.has(Right::Manage, queue))
+            })
+        };
+        let Some(Slice { mut jobs, unreached, removed, next }) = self.read(read).await? else {
+            return Ok(None);
+        };
         if pass == Pass::Cancel && !is_restart || goes_up {
             self.counts.unreached += unreached;
         }

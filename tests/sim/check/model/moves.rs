@@ -41,7 +41,13 @@ impl Model {
     fn letter(&self, from: QueueId, id: u64) -> Option<(QueueId, Known)> {
         let line = &self.queues[&from];
         let to = line.texts.dead_queue.as_ref().and_then(|name| self.find(name));
-        to.filter(|to| *to != from).zip(line.dead_letter(id, self.leases + 1))
+        let letter = to.filter(|to| *to != from).zip(line.dead_letter(id, self.leases + 1));
+        letter.filter(|(to, item)| line.settings.trusts_dead_queue || !self.is_foreign(item, *to))
+    }
+
+    /// Whether it is a failure handler for a death in another queue than this.
+    fn is_foreign(&self, item: &Known, queue: QueueId) -> bool {
+        item.flow.failure.as_ref().is_some_and(|it| self.find(&it.queue) != Some(queue))
     }
 
     fn send_letter(&mut self, from: QueueId, id: u64) {
@@ -70,7 +76,10 @@ impl Model {
         if from == to {
             return Ok(JobReply::Changed(0));
         }
-        let items = self.queues[&from].moved(ids, time);
+        let line = &self.queues[&from];
+        let stays =
+            |id| !is_trusted && line.items.get(id).is_some_and(|it| self.is_foreign(it, to));
+        let items = line.moved(&Vec::from_iter(ids.iter().filter(|id| !stays(*id)).copied()), time);
         let count = items.len() as u32;
         let result = self.transfer([from, to], items, is_trusted);
         self.hit("items_moved", result.is_ok() && count > 0);

@@ -31,6 +31,8 @@ pub(in crate::core::jobs::queue) enum Stage {
 pub(in crate::core::jobs::queue) struct Spawner {
     pub(in crate::core::jobs::queue) job: Link,
     pub(in crate::core::jobs::queue) is_child: bool,
+    /// Whether the other jobs of its group wait while it snoozes.
+    pub(in crate::core::jobs::queue) holds_up_group: bool,
     /// Its live children, in all queues.
     pub(in crate::core::jobs::queue) live: u64,
 }
@@ -86,12 +88,16 @@ impl Admission<'_> {
     }
 
     /// A child counts only those that were never delivered. The others can be its siblings, which wait for their turns too.
+    /// A job that holds up its group counts none in groups there: each of those can be behind such a job.
     fn children_of_others(&self, spawner: Spawner, queue: QueueId) -> u64 {
         let Some(flows) = self.contents.queues.get(&queue).and_then(|it| it.flows()) else {
             return 0;
         };
         let (own, _) = flows.by_parent.get(&spawner.job).unwrap_or_default();
-        if spawner.is_child { flows.fresh } else { flows.live }.saturating_sub(own.into())
+        let is_blocking = spawner.holds_up_group && spawner.job.queue == queue;
+        let busy =
+            flows.busy(|it| (it.is_fresh || !spawner.is_child) && !(it.has_group && is_blocking));
+        busy.saturating_sub(own.into())
     }
 
     fn end_of(&self, stage: Stage) -> u64 {

@@ -58,12 +58,29 @@ impl Pack for Link {
     }
 }
 
+/// What kind of child is on its way through the workers.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::core::jobs::queue) struct Busy {
+    /// It was never delivered.
+    pub(in crate::core::jobs::queue) is_fresh: bool,
+    pub(in crate::core::jobs::queue) has_group: bool,
+}
+
+impl Busy {
+    const ALL: [Self; 4] = [
+        Self { is_fresh: false, has_group: false },
+        Self { is_fresh: false, has_group: true },
+        Self { is_fresh: true, has_group: false },
+        Self { is_fresh: true, has_group: true },
+    ];
+}
+
 /// All of a record that [`Flows`] depends on. The default is that of a job outside flows, or outside the queue.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Standing {
     child: Option<(Link, Fate)>,
-    /// Whether it is a live child that was never delivered.
-    is_fresh: bool,
+    /// For a live child that waits for no signal and no time.
+    busy: Option<Busy>,
     has_saved: bool,
     waits: bool,
     /// When its wait for a signal times out.
@@ -79,9 +96,11 @@ impl Standing {
         let fate = if record.state() == State::Dead { Fate::Dead } else { Fate::Live };
         let waits = record.state == ItemState::Waiting;
         let wait = record.mailbox().filter(|_| waits).and_then(Mailbox::open_wait);
+        let rests = wait.is_some() || matches!(record.state, ItemState::NotDue { .. });
+        let busy = Busy { is_fresh: record.lease == 0, has_group: record.group().is_some() };
         Some(Self {
             child: flow.parent.map(|parent| (parent, fate)),
-            is_fresh: flow.parent.is_some() && fate == Fate::Live && record.lease == 0,
+            busy: (flow.parent.is_some() && fate == Fate::Live && !rests).then_some(busy),
             has_saved: flow.saved.is_some(),
             waits,
             timeout: wait.map(|wait| wait.end.unwrap_or(u64::MAX)),
@@ -95,9 +114,8 @@ impl Standing {
 pub(in crate::core::jobs::queue) struct Flows {
     /// The jobs that are children, by their parents.
     pub(in crate::core::jobs::queue) children: Table<(Link, u64)>,
-    /// How many of them are live, and how many of those were never delivered.
-    pub(in crate::core::jobs::queue) live: u64,
-    pub(in crate::core::jobs::queue) fresh: u64,
+    /// How many of them are of each kind of [`Busy`].
+    busy: [u32; 4],
     pub(in crate::core::jobs::queue) by_parent: ChildCounts,
     /// The jobs that wait for a signal, by their timeouts. Those without one have the greatest number.
     pub(in crate::core::jobs::queue) timeouts: Table<(u64, u64)>,
@@ -117,7 +135,9 @@ impl Flows {
         let both = [before, after];
         shift_entry(&mut self.children, both.map(|it| Some((it.child?.0, id))), &());
         shift_entry(&mut self.timeouts, both.map(|it| Some((it.timeout?, id))), &());
-        self.fresh = self.fresh + u64::from(after.is_fresh) - u64::from(before.is_fresh);
+        for (kind, count) in Busy::ALL.map(Some).into_iter().zip(&mut self.busy) {
+            *count = *count + u32::from(after.busy == kind) - u32::from(before.busy == kind);
+        }
         if before.child != after.child
             && let Some((parent, _)) = before.child.or(after.child)
         {
@@ -134,6 +154,12 @@ impl Flows {
         if before.has_saved && !after.has_saved {
             self.results.abandon(id);
         }
+    }
+
+    /// How many children are of the kinds that `count`.
+    pub(in crate::core::jobs::queue) fn busy(&self, count: impl Fn(Busy) -> bool) -> u64 {
+        let kinds = Busy::ALL.into_iter().zip(self.busy);
+        kinds.filter(|(kind, _)| count(*kind)).map(|(_, children)| u64::from(children)).sum()
     }
 
     /// Removes up to so many of a job's first results, and gives how many.
@@ -153,7 +179,6 @@ impl Flows {
 
     /// Gives whether the queue had any of the parent's children before, and whether it has now.
     fn count(&mut self, parent: Link, Shift([live, _, dead, ..]): Shift) -> [bool; 2] {
-        self.live = self.live.saturating_add_signed(live);
         let before = self.by_parent.get(&parent).unwrap_or_default();
         let add = |count: u32, by| u32::try_from(i64::from(count) + by).expect("it counts records");
         let after = (add(before.0, live), add(before.1, dead));

@@ -125,10 +125,15 @@ impl Queues {
             .then_some((root, state))
     }
 
-    /// Whether a further restart would change a job that has not run since this lease.
-    pub(crate) fn is_restarting(&self, job: Link, before_lease: u64) -> bool {
+    /// Whether a job is dead, and has not run since this lease.
+    pub(crate) fn is_dead_before(&self, job: Link, lease: u64) -> bool {
         let state = self.queues.get(&job.queue).and_then(|it| it.state_of(job.id));
-        state.is_some_and(|(state, lease)| state == State::Dead && lease < before_lease)
+        state.is_some_and(|(state, its)| state == State::Dead && its < lease)
+    }
+
+    /// Whether a further restart would change such a job.
+    pub(crate) fn is_restarting(&self, job: Link, before_lease: u64) -> bool {
+        self.is_dead_before(job, before_lease)
             && self.children_of(job).is_some_and(|it| it.live + it.dead == 0)
     }
 

@@ -118,7 +118,8 @@ impl Queues {
         let record = queue
             .record(item)
             .filter(|it| it.state() == State::Dead && !it.has_expired() && !it.is_tied())
-            .filter(|it| it.cause() != Some(Cause::Cancelled))?;
+            .filter(|it| it.cause() != Some(Cause::Cancelled))
+            .filter(|it| self.may_arrive(it, to, queue.settings().trusts_dead_queue))?;
         let mut past = record.past().cloned().unwrap_or_default();
         let here = || Source { queue: queue.name.to_string().into(), id: item, attempts: 0 };
         let source = past.source.get_or_insert_with(here);

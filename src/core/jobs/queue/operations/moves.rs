@@ -173,8 +173,9 @@ impl Queues {
         let keeps_order = self.level >= Level::SNOOZE;
         let can_move = |state| state == State::Ready || state == State::Delayed && keeps_order;
         let records = items.iter().filter_map(|item| Some((*item, queue.any_record(*item)?)));
+        let is_free = |it: &ItemRecord| !it.is_tied() && self.may_arrive(it, to, is_trusted);
         let leaving: Vec<_> =
-            records.filter(|(_, it)| can_move(it.state()) && !it.is_tied()).collect();
+            records.filter(|(_, it)| can_move(it.state()) && is_free(it)).collect();
         let leaving = if keeps_order { queue.in_order(leaving) } else { leaving };
         let moving = leaving.iter().filter_map(|(item, record)| {
             let mut moving = Moving::of(queue, *item, record, past())?;
@@ -198,6 +199,11 @@ impl Queues {
             self.transfer([id, to], moving)?;
         }
         Ok(changed(count))
+    }
+
+    /// A failure handler tells of a death. With only `push` on a queue, a caller could otherwise make one up.
+    pub(super) fn may_arrive(&self, record: &ItemRecord, to: QueueId, is_trusted: bool) -> bool {
+        is_trusted || record.failure().is_none_or(|it| self.find(&it.queue) == Some(to))
     }
 
     /// Decides whether a job's checkpoint and signals count in its new queue. With only `push` there, a caller could otherwise forge its steps.

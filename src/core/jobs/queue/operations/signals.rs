@@ -38,8 +38,8 @@ impl Queues {
         mailbox.signals.push(Signal { number: mailbox.last, ..signal.clone() });
 
         // A job that leaves the middle of a run cuts it in two.
-        let (cut, goes) =
-            record.map_or((Size::CUT, Size::default()), |it| (Size::default(), it.saved_size()));
+        let (cut, goes) = record
+            .map_or_else(|| (Size::CUT, Size::default()), |it| (Size::default(), it.saved_size()));
         let more = (Size::of_saved(&saved) + queue.size_of_first_flow() + cut).beyond(goes);
         let stage = if ends_wait { Stage::Begun } else { Stage::New };
         self.admission().admit_saved(more, queue_id, stage)?;

@@ -14,7 +14,7 @@ fn state() -> Queues {
     lean_at(Level::SNOOZE, 1 << 30)
 }
 
-fn next(queues: &mut Queues, queue: &str) -> Item {
+pub(super) fn next(queues: &mut Queues, queue: &str) -> Item {
     receive(queues, queue, 1, Some(1)).remove(0)
 }
 

@@ -1,6 +1,6 @@
 //! Backlogs of flows on a small memory, with a worker that does what the libraries do.
 
-use super::flows::{checkpoint, finish};
+use super::flows::{checkpoint, finish, next};
 use super::lean::*;
 use super::*;
 use crate::model::types::Level;
@@ -168,4 +168,42 @@ fn a_plain_job_does_not_wait_for_the_children_before_it() {
     flows::spawn(&mut queues, ["q", "q"], &vec![content("child"); 500]);
     let plain = push(&mut queues, "q", &["plain"]);
     assert!(ids_of(&receive(&mut queues, "q", 2, None)).contains(&plain));
+}
+
+/// A flow's children take more memory than stays free. Gives the lease of the next job in their queue, after `more` has come.
+fn next_beside_children(options: &ItemOptions, more: &[&str]) -> (Queues, u64) {
+    let mut queues = lean_at(Level::HIGHEST, MEMORY);
+    push(&mut queues, "q", &["root"]);
+    let (lease, mut version) = (next(&mut queues, "q").lease, 1);
+    let child = Content::with_options(NOW, options, Vec::new(), b"child");
+    let save = |version, count, wait| {
+        let children = vec![Batch { queue: "q".into(), items: vec![child.clone(); count] }];
+        JobOp::Save(Save { lease, version, children, wait, ..Save::default() })
+    };
+    while call(&mut queues, save(version, 10, None)).is_ok() {
+        version += 1;
+    }
+    call(&mut queues, JobOp::Save(Save { lease, version, wait: Some(0), ..Save::default() }))
+        .unwrap();
+    more.iter().for_each(|body| drop(push(&mut queues, "q", &[body])));
+    let lease = next(&mut queues, "q").lease;
+    (queues, lease)
+}
+
+fn spawn_one(queues: &mut Queues, lease: u64) -> Result<JobReply, Rejection> {
+    let children = vec![Batch { queue: "q".into(), items: vec![content("part")] }];
+    call(queues, JobOp::Save(Save { lease, version: 1, children, ..Save::default() }))
+}
+
+#[test]
+fn a_parent_waits_for_no_children_that_cannot_run_before_it() {
+    let (mut queues, lease) = next_beside_children(&ItemOptions::default(), &[]);
+    assert_eq!(spawn_one(&mut queues, lease), Err(Rejection::FlowsFull { batch: 0 }));
+
+    let (mut queues, lease) = next_beside_children(&in_group("tenant"), &[]);
+    spawn_one(&mut queues, lease).expect("its siblings stand behind it");
+
+    let later = ItemOptions { due_time: Some(NOW + 86_400_000), ..ItemOptions::default() };
+    let (mut queues, lease) = next_beside_children(&later, &["another root"]);
+    spawn_one(&mut queues, lease).expect("the other children are not due");
 }

@@ -1,6 +1,6 @@
 //! What the simulator's oracle cannot reach of signals and failure handlers: their limits, and a full memory.
 
-use super::flows::checkpoint;
+use super::flows::{checkpoint, next};
 use super::lean::*;
 use super::*;
 use crate::model::operation::work::limits::{MAX_SIGNAL, MAX_SIGNALS};
@@ -140,5 +140,22 @@ fn the_refill_of_a_delivery_that_never_began_frees_no_later_one() {
     for (taken, expected) in [(first, 0), (second, 1)] {
         internal(&mut queues, InternalOp::Refill { batch: taken.batch, count: taken.count });
         assert_eq!(receive(&mut queues, "q", 9, None).len(), expected);
+    }
+}
+
+#[test]
+fn a_failure_handler_moves_only_for_a_caller_that_can_work_there() {
+    let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+    configure(&mut queues, "victim", SettingChanges::default());
+    let texts = TextChanges { on_failure: [("t".into(), true)].into(), ..Default::default() };
+    set_texts(&mut queues, "q", SettingChanges::default(), texts);
+    let items = vec![Content::new(NOW, vec![("task", "t")], b"{}")];
+    call(&mut queues, JobOp::Push { queue: "q".into(), items }).unwrap();
+    let job = next(&mut queues, "q");
+    release(&mut queues, job.lease, Released::Dead, "made up");
+    for (is_trusted, moved) in [(false, 0), (true, 1)] {
+        let (queue, to, ids) = ("q".into(), Some("victim".into()), vec![job.id + 1]);
+        let work = JobOp::Move { queue, to, ids, time: NOW, is_trusted };
+        assert_eq!(call(&mut queues, work), Ok(JobReply::Changed(moved)));
     }
 }
