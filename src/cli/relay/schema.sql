@@ -12,9 +12,6 @@ CREATE TABLE IF NOT EXISTS {table} (
     dead boolean NOT NULL DEFAULT FALSE,
     error text NOT NULL DEFAULT ''
 );
-CREATE INDEX IF NOT EXISTS "{name}_target" ON {table} (dead, target, id);
-CREATE INDEX IF NOT EXISTS "{name}_group" ON {table} (event_group, id);
-CREATE INDEX IF NOT EXISTS "{name}_batch" ON {table} (batch);
 
 -- Wakes the relays at the commit. Transactions that notify commit one at a time, so only the one that gets this lock
 -- notifies, and none waits. The relays find the rows of the others by polling.
@@ -25,7 +22,21 @@ BEGIN
     END IF;
     RETURN NULL;
 END $$;
-CREATE OR REPLACE TRIGGER ftqueue_wake AFTER INSERT ON {table} EXECUTE FUNCTION {wake}();
+
+-- Even with nothing to do, these statements would wait for each open transaction that has sent, and block all later senders.
+DO $$
+BEGIN
+    IF (SELECT count(*) FROM pg_index JOIN pg_class c ON c.oid = indexrelid
+        WHERE indrelid = '{table}'::regclass AND relname IN ('{name}_target', '{name}_group', '{name}_batch')) < 3
+    THEN
+        CREATE INDEX IF NOT EXISTS "{name}_target" ON {table} (dead, target, id);
+        CREATE INDEX IF NOT EXISTS "{name}_group" ON {table} (event_group, id);
+        CREATE INDEX IF NOT EXISTS "{name}_batch" ON {table} (batch);
+    END IF;
+    IF NOT EXISTS (SELECT FROM pg_trigger WHERE tgrelid = '{table}'::regclass AND tgname = 'ftqueue_wake') THEN
+        CREATE TRIGGER ftqueue_wake AFTER INSERT ON {table} EXECUTE FUNCTION {wake}();
+    END IF;
+END $$;
 
 -- Internal: the next four functions encode the parts of the protobuf message NewItem. A field without a value is empty.
 -- They are in PL/pgSQL, which keeps its plans from one transaction to the next.
@@ -163,4 +174,14 @@ CREATE OR REPLACE FUNCTION {publish}(
 BEGIN
     PERFORM {add_row}(
         'topic', topic, NULL, arguments, delay, due_time, ttl, priority, key, replace, group_name, headers, idempotency_key);
+END $$;
+
+-- The default search_path has "$user", which would name another schema for each role that sends.
+DO $$
+DECLARE
+    path text := coalesce((SELECT string_agg(quote_ident(s), ', ') FROM unnest(current_schemas(FALSE)) s), 'pg_catalog');
+BEGIN
+    EXECUTE 'ALTER FUNCTION {add_row} SET search_path = ' || path;
+    EXECUTE 'ALTER FUNCTION {send} SET search_path = ' || path;
+    EXECUTE 'ALTER FUNCTION {publish} SET search_path = ' || path;
 END $$;
