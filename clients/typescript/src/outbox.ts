@@ -1,5 +1,6 @@
 // The sender's side of the transactional outbox. docs/reference/outbox.md has its rules.
 
+import { types } from "node:util";
 import type { App } from "./app.js";
 import { sha256 } from "./client/names.js";
 import { checkOptions } from "./client/settings.js";
@@ -78,10 +79,13 @@ export class Outbox {
 
   async #write(transaction: Transaction, jobs: Outgoing[], once?: string): Promise<void> {
     if (once === "") throw new TypeError("idempotencyKey cannot be empty");
+    // All objects would give the same key.
+    if (once && typeof once === "object") throw new TypeError("idempotencyKey must be a string");
     const rows = jobs.map((job, at) => {
       const { queue, topic, item } = this.#app.hooked(job, once);
-      const why = mistake(job);
-      if (why) throw new RangeError(`cannot send '${topic ?? item.headers.task}': ${why}`);
+      const type = wrongType(item);
+      const why = type ?? mistake(job);
+      if (why) throw new (type ? TypeError : RangeError)(`cannot send '${topic ?? item.headers.task}': ${why}`);
       return [
         topic ? `topic:${topic}` : `queue:${queue}`,
         // A repeat must be the same request, so it cannot have the time of its send.
@@ -100,6 +104,14 @@ type Item = Outgoing["item"];
 
 function digest(text: string): string {
   return sha256(text).slice(0, 32);
+}
+
+/** The compiler cannot check a driver's rows. A number as a header would make a row that no relay can decode. */
+function wrongType({ headers, dueTime }: Item): string | undefined {
+  for (const [name, text] of Object.entries(headers)) {
+    if (text !== undefined && typeof text !== "string") return `its header '${name}' must be a string`;
+  }
+  return dueTime && !types.isDate(dueTime) ? "its dueTime must be a Date" : undefined;
 }
 
 /** Why the cluster would refuse the job. The relay would learn that only after the commit. */
