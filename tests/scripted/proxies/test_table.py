@@ -1,8 +1,10 @@
 """The table of the manual's page: each client through each proxy."""
 
 import re
+import socket
 from pathlib import Path
 
+import ftqueue
 import pytest
 from stage import Stage
 
@@ -68,3 +70,16 @@ def test_each_client_works_or_names_the_cure(stage: Stage, row: list[str]) -> No
         if not (outcome == "works" if expected[client] == "works" else expected[client] in outcome)
     }
     assert not wrong, "\n".join(f"{client}: {outcome[-1000:]}" for client, outcome in wrong.items())
+
+
+def test_nginx_leaves_a_machine_that_is_down(stage: Stage) -> None:
+    # Once its backlog is full, a socket answers no SYN.
+    with socket.create_server(("127.0.0.1", 0), backlog=0) as down, socket.create_connection(down.getsockname()):
+        settings = recommended("nginx").replace("q1:7001", f"127.0.0.1:{down.getsockname()[1]}")
+        log = stage.folder / "errors"
+        variables = stage.proxy("nginx", f"error_log {log}; {settings}")
+        client = ftqueue.Client(variables["FTQUEUE_ENDPOINTS"], timeout=30)
+        for _ in range(3):
+            client.send("down", "x")
+        # Only this failure makes nginx avoid the replica. It does not count a caller that leaves.
+        assert "timed out) while connecting to upstream" in log.read_text()
