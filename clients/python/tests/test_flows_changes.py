@@ -93,6 +93,21 @@ def test_a_default_that_differs_in_each_run_kills_no_flow(ftqueue_fake, app, lat
     assert parent.status(id).state == state
 
 
+def test_a_default_that_is_later_given_to_one_child_kills_no_flow(ftqueue_fake, app):
+    @app.task
+    def child(job, order: NewOrder):
+        pass
+
+    @app.task
+    def parent(job):
+        gifts = [{"gift": False} if job.item.saved else {}, {"gift": True}]
+        job.spawn("parts", [child.child(NewOrder(tags=set(), prices={}, **gift)) for gift in gifts])
+
+    id = parent.send()
+    ftqueue_fake.run(app)
+    assert parent.status(id).state == "gone"
+
+
 def test_a_real_difference_is_named_and_the_hashes_are_bounded():
     def fields(*bodies):
         made = Fields()

@@ -11,7 +11,7 @@ import dataclasses
 import hashlib
 import json
 from collections import defaultdict
-from collections.abc import Container, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from .._json.hints import ATOMS, is_model
@@ -20,6 +20,8 @@ from .._json.unset import fields_of
 # Further paths are not checked.
 _MOST = 24
 _BYTES = 3
+# In place of a hash. It holds for all children, because another release can leave the default to other ones.
+_IGNORED = bytes(_BYTES)
 
 
 class Fields:
@@ -33,19 +35,25 @@ class Fields:
         self._hashes = dict(zip(parts[::2], parts[1::2], strict=False))
         self._paths: dict[bytes, str] = {}
 
-    def add(self, task: str, body: bytes | str, ignored: Container[str] = ()) -> None:
-        """The next child, without the paths that `defaulted` has given."""
-        for path, leaves in (("its task", [task]), *_leaves(json.loads(body), ignored)):
+    def add(self, task: str, body: bytes | str, ignored: Iterable[str] = ()) -> None:
+        """The next child, with the paths that `defaulted` has given."""
+        starts = tuple(f"the field {path[1:]}{end}" for path in ignored for end in ".[")
+        for path, leaves in (("its task", [task]), *_leaves(json.loads(body))):
             key = _hash(ascii(path).encode())
             if key in self._hashes or len(self._hashes) < _MOST:
                 self._paths[key] = path
-                self._hashes[key] = _hash(self._hashes.get(key, b"") + ascii(sorted(map(ascii, leaves))).encode())
+                before = self._hashes.get(key, b"")
+                if before == _IGNORED or f"{path}.".startswith(starts):
+                    self._hashes[key] = _IGNORED
+                else:
+                    self._hashes[key] = _hash(before + ascii(sorted(map(ascii, leaves))).encode())
 
     def difference(self, earlier: "Fields") -> str | None:
         """The first path that both have, with other values."""
-        return next(
-            (it for key, it in self._paths.items() if earlier._hashes.get(key) not in (None, self._hashes[key])), None
-        )
+        for key, path in self._paths.items():
+            if len({self._hashes[key], earlier._hashes.get(key, _IGNORED)} - {_IGNORED}) > 1:
+                return path
+        return None
 
     def __str__(self) -> str:
         return base64.b64encode(b"".join(key + each for key, each in self._hashes.items())).decode()
@@ -72,14 +80,12 @@ def defaulted(value: Any, path: str = "") -> Iterator[str]:
         yield from [f"{path}.{name}"] if is_default else defaulted(each, f"{path}.{name}")
 
 
-def _leaves(arguments: Any, ignored: Container[str]) -> Iterator[tuple[str, list[Any]]]:
+def _leaves(arguments: Any) -> Iterator[tuple[str, list[Any]]]:
     """By path, the shortest first: the plain values, and the lengths of the arrays."""
     level: dict[str, list[Any]] = {"": [arguments]}
     while level:
         below = defaultdict[str, list[Any]](list)
         for path, values in sorted(level.items()):
-            if path in ignored:
-                continue
             leaves = []
             for value in values:
                 if type(value) is dict:
