@@ -87,6 +87,7 @@ func (j *Job) supervise(ctx context.Context) (err error) {
 				w.running--
 				w.pace(j, err)
 				j.hasReturned = true
+				delete(w.retries, j)
 				w.hung = slices.DeleteFunc(w.hung, func(other *Job) bool { return other == j })
 			})
 			ended <- err

@@ -22,6 +22,14 @@ func (s *site) rewrite(pattern, replacement string) {
 	must(s.client.API.Save(s.ctx, api.SaveRequest{Lease: job.Lease, Version: job.Saved.Version + 1, Checkpoint: &changed, Wait: new(uint64(1000))}))
 }
 
+// asOtherCode makes each checkpoint look like that of another program.
+func asOtherCode(request any) error {
+	if r, ok := request.(*api.SaveRequest); ok && r.Checkpoint != nil {
+		*r.Checkpoint = regexp.MustCompile(`"code":"\w+"`).ReplaceAll(*r.Checkpoint, []byte(`"code":"other"`))
+	}
+	return nil
+}
+
 func TestDeployThatChangesOnlyTheFormOfAnInputLetsItsFlowsGoOn(t *testing.T) {
 	const first = `{"to": {"name": "ada", "age": 0}, "tags": ["a", "b"], "old": 1}`
 	for name, c := range map[string]struct{ later, drop, wanted string }{
@@ -64,12 +72,7 @@ func TestDeployLeavesAJobToOtherCodeForADay(t *testing.T) {
 		}
 		return 0, ftqueue.Snooze(time.Minute, "has timed out")
 	})
-	fake.intercept(func(request any) error {
-		if r, ok := request.(*api.SaveRequest); ok && r.Checkpoint != nil {
-			*r.Checkpoint = regexp.MustCompile(`"code":"\w+"`).ReplaceAll(*r.Checkpoint, []byte(`"code":"other"`))
-		}
-		return nil
-	})
+	fake.intercept(asOtherCode)
 	id := s.send(order, 0)
 	run := func(isNew bool, after time.Duration) {
 		addsStep = isNew
@@ -119,4 +122,24 @@ func TestStepsResetTheAttemptsAndAShutdownLeavesBeforeTheNextOne(t *testing.T) {
 		s.drain()
 		s.equal(must(long.Result(s.ctx, s.client, id)), 1)
 	})
+}
+
+func TestWaitKeepsItsDeadlineIfTheJobMeetsOtherCode(t *testing.T) {
+	s, fake := onFake(t)
+	fake.intercept(asOtherCode)
+	name, timeout := "amount", time.Hour
+	order := s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+		return ftqueue.NewSignal[int](name).Wait(ctx, job, timeout)
+	})
+	id := s.send(order, 0)
+	s.drain()
+	must(ftqueue.NewSignal[string]("amount").Send(s.ctx, s.client, order.ByID(id), "many"))
+	name = "renamed"
+	s.drain()
+	s.isOffered(id, "other code")
+	// A wait that began again would take this long.
+	name, timeout = "amount", 9*time.Hour
+	fake.Advance(time.Minute)
+	s.drain()
+	s.equal(time.Until(must(order.Status(s.ctx, s.client, id)).Until).Round(time.Hour), time.Hour)
 }

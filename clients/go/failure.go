@@ -84,7 +84,10 @@ func (w *Worker) declareHandlers(queues []string) (rest func()) {
 		for queue, tasks := range wanted {
 			err := w.setHandlers(queue, tasks)
 			if err == nil {
-				delete(wanted, queue)
+				// It goes on checking its own handlers: a worker of an older deploy turns them off if it starts later.
+				if maps.DeleteFunc(tasks, func(_ string, isOn bool) bool { return !isOn }); len(tasks) == 0 {
+					delete(wanted, queue)
+				}
 			} else if w.accepting.Err() == nil {
 				w.config.Logger.Error("cannot declare failure handlers (on_failure); trying again later", "queue", queue, "error", err)
 			}
@@ -100,7 +103,7 @@ func (w *Worker) declareHandlers(queues []string) (rest func()) {
 		pause = time.Second
 	}
 	return func() {
-		for ; len(wanted) > 0 && sleep(w.accepting, pause); pause = min(2*pause+time.Second, time.Minute) {
+		for ; len(wanted) > 0 && sleep(w.accepting, pause); pause = min(2*pause+time.Second, 30*time.Second) {
 			try()
 		}
 	}

@@ -8,10 +8,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ftqueue"
 	"ftqueue/api"
+	"ftqueue/ftqueuetest"
 )
 
 func TestFailureHandlerRunsOnceForEachDeath(t *testing.T) {
@@ -132,5 +134,26 @@ func TestFailedFlowIsJudgedAgainByARetryAndRunsFromTheStartByARestart(t *testing
 			s.drain()
 			s.equal([]any{sums, steps.Load()}, []any{[]int{1, 3, 3}, int32(2)})
 		}
+	})
+}
+
+func TestWorkerTurnsOnAHandlerThatAnOlderDeployHasTurnedOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fake := ftqueuetest.New(t)
+		newer := &site{T: t, ctx: t.Context(), client: fake.Client, queue: "q"}
+		older := &site{T: t, ctx: t.Context(), client: fake.Client, queue: "q"}
+		newer.configure(ftqueue.WorkerConfig{})
+		older.configure(ftqueue.WorkerConfig{})
+		newer.task("task", square).OnFailure(newer.worker, func(context.Context, *ftqueue.Job, ftqueue.Failure[number]) error { return nil })
+		older.task("task", square)
+		var workers sync.WaitGroup
+		defer workers.Wait()
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		for _, s := range []*site{newer, older} {
+			workers.Go(func() { s.is(s.worker.Run(ctx), nil) })
+			time.Sleep(time.Minute)
+		}
+		newer.equal(must(fake.Client.API.GetQueue(newer.ctx, api.GetQueueRequest{Queue: "q"})).Queue.OnFailure, []string{"task"})
 	})
 }

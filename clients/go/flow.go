@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"ftqueue/api"
 )
@@ -55,6 +56,8 @@ type entry struct {
 	Failed     *int   `json:"failed,omitzero"`
 	Sender     string `json:"sender,omitzero"`
 	TimedOut   bool   `json:"timed_out,omitzero"`
+	// The end of a wait that the cluster has forgotten.
+	Until time.Time `json:"until,omitzero"`
 }
 
 // flow is one run's way through the checkpoint. Only the call that has set busy uses the fields below it.
@@ -93,6 +96,10 @@ func (j *Job) isReplaying() bool {
 			_ = j.decide(j.awaitOtherCode(j.PushTime, errors.New("code changed: the checkpoint has another format")))
 		}
 		f.Flow, f.Log = 1, append([]entry{}, f.Log...)
+		// A retry waits again. With the saved timeout, the job would only die again, and fire its failure handler twice.
+		if last := len(f.Log) - 1; last >= 0 && j.hasDiedOf(f.Log[last]) {
+			f.Log = f.Log[:last]
+		}
 		f.replaying.Store(len(f.Log) > 0)
 	})
 	return f.replaying.Load()

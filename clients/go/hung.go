@@ -47,7 +47,7 @@ func (w *Worker) whyStuck() error {
 func (j *Job) abandon() error {
 	w := j.worker
 	w.update(func() {
-		if !j.hasReturned {
+		if delete(w.retries, j); !j.hasReturned {
 			w.hung = append(w.hung, j)
 		}
 	})
@@ -66,10 +66,13 @@ func (j *Job) obstacle() error {
 	w := j.worker
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	// A retry can succeed, but is likely to hang too. So it must leave half of the slots free.
-	isEarlier := func(other *Job) bool { return other.Queue == j.Queue && other.ID == j.ID }
-	if w.config.Concurrency-w.running < w.config.Concurrency/2 && slices.ContainsFunc(w.hung, isEarlier) {
+	// A retry can succeed, but is likely to hang too. So it must leave half of the slots to other jobs.
+	if !slices.ContainsFunc(w.hung, func(other *Job) bool { return other.Queue == j.Queue && other.ID == j.ID }) {
+		return nil
+	}
+	if len(w.hung)+len(w.retries) >= (w.config.Concurrency+1)/2 {
 		return errors.New("not begun, because an earlier attempt " + stillRuns + " in this worker")
 	}
+	w.retries[j] = true
 	return nil
 }

@@ -46,9 +46,9 @@ func (j *Job) mismatch(ctx context.Context, format string, args ...any) error {
 		return j.mistake(format, args...)
 	}
 	if f.Mismatch == 0 {
-		// The save makes the cluster forget that the wait has timed out.
-		if last := len(f.Log) - 1; last >= 0 && j.hasTimedOut(f.Log[last]) {
-			f.Log[last].TimedOut = true
+		// The save makes the cluster forget the wait.
+		if last, wait := &f.Log[len(f.Log)-1], value(j.Saved).WaitFor; last.isOpenWait() && wait != nil {
+			last.TimedOut, last.Until = j.hasTimedOut(*last), wait.EndTime
 		}
 		f.Mismatch = time.Now().Unix()
 		if err := j.save(ctx, api.SaveRequest{Checkpoint: new(f.encode())}, nil); err != nil {

@@ -24,6 +24,10 @@ func (w *Worker) settle(ctx context.Context, job *Job, err error) {
 		if !waits {
 			err = w.succeed(job)
 		}
+		// Such a follow-up can be the very request for the signal.
+		if name := value(wait.signal).Name; name != "" && job.hasFollowUps() {
+			job.log(slog.LevelWarn, "waits, and sends its follow-ups only when it is done: to send a job now, use Spawn", "signal", name)
+		}
 		// This refusal means that a dead child was retried after the last join.
 		if waits || reason(err) == "CHILDREN_LIVE" {
 			w.awaitLastReceive()

@@ -12,13 +12,14 @@ import (
 	"log/slog"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"ftqueue/api"
 )
 
 // ErrNoSignal matches the error of [Signal.Wait] after its timeout. The function can go on with further calls.
-// If it returns that error, the job is dead: another attempt would only get it again.
+// If it returns that error, the job is dead. A retry then waits again.
 var ErrNoSignal = errors.New("the wait for a signal has timed out")
 
 // NoTimeout lets [Signal.Wait] wait for ever.
@@ -57,14 +58,14 @@ func (s Signal[T]) Send(ctx context.Context, client *Client, job JobRef, value T
 // Wait returns the value of the job's next signal with this name, also of one that came earlier. See [Job.SignalSender].
 // Until then it returns [ErrWaiting], and the job takes no slot. After the timeout it returns [ErrNoSignal].
 // The timeout is up to 366 days, or [NoTimeout]. A value that is no T is logged and dropped.
+// So is a signal without a value, unless T can be nil or is an empty struct.
 func (s Signal[T]) Wait(ctx context.Context, job *Job, timeout time.Duration) (result T, err error) {
 	if s.name == "" {
 		return result, job.mistake("a signal needs a name")
 	}
 	var timedOut bool
 	err = job.logged(ctx, "wait", s.name, func(e *entry) error {
-		fits := func(encoded []byte) error { return json.Unmarshal(encoded, new(T)) }
-		if err := job.await(ctx, e, timeout, fits); err != nil {
+		if err := job.await(ctx, e, timeout, fitsInto[T]); err != nil {
 			return err
 		}
 		if timedOut, job.flow.sender = e.TimedOut, e.Sender; !timedOut {
@@ -73,9 +74,27 @@ func (s Signal[T]) Wait(ctx context.Context, job *Job, timeout time.Duration) (r
 		return err
 	})
 	if timedOut {
-		return result, Reject(fmt.Errorf("%w: %q", ErrNoSignal, s.name))
+		return result, Reject(tooLate(s.name))
 	}
 	return result, err
+}
+
+func tooLate(name string) error { return fmt.Errorf("%w: %q", ErrNoSignal, name) }
+
+// hasDiedOf reports whether the job was retried after this wait's timeout. The error of a join can quote that of a child.
+func (j *Job) hasDiedOf(wait entry) bool {
+	return wait.TimedOut && j.Attempts == 1 &&
+		strings.Contains(j.LastError, tooLate(wait.Name).Error()) && !strings.Contains(j.LastError, joinFailed)
+}
+
+// fitsInto is stricter than JSON, which reads null as any zero value. A missing answer must not pass for "false".
+func fitsInto[T any](encoded []byte) error {
+	if t := reflect.TypeFor[T](); string(encoded) == "null" && t.Size() > 0 {
+		if zero, _ := marshal(*new(T)); string(zero) != "null" {
+			return fmt.Errorf("it has no value, but needs one of the type %v", t)
+		}
+	}
+	return json.Unmarshal(encoded, new(T))
 }
 
 // SignalSender returns the name of the caller that sent the signal of the latest [Signal.Wait]. It is empty without a callers file.
@@ -132,6 +151,9 @@ func (j *Job) await(ctx context.Context, e *entry, timeout time.Duration, fits f
 		}
 	}
 	wait := api.SignalWait{Name: e.Name}
+	if !e.Until.IsZero() {
+		timeout = min(time.Until(e.Until), longestDelay)
+	}
 	if timeout != NoTimeout {
 		wait.Timeout = new(max(timeout, 0))
 	}

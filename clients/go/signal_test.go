@@ -92,3 +92,27 @@ func TestSignalsAndHandlersWaitForTheEndOfAnUpgrade(t *testing.T) {
 	s.has(s.log.String(), "cannot declare failure handlers")
 	s.has(failure(s.client.CancelFlow(s.ctx, nap.ByID(id))).Error(), "needs FTQueue 0.6.0")
 }
+
+func TestRetryAfterATimeoutWaitsAgainAndASignalWithoutAValueIsNoAnswer(t *testing.T) {
+	onBoth(t, func(s *site) {
+		timeout := time.Duration(0)
+		order := s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+			job.Then(ctx, ftqueue.Event("asked", number{}))
+			return amount.Wait(ctx, job, timeout)
+		}, keep)
+		id := s.send(order, 0)
+		state := func() string { s.drain(); return must(order.Status(s.ctx, s.client, id)).State }
+		for state() != "dead" {
+			time.Sleep(10 * time.Millisecond)
+		}
+		timeout = time.Hour
+		must(s.client.RetryFlow(s.ctx, order.ByID(id)))
+		s.equal(state(), "waiting")
+		must(ftqueue.NewSignal[any]("amount").Send(s.ctx, s.client, order.ByID(id), nil))
+		s.equal(state(), "waiting")
+		must(amount.Send(s.ctx, s.client, order.ByID(id), 7))
+		s.drain()
+		s.equal(must(order.Result(s.ctx, s.client, id)), 7)
+		s.has(s.log.String(), "follow-ups only when it is done")
+	})
+}

@@ -69,6 +69,8 @@ type Worker struct {
 	running, held, settled int
 	// The attempts that are over, but whose functions still run.
 	hung []*Job
+	// The running attempts of the jobs in hung.
+	retries map[*Job]bool
 	// The latest suspect that has begun.
 	suspect *Job
 	// When the latest job took its slot.
@@ -90,7 +92,7 @@ func NewWorker(client *Client, config WorkerConfig) *Worker {
 	return &Worker{
 		client: client, config: config, handlers: map[string]*handler{}, blocked: map[string]int{}, changed: make(chan struct{}, 1),
 		keeper: keeper{leases: map[uint64]*lease{}, latest: map[api.JobID]*Job{}},
-		acks:   acks{added: make(chan struct{}, 1)}, bounds: bounds{checked: map[string]bound{}},
+		acks:   acks{added: make(chan struct{}, 1)}, bounds: bounds{checked: map[string]bound{}}, retries: map[*Job]bool{},
 	}
 }
 

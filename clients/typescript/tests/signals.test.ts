@@ -80,6 +80,31 @@ test("sleeps and timeouts follow the fake's clock, and a dropped signal keeps th
   assert.match((await task.status(id)).error, /'count' has not come in time/);
 });
 
+onBoth("the log says that a follow-up is not sent before a wait", async (app, run, log) => {
+  const ask = app.task("ask", () => {});
+  const task = app.task("task", (_, job) => {
+    job.followUp(ask, {});
+    return job.waitFor("approval");
+  });
+  await task.send({});
+  await run();
+  assert.match(log.join(), /waits for 'approval'.*follow-ups only when it is done/);
+});
+
+onBoth("a retry after a timeout waits again", async (app, run) => {
+  let timeout = 0;
+  const task = app.task("task", (_, job) => job.waitFor("approval", { timeout }), KEPT);
+  const id = await task.send({});
+  const state = () => run().then(async () => (await task.status(id)).state);
+  await until("it has timed out", async () => (await state()) === "dead");
+  timeout = 3_600_000;
+  await task.retry(id);
+  assert.equal(await state(), "waiting");
+  await task.signal(id, "approval", 7);
+  await run();
+  assert.equal(await task.result(id, { timeout: 0 }), 7);
+});
+
 onBoth("a failure handler gets each death, with the arguments if they fit", async (app, run, log) => {
   const got: unknown[] = [];
   const onFailure = async ({ id, cause, error }: Failure, args: { at: Date } | undefined, job: Job) => {
@@ -116,6 +141,21 @@ onBoth("a worker declares its handlers in each queue, and removes those that are
   await run();
   const listed = async (queue: string) => (await app.client.call("GetQueue", { queue })).queue.onFailure?.sort();
   assert.deepEqual([await listed(task.queue), await listed(`${task.queue}-b`)], [["foreign", "task"], ["task"]]);
+});
+
+test("a worker turns on a handler that an older deploy has turned off", async (t) => {
+  const real = setTimeout;
+  t.mock.method(globalThis, "setTimeout", (action: () => void, ms: number) => real(action, ms === 30_000 ? 50 : ms));
+  const { app, queue } = newApp(options);
+  app.task("task", () => {}, { onFailure: () => {} });
+  await app.client.call("SetQueue", { queue });
+  const stop = new AbortController();
+  const running = app.run({ signal: stop.signal });
+  const isOn = async () => (await app.client.call("GetQueue", { queue })).queue.onFailure?.length;
+  await until("it is declared", isOn);
+  await app.client.call("SetQueue", { queue, onFailure: { task: false } });
+  await until("it is declared again", isOn).finally(() => stop.abort());
+  await running;
 });
 
 onBoth("the first cause survives nested joins, and a step in a catch is not lost silently", async (app, run, log) => {

@@ -19,6 +19,16 @@ def test_the_retries_of_a_job_that_hangs_leave_a_slot(bench, concurrency, taken)
 
 
 @only("go", "typescript")
+def test_the_retry_of_a_job_that_hangs_begins_in_a_worker_that_is_only_busy(bench):
+    bench.set(max_attempts=2, max_retry_delay=1)
+    bench.send("patient", 2)
+    [deaf] = bench.send("deaf")
+    bench.start(concurrency=4, time_limit=1)
+    bench.until("it has begun again, or is dead", lambda: bench.begun().count(deaf) == 2 or bench.jobs("dead"))
+    assert bench.begun().count(deaf) == 2
+
+
+@only("go", "typescript")
 def test_jobs_that_hang_keep_slots_from_their_retries_and_fail_readiness_once_none_is_free(bench):
     bench.set(max_attempts=2, max_retry_delay=1)
     deaf = bench.send("deaf", 4)

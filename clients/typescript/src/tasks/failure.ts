@@ -44,9 +44,8 @@ export function runHandler<A>(handler: FailureHandler<A>, { parse, revive }: Tas
   return handler({ ...failure, cause: CAUSES[failure.cause ?? "CAUSE_FAILED"] ?? "failed" }, args as A | undefined, job);
 }
 
-/** Turns the handlers of the app's own tasks on and off, in their queues and in `others`. Throws the first `CallError`. */
-export async function declareHandlers(app: Registry, others: readonly string[] = []): Promise<void> {
-  const tasks = app.handled();
+/** Turns the handlers of these tasks on and off, in their queues and in `others`. Throws the first `CallError`. */
+export async function declareHandlers(app: Registry, others: readonly string[] = [], tasks = app.handled()): Promise<void> {
   const errors: unknown[] = [];
   for (const queue of new Set([...tasks.map((task) => task.queue), ...others])) {
     const own = tasks.filter((task) => task.queue === queue || others.includes(queue));

@@ -7,7 +7,7 @@ import { Children } from "./children.js";
 import { Wait } from "./endings.js";
 import { type Host, Log } from "./log.js";
 import type { Registry } from "./registry.js";
-import { plainValue, type Signal, typedValue, WaitTimeout } from "./signal.js";
+import { plainValue, type Signal, tooLate, typedValue, WaitTimeout } from "./signal.js";
 
 export class Flow {
   readonly log: Log;
@@ -67,7 +67,7 @@ export class Flow {
     });
     // The timeout is thrown after the call, so that the function can go on.
     const outcome = waiting.then((got) => {
-      if (!got) throw new WaitTimeout(`the signal '${signal.name}' has not come in time`);
+      if (!got) throw new WaitTimeout(tooLate(signal.name));
       return got.value;
     });
     outcome.catch(() => {});

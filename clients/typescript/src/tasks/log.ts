@@ -9,6 +9,7 @@ import { isWait, Misfit, nextOffer, offerAfter, Reject, refused, Snooze, Wait } 
 import { MAX_SAVED } from "./items.js";
 import type { Registry } from "./registry.js";
 import { Saver } from "./saver.js";
+import { tooLate } from "./signal.js";
 
 const LONGEST_SNOOZE = 10_000;
 const NAMED = ["step", "spawn", "fold"];
@@ -48,6 +49,8 @@ export class Log {
   ) {
     this.saver = new Saver(app.client, host.item, host.signal);
     this.#saved = readCheckpoint(host.item.saved?.checkpoint);
+    // A retry waits again. With the saved timeout, the job would only die again, and fire its failure handler twice.
+    if (hasDiedOf(this.#saved.log.at(-1), host.item)) this.#saved.log.pop();
     this.#needed = Math.min(Number(/no space for a checkpoint of (\d+) bytes/.exec(host.item.lastError)?.[1] ?? 0), MAX_SAVED);
   }
 
@@ -227,6 +230,12 @@ export class Log {
       this.mismatch(`code changed: the function calls ${what} where an earlier run called ${title(entry)}`);
     return entry;
   }
+}
+
+/** Whether the job was retried after this wait's timeout. The error of a join can quote that of a child. */
+function hasDiedOf(wait: Entry | undefined, { attempts, lastError }: Item): boolean {
+  if (!wait?.timed_out || attempts !== 1) return false;
+  return lastError.includes(tooLate(wait.name)) && !lastError.includes("of its children failed");
 }
 
 function pad(data: Uint8Array, length: number): Uint8Array {

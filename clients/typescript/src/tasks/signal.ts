@@ -5,6 +5,10 @@ import { Reject } from "./endings.js";
 import { read, write } from "./json.js";
 import { type Revive, revived, wrap } from "./values.js";
 
+export function tooLate(name: string): string {
+  return `the signal '${name}' has not come in time`;
+}
+
 export interface SignalOptions<T> {
   /** Checks the value at each send, and in the job. The job drops a signal that does not fit, and goes on waiting. */
   parse?: (value: unknown) => T;
@@ -17,7 +21,7 @@ export interface WaitOptions {
   timeout?: Duration;
 }
 
-/** No signal has come in time. The function can catch this, and go on. Otherwise the job is dead. */
+/** No signal has come in time. The function can catch this, and go on. Otherwise the job is dead, and a retry waits again. */
 export class WaitTimeout extends Reject {
   override name = "WaitTimeout";
 }

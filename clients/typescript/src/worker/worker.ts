@@ -9,7 +9,8 @@ import { causes, Reject, Wait } from "../tasks/endings.js";
 import { declareHandlers } from "../tasks/failure.js";
 import { chunks, MAX_JOBS, MAX_QUEUES, oneLine } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
-import { after, type Duration, millis, onAbort, within } from "../time.js";
+import type { AnyTask } from "../tasks/task.js";
+import { after, type Duration, millis, onAbort, sleep, within } from "../time.js";
 import { Attempt, GRACE, Stop } from "./attempt.js";
 import { Keeper } from "./keeper.js";
 import { DONE, isSuspect, NOT_BEGUN, now, ONCE, RUNNING } from "./marks.js";
@@ -223,19 +224,23 @@ export class Worker {
   }
 
   /** Jobs must run even if this fails. */
-  async #declareHandlers(): Promise<void> {
+  async #declareHandlers(tasks = this.app.handled()): Promise<void> {
     try {
-      await declareHandlers(this.app, this.#queues);
+      await declareHandlers(this.app, this.#queues, tasks);
+      // It goes on checking its own handlers: a worker of an older deploy turns them off if it starts later.
+      this.#declareLater(tasks.filter((task) => task.failureTask));
     } catch (error) {
       if (isOutage(error) && !is(error, "UPGRADE_UNDER_WAY")) throw error;
       this.app.logger.error(oneLine(`cannot declare the failure handlers, so jobs can die without them; trying again: ${error}`));
-      void this.#declareLater();
+      this.#declareLater(tasks);
     }
   }
 
-  async #declareLater(): Promise<void> {
-    await this.#until(() => this.#isDraining, DECLARE_EVERY);
-    if (!this.#isDraining) await this.#declareHandlers().catch(() => this.#declareLater());
+  #declareLater(tasks: AnyTask[]): void {
+    if (!tasks.length || this.#isDraining) return;
+    sleep(DECLARE_EVERY, this.#draining.signal)
+      .then(() => this.#declareHandlers(tasks))
+      .catch(() => this.#declareLater(tasks));
   }
 
   async #work(): Promise<void> {
@@ -379,16 +384,24 @@ export class Worker {
       await this.#settler.succeed(attempt);
     } catch (error) {
       if (!(error instanceof Wait && error.until)) throw error;
+      // Such a follow-up can be the very request for the signal.
+      const name = error.until.waitFor?.name;
+      if (name && attempt.followUps.count)
+        attempt.warn(`waits for '${name}', and sends its follow-ups only when it is done: to send a job now, use job.spawn`);
       await attempt.flow.log.wait(error.until);
     }
   }
 
   /** Throws why the job's function must not begin. */
-  #admit({ item, isSpent }: Attempt): void {
+  #admit(attempt: Attempt): void {
+    const { item, isSpent } = attempt;
     if (isSpent) throw new Reject(item.lastError || "no attempt is left");
-    // A retry can succeed, but is likely to hang too. So it must leave half of the slots free.
-    if (!this.#stuck.size || this.#spare >= Math.floor(this.#concurrency / 2)) return;
-    if ([...this.#stuck].some((other) => other.isOf(item)))
+    // A retry can succeed, but is likely to hang too. So it must leave half of the slots to other jobs.
+    const stuck = [...this.#stuck];
+    const hasHung = (each: Attempt) => stuck.some((other) => other.isOf(each.item));
+    if (!hasHung(attempt)) return;
+    const retries = [...this.#held.values()].filter((each) => each.running && hasHung(each));
+    if (new Set([...stuck, ...retries, attempt]).size > Math.ceil(this.#concurrency / 2))
       throw new Error(`not begun, because an earlier attempt ${STILL_RUNS} in this worker`);
   }
 
