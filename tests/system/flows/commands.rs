@@ -92,6 +92,32 @@ async fn one_command_cancels_a_tree_and_one_retries_it() {
 }
 
 #[tokio::test]
+async fn a_cancel_catches_a_chain_that_grows_among_many_other_jobs() {
+    let (cluster, client) = start().await;
+    ok(&cluster, &words("send chain first"));
+    branch(&client, "chain", "chain", 1).await;
+    let later = NewJob::from("other").delay(Duration::from_secs(3_600));
+    for _ in 0..1_000 {
+        client.send_jobs("chain", vec![later.clone(); 100]).await.unwrap();
+    }
+    let (grower, (length, mut grown)) = (client.clone(), watch::channel(1));
+    tokio::spawn(async move {
+        let options = ReceiveOptions::default().wait(LIMIT);
+        while let Ok(jobs) = grower.receive_jobs(&["chain"], options.clone()).await {
+            for job in jobs.answer.jobs {
+                let save = Save::new(job.lease, 1).children("chain", ["next"]).wait(0);
+                let has_grown = grower.save(save).await.is_ok();
+                length.send_modify(|length| *length += u64::from(has_grown));
+            }
+        }
+    });
+    grown.wait_for(|length| *length > 200).await.unwrap();
+    client.cancel_with_children("chain", &[1], drop).await.unwrap();
+    let [ready, delayed, dead] = counts(&client, "chain").await;
+    assert!((ready, delayed) == (0, 100_000) && dead > 200, "{ready} {delayed} {dead}");
+}
+
+#[tokio::test]
 async fn a_flow_is_cancelled_retried_and_restarted_by_its_key() {
     let (cluster, client) = start().await;
     ok(&cluster, &words("send top book --key atlas"));
