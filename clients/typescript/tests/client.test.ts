@@ -223,5 +223,6 @@ test("a script ends if the first address of a name refuses", () => {
     dns.lookup = (_, __, found) => found(null, ["127.0.0.0", "127.0.0.1"].map((address) => ({ address, family: 4 })));
     await new Client({ endpoints: "${cluster.endpoints[0]?.replace("127.0.0.1", "both.test")}", timeout: "60s" }).call("ListQueues", {});
   `;
-  execFileSync(process.execPath, ["--input-type=module", "--eval", script], { cwd: import.meta.dirname, timeout: 60_000 });
+  const cwd = new URL(".", import.meta.url);
+  execFileSync(process.execPath, ["--input-type=module", "--eval", script], { cwd, timeout: 60_000 });
 });
