@@ -91,8 +91,10 @@ impl Table {
         let (targets, paused) = (self.targets(after), texts(paused.iter().copied()));
         // Ranges stand for `=`. With that, the planner can go by id, through the backlog of another queue.
         // One queue can get the events of several topics, so their groups keep their order across topics.
+        // The first two statements only check the grants, so that an idle relay without them is not ready.
         let query = format!(
-            "{targets} SELECT x.place, x.target, w.id, w.length, w.request_id, w.batch, w.created
+            "UPDATE {table} SET batch = batch WHERE FALSE; DELETE FROM {table} WHERE FALSE;
+            {targets} SELECT x.place, x.target, w.id, w.length, w.request_id, w.batch, w.created
             FROM (SELECT * FROM targets WHERE target IS NOT NULL LIMIT {PAGE}) x LEFT JOIN LATERAL (
                 SELECT id, length(item), request_id, batch, {CREATED} AS created FROM {table} r
                 WHERE x.target <> ALL ({paused}) AND dead = FALSE AND target BETWEEN x.target AND x.target
@@ -226,10 +228,11 @@ impl Table {
         let timeout = self.database.timeout.as_millis().min(i32::MAX as u128);
         // The statistics usually say that the table is empty. PostgreSQL would then read and sort a backlog for each batch.
         // A commit must wait for the disk. Otherwise a crash could undo a batch, or the sender's transaction, after the request.
+        // A policy that hides rows must fail the query, or the table would look empty.
         format!(
             "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL statement_timeout = {timeout};
             SET LOCAL enable_seqscan = off; SET LOCAL enable_sort = off; SET LOCAL jit = off;
-            SET LOCAL synchronous_commit = on; {statements}; COMMIT;"
+            SET LOCAL synchronous_commit = on; SET LOCAL row_security = off; {statements}; COMMIT;"
         )
     }
 }

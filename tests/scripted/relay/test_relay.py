@@ -136,3 +136,26 @@ def test_a_group_keeps_its_order_across_topics_and_a_key_counts_once(
     assert stored(client) == [1, 2]
     [(dead, error)] = postgres.sql('SELECT dead, error FROM "Shop".billing_outbox')
     assert dead and "REQUEST_REUSED" in error
+
+
+def test_a_role_that_cannot_see_or_delete_rows_fails_at_once(postgres: Postgres, client: ftqueue.Client) -> None:
+    postgres.sql("CREATE ROLE relay LOGIN; GRANT USAGE ON SCHEMA public TO relay")
+    postgres.sql("GRANT SELECT, UPDATE ON ftqueue_outbox TO relay")
+    url = postgres.url.replace("shop@", "relay@")
+    code, log = drain(url)
+    assert code and "permission denied" in log
+    postgres.sql("GRANT DELETE ON ftqueue_outbox TO relay; ALTER TABLE ftqueue_outbox ENABLE ROW LEVEL SECURITY")
+    code, log = drain(url)
+    assert code and "row-level security" in log
+
+
+def test_the_schema_runs_again_beside_a_sender_and_serves_other_roles() -> None:
+    with Postgres("fsync=off", "lock_timeout=5s") as postgres:
+        postgres.sql("CREATE SCHEMA shop")
+        postgres.create_outbox(BINARY)
+        postgres.sql("""CREATE ROLE web LOGIN; GRANT USAGE ON SCHEMA shop TO web;
+            GRANT INSERT ON ftqueue_outbox TO web; GRANT USAGE ON ALL SEQUENCES IN SCHEMA shop TO web""")
+        with psycopg.connect(postgres.url.replace("shop@", "web@")) as sender:
+            sender.execute("SELECT shop.ftqueue_send('t')")
+            postgres.create_outbox(BINARY)
+        assert postgres.sql("SELECT count(*) FROM ftqueue_outbox") == [(1,)]
