@@ -153,6 +153,31 @@ def test_a_job_waits_for_code_that_fits_and_keeps_its_timeout(ftqueue_fake, depl
     assert order.result(id) == ["a", "timeout", "late"]
 
 
+def test_a_wait_keeps_its_deadline_when_the_job_meets_other_code(ftqueue_fake, deploy):
+    def release_that_waits(timeout, *steps):
+        app = ftqueue.App()
+
+        @app.task(keep_result=60)
+        def order(job):
+            for name in steps:
+                job.step(name, str)
+            return job.wait_for("approval", timeout, expect=bool)
+
+        return app, order
+
+    old, order = release_that_waits(3600)
+    id = order.send()
+    ftqueue_fake.run(old)
+    deadline = order.status(id).wait_for.end_time
+    order.signal(id, "approval", "does not fit")
+    deploy("bad")
+    assert "other code" in ftqueue_fake.run_one(*release_that_waits(3600, "b")).last_error
+    # The longer timeout would show if the wait began again.
+    deploy("new")
+    ftqueue_fake.run_one(*release_that_waits(7200))
+    assert abs(order.status(id).wait_for.end_time - deadline).total_seconds() < 60
+
+
 @pytest.mark.parametrize("fits_in_between", [False, True])
 def test_a_mismatch_is_final_a_day_after_the_first(ftqueue_fake, deploy, fits_in_between):
     (old, order), (new, _) = release("a"), release("b")

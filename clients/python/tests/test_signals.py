@@ -98,6 +98,22 @@ def test_a_retry_waits_again_if_the_timeout_was_the_cause_of_death(either, app):
     assert (order.result(id), steps) == ("late", ["hold"])
 
 
+def test_the_log_warns_of_a_follow_up_before_a_wait(ftqueue_fake, app, echo, caplog):
+    @app.task
+    def order(job):
+        job.wait_for("quiet")
+        job.then(echo, 7)
+        job.sleep(0)
+        job.wait_for("approval")
+
+    id = order.send()
+    ftqueue_fake.run(app)
+    order.signal(id, "quiet")
+    ftqueue_fake.run(app)
+    (warning,) = [line for line in caplog.messages if "sends its follow-ups only when it is done" in line]
+    assert "'approval'" in warning
+
+
 def test_the_fake_skips_sleeps_but_no_wait_without_a_timeout(ftqueue_fake, app):
     task = app.task(lambda job: ([job.sleep(86_400) for _ in range(3)], job.wait_for("end")), name="task")
     id = task.send()

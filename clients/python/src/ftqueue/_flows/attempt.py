@@ -1,5 +1,6 @@
 """What flows add before and after a task's function."""
 
+import logging
 from typing import Any, cast
 
 from .._plain.steps import Steps
@@ -10,6 +11,8 @@ from .batch import RESULTS, Batch
 from .checkpoint import pack, to_bytes
 from .parent import Parent
 from .values import BATCH, MAX_SAVED, Ending
+
+log = logging.getLogger("ftqueue")
 
 
 def leave(job: Job, _: object, error: BaseException | None, __: object) -> bool:
@@ -22,6 +25,10 @@ def leave(job: Job, _: object, error: BaseException | None, __: object) -> bool:
     job._progress = flow.saver.progress
     if error is None or (ending := flow.ending_after(error)) is None:
         return False
+    if ending.wait_for and (job.follow_ups or job.events or job._siblings):
+        # Such a follow-up can be the very request for the signal.
+        message = "%r waits for %r, and sends its follow-ups only when it is done: to send a job now, use job.spawn"
+        log.warning(message, job, ending.wait_for)
     job.follow_ups, job.events, job._siblings = {}, {}, {}
     job._ending = ending
     return True

@@ -12,6 +12,7 @@ from .._json.notes import to_text
 from .._json.tags import tagged, untagged
 from .._tasks.arguments import RETURNED, TYPED, ReturnCodec
 from .._tasks.job import FlowError
+from ..values import SignalWait
 from .values import MAX_SAVED
 
 Entry = dict[str, Any]
@@ -97,12 +98,16 @@ class Log:
         self.size = len(checkpoint)
         return checkpoint
 
-    def with_mismatch(self, *, timed_out: bool) -> bytes | None:
+    def with_mismatch(self, wait: SignalWait | None) -> bytes | None:
         """The checkpoint as it came, with the present time. None if it has no room for that."""
         whole = to_object(self._checkpoint)
         match whole:
-            case {"log": [*_, {"call": "wait" | "sleep"} as last]} if timed_out and "value" not in last:
-                last["timed_out"] = True
+            case {"log": [*_, {"call": "wait" | "sleep"} as last]} if wait and "value" not in last:
+                # A checkpoint makes the cluster forget the wait.
+                if wait.state == "timed_out":
+                    last["timed_out"] = True
+                elif wait.end_time:
+                    last["until"] = round(wait.end_time.timestamp() * 1000)
         with contextlib.suppress(ValueError):
             if whole and len(checkpoint := to_bytes(whole | {"mismatch": int(time.time())})) <= MAX_SAVED:
                 return checkpoint

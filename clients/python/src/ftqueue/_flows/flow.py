@@ -135,8 +135,7 @@ class Flow:
         """A job that has met code of another version waits for a worker that fits."""
         if isinstance(error, Mismatch) and not self._log.is_own:
             item, since = self._job.item, self._log.mismatch
-            wait = item.saved and item.saved.wait_for
-            marked = None if since else self._log.with_mismatch(timed_out=bool(wait and wait.state == "timed_out"))
+            marked = None if since else self._log.with_mismatch(item.saved.wait_for if item.saved else None)
             if delay := offer_after(time.time() - since) if since else offer_after(0) if marked else next_offer(item):
                 why = f"waits for a worker with other code: {error}"
                 log.log(logging.DEBUG if item.last_error == why else logging.WARNING, "%r %s", self._job, why)

@@ -3,6 +3,7 @@
 import dataclasses
 import json
 import logging
+import time
 from types import NoneType
 from typing import Any, Literal
 
@@ -36,6 +37,7 @@ class Waiter(Flow):
             if "timed_out" in entry and not self._log.is_behind and self._job.item.last_error == late:
                 # The job has died of this timeout, and was retried. The same outcome would only kill it again.
                 del entry["timed_out"]
+                entry.pop("until", None)
                 self._timed_out = None
                 yield from self._save(entry)
             yield from self._decide(entry, timeout, hint)
@@ -44,9 +46,9 @@ class Waiter(Flow):
                 return _converted(entry["value"], hint, title(entry))
         raise WaitTimeout(late)
 
-    def sleep(self, time: Seconds) -> Steps[None]:
+    def sleep(self, length: Seconds) -> Steps[None]:
         with self._calling("sleep", "") as entry:
-            yield from self._decide(entry, convert.seconds(time), Any)
+            yield from self._decide(entry, convert.seconds(length), Any)
 
     def _decide(self, entry: Entry, timeout: Seconds | None, hint: Any) -> Steps[None]:
         """Returns only if the entry has an outcome."""
@@ -72,6 +74,8 @@ class Waiter(Flow):
                 return (yield from self._save_step(entry, read_signal=signal.number))
         if not is_saved:
             yield from self._save(entry)
+        if type(until := entry.get("until")) is int and 0 < until < 1 << 53:
+            seconds = min(max(until / 1000 - time.time(), 0), _LONGEST)
         yield from self._wait(Ending(wait_for=name, timeout=seconds))
 
 
