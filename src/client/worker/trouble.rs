@@ -61,6 +61,8 @@ pub enum Trouble<'a> {
     ResultsKept(&'a Item),
     /// The job is dead. The follow-ups of its last attempt were not sent, or calls in its error path were not made.
     Discarded(&'a Item),
+    /// The job has noted follow-ups, and now [waits](crate::Flow::wait_for) for a signal. They are sent only when it is done.
+    FollowUpsHeld(&'a Item),
     /// The value of a signal does not fit the job's [wait](crate::Flow::wait_for). The job goes on waiting.
     #[non_exhaustive]
     SignalDropped {
@@ -129,6 +131,12 @@ impl fmt::Display for Trouble<'_> {
             Self::Discarded(item) => {
                 about(f, "", item, "is dead")?;
                 f.write_str("its follow-ups, and any steps after its error, were discarded; to act on a death, use on_failure")
+            }
+            Self::FollowUpsHeld(item) => {
+                about(f, "", item, "waits for a signal")?;
+                f.write_str(
+                    "it sends its follow-ups only when it is done; to send a job now, use spawn",
+                )
             }
             Self::SignalDropped { item, why } => {
                 about(f, "", item, "drops a signal")?;

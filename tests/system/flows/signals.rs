@@ -43,6 +43,24 @@ async fn a_job_reads_each_signal_once_and_goes_on_after_a_timeout() {
 }
 
 #[tokio::test]
+async fn a_wait_keeps_its_deadline_when_the_job_meets_other_code() {
+    let (_cluster, client) = start().await;
+    client.send_jobs("top", ["{}"]).await.unwrap();
+    let saved = json!({ "flow": 1, "code": "v1", "log": [{ "call": "wait", "name": "go" }] });
+    let save = Save::new(take(&client, "top").await.lease, 1).checkpoint(saved.to_string());
+    client.save(save.wait_for("go", Some(Duration::from_secs(3_600)))).await.unwrap();
+    signal(&client, 1, "no number").await;
+    work(&client, &["top"], async |job: Flow| {
+        if !job.last_error.contains("other code") {
+            job.sleep(Duration::ZERO).await?;
+        }
+        let number = job.wait_for::<u64>("go", None).await??.value;
+        Ok(json!(number))
+    });
+    assert!(wait(&client).await.end_time.is_some());
+}
+
+#[tokio::test]
 async fn a_handler_gets_each_death_and_no_forged_one() {
     let (_cluster, client) = start().await;
     let order = |n: u64| NewJob::task("order", json!({ "n": n }));
@@ -65,4 +83,11 @@ async fn a_handler_gets_each_death_and_no_forged_one() {
     has(&death(&client, "top", 1).await, "'go' has timed out");
     has(&death(&client, "top", 3).await, "no job has died");
     assert_eq!(lines.borrow().matches("use on_failure").count(), 1);
+
+    // Each wait warns once of its follow-up. So the second warning shows that a retry waits again.
+    let waits = || lines.borrow().matches("sends its follow-ups only when it is done").count();
+    assert_eq!(waits(), 1);
+    assert_eq!(client.retry_items("top", &[1]).await.unwrap().answer, 1);
+    has(&death(&client, "top", 1).await, "'go' has timed out");
+    assert_eq!(waits(), 2);
 }

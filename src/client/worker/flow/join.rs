@@ -14,7 +14,7 @@ use crate::client::worker::results::Labelled;
 use crate::client::{ChildResult, Children, JobFailure, NewJob, Release, Trouble};
 use crate::net::proto::SaveRequest;
 
-const FAILED: &str = "of its children failed";
+pub(super) const FAILED: &str = "of its children failed";
 
 /// The outcome of a join or fold that allows failures.
 #[derive(Clone, PartialEq, Eq, Debug)]

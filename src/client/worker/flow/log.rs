@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Range;
+use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::inputs::Inputs;
+use super::signal::has_died_of;
 use crate::client::worker::results::{LONGEST, is_default};
 use crate::client::worker::saver::NO_SPACE;
 use crate::client::{Children, Job, JobFailure, WaitState};
@@ -80,6 +82,9 @@ pub(super) struct Entry {
     pub(super) sender: Option<String>,
     #[serde(skip_serializing_if = "is_default")]
     pub(super) timed_out: bool,
+    /// The end of a wait that the cluster has forgotten.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) until: Option<SystemTime>,
 }
 
 impl Entry {
@@ -121,6 +126,8 @@ pub(super) struct Log {
     pub(super) keeps_results: bool,
     /// The name of the wait whose timeout has woken the job.
     timed_out: Option<String>,
+    /// The end of the wait that the cluster knows.
+    until: Option<SystemTime>,
     /// By number.
     pub(super) read_signals: BTreeSet<u64>,
     /// The length of the checkpoint for which the previous run found no space.
@@ -129,12 +136,16 @@ pub(super) struct Log {
 
 impl Log {
     pub(super) fn of(job: &Job) -> Self {
-        let checkpoint = match job.saved().map_or(&[][..], |it| &it.checkpoint) {
+        let mut checkpoint = match job.saved().map_or(&[][..], |it| &it.checkpoint) {
             [] => Some(Checkpoint { flow: FORMAT, ..Checkpoint::default() }),
             bytes => {
                 serde_json::from_slice::<Checkpoint>(bytes).ok().filter(|it| it.flow == FORMAT)
             }
         };
+        // A retry waits again. With the saved timeout, the job would only die again.
+        if let Some(saved) = &mut checkpoint {
+            saved.log.pop_if(|it| has_died_of(job, it));
+        }
         let wait = job.saved().and_then(|it| it.wait_for.as_ref());
         let lacked = job.last_error.split_once(NO_SPACE).and_then(|(_, it)| it.split_once(' '));
         Self {
@@ -145,6 +156,7 @@ impl Log {
             timed_out: wait
                 .filter(|it| it.state == WaitState::TimedOut)
                 .map(|it| it.name.clone().unwrap_or_default()),
+            until: wait.and_then(|it| it.end_time),
             lacked: lacked.and_then(|(bytes, _)| bytes.parse().ok()).filter(|it| *it <= LONGEST),
             ..Self::default()
         }
@@ -259,10 +271,13 @@ impl Log {
         (self.checkpoint.code, self.checkpoint.mismatch) = (code.to_owned(), None);
     }
 
-    /// Gives the checkpoint. Saving it makes the cluster forget that a wait has timed out, so the entry takes that over.
+    /// Gives the checkpoint. Saving it makes the cluster forget a wait, so the entry takes over its timeout.
     pub(super) fn note_mismatch(&mut self, now: u64) -> Vec<u8> {
         let has_timed_out = self.has_timed_out();
-        self.checkpoint.log.last_mut().into_iter().for_each(|it| it.timed_out |= has_timed_out);
+        if let Some(last) = self.checkpoint.log.last_mut().filter(|it| it.is_waiting()) {
+            last.timed_out = has_timed_out;
+            last.until = self.until.or(last.until);
+        }
         self.checkpoint.mismatch = Some(now);
         self.encode()
     }

@@ -104,6 +104,10 @@ impl Run {
         Box::pin(self.saver.save(request)).await.map_err(|stop| self.stop(stop))
     }
 
+    pub(super) fn has_follow_ups(&self) -> bool {
+        !self.notes().follow_ups.is_empty()
+    }
+
     pub(super) fn take_follow_ups(&self) -> Commit {
         std::mem::take(&mut self.notes().follow_ups)
     }

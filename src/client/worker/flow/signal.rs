@@ -1,16 +1,20 @@
 //! Waits for a signal or for a time, without a worker.
 
 use std::fmt;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::Flow;
+use super::join::FAILED;
+use super::log::Entry;
 use super::run::Turn;
 use crate::client::worker::saver::Wait;
-use crate::client::{Release, Trouble};
+use crate::client::{Job, Release, Trouble};
 use crate::net::proto::SaveRequest;
+
+const LONGEST_WAIT: Duration = Duration::from_secs(366 * 86_400);
 
 /// What has ended a [wait](Flow::wait_for).
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -22,7 +26,7 @@ pub struct SignalValue<T> {
     pub sender: Option<String>,
 }
 
-/// No signal came in time. If it is passed on with `?`, the job is dead: each further attempt would get the same outcome.
+/// No signal came in time. If it is passed on with `?`, the job is dead. A retry then waits again.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct TimedOut(String);
 
@@ -100,8 +104,24 @@ impl Flow {
         if !turn.log.replays() {
             turn.save(SaveRequest::default()).await?;
         }
-        Err(self.run.wait_for(Wait::Signal(name, timeout)))
+        // Such a follow-up can be the very request for the signal.
+        if !name.is_empty() && self.run.has_follow_ups() {
+            self.run.saver.worker.tell(Trouble::FollowUpsHeld(self));
+        }
+        let left = turn
+            .entry
+            .until
+            .map(|end| end.duration_since(SystemTime::now()).unwrap_or_default().min(LONGEST_WAIT));
+        Err(self.run.wait_for(Wait::Signal(name, left.or(timeout))))
     }
+}
+
+/// Whether the job was retried after this wait's timeout. The error of a join can quote that of a child.
+pub(super) fn has_died_of(job: &Job, wait: &Entry) -> bool {
+    wait.timed_out
+        && job.attempts == 1
+        && job.last_error.contains(&TimedOut(wait.call.name.clone()).to_string())
+        && !job.last_error.contains(FAILED)
 }
 
 /// A sender in a shell can leave out the value, or its quotes.
