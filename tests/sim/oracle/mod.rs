@@ -419,7 +419,7 @@ impl Run {
                 self.model.internal(internal);
                 self.hit("idle", (queues - self.model.counts().0) as u64);
                 if matches!(**internal, InternalOp::Due { .. }) {
-                    self.hit("aged", (items - self.model.counts().1) as u64);
+                    self.hit("aged", items.saturating_sub(self.model.counts().1) as u64);
                 }
                 None
             }
