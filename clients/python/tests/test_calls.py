@@ -19,7 +19,8 @@ from ftqueue._plain import pb
 def test_both_clients_have_every_call_of_both_services():
     calls = [name for name, (path, _) in pb.METHODS.items() if re.search(r"\.(Queues|FTQueue)/", path)]
     assert len(calls) >= 23
-    for call in calls:
+    calls.remove("ChangeFlow")
+    for call in [*calls, "CancelFlow", "RetryFlow"]:
         name = re.sub(r"(?<=[a-z])(?=[A-Z])", "_", call).lower()
         assert getattr(ftqueue.Client, name).__doc__
         assert inspect.iscoroutinefunction(getattr(ftqueue.AsyncClient, name))

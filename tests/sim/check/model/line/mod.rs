@@ -398,6 +398,12 @@ impl Line {
     }
 
     pub(super) fn release(&mut self, id: u64, as_what: Released, error: &str, clock: u64) {
+        let lease = self.items[&id].lease;
+        if matches!(as_what, Released::NotBegun(_))
+            && self.rate.give_back(lease) | self.group_rates.give_back(lease)
+        {
+            self.seen.push("slot_given_back");
+        }
         if self.remove_outdated(id) {
             return;
         }
@@ -410,16 +416,8 @@ impl Line {
         }
         match as_what {
             Released::Dead => self.give_up(id, clock),
-            Released::Untried(delay) => {
+            Released::Untried(delay) | Released::NotBegun(delay) => {
                 item.attempts -= 1;
-                self.take_back(id, delay, clock);
-            }
-            Released::NotBegun(delay) => {
-                item.attempts -= 1;
-                let lease = item.lease;
-                if self.rate.give_back(lease) | self.group_rates.give_back(lease) {
-                    self.seen.push("slot_given_back");
-                }
                 self.take_back(id, delay, clock);
             }
             Released::Snoozed(delay) => {
