@@ -38,15 +38,13 @@ impl Run {
                 }
             }
             8..11 => {
-                let (mut ids, to) = (self.saved_ids(&queue), Some(self.queue()));
-                ids.sort_unstable();
-                JobOp::Move {
-                    queue,
-                    to,
-                    ids,
-                    time: self.now,
-                    is_trusted: self.random.per_mille(300),
+                let other = self.queue();
+                let there = self.move_saved(queue.clone(), other.clone());
+                if self.random.per_mille(500) {
+                    return there;
                 }
+                self.execute(there.into());
+                self.move_saved(other, queue)
             }
             11..20 => {
                 let Some(job) = self.delivered_jobs(&queue).pop() else {
@@ -64,6 +62,12 @@ impl Run {
             }
             _ => self.signal(queue),
         }
+    }
+
+    fn move_saved(&mut self, queue: Box<str>, to: Box<str>) -> JobOp {
+        let (mut ids, is_trusted) = (self.saved_ids(&queue), self.random.per_mille(300));
+        ids.sort_unstable();
+        JobOp::Move { queue, to: Some(to), ids, time: self.now, is_trusted }
     }
 
     /// Handlers, and the settings beside them.
