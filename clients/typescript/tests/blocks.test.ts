@@ -20,7 +20,7 @@ async function prepare(handlers: Record<string, string>, options: object) {
   const cwd = scratch();
   const program = `
     const { App } = await import(${JSON.stringify(new URL("../dist/index.js", import.meta.url))});
-    const { execSync } = await import("node:child_process");
+    const { execSync, spawn } = await import("node:child_process");
     const { appendFileSync, existsSync } = await import("node:fs");
     const { setTimeout: sleep } = await import("node:timers/promises");
     const app = new App({ endpoints: "${cluster.endpoints}", queue: "${queue}" });
@@ -92,6 +92,27 @@ describe("a worker", { concurrency: true }, () => {
     const { run } = await prepare({ bug }, { untilEmpty: true });
     assert.deepEqual(await run(), [1, null]);
   });
+
+  const child = "new Promise((done) => spawn('sleep', ['30'], { signal: job.signal }).on('close', done))";
+  const bug = "setImmediate(() => { throw new Error('bug'); })";
+  for (const [what, code, exit] of [
+    ["outlasts an exception that its own abort has caused", child, 0],
+    ["leaves any other exception to Node, also just after an abort", `${child}.then(() => ${bug})`, 1],
+    [
+      "leaves an abort's exception to the application's handler",
+      `(process.on('uncaughtException', () => process.exit(9)), ${child})`,
+      9,
+    ],
+  ] as const) {
+    test(what, async () => {
+      const { jobs, run } = await prepare(
+        { job: `(_, job) => ${code}, { timeLimit: 100, maxAttempts: 1 }` },
+        { untilEmpty: true },
+      );
+      assert.deepEqual(await run(), [exit, null]);
+      if (!exit) assert.deepEqual(await jobs(), { job: "DEAD 1" });
+    });
+  }
 
   test("settles each other job as far as it has come, before it ends at maxBlock", async () => {
     const handlers = {
