@@ -63,16 +63,35 @@ func (j *Job) obstacle() error {
 	if j.handler.isSpent(j.Attempts) {
 		return Reject(errors.New(cmp.Or(j.LastError, "no attempt is left")))
 	}
+	hangs, isAdmitted := j.admit()
+	if isAdmitted {
+		return nil
+	}
+	err := errors.New("not begun, because an earlier attempt " + stillRuns + " in this worker")
+	// One hang can be bad luck, so the job waits at no cost. One that keeps hanging must use up its attempts.
+	if hangs > 1 {
+		return err
+	}
+	return j.misfit(err)
+}
+
+// admit returns how many attempts of the job hang in this worker, and whether another can begin.
+func (j *Job) admit() (hangs int, isAdmitted bool) {
 	w := j.worker
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	// A retry can succeed, but is likely to hang too. So it must leave half of the slots to other jobs.
-	if !slices.ContainsFunc(w.hung, func(other *Job) bool { return other.Queue == j.Queue && other.ID == j.ID }) {
-		return nil
+	for _, other := range w.hung {
+		if other.Queue == j.Queue && other.ID == j.ID {
+			hangs++
+		}
 	}
+	if hangs == 0 {
+		return 0, true
+	}
+	// A retry can succeed, but is likely to hang too. So it must leave half of the slots to other jobs.
 	if len(w.hung)+len(w.retries) >= (w.config.Concurrency+1)/2 {
-		return errors.New("not begun, because an earlier attempt " + stillRuns + " in this worker")
+		return hangs, false
 	}
 	w.retries[j] = true
-	return nil
+	return hangs, true
 }

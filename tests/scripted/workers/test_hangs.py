@@ -5,13 +5,27 @@ from bench import PATIENCE, QUEUE, only
 
 
 @only("go", "typescript")
-@pytest.mark.parametrize(("concurrency", "taken"), [(2, 1), (3, 2)])
-def test_the_retries_of_a_job_that_hangs_leave_a_slot(bench, concurrency, taken):
+def test_a_retry_that_cannot_begin_costs_no_attempt_after_one_hang(bench):
+    bench.set(max_attempts=2, max_retry_delay=1)
+    [deaf] = bench.send("deaf")
+    bench.start(concurrency=2, time_limit=1)
+    bench.until("its retry is put off", lambda: "not begun" in bench.client.get_item(QUEUE, id=deaf).last_error)
+    assert not bench.jobs("dead")
+    [healthy] = bench.send("sleep")
+    bench.until("another job is done", lambda: healthy in bench.done())
+    assert bench.begun() == [deaf, healthy]
+    bench.open()
+    assert bench.until_settled() == []
+    assert [note.attempt for note in bench.notes("begin") if note.id == deaf] == [1, 2]
+
+
+@only("go", "typescript")
+def test_the_retries_of_a_job_that_hangs_leave_a_slot(bench):
     bench.set(max_attempts=3, max_retry_delay=1)
     [deaf] = bench.send("deaf")
-    bench.start(concurrency=concurrency, time_limit=1)
+    bench.start(concurrency=3, time_limit=1)
     [dead] = bench.until_settled()
-    assert bench.begun() == [deaf] * taken
+    assert bench.begun() == [deaf] * 2
     assert dead.attempts == 3
     assert "an earlier attempt ignores" in dead.last_error
     [healthy] = bench.send("sleep")
@@ -34,7 +48,8 @@ def test_jobs_that_hang_keep_slots_from_their_retries_and_fail_readiness_once_no
     deaf = bench.send("deaf", 4)
     bench.send("patient")
     bench.start(time_limit=1, health="127.0.0.1:0")
-    bench.until("they are dead", lambda: len(bench.jobs("dead")) == 4)
+    bench.until("their retries are put off", lambda: sum("not begun" in job.last_error for job in bench.jobs()) == 4)
+    assert not bench.jobs("dead")
     assert sorted(id for id in bench.begun() if id in deaf) == deaf
     [healthy] = bench.send("sleep")
     bench.until("another job is done", lambda: healthy in bench.done())

@@ -5,7 +5,7 @@ import { Client } from "../client/client.js";
 import { ignore, is, isOutage } from "../client/errors.js";
 import { checkOptions } from "../client/settings.js";
 import type { Item } from "../generated/api.js";
-import { causes, Reject, Wait } from "../tasks/endings.js";
+import { causes, Misfit, Reject, Wait } from "../tasks/endings.js";
 import { declareHandlers } from "../tasks/failure.js";
 import { chunks, MAX_JOBS, MAX_QUEUES, oneLine } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
@@ -401,8 +401,10 @@ export class Worker {
     const hasHung = (each: Attempt) => stuck.some((other) => other.isOf(each.item));
     if (!hasHung(attempt)) return;
     const retries = [...this.#held.values()].filter((each) => each.running && hasHung(each));
-    if (new Set([...stuck, ...retries, attempt]).size > Math.ceil(this.#concurrency / 2))
-      throw new Error(`not begun, because an earlier attempt ${STILL_RUNS} in this worker`);
+    if (new Set([...stuck, ...retries, attempt]).size <= Math.ceil(this.#concurrency / 2)) return;
+    const why = `not begun, because an earlier attempt ${STILL_RUNS} in this worker`;
+    // One hang can be bad luck, so the job waits at no cost. One that keeps hanging must use up its attempts.
+    throw stuck.filter((other) => other.isOf(item)).length > 1 ? new Error(why) : new Misfit(why);
   }
 
   #forget(attempt: Attempt): void {
