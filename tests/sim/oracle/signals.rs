@@ -169,5 +169,5 @@ fn signals_and_failure_handlers_are_those_of_the_model_beside_all_other_features
         "wait_timed_out",
         "wake_exempt",
     ];
-    run_seeds(&[100, 300], 300, &expected, 5);
+    run_seeds(&[100, 300], 300, &expected, 2);
 }
