@@ -185,7 +185,9 @@ fn next_beside_children(options: &ItemOptions, more: &[&str]) -> (Queues, u64) {
     }
     call(&mut queues, JobOp::Save(Save { lease, version, wait: Some(0), ..Save::default() }))
         .unwrap();
-    more.iter().for_each(|body| drop(push(&mut queues, "q", &[body])));
+    for body in more {
+        push(&mut queues, "q", &[body]);
+    }
     let lease = next(&mut queues, "q").lease;
     (queues, lease)
 }

@@ -152,7 +152,7 @@ fn a_failure_handler_moves_only_for_a_caller_that_can_work_there() {
     let items = vec![Content::new(NOW, vec![("task", "t")], b"{}")];
     call(&mut queues, JobOp::Push { queue: "q".into(), items }).unwrap();
     let job = next(&mut queues, "q");
-    release(&mut queues, job.lease, Released::Dead, "made up");
+    assert_eq!(release(&mut queues, job.lease, Released::Dead, "made up"), NONE_LOST);
     for (is_trusted, moved) in [(false, 0), (true, 1)] {
         let (queue, to, ids) = ("q".into(), Some("victim".into()), vec![job.id + 1]);
         let work = JobOp::Move { queue, to, ids, time: NOW, is_trusted };
