@@ -70,12 +70,15 @@ impl Random {
     fn of_field(&mut self, field: &FieldDescriptor) -> Vec<Value> {
         let counts = [0, 2, 8, 9, 16, 17, 100, 101, 129];
         if field.is_map() {
-            let texts = self.of_kind(&Kind::String);
-            let text = |text: &str| Value::String(text.to_owned());
-            let pairs = texts.into_iter().flat_map(|it| [(it.clone(), text("")), (text(""), it)]);
+            let kind = field.kind().as_message().unwrap().map_entry_value_field().kind();
+            let (keys, values) = (self.of_kind(&Kind::String), self.of_kind(&kind));
+            let empty = Value::String(String::new());
+            let pairs = keys.into_iter().map(|key| (key, Value::default_value(&kind)));
+            let pairs = pairs.chain(values.into_iter().map(|value| (empty.clone(), value)));
+            let value = if kind == Kind::Bool { Value::Bool(true) } else { usual_value(&kind, 1) };
             let single = pairs.map(|(key, value)| [(key.into_map_key().unwrap(), value)].into());
             let many = counts.map(|count| {
-                (0..count).map(|key| (MapKey::String(key.to_string()), text("v"))).collect()
+                (0..count).map(|key| (MapKey::String(key.to_string()), value.clone())).collect()
             });
             return single.chain(many).map(Value::Map).collect();
         }
