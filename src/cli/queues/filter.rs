@@ -5,23 +5,15 @@ use std::time::SystemTime;
 use clap::Args;
 use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser};
 
-use super::json::since_1970;
+use super::json::{CAUSES, since_1970};
 use super::options::{header, short_text, time};
 use super::queue_name;
 use crate::cli::flags::arguments::duration;
-use crate::client::{Cause, Filter, ItemState};
+use crate::client::{Filter, ItemState};
 use crate::net::proto::ListEventsRequest;
 
 /// The id of all these flags together, for clap's rules.
 pub(super) const FILTER: &str = "filter";
-
-const CAUSES: [(&str, Cause); 3] =
-    [("failed", Cause::Failed), ("expired", Cause::Expired), ("cancelled", Cause::Cancelled)];
-
-/// The word of `--cause`.
-pub(super) fn cause_name(cause: Cause) -> &'static str {
-    CAUSES.into_iter().find(|(_, it)| *it == cause).map_or("failed", |(name, _)| name)
-}
 
 /// A filter. An empty value is most likely a shell variable that is not set, so it is refused and does not mean "all".
 #[derive(Args, Debug)]

@@ -5,8 +5,8 @@ use std::io;
 use serde_json::json;
 
 use super::bulk::Bulk;
-use super::filter::{FilterArguments, Simple, cause_name};
-use super::json::since_1970;
+use super::filter::{FilterArguments, Simple};
+use super::json::{cause_name, since_1970};
 use super::{Caller, items, named, tell};
 use crate::cli::exit::Exit;
 use crate::cli::output::progress::Progress;

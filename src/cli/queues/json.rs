@@ -9,12 +9,19 @@ use base64::prelude::BASE64_STANDARD;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::filter::cause_name;
 use crate::cli::output::record::FailureRecord;
 use crate::client::{
-    Children, Failure, Job, JobFailure, JobSource, Policy, QueueInfo, Saved, Schedule, Signal,
-    SignalWait, WaitState,
+    Cause, Children, Failure, Job, JobFailure, JobSource, Policy, QueueInfo, Saved, Schedule,
+    Signal, SignalWait, WaitState,
 };
+
+pub(super) const CAUSES: [(&str, Cause); 3] =
+    [("failed", Cause::Failed), ("expired", Cause::Expired), ("cancelled", Cause::Cancelled)];
+
+/// The word of `--cause`.
+pub(super) fn cause_name(cause: Cause) -> &'static str {
+    CAUSES.into_iter().find(|(_, it)| *it == cause).map_or("failed", |(name, _)| name)
+}
 
 /// A time in milliseconds since 1970.
 pub(super) fn since_1970(time: SystemTime) -> u64 {

@@ -8,13 +8,12 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::Flow;
+use super::log::FAILED;
 use super::run::{Run, Turn};
 use super::spawn::Spawn;
 use crate::client::worker::results::Labelled;
 use crate::client::{ChildResult, Children, JobFailure, NewJob, Release, Trouble};
 use crate::net::proto::SaveRequest;
-
-pub(super) const FAILED: &str = "of its children failed";
 
 /// The outcome of a join or fold that allows failures.
 #[derive(Clone, PartialEq, Eq, Debug)]

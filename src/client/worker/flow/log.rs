@@ -9,10 +9,25 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::inputs::Inputs;
-use super::signal::has_died_of;
 use crate::client::worker::results::{LONGEST, is_default};
 use crate::client::worker::saver::NO_SPACE;
 use crate::client::{Children, Job, JobFailure, WaitState};
+
+/// The error of a failed join has these words.
+pub(super) const FAILED: &str = "of its children failed";
+
+/// The error of a wait for this signal that has timed out.
+pub(super) fn timeout_of(name: &str) -> String {
+    format!("the wait for the signal '{name}' has timed out")
+}
+
+/// Whether the job was retried after this wait's timeout. The error of a join can quote that of a child.
+fn has_died_of(job: &Job, wait: &Entry) -> bool {
+    wait.timed_out
+        && job.attempts == 1
+        && job.last_error.contains(&timeout_of(&wait.call.name))
+        && !job.last_error.contains(FAILED)
+}
 
 const FORMAT: u32 = 1;
 

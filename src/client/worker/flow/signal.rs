@@ -7,11 +7,10 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::Flow;
-use super::join::FAILED;
-use super::log::Entry;
+use super::log::timeout_of;
 use super::run::Turn;
 use crate::client::worker::saver::Wait;
-use crate::client::{Job, Release, Trouble};
+use crate::client::{Release, Trouble};
 use crate::net::proto::SaveRequest;
 
 const LONGEST_WAIT: Duration = Duration::from_secs(366 * 86_400);
@@ -116,14 +115,6 @@ impl Flow {
     }
 }
 
-/// Whether the job was retried after this wait's timeout. The error of a join can quote that of a child.
-pub(super) fn has_died_of(job: &Job, wait: &Entry) -> bool {
-    wait.timed_out
-        && job.attempts == 1
-        && job.last_error.contains(&TimedOut(wait.call.name.clone()).to_string())
-        && !job.last_error.contains(FAILED)
-}
-
 /// A sender in a shell can leave out the value, or its quotes.
 fn value_of(body: &[u8]) -> Value {
     // The parser must also accept it three levels down, in the checkpoint.
@@ -137,7 +128,7 @@ fn value_of(body: &[u8]) -> Value {
 
 impl fmt::Display for TimedOut {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the wait for the signal '{}' has timed out", self.0)
+        f.write_str(&timeout_of(&self.0))
     }
 }
 
