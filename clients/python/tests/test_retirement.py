@@ -5,6 +5,7 @@ import os
 import re
 import signal
 import sqlite3
+import time
 from pathlib import Path
 
 import pytest
@@ -142,6 +143,8 @@ def test_a_second_signal_does_not_wait_for_a_retired_child(site):
         until(lambda: "retiring process" in site.log())
         worker.terminate()
         until(lambda: "waiting for 2 jobs" in site.log())
+        # Signals within 1 s count as one.
+        time.sleep(1)
         worker.terminate()
         assert worker.wait(TIMEOUT) == 0
     assert [(attempts, error) for _, attempts, error in site.left()] == [

@@ -5,6 +5,7 @@ import json
 import os
 import re
 import signal
+import time
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -155,15 +156,36 @@ def test_a_frozen_job_fails_the_probe_keeps_no_other_job_and_can_be_cancelled(si
     assert len(site.noted("pid")) == 1
 
 
+def deliver(worker, number):
+    """The system would merge signals that are pending together."""
+    worker.send_signal(number)
+    until(lambda: re.search(r"ShdPnd:\s0+\n", Path(f"/proc/{worker.pid}/status").read_text()))
+
+
+@pytest.mark.parametrize("processes", ["0", "1"])
+def test_a_signal_that_a_wrapper_repeats_does_not_force_the_stop(site, processes):
+    site.send("neighbour")
+    with site.worker("--processes", processes) as worker:
+        until(lambda: site.noted("neighbour"))
+        deliver(worker, signal.SIGINT)
+        deliver(worker, signal.SIGINT)
+        until(lambda: "waiting for 1 jobs" in site.log() or worker.poll() is not None)
+        site.touch("go")
+        assert worker.wait(TIMEOUT) == 0
+    assert (site.noted("done"), site.left()) == ([1], [])
+
+
 @pytest.mark.parametrize(("signals", "code"), [(2, 0), (3, -signal.SIGTERM)])
 def test_signals_stop_a_frozen_job_at_no_cost(site, signals, code):
     site.send("unlimited_regex")
     with site.worker() as worker:
         [pid] = until(lambda: site.noted("bad"))
-        for _ in range(signals):
-            worker.terminate()
-            # Signals that are pending together count as one.
-            until(lambda: re.search(r"ShdPnd:\s0+\n", Path(f"/proc/{worker.pid}/status").read_text()))
+        deliver(worker, signal.SIGTERM)
+        # Signals within 1 s count as one.
+        time.sleep(2)
+        deliver(worker, signal.SIGTERM)
+        if signals == 3:
+            until(lambda: worker.terminate() or not lives(pid))
         assert worker.wait(TIMEOUT) == code
     assert not lives(pid)
     assert site.left() == [("ready", 0, "stopped, because its worker had to end")]

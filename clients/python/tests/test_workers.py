@@ -77,6 +77,8 @@ def test_a_second_signal_stops_the_jobs(worker, client, tmp_path):
         process.stdout.readline()
         process.send_signal(signal.SIGINT)
         assert any("waiting for 1 jobs" in line for line in process.stderr)
+        # Signals within 1 s count as one.
+        time.sleep(1)
         process.send_signal(signal.SIGINT)
         assert process.wait(TIMEOUT) == 0
     assert client.list_items("default")[0].last_error == "stopped, because its worker had to end"

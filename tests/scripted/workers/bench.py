@@ -26,6 +26,7 @@ class Sample(NamedTuple):
     stopping: str = "signal stops them"  # in the log after the first signal
     parents: bool = True  # whether it has steps and children
     ignores_echo: bool = False  # whether a signal just after the first one has no effect
+    echo: float = 0  # the same in seconds, for a worker that a third signal would kill
 
 
 SAMPLES = {
@@ -33,8 +34,9 @@ SAMPLES = {
         '"$PYTHON" -m ftqueue tasks --concurrency $CONCURRENCY ${MAX_BACKOFF:+--max-backoff $MAX_BACKOFF}'
         " ${HEALTH:+--health $HEALTH}",
         r"tasks\.py\D+\d+",
+        echo=1,
     ),
-    "python": Sample('"$PYTHON" "$SAMPLES/tasks.py"', r"tasks\.py\D+\d+"),
+    "python": Sample('"$PYTHON" "$SAMPLES/tasks.py"', r"tasks\.py\D+\d+", echo=1),
     "rust": Sample('"$RUST_SAMPLE"', r"examples/worker\.rs:\d+"),
     "go": Sample('"$GO_SAMPLE"', r"sample/main\.go:\d+", ignores_echo=True),
     "typescript": Sample('node "$SAMPLES/tasks.mjs"', r"tasks\.mjs:\d+", ignores_echo=True),
@@ -94,6 +96,7 @@ class Bench:
         self.worker.terminate()
         # Two signals that arrive together count as one.
         self.until("it has the first signal", lambda: self.sample.stopping in self.log())
+        time.sleep(self.sample.echo)
         self.worker.terminate()
         deadline = time.monotonic() + PATIENCE
         while self.sample.ignores_echo and self.worker.poll() is None and time.monotonic() < deadline:

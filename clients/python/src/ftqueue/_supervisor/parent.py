@@ -10,6 +10,7 @@ from typing import NoReturn
 
 from .._tasks import reload
 from .._tasks.app import App
+from .._tasks.signals import Echoes
 from .._tasks.worker import CONCURRENCY, Worker
 from ..errors import Error
 from . import logs
@@ -45,6 +46,7 @@ class _Supervisor:
         self._worker: Worker | None = None
         self._stop = asyncio.Event()
         self.signals: list[int] = []
+        self._echoes = Echoes()
 
     async def run(self, command: list[str], size: Size, sources: reload.Sources | None) -> int:
         for number in (signal.SIGTERM, signal.SIGINT):
@@ -90,6 +92,8 @@ class _Supervisor:
 
     def _signalled(self, number: int) -> None:
         """The first signal lets the jobs finish, the second stops them, and the third kills them."""
+        if not self._echoes.counts():
+            return
         self.signals.append(number)
         self._drain()
         if len(self.signals) > 1 and self._worker:

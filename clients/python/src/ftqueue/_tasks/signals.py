@@ -2,12 +2,31 @@
 
 import asyncio
 import contextlib
+import math
 import os
 import signal
 import threading
+import time
 from collections.abc import Iterator
 
 from .worker import Worker
+
+# Seconds after a signal in which further ones do not count.
+_ECHO = 1.0
+
+
+class Echoes:
+    """A wrapper such as `timeout` passes on a Ctrl-C that the worker has got already."""
+
+    def __init__(self) -> None:
+        self._until = -math.inf
+
+    def counts(self) -> bool:
+        """Call it once for each signal."""
+        if (now := time.monotonic()) < self._until:
+            return False
+        self._until = now + _ECHO
+        return True
 
 
 @contextlib.contextmanager
@@ -19,8 +38,11 @@ def handle_signals(worker: Worker) -> Iterator[list[int]]:
     loop = asyncio.get_running_loop()
     process = os.getpid()
     received: list[int] = []
+    echoes = Echoes()
 
     def handle(number: int, _: object) -> None:
+        if os.getpid() == process and not echoes.counts():
+            return
         received.append(number)
         # A job may block the event loop. And a process that a job has forked inherits this handler.
         if len(received) > 2 or os.getpid() != process:
