@@ -159,6 +159,20 @@ def browse(job, file="."):
 
 
 @app.task
+def browse_and_wait(job):
+    browser()
+    own = [subprocess.Popen(["sleep", "600"])]
+    note("bad", own[0].pid)
+    time.sleep(600)
+
+
+@app.task(max_attempts=1)
+def single_browse(job, file):
+    neighbour.function(job, file)
+    assert browser().poll() is None
+
+
+@app.task
 def forget(job):
     note("pid", subprocess.Popen(["sleep", "600"]).pid)
     shell = subprocess.Popen("trap '' TERM; sleep 600 & echo $!; wait", shell=True, stdout=subprocess.PIPE)

@@ -270,3 +270,23 @@ def test_a_supervisor_that_inherits_orphans_collects_them(site, monkeypatch):
     with site.worker():
         assert site.settle() == []
         until(lambda: not any(Path(f"/proc/{pid}").exists() for pid in site.noted("pid")))
+
+
+def test_a_cancel_spares_a_cached_helper_while_other_jobs_run(site):
+    stuck = site.send("browse_and_wait")
+    with site.worker():
+        [own] = until(lambda: site.noted("bad"))
+        site.send("single_browse", file="go")
+        until(lambda: site.noted("neighbour"))
+        site.client.change_items("default", "cancel", [stuck])
+        until(lambda: "retiring process" in site.log())
+        [helper] = site.noted("browser")
+        until(lambda: not lives(own))
+        assert lives(helper)
+        # A later job gets another child, and so another helper.
+        site.send("single_browse", file=".")
+        until(lambda: len(site.noted("browser")) == 2)
+        site.touch("go")
+        until(lambda: len(site.noted("done")) == 2 and not lives(helper))
+        assert site.settle() == [("dead", 1, "cancelled")]
+    assert len(site.noted("browser")) == 2

@@ -92,6 +92,7 @@ class _Killable(Local):
     def __init__(self, app: App, channel: Channel, concurrency: int) -> None:
         super().__init__(app.tasks, concurrency)
         self._channel = channel
+        self.loses_helper = False
 
     def threads_to_stop(self) -> dict[int, list[int]]:
         return {call.job.item.lease: [it.native_id or 0 for it in remains.threads(call)] for call in self.stopping}
@@ -101,9 +102,19 @@ class _Killable(Local):
         self._channel.send(Stuck(call.job.item.lease, failure, remains.describe(call), time.monotonic()))
         await ending
 
+    def helpers_of(self, call: Call) -> set[int]:
+        if found := call.offshoots.processes.helpers() if call.offshoots.processes else set():
+            self._leave(call)
+        return found
+
     async def has_stopped(self, call: Call) -> None:
         if call.offshoots.processes and await call.offshoots.processes.has_ended_a_helper():
-            message = "replacing process %d: later jobs may need what ended with %r. Start helpers in app.on_start"
+            self._leave(call)
+
+    def _leave(self, call: Call) -> None:
+        if not self.loses_helper:
+            self.loses_helper = True
+            message = "replacing process %d: later jobs may need what ends with %r. Start helpers in app.on_start"
             log.warning(message, os.getpid(), call.job)
             self._channel.send(Leave())
 
@@ -186,6 +197,9 @@ class _Child:
 
     async def _run(self, job: Job, stop: asyncio.Future[str], deadline: float, place: int | None) -> None:
         def may_begin() -> bool:
+            # The job was on its way when this process asked to be replaced.
+            if self._host.loses_helper:
+                return False
             # In this order, a supervisor that has heard nothing by the deadline knows that the job never begins.
             if place is None:
                 self._channel.send(Began(job.item.lease, self._app.tasks[job.task].time_limit))

@@ -3,6 +3,7 @@
 A helper serves later jobs too. So no stopped job waits for it, and it ends with its process.
 """
 
+import asyncio
 import functools
 import gc
 import linecache
@@ -16,7 +17,7 @@ import sysconfig
 import threading
 import time
 import traceback
-from types import FrameType
+from types import AsyncGeneratorType, CoroutineType, FrameType, GeneratorType, ModuleType
 
 from .._plain import family
 
@@ -24,6 +25,10 @@ from .._plain import family
 _WAITS = re.compile(r"\b(sleep|acquire)\(|\.get\((\)|block=|timeout=)")
 # Seconds between SIGTERM and SIGKILL.
 _PATIENCE = 2.0
+# What these refer to is work in progress.
+_RUNNING = (FrameType, CoroutineType, GeneratorType, AsyncGeneratorType, threading.Thread, asyncio.AbstractEventLoop)
+# The bounds of the search for what holds an object. Each level reads the whole heap.
+_LEVELS, _WIDTH = 8, 32
 
 
 def is_helper_thread(thread: threading.Thread, package: str) -> bool:
@@ -41,6 +46,22 @@ def is_helper_task(coroutine: object, package: str) -> bool:
         return False
     callers = (it for it, _ in traceback.walk_stack(sys._getframe()) if _package(it) not in ("asyncio", "ftqueue"))
     return (caller := next(callers, None)) is not None and _is_library(caller, package)
+
+
+def is_held_by_app(handle: object) -> bool:
+    """Whether a global variable leads to it, as through a cache. A job's local variables do not count."""
+    modules = {id(vars(it)): name for name, it in sys.modules.copy().items() if type(it) is ModuleType}
+    level, seen = [handle], {id(handle)}
+    for _ in range(_LEVELS):
+        seen.add(id(level))
+        holders = [it for it in gc.get_referrers(*level) if id(it) not in seen and not issubclass(type(it), _RUNNING)]
+        packages = {modules[id(it)].partition(".")[0] for it in holders if id(it) in modules}
+        if packages - sys.stdlib_module_names - {"ftqueue"}:
+            return True
+        seen.update(map(id, holders), [id(holders)])
+        if not (level := [it for it in holders if id(it) not in modules][:_WIDTH]):
+            break
+    return False
 
 
 def end_processes() -> None:

@@ -168,7 +168,10 @@ class Local:
         return back
 
     async def _stopped(self, call: Call, running: asyncio.Task[BaseException | None]) -> GiveBack:
-        job, ending = call.job, asyncio.create_task(remains.end(call, running, _FOR_PROCESSES * GRACE))
+        job, helpers = call.job, self.helpers_of(call)
+        ending = asyncio.create_task(
+            remains.end(call, running, _FOR_PROCESSES * GRACE, helpers, lambda: self._running > len(self.stopping))
+        )
         self._note_stopping(call, ending)
         await asyncio.wait([ending], timeout=GRACE)
         if self._on_error and not job.cancelled:
@@ -188,6 +191,10 @@ class Local:
         log.log(logging.WARNING if failure else logging.ERROR, message, call.job, remains.describe(call))
         self._stuck[ending] = (call.job.item.queue, call.job.id)
         ending.add_done_callback(self._stuck.pop)
+
+    def helpers_of(self, call: Call) -> set[int]:
+        """The processes of a job that is being stopped which other jobs may need. A subclass can find them."""
+        return set()
 
     async def has_stopped(self, call: Call) -> None:
         """A subclass can look at what the stop has ended."""

@@ -7,6 +7,7 @@ import sys
 import threading
 import time
 import traceback
+from collections.abc import Callable
 
 from .._plain import family
 from .call import Call
@@ -19,15 +20,28 @@ _POLL = 0.1
 _MOST_NAMES = 5
 
 
-async def end(call: Call, running: asyncio.Task[BaseException | None], patience: float) -> None:
-    """Waits until nothing is left of a stopped job. Its processes get SIGTERM, and SIGKILL after `patience` seconds."""
+async def end(
+    call: Call,
+    running: asyncio.Task[BaseException | None],
+    patience: float,
+    helpers: set[int],
+    others_run: Callable[[], bool],
+) -> None:
+    """Waits until nothing is left of a stopped job. Its processes get SIGTERM, and SIGKILL after `patience` seconds.
+
+    Those in `helpers` are spared while other jobs run.
+    """
+    spared = helpers if others_run() else set()
     kill_at = time.monotonic() + patience
-    _signal(call, signal.SIGTERM)
+    _signal(call, signal.SIGTERM, spared)
     try:
         while not running.done() or call.offshoots.any_runs():
             await (asyncio.sleep(_POLL) if running.done() else asyncio.wait([running], timeout=_POLL))
+            if spared and not others_run():
+                spared, kill_at = set(), time.monotonic() + patience
+                _signal(call, signal.SIGTERM, spared)
             if call.offshoots.processes and time.monotonic() > kill_at:
-                _signal(call, signal.SIGKILL)
+                _signal(call, signal.SIGKILL, spared)
     finally:
         # A worker that ends leaves the job behind.
         running.cancel()
@@ -54,8 +68,8 @@ def describe(call: Call) -> str:
     return _listed(parts) or ("a call in a pool" if offshoots.any_works() else "its function or a process of it")
 
 
-def _signal(call: Call, number: int) -> None:
-    if call.offshoots.processes and (names := call.offshoots.processes.send_signal(number)):
+def _signal(call: Call, number: int, spared: set[int]) -> None:
+    if call.offshoots.processes and (names := call.offshoots.processes.send_signal(number, spared)):
         log.warning("%r is stopped, so this ends too: %s", call.job, _listed(names))
 
 

@@ -1,6 +1,7 @@
 """The processes that one job has started, with their descendants. Only Linux lets it find and end them."""
 
 import asyncio
+import contextlib
 import gc
 import os
 import sys
@@ -9,10 +10,13 @@ from collections import deque
 from typing import Any
 
 from .._plain import family
+from .helpers import is_held_by_app
 
 # Descendants inherit this variable, so they are found even if they lose their parent.
 _MARK = "_FTQUEUE_JOB"
 _MOST = 10_000
+# So many of the oldest processes can be helpers. The search blocks the event loop.
+_MOST_HELPERS = 8
 # asyncio keeps a process until its watcher has reported the end. These are the seconds between looks at that.
 _PAUSES = (0.05, 0.25)
 
@@ -45,9 +49,15 @@ class Subprocesses:
         self._known.extend((pid, family.start_time(pid)) for pid in found - known)
         return found
 
-    def send_signal(self, number: int) -> list[str]:
-        """Returns the names of those that get their first signal."""
+    def helpers(self) -> set[int]:
+        """The living ones that the application holds, so that other jobs can use them."""
         living = self.living()
+        handles = sorted((it for it in self._all_handles() if _pid(it) in living), key=_pid)
+        return {_pid(it) for it in handles[:_MOST_HELPERS] if is_held_by_app(it)}
+
+    def send_signal(self, number: int, spared: set[int]) -> list[str]:
+        """Leaves out `spared` and their descendants. Returns the names of those that get their first signal."""
+        living = self.living() - (family.descendants(spared) if spared else set())
         names = [family.name_of(pid) for pid in sorted(living - self._signalled)]
         self._signalled |= living
         family.send_signal(living, number)
@@ -60,6 +70,12 @@ class Subprocesses:
                 await asyncio.sleep(pause)
         return self._is_referred_to()
 
+    def _all_handles(self) -> list[Any]:
+        """The job's thread can add one meanwhile."""
+        while True:
+            with contextlib.suppress(RuntimeError):
+                return list(self._handles)
+
     def _is_referred_to(self) -> bool:
         if self._has_signalled_handle():
             # A cycle of garbage is no reason to replace a process.
@@ -68,3 +84,11 @@ class Subprocesses:
 
     def _has_signalled_handle(self) -> bool:
         return any(it.pid in self._signalled for it in self._handles)
+
+
+def _pid(handle: Any) -> int:
+    """A closed `multiprocessing.Process` has none."""
+    try:
+        return int(handle.pid)
+    except ValueError:
+        return 0
