@@ -216,6 +216,18 @@ async def block(job, seconds):
     time.sleep(seconds)  # noqa: ASYNC251 - the mistake that is tested
 
 
+@app.task
+async def block_until_killed(job):
+    note("bad")
+    wait_until("never")
+
+
+@app.task
+def with_follow_up(job):
+    neighbour.function(job)
+    job.then(pid.using(queue="later"))
+
+
 @app.task(time_limit=2)
 async def nap(job):
     await asyncio.sleep(0.2)

@@ -346,3 +346,15 @@ def test_sentry_gets_each_failure_once_and_also_a_crash(site):
         assert worker.wait(TIMEOUT) == 0
     events = (site.folder / "sentry").read_text().splitlines()
     assert [sum(word in event for event in events) for word in ("SIGSEGV", "TypeError")] == [1, 1]
+
+
+def test_a_job_that_returns_beside_a_blocked_event_loop_is_acked(site):
+    site.send("single")
+    site.send("with_follow_up")
+    with site.worker():
+        until(lambda: len(site.noted("neighbour")) == 2)
+        blocker = site.send("block_until_killed")
+        until(lambda: site.noted("bad"))
+        site.touch("go")
+        until(lambda: [item.id for item in site.client.list_items("default")] == [blocker])
+    assert (site.noted("done"), counts(site.client, "later")[0]) == ([1, 1], 1)

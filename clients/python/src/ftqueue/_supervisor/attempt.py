@@ -10,7 +10,7 @@ from .._tasks import outcome
 from .._tasks.job import Job
 from .._tasks.outcome import GiveBack
 from .._tasks.time_limit import reached
-from .messages import Stuck
+from .messages import Ended, Stuck
 
 _FOR_ANOTHER = "its process was killed to stop another job"
 
@@ -24,6 +24,7 @@ class Attempt:
         due: When it must stop, for the reason `why`.
         stuck: Set once the child has said that its work goes on.
         is_culprit: It is known to block or burn its process.
+        has_returned: The child has sent all that its ack needs.
     """
 
     job: Job
@@ -33,11 +34,18 @@ class Attempt:
     why: str = ""
     stuck: Stuck | None = None
     is_culprit: bool = False
+    has_returned: bool = False
 
     def begin(self, when: float, limit: float | None) -> None:
         self.job._has_begun = True
         if limit and not self.why:
             self.due, self.why = when + limit, reached(limit)
+
+    def take_over(self, ended: Ended) -> None:
+        """Copies what the job has staged in the child."""
+        job = self.job
+        job.follow_ups, job.events, job._keep_result = ended.follow_ups, ended.events, ended.keep_result
+        job._siblings, job._ending = ended.siblings, ended.ending
 
     def end(self, back: GiveBack | None) -> None:
         if not self.result.done():

@@ -1,5 +1,6 @@
-"""Memory in which a child notes when and on which thread each job begins. Its supervisor can read that even after a crash.
+"""Memory in which a child notes when and on which thread each job begins, and whether it has returned.
 
+Its supervisor can read that even after a crash.
 A message says the same, but it wakes the supervisor and hands the GIL over, which costs more than a short job.
 """
 
@@ -8,7 +9,7 @@ import os
 import sys
 
 _PLACES = 1024
-_BYTES = 16 * _PLACES
+_BYTES = 24 * _PLACES
 
 
 def new_file() -> int | None:
@@ -22,7 +23,7 @@ def new_file() -> int | None:
 
 
 def times_in(file: int | None) -> "memoryview[float]":
-    """At each place, the monotonic time at which its job began, or 0. Its thread's id follows.
+    """At each place, the monotonic time at which its job began, or 0. Its thread's id follows, and 1 once it has returned.
 
     The file can be closed afterwards.
     """
@@ -37,7 +38,7 @@ class Board:
 
     def __init__(self, file: int | None) -> None:
         self._times = times_in(file)
-        self._free = list(range(0, len(self._times), 2))
+        self._free = list(range(0, len(self._times), 3))
         self._places: dict[int, int] = {}
 
     def assign(self, lease: int) -> int | None:
@@ -45,7 +46,7 @@ class Board:
         if not self._free:
             return None
         self._places[lease] = place = self._free.pop()
-        self._times[place] = 0
+        self._times[place] = self._times[place + 2] = 0
         return place
 
     def began(self, lease: int) -> float:
@@ -53,6 +54,9 @@ class Board:
 
     def thread(self, lease: int) -> int | None:
         return int(self._times[self._places[lease] + 1]) if self.began(lease) else None
+
+    def has_returned(self, lease: int) -> bool:
+        return lease in self._places and bool(self._times[self._places[lease] + 2])
 
     def free(self, lease: int) -> None:
         """Only once the child has ended the job. Until then it can write, even if the job has gone back to its queue."""

@@ -196,6 +196,8 @@ class _Child:
         self._channel.send(Logged())
 
     async def _run(self, job: Job, stop: asyncio.Future[str], deadline: float, place: int | None) -> None:
+        lease, has_told = job.item.lease, False
+
         def may_begin() -> bool:
             # The job was on its way when this process asked to be replaced.
             if self._host.loses_helper:
@@ -208,13 +210,26 @@ class _Child:
                 self._began[place] = time.monotonic()
             return time.monotonic() < deadline
 
-        lease = job.item.lease
+        def ended(back: GiveBack | None, memory: int) -> Ended:
+            sends = ({}, {}, {}) if back else (job.follow_ups, job.events, job._siblings)
+            return Ended(lease, back, *sends, job._ending, job._keep_result, memory)
+
+        def has_staged() -> bool:
+            return bool(job.follow_ups or job.events or job._siblings or job._ending)
+
+        def on_return() -> None:
+            nonlocal has_told
+            if place is None or has_staged():
+                self._channel.send(messages.Returned(ended(None, 0)))
+                has_told = True
+            else:
+                self._began[place + 2] = 1
+
         job._on_step = lambda: self._channel.send(messages.Stepped(lease))
         try:
-            back = await self._host.run(job, stop, may_begin)
-            sends = ({}, {}, {}) if back else (job.follow_ups, job.events, job._siblings)
-            if back or any(sends) or job._ending:
-                self._channel.send(Ended(job.item.lease, back, *sends, job._ending, job._keep_result, self._memory()))
+            back = await self._host.run(job, stop, may_begin, on_return)
+            if back or (has_staged() and not has_told):
+                self._channel.send(ended(back, self._memory()))
             else:
                 if not self._done:
                     asyncio.get_running_loop().call_soon(self._report_done)

@@ -124,6 +124,13 @@ class Ended:
 
 
 @dataclass
+class Returned:
+    """The job has succeeded, and the board cannot say all of it. `Done` follows, unless a job blocks the event loop."""
+
+    ended: Ended
+
+
+@dataclass
 class Done:
     """In place of `Ended`, for the jobs of one turn of the event loop that need only an ack."""
 

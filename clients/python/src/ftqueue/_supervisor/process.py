@@ -156,6 +156,8 @@ class Process:
         now = time.monotonic()
         # After the clock, so that no job has begun unseen before `now`.
         self._read()
+        if self.silence() > TROUBLE:
+            self._end_returned()
         for lease, attempt in list(self.attempts.items()):
             self._look_at(attempt)
             if not attempt.job._has_begun and attempt.deadline < now:
@@ -169,6 +171,13 @@ class Process:
             self._has_warned = True
             jobs = "; ".join(repr(attempt.job) for attempt in self.attempts.values())
             log.warning("process %d has been blocked for %d s by one of these jobs: %s", self.pid, _LONG_BLOCKED, jobs)
+
+    def _end_returned(self) -> None:
+        """`Done` travels through the child's event loop, which another job can block or end."""
+        for lease, attempt in list(self.attempts.items()):
+            if not attempt.stuck and (attempt.has_returned or self._board.has_returned(lease)):
+                self._look_at(attempt)
+                self.attempts.pop(lease).end(None)
 
     def _kill_blocked(self, overdue: Attempt) -> None:
         if self.is_ending:
@@ -237,11 +246,12 @@ class Process:
                     log.info("%r has ended after all", attempt.job)
                     self.stuck.remove(attempt)
                     self.is_retired &= bool(self.stuck)
-                job = attempt.job
-                job.follow_ups, job.events, job._keep_result = message.follow_ups, message.events, message.keep_result
-                job._siblings, job._ending = message.siblings, message.ending
+                attempt.take_over(message)
                 self._board.free(lease)
                 self.attempts.pop(lease).end(back)
+            case messages.Returned(ended) if attempt := self.attempts.get(ended.lease):
+                attempt.take_over(ended)
+                attempt.has_returned = True
             case Ended(lease):
                 self._board.free(lease)
             case Stuck(lease) if attempt := self.attempts.get(lease):
@@ -276,6 +286,7 @@ class Process:
         self.channel.close()
         if self.ready and not self._is_killed and self._told_to_exit == math.inf:
             log.warning("process %d %s", self.pid, ending(code))
+        self._end_returned()
         for attempt in self.attempts.values():
             self._look_at(attempt)
         judge(list(self.attempts.values()), code, is_killed=self._is_killed, is_blocked=self._is_blocked)

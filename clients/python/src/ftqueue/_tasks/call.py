@@ -37,6 +37,7 @@ class Call:
         self.task, self.job, self.limit, self._may_begin = task, job, limit, may_begin
         self.offshoots = Offshoots(job.item.lease, getattr(task.function, "__module__", None) or "")
         self.thread: threading.Thread | None = None
+        self.on_return: Callable[[], None] = lambda: None
         job.endpoints = task._app.client._endpoints
         job._hooked = functools.partial(follow_up_event, task._app._hooks, job.endpoints)
 
@@ -59,7 +60,10 @@ class Call:
 
     def _begin_on_thread(self, context: contextvars.Context) -> tuple[Awaitable[object], contextlib.ExitStack] | None:
         self.thread = threading.current_thread()
-        return context.run(self._begin)
+        rest = context.run(self._begin)
+        if not rest and self.job._has_begun and not self.job._stopped:
+            self.on_return()
+        return rest
 
     def _begin(self) -> tuple[Awaitable[object], contextlib.ExitStack] | None:
         """Leaves the hooks, unless the job goes on in an awaitable."""

@@ -72,16 +72,22 @@ class Local:
         return "" if self.slots() > 0 else "all its jobs hang, and cannot be stopped"
 
     async def run(
-        self, job: Job, stop: asyncio.Future[str], may_begin: Callable[[], bool] = lambda: True
+        self,
+        job: Job,
+        stop: asyncio.Future[str],
+        may_begin: Callable[[], bool] = lambda: True,
+        on_return: Callable[[], None] = lambda: None,
     ) -> GiveBack | None:
-        """`may_begin` is called just before the job's code, in its thread."""
+        """`may_begin` is called just before the job's code, in its thread. So is `on_return` after a plain function's success."""
         if not (task := self.tasks.get(job.task)):
             return self._raised(job, unknown_task(job.item))
         job._max_attempts, job._must_leave = task.max_attempts, lambda: self._is_draining
         self._started += 1
         self._running += 1
         try:
-            return await self._watch(Call(task, job, self._limit_of(task), may_begin), stop)
+            call = Call(task, job, self._limit_of(task), may_begin)
+            call.on_return = on_return
+            return await self._watch(call, stop)
         finally:
             self._running -= 1
             if task.time_limit:
