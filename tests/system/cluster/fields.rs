@@ -32,6 +32,8 @@ impl Random {
         let most = i64::MAX >> (64 - bits);
         let mut all = vec![-most - 1, -most, -2, -1, 0, 1, 2, 3, 4, 5, most - 1, most];
         all.extend((64 - bits..64).step_by(2).map(|shift| self.next() >> shift));
+        // Some are leases and ids that exist: the lists of earlier calls have ended those up to 129.
+        all.extend((0..6).map(|_| 130 + (self.next() >> 33).rem_euclid(100)));
         all
     }
 
