@@ -115,6 +115,7 @@ def test_a_kill_waits_for_a_neighbour_with_a_single_attempt(site):
 def test_a_worker_whose_new_child_hangs_is_not_ready(site):
     with site.worker("--health", "127.0.0.1:0"):
         port = int(until(lambda: re.search(r"127.0.0.1:(\d+)", site.log()))[1])
+        until(lambda: probe(port, "/readyz")[0] == 200)
         site.touch("hang")
         os.kill(site.noted("import")[0], signal.SIGKILL)
         until(lambda: probe(port, "/readyz") == (503, "no process can take a job"))
