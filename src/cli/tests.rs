@@ -53,6 +53,8 @@ fn every_flag_is_an_environment_variable() {
                 &["keep", "until_spare", "snooze", "from", "without_queue", "add_to"],
                 &["parent", "with_children", "flow_jobs", "batch_queue", "result"],
                 &["annotations", "remove_annotations", "scoped", "deleted"],
+                &["on_failure", "no_on_failure", "exempt_wakes", "no_exempt_wakes"],
+                &["private_results", "no_private_results", "from_start", "idempotency_key"],
                 &[
                     "push",
                     "work",

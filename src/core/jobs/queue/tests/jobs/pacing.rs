@@ -192,20 +192,20 @@ fn next_beside_children(options: &ItemOptions, more: &[&str]) -> (Queues, u64) {
     (queues, lease)
 }
 
-fn spawn_one(queues: &mut Queues, lease: u64) -> Result<JobReply, Rejection> {
-    let children = vec![Batch { queue: "q".into(), items: vec![content("part")] }];
+fn spawn_some(queues: &mut Queues, lease: u64) -> Result<JobReply, Rejection> {
+    let children = vec![Batch { queue: "q".into(), items: vec![content("part"); 20] }];
     call(queues, JobOp::Save(Save { lease, version: 1, children, ..Save::default() }))
 }
 
 #[test]
 fn a_parent_waits_for_no_children_that_cannot_run_before_it() {
     let (mut queues, lease) = next_beside_children(&ItemOptions::default(), &[]);
-    assert_eq!(spawn_one(&mut queues, lease), Err(Rejection::FlowsFull { batch: 0 }));
+    assert_eq!(spawn_some(&mut queues, lease), Err(Rejection::FlowsFull { batch: 0 }));
 
     let (mut queues, lease) = next_beside_children(&in_group("tenant"), &[]);
-    spawn_one(&mut queues, lease).expect("its siblings stand behind it");
+    spawn_some(&mut queues, lease).expect("its siblings stand behind it");
 
     let later = ItemOptions { due_time: Some(NOW + 86_400_000), ..ItemOptions::default() };
     let (mut queues, lease) = next_beside_children(&later, &["another root"]);
-    spawn_one(&mut queues, lease).expect("the other children are not due");
+    spawn_some(&mut queues, lease).expect("the other children are not due");
 }
