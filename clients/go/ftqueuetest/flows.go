@@ -163,8 +163,8 @@ func (f *Fake) changeFlow(r *api.ChangeFlowRequest) (*api.ChangeFlowResponse, er
 				response.Descendants++
 			}
 		}
-		if r.Action == api.FlowActionRestart {
-			j.Saved, j.children, j.results, j.allowsSiblings = nil, api.Children{}, nil, false
+		if r.Action == api.FlowActionRestart && j.Saved != nil {
+			j.Saved, j.children, j.results, j.allowsSiblings = &api.Saved{Version: j.Saved.Version}, api.Children{}, nil, false
 		}
 		if f.act(j, own, true) {
 			response.Jobs++

@@ -57,7 +57,9 @@ func (f *Fake) view(j *job) api.Item {
 	}
 	if j.Saved != nil {
 		item.Saved = new(*j.Saved)
-		item.Saved.Children = new(j.children)
+		if j.children != (api.Children{}) {
+			item.Saved.Children = new(j.children)
+		}
 	}
 	if j.parent != nil {
 		item.Parent = &api.JobID{Queue: j.parent.Queue, ID: j.parent.ID}
