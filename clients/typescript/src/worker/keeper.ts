@@ -10,6 +10,8 @@ import { inspector, type Watch } from "./watchdog.js";
 export type Condition = {
   isStopping?: boolean;
   isStuck?: boolean;
+  /** The calls before its first Receive get no response. The thread does not see those. */
+  cannotBegin?: boolean;
   /** From when it has been without a free slot for too long, while jobs hang. */
   crowdedAt?: number;
   stopAt?: number;

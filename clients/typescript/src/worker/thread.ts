@@ -43,7 +43,7 @@ function whyNotLive(): string {
 
 function whyNotReady(): string {
   if (condition.isStopping) return "it is stopping";
-  if (isCutOff) return "no replica answers";
+  if (isCutOff || condition.cannotBegin) return "no replica answers";
   if (!hasStarted) return "it is starting";
   return whyNotLive() || (now() > (condition.crowdedAt ?? Infinity) ? "jobs hang, and no slot is free" : "");
 }

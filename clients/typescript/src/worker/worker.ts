@@ -248,7 +248,12 @@ export class Worker {
     this.#keeper?.watch(this.#maxBlock, this.options.signal ? undefined : this.#shutdownTimeout);
     if (this.#keeper && this.options.health)
       this.app.logger.info(`health probe at ${await this.#keeper.serveHealth(this.options.health)}`);
-    await this.#settler.persist(() => this.#begin(), this.#draining.signal);
+    const noteOutage = (error: unknown) => {
+      this.#keeper?.tell({ cannotBegin: isOutage(error) });
+      throw error;
+    };
+    await this.#settler.persist(() => this.#begin().catch(noteOutage), this.#draining.signal);
+    this.#keeper?.tell({ cannotBegin: false });
     // The turn lets all jobs that end together share the next Receive.
     for (let suspect: Attempt | undefined; !this.#isDraining; await nextTurn()) {
       if (this.#stuck.size >= this.#concurrency) {
