@@ -91,10 +91,8 @@ impl Table {
         let (targets, paused) = (self.targets(after), texts(paused.iter().copied()));
         // Ranges stand for `=`. With that, the planner can go by id, through the backlog of another queue.
         // One queue can get the events of several topics, so their groups keep their order across topics.
-        // The first two statements only check the grants, so that an idle relay without them is not ready.
         let query = format!(
-            "UPDATE {table} SET batch = batch WHERE FALSE; DELETE FROM {table} WHERE FALSE;
-            {targets} SELECT x.place, x.target, w.id, w.length, w.request_id, w.batch, w.created
+            "{targets} SELECT x.place, x.target, w.id, w.length, w.request_id, w.batch, w.created
             FROM (SELECT * FROM targets WHERE target IS NOT NULL LIMIT {PAGE}) x LEFT JOIN LATERAL (
                 SELECT id, length(item), request_id, batch, {CREATED} AS created FROM {table} r
                 WHERE x.target <> ALL ({paused}) AND dead = FALSE AND target BETWEEN x.target AND x.target

@@ -138,14 +138,10 @@ def test_a_group_keeps_its_order_across_topics_and_a_key_counts_once(
     assert dead and "REQUEST_REUSED" in error
 
 
-def test_a_role_that_cannot_see_or_delete_rows_fails_at_once(postgres: Postgres, client: ftqueue.Client) -> None:
-    postgres.sql("CREATE ROLE relay LOGIN; GRANT USAGE ON SCHEMA public TO relay")
-    postgres.sql("GRANT SELECT, UPDATE ON ftqueue_outbox TO relay")
-    url = postgres.url.replace("shop@", "relay@")
-    code, log = drain(url)
-    assert code and "permission denied" in log
-    postgres.sql("GRANT DELETE ON ftqueue_outbox TO relay; ALTER TABLE ftqueue_outbox ENABLE ROW LEVEL SECURITY")
-    code, log = drain(url)
+def test_a_role_that_cannot_see_rows_fails_at_once(postgres: Postgres, client: ftqueue.Client) -> None:
+    postgres.sql("""CREATE ROLE relay LOGIN; GRANT USAGE ON SCHEMA public TO relay;
+        GRANT SELECT, UPDATE, DELETE ON ftqueue_outbox TO relay; ALTER TABLE ftqueue_outbox ENABLE ROW LEVEL SECURITY""")
+    code, log = drain(postgres.url.replace("shop@", "relay@"))
     assert code and "row-level security" in log
 
 
