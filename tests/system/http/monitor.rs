@@ -221,7 +221,10 @@ async fn a_caller_learns_nothing_of_other_queues() {
         assert!(!said.contains("secret"), "{path}: {said}");
     }
     let own = team.get("/queue.json?name=own-a").ok();
-    assert_eq!(own["queue"]["may"], json!({ "push": false, "read": true, "manage": false }));
+    assert_eq!(
+        own["queue"]["may"],
+        json!({ "push": false, "read": true, "manage": false, "signal": false })
+    );
     assert_eq!(each(&own["errors"], "error"), ["ours"]);
     assert_eq!(each(&team.get("/workers.json").ok()["workers"], "name"), ["ours"]);
     assert_eq!(each(&team.get("/tasks.json").ok()["tasks"], "task"), ["ours"]);

@@ -32,7 +32,7 @@ async fn an_added_caller_has_the_rights_of_its_flags() {
     let listed = run(&["callers", &site.path("callers.toml"), "--json"]).object();
     let shop = json!({
         "name": "shop", "tokens": 1, "certificates": [], "access_keys": [], "admin": false, "backup": false, "reflection": true,
-        "push": ["7", "mail*"], "work": ["w"], "read": ["r"], "manage": ["m"], "publish": ["p"], "subscribe": [odd],
+        "push": ["7", "mail*"], "work": ["w"], "read": ["r"], "manage": ["m"], "signal": [], "publish": ["p"], "subscribe": [odd],
     });
     assert_eq!(listed["callers"][1], shop);
     let sqs = &listed["callers"][2];
