@@ -50,15 +50,15 @@ impl Pace {
         self.ahead = rows.into();
     }
 
-    /// The unfinished batch, or else a new one of the first rows. A batch is left to the relay that made it for `patience`.
-    pub(super) fn next(&mut self, target: &str, patience: Duration) -> Option<Claim> {
+    /// The unfinished batch, or else a new one of the first rows. A batch is left to the relay that made it for `hold_off`.
+    pub(super) fn next(&mut self, target: &str, hold_off: Duration) -> Option<Claim> {
         let target = target.to_owned();
         if let Some(batch) = self.ahead.iter().find_map(|row| row.batch.clone()) {
             self.ahead.clear();
             let seen = self.unfinished.take().filter(|(known, _)| *known == batch);
             let (_, since) =
                 self.unfinished.insert(seen.unwrap_or_else(|| (batch.clone(), Instant::now())));
-            let is_due = self.has_failed || since.elapsed() >= patience;
+            let is_due = self.has_failed || since.elapsed() >= hold_off;
             return is_due.then(|| Claim { target, batch, ids: Vec::new(), newest: 0 });
         }
         // A row with the sender's request_id is a request of its own.
@@ -123,13 +123,13 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_batch_of_another_relay_is_sent_after_a_while_and_never_overtaken() {
-        let (mut pace, patience) = (Pace::new(), Duration::from_secs(1));
+        let (mut pace, hold_off) = (Pace::new(), Duration::from_secs(1));
         for (batch, is_sent) in [("a", false), ("b", false), ("b", true)] {
             pace.plan(vec![Waiting { batch: Some(batch.into()), ..row(1) }, row(2)]);
-            let claim = pace.next("queue:a", patience).map(|claim| (claim.batch, claim.ids));
+            let claim = pace.next("queue:a", hold_off).map(|claim| (claim.batch, claim.ids));
             assert_eq!(claim, is_sent.then(|| (batch.to_owned(), Vec::new())));
-            assert!(pace.next("queue:a", patience).is_none());
-            tokio::time::sleep(patience).await;
+            assert!(pace.next("queue:a", hold_off).is_none());
+            tokio::time::sleep(hold_off).await;
         }
     }
 }

@@ -24,7 +24,7 @@ use crate::net::tasks;
 /// The first wait after a row or a notification. It doubles up to `--poll`. Not every commit notifies, and more are likely.
 const SHORTEST_WAIT: Duration = Duration::from_millis(5);
 /// How long a batch is left to the relay that made it.
-const PATIENCE: Duration = Duration::from_millis(200);
+const HOLD_OFF: Duration = Duration::from_millis(200);
 /// The shortest and the longest wait after a failure of the database.
 const RECONNECT: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
 /// A reading that takes longer has probably searched a backlog of events that wait for another topic.
@@ -159,11 +159,11 @@ impl Relay {
 
     /// Sends the rows that were read. One commit ends a target's batch and begins its next.
     async fn send(&mut self, page: &[String]) -> Result<Found, String> {
-        let patience = if self.until_empty { Duration::ZERO } else { PATIENCE };
+        let hold_off = if self.until_empty { Duration::ZERO } else { HOLD_OFF };
         let (mut found, mut changes) = (Found::Nothing, Vec::new());
         for step in 0.. {
             let goes_on = step < BATCHES_AHEAD && !*self.stopping.borrow();
-            let next = |target: &String| self.paces.get_mut(target)?.next(target, patience);
+            let next = |target: &String| self.paces.get_mut(target)?.next(target, hold_off);
             let claims: Vec<_> = page.iter().filter(|_| goes_on).filter_map(next).collect();
             if claims.is_empty() && changes.is_empty() {
                 break;
