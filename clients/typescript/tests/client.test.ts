@@ -216,12 +216,13 @@ test("an IPv6 address works, and every header has a value", async (t) => {
   assert(values.length && values.every((value) => typeof value === "string"), `${values}`);
 });
 
+// An earlier test has killed the first replica.
 test("a script ends if the first address of a name refuses", () => {
   const script = `
     import dns from "node:dns";
     import { Client } from "ftqueue";
     dns.lookup = (_, __, found) => found(null, ["127.0.0.0", "127.0.0.1"].map((address) => ({ address, family: 4 })));
-    await new Client({ endpoints: "${cluster.endpoints[0]?.replace("127.0.0.1", "both.test")}", timeout: "60s" }).call("ListQueues", {});
+    await new Client({ endpoints: "${cluster.endpoints[1]?.replace("127.0.0.1", "both.test")}", timeout: "60s" }).call("ListQueues", {});
   `;
   const cwd = new URL(".", import.meta.url);
   execFileSync(process.execPath, ["--input-type=module", "--eval", script], { cwd, timeout: 60_000 });

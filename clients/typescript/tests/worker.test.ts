@@ -105,7 +105,7 @@ test("a dead letter has failed, and its error cannot forge a log line", async ()
   assert.deepEqual((await app.client.call("ListItems", { queue: "letters" })).items, []);
 });
 
-test("a nested flow is cancelled and retried, and no other is", async () => {
+test("without ChangeFlow, a nested flow is cancelled and retried, and no other is", async () => {
   const { app, queue } = newApp(cluster.options);
   const leaf = app.task("leaf", () => 1, { queue: "leaves" });
   const add = (sum: number, n: number) => sum + n;
@@ -114,7 +114,9 @@ test("a nested flow is cancelled and retried, and no other is", async () => {
   const [id, other] = [await root.send({}), await root.send({})];
   await app.run({ untilEmpty: true, queues: [queue] });
 
-  const call = app.client.call.bind(app.client);
+  const real = app.client.call.bind(app.client);
+  const unknown = new CallError("no such call", "UNIMPLEMENTED", "");
+  const call: typeof real = (method, request) => (method === "ChangeFlow" ? Promise.reject(unknown) : real(method, request));
   const denied = new CallError("no", "PERMISSION_DENIED", "RIGHT_MISSING");
   app.client.call = (method, request) => (Object(request).queue === "leaves" ? Promise.reject(denied) : call(method, request));
   await assert.rejects(root.cancel(id), /3 children .* permissions/);
