@@ -236,13 +236,14 @@ def test_jobs_run_while_a_replacement_loads(site, flags, leak, jobs):
 
 def test_a_worker_without_a_child_takes_no_job(site):
     site.send("pid", file="first")
-    site.send("pid", 3)
+    site.send("pid", 4)
     with site.worker("--recycle-jobs=1", "--concurrency=1"):
-        until(lambda: len(site.noted("import")) == 2)
+        # One runs the first job, one takes the next, and one is a spare.
+        until(lambda: len(site.noted("import")) == 3)
         site.touch("hang")
         site.touch("first")
-        until(lambda: len(site.noted("hanging")) == 2)
-        assert [item.lease for item in site.client.receive("default", max_items=2)] == [3, 4]
+        until(lambda: len(site.noted("pid")) == 3 and len(site.noted("hanging")) == 2)
+        assert [item.lease for item in site.client.receive("default", max_items=2)] == [4, 5]
 
 
 def test_the_worker_follows_the_code_on_disk(site):
