@@ -87,12 +87,14 @@ impl Table {
         after: &str,
         paused: &[&str],
     ) -> Result<Vec<(String, Vec<Waiting>)>, String> {
-        let (table, most) = (&self.name, MAX_ITEMS * BATCHES_AHEAD);
+        let (table, quoted, most) = (&self.name, literal(&self.name), MAX_ITEMS * BATCHES_AHEAD);
         let (targets, paused) = (self.targets(after), texts(paused.iter().copied()));
         // Ranges stand for `=`. With that, the planner can go by id, through the backlog of another queue.
         // One queue can get the events of several topics, so their groups keep their order across topics.
+        // The first statement gives a row of no columns if a grant is missing. An idle relay must not look ready then.
         let query = format!(
-            "{targets} SELECT x.place, x.target, w.id, w.length, w.request_id, w.batch, w.created
+            "SELECT WHERE NOT (has_any_column_privilege({quoted}, 'UPDATE') AND has_table_privilege({quoted}, 'DELETE'));
+            {targets} SELECT x.place, x.target, w.id, w.length, w.request_id, w.batch, w.created
             FROM (SELECT * FROM targets WHERE target IS NOT NULL LIMIT {PAGE}) x LEFT JOIN LATERAL (
                 SELECT id, length(item), request_id, batch, {CREATED} AS created FROM {table} r
                 WHERE x.target <> ALL ({paused}) AND dead = FALSE AND target BETWEEN x.target AND x.target
@@ -105,6 +107,11 @@ impl Table {
         );
         let mut found = BTreeMap::<usize, (String, Vec<Waiting>)>::new();
         for row in self.database.run(&self.transaction(&query)).await? {
+            if row.is_empty() {
+                return Err(format!(
+                    "permission denied: a relay needs SELECT, UPDATE and DELETE on {table}"
+                ));
+            }
             let (_, rows) = found
                 .entry(number(&row, 0)?)
                 .or_insert_with(|| (text(&row, 1).unwrap_or_default(), Vec::new()));

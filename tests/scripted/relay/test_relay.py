@@ -138,10 +138,23 @@ def test_a_group_keeps_its_order_across_topics_and_a_key_counts_once(
     assert dead and "REQUEST_REUSED" in error
 
 
-def test_a_role_that_cannot_see_rows_fails_at_once(postgres: Postgres, client: ftqueue.Client) -> None:
-    postgres.sql("""CREATE ROLE relay LOGIN; GRANT USAGE ON SCHEMA public TO relay;
-        GRANT SELECT, UPDATE, DELETE ON ftqueue_outbox TO relay; ALTER TABLE ftqueue_outbox ENABLE ROW LEVEL SECURITY""")
-    code, log = drain(postgres.url.replace("shop@", "relay@"))
+def test_the_tries_at_a_missing_table_do_not_bury_its_warning(postgres: Postgres, client: ftqueue.Client) -> None:
+    with Relay(postgres.url, "--table", "late") as relay:
+        wait_for("the warning", lambda: "check --table" in relay.log)
+        assert "connected" not in relay.log
+        postgres.create_outbox(BINARY, "--table", "late")
+        wait_for("the end of the trouble", lambda: "the database works again" in relay.log)
+        assert relay.log.count("connected") == 1
+
+
+def test_a_role_that_cannot_see_or_delete_rows_fails_at_once(postgres: Postgres, client: ftqueue.Client) -> None:
+    postgres.sql("CREATE ROLE relay LOGIN; GRANT USAGE ON SCHEMA public TO relay")
+    postgres.sql("GRANT SELECT, UPDATE ON ftqueue_outbox TO relay")
+    url = postgres.url.replace("shop@", "relay@")
+    code, log = drain(url)
+    assert code and "permission denied" in log
+    postgres.sql("GRANT DELETE ON ftqueue_outbox TO relay; ALTER TABLE ftqueue_outbox ENABLE ROW LEVEL SECURITY")
+    code, log = drain(url)
     assert code and "row-level security" in log
 
 

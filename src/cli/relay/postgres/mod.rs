@@ -15,6 +15,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{SimpleQueryMessage, SimpleQueryRow};
+use tracing::info;
 
 use self::open::Session;
 pub(super) use self::settings::Settings;
@@ -34,7 +35,7 @@ impl Database {
     }
 
     /// Connects unless it is connected.
-    pub(super) async fn connect(&mut self) -> Result<&Session, String> {
+    pub(super) async fn connect(&mut self) -> Result<&mut Session, String> {
         Ok(match &mut self.session {
             Some(session) => session,
             none => none.insert(open::any_host(&self.settings, self.timeout).await?),
@@ -44,8 +45,15 @@ impl Database {
     /// Sends statements as one simple query, which passes any pooler. Gives the rows of all.
     pub(super) async fn run(&mut self, sql: &str) -> Result<Vec<SimpleQueryRow>, String> {
         let limit = self.timeout;
-        let why = match timeout(limit, self.connect().await?.client.simple_query(sql)).await {
-            Ok(Ok(messages)) => return Ok(messages.into_iter().filter_map(row).collect()),
+        let session = self.connect().await?;
+        let why = match timeout(limit, session.client.simple_query(sql)).await {
+            Ok(Ok(messages)) => {
+                // Not earlier: a query that keeps failing reconnects each time, and those lines would bury its warning.
+                if let Some((at, tls)) = session.unannounced.take() {
+                    info!(at, tls, listening = session.is_listening, "connected to the database");
+                }
+                return Ok(messages.into_iter().filter_map(row).collect());
+            }
             Ok(Err(error)) if error.code() == Some(&SqlState::UNDEFINED_TABLE) => {
                 format!("{}: check --table, or see `ftqueue outbox-schema`", explain(&error))
             }

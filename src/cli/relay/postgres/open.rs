@@ -13,7 +13,6 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{AsyncMessage, Client};
-use tracing::info;
 
 use super::settings::Settings;
 use super::tls::{AsItIs, Stream};
@@ -27,6 +26,8 @@ pub(in crate::cli::relay) struct Session {
     pub(super) client: Client,
     pub(super) notified: Arc<Notify>,
     pub(super) is_listening: bool,
+    /// Its place, and whether it has TLS, until the log has named them.
+    pub(super) unannounced: Option<(String, bool)>,
     driver: JoinHandle<()>,
 }
 
@@ -74,13 +75,8 @@ pub(super) async fn any_host(settings: &Settings, limit: Duration) -> Result<Ses
         for address in addresses.map_err(&mut note).unwrap_or_default() {
             match timeout(limit, at(settings, (host, *port), address)).await.map_err(late).flatten()
             {
-                Ok((session, tls)) => {
-                    info!(
-                        at = place,
-                        tls,
-                        listening = session.is_listening,
-                        "connected to the database"
-                    );
+                Ok((mut session, tls)) => {
+                    session.unannounced = Some((place, tls));
                     return Ok(session);
                 }
                 Err(why) => note(why),
@@ -155,7 +151,7 @@ async fn log_in(settings: &Settings, stream: Stream) -> Result<Session, Failed> 
         }
         wake.notify_one();
     });
-    let mut session = Session { client, notified, is_listening: false, driver };
+    let mut session = Session { client, notified, is_listening: false, unannounced: None, driver };
 
     let query = "SELECT pg_backend_pid(), current_setting('transaction_read_only')";
     let answer = session.client.simple_query(query).await?.into_iter().find_map(row);
