@@ -353,7 +353,8 @@ impl Size {
         self.combine(other, u64::saturating_sub)
     }
 
-    #[inline]
+    // As a call, it takes a seventh of the time to read a log.
+    #[inline(always)]
     fn combine(self, other: Self, each: impl Fn(u64, u64) -> u64) -> Self {
         Self {
             prepaid: each(self.prepaid, other.prepaid),
