@@ -115,7 +115,9 @@ impl Queues {
             }
             ItemAction::RetryNow => {
                 self.change_each(id, &chosen, EventKind::Retried, |queue, item| {
-                    queue.retry(item) || queue.end_delay(item)
+                    // An id can come twice. The first can revive a job into its sleep, which the second must not end.
+                    queue.state_of(item).is_some_and(holds)
+                        && (queue.retry(item) || queue.end_delay(item))
                 })
             }
             ItemAction::Restart => {

@@ -51,6 +51,24 @@ fn other_signals_cannot_shut_out_the_one_that_a_job_waits_for() {
 }
 
 #[test]
+fn a_retry_of_dead_jobs_that_names_one_twice_leaves_it_asleep() {
+    let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+    push(&mut queues, "q", &["order"]);
+    let save = checkpoint(receive(&mut queues, "q", 1, None)[0].lease, 1, 9);
+    let wait_for = Some(WaitFor { name: "".into(), timeout: Some(60_000), time: NOW });
+    call(&mut queues, JobOp::Save(Save { wait_for, ..save })).unwrap();
+    for (action, state) in
+        [(ItemAction::Cancel, State::Delayed), (ItemAction::RetryNow, State::Dead)]
+    {
+        let selection =
+            Selection { ids: vec![1, 1], states: [state].into_iter().collect(), before_lease: 0 };
+        let change = JobOp::Change { queue: "q".into(), action, selection };
+        assert_eq!(call(&mut queues, change), Ok(JobReply::Changed(1)));
+    }
+    assert_eq!(queues.summary("q").unwrap().count(State::Delayed), 1);
+}
+
+#[test]
 fn a_dead_job_stays_until_its_handler_fits_and_each_gets_one() {
     let mut queues = lean_at(Level::HIGHEST, 1 << 20);
     configure(&mut queues, "failed", SettingChanges::default());
