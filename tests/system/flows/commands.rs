@@ -2,6 +2,9 @@
 
 use std::fs;
 
+use ftqueue::testing::proto::change_flow_request::{Action, By};
+use ftqueue::testing::proto::{ChangeFlowRequest, queues_client::QueuesClient};
+
 use super::*;
 use crate::secure::site::Site;
 
@@ -140,6 +143,31 @@ async fn a_flow_is_cancelled_retried_and_restarted_by_its_key() {
     assert_eq!(counts(&client, "parts").await, [0, 0, 0]);
     let again = take(&client, "top").await;
     assert!(again.saved().is_none_or(|it| it.checkpoint.is_empty()), "{again:?}");
+}
+
+#[tokio::test]
+async fn a_page_of_a_restart_that_comes_again_spares_the_new_run() {
+    let (cluster, client) = start().await;
+    ok(&cluster, &words("send top book"));
+    branch(&client, "top", "parts", 3).await;
+    let top = client.get_queue("top").await.unwrap().answer.id;
+    // The page that removes the descendants, of a restart that began before the second lease. A small flow would get no token.
+    let page = ChangeFlowRequest {
+        queue: "top".into(),
+        by: Some(By::Id(1)),
+        action: Action::Restart.into(),
+        page_token: format!("4.2.{top}.1.{top}.1.0.0"),
+    };
+    let mut service = QueuesClient::new(cluster.replicas[0].channel().await);
+    ok(&cluster, &words("cancel top 1 --with-children"));
+    for changed in [(1, 3), (0, 0)] {
+        let response = service.change_flow(page.clone()).await.unwrap().into_inner();
+        assert_eq!((response.jobs, response.descendants), changed);
+        if response.jobs == 1 {
+            branch(&client, "top", "parts", 3).await;
+        }
+    }
+    assert_eq!(counts(&client, "parts").await, [3, 0, 0]);
 }
 
 #[tokio::test]
