@@ -553,7 +553,7 @@ impl Run {
                 assert_eq!(self.execute(JobOp::Ack { leases }.into()), Some(JobReply::Lost(0)));
             } else if self.unbroken.needs_clock() {
                 self.execute(InternalOp::Tick { from: self.clock }.into());
-            } else if received.handed_out().is_empty() {
+            } else if received.handed_out().is_empty() && !self.end_reopened_waits() {
                 break;
             }
         }
