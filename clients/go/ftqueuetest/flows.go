@@ -31,10 +31,16 @@ func (f *Fake) save(r *api.SaveRequest) (*api.SaveResponse, error) {
 		j.Attempts, j.LastError = 1, ""
 	}
 	if r.Wait != nil || r.WaitFor != nil {
+		joined, place := j.joined, j.place
 		f.restart(j)
 		j.wakes = true
+		// In a group, it returns to its position.
+		if j.Group != "" {
+			j.joined, j.place = joined, place
+		}
 	}
 	if r.WaitFor != nil {
+		j.hasWaited = true
 		f.beginWait(j, *r.WaitFor)
 	}
 	return &api.SaveResponse{Children: &j.children, Waits: r.WaitFor != nil}, nil

@@ -27,6 +27,8 @@ type job struct {
 	wakes      bool
 	spent      []string
 	lastSignal uint64
+	// Whether it has waited for a signal or a time, and whether it then frees its group while it is delayed.
+	hasWaited, hasNoPlace bool
 }
 
 // family returns the counts in which the job appears. Without a parent, nobody reads them.
@@ -138,7 +140,7 @@ func (f *Fake) next(q *queue) (best *job) {
 			leases[j.Group]++
 		}
 		// In a group that runs in order, a job that waits for its retry holds up the others.
-		if *p.MaxLeasedPerGroup == 1 && j.State == api.StateReady && j.hasRun && j.due.After(f.now) {
+		if *p.MaxLeasedPerGroup == 1 && j.State == api.StateReady && j.hasRun && !j.hasNoPlace && j.due.After(f.now) {
 			isBlocked[j.Group] = true
 		}
 	}
@@ -234,7 +236,9 @@ func (f *Fake) release(j *job, r *api.ReleaseRequest) {
 		f.moveDead(j, f.queues[*q.Policy.DeadQueue])
 	default:
 		j.due = f.now.Add(*cmp.Or(r.Delay, &delay))
-		if j.Group == "" && (r.Snooze || !r.Untried) {
+		isFlow := j.hasChildren() || ((j.hasWaited || j.lastSignal > 0) && len(value(j.Saved).Checkpoint) > 0)
+		j.hasNoPlace = j.Group != "" && isFlow && r.Untried && j.due.After(f.now)
+		if j.hasNoPlace || (j.Group == "" && (r.Snooze || !r.Untried)) {
 			j.joined, j.place = j.due, f.nextPlace()
 		}
 		f.expire(j)

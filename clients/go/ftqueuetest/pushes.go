@@ -127,7 +127,7 @@ func (f *Fake) askKey(p *plan, before []*plan) {
 	case earlier != nil || q.kept[p.Key].After(f.now):
 		p.isSkipped = true
 	case *q.Policy.KeyWindow == 0:
-		p.isSkipped = waiting != nil || (*q.Policy.KeepKeys > 0 && same != nil)
+		p.isSkipped = waiting != nil || (*q.Policy.KeepKeys > 0 && same != nil) || (!p.Replace && slices.ContainsFunc(same, (*job).waitsForSignal))
 	}
 }
 

@@ -138,6 +138,20 @@ impl Run {
             }
         }
     }
+
+    /// A job that has dropped its signal waits again once its lease ends. Gives whether there was one.
+    pub(super) fn end_reopened_waits(&mut self) -> bool {
+        let waits = |job: &Item| {
+            flows::saved(job).and_then(|it| it.mailbox.as_ref()?.open_wait()).is_some()
+        };
+        let mut queues = super::QUEUES.to_vec();
+        queues.retain(|queue| self.has_signals() && self.all_jobs(queue).iter().any(waits));
+        for queue in &queues {
+            self.end_signals(queue);
+            self.execute(InternalOp::Due { now: self.now + 10_000 }.into());
+        }
+        !queues.is_empty()
+    }
 }
 
 /// Panics if the state machine and the model differ.
@@ -155,6 +169,7 @@ fn signals_and_failure_handlers_are_those_of_the_model_beside_all_other_features
         "checkpoint_hidden",
         "checkpoint_home_again",
         "firing_beside_flow",
+        "flow_frees_group",
         "handler_long",
         "handler_of_cancel",
         "handler_of_crash",

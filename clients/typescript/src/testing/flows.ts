@@ -28,9 +28,13 @@ export function save(store: Store, job: Stored, request: api.SaveRequest): void 
   job.allowsSiblings ||= request.allowSiblings;
   if (request.finishedStep) job.item.attempts = 1;
   if (wait === undefined && !waitFor) return;
+  const { place } = job;
   store.restart(job);
   job.isWoken = true;
+  // In a group, it returns to its position.
+  if (job.item.group) job.place = place;
   if (!waitFor) return;
+  job.hasWaited = true;
   const { name = "", timeout } = waitFor;
   const endTime = timeout === undefined ? undefined : new Date(store.now + Number(timeout));
   if (saved.waitFor?.name !== name) saved.waitFor = { name, endTime };

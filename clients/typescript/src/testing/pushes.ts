@@ -4,7 +4,7 @@ import type * as api from "../generated/api.js";
 import { matches } from "../tasks/task.js";
 import { checkBatch } from "./checks.js";
 import type { Stored } from "./queue.js";
-import { count, isDead, type Store } from "./store.js";
+import { count, isDead, type Store, waitsForSignal } from "./store.js";
 
 /** What becomes of one job in one queue. */
 interface Plan {
@@ -87,7 +87,7 @@ export class Pushes {
     } else if (earlier.length || (queue?.kept.get(item.key) ?? 0) > this.store.now) {
       plan.isSkipped = true;
     } else if (queue && !queue.policy.keyWindow) {
-      plan.isSkipped = (queue.policy.keepKeys ? same : waiting).length > 0;
+      plan.isSkipped = (queue.policy.keepKeys ? same : waiting).length > 0 || (!item.replace && same.some(waitsForSignal));
     }
   }
 

@@ -35,6 +35,10 @@ export interface Stored {
   /** Gives the rates back what its delivery has spent. */
   refund?: () => void;
   lastSignal?: bigint;
+  /** It has waited for a signal or a time. */
+  hasWaited?: boolean;
+  /** It does not hold up its group while it is delayed. */
+  hasNoPlace?: boolean;
 }
 
 /** A queue's jobs and settings, and the limits that follow from those. */

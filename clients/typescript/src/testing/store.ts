@@ -122,7 +122,9 @@ export class Store {
       const { retryDelay, maxRetryDelay } = policy;
       const usual = untried ? 0 : Math.max(Math.min(retryDelay * 2 ** (item.attempts - 1), maxRetryDelay), retryDelay);
       job.due = this.now + Number(delay ?? usual);
-      if (!item.group && (snooze || !untried)) job.place = [job.due, ++this.#lastPlace];
+      const isFlow = job.children || ((job.hasWaited || job.lastSignal) && item.saved?.checkpoint.length);
+      job.hasNoPlace = Boolean(item.group && isFlow && untried && Number(delay));
+      if (job.hasNoPlace || (!item.group && (snooze || !untried))) job.place = [job.due, ++this.#lastPlace];
       this.#expire(job);
     }
   }
@@ -183,7 +185,7 @@ export class Store {
       const waiting = jobs.filter(({ item }) => item.state === "STATE_READY");
       const held = leases.get(group)?.length ?? 0;
       // In a group that runs in order, a job that waits for its retry holds up the others.
-      const isBlocked = maxLeasedPerGroup === 1 && waiting.some((job) => job.hasRun && job.due > this.now);
+      const isBlocked = maxLeasedPerGroup === 1 && waiting.some((job) => job.hasRun && !job.hasNoPlace && job.due > this.now);
       if (group && (isBlocked || held >= (maxLeasedPerGroup || Infinity))) continue;
       for (const job of waiting.filter((it) => this.state(it) === "STATE_READY" && queue.allows(it, this.now))) {
         const rank = [-job.item.priority, held, Number(queue.turns.get(group)), ...job.place];

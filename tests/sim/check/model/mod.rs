@@ -376,7 +376,8 @@ impl Model {
                 batches[*of].0 == name && it.options().key.as_ref() == Some(&key)
             };
             let rival = stored.iter().position(is_rival);
-            if waiting.is_none() && line.is_some_and(|(_, line)| line.is_taken(&key))
+            if waiting.is_none()
+                && line.is_some_and(|(_, line)| line.is_taken(&key, replace.is_some()))
                 || rival
                     .is_some_and(|at| replace.is_none() || stored[at].1.options().replace.is_none())
             {

@@ -30,7 +30,10 @@ impl Model {
             Content::with_options(now, &options, schedule.item.headers(), schedule.item.body());
         let line = self.line(&queue).unwrap();
         let replaces = |key: &str| options.replace.is_some() && line.replaceable(key).is_some();
-        let is_taken = options.key.as_ref().is_some_and(|key| line.is_taken(key) && !replaces(key));
+        let is_taken = options
+            .key
+            .as_ref()
+            .is_some_and(|key| line.is_taken(key, options.replace.is_some()) && !replaces(key));
         let overlaps =
             at > schedule.last && options.key.as_ref().is_some_and(|key| line.has_flow_with(key));
         let is_taken = is_taken || overlaps;

@@ -35,6 +35,7 @@ def save(store: Store, pushes: Pushes, request: pb.SaveRequest) -> dict[str, Any
         saved.wait = request.wait
         store.wait(entry)
     elif request.HasField("wait_for"):
+        entry.has_mailbox = True
         _wait_for(store, entry, request.wait_for)
     return {"children": store.children(entry), "waits": request.HasField("wait_for")}
 
@@ -68,6 +69,7 @@ def send_signal(store: Store, request: pb.SendSignalRequest) -> dict[str, Any]:
         raise Full(message, code="RESOURCE_EXHAUSTED", reason="SIGNALS_FULL", outcome="executed")
     entry.signals_so_far += 1
     saved.signals.add(number=entry.signals_so_far, name=request.name, body=body).send_time.GetCurrentTime()
+    entry.has_mailbox = True
     if ends := saved.wait_for.name == request.name and saved.wait_for.state == pb.SignalWait.STATE_WAITING:
         saved.wait_for.state = pb.SignalWait.STATE_SIGNALLED
     return {"id": entry.item.id, "ended_wait": ends}

@@ -106,6 +106,7 @@ class Pushes:
         elif earlier or (queue and queue.kept.get(item.key, 0) > self._store.now):
             plan.is_stored = False
         elif queue and not queue.policy.key_window.seconds:
+            waiting += [it for it in same if it.waits_for_signal and not item.replace]
             plan.is_stored = not (same if queue.policy.keep_keys.seconds else waiting)
 
     def _overflows(self, plans: list[_Plan], acks: Collection[Entry]) -> bool:

@@ -30,6 +30,8 @@ class Entry:
         is_outdated: A job with `replace` has come while it ran, so it gets no further attempt.
         deadline: When its wait for a signal times out.
         is_woken: Its next or present delivery follows a wait.
+        has_mailbox: It has got a signal, or has waited for one.
+        has_place: Whether it holds up its group while it is delayed.
         failure: Its death, until a handler has it.
     """
 
@@ -52,6 +54,8 @@ class Entry:
     deadline: float = math.inf
     signals_so_far: int = 0
     is_woken: bool = False
+    has_mailbox: bool = False
+    has_place: bool = True
     failure: pb.Failure | None = None
 
     @property
@@ -219,9 +223,10 @@ class Store:
         return item
 
     def wait(self, entry: Entry) -> None:
-        entry.item.attempts = 0
+        entry.item.attempts, place = 0, entry.place
         self.make_ready(entry)
-        entry.is_woken = True
+        # In a group, it returns to its position.
+        entry.is_woken, entry.place = True, place if entry.item.group else entry.place
         self.advance(self.now)
 
     def ack(self, entry: Entry) -> None:
@@ -250,7 +255,9 @@ class Store:
             usual = max(min(first << min(max(item.attempts - 1, 0), 20), longest), first)
             delay = convert._length(request.delay) if request.HasField("delay") or request.untried else usual
             entry.status, entry.due = "waiting", self.now + delay
-            if not item.group and (request.snooze or not request.untried):
+            is_flow = entry.children or (entry.has_mailbox and item.saved.checkpoint)
+            entry.has_place = not (item.group and is_flow and request.untried and delay)
+            if not entry.has_place or (not item.group and (request.snooze or not request.untried)):
                 entry.place = (entry.due, next(self._places))
             self._expire(entry)
 
@@ -293,7 +300,8 @@ class Store:
         most = queue.policy.max_leased_per_group
         closed = {group for group, count in leases.items() if 0 < most <= count}
         # In a group that runs in order, a job that waits for its retry holds up the others.
-        closed |= {each.item.group for each in waiting if most == 1 and each.deliveries and each.due > self.now}
+        retries = [each for each in waiting if each.deliveries and each.has_place and each.due > self.now]
+        closed |= {each.item.group for each in retries if most == 1}
         return min(
             (each for each in waiting if self.allowed_at(each) <= self.now and each.item.group not in closed - {""}),
             key=lambda it: (-it.item.priority, leases[it.item.group], queue.turns[it.item.group], it.place),

@@ -29,7 +29,7 @@ pub(in crate::core::jobs::queue) enum Role {
     Ready(Place),
     Leased,
     Retry,
-    /// It is not due yet, or dead.
+    /// It is not due yet, is dead, or has no place in the group while it waits.
     Idle,
 }
 

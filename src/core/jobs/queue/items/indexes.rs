@@ -6,7 +6,7 @@ use super::dead::Dead;
 use super::groups::{Groups, Role};
 use super::item_record::{ItemRecord, ItemState};
 use super::keys::{Hold, Keys};
-use super::ready_list::{Place, ReadyList, is_begun};
+use super::ready_list::{NO_PLACE, Place, ReadyList, is_begun};
 use crate::core::jobs::packed::{Pack, Table};
 use crate::core::jobs::tree::TreeSet;
 
@@ -62,8 +62,11 @@ impl Position {
         match self.state {
             ItemState::Ready { .. } => Role::Ready(self.place),
             ItemState::Leased { .. } => Role::Leased,
-            ItemState::Delayed { .. } => Role::Retry,
-            ItemState::NotDue { .. } | ItemState::Waiting | ItemState::Dead { .. } => Role::Idle,
+            ItemState::Delayed { .. } if self.place != NO_PLACE => Role::Retry,
+            ItemState::Delayed { .. }
+            | ItemState::NotDue { .. }
+            | ItemState::Waiting
+            | ItemState::Dead { .. } => Role::Idle,
         }
     }
 

@@ -4,20 +4,36 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::StoredQueue;
-use super::item_record::end_of;
+use super::item_record::{ItemState, end_of};
 use super::keys::Keys;
 use crate::model::operation::work::KeyStatus;
+
+/// Among how many running jobs with one key a push looks for one that waits for a signal. A move can bring millions together.
+const MOST_WAITERS: usize = 16;
 
 impl StoredQueue {
     fn keys(&self) -> Option<&Keys> {
         self.work()?.indexes.keys()
     }
 
-    /// Whether a new item with this key is skipped, unless it replaces another.
-    pub(in crate::core::jobs::queue) fn is_taken(&self, key: &Arc<str>) -> bool {
+    /// Whether a new item with this key is skipped, unless it takes the place of another. One that `replaces` has newer data, so a
+    /// wait for a signal does not skip it.
+    pub(in crate::core::jobs::queue) fn is_taken(&self, key: &Arc<str>, replaces: bool) -> bool {
         self.keys().is_some_and(|keys| match self.settings().key_window {
-            0 => keys.is_taken(key, self.settings().keep_keys > 0),
+            0 => {
+                keys.is_taken(key, self.settings().keep_keys > 0)
+                    || !replaces && self.waiter(keys, key).is_some()
+            }
             _ => keys.kept_since(key).is_some(),
+        })
+    }
+
+    /// The newest job with this key that sleeps or waits for a signal. Signals find it by the key, so no second one may begin.
+    fn waiter(&self, keys: &Keys, key: &Arc<str>) -> Option<u64> {
+        self.flows()?;
+        keys.newest_first(key, true).take(MOST_WAITERS).find(|id| {
+            let record = self.record(*id).filter(|it| it.state == ItemState::Waiting);
+            record.is_some_and(|it| it.mailbox().is_some_and(|it| it.open_wait().is_some()))
         })
     }
 
@@ -44,7 +60,7 @@ impl StoredQueue {
         };
         let kept = keys.kept_since(key).filter(|_| seconds > 0);
         let holder = match self.settings().key_window {
-            0 => keys.holder(key, seconds > 0),
+            0 => keys.holder(key, seconds > 0).or_else(|| self.waiter(keys, key)),
             _ => kept.map(|(_, id)| id).filter(|id| *id > 0),
         };
         let left = |(tick, _)| Duration::from_secs(end_of(tick, seconds).saturating_sub(clock + 1));

@@ -302,6 +302,9 @@ impl WorkState {
         };
         let (has_expired, group, lease) =
             (record.has_expired(), record.group().cloned(), record.lease);
+        // A flow's waits have ended its group's order. It can now wait a day for other code, and must not hold up the group.
+        let leaves_order = now.level >= Level::SIGNALS && delay > 0 && record.is_flow_with_waits();
+        let keeps_place = keeps_place && !(leaves_order && group.is_some());
         if matches!(as_what, Released::NotBegun(_)) {
             self.give_back_slots(group, lease);
         }

@@ -86,7 +86,8 @@ impl StoredQueue {
         let (mut lines, mut ordered) =
             (BTreeMap::<_, (Vec<usize>, Vec<Leaving<'a>>)>::new(), BTreeMap::new());
         for (slot, (id, record)) in items.into_iter().enumerate() {
-            match record.group().filter(|_| !matches!(record.state, ItemState::NotDue { .. })) {
+            let has_no_place = record.state() == State::Delayed && record.place == NO_PLACE;
+            match record.group().filter(|_| !has_no_place) {
                 Some(name) => {
                     lines.entry(Arc::clone(name)).or_default().extend([(slot, (id, record))])
                 }

@@ -117,7 +117,7 @@ impl Queues {
         }
         if let Some((key, replaces)) = item.key()
             && let Some(queue) = queue.and_then(|id| self.queues.get(&id))
-            && queue.is_taken(key)
+            && queue.is_taken(key, replaces)
         {
             let replaced = replaces.then(|| queue.replaceable(key)).flatten();
             item.verdict = match (replaced, &item.version) {

@@ -18,18 +18,27 @@ impl Known {
 }
 
 impl Line {
-    pub(crate) fn is_taken(&self, key: &str) -> bool {
-        let KeyStatus { holder, kept_for } = self.key_status(key, 0);
+    pub(crate) fn is_taken(&self, key: &str, replaces: bool) -> bool {
+        let KeyStatus { holder, kept_for } = self.status_for(key, 0, replaces);
         holder.is_some() || kept_for.is_some()
     }
 
     pub(crate) fn key_status(&self, key: &str, clock: u64) -> KeyStatus {
+        self.status_for(key, clock, false)
+    }
+
+    /// A job that sleeps or waits for a signal holds its key, except against a push that replaces.
+    fn status_for(&self, key: &str, clock: u64, replaces: bool) -> KeyStatus {
+        let running =
+            self.with_key(key).into_iter().rev().filter(|id| self.items[id].holds_key(true));
+        let waiter = running.take(16).find(|id| !replaces && self.items[id].awaited().is_some());
         let seconds = self.key_seconds();
         let kept = self.kept_keys.get(key).filter(|_| seconds > 0);
         let holder = if self.settings.key_window > 0 {
             kept.and_then(|(_, pushed)| *pushed)
         } else {
-            self.newest(key, false).or_else(|| self.newest(key, true).filter(|_| seconds > 0))
+            let running = self.newest(key, true).filter(|_| seconds > 0);
+            self.newest(key, false).or(running).or(waiter)
         };
         let left = |since: u64| Duration::from_secs((since + seconds).saturating_sub(clock));
         KeyStatus { holder, kept_for: kept.map(|(since, _)| left(*since)) }
@@ -47,7 +56,7 @@ impl Line {
     /// The item that a push with this key and `replace` removes. Once a window is over, none is in its way.
     pub(crate) fn replaceable(&self, key: &str) -> Option<u64> {
         let can_go = |id: &u64| self.items[id].content.options().replace.is_some();
-        self.newest(key, false).filter(|id| self.is_taken(key) && can_go(id))
+        self.newest(key, false).filter(|id| self.is_taken(key, true) && can_go(id))
     }
 
     /// The earlier versions of a new item that run, or those that wait, the newest first.

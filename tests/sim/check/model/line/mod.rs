@@ -140,6 +140,11 @@ impl Known {
     fn awaits_retry(&self) -> bool {
         self.state == State::Delayed && self.due.is_none() && !self.awaits_children
     }
+
+    /// Whether it keeps its place in its group meanwhile.
+    fn holds_up_group(&self) -> bool {
+        self.awaits_retry() && self.place > 0
+    }
 }
 
 #[derive(Clone)]
@@ -407,9 +412,21 @@ impl Line {
         if self.remove_outdated(id) {
             return;
         }
-        let settings = self.settings;
+        let (settings, level) = (self.settings, self.level);
         let item = self.item(id);
         item.claimed = false;
+        let has_mailbox = item.flow.saved.as_ref().is_some_and(|it| it.mailbox.is_some());
+        let leaves_order = level >= Level::SIGNALS
+            && matches!(
+                as_what,
+                Released::Untried(1..) | Released::NotBegun(1..) | Released::Snoozed(1..)
+            )
+            && item.resumes()
+            && (item.children().is_some() || has_mailbox);
+        let group = item.group.clone().filter(|_| leaves_order);
+        if group.is_some() {
+            item.place = 0;
+        }
         if matches!(as_what, Released::Failed(_) | Released::Dead) || !error.is_empty() {
             item.ended = 0;
             item.error = (!error.is_empty()).then(|| error.into());
@@ -429,6 +446,8 @@ impl Line {
                 self.fail(id, delay, clock);
             }
         }
+        self.seen.extend(group.is_some().then_some("flow_frees_group"));
+        self.drop_if_empty(&group);
     }
 
     pub(super) fn retry(&mut self, id: u64) -> bool {
@@ -689,11 +708,9 @@ impl Line {
     }
 
     fn drop_if_empty(&mut self, group: &Group) {
-        if group.is_some()
-            && self
-                .of(group)
-                .all(|it| it.state == State::Dead || it.due.is_some() || it.awaits_children)
-        {
+        let takes_turns =
+            |it: &Known| matches!(it.state, State::Ready | State::Leased) || it.holds_up_group();
+        if group.is_some() && !self.of(group).any(takes_turns) {
             self.turns.remove(group);
         }
     }
@@ -705,7 +722,7 @@ impl Line {
 
     fn has_capacity(&self, group: &Group) -> bool {
         let limit = self.settings.max_leased_per_group as usize;
-        let is_blocked = || limit == 1 && self.of(group).any(Known::awaits_retry);
+        let is_blocked = || limit == 1 && self.of(group).any(Known::holds_up_group);
         group.is_none() || limit == 0 || self.leases_of(group) < limit && !is_blocked()
     }
 

@@ -53,6 +53,7 @@ impl Line {
             && self.settings.max_leased_per_group == 1
             && item.group.is_some()
             && item.due.is_none()
+            && (!item.awaits_retry() || item.holds_up_group())
     }
 
     /// Those of these items that move at this time, in their new order: their old ids, and what they are afterwards.
@@ -60,7 +61,7 @@ impl Line {
         let is_free = |id: &u64| self.items.get(id).is_some_and(|it| !it.is_tied());
         let ids = Vec::from_iter(ids.iter().copied().filter(is_free));
         let holds_up =
-            |id, it: &Known| it.state == State::Leased || it.awaits_retry() && !ids.contains(&id);
+            |id, it: &Known| it.state == State::Leased || it.holds_up_group() && !ids.contains(&id);
         let can_move = |item: &Known| {
             let is_held = self.is_ordered(item)
                 && self.items.iter().any(|(id, it)| it.group == item.group && holds_up(*id, it));
