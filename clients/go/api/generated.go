@@ -1184,7 +1184,7 @@ type ChangeFlowResponse struct {
 	Jobs uint64 `wire:"1"`
 	// How many of their descendants have changed.
 	Descendants uint64 `wire:"2"`
-	// How many descendants are in queues that the caller cannot manage. They stay as they are.
+	// How many descendants are in queues that the caller cannot manage. They stay as they are, and a retry ends there.
 	Unreached uint64 `wire:"3"`
 	// How many descendants cannot be retried, because they were removed.
 	Gone uint64 `wire:"4"`

@@ -12,7 +12,8 @@ use crate::cli::exit::Exit;
 use crate::cli::output::progress::Progress;
 use crate::cli::output::utc::utc;
 use crate::client::{
-    Change, Filter, FlowAction, FlowChange, ItemState, Job, Signal, Target, grouped,
+    CallError, Change, Filter, FlowAction, FlowChange, ItemState, Job, Selection, Signal, Target,
+    grouped,
 };
 use crate::model::text::{shown, shown_apart};
 use crate::net::proto::GetQueueReportRequest;
@@ -67,9 +68,17 @@ pub(super) async fn change(
     ids: &[u64],
     filter: &FilterArguments,
 ) -> io::Result<Exit> {
-    let key = match filter.simple() {
-        Some(Simple::Key(key)) => Some(key),
-        _ if !ids.is_empty() => None,
+    let parents;
+    let (key, ids) = match filter.simple() {
+        Some(Simple::Key(key)) => (Some(key), ids),
+        _ if !ids.is_empty() => (None, ids),
+        _ if action == FlowAction::Retry && filter.contradiction().is_none() => {
+            parents = match dead_parents(bulk, filter).await {
+                Ok(parents) => parents,
+                Err(error) => return bulk.failed(0, &error).await,
+            };
+            (None, parents.ids())
+        }
         _ => {
             tell("name the flows by their ids, or by --key and no other filter");
             return Ok(Exit::Usage);
@@ -113,6 +122,24 @@ pub(super) async fn change(
         return Ok(Exit::Refused);
     }
     Ok(Exit::Ok)
+}
+
+async fn dead_parents(bulk: &Bulk<'_>, filter: &FilterArguments) -> Result<Selection, CallError> {
+    let parents = filter.for_items(&[ItemState::Dead]).has_children();
+    bulk.caller.client.select_jobs(bulk.queue, &parents).await
+}
+
+/// Tells a person that a retry by a filter leaves out the children that the filter does not find.
+pub(super) async fn hint_at_parents(bulk: &Bulk<'_>, filter: &FilterArguments) {
+    if bulk.caller.json || !may_read(&bulk.caller, bulk.queue).await {
+        return;
+    }
+    if let count @ 1.. = dead_parents(bulk, filter).await.map_or(0, |it| it.ids().len() as u64) {
+        let parents = counted(count, "parent", "parents");
+        tell(&format!(
+            "this includes {parents}, and a parent dies again if its child stays dead: --with-children retries whole flows"
+        ));
+    }
 }
 
 /// Tells a person about the children that a plain `cancel` or `retry` leaves as they are.

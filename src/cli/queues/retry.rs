@@ -25,7 +25,8 @@ those out. With ids or a filter other than --state, it also moves dead letters b
 With --now, jobs that wait for their retry or their due time become ready too. Unless ids or a filter narrow that down, it asks \
 first; a script must pass --yes.
 
---with-children and --from-start take ids, or --key for the newest job with that key.
+--with-children and --from-start take ids, or --key for the newest job with that key. With any other filter, --with-children \
+retries the flows of the dead parents that it finds, and no other job.
 
 Examples:
   ftqueue retry mail --cause failed
@@ -110,7 +111,11 @@ pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
         Ok(letters) => letters,
         Err(error) => return bulk.failed(0, &error).await,
     };
-    flows::hint_at_children(&bulk, named.ids()).await;
+    match named.ids() {
+        [] if filter.state() == Some(Delayed) || filter.contradiction().is_some() => {}
+        [] => flows::hint_at_parents(&bulk, &filter).await,
+        ids => flows::hint_at_children(&bulk, ids).await,
+    }
     if !now && is_all && !consent.dry_run {
         return interruptible(retry_dead(&bulk, named.ids())).await;
     }

@@ -75,7 +75,7 @@ async fn one_command_cancels_a_tree_and_one_retries_it() {
         ]
     };
     let before = all().await;
-    for line in ["cancel top --with-children --yes", "retry top --with-children --state dead"] {
+    for line in ["cancel top --with-children --yes", "retry top --from-start --state dead"] {
         assert_eq!(run(&cluster, &words(line)).0, 2, "{line}");
     }
     assert_eq!(
@@ -92,6 +92,13 @@ async fn one_command_cancels_a_tree_and_one_retries_it() {
     has(&run(&cluster, &words("retry top 2")).2, "leaves out 1 dead child of item 2");
     ok(&cluster, &words("retry top 2 --with-children"));
     assert_eq!(all().await, before);
+
+    ok(&cluster, &words("cancel top 1 2 --with-children"));
+    has(&run(&cluster, &words("retry top --cause cancelled --dry-run")).2, "includes 2 parents");
+    for retried in ["2 items of top and 63", "0 items of top and 0"] {
+        has(&ok(&cluster, &words("retry top --cause cancelled --with-children")), retried);
+        assert_eq!(all().await, before);
+    }
 }
 
 #[tokio::test]
@@ -190,6 +197,7 @@ async fn children_beyond_the_callers_permissions_fail_the_command() {
         let ran = site.run(&cluster, "half", &words(line));
         assert!(ran.exit == exit && ran.err.contains(said), "{ran:?}");
     }
+    assert_eq!(counts(&admin, "top").await, [0, 0, 1], "it would only die again");
 }
 
 #[tokio::test]

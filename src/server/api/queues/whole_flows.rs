@@ -191,6 +191,10 @@ impl Changer<'_> {
             self.counts.unreached += unreached;
         }
         self.counts.gone += if pass == Pass::Retry { removed } else { 0 };
+        // The parents of such a job would only die again, and fire their failure handlers again.
+        if pass == Pass::Retry && unreached > 0 {
+            return Ok(None);
+        }
 
         jobs.sort_by_key(|(depth, queue, _)| {
             (if goes_up { -depth } else { *depth }, queue.clone())
