@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -30,7 +29,7 @@ type Failure[A any] struct {
 // It needs FTQueue 0.6.0. It panics if the task has a handler already, or a name of more than 89 bytes.
 //
 // The cluster adds one job of the task NAME.on_failure for each death, also by a crash, a cancel or an expiry.
-// That job has default retries, and can use steps and follow-ups.
+// That job has default retries, and can use steps and follow-ups. No worker turns a handler off: ftqueue set --no-on-failure does.
 func (t Task[A]) OnFailure(worker *Worker, function func(context.Context, *Job, Failure[A]) error) {
 	if len(t.Name()) > longestHandled {
 		panic(fmt.Sprintf("ftqueue: the name %q is too long for a task with a failure handler", t.Name()))
@@ -63,32 +62,19 @@ func argsOfDead[A any](job *Job) (none A, err error) {
 // declareHandlers returns once the worker's first jobs would get their handlers, or the cluster has refused that.
 // The function that it returns does the rest, beside the jobs.
 func (w *Worker) declareHandlers(queues []string) (rest func()) {
-	// By queue and task, whether the task has a handler.
-	wanted, hasAny := map[string]map[string]bool{}, false
+	// By queue. A worker turns none off, because it can be of an older deploy.
+	wanted := map[string][]string{}
 	for name, h := range w.handlers {
-		in := queues
-		if h.isOnFailure {
-			name, in, hasAny = strings.TrimSuffix(name, handlerSuffix), append(slices.Clip(queues), h.defaults.Queue), true
-		}
-		for _, queue := range in {
-			if wanted[queue] == nil {
-				wanted[queue] = map[string]bool{}
+		if h.isOnFailure && !w.config.NoDeclare {
+			for _, queue := range append(slices.Clip(queues), h.defaults.Queue) {
+				wanted[queue] = append(wanted[queue], strings.TrimSuffix(name, handlerSuffix))
 			}
-			wanted[queue][name] = wanted[queue][name] || h.isOnFailure
 		}
-	}
-	if w.config.NoDeclare {
-		return func() {}
 	}
 	try := func() {
 		for queue, tasks := range wanted {
 			err := w.setHandlers(queue, tasks)
-			if err == nil {
-				// It goes on checking its own handlers: a worker of an older deploy turns them off if it starts later.
-				if maps.DeleteFunc(tasks, func(_ string, isOn bool) bool { return !isOn }); len(tasks) == 0 {
-					delete(wanted, queue)
-				}
-			} else if w.accepting.Err() == nil {
+			if err != nil && w.accepting.Err() == nil {
 				w.config.Logger.Error("cannot declare failure handlers (on_failure); trying again later", "queue", queue, "error", err)
 			}
 			// Each further queue would take a whole timeout too.
@@ -97,23 +83,24 @@ func (w *Worker) declareHandlers(queues []string) (rest func()) {
 			}
 		}
 	}
-	var pause time.Duration
-	if hasAny {
-		try()
-		pause = time.Second
-	}
+	try()
 	return func() {
-		for ; len(wanted) > 0 && sleep(w.accepting, pause); pause = min(2*pause+time.Second, 30*time.Second) {
+		// It goes on checking: a queue can be deleted, or another release declared.
+		for pause := time.Second; len(wanted) > 0 && sleep(w.accepting, pause); pause = min(2*pause+time.Second, 30*time.Second) {
 			try()
 		}
 	}
 }
 
 // setHandlers changes only what differs, so a worker that has nothing to change needs no permission for that.
-func (w *Worker) setHandlers(queue string, tasks map[string]bool) error {
+func (w *Worker) setHandlers(queue string, tasks []string) error {
 	changes := func(listed []string) map[string]bool {
-		rest := maps.Clone(tasks)
-		maps.DeleteFunc(rest, func(task string, isOn bool) bool { return slices.Contains(listed, task) == isOn })
+		rest := map[string]bool{}
+		for _, task := range tasks {
+			if !slices.Contains(listed, task) {
+				rest[task] = true
+			}
+		}
 		return rest
 	}
 	// A queue that is missing, or cannot be read, lists none.

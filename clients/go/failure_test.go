@@ -65,13 +65,6 @@ func TestFailureHandlerRunsOnceForEachDeath(t *testing.T) {
 		one = drained()
 		s.equal([]any{len(one), one[0].Key, one[0].ArgsError != nil}, []any{1, "k", true})
 		s.isDead(forged, "only the cluster")
-
-		// The next release has no handler for the child.
-		s.configure(ftqueue.WorkerConfig{})
-		s.task("child", square)
-		last.OnFailure(s.worker, func(context.Context, *ftqueue.Job, ftqueue.Failure[sum]) error { return nil })
-		s.drain()
-		s.equal(must(s.client.API.GetQueue(s.ctx, api.GetQueueRequest{Queue: s.queue})).Queue.OnFailure, []string{"last"})
 	})
 }
 
@@ -137,7 +130,7 @@ func TestFailedFlowIsJudgedAgainByARetryAndRunsFromTheStartByARestart(t *testing
 	})
 }
 
-func TestWorkerTurnsOnAHandlerThatAnOlderDeployHasTurnedOff(t *testing.T) {
+func TestAWorkerOfAnOlderDeployLeavesAHandlerOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fake := ftqueuetest.New(t)
 		newer := &site{T: t, ctx: t.Context(), client: fake.Client, queue: "q"}
@@ -152,8 +145,14 @@ func TestWorkerTurnsOnAHandlerThatAnOlderDeployHasTurnedOff(t *testing.T) {
 		defer stop()
 		for _, s := range []*site{newer, older} {
 			workers.Go(func() { s.is(s.worker.Run(ctx), nil) })
-			time.Sleep(time.Minute)
+			synctest.Wait()
 		}
-		newer.equal(must(fake.Client.API.GetQueue(newer.ctx, api.GetQueueRequest{Queue: "q"})).Queue.OnFailure, []string{"task"})
+		listed := func() []string {
+			return must(fake.Client.API.GetQueue(newer.ctx, api.GetQueueRequest{Queue: "q"})).Queue.OnFailure
+		}
+		newer.equal(listed(), []string{"task"})
+		must(fake.Client.API.SetQueue(newer.ctx, api.SetQueueRequest{Queue: "q", OnFailure: map[string]bool{"task": false}}))
+		time.Sleep(time.Minute)
+		newer.equal(listed(), []string{"task"})
 	})
 }

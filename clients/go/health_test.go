@@ -16,10 +16,6 @@ type slowReceives struct {
 }
 
 func (c slowReceives) Call(ctx context.Context, call api.Call, _ any) error {
-	// The worker declares its failure handlers beside its receives.
-	if _, isReceive := call.Request.(*api.ReceiveRequest); !isReceive {
-		return nil
-	}
 	select {
 	case c.asked <- waitOf(call):
 	case <-ctx.Done():

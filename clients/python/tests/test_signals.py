@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import Literal
 
+import pydantic
 import pytest
 from test_flows import app, echo, either  # noqa: F401 - fixtures
 
@@ -18,6 +19,11 @@ pytestmark = pytest.mark.ftqueue(replicas=1)
 @dataclass
 class Bid:
     amount: Decimal
+
+
+class Decision(pydantic.BaseModel):
+    ok: bool
+    by: str = ""
 
 
 def test_signals_count_once_in_order_and_a_timeout_looks_different(either, app, echo, caplog):
@@ -68,6 +74,7 @@ def test_a_dropped_signal_and_an_early_run_leave_the_deadline(ftqueue_fake, app,
         (Literal["yes", None], None, None),  # noqa: PYI061 - users write it
         (None, None, None),
         (list[Bid] | None, [{"amount": "2", "new": 1}], [Bid(Decimal(2))]),
+        (Decision, {"ok": False}, Decision(ok=False)),
     ],
 )
 def test_a_signal_that_fits_is_not_dropped(ftqueue_fake, app, hint, sent, got):
@@ -156,8 +163,18 @@ def test_each_death_gets_one_handler_with_its_arguments(either, app):
     later = ftqueue.App()
     again = later.task(lambda job: 1 / 0, name="child", max_attempts=1)
     again.send()
+    later.declare()
     either.run(later, raise_errors=False)
     assert [job.id for job in app.client.list_items("default") if job.task == "child.on_failure"] == [forged]
+
+
+def test_a_worker_of_an_older_deploy_leaves_a_handler_on(ftqueue_cluster, app):
+    app.task(lambda job: None, name="charge", on_failure=lambda job, failure, arguments: None)
+    app.declare()
+    older = ftqueue.App()
+    older.task(lambda job: 1 / 0, name="charge", max_attempts=1).send()
+    older.run(until_empty=True)
+    assert sorted(job.task for job in app.client.list_items("default")) == ["charge", "charge.on_failure"]
 
 
 def test_the_first_cause_survives_any_nesting(ftqueue_fake, app):

@@ -80,7 +80,7 @@ export class App {
     return (await this.client.call("Publish", { topic, items, request: chosenName(idempotencyKey) }, { timeout, signal })).stored;
   }
 
-  /** Stores the declared settings, schedules, subscriptions and failure handlers, as a starting worker does. It removes only handlers. */
+  /** Stores the declared settings, schedules, subscriptions and failure handlers, as a starting worker does. It also turns off handlers that are gone. */
   async declare(): Promise<void> {
     await this.declareQueues();
     await declareHandlers(this);

@@ -134,13 +134,16 @@ onBoth("a failure handler gets each death, with the arguments if they fit", asyn
   assert.match(log.join(), /none of its follow-ups.*onFailure/);
 });
 
-onBoth("a worker declares its handlers in each queue, and removes those that are gone", async (app, run) => {
+onBoth("a worker declares its handlers in each queue, and only declare removes those that are gone", async (app, run) => {
   const task = app.task("task", () => {}, { onFailure: () => {} });
   app.task("plain", () => {}, { queue: `${task.queue}-b` });
   await app.client.call("SetQueue", { queue: task.queue, onFailure: { plain: true, foreign: true } });
   await run();
   const listed = async (queue: string) => (await app.client.call("GetQueue", { queue })).queue.onFailure?.sort();
-  assert.deepEqual([await listed(task.queue), await listed(`${task.queue}-b`)], [["foreign", "task"], ["task"]]);
+  assert.deepEqual([await listed(task.queue), await listed(`${task.queue}-b`)], [["foreign", "plain", "task"], ["task"]]);
+  await app.client.call("SetQueue", { queue: `${task.queue}-b`, onFailure: { plain: true } });
+  await app.declare();
+  assert.deepEqual(await listed(`${task.queue}-b`), ["task"]);
 });
 
 test("a worker turns on a handler that an older deploy has turned off", async (t) => {

@@ -223,21 +223,21 @@ export class Worker {
       this.app.logger.info(`worker ${this.#name} runs up to ${this.#concurrency} jobs of ${this.#queues.join(", ")}`);
   }
 
-  /** Jobs must run even if this fails. */
-  async #declareHandlers(tasks = this.app.handled()): Promise<void> {
+  /** Jobs must run even if this fails. It turns no handler off, because this worker can be of an older deploy. */
+  async #declareHandlers(tasks = this.app.handled().filter((task) => task.failureTask)): Promise<void> {
+    if (!tasks.length) return;
     try {
       await declareHandlers(this.app, this.#queues, tasks);
-      // It goes on checking its own handlers: a worker of an older deploy turns them off if it starts later.
-      this.#declareLater(tasks.filter((task) => task.failureTask));
     } catch (error) {
       if (isOutage(error) && !is(error, "UPGRADE_UNDER_WAY")) throw error;
       this.app.logger.error(oneLine(`cannot declare the failure handlers, so jobs can die without them; trying again: ${error}`));
-      this.#declareLater(tasks);
     }
+    // A queue can be deleted, or another release declared.
+    this.#declareLater(tasks);
   }
 
   #declareLater(tasks: AnyTask[]): void {
-    if (!tasks.length || this.#isDraining) return;
+    if (this.#isDraining) return;
     sleep(DECLARE_EVERY, this.#draining.signal)
       .then(() => this.#declareHandlers(tasks))
       .catch(() => this.#declareLater(tasks));

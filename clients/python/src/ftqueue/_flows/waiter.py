@@ -8,7 +8,7 @@ from types import NoneType
 from typing import Any, Literal
 
 from .._json.hints import ARRAYS, OBJECTS, choices, init_hints, split
-from .._json.notes import to_text
+from .._json.notes import parse, to_text
 from .._json.read import Reader
 from .._json.write import write
 from .._plain import convert
@@ -120,7 +120,7 @@ def _converted(plain: Any, hint: Any, of: str) -> Any:
         plain, note = write(value)
         if value is None and not any(map(_takes_null, choices([hint]))):
             raise TypeError("it is null")
-        Reader(exact=True).read(plain, [hint], note)
+        Reader(exact=True).read(plain, [hint], parse(to_text(note)))
     except Exception as error:  # noqa: BLE001 - a constructor can raise anything
         raise Mismatch(f"the value of {of} does not fit its type: {error}") from None
     return value

@@ -216,6 +216,8 @@ class App:
     def declare(self, *, prune: bool = False) -> None:
         """Stores the declared settings, schedules, subscriptions and failure handlers. Workers do that by themselves.
 
+        Only this call turns off a failure handler that the code no longer has.
+
         Args:
             prune: Also delete, in the app's queues, schedules that any app once declared and this one does not.
         """

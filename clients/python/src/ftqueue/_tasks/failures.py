@@ -13,7 +13,7 @@ from ..errors import Error, NotFound, Unavailable
 from .host import TaskFacts
 
 log = logging.getLogger("ftqueue")
-# Seconds between two looks of a worker. Another release can have turned a handler off, or a queue was deleted.
+# Seconds between two looks of a worker. A queue can have been deleted, or another release declared.
 _EVERY = 30.0
 
 
@@ -37,21 +37,23 @@ class Handlers:
             yield from self._declare(queue, self._others)
 
     def begin(self) -> Steps[None]:
-        """`declare` for a worker, which works whatever the cluster says."""
-        for queue in self._wanted:
-            yield from self._try(queue, self._others)
+        """`declare` for a worker, which works whatever the cluster says.
+
+        It turns none off. It can be of an older deploy, and a death without its handler would be lost for good.
+        """
+        for queue, names in self._wanted.items():
+            if names:
+                yield from self._try(queue)
 
     async def keep(self) -> None:
-        # It turns none off any more, so that two releases do not fight.
-        while queues := [queue for queue, names in self._wanted.items() if names]:
+        while any(self._wanted.values()):
             await asyncio.sleep(_EVERY)
-            for queue in queues:
-                with contextlib.suppress(Unavailable):
-                    await run_async(self._try(queue, set()))
+            with contextlib.suppress(Unavailable):
+                await run_async(self.begin())
 
-    def _try(self, queue: str, others: set[str]) -> Steps[None]:
+    def _try(self, queue: str) -> Steps[None]:
         try:
-            yield from self._declare(queue, others)
+            yield from self._declare(queue, set())
             self._reasons.pop(queue, None)
         except Error as error:
             if _is_outage(error):
