@@ -15,6 +15,8 @@ const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 /// What the cluster adds to the size of a job, at most: its topic, its push time and some lengths.
 const OVERHEAD: usize = 200;
+/// Another relay locks rows only for a moment. After this time, somebody else has them.
+const LOCKED: Duration = Duration::from_secs(3);
 
 pub(super) struct Pace {
     /// The rows that the next batches are made of. Those that commit meanwhile need not come before them.
@@ -30,6 +32,10 @@ pub(super) struct Pace {
     pub has_failed: bool,
     /// When that was last logged.
     pub warned: Option<Instant>,
+    /// Whether the log's last word on it is a failure.
+    pub is_told: bool,
+    /// The first row of the last claim that got no rows, and since when.
+    missed: Option<(i64, Instant)>,
 }
 
 impl Pace {
@@ -42,6 +48,8 @@ impl Pace {
             unfinished: None,
             has_failed: false,
             warned: None,
+            is_told: false,
+            missed: None,
         }
     }
 
@@ -82,6 +90,14 @@ impl Pace {
     /// The batch is not stored, or not by this relay. The rows behind it must not overtake it.
     pub(super) fn start_over(&mut self) {
         self.ahead.clear();
+    }
+
+    /// A claim has got no rows. Gives whether that has lasted so long that they must be locked.
+    pub(super) fn miss(&mut self, claim: &Claim) -> bool {
+        self.start_over();
+        let Some(&first) = claim.ids.first() else { return false };
+        let known = self.missed.filter(|(id, _)| *id == first);
+        self.missed.insert(known.unwrap_or((first, Instant::now()))).1.elapsed() >= LOCKED
     }
 
     /// The batch was refused. Fewer rows may fit, or leave the bad row out.

@@ -44,8 +44,11 @@ pub(super) async fn send(client: &Client, claim: &Claim, rows: Vec<Row>) -> Sent
     // A proxy's refusal says nothing of the rows: another route may have stored them.
     let is_invalid =
         error.code() == "INVALID_ARGUMENT" && !error.metadata().contains_key("http_status");
-    let why = error.to_string();
-    if error.reason() == "REQUEST_REUSED" || (is_invalid && rows.len() == 1) {
+    let (why, is_reused) = (error.to_string(), error.reason() == "REQUEST_REUSED");
+    if is_reused && own.is_some() {
+        let why = format!("another job had its idempotency key (request_id): {why}");
+        sent(Change::SetDead(rows.iter().map(|row| row.id).collect(), why), None)
+    } else if is_reused || (is_invalid && rows.len() == 1) {
         sent(Change::SetDead(rows.iter().map(|row| row.id).collect(), why), None)
     } else if is_invalid || matches!(error.outcome(), Outcome::Executed { .. }) {
         // This name would get the same response for ever. The refusal of a twin is old, so its next name is tried at once.

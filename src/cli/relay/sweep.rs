@@ -3,6 +3,7 @@
 //! The targets of a page are sent to side by side, and share their commits. Each has one batch in flight, which keeps its order.
 
 use std::collections::{BTreeMap, HashSet};
+use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -171,11 +172,15 @@ impl Relay {
             let batches = self.table.advance(&changes, &claims).await?;
             let mut calls = JoinSet::new();
             for (claim, rows) in claims.into_iter().zip(batches) {
-                if rows.is_empty() {
-                    self.pace(&claim).start_over();
-                    found = found.max(Found::Taken);
-                } else {
+                if !rows.is_empty() {
                     calls.spawn(tasks::erased(call(self.client.clone(), claim, rows)));
+                } else if self.pace(&claim).miss(&claim) {
+                    self.hold_back(
+                        &claim,
+                        "an open transaction has locked one; see pg_stat_activity",
+                    );
+                } else {
+                    found = found.max(Found::Taken);
                 }
             }
             changes.clear();
@@ -196,6 +201,9 @@ impl Relay {
         let pace = self.pace(claim);
         if let Change::Delete { .. } = change {
             pace.stored();
+            if take(&mut pace.is_told) {
+                info!(to = target(), "rows are sent again");
+            }
             metrics.sent(*rows);
             metrics.cluster(None);
             return Found::Work;
@@ -213,13 +221,19 @@ impl Relay {
             pace.has_failed = false;
             return Found::Work;
         };
-        pace.failed();
-        if is_time_to_warn(&mut pace.warned) {
-            warn!(to = target(), "rows stay in the outbox: {}", shown(failure.to_string()));
-        }
+        self.hold_back(claim, &failure.to_string());
         let is_of_all = failure.is_temporary() || failure.code() == "UNAUTHENTICATED";
         metrics.cluster(is_of_all.then(|| failure.to_string()));
         Found::Nothing
+    }
+
+    fn hold_back(&mut self, claim: &Claim, why: &str) {
+        let pace = self.pace(claim);
+        pace.failed();
+        if is_time_to_warn(&mut pace.warned) {
+            pace.is_told = true;
+            warn!(to = shown(&claim.target), "rows stay in the outbox: {}", shown(why));
+        }
     }
 
     fn pace(&mut self, claim: &Claim) -> &mut Pace {

@@ -87,14 +87,12 @@ impl Table {
         after: &str,
         paused: &[&str],
     ) -> Result<Vec<(String, Vec<Waiting>)>, String> {
-        let (table, quoted, most) = (&self.name, literal(&self.name), MAX_ITEMS * BATCHES_AHEAD);
+        let (table, obstacles, most) = (&self.name, self.obstacles(), MAX_ITEMS * BATCHES_AHEAD);
         let (targets, paused) = (self.targets(after), texts(paused.iter().copied()));
         // Ranges stand for `=`. With that, the planner can go by id, through the backlog of another queue.
         // One queue can get the events of several topics, so their groups keep their order across topics.
-        // The first statement gives a row of no columns if a grant is missing. An idle relay must not look ready then.
         let query = format!(
-            "SELECT WHERE NOT (has_any_column_privilege({quoted}, 'UPDATE') AND has_table_privilege({quoted}, 'DELETE'));
-            {targets} SELECT x.place, x.target, w.id, w.length, w.request_id, w.batch, w.created
+            "{obstacles}; {targets} SELECT x.place, x.target, w.id, w.length, w.request_id, w.batch, w.created
             FROM (SELECT * FROM targets WHERE target IS NOT NULL LIMIT {PAGE}) x LEFT JOIN LATERAL (
                 SELECT id, length(item), request_id, batch, {CREATED} AS created FROM {table} r
                 WHERE x.target <> ALL ({paused}) AND dead = FALSE AND target BETWEEN x.target AND x.target
@@ -107,10 +105,8 @@ impl Table {
         );
         let mut found = BTreeMap::<usize, (String, Vec<Waiting>)>::new();
         for row in self.database.run(&self.transaction(&query)).await? {
-            if row.is_empty() {
-                return Err(format!(
-                    "permission denied: a relay needs SELECT, UPDATE and DELETE on {table}"
-                ));
+            if row.len() == 1 {
+                return Err(text(&row, 0).unwrap_or_default());
             }
             let (_, rows) = found
                 .entry(number(&row, 0)?)
@@ -169,6 +165,20 @@ impl Table {
         let rows = self.database.run(&self.transaction(&query)).await?;
         let row = rows.first().ok_or("the database gave no result")?;
         Ok((number(row, 0)?, number(row, 1)?))
+    }
+
+    /// Gives a row of one text for each permission that is missing. An idle relay must not look ready then, and a table whose rows
+    /// are hidden would look empty.
+    fn obstacles(&self) -> String {
+        let table = literal(&self.name);
+        format!(
+            "SELECT format('permission denied: the role %I needs SELECT, UPDATE and DELETE on %s', current_user, {table})
+            WHERE NOT (has_any_column_privilege({table}, 'UPDATE') AND has_table_privilege({table}, 'DELETE'))
+            UNION ALL SELECT format('row-level security hides rows: CREATE POLICY relay ON %s TO %I USING (true)', {table}, current_user)
+            WHERE row_security_active({table}) AND NOT EXISTS (
+                SELECT FROM pg_policy, unnest(polroles) grantee WHERE polrelid = {table}::regclass AND polcmd = '*' AND polpermissive
+                    AND pg_get_expr(polqual, polrelid) = 'true' AND CASE grantee WHEN 0 THEN TRUE ELSE pg_has_role(grantee, 'USAGE') END)"
+        )
     }
 
     /// Defines `targets`, with the first row of each. DISTINCT would read the whole backlog of a full queue.
@@ -233,11 +243,10 @@ impl Table {
         let timeout = self.database.timeout.as_millis().min(i32::MAX as u128);
         // The statistics usually say that the table is empty. PostgreSQL would then read and sort a backlog for each batch.
         // A commit must wait for the disk. Otherwise a crash could undo a batch, or the sender's transaction, after the request.
-        // A policy that hides rows must fail the query, or the table would look empty.
         format!(
             "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL statement_timeout = {timeout};
             SET LOCAL enable_seqscan = off; SET LOCAL enable_sort = off; SET LOCAL jit = off;
-            SET LOCAL synchronous_commit = on; SET LOCAL row_security = off; {statements}; COMMIT;"
+            SET LOCAL synchronous_commit = on; {statements}; COMMIT;"
         )
     }
 }

@@ -19,7 +19,7 @@ from django.conf import settings
 from django.core.management import CommandError, call_command
 from django.db import OperationalError, connection, transaction
 from django.test import override_settings
-from ftqueue._outbox.table import Table
+from ftqueue._outbox.table import QueryFailed, Table
 from ftqueue.django import outbox
 from ftqueue.django.outbox.models import Row
 from shop import alchemy, tasks
@@ -90,6 +90,32 @@ def test_a_relay_takes_no_rows_if_another_has_just_taken_some_of_them(alchemy_ta
     monkeypatch.setattr(Table, "_new_batch", lose_the_race)
     alchemy.outbox.relay(alchemy.autocommit_engine, until_empty=True)
     assert numbers(client) == [1, 0, 2]
+
+
+def test_a_locked_row_holds_up_only_its_queue(alchemy_table, client):
+    with alchemy.engine.begin() as session:
+        alchemy.outbox.send(session, note, 1)
+        alchemy.outbox.send(session, note.using(queue="other"), 2)
+    with alchemy.engine.begin() as operator:
+        operator.execute(alchemy.outbox.table.select().order_by("id").limit(1).with_for_update())
+        with pytest.raises(QueryFailed, match="lock timeout"):
+            alchemy.outbox.relay(alchemy.engine, until_empty=True)
+    assert (numbers(client), numbers(client, "other")) == ([], [2])
+
+
+def test_a_sender_needs_only_insert_and_a_relay_tells_if_rows_are_hidden(alchemy_table, client):
+    table = alchemy.outbox.table.fullname
+    with alchemy.engine.connect() as session:
+        session.exec_driver_sql(f"""CREATE ROLE narrow; GRANT USAGE ON SCHEMA public TO narrow;
+            GRANT INSERT ON {table} TO narrow; GRANT USAGE ON {table}_id_seq TO narrow; SET LOCAL ROLE narrow""")
+        alchemy.outbox.send(session, note, 1)
+        session.exec_driver_sql(f"""RESET ROLE; GRANT ALL ON {table} TO narrow;
+            ALTER TABLE {table} ENABLE ROW LEVEL SECURITY; SET LOCAL ROLE narrow""")
+        with pytest.raises(QueryFailed, match="row-level security"):
+            alchemy.outbox.relay(session, until_empty=True)
+        session.exec_driver_sql(f"RESET ROLE; CREATE POLICY p ON {table} TO narrow USING (true); SET LOCAL ROLE narrow")
+        alchemy.outbox.relay(session, until_empty=True)
+    assert numbers(client) == [1]
 
 
 def test_async_sessions_and_a_relay_in_their_event_loop(alchemy_table, ftqueue_cluster, client):

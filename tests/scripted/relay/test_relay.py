@@ -156,6 +156,25 @@ def test_a_role_that_cannot_see_or_delete_rows_fails_at_once(postgres: Postgres,
     postgres.sql("GRANT DELETE ON ftqueue_outbox TO relay; ALTER TABLE ftqueue_outbox ENABLE ROW LEVEL SECURITY")
     code, log = drain(url)
     assert code and "row-level security" in log
+    # The message has the cure.
+    postgres.sql(log[log.index("CREATE POLICY") :].splitlines()[0])
+    postgres.sql(SEND, "default", 1, 2)
+    assert (drain(url)[0], stored(client), postgres.sql("SELECT FROM ftqueue_outbox")) == (0, [1, 2], [])
+
+
+def test_a_locked_row_is_named_and_holds_up_only_its_queue(postgres: Postgres, client: ftqueue.Client) -> None:
+    postgres.sql(SEND, "default", 1, 3)
+    with psycopg.connect(postgres.url) as operator:
+        operator.execute("DELETE FROM ftqueue_outbox WHERE id = 2")
+        code, log = drain(postgres.url)
+        assert code == 1 and "locked" in log
+        with Relay(postgres.url) as relay:
+            wait_for("the warning", lambda: "locked" in relay.log)
+            postgres.sql(SEND, "other", 4, 4)
+            wait_for("the other queue", lambda: stored(client, "other"))
+            operator.rollback()
+            wait_for("the end of the trouble", lambda: "sent again" in relay.log)
+            wait_for("its rows", lambda: stored(client) == [1, 2, 3])
 
 
 def test_the_schema_runs_again_beside_a_sender_and_serves_other_roles() -> None:

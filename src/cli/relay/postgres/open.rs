@@ -21,6 +21,8 @@ use crate::cli::relay::name::CHANNEL;
 use crate::model::text::shown;
 use crate::net::tasks;
 
+const NO_TLS: &str = "the server has no TLS";
+
 /// A connection. Dropping it closes the socket, even if the server is silent.
 pub(in crate::cli::relay) struct Session {
     pub(super) client: Client,
@@ -117,6 +119,10 @@ async fn at(
         }
     }
     reasons.dedup();
+    // Where TLS is optional, its absence is not what went wrong.
+    if reasons.len() > 1 {
+        reasons.retain(|why| why != NO_TLS);
+    }
     Err(reasons.join(", and then: "))
 }
 
@@ -135,7 +141,7 @@ async fn stream(
         return Ok(Stream::plain(stream));
     }
     let stream = settings.tls.begin(host, stream).await;
-    let stream = stream.and_then(|it| it.ok_or_else(|| "the server has no TLS".to_owned()));
+    let stream = stream.and_then(|it| it.ok_or_else(|| NO_TLS.to_owned()));
     stream.map_err(|why| Failed { why, is_about_tls: true })
 }
 

@@ -17,7 +17,7 @@ from ..client import Client
 from ..errors import Error, InvalidRequest, Unavailable
 from ..values import Seconds
 from .health import serve_in_thread
-from .table import QueryFailed, Row, Table
+from .table import Locked, QueryFailed, Row, Table
 from .watchdog import Watchdog
 
 log = logging.getLogger("ftqueue")
@@ -50,7 +50,7 @@ class _Pace:
     pause: float = 0
     resume: float = -math.inf
     warned: float = -math.inf
-    error: Error | None = None
+    error: Error | QueryFailed | None = None
 
 
 class Relay:
@@ -88,7 +88,9 @@ class Relay:
         while not self._stop.is_set():
             try:
                 is_busy = self._round()
-                self._database_problem = ""
+                if warned > -math.inf:
+                    log.info("the database works again")
+                self._database_problem, warned = "", -math.inf
                 if is_busy:
                     continue
             except QueryFailed as error:
@@ -114,7 +116,13 @@ class Relay:
         for target, pace in self._paces.items():
             if self._stop.is_set() or time.monotonic() < pace.resume:
                 continue
-            if rows := self._table.next_batch(target, pace.limit):
+            try:
+                rows = self._table.next_batch(target, pace.limit)
+            except Locked as error:
+                pace.pause = _LONGEST_PAUSE
+                _hold_back(target, pace, error)
+                continue
+            if rows:
                 pace.error = None
                 self._send(rows, pace)
                 is_busy |= not pace.error
@@ -160,13 +168,17 @@ class Relay:
         else:
             # The name must stay, even if this call was not executed: that of a relay that died may have been.
             self._table.note(first.batch, str(error))
-        pace.error = error
-        pace.pause = min(max(2 * pace.pause, _FIRST_PAUSE), _LONGEST_PAUSE)
-        pace.resume = time.monotonic() + pace.pause
-        if time.monotonic() > pace.warned + _WARN_EVERY:
-            pace.warned = time.monotonic()
-            log.warning("the rows for %r stay in the outbox: %s", first.target, error)
+        _hold_back(first.target, pace, error)
 
     def _set_dead(self, rows: list[Row], why: str) -> None:
         self._table.set_dead(rows, why)
         log.error("the outbox's rows %s for %r are dead: %s", [row.id for row in rows], rows[0].target, why)
+
+
+def _hold_back(target: str, pace: _Pace, error: Error | QueryFailed) -> None:
+    pace.error = error
+    pace.pause = min(max(2 * pace.pause, _FIRST_PAUSE), _LONGEST_PAUSE)
+    pace.resume = time.monotonic() + pace.pause
+    if time.monotonic() > pace.warned + _WARN_EVERY:
+        pace.warned = time.monotonic()
+        log.warning("the rows for %r stay in the outbox: %s", target, error)

@@ -28,6 +28,13 @@ _SETTINGS = {
 }
 # The locks of a relay that is cut off must not hold up the others.
 _TIMEOUTS = ("statement_timeout", "idle_in_transaction_session_timeout")
+# A row that somebody has locked must not hold up other queues. In seconds.
+_LOCK_TIMEOUT = 1
+_LOCK_NOT_AVAILABLE = "55P03"
+_IS_HIDDEN = """SELECT 1 WHERE row_security_active(CAST(:name AS text)) AND NOT EXISTS (
+    SELECT FROM pg_policy, unnest(polroles) grantee
+    WHERE polrelid = to_regclass(CAST(:name AS text)) AND polcmd IN ('*', 'r')
+        AND CASE grantee WHEN 0 THEN TRUE ELSE pg_has_role(grantee, 'USAGE') END)"""
 _SQLITE_FULL = 2
 # What the cluster adds to the size of a job, at most: its topic, its push time and some lengths.
 _OVERHEAD = 200
@@ -46,6 +53,10 @@ class QueryFailed(Exception):
     """Its cause is the error of the database."""
 
 
+class Locked(QueryFailed):
+    """An open transaction has a lock that the query needs."""
+
+
 class _Taken(Exception):
     """Another relay was first."""
 
@@ -59,6 +70,7 @@ class Table:
             raise ValueError(f"the outbox needs PostgreSQL or SQLite, not {database}")
         self._name = name
         settings = _SETTINGS | (dict.fromkeys(_TIMEOUTS, str(math.ceil(timeout * 1000))) if timeout else {})
+        settings |= {"lock_timeout": f"{_LOCK_TIMEOUT}s"} if timeout else {}
         calls = ", ".join(f"set_config('{setting}', '{value}', TRUE)" for setting, value in settings.items())
         self._before = [f"SELECT {calls}"] if database == "postgresql" else []
         self._execute = execute
@@ -69,6 +81,8 @@ class Table:
         query = "SELECT target FROM {} WHERE dead = FALSE AND target > :last ORDER BY dead, target LIMIT 1"
         while found := self._run(query, last=last):
             yield (last := found[0][0])
+        if not last and self._before and self._run(_IS_HIDDEN, name=self._name):
+            raise QueryFailed("row-level security hides the outbox's rows: give the relay's role a policy USING (true)")
 
     def next_batch(self, target: str, limit: int) -> list[Row]:
         """An unfinished batch, or else a new one of up to `limit` rows. Empty if no row can be sent."""
@@ -147,7 +161,15 @@ class Table:
             raise
         except Exception as error:
             # Drivers have no common class: SQLAlchemy passes on what asyncpg raises while it connects.
-            raise QueryFailed(f"a query of the outbox failed: {type(error).__name__}: {error}") from error
+            kind = Locked if _state(error) == _LOCK_NOT_AVAILABLE else QueryFailed
+            raise kind(f"a query of the outbox failed: {type(error).__name__}: {error}") from error
+
+
+def _state(error: BaseException | None) -> str | None:
+    """The SQLSTATE, from the driver's error among the causes."""
+    while error and not (state := getattr(error, "sqlstate", None) or getattr(error, "pgcode", None)):
+        error = error.__cause__
+    return str(state) if error else None
 
 
 def is_read(statements: list[str]) -> bool:

@@ -103,13 +103,18 @@ class Outbox:
     def _relay(self, bind: _table.Bind, loop: asyncio.AbstractEventLoop | None, options: RelayOptions) -> None:
         Relay(self._app.client, functools.partial(_table.reach, self.table, bind, loop), options).run()
 
+    @property
+    def _inserting(self) -> sa.Insert:
+        # Without RETURNING, so that a sender needs only the grant INSERT.
+        return self.table.insert().inline()
+
     def _insert(self, session: _Session, sending: AbstractContextManager[rows.Rows]) -> None:
         with sending as new:
-            if new and asyncio.iscoroutine(result := session.execute(self.table.insert(), new)):
+            if new and asyncio.iscoroutine(result := session.execute(self._inserting, new)):
                 result.close()
                 raise TypeError("an async session needs send_async, send_many_async or publish_async")
 
     async def _insert_async(self, session: _AsyncSession, sending: AbstractContextManager[rows.Rows]) -> None:
         with sending as new:
             if new:
-                await session.execute(self.table.insert(), new)
+                await session.execute(self._inserting, new)
