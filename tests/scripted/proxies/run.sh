@@ -18,7 +18,7 @@ source "$root/tests/scripted/harness/install.sh"
 source "$root/clients/typescript/install.sh"
 go_install
 go build -C "$root/clients/go" -o "$GO_SAMPLE" ./internal/trip
-apt_install nginx haproxy
+apt_install nginx libnginx-mod-stream haproxy
 venv_install "$work/venv" requirements.txt
 chosen="not thorough"
 if [ "${1:-}" = --all ]; then

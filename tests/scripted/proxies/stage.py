@@ -15,10 +15,13 @@ from clients import Trip
 
 NAME = "queue.example"
 _NGINX = """
+load_module /usr/lib/nginx/modules/ngx_stream_module.so;
 daemon off;
 master_process off;
 pid nginx.pid;
 events {}
+"""
+_HTTP = """
 http {
     access_log off;
     client_body_temp_path temp; proxy_temp_path temp; fastcgi_temp_path temp; uwsgi_temp_path temp; scgi_temp_path temp;
@@ -62,7 +65,8 @@ class Stage:
         for old, new in changes.items():
             settings = settings.replace(old, new)
         if kind == "nginx":
-            settings = _NGINX.replace("CERTS", str(self._certs)).replace("SETTINGS", settings)
+            in_http = _HTTP.replace("CERTS", str(self._certs)).replace("SETTINGS", settings)
+            settings = _NGINX + (settings if settings.startswith("stream") else in_http)
         # Traefik and Envoy choose the format by this ending, and the others do not mind it.
         (folder / "settings.yaml").write_text(settings)
         command = [kind.lower(), *_ARGUMENTS[kind].replace("ADDRESS", address).split()]

@@ -4,7 +4,6 @@ import re
 import socket
 from pathlib import Path
 
-import ftqueue
 import pytest
 from stage import Stage
 
@@ -32,6 +31,7 @@ def without(settings: str, *patterns: str) -> str:
 
 
 DEFAULTS = {
+    ("nginx", "`grpc_pass`"): "server { listen 7000 http2; location / { grpc_pass grpc://q0:7001; } }",
     ("nginx", "`proxy_pass`"): _NGINX % "",
     ("nginx", "`proxy_pass`, with TLS"): _NGINX % "ssl",
     ("nginx", "`proxy_pass`, with TLS and `http2`"): _NGINX % "ssl http2",
@@ -72,14 +72,10 @@ def test_each_client_works_or_names_the_cure(stage: Stage, row: list[str]) -> No
     assert not wrong, "\n".join(f"{client}: {outcome[-1000:]}" for client, outcome in wrong.items())
 
 
-def test_nginx_leaves_a_machine_that_is_down(stage: Stage) -> None:
-    # Once its backlog is full, a socket answers no SYN.
-    with socket.create_server(("127.0.0.1", 0), backlog=0) as down, socket.create_connection(down.getsockname()):
-        settings = recommended("nginx").replace("q1:7001", f"127.0.0.1:{down.getsockname()[1]}")
-        log = stage.folder / "errors"
-        variables = stage.proxy("nginx", f"error_log {log}; {settings}")
-        client = ftqueue.Client(variables["FTQUEUE_ENDPOINTS"], timeout=30)
-        for _ in range(3):
-            client.send("down", "x")
-        # Only this failure makes nginx avoid the replica. It does not count a caller that leaves.
-        assert "timed out) while connecting to upstream" in log.read_text()
+def test_each_client_leaves_a_paused_replica_behind_nginx(stage: Stage) -> None:
+    # The kernel accepts its connections, as it does for a paused process.
+    with socket.create_server(("127.0.0.1", 0)) as paused:
+        settings = recommended("nginx").replace("q0:7001", f"127.0.0.1:{paused.getsockname()[1]}")
+        # Each gets its own nginx, whose first choice is that replica.
+        trips = {client: stage.trip(client, stage.proxy("nginx", settings)) for client in COMMANDS}
+        assert {client: trip.outcome() for client, trip in trips.items()} == dict.fromkeys(COMMANDS, "works")
