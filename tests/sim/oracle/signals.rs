@@ -144,7 +144,7 @@ impl Run {
         let waits = |job: &Item| {
             flows::saved(job).and_then(|it| it.mailbox.as_ref()?.open_wait()).is_some()
         };
-        let mut queues = super::QUEUES.to_vec();
+        let mut queues = QUEUES.to_vec();
         queues.retain(|queue| self.has_signals() && self.all_jobs(queue).iter().any(waits));
         for queue in &queues {
             self.end_signals(queue);
