@@ -601,10 +601,11 @@ CASES: dict[str, list[Step]] = {
         Call("ListResults", {"job": {"queue": Q, "id": 1}}, {"first_failure": {"id": 1, "task": "t", "error": "cancelled"}}),
         change_flow("RETRY", 1, 2),
         shows(OTHER, dead=0, ready=2),
+        signal("late"),
         change("CANCEL", 1, changed=1),
         change_flow("RESTART", 1, 2),
         shows(OTHER, ready=0),
-        receive({"id": 1, "saved": {"checkpoint": "", "children": None}}),
+        receive({"id": 1, "saved": {"checkpoint": "", "children": None, "signals": []}}),
         expect(change_flow("CANCEL", 0, 0, id=9), Refused("ITEM_NOT_FOUND")),
     ],
     "a failed or snoozed job joins the end, and one that never began keeps its place": [

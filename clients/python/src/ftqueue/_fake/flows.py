@@ -98,7 +98,7 @@ def change_flow(store: Store, request: pb.ChangeFlowRequest) -> dict[str, Any]:
     removed = change("remove", below)
     job.children, job.results, job.allows_siblings = [], [], False
     if job.item.HasField("saved"):
-        job.item.saved.CopyFrom(pb.Saved(version=job.item.saved.version, signals=job.item.saved.signals))
+        job.item.saved.CopyFrom(pb.Saved(version=job.item.saved.version))
     return {"descendants": removed, "jobs": change("retry", [job])}
 
 

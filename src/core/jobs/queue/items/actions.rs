@@ -29,7 +29,7 @@ impl StoredQueue {
     }
 
     /// A dead job without children loses up to `most` results. With none left, it is retried without what it has saved.
-    /// Its unread signals stay.
+    /// Its unread signals go too, because they answered the earlier run.
     pub(in crate::core::jobs::queue) fn restart(&mut self, id: u64, most: usize) -> bool {
         let Some(record) = self.record(id).filter(|it| it.state() == State::Dead) else {
             return false;
@@ -48,7 +48,10 @@ impl StoredQueue {
                     };
                     (saved.checkpoint, saved.progress, saved.wait) = (None, None, None);
                     (saved.children, saved.allows_siblings) = (None, false);
-                    saved.mailbox.iter_mut().for_each(|mailbox| mailbox.wait = None);
+                    saved
+                        .mailbox
+                        .iter_mut()
+                        .for_each(|it| (it.wait, it.signals) = (None, Vec::new()));
                 });
                 is_clean
             }) == Some(true);

@@ -131,7 +131,7 @@ impl Line {
             (saved.checkpoint, saved.progress, saved.wait, saved.children) =
                 (None, None, None, None);
             saved.allows_siblings = false;
-            saved.mailbox.iter_mut().for_each(|it| it.wait = None);
+            saved.mailbox.iter_mut().for_each(|it| (it.wait, it.signals) = (None, Vec::new()));
             self.seen.push("restarted");
         }
         self.results.retain(|(of, _), _| *of != id);
