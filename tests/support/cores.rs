@@ -5,7 +5,7 @@ use std::sync::{Condvar, Mutex};
 use std::thread;
 
 /// Parts of the names of tests that keep their replicas busy.
-const BUSY: [&str; 15] = [
+const BUSY: [&str; 14] = [
     "backlog::",
     "cluster::attacks",
     "cluster::keys",
@@ -18,10 +18,11 @@ const BUSY: [&str; 15] = [
     "power::",
     "replicas::",
     "secure::changes",
-    "secure::connections::a_thousand",
     "survive::",
     "under_load",
 ];
+/// This one fails if a busy replica is slow to answer the others, so nothing else may take its processor.
+const ALONE: &str = "secure::connections::a_thousand";
 const SHARES_OF_CORE: usize = 3;
 
 static TAKEN: Mutex<usize> = Mutex::new(0);
@@ -31,13 +32,14 @@ struct Shares(usize);
 
 impl Shares {
     fn take() -> Self {
+        let all = SHARES_OF_CORE * thread::available_parallelism().map_or(1, NonZero::get);
         // The test runner names a thread after its test. Other threads, and benchmarks, take nothing.
         let wanted = match thread::current().name() {
+            Some(test) if test.contains(ALONE) => all,
             Some(test) if BUSY.iter().any(|part| test.contains(part)) => SHARES_OF_CORE,
             Some(test) if test.contains("::") => 1,
             _ => 0,
         };
-        let all = SHARES_OF_CORE * thread::available_parallelism().map_or(1, NonZero::get);
         *FREED.wait_while(TAKEN.lock().unwrap(), |taken| *taken + wanted > all).unwrap() += wanted;
         Self(wanted)
     }
