@@ -79,6 +79,9 @@ impl Bulk<'_> {
             None => tell(&format!("found {found}")),
         }
         let why_not_all = match letters::count(&self.letters) {
+            0 if self.change == Change::RetryNow => {
+                "the others wait for children or a signal, or had changed since they were found"
+            }
             0 => "the others had changed since they were found",
             _ => {
                 "the others had changed since they were found, their source is gone, or their group holds them back"

@@ -4,16 +4,15 @@ use std::io;
 
 use serde_json::json;
 
-use super::bulk::Bulk;
+use super::bulk::{Bulk, ConsentArguments, refused};
 use super::filter::{FilterArguments, Simple};
 use super::json::{cause_name, since_1970};
-use super::{Caller, items, named, tell};
+use super::{Caller, interruptible, items, named, tell};
 use crate::cli::exit::Exit;
 use crate::cli::output::progress::Progress;
 use crate::cli::output::utc::utc;
 use crate::client::{
-    CallError, Change, Filter, FlowAction, FlowChange, ItemState, Job, Selection, Signal, Target,
-    grouped,
+    CallError, Change, Filter, FlowAction, FlowChange, ItemState, Job, Signal, Target, grouped,
 };
 use crate::model::text::{shown, shown_apart};
 use crate::net::proto::GetQueueReportRequest;
@@ -61,24 +60,16 @@ fn counted(count: u64, one: &str, many: &str) -> String {
     format!("{} {}", grouped(count), if count == 1 { one } else { many })
 }
 
-/// Runs `cancel` or `retry` with `--with-children`, or `retry --from-start`.
-pub(super) async fn change(
+/// Runs `cancel` or `retry` with `--with-children`, or `retry --from-start`, for the filter's key or else for the ids.
+async fn change(
     bulk: &Bulk<'_>,
     action: FlowAction,
     ids: &[u64],
     filter: &FilterArguments,
 ) -> io::Result<Exit> {
-    let parents;
-    let (key, ids) = match filter.simple() {
-        Some(Simple::Key(key)) => (Some(key), ids),
-        _ if !ids.is_empty() => (None, ids),
-        _ if action == FlowAction::Retry && filter.contradiction().is_none() => {
-            parents = match dead_parents(bulk, filter).await {
-                Ok(parents) => parents,
-                Err(error) => return bulk.failed(0, &error).await,
-            };
-            (None, parents.ids())
-        }
+    let key = match filter.simple() {
+        Some(Simple::Key(key)) => Some(key),
+        _ if !ids.is_empty() || action != FlowAction::Restart => None,
         _ => {
             tell("name the flows by their ids, or by --key and no other filter");
             return Ok(Exit::Usage);
@@ -124,20 +115,62 @@ pub(super) async fn change(
     Ok(Exit::Ok)
 }
 
-async fn dead_parents(bulk: &Bulk<'_>, filter: &FilterArguments) -> Result<Selection, CallError> {
-    let parents = filter.for_items(&[ItemState::Dead]).has_children();
-    bulk.caller.client.select_jobs(bulk.queue, &parents).await
+/// [`change`] for ids or a key, or else for the parents in these states that the filter finds.
+pub(super) async fn change_chosen(
+    bulk: &Bulk<'_>,
+    (action, states): (FlowAction, &[ItemState]),
+    (ids, filter): (&[u64], &FilterArguments),
+    consent: ConsentArguments,
+) -> io::Result<Exit> {
+    if !ids.is_empty()
+        || action == FlowAction::Restart
+        || matches!(filter.simple(), Some(Simple::Key(_)))
+    {
+        return interruptible(change(bulk, action, ids, filter)).await;
+    }
+    if let Some(why) = filter.contradiction() {
+        tell(why);
+        return Ok(Exit::Usage);
+    }
+    let ids = match parents(bulk, filter.for_items(states)).await {
+        Ok(ids) => ids,
+        Err(error) => return bulk.failed(0, &error).await,
+    };
+    let found = format!("{} of {}", counted(ids.len() as u64, "flow", "flows"), named(bulk.queue));
+    if action == FlowAction::Cancel
+        && !consent.yes
+        && !ids.is_empty()
+        && let Some(exit) = refused(&format!("Cancel {found}?"), "nothing was cancelled")?
+    {
+        return Ok(exit);
+    }
+    interruptible(change(bulk, action, &ids, filter)).await
 }
 
-/// Tells a person that a retry by a filter leaves out the children that the filter does not find.
-pub(super) async fn hint_at_parents(bulk: &Bulk<'_>, filter: &FilterArguments) {
+/// Without failure handlers. One that ran beside the retry of its job would undo that job's work.
+async fn parents(bulk: &Bulk<'_>, filter: Filter) -> Result<Vec<u64>, CallError> {
+    let (filter, mut ids, mut after) = (filter.has_children(), Vec::new(), None);
+    loop {
+        let found = bulk.caller.client.find_jobs(bulk.queue, &filter, 1_000, after.as_deref());
+        let page = found.await?.answer;
+        ids.extend(page.entries.iter().filter(|job| job.failure().is_none()).map(|job| job.id));
+        after = page.next;
+        if after.is_none() {
+            return Ok(ids);
+        }
+    }
+}
+
+/// Tells a person that a change by this filter leaves out the children that it does not find.
+pub(super) async fn hint_at_parents(bulk: &Bulk<'_>, filter: Filter) {
     if bulk.caller.json || !may_read(&bulk.caller, bulk.queue).await {
         return;
     }
-    if let count @ 1.. = dead_parents(bulk, filter).await.map_or(0, |it| it.ids().len() as u64) {
-        let parents = counted(count, "parent", "parents");
+    let found = bulk.caller.client.select_jobs(bulk.queue, &filter.has_children()).await;
+    if let count @ 1.. = found.map_or(0, |it| it.ids().len() as u64) {
+        let (parents, [command, ..]) = (counted(count, "parent", "parents"), bulk.words());
         tell(&format!(
-            "this includes {parents}, and a parent dies again if its child stays dead: --with-children retries whole flows"
+            "this includes {parents}, but not their other children: add --with-children to {command} whole flows"
         ));
     }
 }

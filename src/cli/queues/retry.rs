@@ -74,7 +74,8 @@ pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
     let (mut bulk, named) = (queue.bulk(change), Selection::from_iter(ids));
     if with_children || from_start {
         let action = if from_start { FlowAction::Restart } else { FlowAction::Retry };
-        return interruptible(flows::change(&bulk, action, named.ids(), &filter)).await;
+        return flows::change_chosen(&bulk, (action, states), (named.ids(), &filter), consent)
+            .await;
     }
     let is_all = matches!(filter.simple(), Some(Simple::All | Simple::State(_)));
     // This changes nothing, so a signal may end the process.
@@ -113,7 +114,7 @@ pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
     };
     match named.ids() {
         [] if filter.state() == Some(Delayed) || filter.contradiction().is_some() => {}
-        [] => flows::hint_at_parents(&bulk, &filter).await,
+        [] => flows::hint_at_parents(&bulk, filter.for_items(&[Dead])).await,
         ids => flows::hint_at_children(&bulk, ids).await,
     }
     if !now && is_all && !consent.dry_run {
@@ -192,7 +193,8 @@ Rust and Python notice within about 2 seconds. Other workers notice when they ne
 An id can be that of a running or a waiting job. A filter finds running jobs, unless it has --state or --waiting. It asks first; a script \
 must pass --yes. `ftqueue workers` shows which jobs run longest.
 
---with-children takes ids, or --key for all jobs with that key. It does not ask.
+--with-children takes ids, or --key for all jobs with that key, and then does not ask. With any other filter, it cancels the flows \
+of the running and waiting parents that it finds, and no other job.
 
 Examples:
   ftqueue cancel reports 17
@@ -231,7 +233,8 @@ pub(super) async fn cancel(arguments: CancelArguments) -> io::Result<Exit> {
         return Ok(Exit::Usage);
     }
     if with_children {
-        return interruptible(flows::change(&bulk, FlowAction::Cancel, &ids, &filter)).await;
+        let how = (FlowAction::Cancel, &[Leased, Ready, Delayed][..]);
+        return flows::change_chosen(&bulk, how, (&ids, &filter), consent).await;
     }
     if !ids.is_empty() {
         let named = Selection::from_iter(ids);
@@ -259,6 +262,9 @@ pub(super) async fn cancel(arguments: CancelArguments) -> io::Result<Exit> {
         }
     }
     let states = if waiting { &[Leased, Ready, Delayed][..] } else { &[Leased][..] };
+    if filter.contradiction().is_none() {
+        flows::hint_at_parents(&bulk, filter.for_items(states)).await;
+    }
     let question = |items: &str| format!("Cancel {items}?");
     bulk.by_filter((&filter, states), consent, Some(question)).await
 }

@@ -75,7 +75,7 @@ async fn one_command_cancels_a_tree_and_one_retries_it() {
         ]
     };
     let before = all().await;
-    for line in ["cancel top --with-children --yes", "retry top --from-start --state dead"] {
+    for line in ["cancel top --with-children", "retry top --from-start --state dead"] {
         assert_eq!(run(&cluster, &words(line)).0, 2, "{line}");
     }
     assert_eq!(
@@ -93,7 +93,8 @@ async fn one_command_cancels_a_tree_and_one_retries_it() {
     ok(&cluster, &words("retry top 2 --with-children"));
     assert_eq!(all().await, before);
 
-    ok(&cluster, &words("cancel top 1 2 --with-children"));
+    has(&run(&cluster, &words("cancel top --waiting --dry-run")).2, "includes 2 parents");
+    ok(&cluster, &words("cancel top --with-children --yes"));
     has(&run(&cluster, &words("retry top --cause cancelled --dry-run")).2, "includes 2 parents");
     for retried in ["2 items of top and 63", "0 items of top and 0"] {
         has(&ok(&cluster, &words("retry top --cause cancelled --with-children")), retried);
