@@ -11,8 +11,10 @@ use super::link::Link;
 use super::{Answered, Credentials, Failure, FailureCause, Location};
 use crate::model::operation::RequestName;
 
+const NOT_SERVING: [&str; 4] = ["NO_VIEW", "NO_MAJORITY", "REMOVED", "SHUTTING_DOWN"];
+
 /// A replica and the connection to it: made when it is first needed, and made again when it was closed, or when a call
-/// on it was not answered.
+/// on it was not answered or found the replica not serving.
 pub(super) struct Replica {
     location: Location,
     address: SocketAddr,
@@ -116,7 +118,8 @@ impl Connected {
     ) -> Result<Answered<()>, Failure> {
         let result = ask.send(self.link.clone(), request, timeout).await;
         let Err(failure) = &result else { return result };
-        if failure.cause != FailureCause::Replica {
+        // A balancer's address stands for several replicas, and only a new connection can reach another.
+        if failure.cause != FailureCause::Replica || NOT_SERVING.contains(&&*failure.reason) {
             self.replica.give_up(self.made);
         } else if failure.code == Code::Unauthenticated
             && self.link.is_outdated(&self.replica.credentials).await

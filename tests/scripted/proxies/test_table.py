@@ -5,6 +5,7 @@ import socket
 from pathlib import Path
 
 import pytest
+from ftqueue.testing import Cluster
 from stage import Stage
 
 from clients import BRIEF, COMMANDS, PATIENT
@@ -77,5 +78,14 @@ def test_each_client_leaves_a_paused_replica_behind_nginx(stage: Stage) -> None:
     with socket.create_server(("127.0.0.1", 0)) as paused:
         settings = recommended("nginx").replace("q0:7001", f"127.0.0.1:{paused.getsockname()[1]}")
         # Each gets its own nginx, whose first choice is that replica.
+        trips = {client: stage.trip(client, stage.proxy("nginx", settings)) for client in COMMANDS}
+        assert {client: trip.outcome() for client, trip in trips.items()} == dict.fromkeys(COMMANDS, "works")
+
+
+def test_each_client_leaves_a_replica_without_a_majority_behind_nginx(stage: Stage) -> None:
+    with Cluster(3) as cut_off:
+        cut_off.kill(1)
+        cut_off.kill(2)
+        settings = recommended("nginx").replace("q0:7001", cut_off.endpoints[0])
         trips = {client: stage.trip(client, stage.proxy("nginx", settings)) for client in COMMANDS}
         assert {client: trip.outcome() for client, trip in trips.items()} == dict.fromkeys(COMMANDS, "works")
