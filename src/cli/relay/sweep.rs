@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 use std::mem::take;
+use std::slice::from_ref;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use tracing::{error, info, warn};
 use super::arguments::RelayArguments;
 use super::metrics::Metrics;
 use super::pace::Pace;
+use super::postgres::LOCKED;
 use super::request::{self, Sent};
 use super::table::{BATCHES_AHEAD, Change, Claim, PAGE, Row, Table};
 use crate::cli::exit::Exit;
@@ -69,7 +71,7 @@ impl Relay {
     }
 
     pub(super) async fn run(mut self) -> Exit {
-        let (mut wait, mut warned) = (SHORTEST_WAIT, None);
+        let (mut wait, mut warned, mut last_reason) = (SHORTEST_WAIT, None, String::new());
         while !*self.stopping.borrow() {
             let swept = self.sweep().await;
             self.metrics.database(swept.as_ref().err(), self.table.database.is_listening());
@@ -91,9 +93,10 @@ impl Relay {
                     return Exit::Unreachable;
                 }
                 Err(why) => {
-                    if is_time_to_warn(&mut warned) {
+                    if is_time_to_warn(&mut warned) || why != last_reason {
                         warn!("{why}; trying again");
                     }
+                    last_reason = why;
                     wait.clamp(RECONNECT.0, RECONNECT.1)
                 }
             };
@@ -169,16 +172,13 @@ impl Relay {
             if claims.is_empty() && changes.is_empty() {
                 break;
             }
-            let batches = self.table.advance(&changes, &claims).await?;
+            let batches = self.advance(&changes, &claims).await?;
             let mut calls = JoinSet::new();
             for (claim, rows) in claims.into_iter().zip(batches) {
                 if !rows.is_empty() {
                     calls.spawn(tasks::erased(call(self.client.clone(), claim, rows)));
                 } else if self.pace(&claim).miss(&claim) {
-                    self.hold_back(
-                        &claim,
-                        "an open transaction has locked one; see pg_stat_activity",
-                    );
+                    self.hold_back(&claim, LOCKED);
                 } else {
                     found = found.max(Found::Taken);
                 }
@@ -194,6 +194,31 @@ impl Relay {
             self.paces.entry(target.clone()).and_modify(Pace::start_over);
         }
         Ok(found)
+    }
+
+    /// As [`Table::advance`]. If rows are locked, each target goes alone, so that only theirs wait.
+    async fn advance(
+        &mut self,
+        changes: &[(Claim, Change)],
+        claims: &[Claim],
+    ) -> Result<Vec<Vec<Row>>, String> {
+        if let Some(batches) = unless_locked(self.table.advance(changes, claims).await)? {
+            return Ok(batches);
+        }
+        for change in changes {
+            if unless_locked(self.table.advance(from_ref(change), &[]).await)?.is_none() {
+                self.hold_back(&change.0, LOCKED);
+            }
+        }
+        let mut batches = Vec::new();
+        for claim in claims {
+            let rows = unless_locked(self.table.advance(&[], from_ref(claim)).await)?;
+            if rows.is_none() {
+                self.hold_back(claim, LOCKED);
+            }
+            batches.push(rows.into_iter().flatten().flatten().collect());
+        }
+        Ok(batches)
     }
 
     fn note(&mut self, claim: &Claim, Sent { change, rows, failure }: &Sent) -> Found {
@@ -244,6 +269,13 @@ impl Relay {
 async fn call(client: Client, claim: Claim, rows: Vec<Row>) -> (Claim, Sent) {
     let sent = request::send(&client, &claim, rows).await;
     (claim, sent)
+}
+
+fn unless_locked<T>(result: Result<T, String>) -> Result<Option<T>, String> {
+    match result {
+        Err(why) if why.ends_with(LOCKED) => Ok(None),
+        other => other.map(Some),
+    }
 }
 
 fn is_time_to_warn(last: &mut Option<Instant>) -> bool {

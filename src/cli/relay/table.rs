@@ -130,7 +130,8 @@ impl Table {
     ) -> Result<Vec<Vec<Row>>, String> {
         let writes = changes.iter().map(|(claim, change)| self.change(claim, change));
         let writes: Vec<_> = writes.chain(claims.iter().map(|claim| self.claim(claim))).collect();
-        let mut sql = self.transaction(&writes.join(";"));
+        let mut sql =
+            self.transaction(&format!("SET LOCAL lock_timeout = '1s'; {}", writes.join(";")));
         if !claims.is_empty() {
             // After the commit: PostgreSQL would keep its locks until this relay has read the result.
             sql += &self.transaction(&format!(
@@ -174,10 +175,12 @@ impl Table {
         format!(
             "SELECT format('permission denied: the role %I needs SELECT, UPDATE and DELETE on %s', current_user, {table})
             WHERE NOT (has_any_column_privilege({table}, 'UPDATE') AND has_table_privilege({table}, 'DELETE'))
-            UNION ALL SELECT format('row-level security hides rows: CREATE POLICY relay ON %s TO %I USING (true)', {table}, current_user)
-            WHERE row_security_active({table}) AND NOT EXISTS (
-                SELECT FROM pg_policy, unnest(polroles) grantee WHERE polrelid = {table}::regclass AND polcmd = '*' AND polpermissive
-                    AND pg_get_expr(polqual, polrelid) = 'true' AND CASE grantee WHEN 0 THEN TRUE ELSE pg_has_role(grantee, 'USAGE') END)"
+            UNION ALL SELECT format('row-level security can hide rows: exempt the role from restrictive policies, and CREATE POLICY relay ON %s TO %I USING (true)', {table}, current_user)
+            WHERE row_security_active({table}) AND EXISTS (SELECT FROM unnest(ARRAY['r', 'w', 'd']) command WHERE NOT COALESCE((
+                SELECT bool_or(polpermissive AND is_all) AND bool_and(polpermissive OR is_all)
+                FROM pg_policy, unnest(polroles) grantee, COALESCE(pg_get_expr(polqual, polrelid) = 'true', NOT polpermissive) is_all
+                WHERE polrelid = {table}::regclass AND polcmd::text IN ('*', command)
+                    AND CASE grantee WHEN 0 THEN TRUE ELSE pg_has_role(grantee, 'USAGE') END), FALSE))"
         )
     }
 

@@ -103,7 +103,7 @@ def test_a_locked_row_holds_up_only_its_queue(alchemy_table, client):
     assert (numbers(client), numbers(client, "other")) == ([], [2])
 
 
-def test_a_sender_needs_only_insert_and_a_relay_tells_if_rows_are_hidden(alchemy_table, client):
+def test_a_sender_needs_only_insert_and_a_relay_tells_if_rows_are_hidden(alchemy_table, client, caplog):
     table = alchemy.outbox.table.fullname
     with alchemy.engine.connect() as session:
         session.exec_driver_sql(f"""CREATE ROLE narrow; GRANT USAGE ON SCHEMA public TO narrow;
@@ -111,11 +111,10 @@ def test_a_sender_needs_only_insert_and_a_relay_tells_if_rows_are_hidden(alchemy
         alchemy.outbox.send(session, note, 1)
         session.exec_driver_sql(f"""RESET ROLE; GRANT ALL ON {table} TO narrow;
             ALTER TABLE {table} ENABLE ROW LEVEL SECURITY; SET LOCAL ROLE narrow""")
-        with pytest.raises(QueryFailed, match="row-level security"):
-            alchemy.outbox.relay(session, until_empty=True)
+        alchemy.outbox.relay(session, until_empty=True)
         session.exec_driver_sql(f"RESET ROLE; CREATE POLICY p ON {table} TO narrow USING (true); SET LOCAL ROLE narrow")
         alchemy.outbox.relay(session, until_empty=True)
-    assert numbers(client) == [1]
+    assert (numbers(client), caplog.text.count("row-level security")) == ([1], 1)
 
 
 def test_async_sessions_and_a_relay_in_their_event_loop(alchemy_table, ftqueue_cluster, client):

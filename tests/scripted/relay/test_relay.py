@@ -160,10 +160,16 @@ def test_a_role_that_cannot_see_or_delete_rows_fails_at_once(postgres: Postgres,
     postgres.sql(log[log.index("CREATE POLICY") :].splitlines()[0])
     postgres.sql(SEND, "default", 1, 2)
     assert (drain(url)[0], stored(client), postgres.sql("SELECT FROM ftqueue_outbox")) == (0, [1, 2], [])
+    postgres.sql("CREATE POLICY tenant ON ftqueue_outbox AS RESTRICTIVE FOR DELETE USING (id < 0)")
+    assert "row-level security" in drain(url)[1]
 
 
-def test_a_locked_row_is_named_and_holds_up_only_its_queue(postgres: Postgres, client: ftqueue.Client) -> None:
+@pytest.mark.parametrize("batch", [None, "begun"])
+def test_a_locked_row_is_named_and_holds_up_only_its_queue(
+    postgres: Postgres, client: ftqueue.Client, batch: str | None
+) -> None:
     postgres.sql(SEND, "default", 1, 3)
+    postgres.sql("UPDATE ftqueue_outbox SET batch = %s", batch)
     with psycopg.connect(postgres.url) as operator:
         operator.execute("DELETE FROM ftqueue_outbox WHERE id = 2")
         code, log = drain(postgres.url)

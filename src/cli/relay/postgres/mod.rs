@@ -21,6 +21,10 @@ use self::open::Session;
 pub(super) use self::settings::Settings;
 use crate::model::text::shown;
 
+/// The error of a query that has waited too long for a lock.
+pub(super) const LOCKED: &str =
+    "an open transaction has locked rows of the outbox; see pg_stat_activity";
+
 /// Errors are for people, and never have the password.
 pub(super) struct Database {
     settings: Settings,
@@ -56,6 +60,9 @@ impl Database {
             }
             Ok(Err(error)) if error.code() == Some(&SqlState::UNDEFINED_TABLE) => {
                 format!("{}: check --table, or see `ftqueue outbox-schema`", explain(&error))
+            }
+            Ok(Err(error)) if error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE) => {
+                LOCKED.to_owned()
             }
             Ok(Err(error)) => explain(&error),
             Err(_) => format!("no response within {}", humantime::format_duration(limit)),

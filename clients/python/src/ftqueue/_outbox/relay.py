@@ -24,6 +24,8 @@ log = logging.getLogger("ftqueue")
 # In seconds. Each refusal takes the place of an answer that the replicas remember, so they must not come too often.
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.1, 5.0
 _WARN_EVERY = 60
+_CHECK_EVERY = 5
+_RESTRICTED = "row-level security can hide rows: give the relay's role a policy USING (true), and no restrictive one"
 QUERY_TIMEOUT = 15
 
 
@@ -71,7 +73,8 @@ class Relay:
         self._health = options.get("health")
         self._paces: dict[str, _Pace] = {}
         self._database_problem = "it is starting"
-        self._is_cut_off = False
+        self._is_cut_off = self._is_restricted = False
+        self._checked = -math.inf
 
     def run(self) -> None:
         checks = {"/livez": self._watchdog.why_not_live, "/readyz": self._why_not_ready}
@@ -81,10 +84,12 @@ class Relay:
     def _why_not_ready(self) -> str:
         if self._stop.is_set():
             return "it is stopping"
+        if self._is_restricted:
+            return _RESTRICTED
         return self._database_problem or ("no replica answers" if self._is_cut_off else "")
 
     def _work(self) -> None:
-        warned = -math.inf
+        warned, reason = -math.inf, ""
         while not self._stop.is_set():
             try:
                 is_busy = self._round()
@@ -97,8 +102,8 @@ class Relay:
                 self._database_problem = "a query of the database has failed"
                 if self._until_empty:
                     raise
-                if time.monotonic() > warned + _WARN_EVERY:
-                    warned = time.monotonic()
+                if time.monotonic() > warned + _WARN_EVERY or str(error) != reason:
+                    warned, reason = time.monotonic(), str(error)
                     log.warning("%s; trying again", error)
             if self._until_empty:
                 if errors := [pace.error for pace in self._paces.values() if pace.error]:
@@ -107,8 +112,17 @@ class Relay:
             # Not `Event.wait`: a signal handler that sets the event could find its lock taken by this thread.
             time.sleep(self._poll)
 
+    def _check_policies(self) -> None:
+        """It goes on whatever it finds, because a policy can allow all rows in other words."""
+        if time.monotonic() > self._checked + _CHECK_EVERY:
+            was_restricted, self._is_restricted = self._is_restricted, self._table.is_restricted()
+            self._checked = time.monotonic()
+            if self._is_restricted and not was_restricted:
+                log.warning(_RESTRICTED)
+
     def _round(self) -> bool:
         """Returns whether the next round can begin at once."""
+        self._check_policies()
         self._paces = {target: self._paces.get(target) or _Pace() for target in self._table.targets()}
         # Without rows, it makes no call that would show the cluster's return.
         self._is_cut_off &= bool(self._paces)

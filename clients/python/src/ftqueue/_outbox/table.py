@@ -31,10 +31,15 @@ _TIMEOUTS = ("statement_timeout", "idle_in_transaction_session_timeout")
 # A row that somebody has locked must not hold up other queues. In seconds.
 _LOCK_TIMEOUT = 1
 _LOCK_NOT_AVAILABLE = "55P03"
-_IS_HIDDEN = """SELECT 1 WHERE row_security_active(CAST(:name AS text)) AND NOT EXISTS (
-    SELECT FROM pg_policy, unnest(polroles) grantee
-    WHERE polrelid = to_regclass(CAST(:name AS text)) AND polcmd IN ('*', 'r')
-        AND CASE grantee WHEN 0 THEN TRUE ELSE pg_has_role(grantee, 'USAGE') END)"""
+# Gives a row unless the role's policies plainly allow it to read, update and delete all rows.
+_IS_RESTRICTED = """SELECT 1 FROM unnest(ARRAY['r', 'w', 'd']) command
+    WHERE row_security_active(CAST(:name AS text)) AND NOT COALESCE((
+        SELECT bool_or(polpermissive AND is_all) AND bool_and(polpermissive OR is_all)
+        FROM pg_policy, unnest(polroles) grantee, COALESCE(pg_get_expr(polqual, polrelid) = 'true', NOT polpermissive) is_all
+        WHERE polrelid = to_regclass(CAST(:name AS text)) AND CAST(polcmd AS text) IN ('*', command)
+            AND CASE grantee WHEN 0 THEN TRUE ELSE pg_has_role(grantee, 'USAGE') END), FALSE)"""
+# How often a relay tries for a batch in one round. Another relay can be first, and a policy can forbid the change.
+_TRIES = 10
 _SQLITE_FULL = 2
 # What the cluster adds to the size of a job, at most: its topic, its push time and some lengths.
 _OVERHEAD = 200
@@ -81,13 +86,17 @@ class Table:
         query = "SELECT target FROM {} WHERE dead = FALSE AND target > :last ORDER BY dead, target LIMIT 1"
         while found := self._run(query, last=last):
             yield (last := found[0][0])
-        if not last and self._before and self._run(_IS_HIDDEN, name=self._name):
-            raise QueryFailed("row-level security hides the outbox's rows: give the relay's role a policy USING (true)")
+
+    def is_restricted(self) -> bool:
+        """Whether row-level security can keep rows from this relay."""
+        return bool(self._before and self._run(_IS_RESTRICTED, name=self._name))
 
     def next_batch(self, target: str, limit: int) -> list[Row]:
         """An unfinished batch, or else a new one of up to `limit` rows. Empty if no row can be sent."""
         query = "SELECT id, target, item, batch, request_id, refusals FROM {} WHERE batch = :batch"
-        while first := self._first_rows(target, limit):
+        for _ in range(_TRIES):
+            if not (first := self._first_rows(target, limit)):
+                break
             with contextlib.suppress(_Taken):
                 found = next((batch for batch, *_ in first if batch), None)
                 batch = self._take_over(found) if found else self._new_batch(target, _one_request(first))
