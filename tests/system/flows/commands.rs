@@ -136,7 +136,7 @@ async fn a_flow_is_cancelled_retried_and_restarted_by_its_key() {
     client.save(save.children("parts", ["1", "2", "3"]).wait(0)).await.unwrap();
     has(&run(&cluster, &words("retry top 1 --from-start")).2, "only a dead job can start again");
     assert_eq!(run(&cluster, &words("cancel top --key other --with-children")).0, 1);
-    assert_eq!(run(&cluster, &words("cancel top --key atlas --group g --with-children")).0, 2);
+    has(&ok(&cluster, &words("cancel top --key atlas --group g --with-children")), "cancelled 0");
 
     let cancel = words("cancel top --key atlas --with-children");
     assert_eq!(ok(&cluster, &cancel), "cancelled 1 item of top and 3 descendants\n");
@@ -172,7 +172,8 @@ async fn a_page_of_a_restart_that_comes_again_spares_the_new_run() {
         let response = service.change_flow(page.clone()).await.unwrap().into_inner();
         assert_eq!((response.jobs, response.descendants), changed);
         if response.jobs == 1 {
-            branch(&client, "top", "parts", 3).await;
+            let save = Save::new(take(&client, "top").await.lease, 2);
+            client.save(save.children("parts", ["{}"; 3]).wait(0)).await.unwrap();
         }
     }
     assert_eq!(counts(&client, "parts").await, [3, 0, 0]);
