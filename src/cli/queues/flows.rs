@@ -137,10 +137,13 @@ pub(super) async fn change_chosen(
         Err(error) => return bulk.failed(0, &error).await,
     };
     let found = format!("{} of {}", counted(ids.len() as u64, "flow", "flows"), named(bulk.queue));
-    if action == FlowAction::Cancel
+    // A script's empty variable must not revive all flows.
+    let is_cancel = action == FlowAction::Cancel;
+    let ([.., done], verb) = (bulk.words(), if is_cancel { "Cancel" } else { "Retry" });
+    if (is_cancel || matches!(filter.simple(), Some(Simple::All)))
         && !consent.yes
         && !ids.is_empty()
-        && let Some(exit) = refused(&format!("Cancel {found}?"), "nothing was cancelled")?
+        && let Some(exit) = refused(&format!("{verb} {found}?"), &format!("nothing was {done}"))?
     {
         return Ok(exit);
     }

@@ -92,6 +92,11 @@ impl Pace {
         self.ahead.clear();
     }
 
+    /// A claim has got its rows.
+    pub(super) fn hit(&mut self) {
+        self.missed = None;
+    }
+
     /// A claim has got no rows. Gives whether that has lasted so long that they must be locked.
     pub(super) fn miss(&mut self, claim: &Claim) -> bool {
         self.start_over();

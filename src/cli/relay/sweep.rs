@@ -176,10 +176,11 @@ impl Relay {
             let mut calls = JoinSet::new();
             for (claim, rows) in claims.into_iter().zip(batches) {
                 if !rows.is_empty() {
+                    self.pace(&claim).hit();
                     calls.spawn(tasks::erased(call(self.client.clone(), claim, rows)));
                 } else if self.pace(&claim).miss(&claim) {
                     self.hold_back(&claim, LOCKED);
-                } else {
+                } else if !self.pace(&claim).has_failed {
                     found = found.max(Found::Taken);
                 }
             }
@@ -205,14 +206,19 @@ impl Relay {
         if let Some(batches) = unless_locked(self.table.advance(changes, claims).await)? {
             return Ok(batches);
         }
+        let (mut locked, mut batches) = (HashSet::new(), Vec::new());
         for change in changes {
             if unless_locked(self.table.advance(from_ref(change), &[]).await)?.is_none() {
+                locked.insert(&change.0.target);
                 self.hold_back(&change.0, LOCKED);
             }
         }
-        let mut batches = Vec::new();
         for claim in claims {
-            let rows = unless_locked(self.table.advance(&[], from_ref(claim)).await)?;
+            // A batch must not begin before the one ahead of it has ended.
+            let rows = match locked.contains(&claim.target) {
+                true => None,
+                false => unless_locked(self.table.advance(&[], from_ref(claim)).await)?,
+            };
             if rows.is_none() {
                 self.hold_back(claim, LOCKED);
             }

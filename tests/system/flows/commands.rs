@@ -95,6 +95,7 @@ async fn one_command_cancels_a_tree_and_one_retries_it() {
 
     has(&run(&cluster, &words("cancel top --waiting --dry-run")).2, "includes 2 parents");
     ok(&cluster, &words("cancel top --with-children --yes"));
+    assert_eq!(run(&cluster, &words("retry top --with-children")).0, 2);
     has(&run(&cluster, &words("retry top --cause cancelled --dry-run")).2, "includes 2 parents");
     for retried in ["2 items of top and 63", "0 items of top and 0"] {
         has(&ok(&cluster, &words("retry top --cause cancelled --with-children")), retried);

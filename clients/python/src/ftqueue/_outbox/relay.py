@@ -102,8 +102,10 @@ class Relay:
                 self._database_problem = "a query of the database has failed"
                 if self._until_empty:
                     raise
-                if time.monotonic() > warned + _WARN_EVERY or str(error) != reason:
-                    warned, reason = time.monotonic(), str(error)
+                # Further lines can have the query's parameters, which differ at each try.
+                last, reason = reason, str(error).partition("\n")[0]
+                if time.monotonic() > warned + _WARN_EVERY or reason != last:
+                    warned = time.monotonic()
                     log.warning("%s; trying again", error)
             if self._until_empty:
                 if errors := [pace.error for pace in self._paces.values() if pace.error]:
@@ -131,15 +133,13 @@ class Relay:
             if self._stop.is_set() or time.monotonic() < pace.resume:
                 continue
             try:
-                rows = self._table.next_batch(target, pace.limit)
+                if rows := self._table.next_batch(target, pace.limit):
+                    pace.error = None
+                    self._send(rows, pace)
+                    is_busy |= not pace.error
             except Locked as error:
                 pace.pause = _LONGEST_PAUSE
                 _hold_back(target, pace, error)
-                continue
-            if rows:
-                pace.error = None
-                self._send(rows, pace)
-                is_busy |= not pace.error
         return is_busy
 
     def _send(self, rows: list[Row], pace: _Pace) -> None:
