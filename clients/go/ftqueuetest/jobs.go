@@ -236,7 +236,7 @@ func (f *Fake) release(j *job, r *api.ReleaseRequest) {
 		f.moveDead(j, f.queues[*q.Policy.DeadQueue])
 	default:
 		j.due = f.now.Add(*cmp.Or(r.Delay, &delay))
-		isFlow := j.hasChildren() || ((j.hasWaited || j.lastSignal > 0) && len(value(j.Saved).Checkpoint) > 0)
+		isFlow := (j.hasWaited || j.lastSignal > 0) && (j.hasChildren() || len(value(j.Saved).Checkpoint) > 0)
 		j.hasNoPlace = j.Group != "" && isFlow && r.Untried && j.due.After(f.now)
 		if j.hasNoPlace || (j.Group == "" && (r.Snooze || !r.Untried)) {
 			j.joined, j.place = j.due, f.nextPlace()

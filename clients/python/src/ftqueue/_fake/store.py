@@ -255,7 +255,7 @@ class Store:
             usual = max(min(first << min(max(item.attempts - 1, 0), 20), longest), first)
             delay = convert._length(request.delay) if request.HasField("delay") or request.untried else usual
             entry.status, entry.due = "waiting", self.now + delay
-            is_flow = entry.children or (entry.has_mailbox and item.saved.checkpoint)
+            is_flow = entry.has_mailbox and (entry.children or item.saved.checkpoint)
             entry.has_place = not (item.group and is_flow and request.untried and delay)
             if not entry.has_place or (not item.group and (request.snooze or not request.untried)):
                 entry.place = (entry.due, next(self._places))

@@ -219,11 +219,6 @@ impl ItemRecord {
         self.saved().is_some_and(|it| it.checkpoint.is_some() || it.children.is_some())
     }
 
-    /// Whether it resumes, and has had children, a signal or a wait for one.
-    pub(super) fn is_flow_with_waits(&self) -> bool {
-        self.resumes() && (self.children().is_some() || self.mailbox().is_some())
-    }
-
     pub(in crate::core::jobs::queue) fn has_live_children(&self) -> bool {
         self.children().is_some_and(|children| children.live > 0)
     }

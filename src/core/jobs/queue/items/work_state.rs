@@ -302,9 +302,10 @@ impl WorkState {
         };
         let (has_expired, group, lease) =
             (record.has_expired(), record.group().cloned(), record.lease);
-        // A flow's waits have ended its group's order. It can now wait a day for other code, and must not hold up the group.
-        let leaves_order = now.level >= Level::SIGNALS && delay > 0 && record.is_flow_with_waits();
-        let keeps_place = keeps_place && !(leaves_order && group.is_some());
+        // Waits for signals end a group's order. Such a job can now wait a day for other code, and must not hold up the group.
+        let leaves_order =
+            delay > 0 && group.is_some() && record.resumes() && record.mailbox().is_some();
+        let keeps_place = keeps_place && !leaves_order;
         if matches!(as_what, Released::NotBegun(_)) {
             self.give_back_slots(group, lease);
         }

@@ -412,17 +412,16 @@ impl Line {
         if self.remove_outdated(id) {
             return;
         }
-        let (settings, level) = (self.settings, self.level);
+        let settings = self.settings;
         let item = self.item(id);
         item.claimed = false;
         let has_mailbox = item.flow.saved.as_ref().is_some_and(|it| it.mailbox.is_some());
-        let leaves_order = level >= Level::SIGNALS
+        let leaves_order = has_mailbox
             && matches!(
                 as_what,
                 Released::Untried(1..) | Released::NotBegun(1..) | Released::Snoozed(1..)
             )
-            && item.resumes()
-            && (item.children().is_some() || has_mailbox);
+            && item.resumes();
         let group = item.group.clone().filter(|_| leaves_order);
         if group.is_some() {
             item.place = 0;
