@@ -102,7 +102,7 @@ impl Pace {
         self.start_over();
         let Some(&first) = claim.ids.first() else { return false };
         let known = self.missed.filter(|(id, _)| *id == first);
-        self.missed.insert(known.unwrap_or((first, Instant::now()))).1.elapsed() >= LOCKED
+        self.missed.insert(known.unwrap_or_else(|| (first, Instant::now()))).1.elapsed() >= LOCKED
     }
 
     /// The batch was refused. Fewer rows may fit, or leave the bad row out.
