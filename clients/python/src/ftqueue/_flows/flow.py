@@ -21,7 +21,7 @@ from ..values import Progress
 from . import values
 from .checkpoint import Entry, Log, Mismatch, keep, title, unpack
 from .fingerprint import fingerprint
-from .pause import no_space, snooze_for_space, space_needed
+from .pause import no_space, snooze_for_turn, space_needed
 from .saver import Saver
 from .values import Ending, Waiting
 
@@ -49,6 +49,7 @@ class Flow:
         self._verdict: BaseException | None = None
         self._ending = Ending()
         self._space_needed = space_needed(job.item)
+        self._began = time.process_time()
 
     def progress(self, progress: Progress) -> None:
         if not self._log.is_behind:
@@ -213,7 +214,7 @@ class Flow:
         queue = refusal.metadata.get("queue")
         why = f"no child fits into {repr(queue) if queue else 'the cluster'}: {refusal}"
         if refusal.reason != "QUEUE_AT_LIMIT" or refusal.metadata.get("setting") == "flows":
-            self._end(snooze_for_space(self._job.item, why))
+            self._end(snooze_for_turn(self._job.item, why, time.process_time() - self._began))
         self._end(Snooze(delay, why) if (delay := next_offer(self._job.item)) else refusal)
 
     def _judged(self, call: Steps[Any]) -> Steps[Any]:

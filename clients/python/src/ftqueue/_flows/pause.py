@@ -3,6 +3,7 @@
 import contextlib
 import logging
 import re
+import time
 
 from .._plain import flows
 from .._plain.session import Session
@@ -17,6 +18,9 @@ from .values import Ending
 
 log = logging.getLogger("ftqueue")
 _LONGEST_SNOOZE = 10.0
+# Refused parents return so far apart that they take at most one part in so many of the process, and within so many seconds.
+_PARTS, _LONGEST_TURN = 5, 300.0
+_last_turn = 0.0
 
 
 def pause(session: Session, job: Job, ending: Ending) -> Steps[GiveBack | None]:
@@ -43,12 +47,23 @@ def pause(session: Session, job: Job, ending: Ending) -> Steps[GiveBack | None]:
     return None
 
 
-def snooze_for_space(item: Item, why: str) -> Snooze:
-    return Snooze(min(next_offer(item) or _LONGEST_SNOOZE, _LONGEST_SNOOZE), why)
+def _delay(item: Item) -> float:
+    return min(next_offer(item) or _LONGEST_SNOOZE, _LONGEST_SNOOZE)
+
+
+def snooze_for_turn(item: Item, why: str, cost: float) -> Snooze:
+    """For a parent whose run has taken `cost` seconds of processor time in vain.
+
+    Each such run builds its children again. If a backlog of parents returned every few seconds, no child would get to run.
+    """
+    global _last_turn
+    now = time.monotonic()
+    _last_turn = min(max(_last_turn, now) + _PARTS * cost, now + _LONGEST_TURN)
+    return Snooze(max(_delay(item), _last_turn - now), why)
 
 
 def no_space(item: Item, size: int, refusal: Error) -> Snooze:
-    return snooze_for_space(item, f"no space for a checkpoint of {size} bytes: {refusal}")
+    return Snooze(_delay(item), f"no space for a checkpoint of {size} bytes: {refusal}")
 
 
 def space_needed(item: Item) -> int:
