@@ -33,14 +33,13 @@ func (f *Fake) save(r *api.SaveRequest) (*api.SaveResponse, error) {
 	if r.Wait != nil || r.WaitFor != nil {
 		joined, place := j.joined, j.place
 		f.restart(j)
-		j.wakes = true
+		j.wakes, j.hasWaited = true, true
 		// In a group, it returns to its position.
 		if j.Group != "" {
 			j.joined, j.place = joined, place
 		}
 	}
 	if r.WaitFor != nil {
-		j.hasWaited = true
 		f.beginWait(j, *r.WaitFor)
 	}
 	return &api.SaveResponse{Children: &j.children, Waits: r.WaitFor != nil}, nil
@@ -171,6 +170,7 @@ func (f *Fake) changeFlow(r *api.ChangeFlowRequest) (*api.ChangeFlowResponse, er
 		}
 		if r.Action == api.FlowActionRestart && j.Saved != nil {
 			j.Saved, j.children, j.results, j.allowsSiblings = &api.Saved{Version: j.Saved.Version}, api.Children{}, nil, false
+			j.hasWaited = false
 		}
 		if f.act(j, own, true) {
 			response.Jobs++

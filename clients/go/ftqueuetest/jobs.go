@@ -27,7 +27,7 @@ type job struct {
 	wakes      bool
 	spent      []string
 	lastSignal uint64
-	// Whether it has waited for a signal or a time, and whether it then frees its group while it is delayed.
+	// Whether it has ever waited, and whether it then frees its group while it is delayed.
 	hasWaited, hasNoPlace bool
 }
 
@@ -236,8 +236,7 @@ func (f *Fake) release(j *job, r *api.ReleaseRequest) {
 		f.moveDead(j, f.queues[*q.Policy.DeadQueue])
 	default:
 		j.due = f.now.Add(*cmp.Or(r.Delay, &delay))
-		isFlow := (j.hasWaited || j.lastSignal > 0) && (j.hasChildren() || len(value(j.Saved).Checkpoint) > 0)
-		j.hasNoPlace = j.Group != "" && isFlow && r.Untried && j.due.After(f.now)
+		j.hasNoPlace = j.Group != "" && j.hasWaited && r.Untried && !r.Snooze && !r.NotBegun && j.due.After(f.now)
 		if j.hasNoPlace || (j.Group == "" && (r.Snooze || !r.Untried)) {
 			j.joined, j.place = j.due, f.nextPlace()
 		}

@@ -30,11 +30,10 @@ export function save(store: Store, job: Stored, request: api.SaveRequest): void 
   if (wait === undefined && !waitFor) return;
   const { place } = job;
   store.restart(job);
-  job.isWoken = true;
+  job.isWoken = job.hasWaited = true;
   // In a group, it returns to its position.
   if (job.item.group) job.place = place;
   if (!waitFor) return;
-  job.hasWaited = true;
   const { name = "", timeout } = waitFor;
   const endTime = timeout === undefined ? undefined : new Date(store.now + Number(timeout));
   if (saved.waitFor?.name !== name) saved.waitFor = { name, endTime };
@@ -79,7 +78,7 @@ export function changeFlow(store: Store, request: api.ChangeFlowRequest): object
       total.jobs += Number(act(store, root, action));
     } else if (isDead(root)) {
       for (const job of below) store.remove(job);
-      Object.assign(root, { children: undefined, results: [], allowsSiblings: false });
+      Object.assign(root, { children: undefined, results: [], allowsSiblings: false, hasWaited: false });
       root.item.saved &&= { version: root.item.saved.version, checkpoint: new Uint8Array() };
       store.restart(root);
       [total.jobs, total.descendants] = [1, below.length];

@@ -35,7 +35,7 @@ export interface Stored {
   /** Gives the rates back what its delivery has spent. */
   refund?: () => void;
   lastSignal?: bigint;
-  /** It has waited for a signal or a time. */
+  /** It has waited for children, a signal or a time. */
   hasWaited?: boolean;
   /** It does not hold up its group while it is delayed. */
   hasNoPlace?: boolean;

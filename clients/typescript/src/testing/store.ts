@@ -122,8 +122,7 @@ export class Store {
       const { retryDelay, maxRetryDelay } = policy;
       const usual = untried ? 0 : Math.max(Math.min(retryDelay * 2 ** (item.attempts - 1), maxRetryDelay), retryDelay);
       job.due = this.now + Number(delay ?? usual);
-      const isFlow = (job.hasWaited || job.lastSignal) && (job.children || item.saved?.checkpoint.length);
-      job.hasNoPlace = Boolean(item.group && isFlow && untried && Number(delay));
+      job.hasNoPlace = Boolean(item.group && job.hasWaited && untried && !snooze && !notBegun && Number(delay));
       if (job.hasNoPlace || (!item.group && (snooze || !untried))) job.place = [job.due, ++this.#lastPlace];
       this.#expire(job);
     }

@@ -64,6 +64,8 @@ pub struct Saved {
     pub children: Option<Children>,
     /// Whether its children can add children to it.
     pub allows_siblings: bool,
+    /// Whether it has waited, which ends the order of its group. Always false below level 5.
+    pub has_waited: bool,
     /// The number of the last result that it got; 0 before the first.
     pub last_result: u64,
     /// None if release 0.5.0 has saved it. Otherwise it has paid for the longest checkpoint that stays in memory.
@@ -225,7 +227,8 @@ impl Saved {
         write_maybe(self.progress, writer, Progress::encode);
         write_maybe(self.wait.map(|wait| [wait]), writer, write_numbers);
         write_maybe(self.children.map(Children::numbers), writer, write_numbers);
-        write_flags([self.allows_siblings, self.home.is_some(), self.mailbox.is_some()], writer);
+        let (has_home, has_mailbox) = (self.home.is_some(), self.mailbox.is_some());
+        write_flags([self.allows_siblings, has_home, has_mailbox, self.has_waited], writer);
         writer.varint(self.last_result);
         if let Some(Home { queue, is_trusted }) = self.home {
             writer.zigzag(queue);
@@ -244,8 +247,9 @@ impl Saved {
             children: maybe(reader, numbers)?.map(Children::of_numbers),
             ..Self::default()
         };
-        let [allows_siblings, has_home, has_mailbox] = flags(reader)?;
-        (saved.allows_siblings, saved.last_result) = (allows_siblings, reader.varint()?);
+        let [allows_siblings, has_home, has_mailbox, has_waited] = flags(reader)?;
+        (saved.allows_siblings, saved.has_waited) = (allows_siblings, has_waited);
+        saved.last_result = reader.varint()?;
         if has_home {
             saved.home = Some(Home { queue: reader.zigzag()?, is_trusted: reader.bool()? });
         }

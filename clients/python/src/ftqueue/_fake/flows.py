@@ -31,11 +31,11 @@ def save(store: Store, pushes: Pushes, request: pb.SaveRequest) -> dict[str, Any
     for signal in [it for it in saved.signals if it.number == request.read_signal]:
         saved.signals.remove(signal)
     saved.ClearField("wait")
+    entry.has_waited |= request.HasField("wait") or request.HasField("wait_for")
     if request.HasField("wait"):
         saved.wait = request.wait
         store.wait(entry)
     elif request.HasField("wait_for"):
-        entry.has_mailbox = True
         _wait_for(store, entry, request.wait_for)
     return {"children": store.children(entry), "waits": request.HasField("wait_for")}
 
@@ -69,7 +69,6 @@ def send_signal(store: Store, request: pb.SendSignalRequest) -> dict[str, Any]:
         raise Full(message, code="RESOURCE_EXHAUSTED", reason="SIGNALS_FULL", outcome="executed")
     entry.signals_so_far += 1
     saved.signals.add(number=entry.signals_so_far, name=request.name, body=body).send_time.GetCurrentTime()
-    entry.has_mailbox = True
     if ends := saved.wait_for.name == request.name and saved.wait_for.state == pb.SignalWait.STATE_WAITING:
         saved.wait_for.state = pb.SignalWait.STATE_SIGNALLED
     return {"id": entry.item.id, "ended_wait": ends}
@@ -96,7 +95,7 @@ def change_flow(store: Store, request: pb.ChangeFlowRequest) -> dict[str, Any]:
     if job.status != "dead":
         return {}
     removed = change("remove", below)
-    job.children, job.results, job.allows_siblings = [], [], False
+    job.children, job.results, job.allows_siblings, job.has_waited = [], [], False, False
     if job.item.HasField("saved"):
         job.item.saved.CopyFrom(pb.Saved(version=job.item.saved.version))
     return {"descendants": removed, "jobs": change("retry", [job])}

@@ -30,7 +30,7 @@ class Entry:
         is_outdated: A job with `replace` has come while it ran, so it gets no further attempt.
         deadline: When its wait for a signal times out.
         is_woken: Its next or present delivery follows a wait.
-        has_mailbox: It has got a signal, or has waited for one.
+        has_waited: It has waited for children, a signal or a time.
         has_place: Whether it holds up its group while it is delayed.
         failure: Its death, until a handler has it.
     """
@@ -54,7 +54,7 @@ class Entry:
     deadline: float = math.inf
     signals_so_far: int = 0
     is_woken: bool = False
-    has_mailbox: bool = False
+    has_waited: bool = False
     has_place: bool = True
     failure: pb.Failure | None = None
 
@@ -255,8 +255,8 @@ class Store:
             usual = max(min(first << min(max(item.attempts - 1, 0), 20), longest), first)
             delay = convert._length(request.delay) if request.HasField("delay") or request.untried else usual
             entry.status, entry.due = "waiting", self.now + delay
-            is_flow = entry.has_mailbox and (entry.children or item.saved.checkpoint)
-            entry.has_place = not (item.group and is_flow and request.untried and delay)
+            is_offered = request.untried and not request.snooze and not request.not_begun
+            entry.has_place = not (item.group and entry.has_waited and is_offered and delay)
             if not entry.has_place or (not item.group and (request.snooze or not request.untried)):
                 entry.place = (entry.due, next(self._places))
             self._expire(entry)

@@ -48,6 +48,7 @@ impl StoredQueue {
                     };
                     (saved.checkpoint, saved.progress, saved.wait) = (None, None, None);
                     (saved.children, saved.allows_siblings) = (None, false);
+                    saved.has_waited = false;
                     saved
                         .mailbox
                         .iter_mut()

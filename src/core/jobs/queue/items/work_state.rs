@@ -302,9 +302,10 @@ impl WorkState {
         };
         let (has_expired, group, lease) =
             (record.has_expired(), record.group().cloned(), record.lease);
-        // Waits for signals end a group's order. Such a job can now wait a day for other code, and must not hold up the group.
-        let leaves_order =
-            delay > 0 && group.is_some() && record.resumes() && record.mailbox().is_some();
+        // A wait has ended the group's order. The job can now wait a day for other code, and must not hold up the group.
+        let leaves_order = matches!(as_what, Released::Untried(1..))
+            && group.is_some()
+            && record.saved().is_some_and(|saved| saved.has_waited);
         let keeps_place = keeps_place && !leaves_order;
         if matches!(as_what, Released::NotBegun(_)) {
             self.give_back_slots(group, lease);

@@ -1,5 +1,6 @@
 //! What a job of the model has saved, and how it waits for its children.
 
+use ftqueue::testing::Level;
 use ftqueue::testing::work::{Children, Content, ResultPage, Save, State};
 
 use super::{Known, Line, PLACES, SHORT};
@@ -63,9 +64,10 @@ impl Line {
     pub(crate) fn begin_wait(&mut self, id: u64, most: Option<u64>, clock: u64) {
         self.skip_overlapping_firing(id);
         if !self.remove_outdated(id) {
-            let place = self.place_on_waking(id);
+            let (place, is_noted) = (self.place_on_waking(id), self.level >= Level::SIGNALS);
             let item = self.item(id);
-            item.flow.saved.get_or_insert_default().wait = most;
+            let saved = item.flow.saved.get_or_insert_default();
+            (saved.wait, saved.has_waited) = (most, is_noted);
             (item.attempts, item.error, item.ended, item.place) = (0, None, 0, place);
             self.take_back(id, 0, clock);
         }
@@ -130,7 +132,7 @@ impl Line {
         if let Some(saved) = &mut item.flow.saved {
             (saved.checkpoint, saved.progress, saved.wait, saved.children) =
                 (None, None, None, None);
-            saved.allows_siblings = false;
+            (saved.allows_siblings, saved.has_waited) = (false, false);
             saved.mailbox.iter_mut().for_each(|it| (it.wait, it.signals) = (None, Vec::new()));
             self.seen.push("restarted");
         }

@@ -415,13 +415,8 @@ impl Line {
         let settings = self.settings;
         let item = self.item(id);
         item.claimed = false;
-        let has_mailbox = item.flow.saved.as_ref().is_some_and(|it| it.mailbox.is_some());
-        let leaves_order = has_mailbox
-            && matches!(
-                as_what,
-                Released::Untried(1..) | Released::NotBegun(1..) | Released::Snoozed(1..)
-            )
-            && item.resumes();
+        let has_waited = item.flow.saved.as_ref().is_some_and(|it| it.has_waited);
+        let leaves_order = has_waited && matches!(as_what, Released::Untried(1..));
         let group = item.group.clone().filter(|_| leaves_order);
         if group.is_some() {
             item.place = 0;
