@@ -3,8 +3,12 @@
 import contextlib
 import contextvars
 import json
+import re
 import subprocess
 import threading
+import urllib.error
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 from unittest import mock
 
@@ -198,6 +202,38 @@ def test_a_relay_outlasts_any_error_of_a_driver(ftqueue_fake, caplog):
 
     outbox.relay(sa.create_engine("sqlite://", creator=connect), stop=stop, poll=0.001)
     assert len(tries) == 2 and caplog.text.count("starting up") == 1
+
+
+def test_the_probe_names_why_the_relay_is_not_ready(cluster, client, tmp_path, caplog):
+    def says(status, cause):
+        try:
+            response = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"{address}/readyz")
+        except urllib.error.HTTPError as error:
+            response = error
+        with response:
+            text = response.read().decode()
+        # Further lines of a driver's error have the query and its parameters.
+        assert text.count("\n") == 1
+        return response.status == status and cause in text
+
+    caplog.set_level("INFO", "ftqueue")
+    engine, stop = sa.create_engine(f"sqlite:///{tmp_path}/shop.db"), threading.Event()
+    with redirect_apps(cluster.client(timeout=1)), ThreadPoolExecutor() as pool, contextlib.ExitStack() as stack:
+        stack.callback(engine.dispose)
+        stack.callback(stop.set)
+        pool.submit(contextvars.copy_context().run, outbox.relay, engine, stop=stop, health="127.0.0.1:0")
+        until(lambda: "health probe at" in caplog.text)
+        address = re.search(r"health probe at (\S+)", caplog.text)[1]
+        until(lambda: says(503, "no such table: ftqueue_outbox"))
+        outbox.table.create(engine)
+        until(lambda: says(200, "ok"))
+        cluster.kill(0)
+        with engine.begin() as db:
+            send(db, [1])
+        until(lambda: says(503, "NOT_CONNECTED"))
+        cluster.start(0)
+        until(lambda: says(200, "ok"))
+    assert numbers(client) == [1]
 
 
 def test_a_bad_row_stays_and_holds_up_nothing(db, client):

@@ -73,7 +73,8 @@ class Relay:
         self._health = options.get("health")
         self._paces: dict[str, _Pace] = {}
         self._database_problem = "it is starting"
-        self._is_cut_off = self._is_restricted = False
+        self._cluster_problem = ""
+        self._is_restricted = False
         self._checked = -math.inf
 
     def run(self) -> None:
@@ -86,7 +87,7 @@ class Relay:
             return "it is stopping"
         if self._is_restricted:
             return _RESTRICTED
-        return self._database_problem or ("no replica answers" if self._is_cut_off else "")
+        return self._database_problem or self._cluster_problem
 
     def _work(self) -> None:
         warned, reason = -math.inf, ""
@@ -99,11 +100,11 @@ class Relay:
                 if is_busy:
                     continue
             except QueryFailed as error:
-                self._database_problem = "a query of the database has failed"
                 if self._until_empty:
                     raise
                 # Further lines can have the query's parameters, which differ at each try.
                 last, reason = reason, str(error).partition("\n")[0]
+                self._database_problem = reason
                 if time.monotonic() > warned + _WARN_EVERY or reason != last:
                     warned = time.monotonic()
                     log.warning("%s; trying again", error)
@@ -127,7 +128,8 @@ class Relay:
         self._check_policies()
         self._paces = {target: self._paces.get(target) or _Pace() for target in self._table.targets()}
         # Without rows, it makes no call that would show the cluster's return.
-        self._is_cut_off &= bool(self._paces)
+        if not self._paces:
+            self._cluster_problem = ""
         is_busy = False
         for target, pace in self._paces.items():
             if self._stop.is_set() or time.monotonic() < pace.resume:
@@ -157,10 +159,12 @@ class Relay:
         try:
             run(self._client._session.call_once("Commit", pb.CommitRequest(pushes=[batch]), request_id))
         except Error as error:
-            self._is_cut_off = isinstance(error, Unavailable)
+            # A full or forbidden queue holds up only its own rows.
+            is_of_all = isinstance(error, Unavailable) or error.code == "UNAUTHENTICATED"
+            self._cluster_problem = str(error) if is_of_all else ""
             self._failed(rows, pace, error)
         else:
-            self._is_cut_off = False
+            self._cluster_problem = ""
             if first.request_id and first.refusals:
                 # The cluster can have forgotten the refusals, and would then store a twin under an earlier name.
                 self._table.share_refusals(first)
