@@ -52,6 +52,28 @@ def test_signals_count_once_in_order_and_a_timeout_looks_different(either, app, 
         auction.signal(id, "bid")
 
 
+def test_a_dropped_signal_shows_as_the_error_of_a_job_that_goes_on_waiting(either, app):
+    @app.task(keep_result=60, max_attempts=1)
+    def order(job):
+        return [job.wait_for("ok", 3600, expect=bool), job.wait_for("count", expect=int)]
+
+    def after(*signals):
+        for name, value in signals:
+            order.signal(id, name, value)
+        either.run(app)
+        return order.status(id)
+
+    id = order.send()
+    early, late = after(("ok", "too early")), after(("ok", None))
+    assert (early.state, late.state, app.client.get_item("default", id=id).attempts) == ("waiting", "waiting", 0)
+    assert early.wait_for.end_time and late.wait_for == early.wait_for
+    assert early.error.startswith("dropped the signal 'ok', because its value does not fit: ")
+    assert "null" in late.error and "null" not in early.error
+    assert after(("ok", "wrong"), ("ok", True)).error == ""
+    after(("count", 7))
+    assert order.result(id) == [True, 7]
+
+
 @pytest.mark.parametrize("misfit", ["yes", None, [True]])
 def test_a_dropped_signal_and_an_early_run_leave_the_deadline(ftqueue_fake, app, misfit):
     task = app.task(lambda job: job.wait_for("ok", 100, expect=bool), name="task")

@@ -40,6 +40,28 @@ onBoth("signals arrive in order, once each, also early, and one that does not fi
   await assert.rejects(task.signal(id, count, 3), { reason: "ITEM_NOT_FOUND" });
 });
 
+onBoth("a dropped signal shows as the error of a job that goes on waiting", async (app, run) => {
+  const count = new Signal("count", { parse: (value) => (typeof value === "number" ? value : assert.fail(`it is ${value}`)) });
+  const task = app.task("task", async (_, job) => [await job.waitFor(count, { timeout: "1h" }), await job.waitFor("end")], {
+    ...KEPT,
+    maxAttempts: 1,
+  });
+  const id = await task.send({});
+  const after = async (name: string, ...values: unknown[]) => {
+    for (const value of values) await task.signal(id, name, value);
+    await run();
+    return task.status(id);
+  };
+  const [early, late] = [await after("count", "early"), await after("count", "late")];
+  assert.match(early.error, /^dropped the signal 'count', because its value does not fit: .*it is early/);
+  assert.deepEqual(late, { ...early, state: "waiting", error: early.error.replace("early", "late") });
+  assert.ok(late.until);
+  assert.equal((await app.client.call("GetItem", { queue: task.queue, id: id ?? 0n })).item.attempts, 0);
+  assert.equal((await after("count", "wrong", 7)).error, "");
+  await after("end", true);
+  assert.deepEqual(await task.result(id, { timeout: 0 }), [7, true]);
+});
+
 onBoth("a job goes on after a timeout and a sleep, between a spawn and its join", async (app, run) => {
   const child = app.task("child", () => 7);
   const timedOut = (error: unknown) => (error instanceof WaitTimeout ? "late" : Promise.reject(error));

@@ -54,11 +54,29 @@ export function offerAfter(since: number): number | undefined {
   return age < DAY ? clamp(age / 10, 1000, MINUTE) : undefined;
 }
 
+/** When the latest refused parent of this process left, and when it returns. */
+let latest = { left: -Infinity, returns: -Infinity };
+
+/**
+ * The least delay of a parent that has achieved nothing `since` then, by `performance.now`. Each run builds its children again,
+ * so a backlog of parents could keep all children from running. They get a fifth of the time, and runs that overlap count once.
+ */
+export function nextTurn(since: number): number {
+  const now = performance.now();
+  const delay = Math.min(Math.max(latest.returns - now, 0) + 5 * (now - Math.max(since, latest.left)), 5 * MINUTE);
+  latest = { left: now, returns: now + delay };
+  return Math.ceil(delay);
+}
+
 /** Ends a job's function until it can go on. Without `until`, the job only leaves a worker that stops. */
 export class Wait extends Error {
   override name = "Wait";
 
-  constructor(readonly until?: Pick<SaveRequest, "wait" | "waitFor">) {
+  constructor(
+    readonly until?: Pick<SaveRequest, "wait" | "waitFor">,
+    /** The job goes back with this error to a wait that the cluster still has. */
+    readonly lastError?: string,
+  ) {
     super("the job waits, and runs again later: throw this again if you catch it");
   }
 }

@@ -96,19 +96,24 @@ export class Flow {
     if (!log.isAtEnd && begun?.name === name && begun.state === "STATE_TIMED_OUT") {
       return log.finish(Object.assign(entry, { timed_out: true }));
     }
+    let dropped: string | undefined;
     for (const sent of [...this.#unread].filter((each) => each.name === name)) {
       this.#unread.delete(sent);
       const { body, sender, number: readSignal } = sent;
       try {
         check?.(plainValue(body));
       } catch (error) {
-        this.host.warn(`drops a signal '${name}'${sender && ` of ${sender}`}, because its value does not fit: ${error}`);
+        // Only a wait that has begun can go on with an error. This signal wakes the job at once.
+        if (log.isAtEnd || !begun) break;
+        const why = `'${name}'${sender && ` from ${sender}`}, because its value does not fit: ${error}`;
+        this.host.warn(`drops a signal ${why}`);
+        dropped = `dropped the signal ${why}`;
         await log.send(title(entry), { readSignal });
         continue;
       }
       return log.finish(Object.assign(entry, { value: plainValue(body), sender }), { readSignal });
     }
     if (log.isAtEnd) await log.save(entry);
-    throw new Wait({ waitFor: { name, timeout: until ? clamp(until - Date.now(), 0, LONGEST_DELAY) : timeout } });
+    throw new Wait({ waitFor: { name, timeout: until ? clamp(until - Date.now(), 0, LONGEST_DELAY) : timeout } }, dropped);
   }
 }

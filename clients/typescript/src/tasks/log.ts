@@ -5,7 +5,7 @@ import { is } from "../client/errors.js";
 import type { Item, SaveRequest } from "../generated/api.js";
 import { type Checkpoint, type Entry, OTHER_CODE, readCheckpoint, title, writeCheckpoint } from "./checkpoint.js";
 import { codeVersion } from "./code.js";
-import { isWait, Misfit, nextOffer, offerAfter, Reject, refused, Snooze, Wait } from "./endings.js";
+import { isWait, Misfit, nextOffer, nextTurn, offerAfter, Reject, refused, Snooze, Wait } from "./endings.js";
 import { MAX_SAVED } from "./items.js";
 import type { Registry } from "./registry.js";
 import { Saver } from "./saver.js";
@@ -42,6 +42,8 @@ export class Log {
   #code?: string;
   /** How long a checkpoint was that an earlier run could not save. */
   #needed: number;
+  /** When the run began, or finished its latest new step. */
+  #since = performance.now();
 
   constructor(
     app: Registry,
@@ -148,6 +150,7 @@ export class Log {
     const { isSingle, item } = this.host;
     await this.save(entry, { ...request, finishedStep: !isSingle });
     if (!isSingle) item.attempts = 1;
+    this.#since = performance.now();
   }
 
   checkpointWith(entry: Entry): Uint8Array {
@@ -171,13 +174,15 @@ export class Log {
     const { live } = this.saver.children;
     if (live) throw new Wait({ wait: Math.floor(live / 2) });
     const { queue = request.children?.[0]?.queue, setting } = refusal.metadata;
-    const delay = is(refusal, "QUEUE_AT_LIMIT") && setting !== "flows" ? nextOffer(item) : soon;
+    const delay = is(refusal, "QUEUE_AT_LIMIT") && setting !== "flows" ? nextOffer(item) : Math.max(soon, nextTurn(this.#since));
     const why = `no child fits into '${queue}': ${refusal.message}`;
     throw delay ? new Snooze(delay, why) : new Error(why);
   }
 
   /** The function has ended with this wait. Throws how to release the job if it cannot wait. */
   async wait(until: NonNullable<Wait["until"]>): Promise<void> {
+    // A save would clear the error.
+    if (this.#ending instanceof Wait && this.#ending.lastError) throw this.#ending;
     const checkpoint = this.#saved.mismatch === undefined ? undefined : this.#written();
     await this.send("the wait", { ...until, checkpoint }).catch((error) => {
       if (!until.waitFor || !is(error.cause, "UPGRADE_UNDER_WAY", "UNIMPLEMENTED")) throw error;

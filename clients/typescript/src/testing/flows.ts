@@ -26,20 +26,26 @@ export function save(store: Store, job: Stored, request: api.SaveRequest): void 
   Object.assign(saved, { version, wait }, checkpoint && { checkpoint, waitFor: undefined }, progress && { progress });
   saved.signals = saved.signals.filter(({ number }) => number !== readSignal);
   job.allowsSiblings ||= request.allowSiblings;
-  if (request.finishedStep) job.item.attempts = 1;
-  if (wait === undefined && !waitFor) return;
+  if (request.finishedStep) Object.assign(job.item, { attempts: 1, lastError: "" });
+  if (wait !== undefined || waitFor) beginWait(store, job, waitFor);
+  const open = saved.waitFor;
+  if (!open || open.state === "STATE_TIMED_OUT") return;
+  open.state = saved.signals.some((it) => it.name === open.name) ? "STATE_SIGNALLED" : "STATE_WAITING";
+  store.advance(0);
+}
+
+function beginWait(store: Store, job: Stored, waitFor: api.SaveRequest["waitFor"]): void {
   const { place } = job;
   store.restart(job);
+  job.item.lastError = "";
   job.isWoken = job.hasWaited = true;
   // In a group, it returns to its position.
   if (job.item.group) job.place = place;
   if (!waitFor) return;
   const { name = "", timeout } = waitFor;
   const endTime = timeout === undefined ? undefined : new Date(store.now + Number(timeout));
+  const saved = savedOf(job);
   if (saved.waitFor?.name !== name) saved.waitFor = { name, endTime };
-  if (saved.waitFor.state === "STATE_TIMED_OUT") return;
-  saved.waitFor.state = saved.signals.some((it) => it.name === name) ? "STATE_SIGNALLED" : "STATE_WAITING";
-  store.advance(0);
 }
 
 export function signal(store: Store, request: api.SendSignalRequest): object {

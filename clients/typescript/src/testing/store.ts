@@ -222,8 +222,8 @@ export function waitsForChildren({ item, children }: Stored): boolean {
   return item.state === "STATE_READY" && (children?.live ?? 0) > (item.saved?.wait ?? Infinity);
 }
 
-export function waitsForSignal({ item, isWoken }: Stored): boolean {
-  return item.state === "STATE_READY" && isWoken === true && item.saved?.waitFor?.state === "STATE_WAITING";
+export function waitsForSignal({ item }: Stored): boolean {
+  return item.state === "STATE_READY" && item.saved?.waitFor?.state === "STATE_WAITING";
 }
 
 export function failureOf({ item: { queue, id, headers, lastError, attempts, key }, cause }: Stored): api.Failure {

@@ -27,7 +27,7 @@ def save(store: Store, pushes: Pushes, request: pb.SaveRequest) -> dict[str, Any
         saved.progress.CopyFrom(request.progress)
     entry.allows_siblings |= request.allow_siblings
     if request.finished_step:
-        entry.item.attempts = 1
+        entry.item.attempts, entry.item.last_error = 1, ""
     for signal in [it for it in saved.signals if it.number == request.read_signal]:
         saved.signals.remove(signal)
     saved.ClearField("wait")
@@ -37,6 +37,9 @@ def save(store: Store, pushes: Pushes, request: pb.SaveRequest) -> dict[str, Any
         store.wait(entry)
     elif request.HasField("wait_for"):
         _wait_for(store, entry, request.wait_for)
+    elif saved.HasField("wait_for"):
+        _judge_wait(saved)
+        store.advance(store.now)
     return {"children": store.children(entry), "waits": request.HasField("wait_for")}
 
 
@@ -48,10 +51,15 @@ def _wait_for(store: Store, entry: Entry, wanted: pb.SignalWait) -> None:
         if wanted.HasField("timeout"):
             entry.deadline = store.now + convert._length(wanted.timeout)
             saved.wait_for.end_time.FromMilliseconds(round((time.time() + convert._length(wanted.timeout)) * 1000))
-    if saved.wait_for.state != wanted.STATE_TIMED_OUT:
-        has_come = any(signal.name == wanted.name for signal in saved.signals)
-        saved.wait_for.state = wanted.STATE_SIGNALLED if has_come else wanted.STATE_WAITING
+    _judge_wait(saved)
     store.wait(entry)
+
+
+def _judge_wait(saved: pb.Saved) -> None:
+    wait = saved.wait_for
+    if wait.state != wait.STATE_TIMED_OUT:
+        has_come = any(signal.name == wait.name for signal in saved.signals)
+        wait.state = wait.STATE_SIGNALLED if has_come else wait.STATE_WAITING
 
 
 def send_signal(store: Store, request: pb.SendSignalRequest) -> dict[str, Any]:

@@ -223,7 +223,7 @@ class Store:
         return item
 
     def wait(self, entry: Entry) -> None:
-        entry.item.attempts, place = 0, entry.place
+        entry.item.attempts, entry.item.last_error, place = 0, "", entry.place
         self.make_ready(entry)
         # In a group, it returns to its position.
         entry.is_woken, entry.place = True, place if entry.item.group else entry.place

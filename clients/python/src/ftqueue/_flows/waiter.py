@@ -29,6 +29,7 @@ class Waiter(Flow):
         super().__init__(task, job)
         saved = job.item.saved or Saved(version=0)
         self._unread = list(saved.signals)
+        self._has_wait = saved.wait_for is not None
         self._timed_out = saved.wait_for.name if saved.wait_for and saved.wait_for.state == "timed_out" else None
 
     def wait_for(self, name: str, timeout: Seconds | None, hint: Any) -> Steps[Any]:
@@ -61,12 +62,18 @@ class Waiter(Flow):
         if is_saved and self._timed_out == name:
             entry["timed_out"] = True
             return (yield from self._save_step(entry))
+        dropped = ""
         for signal in [it for it in self._unread if it.name == name]:
             self._unread.remove(signal)
             try:
-                _converted(value := _parsed(signal.body), hint, f"signal {name!r} from {signal.sender or 'a caller'}")
+                _converted(value := _parsed(signal.body), hint, title(entry))
             except Mismatch as error:
-                log.error("%r drops a signal, and goes on waiting: %r", self._job, str(error))
+                if not (is_saved and self._has_wait):
+                    # Only a wait that has begun can go on with an error. This signal wakes the job at once.
+                    break
+                sender = signal.sender and f" from {signal.sender}"
+                dropped = f"dropped the signal {name!r}{sender}, because its value does not fit: {error.__context__}"
+                log.error("%r drops a signal, and goes on waiting: %r", self._job, dropped)
                 # Without a checkpoint, the wait keeps its deadline.
                 yield from self._judged(self.saver.save(self._patience, read_signal=signal.number))
             else:
@@ -76,7 +83,7 @@ class Waiter(Flow):
             yield from self._save(entry)
         if type(until := entry.get("until")) is int and 0 < until < 1 << 53:
             seconds = min(max(until / 1000 - time.time(), 0), _LONGEST)
-        yield from self._wait(Ending(wait_for=name, timeout=seconds))
+        yield from self._wait(Ending(wait_for=name, timeout=seconds, why=dropped))
 
 
 def _parsed(body: bytes) -> Any:
