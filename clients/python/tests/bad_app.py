@@ -18,11 +18,12 @@ import socketserver
 import subprocess
 import threading
 import time
+import urllib.request
 from datetime import datetime, timedelta, tzinfo
 from pathlib import Path
 
 import ftqueue
-from ftqueue._tasks import local
+from ftqueue._tasks import local, watch
 
 
 class App(ftqueue.App):
@@ -33,6 +34,7 @@ class App(ftqueue.App):
 
 app = App()
 kept = []
+turn = threading.Lock()
 
 
 def note(what, number=None):
@@ -139,6 +141,67 @@ async def listen(job):
 @app.task
 async def async_neighbour(job):
     await asyncio.to_thread(neighbour.function, job)
+
+
+@app.task(time_limit=0.5)
+def fetch(job, port):
+    """Without a length, the end of the connection would look like that of the body."""
+    note("bad")
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://127.0.0.1:{port}") as response:
+        note("body", len(response.read()))
+
+
+@app.task(time_limit=0.5)
+async def fetch_in_pool(job, port):
+    await asyncio.to_thread(fetch.function, job, port)
+
+
+@app.task(time_limit=0.5)
+async def fetch_on_loop(job, port):
+    fetch.function(job, port)
+
+
+@app.task(time_limit=0.5)
+def fetch_twice(job, port):
+    with contextlib.suppress(ftqueue.JobStopped):
+        fetch.function(job, port)
+    fetch.function(job, port)
+
+
+@functools.cache
+def connection(port):
+    return socket.create_connection(("127.0.0.1", port))
+
+
+@app.task(time_limit=0.5)
+def driver(job, port):
+    """It waits in C, and no frame has a socket."""
+    ctypes.CDLL(None).read(socket.create_connection(("127.0.0.1", port)).detach(), ctypes.create_string_buffer(1), 1)
+
+
+@app.task
+def read_shared(job, port, has_lock=False):
+    shared = connection(port)
+    note("reading")
+    with turn if has_lock else contextlib.nullcontext():
+        note("read", len(shared.recv(1)))
+
+
+@app.task(time_limit=0.5)
+def lock_and_wait(job):
+    with turn:
+        wait.function(job)
+
+
+@app.task
+def take_lock(job):
+    note("neighbour", job.attempts)
+    wait_until("go")
+    with turn:
+        note("done", job.attempts)
+
+
+app.task(read_shared.function, name="read_shared_briefly", time_limit=0.5)
 
 
 @app.task(time_limit=2)
@@ -329,6 +392,11 @@ async def stop_browser():
 
 if Path("hasty").exists():
     local.GRACE = 0.5
+    local._HOPELESS = watch._STILL = 3
+    # As by default, a supervisor's kill comes well before this.
+    watch._BLOCKS_FOR_PROCESS = 15
+if Path("connect").exists():
+    connection(int(Path("connect").read_text()))
 if Path("changed").exists():
     app.task(pid.function, name="added", queue="other", cron="@yearly")
     del app.tasks["nap"]

@@ -90,7 +90,7 @@ def test_an_outage_past_the_limit_of_retired_children_restarts_no_healthy_job(si
 
 def test_past_that_limit_a_child_takes_no_job_that_the_kill_would_soon_hit(site):
     site.send("neighbour")
-    site.send("wait")
+    site.send("wait", group="ordered")
     with site.worker("--max-retired", "0", "--kill-after", "30"):
         until(lambda: "retiring process" in site.log() or "killing" in site.log())
         assert re.findall("keeps its stuck jobs|retiring|killing", site.log()) == ["keeps its stuck jobs", "retiring"]

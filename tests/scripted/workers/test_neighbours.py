@@ -1,5 +1,7 @@
 """Another job's timeout, error or cancel does not restart a healthy job."""
 
+import re
+
 import pytest
 from bench import QUEUE
 from test_stops import runs_in_turn
@@ -50,6 +52,35 @@ def test_a_job_that_waits_past_its_time_limit_restarts_no_other_and_is_retried_a
     bench.until("the neighbours are done", lambda: set(neighbours) <= set(bench.done()))
     assert sorted(id for id in bench.begun() if id != stuck) == neighbours + later
     assert "tasks.py:" in bench.log().partition("does not stop")[2].partition("\n")[0]
+
+
+@only("supervisor", "python")
+def test_a_job_that_waits_for_a_silent_peer_frees_its_group_while_its_neighbours_go_on(bench):
+    bench.set(max_attempts=2, max_retry_delay=1)
+    neighbours = bench.send("patient", 3)
+    [stuck] = bench.send("call", group="ordered")
+    [behind] = bench.send("sleep", group="ordered")
+    bench.start(time_limit=1)
+    bench.until("its group goes on", lambda: behind in bench.done())
+    runs = [(note.what, note.attempt) for note in bench.notes("begin", "left") if note.id == stuck]
+    assert runs == [("begin", 1), ("left", 1), ("begin", 2), ("left", 2)]
+    bench.open()
+    [dead] = bench.until_settled()
+    assert re.search(r"time limit of 1 s, while it waited for 127.0.0.1 port \d+ at .*tasks.py:", dead.last_error)
+    assert sorted(id for id in bench.begun() if id != stuck) == [*neighbours, behind]
+
+
+@only("supervisor", "python")
+def test_a_cancel_ends_a_job_that_waits_for_a_silent_peer(bench):
+    [neighbour] = bench.send("patient")
+    [cancelled] = bench.send("call")
+    bench.start()
+    bench.until("both run", lambda: len(bench.begun()) == 2)
+    bench.client.change_items(QUEUE, "cancel", [cancelled])
+    bench.until("its call ends", lambda: bench.notes("left"))
+    bench.open()
+    bench.until_settled()
+    assert (bench.done(), sorted(bench.begun())) == ([neighbour], [neighbour, cancelled])
 
 
 # The others do not know which processes a job has started.

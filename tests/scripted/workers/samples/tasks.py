@@ -82,6 +82,15 @@ def listen(job, seconds):
 
 
 @task
+def call(job, seconds):
+    with socket.create_server(("127.0.0.1", 0)) as silent, socket.create_connection(silent.getsockname()) as ours:
+        try:
+            ours.recv(1)
+        finally:
+            note("left", job)
+
+
+@task
 def command(job, seconds):
     script = f"until [ -e open ]; do echo tick {job.id} {job.attempts} >>notes; sleep 0.1; done"
     subprocess.run(["sh", "-c", script], check=True)

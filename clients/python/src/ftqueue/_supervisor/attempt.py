@@ -74,7 +74,7 @@ def judge(attempts: list[Attempt], code: int, *, is_killed: bool, is_blocked: bo
         elif is_overdue and (attempt.is_culprit or len(begun) == 1):
             back = outcome.ended_process(job, why)
         elif attempt.is_culprit:
-            back = outcome.shared_process(job, "it blocked its process while another job had to stop", is_likely=True)
+            back = outcome.shared_process(job, "it blocked its process, and held up other jobs", is_likely=True)
         elif is_unclear:
             # In a blocked process all jobs are late, and only a run alone shows which one blocks.
             back = outcome.shared_process(job, why if is_overdue else _FOR_ANOTHER, is_likely=is_overdue)

@@ -16,7 +16,7 @@ import traceback
 from collections.abc import Callable
 
 from .._plain import family
-from .._tasks import helpers, offshoots, remains
+from .._tasks import helpers, offshoots, remains, sockets
 from .._tasks.app import App
 from .._tasks.call import Call
 from .._tasks.job import Job
@@ -111,6 +111,9 @@ class _Killable(Local):
         if call.offshoots.processes and await call.offshoots.processes.has_ended_a_helper():
             self._leave(call)
 
+    def has_cut(self) -> None:
+        self._channel.send(messages.Cut())
+
     def _leave(self, call: Call) -> None:
         if not self.loses_helper:
             self.loses_helper = True
@@ -137,7 +140,8 @@ class _Child:
             self._channel.send(self._ready())
             loop.add_reader(self._channel.socket, self._read)
             while not self._exits.is_set():
-                self._channel.send(Beat(self._host.threads_to_stop()))
+                locked = list(sockets.locked_threads()) if self._host.stopping else []
+                self._channel.send(Beat(self._host.threads_to_stop(), locked))
                 with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(self._exits.wait(), _BEAT)
         if self._host.stopping:

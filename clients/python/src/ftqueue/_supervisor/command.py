@@ -37,9 +37,7 @@ def add_flags(parser: argparse.ArgumentParser) -> None:
     add("--name", help="how operators see this worker (host:pid)")
     add("--recycle-jobs", type=_count, metavar="N", help="replace a process after so many jobs (never)")
     add("--recycle-memory", type=_bytes, metavar="SIZE", help="replace a process that has used this, as 512MiB (never)")
-    add(
-        "--kill-after", type=_seconds, metavar="SECONDS", help="kill a process whose job does not stop after this (600)"
-    )
+    add("--kill-after", type=_seconds, metavar="SECONDS", help="kill a process whose stuck job holds up others (600)")
     add("--max-retired", type=_count, metavar="N", help="how many such processes can wait (4 for each of --processes)")
     add("--max-backoff", type=float, metavar="SECONDS", help="slow down a failing task, by up to this pause (off)")
     add("--health", metavar="HOST:PORT", help="answer /livez and /readyz over HTTP")

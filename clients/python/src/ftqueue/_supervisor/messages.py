@@ -162,9 +162,19 @@ class Blocker:
 
 @dataclass
 class Beat:
-    """The child's event loop runs. `threads` has the system's ids of the threads of jobs that must stop, by lease."""
+    """The child's event loop runs.
+
+    Attributes:
+        threads: The system's ids of the threads of jobs that must stop, by lease.
+        locked: Those of the threads that wait for a lock, if there is such a job.
+    """
 
     threads: dict[int, list[int]]
+    locked: list[int]
+
+
+class Cut:
+    """A stop has ended a connection. The application may keep it, and never open another."""
 
 
 class Logged:

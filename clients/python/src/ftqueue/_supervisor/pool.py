@@ -15,7 +15,7 @@ from .attempt import Attempt
 from .children import Children
 from .code import Code
 from .messages import Drain
-from .process import BEGIN_WITHIN, Process
+from .process import BEGIN_WITHIN, LONG_BLOCKED, Process
 
 log = logging.getLogger("ftqueue")
 # In seconds: how often the children are checked, and after which silence of one the worker is not live.
@@ -70,7 +70,7 @@ class Pool:
         if self._aside:
             # The child in its place starts only when a job needs it.
             free += each * max(processes - len(self._regular()), 0)
-        stuck = sum(len(child.stuck) for child in children)
+        stuck = sum(map(_without_slot, children))
         healthy = sum(len(child.attempts) for child in children) - stuck
         # All suspects share one slot.
         suspects = len(self._suspects) + bool(self._aside and self._aside.attempts)
@@ -81,8 +81,14 @@ class Pool:
         return not outcome.is_suspect(item) or len(self._suspects) < self._size.processes * self.concurrency
 
     def why_not_live(self) -> str:
-        silence = max((child.silence() for child in self.children.all if not child.is_ending), default=0)
+        # A restart would hand the job to the next worker, and block that too.
+        goes_on = bool(self._takers())
+        children = [it for it in self.children.all if not it.is_ending and not (it.is_retired and goes_on)]
+        silence = max(map(Process.silence, children), default=0)
         return f"a job has blocked a process for {silence:.0f} s" if silence > _NOT_LIVE else ""
+
+    def hung(self) -> list[str]:
+        return [line for child in self.children.all for line in child.hung()]
 
     async def run(self, job: Job, stop: asyncio.Future[str]) -> GiveBack | None:
         line, wait = (self._suspects, _TURN_WITHIN) if outcome.is_suspect(job.item) else (self._ordinary, BEGIN_WITHIN)
@@ -147,7 +153,8 @@ class Pool:
         ]
 
     def _takers(self) -> list[Process]:
-        return [child for child in self._regular() if child.is_sound()][: self._size.processes]
+        sound = [child for child in self._regular() if child.is_sound()]
+        return sorted(sound, key=lambda child: child.has_cut)[: self._size.processes]
 
     def _must_stand_in(self, child: Process) -> bool:
         """Whether it must take jobs for a little longer, because its replacement is on the way or cannot start."""
@@ -170,45 +177,74 @@ class Pool:
         return sum(not child.is_retired for child in self.children.all) <= 2 * self._size.processes
 
     def _retire(self) -> None:
-        """A stuck job must not cost its neighbours their work. But it can hold locks and its group, so there is a bound."""
-        size, troubled = self._size, [child for child in self.children.all if child.stuck and not child.is_ending]
-        if not troubled:
-            return
+        """A job that is stuck or blocks its child must cost neither its neighbours their work, nor the worker a process."""
+        troubled = []
+        for child in self.children.all:
+            if not child.stuck and not _is_blocked(child):
+                child.is_retired = False
+            elif not child.is_ending:
+                troubled.append(child)
         troubled.sort(key=_stuck_since)
         for child in troubled:
             others = len(child.attempts) - len(child.stuck)
             if not child.is_retired and self._retires_now(child):
                 child.is_retired = True
-                message = "retiring process %d: it ends after its %d other jobs, or in %g s at most"
-                log.info(message, child.pid, others, size.kill_after)
+                log.info("retiring process %d: another takes over, while its %d other jobs finish", child.pid, others)
             if child.is_retired and not others:
                 child.exit()
-            elif _stuck_since(child) + size.kill_after < time.monotonic():
-                child.kill_for(child.stuck[0], f"has not stopped within {size.kill_after:g} s (--kill-after)")
             elif not (child.is_retired or child.is_kept or self._can_retire(child)):
                 child.is_kept = True
                 message = "process %d keeps its stuck jobs in its slots: the limit of %d is reached (--max-retired)"
-                log.warning(message, child.pid, size.max_retired)
+                log.warning(message, child.pid, self._size.max_retired)
+        for child in troubled:
+            if why := self._why_kill(child, troubled):
+                if _is_blocked(child):
+                    child.kill_for_block(f"{why} (--kill-after)")
+                else:
+                    late = f"has not stopped within {self._size.kill_after:g} s (--kill-after)"
+                    child.kill_for(child.stuck[0], f"{late}, and {why}")
+
+    def _why_kill(self, child: Process, troubled: list[Process]) -> str:
+        """Empty while the kill can wait. It restarts the child's healthy jobs, and would end those with a single attempt."""
+        long_ago = time.monotonic() - self._size.kill_after
+        if child.is_ending or _stuck_since(child) > long_ago or child.has_single_attempts():
+            return ""
+        if _holds_group(child):
+            return "a group waits for it"
+        if _is_blocked(child):
+            if len(child.attempts) > 1 and child.silence() > self._size.kill_after:
+                return "its other jobs wait"
+        elif child.unlocked < min(long_ago, time.monotonic() - _NOT_LIVE):
+            return "all other jobs there wait for a lock"
+        is_short = any(self._is_crippled(it) and (child.is_retired or it is child) for it in troubled)
+        return "the worker needs the slots" if is_short else ""
+
+    def _is_crippled(self, child: Process) -> bool:
+        """Whether it has lost most of its slots, and no other child can take over."""
+        lost = self.concurrency - 1 if _is_blocked(child) else len(child.stuck)
+        return not (child.is_retired or child.is_ending or self._can_retire(child)) and 2 * lost >= self.concurrency
 
     def _retires_now(self, child: Process) -> bool:
         if not self._can_retire(child):
             # Without healthy jobs it ends at once, and so needs no place among the retired.
             return len(child.stuck) == len(child.attempts)
+        if not child.stuck:
+            # With one slot, a job that blocks takes no more than its share.
+            return self.concurrency > 1 or not child.attempts
         return len(child.stuck) >= self.concurrency or not self._must_stand_in(child)
 
     def _can_retire(self, child: Process) -> bool:
-        """Past the limit it goes on, but only while new jobs have time to end before the kill.
-
-        The kill then comes before its replacement gets that far. So each of the processes adds at most one to the limit.
-        """
+        """Past the limit it goes on, unless a kill would soon hit its new jobs. Each of the processes can add one for that."""
         retired = sum(it.is_retired and not it.is_ending for it in self.children.all)
-        return retired < self._size.max_retired or self._is_late(child)
+        return retired < self._size.max_retired + self._size.processes * self._is_late(child)
 
     def _is_late(self, child: Process) -> bool:
-        return _stuck_since(child) + self._size.kill_after / 2 < time.monotonic()
+        return _holds_group(child) and _stuck_since(child) + self._size.kill_after / 2 < time.monotonic()
 
     def _is_spent(self, child: Process) -> bool:
-        return child.jobs_so_far >= (self._size.recycle_jobs or math.inf) or self._is_full(child)
+        # If no second process can load the application, a mere doubt must not keep jobs from this one.
+        is_doubtful = child.has_cut and not (self.children.failures and child.attempts)
+        return is_doubtful or child.jobs_so_far >= (self._size.recycle_jobs or math.inf) or self._is_full(child)
 
     def _is_full(self, child: Process) -> bool:
         return child.memory >= (self._size.recycle_memory or math.inf)
@@ -230,7 +266,8 @@ class Pool:
         return not child.attempts or lingering < self._size.processes
 
     def _place_suspect(self) -> None:
-        if (aside := self._aside) and not aside.attempts and (aside.is_ending or not self._suspects):
+        aside = self._aside
+        if aside and (aside.is_retired or not aside.attempts and (aside.is_ending or not self._suspects)):
             self._aside = None
         if not self._suspects:
             return
@@ -276,8 +313,23 @@ class Pool:
                 child.is_leaving = True
 
 
+def _is_blocked(child: Process) -> bool:
+    return child.silence() > LONG_BLOCKED
+
+
 def _stuck_since(child: Process) -> float:
-    return min(it.stuck.since for it in child.stuck if it.stuck)
+    """Or since when it is blocked."""
+    return min([time.monotonic() - child.silence(), *(it.stuck.since for it in child.stuck if it.stuck)])
+
+
+def _holds_group(child: Process) -> bool:
+    """The lease of a cancelled job ends by itself."""
+    return any(it.job.item.group and not it.job.cancelled for it in child.stuck)
+
+
+def _without_slot(child: Process) -> int:
+    """How many of its jobs take no slot of the worker. One that blocks it can be healthy, and so keeps its slot."""
+    return max(len(child.stuck), len(child.attempts) - 1 if child.is_retired and _is_blocked(child) else 0)
 
 
 def _load(child: Process) -> int:

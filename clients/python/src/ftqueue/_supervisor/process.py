@@ -30,8 +30,8 @@ _DUMP = 0.3
 _EXIT = 30.0
 # For jobs with a single attempt to finish beside a job that burns their child.
 _REPRIEVE = 30.0
-# After this silence the log names the jobs of a blocked child.
-_LONG_BLOCKED = 30.0
+# After this silence a child counts as blocked for long, and the log names its jobs.
+LONG_BLOCKED = 15.0
 # Jobs that must stop burn their child if their threads compute at so many of the last looks.
 _BURNS, _LOOKS = 15, 20
 
@@ -43,9 +43,11 @@ class Process:
         ready: What it has said of the application, once it has loaded that.
         attempts: By lease.
         stuck: Those of them that go on although they must stop, the oldest first.
-        is_retired: It gets no jobs while it has stuck ones, and ends once it has no others.
+        is_retired: It gets no jobs while it has stuck ones or is blocked, and ends once it has no others.
         is_kept: The log has said that too many others are retired.
         is_leaving: It gets no more jobs, and ends after those that it has.
+        has_cut: A stop has ended one of its connections, so later jobs are better off in another child.
+        unlocked: When one of its healthy jobs last waited for no lock.
         code: Its exit code, once it has ended and its jobs are judged; negative for a signal.
 
     Raises:
@@ -71,14 +73,14 @@ class Process:
         self.attempts: dict[int, Attempt] = {}
         self.stuck: list[Attempt] = []
         self.jobs_so_far = self.memory = self.logged = 0
-        self.is_leaving = self.is_retired = self.is_kept = False
+        self.is_leaving = self.is_retired = self.is_kept = self.has_cut = False
         self.code: int | None = None
         self._changed = changed
         self._loop = asyncio.get_running_loop()
         self._heard = time.monotonic()
         self._told_to_exit = math.inf
         self._has_warned = False
-        self.started = self._heard
+        self.started = self.unlocked = self._heard
         self._is_killed = self._is_blocked = self._is_forced = False
         self._killing = threading.Lock()
         self._threads_to_stop: dict[int, list[int]] = {}
@@ -147,6 +149,15 @@ class Process:
             log.warning("killing process %d: %r %s", self.pid, attempt.job, why)
             self.kill(dump=True)
 
+    def kill_for_block(self, why: str) -> None:
+        """For a block that no time limit ends."""
+        log.warning("killing process %d, because %s: %s", self.pid, why, self._block())
+        self._is_blocked = True
+        if len(self.attempts) == 1:
+            [only] = self.attempts.values()
+            only.due, only.why = 0, f"stopped after a block of {self.silence():.0f} s"
+        self.kill(dump=True)
+
     def send_signal(self, number: int) -> None:
         with contextlib.suppress(OSError):
             os.kill(self.pid, number)
@@ -167,10 +178,18 @@ class Process:
         self._kill_if_burnt()
         if self._told_to_exit + (GRACE if self.stuck else _EXIT) < now:
             self.kill(dump=True)
-        if self.silence() > _LONG_BLOCKED and not self._has_warned and not self.is_ending:
+        if self.silence() > LONG_BLOCKED and not self._has_warned and not self.is_ending:
             self._has_warned = True
-            jobs = "; ".join(repr(attempt.job) for attempt in self.attempts.values())
-            log.warning("process %d has been blocked for %d s by one of these jobs: %s", self.pid, _LONG_BLOCKED, jobs)
+            log.warning("%s", self._block())
+
+    def hung(self) -> list[str]:
+        stuck = [f"{it.job!r} does not stop in process {self.pid}" for it in self.stuck]
+        return [*stuck, self._block()] if self.silence() > GRACE and not self.is_ending else stuck
+
+    def _block(self) -> str:
+        jobs = "; ".join(repr(attempt.job) for attempt in self.attempts.values())
+        by = f"one of these jobs: {jobs}" if jobs else "what a job has left running"
+        return f"process {self.pid} has been blocked for {self.silence():.0f} s by {by}"
 
     def _end_returned(self) -> None:
         """`Done` travels through the child's event loop, which another job can block or end."""
@@ -233,8 +252,13 @@ class Process:
                     self._board.free(lease)
                     if attempt := self.attempts.pop(lease, None):
                         attempt.end(None)
-            case Beat(threads):
+            case Beat(threads, locked):
                 self._threads_to_stop = threads
+                healthy = [lease for lease, attempt in self.attempts.items() if not attempt.stuck]
+                if not healthy or any(self._board.thread(lease) not in locked for lease in healthy):
+                    self.unlocked = self._heard
+            case messages.Cut():
+                self.has_cut = True
             case Began(lease, limit) if attempt := self.attempts.get(lease):
                 attempt.begin(self._heard, limit)
             case messages.Stepped(lease) if attempt := self.attempts.get(lease):
@@ -245,7 +269,6 @@ class Process:
                 if attempt.stuck:
                     log.info("%r has ended after all", attempt.job)
                     self.stuck.remove(attempt)
-                    self.is_retired &= bool(self.stuck)
                 attempt.take_over(message)
                 self._board.free(lease)
                 self.attempts.pop(lease).end(back)

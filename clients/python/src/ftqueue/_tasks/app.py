@@ -238,6 +238,7 @@ class App:
 
         Raises:
             ftqueue.Error: The cluster refuses the worker. If the cluster is merely down, the worker keeps trying.
+                With the reason `JOBS_HANG`, jobs that do not stop have all its slots.
         """
         if App._as_child and await App._as_child(self, options):
             return

@@ -24,7 +24,7 @@ from .job import Job, JobStopped, Reject, Retry, Snooze
 from .misfit import misfit
 from .offshoots import Offshoots
 from .task import Task
-from .threads import Threads
+from .threads import Threads, raise_in
 from .time_limit import TimeLimit
 
 log = logging.getLogger("ftqueue")
@@ -37,6 +37,8 @@ class Call:
         self.task, self.job, self.limit, self._may_begin = task, job, limit, may_begin
         self.offshoots = Offshoots(job.item.lease, getattr(task.function, "__module__", None) or "")
         self.thread: threading.Thread | None = None
+        # The peer and the place, if the stop had to end a connection.
+        self.waited_for = ""
         self.on_return: Callable[[], None] = lambda: None
         job.endpoints = task._app.client._endpoints
         job._hooked = functools.partial(follow_up_event, task._app._hooks, job.endpoints)
@@ -58,9 +60,24 @@ class Call:
             return error
         return None
 
+    def lent_threads(self) -> set[threading.Thread]:
+        """Its own thread, and those of other pools that work for it now."""
+        return self.offshoots.borrowed() | set(filter(None, [self.thread]))
+
+    def stop_thread(self, thread: threading.Thread) -> bool:
+        """Raises JobStopped in one of those, unless it has gone back to its pool."""
+        with self.offshoots.returning:
+            if is_lent := thread in self.lent_threads():
+                raise_in(thread.ident or 0)
+            return is_lent
+
     def _begin_on_thread(self, context: contextvars.Context) -> tuple[Awaitable[object], contextlib.ExitStack] | None:
         self.thread = threading.current_thread()
-        rest = context.run(self._begin)
+        try:
+            rest = context.run(self._begin)
+        finally:
+            with self.offshoots.returning:
+                self.thread = None
         if not rest and self.job._has_begun and not self.job._stopped:
             self.on_return()
         return rest

@@ -12,12 +12,15 @@ _TIMEOUT = 5
 
 
 @contextlib.asynccontextmanager
-async def serve_health(address: str, checks: Mapping[str, Callable[[], str]]) -> AsyncIterator[None]:
+async def serve_health(
+    address: str, checks: Mapping[str, Callable[[], str]], details: Callable[[], list[str]] = list
+) -> AsyncIterator[None]:
     """Answers on the worker's event loop, so that a blocked loop fails the probe.
 
     Args:
         address: `HOST:PORT`.
         checks: By path, a function that says what is wrong, or returns an empty text.
+        details: Further lines for each body.
 
     Raises:
         ValueError: The address is malformed, or cannot be listened on.
@@ -29,7 +32,7 @@ async def serve_health(address: str, checks: Mapping[str, Callable[[], str]]) ->
         try:
             if len(connections) <= _MAX_CONNECTIONS:
                 async with asyncio.timeout(_TIMEOUT):
-                    writer.write(_response(await reader.readuntil(b"\r\n\r\n"), checks))
+                    writer.write(_response(await reader.readuntil(b"\r\n\r\n"), checks, details()))
         except (OSError, EOFError, asyncio.LimitOverrunError):
             pass
         finally:
@@ -52,11 +55,12 @@ async def serve_health(address: str, checks: Mapping[str, Callable[[], str]]) ->
             writer.close()
 
 
-def _response(request: bytes, checks: Mapping[str, Callable[[], str]]) -> bytes:
+def _response(request: bytes, checks: Mapping[str, Callable[[], str]], details: list[str]) -> bytes:
     method, _, rest = request.decode("latin-1").partition(" ")
     if check := checks.get(rest.partition(" ")[0].partition("?")[0]):
         problem = check()
         status, text = ("503 Service Unavailable", problem) if problem else ("200 OK", "ok")
+        text = "\n".join([text, *details])
     else:
         status, text = "404 Not Found", "use " + " or ".join(checks)
     body = f"{text}\n".encode()

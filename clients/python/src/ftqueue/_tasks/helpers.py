@@ -44,7 +44,7 @@ def is_helper_task(coroutine: object, package: str) -> bool:
     """Whether the caller is a library that starts an asyncio task with a library's code."""
     if not (frame := getattr(coroutine, "cr_frame", None)) or not _is_library(frame, package):
         return False
-    callers = (it for it, _ in traceback.walk_stack(sys._getframe()) if _package(it) not in ("asyncio", "ftqueue"))
+    callers = (it for it, _ in traceback.walk_stack(sys._getframe()) if package_of(it) not in ("asyncio", "ftqueue"))
     return (caller := next(callers, None)) is not None and _is_library(caller, package)
 
 
@@ -98,9 +98,9 @@ def library_folders() -> tuple[str, ...]:
 
 def _is_library(frame: FrameType, package: str) -> bool:
     """The application can be installed among the libraries."""
-    name = _package(frame)
+    name = package_of(frame)
     return name == "ftqueue" or (name != package and frame.f_code.co_filename.startswith(library_folders()))
 
 
-def _package(frame: FrameType) -> str:
+def package_of(frame: FrameType) -> str:
     return str(frame.f_globals.get("__name__")).partition(".")[0]

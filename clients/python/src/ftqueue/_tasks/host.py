@@ -43,6 +43,9 @@ class Host(Protocol):
     def why_not_live(self) -> str:
         """Empty unless the worker needs a restart."""
 
+    def hung(self) -> list[str]:
+        """A line for each job that does not stop, or blocks a process."""
+
     async def run(self, job: Job, stop: asyncio.Future[str]) -> GiveBack | None:
         """Returns None if the job has succeeded. `stop` is set to the reason if it must stop."""
 

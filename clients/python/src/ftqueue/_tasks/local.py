@@ -3,9 +3,11 @@
 import asyncio
 import dataclasses
 import logging
+import time
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from ..errors import Error
 from ..values import Item
 from . import outcome, remains
 from .call import Call
@@ -19,14 +21,17 @@ from .outcome import GiveBack
 from .task import Task
 from .threads import Threads
 from .time_limit import Stalls, TimeLimit, reached
+from .watch import Watch
 
 log = logging.getLogger("ftqueue")
 # A job can block the process in ways that are not traced to it. So its limit moves only this often.
 _EXTENSIONS = 3
-# The share of the grace period that a stopped job's processes have. In the rest, the job notices their end.
-_FOR_PROCESSES = 0.8
+# The share of the grace period that a stopped job's processes and connections have. In the rest, it notices their end.
+_PATIENCE = 0.8
 # The most seconds for what a failed job has left running.
 _LINGER = 60.0
+# A worker ends once jobs that do not stop have had all its slots for so many seconds.
+_HOPELESS = 30.0
 
 
 class Local:
@@ -55,9 +60,12 @@ class Local:
         self._on_error, self._on_limit = on_error, on_limit
         self._threads = Threads()
         self._stalls: Stalls | None = None
-        self._started = self._running = 0
-        # The jobs that go on although they were stopped, each with its queue and id.
-        self._stuck: dict[asyncio.Task[None], tuple[str, int]] = {}
+        self._watcher: Watch | None = None
+        self._started = 0
+        self._running: set[Call] = set()
+        # The jobs that go on although they were stopped, and when the last one joined them.
+        self._stuck: dict[asyncio.Task[None], Call] = {}
+        self._last_stuck = 0.0
         self.stopping: set[Call] = set()
         self._is_draining = False
         follow_pools()
@@ -66,10 +74,21 @@ class Local:
         return self._concurrency - len(self._stuck)
 
     def admits(self, item: Item) -> bool:
-        return (item.queue, item.id) not in self._stuck.values()
+        return all((it.job.item.queue, it.job.id) != (item.queue, item.id) for it in self._stuck.values())
 
     def why_not_live(self) -> str:
         return "" if self.slots() > 0 else "all its jobs hang, and cannot be stopped"
+
+    def hung(self) -> list[str]:
+        return [f"{call.job!r} does not stop" for call in self._stuck.values()]
+
+    def check(self) -> None:
+        """Raises `Error` if it can no longer work."""
+        if self.slots() <= 0 and time.monotonic() > self._last_stuck + _HOPELESS:
+            jobs = remains.listed([f"{it.job!r} in {remains.describe(it)}" for it in self._stuck.values()])
+            log.error("the worker ends, because jobs that do not stop have all its slots: %s", jobs)
+            remains.abandon(list(self._stuck.values()))
+            raise Error(f"jobs that do not stop have all slots of the worker: {jobs}", reason="JOBS_HANG")
 
     async def run(
         self,
@@ -83,13 +102,15 @@ class Local:
             return self._raised(job, unknown_task(job.item))
         job._max_attempts, job._must_leave = task.max_attempts, lambda: self._is_draining
         self._started += 1
-        self._running += 1
+        if not self._watcher:
+            self._watcher = Watch(self._running, self.stopping, self._concurrency, _PATIENCE * GRACE, self.has_cut)
+        call = Call(task, job, self._limit_of(task), may_begin)
+        call.on_return = on_return
+        self._running.add(call)
         try:
-            call = Call(task, job, self._limit_of(task), may_begin)
-            call.on_return = on_return
             return await self._watch(call, stop)
         finally:
-            self._running -= 1
+            self._running.remove(call)
             if task.time_limit:
                 self._on_limit(job, None)
 
@@ -108,13 +129,15 @@ class Local:
             left.cancel()
         if self._stalls:
             self._stalls.close()
+        if self._watcher:
+            self._watcher.close()
         self._threads.close()
 
     def _limit_of(self, task: Task[Any]) -> TimeLimit | None:
         if not task.time_limit:
             return None
         self._stalls = self._stalls or Stalls()
-        has_company, started = self._running > 1, self._started
+        has_company, started = bool(self._running), self._started
         return TimeLimit(task.time_limit, self._stalls, lambda: has_company or self._started > started)
 
     async def _watch(self, call: Call, stop: asyncio.Future[str]) -> GiveBack | None:
@@ -176,7 +199,7 @@ class Local:
     async def _stopped(self, call: Call, running: asyncio.Task[BaseException | None]) -> GiveBack:
         job, helpers = call.job, self.helpers_of(call)
         ending = asyncio.create_task(
-            remains.end(call, running, _FOR_PROCESSES * GRACE, helpers, lambda: self._running > len(self.stopping))
+            remains.end(call, running, _PATIENCE * GRACE, helpers, lambda: len(self._running) > len(self.stopping))
         )
         self._note_stopping(call, ending)
         await asyncio.wait([ending], timeout=GRACE)
@@ -185,7 +208,7 @@ class Local:
         if not ending.done():
             await self.does_not_stop(call, ending, None)
         await self.has_stopped(call)
-        return outcome.stopped(job, job._stopped)
+        return outcome.stopped(job, job._stopped, call.waited_for)
 
     def _note_stopping(self, call: Call, ending: asyncio.Task[None]) -> None:
         self.stopping.add(call)
@@ -195,7 +218,7 @@ class Local:
         """The job goes back to its queue when this returns. `failure` is set if the job had failed by itself."""
         message = "%r does not stop, and keeps its slot: %s. Only `python -m ftqueue` can kill a job"
         log.log(logging.WARNING if failure else logging.ERROR, message, call.job, remains.describe(call))
-        self._stuck[ending] = (call.job.item.queue, call.job.id)
+        self._stuck[ending], self._last_stuck = call, time.monotonic()
         ending.add_done_callback(self._stuck.pop)
 
     def helpers_of(self, call: Call) -> set[int]:
@@ -204,6 +227,9 @@ class Local:
 
     async def has_stopped(self, call: Call) -> None:
         """A subclass can look at what the stop has ended."""
+
+    def has_cut(self) -> None:
+        """A stop has ended a connection, which the application may keep for later jobs. A subclass can act on that."""
 
     def _raised(self, job: Job, error: BaseException, cure: str = "") -> GiveBack:
         if cure:

@@ -32,6 +32,8 @@ class Offshoots:
         self._futures: set[Any] = set()
         self._threads: set[weakref.ref[threading.Thread]] = set()
         self._borrowed: set[threading.Thread] = set()
+        # While it is held, no thread goes on from this job to another.
+        self.returning = threading.Lock()
 
     @contextlib.contextmanager
     def collecting(self) -> Iterator[None]:
@@ -51,7 +53,11 @@ class Offshoots:
     def threads(self) -> list[threading.Thread]:
         """Its own except helpers, and those of pools that work for it now."""
         own = [thread for each in self._threads.copy() if (thread := each()) and thread.is_alive()]
-        return [*(it for it in own if not is_helper_thread(it, self._package)), *self._borrowed.copy()]
+        return [*(it for it in own if not is_helper_thread(it, self._package)), *self.borrowed()]
+
+    def borrowed(self) -> set[threading.Thread]:
+        """The threads of pools that work for it now."""
+        return self._borrowed.copy()
 
     def tasks(self) -> list[asyncio.Task[Any]]:
         return [future for future in self._futures.copy() if isinstance(future, asyncio.Task)]
@@ -59,9 +65,14 @@ class Offshoots:
     def _run_in_pool(self, function: Callable[..., object], /, *args: object, **kwargs: object) -> object:
         self._borrowed.add(thread := threading.current_thread())
         try:
-            with self.collecting():
-                return function(*args, **kwargs)
+            try:
+                with self.collecting():
+                    return function(*args, **kwargs)
+            finally:
+                with self.returning:
+                    self._borrowed.discard(thread)
         finally:
+            # JobStopped can have interrupted the lines above.
             self._borrowed.discard(thread)
 
     def _add_future(self, future: Any) -> Any:

@@ -90,13 +90,14 @@ def failed(
     return GiveBack(why, dead=is_final or 0 < job._max_attempts <= job.attempts, is_fault=True)
 
 
-def stopped(job: Job, why: str) -> GiveBack:
+def stopped(job: Job, why: str, waited_for: str = "") -> GiveBack:
     """The worker has stopped the job, for this reason."""
     if why == CANCELLED:
         return GiveBack(why)
     if not job._has_begun:
         return NOT_BEGUN
-    return excused(job, why) if why == FORCED else failed(job, why)
+    text = f"{why}, while it waited for {waited_for}" if waited_for else why
+    return excused(job, text) if why == FORCED else failed(job, text)
 
 
 def excused(job: Job, why: str, mark: str = "") -> GiveBack:

@@ -1,13 +1,17 @@
 """What is left of a job that was stopped or has failed: how it is ended, and how the log names it."""
 
 import asyncio
+import atexit
+import contextlib
 import logging
+import os
 import signal
 import sys
 import threading
 import time
 import traceback
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 
 from .._plain import family
 from .call import Call
@@ -55,33 +59,50 @@ async def end_of_work(call: Call) -> None:
         await asyncio.sleep(_POLL)
 
 
+def abandon(calls: list[Call]) -> None:
+    """Keeps the threads of these calls from holding up the end of `asyncio.run`, and that of the program."""
+    if not (left := [it for call in calls for it in call.offshoots.threads()]):
+        return
+    asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor())
+
+    def end_program() -> None:
+        if any(thread.is_alive() for thread in left):
+            atexit._run_exitfuncs()
+            with contextlib.suppress(OSError, ValueError):
+                sys.stdout.flush()
+            os._exit(1)
+
+    # Python joins the threads of pools before it calls the handlers of `atexit`. Only this comes earlier.
+    threading._register_atexit(end_program)  # type: ignore[attr-defined]
+
+
 def threads(call: Call) -> list[threading.Thread]:
     return [*filter(None, [call.thread]), *call.offshoots.threads()]
 
 
 def describe(call: Call) -> str:
     offshoots = call.offshoots
-    parts = [f"thread {thread.name!r}{_place(thread)}" for thread in threads(call)]
+    parts = [f"thread {thread.name!r}{place(thread)}" for thread in threads(call)]
     parts += [f"asyncio task {getattr(it.get_coro(), '__qualname__', it.get_name())!r}" for it in offshoots.tasks()]
     if call.job._stopped and offshoots.processes:
         parts += map(family.name_of, offshoots.processes.living())
-    return _listed(parts) or ("a call in a pool" if offshoots.any_works() else "its function or a process of it")
+    return listed(parts) or ("a call in a pool" if offshoots.any_works() else "its function or a process of it")
 
 
 def _signal(call: Call, number: int, spared: set[int]) -> None:
     if call.offshoots.processes and (names := call.offshoots.processes.send_signal(number, spared)):
-        log.warning("%r is stopped, so this ends too: %s", call.job, _listed(names))
+        log.warning("%r is stopped, so this ends too: %s", call.job, listed(names))
 
 
-def _place(thread: threading.Thread) -> str:
+def place(thread: threading.Thread | None) -> str:
     """Its innermost frame, and the innermost one that is in no library."""
-    if not (top := sys._current_frames().get(thread.ident or 0)):
+    if not thread or not (top := sys._current_frames().get(thread.ident or 0)):
         return ""
     places = [f"{it.f_code.co_filename}:{line} in {it.f_code.co_name}" for it, line in traceback.walk_stack(top)]
-    own = next((place for place in places if not place.startswith(library_folders())), places[0])
+    own = next((it for it in places if not it.startswith(library_folders())), places[0])
     return f" at {own}" if own == places[0] else f" at {places[0]}, called from {own}"
 
 
-def _listed(names: list[str]) -> str:
+def listed(names: list[str]) -> str:
     more = [f"{len(names) - _MOST_NAMES} more"] if len(names) > _MOST_NAMES else []
     return "; ".join(names[:_MOST_NAMES] + more)

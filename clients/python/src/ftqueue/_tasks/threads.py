@@ -14,6 +14,11 @@ from .job import JobStopped
 T = TypeVar("T")
 
 
+def raise_in(thread: int) -> None:
+    """Raises JobStopped in the thread when it next runs Python code."""
+    ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(JobStopped))
+
+
 class _Call:
     def __init__(self, function: Callable[[], object]) -> None:
         self._function = function
@@ -40,11 +45,11 @@ class _Call:
             self.error = error
 
     def stop(self) -> None:
-        """Raises JobStopped in the thread when it next runs Python code. At most once."""
+        """At most once."""
         with self._lock:
             self._is_stopped = True
             if self._thread is not None:
-                ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(self._thread), ctypes.py_object(JobStopped))
+                raise_in(self._thread)
 
 
 class Threads:

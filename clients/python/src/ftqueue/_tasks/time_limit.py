@@ -46,9 +46,11 @@ class TimeLimit:
         self._began, self._stalled = time.monotonic(), stalls.total()
         # For how long the job itself has kept the process busy.
         self._busy = 0.0
+        self._step_began: float | None = None
 
     def left(self) -> float:
-        by_others = max(self._stalls.total() - self._stalled - self._busy, 0) if self._is_shared() else 0
+        busy = self._busy + (time.monotonic() - began if (began := self._step_began) else 0)
+        by_others = max(self._stalls.total() - self._stalled - busy, 0) if self._is_shared() else 0
         return self._began + self._seconds + by_others - time.monotonic()
 
     def check(self, busy: float = 0) -> None:
@@ -64,12 +66,13 @@ class TimeLimit:
         resume: Callable[[Any], object] = steps.send
         value = None
         while True:
-            began = time.monotonic()
+            self._step_began = began = time.monotonic()
             try:
                 awaited = resume(value)
             except StopIteration as end:
                 return end.value
             finally:
+                self._step_began = None
                 self._busy += time.monotonic() - began
             try:
                 resume, value = steps.send, (yield awaited)

@@ -173,7 +173,7 @@ class Worker:
     async def run(self, stop: asyncio.Event | None) -> None:
         address = self._options.get("health")
         checks = {"/livez": self._host.why_not_live, "/readyz": self._why_not_ready}
-        async with serve_health(address, checks) if address else contextlib.nullcontext():
+        async with serve_health(address, checks, self._host.hung) if address else contextlib.nullcontext():
             await self._work(stop)
         if self._first_error is not None:
             raise self._first_error
@@ -262,6 +262,8 @@ class Worker:
                 self._serve(*code)
                 await self._begin()
                 continue
+            if isinstance(self._host, Local):
+                self._host.check()
             self._runner.changed.clear()
             rests = {queue: self._pace.rest_of_queue(queue) for queue in self._queues}
             queues = [queue for queue, rest in rests.items() if not rest]

@@ -1,0 +1,216 @@
+"""Jobs that wait for a silent peer, never stop, or block: their neighbours go on, and the worker works or says why not."""
+
+import re
+import socket
+import time
+
+import pytest
+from support import TIMEOUT, counts, until
+from test_supervisor import Site, lives
+from test_worker_options import probe
+
+pytestmark = pytest.mark.ftqueue(replicas=1)
+ALONE = ("--processes", "0")
+HEALTH = ("--health", "127.0.0.1:0")
+
+
+@pytest.fixture
+def site(client, tmp_path):
+    (tmp_path / "hasty").touch()
+    return Site(client, tmp_path)
+
+
+@pytest.fixture
+def peer():
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        server.settimeout(TIMEOUT)
+        yield server
+
+
+def ask(site, path):
+    return probe(int(until(lambda: re.search(r"http://127.0.0.1:(\d+)", site.log()))[1]), path)
+
+
+def let_time_pass(site):
+    """Lasts for 3 s of the worker's work, which is beyond a `--kill-after` of 1."""
+    before = len(site.noted("done"))
+    site.send("nap", 8, group="in turn")
+    until(lambda: len(site.noted("done")) >= before + 8)
+
+
+@pytest.mark.parametrize(
+    ("task", "flags"),
+    [(task, ()) for task in ("fetch", "fetch_in_pool", "fetch_on_loop", "fetch_twice", "driver")]
+    + [("fetch", ALONE), ("fetch_on_loop", ALONE)],
+)
+def test_a_stop_ends_the_connection_for_which_a_job_waits(site, peer, task, flags):
+    site.client.set_queue("default", max_attempts=1)
+    if flags == ALONE:
+        # Such a worker gives the job back at the end of its grace period, so that must have its real length.
+        (site.folder / "hasty").unlink()
+    site.send("single")
+    with site.worker(*flags):
+        until(lambda: site.noted("neighbour"))
+        site.send(task, port=(port := peer.getsockname()[1]))
+        for _ in range(2 if task == "fetch_twice" else 1):
+            with peer.accept()[0] as accepted:
+                accepted.settimeout(TIMEOUT)
+                if task != "driver":
+                    accepted.sendall(b"HTTP/1.0 200 OK\r\n\r\na part")
+                while accepted.recv(1000):
+                    pass
+        until(lambda: counts(site.client, "default")[3])
+        site.touch("go")
+        [(_, _, error)] = site.settle()
+    assert re.match(
+        rf"stopped at its time limit of 0.5 s, while it waited for 127.0.0.1 port {port} at .*bad_app", error
+    )
+    assert (site.noted("neighbour"), site.noted("done"), site.noted("body")) == ([1], [1], [])
+
+
+def test_later_jobs_do_not_get_a_cached_connection_that_a_stop_has_ended(site, peer):
+    site.client.set_queue("default", max_attempts=1)
+    # With the usual 5 s, the job ends before it counts as stuck.
+    (site.folder / "hasty").unlink()
+    site.send("neighbour")
+    site.send("read_shared_briefly", port=peer.getsockname()[1])
+    with site.worker(), peer.accept()[0]:
+        until(lambda: "replacing process" in site.log())
+        site.send("read_shared", port=peer.getsockname()[1])
+        with peer.accept()[0] as second:
+            second.sendall(b"x")
+            assert until(lambda: site.noted("read")) == [1]
+
+
+@pytest.mark.parametrize("how", ["socket", "lock", "import"])
+def test_a_stop_leaves_a_shared_connection_open(site, peer, how):
+    site.client.set_queue("default", max_attempts=1)
+    arguments = {"port": peer.getsockname()[1], "has_lock": how == "lock"}
+    if how == "import":
+        (site.folder / "connect").write_text(str(arguments["port"]))
+    site.send("neighbour")
+    cancelled = site.send("read_shared", **arguments)
+    with site.worker(), peer.accept()[0] as accepted:
+        until(lambda: site.noted("reading"))
+        if how != "import":
+            site.send("read_shared", **arguments)
+            until(lambda: len(site.noted("reading")) == 2)
+        site.client.change_items("default", "cancel", [cancelled])
+        until(lambda: "does not stop" in site.log() or "connection ends" in site.log())
+        let_time_pass(site)
+        assert "connection ends" not in site.log()
+        accepted.sendall(b"xx")
+        site.touch("go")
+        assert site.settle() == [("dead", 1, "cancelled")]
+    assert site.noted("read") == ([] if how == "import" else [1])
+
+
+@pytest.mark.parametrize(("task", "group"), [("neighbour", ""), ("single", "ordered")])
+def test_a_kill_that_can_wait_spares_long_neighbours_and_the_probes_name_the_stuck_job(site, task, group):
+    site.send(task)
+    site.send("wait", group=group)
+    with site.worker("--kill-after", "1", *HEALTH):
+        until(lambda: "retiring process" in site.log() or "killing" in site.log())
+        let_time_pass(site)
+        assert "killing" not in site.log()
+        [pid] = site.noted("bad")
+        line = f"task 'wait', item 2 of queue 'default', attempt 1 does not stop in process {pid}"
+        assert ask(site, "/livez") == ask(site, "/readyz") == (200, f"ok\n{line}")
+        site.touch("go")
+        until(lambda: not lives(pid))
+    assert (site.noted("neighbour"), site.noted("done")) == ([1], [1] * 9)
+
+
+def test_a_kill_frees_neighbours_that_wait_for_the_lock_of_a_stuck_job(site):
+    site.client.set_queue("default", max_attempts=2)
+    site.send("take_lock")
+    site.send("lock_and_wait")
+    with site.worker("--kill-after", "1"):
+        until(lambda: "retiring process" in site.log())
+        site.touch("go")
+        until(lambda: "all other jobs there wait for a lock" in site.log() and len(site.noted("neighbour")) == 2)
+
+
+def test_retired_children_stay_bounded_beside_jobs_with_a_single_attempt(site):
+    site.client.set_queue("default", max_attempts=1)
+    with site.worker("--max-retired", "1", "--kill-after", "1"):
+        for number in (1, 2, 3):
+            site.send("neighbour")
+            site.send("wait", group=str(number))
+            until(lambda number=number: site.log().count("does not stop") == number)
+            let_time_pass(site)
+        assert list(map(lives, site.noted("import"))) == [True] * 3
+        site.touch("go")
+        assert [error for _, _, error in site.settle() if "time limit" not in error] == []
+
+
+def test_the_oldest_retired_child_is_killed_once_the_worker_needs_the_slots(site):
+    with site.worker("--max-retired", "1", "--kill-after", "1", "--concurrency", "4"):
+        site.send("neighbour")
+        site.send("wait")
+        until(lambda: "retiring process" in site.log())
+        site.send("single")
+        site.send("wait", 2)
+        until(lambda: "the worker needs the slots" in site.log())
+        first, second = site.noted("import")[:2]
+        until(lambda: not lives(first))
+        assert lives(second)
+
+
+def test_another_child_takes_over_from_one_that_a_job_without_a_time_limit_blocks(site):
+    site.send("async_neighbour")
+    with site.worker("--concurrency", "2", *HEALTH):
+        until(lambda: site.noted("neighbour"))
+        site.send("block_until_killed")
+        [blocked] = until(lambda: site.noted("bad"))
+        site.send("pid", 3)
+        until(lambda: len(site.noted("pid")) == 3)
+        status, text = ask(site, "/livez")
+        assert status == 200 and re.search(rf"process {blocked} has been blocked .*'block_until_killed'", text)
+        assert re.search(r"'block_until_killed', .* has blocked the event loop for \d+ s at \S+bad_app.py", site.log())
+        site.touch("never")
+        site.touch("go")
+        assert site.settle() == []
+        until(lambda: sum(map(lives, site.noted("import"))) == 1)
+    assert (site.noted("neighbour"), site.noted("bad")) == ([1], [blocked])
+
+
+def test_a_long_block_frees_its_neighbours_by_a_kill_and_then_holds_only_its_own_child(site):
+    site.send("async_neighbour")
+    with site.worker("--kill-after", "1"):
+        until(lambda: site.noted("neighbour"))
+        site.send("block_until_killed")
+        until(lambda: site.noted("neighbour") == [1, 1] and len(site.noted("bad")) == 2)
+        site.touch("go")
+        until(lambda: site.noted("done"))
+        # It must not keep other suspects from their turns either.
+        site.send("crash")
+        until(lambda: counts(site.client, "default")[3])
+        assert lives(site.noted("bad")[1])
+
+
+@pytest.mark.parametrize("task", ["wait", "to_thread"])
+def test_a_worker_without_a_supervisor_ends_once_jobs_that_do_not_stop_have_all_slots(site, task, capfd):
+    site.send(task)
+    with site.worker(*ALONE, "--concurrency", "1") as worker:
+        assert worker.wait(TIMEOUT) == 1
+    assert re.search(rf"error: jobs that do not stop have all slots.*'{task}'.*bad_app.py:\d+", capfd.readouterr().err)
+    assert [attempts for _, attempts, _ in site.left()] == [1]
+
+
+def test_a_worker_without_a_supervisor_ends_if_a_job_blocks_it_long_past_its_time_limit(site):
+    site.send("nap")
+    site.send("block", seconds=600)
+    began = time.monotonic()
+    with site.worker(*ALONE) as worker:
+        assert worker.wait(TIMEOUT) == 1
+    assert time.monotonic() > began + 15
+    assert re.search(r"the worker ends: task 'block', .* after its time limit at \S+bad_app.py:\d+", site.log())
+
+
+@pytest.mark.parametrize("flags", [(), ALONE])
+def test_the_log_names_jobs_without_a_time_limit_that_wait_in_all_slots(site, peer, flags):
+    site.send("read_shared", 2, port=peer.getsockname()[1])
+    with site.worker(*flags, "--concurrency", "2"):
+        line = until(lambda: re.search("jobs without a time_limit have waited in all 2 slots.*", site.log()))[0]
+    assert len(re.findall(r"task 'read_shared', item \d .*? at \S+bad_app.py:\d+", line)) == 2
