@@ -33,7 +33,7 @@ func (f *Fake) save(r *api.SaveRequest) (*api.SaveResponse, error) {
 	if r.Wait != nil || r.WaitFor != nil {
 		joined, place := j.joined, j.place
 		f.restart(j)
-		j.wakes, j.hasWaited = true, true
+		j.wakes, j.hasWaited, j.LastError = true, true, ""
 		// In a group, it returns to its position.
 		if j.Group != "" {
 			j.joined, j.place = joined, place
@@ -42,22 +42,22 @@ func (f *Fake) save(r *api.SaveRequest) (*api.SaveResponse, error) {
 	if r.WaitFor != nil {
 		f.beginWait(j, *r.WaitFor)
 	}
+	// The job can have read the signal that had ended its wait.
+	if wait := j.Saved.WaitFor; wait != nil && wait.State != api.WaitStateTimedOut {
+		wait.State = api.WaitStateWaiting
+		f.endWait(j)
+	}
 	return &api.SaveResponse{Children: &j.children, Waits: r.WaitFor != nil}, nil
 }
 
 // beginWait goes on with an earlier wait for the same name, unless a checkpoint has ended that.
 func (f *Fake) beginWait(j *job, wanted api.SignalWait) {
-	wait := j.Saved.WaitFor
-	if wait == nil || wait.Name != wanted.Name {
-		wait = &api.SignalWait{Name: wanted.Name}
+	if wait := j.Saved.WaitFor; wait == nil || wait.Name != wanted.Name {
+		j.Saved.WaitFor = &api.SignalWait{Name: wanted.Name}
 		if wanted.Timeout != nil {
-			wait.EndTime = f.now.Add(*wanted.Timeout)
+			j.Saved.WaitFor.EndTime = f.now.Add(*wanted.Timeout)
 		}
 	}
-	if j.Saved.WaitFor = wait; wait.State != api.WaitStateTimedOut {
-		wait.State = api.WaitStateWaiting
-	}
-	f.endWait(j)
 }
 
 // endWait reports whether a signal or the timeout has ended the job's wait just now.
