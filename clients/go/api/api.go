@@ -7,6 +7,7 @@ package api
 import (
 	"context"
 	"reflect"
+	"strconv"
 )
 
 // Client has a method for each call.
@@ -36,6 +37,13 @@ func invoke[Response any](ctx context.Context, client Client, call Call) (*Respo
 		return nil, err
 	}
 	return response, nil
+}
+
+func word[Enum ~int32](value Enum, words map[Enum]string) string {
+	if known, ok := words[value]; ok {
+		return known
+	}
+	return strconv.Itoa(int(value))
 }
 
 func isSet(field any) bool {

@@ -4,6 +4,7 @@ package api
 
 import (
 	"context"
+	"log/slog"
 	"time"
 )
 
@@ -832,6 +833,16 @@ const (
 	StateDead State = 4
 )
 
+// String returns the value as a word, or as a number if it is of a newer release.
+func (v State) String() string {
+	return word(v, map[State]string{0: "unspecified", 1: "ready", 2: "leased", 3: "delayed", 4: "dead"})
+}
+
+// LogValue gives a log in JSON the word too.
+func (v State) LogValue() slog.Value {
+	return slog.StringValue(v.String())
+}
+
 // The queue in which an item died. If it has died in several, this is the first one.
 type Source struct {
 	// That queue's name.
@@ -921,6 +932,16 @@ const (
 	// Its time is over. A signal with this name has come later, and is for the next wait.
 	WaitStateTimedOut WaitState = 3
 )
+
+// String returns the value as a word, or as a number if it is of a newer release.
+func (v WaitState) String() string {
+	return word(v, map[WaitState]string{0: "unspecified", 1: "waiting", 2: "signalled", 3: "timed_out"})
+}
+
+// LogValue gives a log in JSON the word too.
+func (v WaitState) LogValue() slog.Value {
+	return slog.StringValue(v.String())
+}
 
 // Names one job.
 type JobID struct {
@@ -1177,6 +1198,16 @@ const (
 	// Only for a dead job: removes its descendants, its checkpoint and its results, and retries it from the start.
 	FlowActionRestart FlowAction = 3
 )
+
+// String returns the value as a word, or as a number if it is of a newer release.
+func (v FlowAction) String() string {
+	return word(v, map[FlowAction]string{0: "unspecified", 1: "cancel", 2: "retry", 3: "restart"})
+}
+
+// LogValue gives a log in JSON the word too.
+func (v FlowAction) LogValue() slog.Value {
+	return slog.StringValue(v.String())
+}
 
 // The response of ChangeFlow. Add up the counts of all calls.
 type ChangeFlowResponse struct {
@@ -1481,6 +1512,16 @@ const (
 	CauseCancelled Cause = 3
 )
 
+// String returns the value as a word, or as a number if it is of a newer release.
+func (v Cause) String() string {
+	return word(v, map[Cause]string{0: "unspecified", 1: "failed", 2: "expired", 3: "cancelled"})
+}
+
+// LogValue gives a log in JSON the word too.
+func (v Cause) LogValue() slog.Value {
+	return slog.StringValue(v.String())
+}
+
 // The answer of FindItems. A search ends after about half a second, so a page can be short or empty though more follow.
 type FindItemsResponse struct {
 	// The items by id; none with ids_only.
@@ -1536,6 +1577,16 @@ const (
 	// Items are removed.
 	ActionRemove Action = 4
 )
+
+// String returns the value as a word, or as a number if it is of a newer release.
+func (v Action) String() string {
+	return word(v, map[Action]string{0: "unspecified", 1: "retry", 2: "retry_now", 3: "cancel", 4: "remove"})
+}
+
+// LogValue gives a log in JSON the word too.
+func (v Action) LogValue() slog.Value {
+	return slog.StringValue(v.String())
+}
 
 // The answer of ChangeItems.
 type ChangeItemsResponse struct {

@@ -35,7 +35,8 @@ def package(calls: list[Any], commented: bytes) -> str:
         for root in (call.input_type, call.output_type)
         for message in filter(None, (root, *(api.inner(path[-1]) for path in api.paths(root))))
     }
-    parts = ['package api\n\nimport (\n\t"context"\n\t"time"\n)\n', *(_method(call, notes) for call in calls)]
+    parts = ['package api\n\nimport (\n\t"context"\n\t"log/slog"\n\t"time"\n)\n']
+    parts += [_method(call, notes) for call in calls]
     for message in messages.values():
         parts += [_struct(message, notes), *(_enum(enum, notes) for enum in message.enum_types)]
     return "// Code generated from proto/ by clients/python/tools/generate.py. DO NOT EDIT.\n\n" + "\n".join(parts)
@@ -100,7 +101,15 @@ def _enum(enum: Any, notes: dict[str, str]) -> str:
         + f"\t{prefix}{_name(value.name.lower())} {prefix}{enum.name} = {value.number}\n"
         for value in enum.values
     )
-    return f"{_note(notes[enum.full_name])}type {prefix}{enum.name} int32\n\nconst (\n{values})\n"
+    kind = prefix + enum.name
+    words = ", ".join(f'{value.number}: "{value.name.split("_", 1)[1].lower()}"' for value in enum.values)
+    return (
+        f"{_note(notes[enum.full_name])}type {kind} int32\n\nconst (\n{values})\n\n"
+        "// String returns the value as a word, or as a number if it is of a newer release.\n"
+        f"func (v {kind}) String() string {{\n\treturn word(v, map[{kind}]string{{{words}}})\n}}\n\n"
+        "// LogValue gives a log in JSON the word too.\n"
+        f"func (v {kind}) LogValue() slog.Value {{\n\treturn slog.StringValue(v.String())\n}}\n"
+    )
 
 
 def _type(field: Any) -> str:
