@@ -59,7 +59,8 @@ var unknownTask = handler{run: func(_ context.Context, job *Job) (any, error) {
 
 // start takes a slot, runs the job, and reports how it ended.
 func (w *Worker) start(ctx context.Context, job *Job) {
-	w.update(func() { w.running++; w.held++; w.lastStart = time.Now() })
+	job.flow.since = time.Now()
+	w.update(func() { w.running++; w.held++ })
 	go func() {
 		defer w.update(func() { w.held--; w.settled++ })
 		defer w.keeper.drop(job)
@@ -70,7 +71,7 @@ func (w *Worker) start(ctx context.Context, job *Job) {
 	}()
 }
 
-// supervise waits for the function, but not for ever once its context has ended. A function that goes on keeps its slot.
+// supervise waits for the function, but not for ever once its context has ended.
 func (j *Job) supervise(ctx context.Context) (err error) {
 	w := j.worker
 	if limit := cmp.Or(j.handler.timeLimit, w.config.TimeLimit); limit > 0 {
@@ -84,11 +85,14 @@ func (j *Job) supervise(ctx context.Context) (err error) {
 		defer func() {
 			// The slot is free before the report is confirmed, so the next jobs do not wait for that.
 			w.update(func() {
-				w.running--
+				if hung := slices.Index(w.hung, j); hung >= 0 {
+					w.hung = slices.Delete(w.hung, hung, hung+1)
+				} else {
+					w.running--
+				}
 				w.pace(j, err)
 				j.hasReturned = true
 				delete(w.retries, j)
-				w.hung = slices.DeleteFunc(w.hung, func(other *Job) bool { return other == j })
 			})
 			ended <- err
 		}()

@@ -1,7 +1,6 @@
 package ftqueue
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -54,7 +53,7 @@ func (w *Worker) answerProbe(response http.ResponseWriter, request *http.Request
 	var problem string
 	switch request.URL.Path {
 	case "/livez":
-		problem = w.whyNotLive()
+		// A worker that cannot work ends by itself. A restart before that would stop its healthy jobs.
 	case "/readyz":
 		problem = w.whyNotReady()
 	default:
@@ -68,15 +67,6 @@ func (w *Worker) answerProbe(response http.ResponseWriter, request *http.Request
 	_, _ = fmt.Fprintln(response, "ok")
 }
 
-func (w *Worker) whyNotLive() string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.isStuck() {
-		return "all its jobs hang, and cannot be stopped"
-	}
-	return ""
-}
-
 func (w *Worker) whyNotReady() string {
 	switch {
 	case w.accepting.Err() != nil:
@@ -85,10 +75,10 @@ func (w *Worker) whyNotReady() string {
 		return "no replica answers"
 	case !w.hasStarted.Load():
 		return "it is starting"
-	case w.isCrowded():
-		return cmp.Or(w.whyNotLive(), "jobs hang, and no slot is free")
+	case w.whyStuck() != nil:
+		return "too many jobs hang: it ends once its running jobs are done"
 	}
-	return w.whyNotLive()
+	return ""
 }
 
 // heard notes for the probe how the worker's latest call has ended.

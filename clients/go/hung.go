@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 )
 
-// ErrStuck ends a worker whose slots are all taken by functions that ignore their contexts.
-// Only the end of the process stops them, so let it exit.
-var ErrStuck = errors.New("ftqueue: all slots are taken by functions that ignore their contexts")
+// ErrStuck ends a worker in which as many functions ignore their contexts as it has slots. Its other jobs finish first.
+// Only the end of the process stops those functions, so let it exit.
+var ErrStuck = errors.New("ftqueue: too many functions ignore their contexts")
 
 // In a job's last error, this tells the next worker that it has hung.
 const stillRuns = "ignores its context, and still runs"
@@ -21,14 +20,7 @@ var errHung = errors.New("its function " + stillRuns)
 // isStuck needs the mutex.
 func (w *Worker) isStuck() bool { return len(w.hung) >= w.config.Concurrency }
 
-// isCrowded is true if functions hang, and no slot has become free for a while. In a worker that is only busy, one does.
-func (w *Worker) isCrowded() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return len(w.hung) > 0 && w.running >= w.config.Concurrency && time.Since(w.lastStart) > grace
-}
-
-// whyStuck returns nil while the worker has a slot that can work.
+// whyStuck returns nil while the worker can take jobs.
 func (w *Worker) whyStuck() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -43,11 +35,30 @@ func (w *Worker) whyStuck() error {
 	return fmt.Errorf("%w, in the tasks %q", ErrStuck, slices.Compact(tasks))
 }
 
-// abandon returns the error of an attempt whose function goes on. That function keeps its slot.
+// awaitUnstuck takes no jobs while too many functions hang. It returns an error if they outlast all other functions.
+// This is no shutdown yet: its timeout would stop healthy jobs, and the hung functions can still return.
+func (w *Worker) awaitUnstuck() error {
+	err := w.whyStuck()
+	if err == nil {
+		return nil
+	}
+	w.config.Logger.Error("the worker takes no more jobs, and ends once its running jobs are done", "error", err)
+	w.await(w.accepting, forever, func() bool { return w.running == 0 || !w.isStuck() })
+	if w.accepting.Err() != nil {
+		return nil
+	}
+	if err = w.whyStuck(); err == nil {
+		w.config.Logger.Info("a function that hung has returned, so the worker takes jobs again")
+	}
+	return err
+}
+
+// abandon returns the error of an attempt whose function goes on, and frees its slot.
 func (j *Job) abandon() error {
 	w := j.worker
 	w.update(func() {
 		if delete(w.retries, j); !j.hasReturned {
+			w.running--
 			w.hung = append(w.hung, j)
 		}
 	})
@@ -61,7 +72,9 @@ func (j *Job) abandon() error {
 // obstacle returns why the job's function must not begin.
 func (j *Job) obstacle() error {
 	if j.handler.isSpent(j.Attempts) {
-		return Reject(errors.New(cmp.Or(j.LastError, "no attempt is left")))
+		// The cluster counts the delivery of each job that a worker rejects, so the error must explain that number.
+		last := cmp.Or(j.LastError, "no attempt is left")
+		return Reject(fmt.Errorf("%s; attempt %d did not begin, because the task allows only %d", last, j.Attempts, j.handler.maxAttempts))
 	}
 	hangs, isAdmitted := j.admit()
 	if isAdmitted {
@@ -88,7 +101,7 @@ func (j *Job) admit() (hangs int, isAdmitted bool) {
 	if hangs == 0 {
 		return 0, true
 	}
-	// A retry can succeed, but is likely to hang too. So it must leave half of the slots to other jobs.
+	// A retry can succeed, but is likely to hang too. One job's retries must not end the worker.
 	if len(w.hung)+len(w.retries) >= (w.config.Concurrency+1)/2 {
 		return hangs, false
 	}

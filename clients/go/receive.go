@@ -28,7 +28,7 @@ const (
 func (w *Worker) receiveAll(queues []string, untilEmpty bool) error {
 	for hadSuspect := false; ; {
 		w.await(w.accepting, forever, func() bool { return w.free() > 0 || w.isStuck() })
-		if err := w.whyStuck(); err != nil && w.accepting.Err() == nil {
+		if err := w.awaitUnstuck(); err != nil {
 			w.config.Logger.Error("the worker ends", "error", err)
 			return err
 		}
@@ -142,7 +142,7 @@ func (w *Worker) passOnFragile(items []api.Item) []api.Item {
 func (w *Worker) take(items []api.Item, untilEmpty bool) bool {
 	suspect := slices.IndexFunc(items, func(item api.Item) bool { return item.Suspect && !w.handlerOf(&item).isSpent(item.Attempts) })
 	switch {
-	case w.accepting.Err() != nil:
+	case w.accepting.Err() != nil || w.whyStuck() != nil:
 		w.giveBack(nil, items...)
 	case suspect >= 0:
 		w.runAlone(items[suspect], slices.Concat(items[:suspect], items[suspect+1:]), untilEmpty)
@@ -161,7 +161,7 @@ func (w *Worker) runAlone(suspect api.Item, others []api.Item, untilEmpty bool) 
 	job.log(slog.LevelWarn, "it may end its worker, so it runs alone")
 	w.giveBack(nil, others...)
 	w.await(w.accepting, clearing, func() bool { return w.held == 0 })
-	if w.accepting.Err() != nil || ctx.Err() != nil {
+	if w.accepting.Err() != nil || ctx.Err() != nil || w.whyStuck() != nil {
 		w.keeper.drop(job)
 		w.giveBack(nil, suspect)
 		return

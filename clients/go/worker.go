@@ -19,7 +19,7 @@ import (
 
 // WorkerConfig has the settings of a [Worker].
 type WorkerConfig struct {
-	// Concurrency is how many functions run at once. Default: 8.
+	// Concurrency is how many jobs run at once. Functions that hang do not count: see [ErrStuck]. Default: 8.
 	Concurrency int
 	// Queues are the only ones that it serves, earlier ones first. Default: those of its tasks, in turns.
 	Queues []string
@@ -65,16 +65,14 @@ type Worker struct {
 
 	mu      sync.Mutex
 	changed chan struct{}
-	// How many functions run, how many jobs are not reported yet, and how many have been.
+	// How many slots are taken, how many jobs are not reported yet, and how many have been.
 	running, held, settled int
-	// The attempts that are over, but whose functions still run.
+	// The attempts that are over, but whose functions still run. They take no slots.
 	hung []*Job
 	// The running attempts of the jobs in hung.
 	retries map[*Job]bool
 	// The latest suspect that has begun.
 	suspect *Job
-	// When the latest job took its slot.
-	lastStart time.Time
 	// By queue, how many held jobs wait for space for their follow-ups.
 	blocked map[string]int
 	// The different jobs that have failed in a row, and until when the worker pauses for that.
@@ -82,6 +80,7 @@ type Worker struct {
 	rest    time.Time
 	// When the last job that this worker could not run comes back.
 	lastReturn time.Time
+	turns      turns
 }
 
 // NewWorker returns a worker without tasks.

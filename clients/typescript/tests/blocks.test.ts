@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
@@ -14,7 +14,7 @@ process.setMaxListeners(0);
 const cluster = await startCluster(1);
 
 /** Sends one job of each task, in order, and writes a worker for them. */
-async function prepare(handlers: Record<string, string>, options: object) {
+async function prepare(handlers: Record<string, string>, options: object, afterwards = "") {
   const { app, queue } = newApp(cluster.options);
   for (const name of Object.keys(handlers)) await app.task(name).send({});
   const cwd = scratch();
@@ -33,14 +33,19 @@ async function prepare(handlers: Record<string, string>, options: object) {
       if (waiting.push(run) === 1) run();
     });
     ${Object.entries(handlers).map(([name, rest]) => `app.task("${name}", ${rest})`)};
-    await app.run(${JSON.stringify(options)});`;
+    await app.run(${JSON.stringify(options)});
+    ${afterwards}`;
   writeFileSync(join(cwd, "worker.mjs"), program);
   const jobs = async () => {
     const { items } = await app.client.call("ListItems", { queue });
     return Object.fromEntries(items.map((it) => [it.headers.task, `${it.state.replace("STATE_", "")} ${it.attempts}`]));
   };
+  const suspects = async () => {
+    const { items } = await app.client.call("ListItems", { queue });
+    return items.filter((it) => it.lastError.endsWith("it runs alone next time")).map((it) => it.headers.task);
+  };
   const start = () => owned(spawn(process.execPath, ["worker.mjs"], { cwd, stdio: "ignore" }));
-  return { app, cwd, jobs, start, run: () => once(start(), "exit") };
+  return { app, cwd, jobs, suspects, start, run: () => once(start(), "exit") };
 }
 
 describe("a worker", { concurrency: true }, () => {
@@ -127,20 +132,67 @@ describe("a worker", { concurrency: true }, () => {
     assert.deepEqual(await jobs(), { runs: "READY 0", single: "DEAD 1", culprit: "READY 0", waits: "READY 0" });
   });
 
-  for (const [what, culprit, exit] of [
-    ["an endless chain of promises", "async () => { await sleep(1); for (;;) await block(5); }", [1, null]],
-    ["a native call", "async () => { await sleep(1); execSync('while kill -0 $PPID; do sleep 1; done'); }", [null, "SIGKILL"]],
-    ["a callback", "() => new Promise(() => setTimeout(block, 50))", [1, null]],
-    ["a limiter that it shares", "() => limit(block)", [1, null]],
+  // The healthy job is older. So it runs before the culprit only if it is a suspect itself.
+  const waits = { healthy: "READY 0" };
+  for (const [what, culprit, exit, left] of [
+    ["an endless chain of promises", "async () => { await sleep(1); for (;;) await block(5); }", [1, null], waits],
+    [
+      "a native call",
+      "async () => { await sleep(1); execSync('while kill -0 $PPID; do sleep 1; done'); }",
+      [null, "SIGKILL"],
+      waits,
+    ],
+    ["a callback", "() => new Promise(() => setTimeout(block, 50))", [1, null], {}],
+    ["a limiter that it shares", "() => limit(block)", [1, null], {}],
   ] as const) {
     test(`finds the job that blocks in ${what}`, async () => {
       const { jobs, run } = await prepare({ healthy: "() => limit(() => sleep(2000))", culprit }, { maxBlock: "2s" });
       assert.deepEqual(await run(), exit);
       assert.deepEqual(await jobs(), { healthy: "READY 0", culprit: "READY 0" });
       assert.deepEqual(await run(), exit);
-      assert.deepEqual(await jobs(), { culprit: "DEAD 1" });
+      assert.deepEqual(await jobs(), { ...left, culprit: "DEAD 1" });
     });
   }
+
+  test("makes a suspect only of the job whose code has blocked", async () => {
+    const { jobs, suspects, run } = await prepare({ healthy: "hold", culprit: "() => block(), { timeLimit: 100 }" }, {});
+    assert.deepEqual(await run(), [1, null]);
+    assert.deepEqual(await suspects(), ["culprit"]);
+    assert.deepEqual(await run(), [1, null]);
+    assert.deepEqual(await jobs(), { healthy: "READY 0", culprit: "DEAD 1" });
+  });
+
+  test("does not blame a healthy job for the block of a function whose attempt is over", async () => {
+    const late = "async () => { await sleep(8000); block(); }, { timeLimit: 100, maxAttempts: 1 }";
+    const { jobs, suspects, run } = await prepare({ healthy: "hold, { timeLimit: '15s' }", late }, {});
+    assert.deepEqual(await run(), [1, null]);
+    assert.deepEqual(await jobs(), { healthy: "READY 0", late: "DEAD 1" });
+    assert.deepEqual(await suspects(), []);
+  });
+
+  for (const [times, healthy] of [
+    ["", /^READY 0$/],
+    [" (4 times in a row)", /^(READY|DELAYED) 1$/],
+  ] as const) {
+    test(`spares a long suspect's attempt at another job's block, unless that keeps happening${times}`, async () => {
+      const { app, jobs, suspects, run } = await prepare({ healthy: "hold", culprit: "() => block()" }, { maxBlock: "2s" });
+      const { items } = await app.client.call("Receive", { queues: [app.task("any").queue], maxItems: 1 });
+      const error = `stopped, because the event loop was blocked${times}: it runs alone next time`;
+      await app.client.call("Release", { leases: items.map(({ lease }) => lease), untried: true, error });
+      assert.deepEqual(await run(), [1, null]);
+      assert.match((await jobs()).healthy ?? "", healthy);
+      assert.deepEqual(await suspects(), ["healthy", "culprit"]);
+    });
+  }
+
+  test("finds a job whose code passes for another's, without running it beside that suspect", async () => {
+    const handlers = { healthy: "() => limit(() => sleep(existsSync('long') ? 33000 : 2000))", culprit: "() => limit(block)" };
+    const { cwd, jobs, run } = await prepare(handlers, { maxBlock: "2s" });
+    assert.deepEqual(await run(), [1, null]);
+    writeFileSync(join(cwd, "long"), "");
+    assert.deepEqual(await run(), [1, null]);
+    assert.deepEqual(await jobs(), { culprit: "DEAD 1" });
+  });
 
   test("ends only one worker for a job that blocks with no other beside it", async () => {
     const { jobs, run } = await prepare({ culprit: "() => block()" }, { maxBlock: "1s" });
@@ -186,7 +238,7 @@ describe("a worker", { concurrency: true }, () => {
   });
 
   test("finds a suspect that blocks although it could not run alone", async () => {
-    const { app, jobs, run } = await prepare({ long: "hold", culprit: "() => block()" }, { maxBlock: "2s" });
+    const { app, jobs, suspects, run } = await prepare({ long: "hold", culprit: "() => block()" }, { maxBlock: "2s" });
     const { queue } = app.task("any");
     const { items } = await app.client.call("Receive", { queues: [queue], maxItems: 2, leaseDuration: "1h" });
     const [long, culprit] = items.map(({ lease }) => [lease]);
@@ -197,6 +249,7 @@ describe("a worker", { concurrency: true }, () => {
     await app.client.call("Release", { leases: culprit, untried: true, error });
     assert.deepEqual(await exit, [1, null]);
     assert.deepEqual(await jobs(), { long: "READY 0", culprit: "DEAD 1" });
+    assert.deepEqual(await suspects(), []);
   });
 
   test("keeps its shutdown timeout although a job begins to block", async () => {
@@ -204,6 +257,21 @@ describe("a worker", { concurrency: true }, () => {
     const { jobs, run } = await prepare({ late }, { shutdownTimeout: "1s" });
     assert.deepEqual(await run(), [1, null]);
     assert.deepEqual(await jobs(), { late: "READY 0" });
+  });
+
+  test("exits after a signal although a job has left a subprocess, but only after the program's own cleanup", async () => {
+    const helper = `trap "echo ended >> notes" TERM; while [ -e worker.mjs ]; do sleep 0.1; done`;
+    const job = `() => {
+      appendFileSync("pid", String(spawn("sh", ["-c", '${helper}']).pid));
+      process.kill(process.pid);
+    }`;
+    const { cwd, start } = await prepare({ job }, {}, "await sleep(7000); appendFileSync('notes', 'cleaned\\n');");
+    const worker = start();
+    await until("it exits", () => worker.exitCode !== null);
+    assert.equal(worker.exitCode, 0);
+    assert.equal(readFileSync(join(cwd, "notes"), "utf8"), "cleaned\nended\n");
+    const stat = `/proc/${readFileSync(join(cwd, "pid"), "utf8")}/stat`;
+    await until("the subprocess is killed", () => !existsSync(stat) || readFileSync(stat, "utf8").includes(") Z "));
   });
 
   test("finishes its job at one Ctrl-C under npm start", async () => {

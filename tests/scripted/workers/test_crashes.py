@@ -107,7 +107,8 @@ def test_the_single_attempt_of_a_task_is_not_repeated_after_a_kill(bench):
     bench.worker.wait()
     bench.open()
     bench.start(max_attempts=1)
-    assert [(job.id, "lease ended" in job.last_error) for job in bench.until_settled()] == [(id, True)]
+    error = "lease ended; attempt 2 did not begin, because the task allows only 1"
+    assert [(job.id, error in job.last_error) for job in bench.until_settled()] == [(id, True)]
     assert bench.begun() == [id]
     bench.client.retry_items(QUEUE)
     bench.until("it has run at the operator's wish", bench.done)

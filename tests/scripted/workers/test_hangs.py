@@ -1,5 +1,7 @@
 """Jobs that the workers of Go and TypeScript cannot stop."""
 
+import re
+
 import pytest
 from bench import PATIENCE, QUEUE, only
 
@@ -43,22 +45,51 @@ def test_the_retry_of_a_job_that_hangs_begins_in_a_worker_that_is_only_busy(benc
 
 
 @only("go", "typescript")
-def test_jobs_that_hang_keep_slots_from_their_retries_and_fail_readiness_once_none_is_free(bench):
+def test_jobs_that_hang_leave_all_slots_to_other_jobs_and_none_to_their_retries(bench):
     bench.set(max_attempts=2, max_retry_delay=1)
-    deaf = bench.send("deaf", 4)
-    bench.send("patient")
+    deaf = bench.send("deaf", 7)
+    long = bench.send("patient")
     bench.start(time_limit=1, health="127.0.0.1:0")
-    bench.until("their retries are put off", lambda: sum("not begun" in job.last_error for job in bench.jobs()) == 4)
+    bench.until("their retries are put off", lambda: sum("not begun" in job.last_error for job in bench.jobs()) == 7)
+    long += bench.send("patient", 7)
+    bench.until("eight healthy jobs run", lambda: set(long) <= set(bench.begun()))
     assert not bench.jobs("dead")
-    assert sorted(id for id in bench.begun() if id in deaf) == deaf
-    [healthy] = bench.send("sleep")
-    bench.until("another job is done", lambda: healthy in bench.done())
-    assert bench.probe("/readyz")[0] == 200
-    last = bench.send("patient", 3)
-    bench.until("it is not ready", lambda: bench.probe("/readyz") == (503, "jobs hang, and no slot is free\n"))
+    assert sorted(bench.begun()) == deaf + long
+    assert bench.probe("/readyz")[0] == bench.probe("/livez")[0] == 200
+
+
+def get_stuck(bench):
+    """As many jobs hang as the worker has slots. Gives the healthy job that runs beside them, and one that waits."""
+    bench.set(max_attempts=1)
+    [long] = bench.send("patient")
+    bench.send("deaf", 2)
+    bench.start(concurrency=2, time_limit=1, shutdown_timeout=1, health="127.0.0.1:0")
+    bench.until("it says why", lambda: re.search("takes no more jobs.*in the tasks.*deaf", bench.log()))
+    problem = (503, "too many jobs hang: it ends once its running jobs are done\n")
+    bench.until("it is not ready", lambda: bench.probe("/readyz") == problem)
+    [waiting] = bench.send("sleep")
+    ticks = bench.notes("tick").count(("tick", long, 1))
+    bench.until("the shutdown timeout is over", lambda: bench.notes("tick").count(("tick", long, 1)) > ticks + 30)
     assert bench.probe("/livez")[0] == 200
-    bench.client.change_items(QUEUE, "cancel", last[:1])
-    bench.until("it is ready again", lambda: bench.probe("/readyz")[0] == 200)
+    assert waiting not in bench.begun()
+    return long, waiting
+
+
+@only("go", "typescript")
+def test_a_worker_in_which_too_many_jobs_hang_says_why_and_ends_after_its_healthy_job(bench):
+    long, waiting = get_stuck(bench)
+    (bench.folder / f"open-{long}").touch()
+    assert bench.worker.wait(PATIENCE) == 1
+    assert bench.notes("end") == [("end", long, 1)]
+    assert [(job.id, job.attempts) for job in bench.jobs() if job.state != "dead"] == [(waiting, 0)]
+
+
+@only("go", "typescript")
+def test_a_worker_in_which_too_many_jobs_hang_goes_on_if_one_ends(bench):
+    _, waiting = get_stuck(bench)
+    (bench.folder / f"open-{bench.jobs('dead')[0].id}").touch()
+    bench.until("the next job is done", lambda: waiting in bench.done())
+    assert bench.probe("/readyz")[0] == 200
 
 
 @only("go", "typescript")

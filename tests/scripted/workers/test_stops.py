@@ -1,8 +1,10 @@
 """Jobs that the worker stops."""
 
 import signal
+import time
 from itertools import groupby
 
+import pytest
 from bench import PATIENCE, QUEUE, only
 
 
@@ -29,6 +31,28 @@ def test_a_forced_stop_costs_no_attempt(bench):
     bench.until("all run", lambda: len(bench.begun()) == 3)
     bench.force_stop()
     assert [(job.state, job.attempts, "stopped" in job.last_error) for job in bench.jobs()] == [("ready", 0, True)] * 3
+
+
+def exit_code_after_two_signals(bench, task):
+    """`force_stop` can send more, and one that comes after the worker's end kills the process."""
+    bench.send(task)
+    bench.start()
+    bench.until("it runs", bench.begun)
+    bench.worker.terminate()
+    bench.until("it has the first signal", lambda: bench.sample.stopping in bench.log())
+    # Signals within 1 s count as one.
+    time.sleep(2)
+    bench.worker.terminate()
+    return bench.worker.wait(PATIENCE)
+
+
+def test_a_forced_stop_exits_with_0(bench):
+    assert exit_code_after_two_signals(bench, "hold") == 0
+
+
+@pytest.mark.parametrize(("bench", "code"), [("go", 0), ("typescript", 1)], indirect=["bench"])
+def test_a_forced_stop_beside_a_job_that_hangs_keeps_its_released_exit_code(bench, code):
+    assert exit_code_after_two_signals(bench, "deaf") == code
 
 
 def test_a_forced_stop_does_not_repeat_a_single_attempt(bench):

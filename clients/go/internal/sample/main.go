@@ -80,7 +80,7 @@ func plain(name string, function func(context.Context, *ftqueue.Job, time.Durati
 }
 
 func hold(ctx context.Context, job *ftqueue.Job, _ time.Duration) (err error) {
-	for err == nil && !isOpen() {
+	for err == nil && !isOpen() && !exists(fmt.Sprint("open-", job.ID)) {
 		note("tick", job)
 		err = sleep(ctx, 100*time.Millisecond)
 	}
@@ -102,8 +102,10 @@ func note(what string, job *ftqueue.Job) {
 	must(errors.Join(err, notes.Close()))
 }
 
-func isOpen() bool {
-	_, err := os.Stat("open")
+func isOpen() bool { return exists("open") }
+
+func exists(name string) bool {
+	_, err := os.Stat(name)
 	return err == nil
 }
 

@@ -2,18 +2,16 @@ import { Worker as Thread } from "node:worker_threads";
 import { CallError } from "../client/errors.js";
 import type { Settings } from "../client/settings.js";
 import type { ReceiveRequest, ReceiveResponse } from "../generated/api.js";
-import { abortTime, claim, followPromises, LIMIT, type Mark, now, runAs, STATE } from "./marks.js";
+import { abortTime, claim, followPromises, GONE, HUNG, LIMIT, type Mark, now, runAs, STATE } from "./marks.js";
 import { THREAD_CODE } from "./thread-code.js";
 import { inspector, type Watch } from "./watchdog.js";
 
-/** What the probe and the watchdog know of the worker. The numbers are times by `now`. */
+/** What the probe and the watchdog know of the worker. `stopAt` is a time by `now`. */
 export type Condition = {
   isStopping?: boolean;
   isStuck?: boolean;
   /** The calls before its first Receive get no response. The thread does not see those. */
   cannotBegin?: boolean;
-  /** From when it has been without a free slot for too long, while jobs hang. */
-  crowdedAt?: number;
   stopAt?: number;
 };
 export type Order = { watch?: Watch; health?: string; condition?: Condition; receive?: ReceiveRequest; drop?: bigint[] };
@@ -113,8 +111,17 @@ export class Keeper {
     return this.#receiving.promise;
   }
 
-  drop(lease: bigint): void {
+  /** `hung` ends with a function that goes on. The watchdog knows it until then. */
+  drop(lease: bigint, hung?: Promise<void>): void {
+    const mark = this.#marks.get(lease);
     this.#marks.delete(lease);
+    if (mark && hung) {
+      mark[STATE] = HUNG;
+      void hung.then(() => {
+        mark[STATE] = GONE;
+        this.drop(lease);
+      });
+    }
     if (this.#dropped.push(lease) === 1) setTimeout(() => this.#dropped.length && this.#order({}), 50).unref();
   }
 

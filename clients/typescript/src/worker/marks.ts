@@ -1,7 +1,6 @@
 // What the watchdog must know of each job while the event loop is blocked. No message can tell it then, so this is shared memory.
 
 import { promiseHooks } from "node:v8";
-import type { Item } from "../generated/api.js";
 
 /** One delivery's cells. */
 export type Mark = Float64Array;
@@ -15,19 +14,14 @@ const CELLS = 6;
 /** How long a job can block the event loop beyond its time limit. */
 export const PATIENCE = 10_000;
 
-/** The values of `STATE`. A job that is `ONCE` runs, and must not begin again. One that is `DONE` lacks only a plain ack. */
-export const [WAITING, RUNNING, ONCE, DONE] = [0, 1, 2, 3];
+/**
+ * The values of `STATE`. A job that is `ONCE` runs, and must not begin again. One that is `DONE` lacks only a plain ack.
+ * One that is `HUNG` has no lease any more, but its function goes on. After that it is `GONE`.
+ */
+export const [WAITING, RUNNING, ONCE, DONE, HUNG, GONE] = [0, 1, 2, 3, 4, 5];
 
 /** How both threads give back a delivery that never began. */
 export const NOT_BEGUN = { untried: true, notBegun: true };
-
-/** The last error of each job that ran when a block ended its worker. */
-export const BLOCKED = "stopped, because the event loop was blocked: it runs alone next time";
-
-/** Whether the job may end its worker, by a crash or a block. */
-export function isSuspect({ suspect, lastError }: Item): boolean {
-  return suspect || lastError === BLOCKED;
-}
 
 export function newMarks(count: number): Mark[] {
   if (!count) return [];

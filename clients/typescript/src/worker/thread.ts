@@ -37,15 +37,11 @@ async function heard<T>(call: Promise<T>): Promise<T> {
   }
 }
 
-function whyNotLive(): string {
-  return condition.isStuck ? "all its jobs hang, and cannot be stopped" : watchdog.whyNotLive;
-}
-
 function whyNotReady(): string {
   if (condition.isStopping) return "it is stopping";
   if (isCutOff || condition.cannotBegin) return "no replica answers";
   if (!hasStarted) return "it is starting";
-  return whyNotLive() || (now() > (condition.crowdedAt ?? Infinity) ? "jobs hang, and no slot is free" : "");
+  return watchdog.whyNotLive || (condition.isStuck ? "too many jobs hang: it ends once its running jobs are done" : "");
 }
 
 function report(message: Report): void {
@@ -108,11 +104,11 @@ function watchSignals(shutdownTimeout: number): void {
 
 async function keepWatching(watch: Watch): Promise<void> {
   if (watch.shutdownTimeout !== undefined) watchSignals(watch.shutdownTimeout);
-  const { why, culprit } = await watchdog.watch(watch);
+  const finding = await watchdog.watch(watch);
   // Otherwise a Receive would get the released jobs again, and cost them an attempt.
   isEnding = true;
   await within(LAST_RECEIVE, receiving);
-  await watchdog.end(why, culprit);
+  await watchdog.end(finding);
 }
 
 async function keepChecking(): Promise<void> {
@@ -137,7 +133,7 @@ parentPort?.on("message", (order: Order) => {
     serveHealth(
       order.health,
       new Map([
-        ["/livez", whyNotLive],
+        ["/livez", () => watchdog.whyNotLive],
         ["/readyz", whyNotReady],
       ]),
     ).then(

@@ -5,15 +5,15 @@ import type { Client } from "../client/client.js";
 import type { Item, ReleaseRequest } from "../generated/api.js";
 import { chunks, MAX_JOBS } from "../tasks/items.js";
 import { sleep, within } from "../time.js";
+import { blocksOf, interrupted, isSuspect } from "./blame.js";
 import {
   ACTIVE,
-  BLOCKED,
   claim,
   DONE,
   DOUBT,
   deadline,
   HELD_UP,
-  isSuspect,
+  HUNG,
   type Mark,
   NOT_BEGUN,
   newMarks,
@@ -46,7 +46,20 @@ interface Watched {
   lease: bigint;
   title: string;
   isSuspect: boolean;
+  /** How many blocks in a row have ended its earlier workers. */
+  blocks: number;
   mark: Mark;
+}
+
+/** Why the process has to end. */
+interface Finding {
+  why: string;
+  /** The job whose code ran, if any did. */
+  likely?: Watched;
+  /** The job to which a second sign points too. */
+  guilty?: Watched;
+  /** Then no job has broken a limit. */
+  isShutdown?: boolean;
 }
 
 export class Watchdog {
@@ -69,17 +82,18 @@ export class Watchdog {
     for (const [n, item] of items.entries()) {
       const { lease, topic, headers, id, queue, attempts } = item;
       const title = `task ${topic ? `for ${topic}` : (headers.task ?? "(none)")}: item ${id} of ${queue}, attempt ${attempts}`;
-      this.#jobs.set(lease, { lease, title, isSuspect: isSuspect(item), mark: marks[n] as Mark });
+      this.#jobs.set(lease, { lease, title, isSuspect: isSuspect(item), blocks: blocksOf(item), mark: marks[n] as Mark });
     }
     return marks;
   }
 
+  /** A function that hangs can still block, and no other job must be blamed for that. It is dropped again at its end. */
   drop(lease: bigint): void {
-    this.#jobs.delete(lease);
+    if (this.#jobs.get(lease)?.mark[STATE] !== HUNG) this.#jobs.delete(lease);
   }
 
-  /** Returns once the process has to end, with the job that is to blame, if that is known. */
-  async watch({ pulse, maxBlock, isDebugged }: Watch): Promise<{ why: string; culprit?: Watched }> {
+  /** Returns once the process has to end. */
+  async watch({ pulse, maxBlock, isDebugged }: Watch): Promise<Finding> {
     for (let last = pulse[0]; ; await sleep(TICK)) {
       if (last !== pulse[0]) {
         [last, this.#blocked, this.#samples] = [pulse[0], 0, []];
@@ -87,10 +101,10 @@ export class Watchdog {
       }
       this.#blocked += TICK;
       const running = this.#withState(RUNNING, ONCE);
-      const active = running.find(({ mark }) => mark[ACTIVE]);
-      for (const { mark } of running.length > 1 ? running : []) {
+      const active = this.#withState(RUNNING, ONCE, HUNG).find(({ mark }) => mark[ACTIVE]);
+      for (const { mark } of running) {
         const cell = active && mark !== active.mark ? HELD_UP : DOUBT;
-        mark[cell] = (mark[cell] as number) + TICK;
+        if (cell === HELD_UP || running.length > 1) mark[cell] = (mark[cell] as number) + TICK;
       }
       // Only a guess: one job can call the code of another, as in a limiter that they share.
       const likely = this.#sample(active);
@@ -106,36 +120,39 @@ export class Watchdog {
       }
       if (isDebugged) continue;
 
-      if (this.#blocked >= NOT_LIVE && now() > this.stopAt + NOT_LIVE) return { why: "during a forced stop" };
+      if (this.#blocked >= NOT_LIVE && now() > this.stopAt + NOT_LIVE)
+        return { why: "during a forced stop", likely, guilty: guiltyOf(running, likely), isShutdown: true };
       // If no job is known to block, any can be the one.
       const limits = (likely ? [likely] : running).map(({ mark }) => deadline(mark));
       const isOverdue = (limit: number) =>
         limit < Infinity ? this.#blocked >= PATIENCE && now() > limit + PATIENCE : this.#blocked >= maxBlock;
       if (!(limits.length ? limits : [Infinity]).every(isOverdue)) continue;
       const why = limits.length && !limits.includes(Infinity) ? "beyond its time limit" : `for ${maxBlock / 1000} s (maxBlock)`;
-      // No single sign is certain: the code of other jobs, or of no job, can block too.
-      const signs = (job: Watched) => [job === likely, running.length === 1, job.isSuspect].filter(Boolean).length;
-      return { why, culprit: running.find((job) => signs(job) >= 2) };
+      return { why, likely, guilty: guiltyOf(running, likely) };
     }
   }
 
   /** Settles the jobs, and ends the process. The caller must have stopped receiving. */
-  async end(why: string, culprit?: Watched): Promise<void> {
+  async end({ why, likely, guilty, isShutdown }: Finding): Promise<void> {
+    const culprit = isShutdown ? undefined : guilty;
     // Another attempt would end another worker.
     const error = `blocked the event loop ${why}, and ended its worker`;
     if (culprit) say(`${culprit.title} failed: ${error}; no attempt follows`);
-    else say(`the event loop is blocked ${why}, so this worker ends`);
+    else say(`the event loop is blocked ${why}, probably by ${likely?.title ?? "a callback"}, so this worker ends`);
 
     const others = (state: number) => this.#withState(state).filter((job) => job !== culprit);
-    const { suspects = [], rest = [] } = Object.groupBy(others(RUNNING), (job) => (job.isSuspect ? "suspects" : "rest"));
+    const stopped = "stopped, because its worker had to end: the event loop was blocked";
+    const releaseOf = (job: Watched): ReleaseRequest => {
+      if (guilty && job !== guilty) return { error: stopped, untried: true };
+      return interrupted(job.blocks + 1, job.isSuspect || job === (likely ?? job), job === guilty && job.isSuspect);
+    };
+    const alike = Map.groupBy(others(RUNNING), (job) => JSON.stringify(releaseOf(job)));
     const calls = [
       ...this.#release(culprit ? [culprit] : [], { error, dead: true }),
       ...leasesOf(others(DONE)).map((leases) => this.client.call("Ack", { leases })),
       ...this.#release(others(WAITING), NOT_BEGUN),
-      ...this.#release(rest, { error: BLOCKED, untried: true }),
-      // Otherwise a job that is never found out would end workers for ever.
-      ...this.#release(suspects, { error: BLOCKED }),
-      ...this.#release(others(ONCE), { error: "stopped, because its worker had to end: the event loop was blocked", dead: true }),
+      ...[...alike].flatMap(([release, jobs]) => this.#release(jobs, JSON.parse(release))),
+      ...this.#release(others(ONCE), { error: stopped, dead: true }),
     ];
     await within(LAST_CALL, Promise.allSettled(calls));
     exitOnMainThread();
@@ -159,6 +176,12 @@ export class Watchdog {
     const [job, samples = []] = counts.sort(([, one], [, other]) => other.length - one.length)[0] ?? [];
     return samples.length >= this.#samples.length / 10 ? job : undefined;
   }
+}
+
+/** No single sign is certain: the code of other jobs, or of no job, can block too. */
+function guiltyOf(running: Watched[], likely?: Watched): Watched | undefined {
+  const isAlone = (job: Watched) => running.length === 1 && job === (likely ?? job);
+  return running.find((job) => [job === likely, isAlone(job), job.isSuspect].filter(Boolean).length >= 2);
 }
 
 function leasesOf(jobs: Watched[]): bigint[][] {

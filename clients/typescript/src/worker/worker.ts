@@ -12,8 +12,10 @@ import type { Registry } from "../tasks/registry.js";
 import type { AnyTask } from "../tasks/task.js";
 import { after, type Duration, millis, onAbort, sleep, within } from "../time.js";
 import { Attempt, GRACE, Stop } from "./attempt.js";
+import { blocksOf, isSuspect } from "./blame.js";
 import { Keeper } from "./keeper.js";
-import { DONE, isSuspect, NOT_BEGUN, now, ONCE, RUNNING } from "./marks.js";
+import { Leftovers } from "./leftovers.js";
+import { DONE, NOT_BEGUN, now, ONCE, RUNNING } from "./marks.js";
 import { isFault, judge, STILL_RUNS } from "./outcome.js";
 import { Pace } from "./pace.js";
 import { Settler } from "./settler.js";
@@ -31,7 +33,7 @@ const PASS_ON = 5000;
 const DECLARE_EVERY = 30_000;
 
 export interface WorkOptions {
-  /** How many jobs run at once. Default: 8. */
+  /** How many jobs run at once. Functions that hang do not count, but this many of them end the worker. Default: 8. */
   concurrency?: number;
   /** Only these queues, and earlier ones first. Default: those of all tasks with handlers, in turns. */
   queues?: readonly string[];
@@ -85,7 +87,7 @@ export class Worker {
   readonly #keeper?: Keeper;
   /** By lease, from the delivery until the ending is stored. */
   readonly #held = new Map<bigint, Attempt>();
-  /** Functions that go on although their attempts are over. */
+  /** Functions that go on although their attempts are over. They take no slots. */
   readonly #stuck = new Set<Attempt>();
   readonly #draining = new AbortController();
   readonly #ended = new AbortController();
@@ -95,7 +97,6 @@ export class Worker {
   #receiving?: Promise<unknown>;
   #cancelDeadline?: () => void;
   #isForced = false;
-  #isCrowded = false;
   #failure?: unknown;
 
   constructor(
@@ -128,7 +129,10 @@ export class Worker {
 
   async run(): Promise<void> {
     const { signal, force } = this.options;
+    const leftovers = new Leftovers();
+    let hasSignal = false;
     const onSignal = () => {
+      hasSignal = true;
       this.app.logger.info(`waiting for ${this.#held.size} jobs; another signal stops them`);
       this.#drain();
     };
@@ -151,6 +155,9 @@ export class Worker {
     for (const forget of listeners) forget();
     this.#cancelDeadline?.();
     await this.#keeper?.close();
+    leftovers.close();
+    // The worker took the signal that would have ended the process.
+    if (hasSignal) leftovers.letProcessEnd(this.app.logger);
     if (this.#failure) throw this.#failure;
     if (this.#stuck.size) throw this.#stuckError();
   }
@@ -169,14 +176,13 @@ export class Worker {
     return this.#draining.signal.aborted;
   }
 
-  /** How many slots are free. */
-  get #spare(): number {
-    return this.#concurrency - this.#held.size - this.#stuck.size + this.#settler.acks.length;
+  get #isStuck(): boolean {
+    return this.#stuck.size >= this.#concurrency;
   }
 
-  #noteCrowding(isCrowded: boolean): void {
-    if (isCrowded !== this.#isCrowded) this.#keeper?.tell({ crowdedAt: isCrowded ? now() + GRACE : Infinity });
-    this.#isCrowded = isCrowded;
+  /** How many slots are free. */
+  get #spare(): number {
+    return this.#concurrency - this.#held.size + this.#settler.acks.length;
   }
 
   #drain(): void {
@@ -256,14 +262,13 @@ export class Worker {
     this.#keeper?.tell({ cannotBegin: false });
     // The turn lets all jobs that end together share the next Receive.
     for (let suspect: Attempt | undefined; !this.#isDraining; await nextTurn()) {
-      if (this.#stuck.size >= this.#concurrency) {
-        this.#keeper?.tell({ isStuck: true });
-        throw this.#stuckError();
+      if (this.#isStuck) {
+        await this.#awaitUnstuck();
+        continue;
       }
       // A job that waits for space lends its slot to other queues: this can be the full one's only worker.
       const stalled = new Set(Array.from(blocked, ({ item }) => item.queue));
       const spare = this.#spare;
-      this.#noteCrowding(spare <= 0 && this.#stuck.size > 0);
       const [queues, free] =
         spare > 0 ? [this.#queues, spare] : [this.#queues.filter((it) => !stalled.has(it)), spare + blocked.size];
       if (free <= 0 || !queues.length || this.#pace.rest) {
@@ -287,6 +292,24 @@ export class Worker {
         if (this.#held.size && !acks.length) await within(POLL, this.#changed.promise);
       }
     }
+  }
+
+  /**
+   * Throws if the functions that hang outlast all others. Until then this is no shutdown:
+   * its timeout would stop healthy jobs, and those functions can still end.
+   */
+  async #awaitUnstuck(): Promise<void> {
+    const { logger } = this.app;
+    logger.error(
+      oneLine(`the worker takes no more jobs, and ends once its running jobs are done: ${this.#stuckError().message}`),
+    );
+    this.#keeper?.tell({ isStuck: true });
+    // A job that waits for space gives up only at a shutdown.
+    await this.#until(() => !this.#isStuck || this.#isDraining || this.#held.size === this.#settler.blocked.size);
+    if (this.#isDraining) return;
+    if (this.#isStuck) throw this.#stuckError();
+    logger.info("a function that hung has ended, so the worker takes jobs again");
+    this.#keeper?.tell({ isStuck: false });
   }
 
   /** Returns nothing in an outage, or while the cluster has no memory for more leases. */
@@ -337,7 +360,7 @@ export class Worker {
 
   /** Returns the jobs that can run beside a suspect. Its crash must neither kill a job, nor cost one a third attempt in a row. */
   async #passOnFragile(received: Attempt[]): Promise<Attempt[]> {
-    const fragile = received.filter(({ item, isLast }) => isLast || isSuspect(item));
+    const fragile = received.filter(({ item, isLast }) => isLast || isSuspect(item) || blocksOf(item) > 0);
     await this.#giveBack(fragile, PASS_ON);
     // A backlog of such jobs must not keep the cluster busy.
     if (fragile.length && fragile.length === received.length) await this.#until(() => !this.#hasSuspect, POLL);
@@ -353,7 +376,7 @@ export class Worker {
     this.#pace.started();
     // Each job begins in a turn of its own, so that a blocking one does not use up the time limit of the next.
     await nextTurn();
-    if (this.#isDraining || attempt.stopped || this.#keeper?.claim(attempt.item.lease) === false)
+    if (this.#isDraining || this.#isStuck || attempt.stopped || this.#keeper?.claim(attempt.item.lease) === false)
       return this.#giveBack([attempt]);
     try {
       await this.#finish(attempt);
@@ -399,9 +422,13 @@ export class Worker {
 
   /** Throws why the job's function must not begin. */
   #admit(attempt: Attempt): void {
-    const { item, isSpent } = attempt;
-    if (isSpent) throw new Reject(item.lastError || "no attempt is left");
-    // A retry can succeed, but is likely to hang too. So it must leave half of the slots to other jobs.
+    const { item, task, isSpent } = attempt;
+    if (isSpent) {
+      // The cluster counts the delivery of each job that a worker rejects, so the error must explain that number.
+      const note = `attempt ${item.attempts} did not begin, because the task allows only ${task?.options.maxAttempts}`;
+      throw new Reject(`${item.lastError || "no attempt is left"}; ${note}`);
+    }
+    // A retry can succeed, but is likely to hang too. One job's retries must not end the worker.
     const stuck = [...this.#stuck];
     const hasHung = (each: Attempt) => stuck.some((other) => other.isOf(each.item));
     if (!hasHung(attempt)) return;
@@ -414,10 +441,10 @@ export class Worker {
 
   #forget(attempt: Attempt): void {
     this.#held.delete(attempt.item.lease);
-    this.#keeper?.drop(attempt.item.lease);
+    this.#keeper?.drop(attempt.item.lease, attempt.running);
     // The fake has one slot, and no other worker takes over from it.
     if (attempt.running && this.#keeper) {
-      this.app.logger.error(oneLine(`${attempt} ignores job.signal, and keeps its slot until its function ends`));
+      this.app.logger.error(oneLine(`${attempt} ${STILL_RUNS}`));
       this.#stuck.add(attempt);
       void attempt.running.then(() => this.#stuck.delete(attempt) && this.#wake());
     }

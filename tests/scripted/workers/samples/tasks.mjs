@@ -15,7 +15,7 @@ const isOpen = () => existsSync("open");
 const handlers = {
   sleep: (_, job) => sleep(time(job), null, { signal: job.signal }),
   async hold(_, job) {
-    while (!isOpen()) {
+    while (!isOpen() && !existsSync(`open-${job.id}`)) {
       note("tick", job);
       await sleep(100, null, { signal: job.signal });
     }

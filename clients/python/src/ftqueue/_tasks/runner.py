@@ -126,7 +126,8 @@ class Runner:
                 error = unknown_task(job.item)
             elif 0 < job._max_attempts < job.attempts:
                 # The last attempt ended without a release, as when its job kills the worker.
-                error = Reject(job.item.last_error or "no attempt is left")
+                note = f"attempt {job.attempts} did not begin, because the task allows only {job._max_attempts}"
+                error = Reject(f"{job.item.last_error or 'no attempt is left'}; {note}")
             else:
                 if outcome.is_suspect(job.item):
                     log.warning("%r runs alone, because it may have ended a process", job)

@@ -1,0 +1,52 @@
+// What jobs leave behind, such as a cached browser, keeps Node's event loop alive after the worker has ended.
+
+import type { ChildProcess } from "node:child_process";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import type { Logger } from "../tasks/registry.js";
+
+const CHANNEL = "child_process";
+// How long the application has to close its own helpers, and then how long those have after SIGTERM.
+const CLEANUP = 5000;
+const LAST_WORDS = 2000;
+
+/** The subprocesses that start between its construction and `close`. */
+export class Leftovers {
+  readonly #children = new Set<ChildProcess>();
+  readonly #note = (message: unknown) => {
+    const child = (message as { process: ChildProcess }).process;
+    this.#children.add(child);
+    // After its `exit`, its descendants can still keep its pipes open.
+    child.once("close", () => this.#children.delete(child));
+  };
+
+  constructor() {
+    subscribe(CHANNEL, this.#note);
+  }
+
+  close(): void {
+    unsubscribe(CHANNEL, this.#note);
+  }
+
+  /** Ends the subprocesses once nothing else keeps the process alive. So it never cuts short the code that follows `app.run`. */
+  letProcessEnd(logger: Logger): void {
+    setTimeout(() => {
+      // One that the application has unreferenced is meant to outlive it.
+      const awaited = [...this.#children].filter((child) => Object(child)._handle?.hasRef());
+      for (const child of this.#children)
+        for (const part of [child, child.channel, ...(child.stdio ?? [])]) Object(part).unref?.();
+      const warning = setTimeout(() => {
+        const open = [...new Set(Object(process).getActiveResourcesInfo())].join(", ");
+        logger.warn(`the worker has ended, but its process has not: close what is still open after app.run (${open})`);
+      }, CLEANUP).unref();
+      process.once("beforeExit", () => {
+        clearTimeout(warning);
+        const ended = awaited.filter((child) => child.kill());
+        for (const { pid, spawnfile } of ended) logger.warn(`ending subprocess ${pid} (${spawnfile}), which outlasts the worker`);
+        if (!ended.length) return;
+        setTimeout(() => {
+          for (const child of ended) child.kill("SIGKILL");
+        }, LAST_WORDS);
+      });
+    }, CLEANUP).unref();
+  }
+}
