@@ -1,12 +1,14 @@
 //! `ftqueue relay`: sends the rows of an outbox in PostgreSQL to the cluster. docs/reference/outbox.md has its promise.
 //!
 //! [`sweep`] is the loop. It reads and changes the [`table`], lets a [`pace`] cut each target's rows into batches, and has
-//! [`request`] send them. [`postgres`] connects, [`probes`] serves the [`metrics`], and [`schema`] prints the SQL for senders.
+//! [`request`] send them. Meanwhile, [`early`] prepares the next ones. [`postgres`] connects, [`probes`] serves the
+//! [`metrics`], and [`schema`] prints the SQL for senders.
 //!
 //! Python's relay, in `clients/python/src/ftqueue/_outbox`, can serve the same table at the same time. So both must form and
 //! name their requests alike.
 
 mod arguments;
+mod early;
 mod metrics;
 mod name;
 mod pace;

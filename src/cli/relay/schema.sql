@@ -30,8 +30,8 @@ BEGIN
         WHERE indrelid = '{table}'::regclass AND relname IN ('{name}_target', '{name}_group', '{name}_batch')) < 3
     THEN
         CREATE INDEX IF NOT EXISTS "{name}_target" ON {table} (dead, target, id);
-        CREATE INDEX IF NOT EXISTS "{name}_group" ON {table} (event_group, id);
-        CREATE INDEX IF NOT EXISTS "{name}_batch" ON {table} (batch);
+        CREATE INDEX IF NOT EXISTS "{name}_group" ON {table} (event_group, id) WHERE event_group IS NOT NULL;
+        CREATE INDEX IF NOT EXISTS "{name}_batch" ON {table} (batch) WHERE batch IS NOT NULL;
     END IF;
     IF NOT EXISTS (SELECT FROM pg_trigger WHERE tgrelid = '{table}'::regclass AND tgname = 'ftqueue_wake') THEN
         CREATE TRIGGER ftqueue_wake AFTER INSERT ON {table} EXECUTE FUNCTION {wake}();

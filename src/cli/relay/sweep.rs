@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep_until};
 use tracing::{error, info, warn};
 
 use super::arguments::RelayArguments;
+use super::early::Early;
 use super::metrics::Metrics;
 use super::pace::Pace;
 use super::postgres::LOCKED;
@@ -47,6 +48,7 @@ enum Found {
 
 pub(super) struct Relay {
     table: Table,
+    early: Early,
     client: Client,
     poll: Duration,
     until_empty: bool,
@@ -67,7 +69,8 @@ impl Relay {
         let RelayArguments { poll, until_empty, .. } = *arguments;
         let (client, paces) = (arguments.connection.client(), BTreeMap::new());
         let census = arguments.health.as_ref().map(|_| Instant::now());
-        Self { table, client, poll, until_empty, metrics, stopping, paces, census }
+        let early = Early::default();
+        Self { table, early, client, poll, until_empty, metrics, stopping, paces, census }
     }
 
     pub(super) async fn run(mut self) -> Exit {
@@ -163,20 +166,17 @@ impl Relay {
 
     /// Sends the rows that were read. One commit ends a target's batch and begins its next.
     async fn send(&mut self, page: &[String]) -> Result<Found, String> {
-        let hold_off = if self.until_empty { Duration::ZERO } else { HOLD_OFF };
-        let (mut found, mut changes) = (Found::Nothing, Vec::new());
-        for step in 0.. {
-            let goes_on = step < BATCHES_AHEAD && !*self.stopping.borrow();
-            let next = |target: &String| self.paces.get_mut(target)?.next(target, hold_off);
-            let claims: Vec<_> = page.iter().filter(|_| goes_on).filter_map(next).collect();
+        let (mut found, mut changes, mut claims) = (Found::Nothing, Vec::new(), self.claims(page));
+        for step in 1.. {
             if claims.is_empty() && changes.is_empty() {
                 break;
             }
             let batches = self.advance(&changes, &claims).await?;
-            let mut calls = JoinSet::new();
+            let (mut calls, mut expected) = (JoinSet::new(), Vec::new());
             for (claim, rows) in claims.into_iter().zip(batches) {
                 if !rows.is_empty() {
                     self.pace(&claim).hit();
+                    expected.push((claim.clone(), Change::Delete { refused: None }));
                     calls.spawn(tasks::erased(call(self.client.clone(), claim, rows)));
                 } else if self.pace(&claim).miss(&claim) {
                     self.hold_back(&claim, LOCKED);
@@ -184,17 +184,36 @@ impl Relay {
                     found = found.max(Found::Taken);
                 }
             }
+            claims = if step < BATCHES_AHEAD { self.claims(page) } else { Vec::new() };
+            let responses = self.early.begin(&mut self.table, &expected, &claims, calls.join_all());
             changes.clear();
-            for (claim, sent) in calls.join_all().await {
+            for (claim, sent) in responses.await {
                 found = found.max(self.note(&claim, &sent));
+                if !matches!(sent.change, Change::Delete { .. }) {
+                    claims.retain(|next| next.target != claim.target);
+                }
                 changes.push((claim, sent.change));
             }
             changes.sort_by(|(one, _), (other, _)| one.target.cmp(&other.target));
+            if *self.stopping.borrow() {
+                claims.clear();
+            }
+            if claims.is_empty() || changes != expected {
+                self.early.roll_back(&mut self.table).await;
+            }
         }
         for target in page {
             self.paces.entry(target.clone()).and_modify(Pace::start_over);
         }
         Ok(found)
+    }
+
+    /// The next batch of each target.
+    fn claims(&mut self, page: &[String]) -> Vec<Claim> {
+        let hold_off = if self.until_empty { Duration::ZERO } else { HOLD_OFF };
+        let goes_on = !*self.stopping.borrow();
+        let next = |target: &String| self.paces.get_mut(target)?.next(target, hold_off);
+        page.iter().filter(|_| goes_on).filter_map(next).collect()
     }
 
     /// As [`Table::advance`]. If rows are locked, each target goes alone, so that only theirs wait.
@@ -203,6 +222,14 @@ impl Relay {
         changes: &[(Claim, Change)],
         claims: &[Claim],
     ) -> Result<Vec<Vec<Row>>, String> {
+        if self.early.is_open() {
+            if let Some(batches) = self.early.commit(&mut self.table, claims).await {
+                return Ok(batches);
+            }
+            // The changes only delete stored batches, which is safe to repeat. The next reading shows what became of the claims.
+            unless_locked(self.table.advance(changes, &[]).await)?;
+            return Ok(claims.iter().map(|_| Vec::new()).collect());
+        }
         if let Some(batches) = unless_locked(self.table.advance(changes, claims).await)? {
             return Ok(batches);
         }

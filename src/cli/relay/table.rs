@@ -1,4 +1,5 @@
-//! The relay's queries. Each transaction is sent as one message, so a relay that freezes holds no lock.
+//! The relay's queries. A transaction is sent as one message, so a relay that freezes holds no lock. The exception is
+//! [`Table::begin_advance`], whose locks the server frees after [`MAX_IDLE`].
 //!
 //! A *batch* is the rows of one request. Its random name is on the database's disk before the request is sent, and names the
 //! request. So any relay can send any batch at any time, and the cluster executes it once. A batch is made only of rows that
@@ -6,22 +7,24 @@
 
 use std::collections::BTreeMap;
 use std::str::FromStr;
+use std::time::Duration;
 
 use tokio_postgres::SimpleQueryRow;
 
 use super::name::TableName;
 use super::postgres::Database;
 use crate::model::operation::work::limits::{MAX_ITEMS, MAX_PUSH};
-use crate::model::text::unhex;
 
 /// How many targets are read and sent to at once. Each can have a request of 1 MiB.
 pub(super) const PAGE: usize = 32;
 /// How many batches are made from one reading. That reading walks over all deleted rows since the last vacuum.
 pub(super) const BATCHES_AHEAD: usize = 10;
+/// How long an open transaction can wait for this relay.
+pub(super) const MAX_IDLE: Duration = Duration::from_secs(1);
 /// Dead rows are counted up to this number.
 const MAX_DEAD: usize = 10_000;
-/// A row's `created_at` as a number, whatever the session's time zone and style of dates.
-const CREATED: &str = "(extract(epoch FROM created_at) * 1000000)::bigint";
+/// A row's `created_at` as a number, whatever the session's time zone and style of dates. `extract` is much slower.
+const CREATED: &str = "(date_part('epoch', created_at) * 1000000)::bigint";
 
 /// A row that waits for no row of another target.
 #[derive(Debug)]
@@ -36,7 +39,7 @@ pub(super) struct Waiting {
 }
 
 /// The batch that a relay wants to send.
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Claim {
     pub target: String,
     pub batch: String,
@@ -57,7 +60,7 @@ pub(super) struct Row {
 }
 
 /// What becomes of a batch after its request.
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub(super) enum Change {
     /// It is stored. If it was refused before, the waiting rows with this `request_id` take over its count of refusals: the
     /// cluster can have forgotten those, and would then store a twin under an earlier name.
@@ -128,10 +131,37 @@ impl Table {
         changes: &[(Claim, Change)],
         claims: &[Claim],
     ) -> Result<Vec<Vec<Row>>, String> {
-        let writes = changes.iter().map(|(claim, change)| self.change(claim, change));
-        let writes: Vec<_> = writes.chain(claims.iter().map(|claim| self.claim(claim))).collect();
-        let mut sql =
-            self.transaction(&format!("SET LOCAL lock_timeout = '1s'; {}", writes.join(";")));
+        let sql = self.transaction(&self.writes(changes, claims));
+        self.run_and_read(sql, claims).await
+    }
+
+    /// The first part of [`Self::advance`]. It leaves the transaction open.
+    pub(super) async fn begin_advance(
+        &mut self,
+        changes: &[(Claim, Change)],
+        claims: &[Claim],
+    ) -> Result<(), String> {
+        let (begin, writes, idle) =
+            (self.begin(), self.writes(changes, claims), MAX_IDLE.as_millis());
+        let sql =
+            format!("{begin}; SET LOCAL idle_in_transaction_session_timeout = {idle}; {writes}");
+        self.database.run(&sql).await.map(drop)
+    }
+
+    /// The rest of it.
+    pub(super) async fn finish_advance(
+        &mut self,
+        claims: &[Claim],
+    ) -> Result<Vec<Vec<Row>>, String> {
+        self.run_and_read("COMMIT;".to_owned(), claims).await
+    }
+
+    /// Gives the rows that the claims have after `sql`.
+    async fn run_and_read(
+        &mut self,
+        mut sql: String,
+        claims: &[Claim],
+    ) -> Result<Vec<Vec<Row>>, String> {
         if !claims.is_empty() {
             // After the commit: PostgreSQL would keep its locks until this relay has read the result.
             sql += &self.transaction(&format!(
@@ -145,9 +175,7 @@ impl Table {
         for row in self.database.run(&sql).await? {
             let batch = text(&row, 0).unwrap_or_default();
             let Some(at) = claims.iter().position(|claim| claim.batch == batch) else { continue };
-            let digits = row.try_get(4).ok().flatten().map(str::as_bytes);
-            let item =
-                digits.and_then(|it| it.chunks(2).map(|it| Some(unhex::<1>(it)?[0])).collect());
+            let item = row.try_get(4).ok().flatten().and_then(bytes);
             let (id, request_id, refusals) = (number(&row, 1)?, text(&row, 2), number(&row, 3)?);
             batches[at].push(Row { id, request_id, refusals, item });
         }
@@ -201,6 +229,12 @@ impl Table {
         )
     }
 
+    fn writes(&self, changes: &[(Claim, Change)], claims: &[Claim]) -> String {
+        let writes = changes.iter().map(|(claim, change)| self.change(claim, change));
+        let writes: Vec<_> = writes.chain(claims.iter().map(|claim| self.claim(claim))).collect();
+        format!("SET LOCAL lock_timeout = '1s'; {}", writes.join(";"))
+    }
+
     fn claim(&self, Claim { batch, ids, newest, .. }: &Claim) -> String {
         let (table, batch) = (&self.name, literal(batch));
         if ids.is_empty() {
@@ -241,15 +275,19 @@ impl Table {
         }
     }
 
-    /// Settings last only for the transaction, because a pooler gives the connection to others.
     fn transaction(&self, statements: &str) -> String {
+        format!("{}; {statements}; COMMIT;", self.begin())
+    }
+
+    /// Settings last only for the transaction, because a pooler gives the connection to others.
+    fn begin(&self) -> String {
         let timeout = self.database.timeout.as_millis().min(i32::MAX as u128);
         // The statistics usually say that the table is empty. PostgreSQL would then read and sort a backlog for each batch.
         // A commit must wait for the disk. Otherwise a crash could undo a batch, or the sender's transaction, after the request.
         format!(
             "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL statement_timeout = {timeout};
             SET LOCAL enable_seqscan = off; SET LOCAL enable_sort = off; SET LOCAL jit = off;
-            SET LOCAL synchronous_commit = on; {statements}; COMMIT;"
+            SET LOCAL synchronous_commit = on"
         )
     }
 }
@@ -265,6 +303,12 @@ fn texts<'a>(all: impl Iterator<Item = &'a str>) -> String {
 
 fn numbers(all: &[i64]) -> String {
     format!("'{{{}}}'::bigint[]", all.iter().map(i64::to_string).collect::<Vec<_>>().join(","))
+}
+
+/// From hexadecimal digits.
+fn bytes(digits: &str) -> Option<Vec<u8>> {
+    let byte = |at: usize| u8::from_str_radix(digits.get(at..at + 2)?, 16).ok();
+    (0..digits.len()).step_by(2).map(byte).collect()
 }
 
 /// None if it is NULL or empty.

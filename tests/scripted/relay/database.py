@@ -70,13 +70,13 @@ class Postgres(contextlib.ExitStack):
             shutil.chown(self.data / name, USER)
 
     @contextlib.contextmanager
-    def pooled(self) -> Iterator[str]:
-        """The URL of a PgBouncer that pools transactions."""
+    def pooled(self, mode: str = "transaction") -> Iterator[str]:
+        """The URL of a PgBouncer."""
         port = reserve_port(self).split(":")[1]
         self.write(
             "pgbouncer.ini",
             f"[databases]\npostgres = host=127.0.0.1 port={self.port} user=shop\n[pgbouncer]\nlisten_addr = 127.0.0.1\n"
-            f"listen_port = {port}\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\nserver_login_retry = 0\n",
+            f"listen_port = {port}\nunix_socket_dir =\nauth_type = any\npool_mode = {mode}\nserver_login_retry = 0\n",
         )
         pooler = self._run("/usr/sbin/pgbouncer", "--quiet", self.data / "pgbouncer.ini")
         url = self.url.replace(self.port, port)
