@@ -12,6 +12,13 @@ use crate::model::text::beginning;
 
 const PAGE: &str = "see docs/operations/proxies.md";
 
+impl Failure {
+    /// Whether something other than a replica has responded.
+    pub(crate) fn is_foreign(&self) -> bool {
+        self.message.ends_with(PAGE)
+    }
+}
+
 /// A response that is not gRPC. tonic would read its body as a message.
 #[derive(Debug)]
 pub(super) struct NotGrpc(StatusCode);

@@ -1,5 +1,6 @@
 //! `ftqueue status`: how a cluster is, by what all its replicas say.
 
+mod balancers;
 pub(super) mod json;
 mod security;
 mod space;
@@ -20,7 +21,7 @@ use super::output::screen::wrapped;
 use crate::client::{Credentials, Endpoint, Failure, FailureCause, Link};
 use crate::model::text::shown_json;
 use crate::net::proto::StatusResponse;
-use crate::server::monitor::diagnosis::{Answer, counted, diagnose, states_differ};
+use crate::server::monitor::diagnosis::{Answer, counted, diagnose, states_differ, told};
 
 /// How long a replica has to answer.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -28,6 +29,13 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 /// Instead of the first finding, which would take a replica that refuses for one that is down.
 const REFUSED: &str =
     "A replica runs, but refuses to tell this caller its status. Check --tls-ca and --token-file.";
+
+/// The same for a proxy that does not pass the call on.
+const PROXIED: &str = "A proxy or another server answers instead of a replica, so the cluster's state is not known. \
+See the reason below, or give --endpoints the replicas' own gRPC addresses.";
+
+/// An endpoint, and the status of a replica there or why there is none.
+type Asked = (Endpoint, Result<StatusResponse, Failure>);
 
 /// The arguments of `status`.
 #[derive(Args, Debug)]
@@ -51,7 +59,7 @@ Examples:
   ftqueue status
   ftqueue status --endpoints q0:7001,q1:7001,q2:7001 --json")]
 pub(crate) struct StatusArguments {
-    /// The replicas, as HOST:PORT; each endpoint is asked once
+    /// The replicas, or a load balancer before them, as HOST:PORT
     #[arg(
         long,
         alias = "endpoint",
@@ -79,9 +87,11 @@ pub(crate) struct StatusArguments {
 /// # Errors
 /// When its output cannot be written.
 pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
-    let asked = ask_all(arguments.endpoints, &arguments.credentials.get()).await;
+    let (asked, has_balancer) =
+        balancers::ask(arguments.endpoints, &arguments.credentials.get()).await;
     let mut failures = asked.iter().filter_map(|(_, answer)| answer.as_ref().err());
     let is_refused = failures.any(|failure| failure.code == Code::Unauthenticated);
+    let is_proxied = asked.iter().all(|(_, it)| it.as_ref().is_err_and(Failure::is_foreign));
     let source = asked.iter().find(|(_, answer)| answer.as_ref().is_ok_and(|it| it.serving));
     let stalls = match source {
         Some((endpoint, _)) => stalls::ask(endpoint.clone(), arguments.credentials.get()).await,
@@ -90,7 +100,9 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
     let answers: Vec<Answer> =
         asked.into_iter().map(|(at, answer)| (at.to_string(), answer.map_err(why))).collect();
     let serving = answers.iter().filter(|(_, answer)| serves(answer)).count();
-    let majority = serving > counted(&answers) / 2;
+    // Beside a balancer, an endpoint that does not answer need not be a further replica.
+    let size = told(&answers).map(|status| status.peers.len() + 1).max().filter(|_| has_balancer);
+    let majority = serving > counted(&answers).min(size.unwrap_or(usize::MAX)) / 2;
     let mut out = io::stdout().lock();
     if arguments.json {
         let replicas: Vec<_> = answers.iter().map(json::object).collect();
@@ -102,6 +114,8 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
             diagnose(&answers, None).iter().map(ToString::to_string).collect();
         if is_refused {
             REFUSED.clone_into(&mut paragraphs[0]);
+        } else if is_proxied {
+            PROXIED.clone_into(&mut paragraphs[0]);
         }
         paragraphs.extend(stalls::paragraphs(&stalls));
         paragraphs.iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
@@ -124,10 +138,7 @@ fn serves(answer: &Result<StatusResponse, String>) -> bool {
 }
 
 /// Asks all at once; the answers are in the order of the endpoints.
-pub(super) async fn ask_all(
-    endpoints: Vec<Endpoint>,
-    credentials: &Credentials,
-) -> Vec<(Endpoint, Result<StatusResponse, Failure>)> {
+pub(super) async fn ask_all(endpoints: Vec<Endpoint>, credentials: &Credentials) -> Vec<Asked> {
     let mut asked = JoinSet::new();
     for (place, endpoint) in endpoints.into_iter().enumerate() {
         let credentials = credentials.clone();
