@@ -22,6 +22,8 @@ var ErrWaiting = errors.New("the job waits for its children, a signal or a time"
 type waiting struct {
 	children uint64
 	signal   *api.SignalWait
+	// The job goes back with this error to a wait that the cluster still has.
+	lastError string
 }
 
 func (waiting) Error() string { return ErrWaiting.Error() }
@@ -84,6 +86,8 @@ type flow struct {
 	read         []uint64
 	sender       string
 	hasMadeSpace bool
+	// When the run began, or finished its latest new step.
+	since time.Time
 }
 
 // isReplaying reports whether the checkpoint has calls that this run has not reached yet.
@@ -188,6 +192,9 @@ func (j *Job) record(ctx context.Context, e *entry, request api.SaveRequest, chi
 	encoded := j.flow.with(*e)
 	if len(encoded) > maxSaved {
 		return j.mistake("with %s %q, the checkpoint has %d bytes, but can have only 64 KiB", e.Call, e.Name, len(encoded))
+	}
+	if request.FinishedStep {
+		j.flow.since = time.Now()
 	}
 	request.Checkpoint, request.FinishedStep = &encoded, request.FinishedStep && !j.hasSingleAttempt()
 	err := j.decide(j.save(ctx, request, func(request *api.SaveRequest) {

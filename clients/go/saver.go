@@ -177,12 +177,30 @@ func (j *Job) makeWay(refusal *Error, children api.Batch) error {
 	delay, ok := j.nextOffer()
 	// A backlog of flows can take any time to drain.
 	if !isOwnLimit(refusal) {
-		delay, ok = min(delay, spaceSnooze), true
+		delay, ok = max(min(delay, spaceSnooze), j.worker.turns.delay(j.flow.since)), true
 	}
 	if ok {
 		return Snooze(delay, err.Error())
 	}
 	return err
+}
+
+// turns keeps refused parents to a fifth of a worker's time. Each run builds its children again,
+// so a backlog of parents that returned every few seconds would keep all children from running.
+type turns struct {
+	mu sync.Mutex
+	// When the latest one left, and when it returns.
+	left, returns time.Time
+}
+
+// delay is the least one for a parent that has achieved nothing since then. Time in which runs overlap counts once.
+func (t *turns) delay(since time.Time) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := time.Now()
+	delay := min(max(t.returns.Sub(now), 0)+5*min(now.Sub(since), now.Sub(t.left)), 5*time.Minute)
+	t.left, t.returns = now, now.Add(delay)
+	return delay
 }
 
 // makeSpace gets the space that an earlier run lacked, so that a step does not run again until its value fits.
@@ -202,6 +220,11 @@ func (j *Job) makeSpace(ctx context.Context) error {
 func (j *Job) beginWait(ctx context.Context, wait waiting) error {
 	if wait.signal == nil {
 		return j.save(ctx, api.SaveRequest{Wait: &wait.children}, nil)
+	}
+	// A save would clear the error.
+	if wait.lastError != "" {
+		j.worker.release(api.ReleaseRequest{Leases: []uint64{j.Lease}, Error: abridged(wait.lastError), Untried: true})
+		return nil
 	}
 	err := j.save(ctx, api.SaveRequest{WaitFor: wait.signal}, nil)
 	j.saver.sending.Lock()

@@ -57,7 +57,7 @@ func (s Signal[T]) Send(ctx context.Context, client *Client, job JobRef, value T
 
 // Wait returns the value of the job's next signal with this name, also of one that came earlier. See [Job.SignalSender].
 // Until then it returns [ErrWaiting], and the job takes no slot. After the timeout it returns [ErrNoSignal].
-// The timeout is up to 366 days, or [NoTimeout]. A value that is no T is logged and dropped.
+// The timeout is up to 366 days, or [NoTimeout]. A value that is no T is dropped, and the job's last error says why.
 // So is a signal without a value, unless T can be nil or is an empty struct.
 func (s Signal[T]) Wait(ctx context.Context, job *Job, timeout time.Duration) (result T, err error) {
 	if s.name == "" {
@@ -128,6 +128,7 @@ func (j *Job) await(ctx context.Context, e *entry, timeout time.Duration, fits f
 		e.TimedOut = true
 		return j.record(ctx, e, api.SaveRequest{FinishedStep: true})
 	}
+	var dropped string
 	for _, signal := range value(j.Saved).Signals {
 		if signal.Name != e.Name || slices.Contains(f.read, signal.Number) {
 			continue
@@ -139,6 +140,12 @@ func (j *Job) await(ctx context.Context, e *entry, timeout time.Duration, fits f
 			e.Value, e.Sender = encoded, signal.Sender
 			return j.record(ctx, e, api.SaveRequest{FinishedStep: true, ReadSignal: signal.Number})
 		}
+		// Only a wait that has begun can go on with an error. This signal wakes the job at once.
+		if isNew || j.Saved.WaitFor == nil {
+			break
+		}
+		which := strings.TrimSuffix(fmt.Sprintf("%q from %s", e.Name, signal.Sender), " from ")
+		dropped = fmt.Sprintf("dropped the signal %s, because its value does not fit: %v", which, err)
 		j.log(slog.LevelWarn, "drops a signal whose value does not fit", "signal", e.Name, "sender", signal.Sender, "error", err)
 		// Without a checkpoint, the wait keeps its deadline.
 		if err := j.save(ctx, api.SaveRequest{ReadSignal: signal.Number}, nil); err != nil {
@@ -157,7 +164,7 @@ func (j *Job) await(ctx context.Context, e *entry, timeout time.Duration, fits f
 	if timeout != NoTimeout {
 		wait.Timeout = new(max(timeout, 0))
 	}
-	return j.decide(waiting{signal: &wait})
+	return j.decide(waiting{signal: &wait, lastError: dropped})
 }
 
 // signalValue lets a sender in a shell leave out the value, or its quotes.

@@ -37,13 +37,39 @@ func TestSignalsCountOnceEarlyOrLateAndOneThatDoesNotFitIsDropped(t *testing.T) 
 
 		must(ftqueue.NewSignal[string]("amount").Send(s.ctx, s.client, order.ByID(id), "many"))
 		s.drain()
-		s.equal(must(order.Status(s.ctx, s.client, id)), before)
+		after := must(order.Status(s.ctx, s.client, id))
+		s.isOffered(id, `dropped the signal "amount", because its value does not fit: json: cannot unmarshal string`)
+		before.Error = s.job(id).LastError
+		s.equal(after, before)
 
 		s.equal(must(amount.Send(s.ctx, s.client, order.ByKey(fmt.Sprintf("%0200d", 0)), 2)), true)
 		s.drain()
 		s.equal(must(order.Result(s.ctx, s.client, id)), 12)
 		s.is(failure(amount.Send(s.ctx, s.client, order.ByID(id), 3)), ftqueue.ErrNotFound)
 		s.is(failure(amount.Send(s.ctx, s.client, order.ByID(0), 3)), ftqueue.ErrInvalidRequest)
+	})
+}
+
+func TestEarlySignalThatDoesNotFitShowsAsTheErrorUntilOneFits(t *testing.T) {
+	onBoth(t, func(s *site) {
+		order := s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+			if _, err := amount.Wait(ctx, job, time.Hour); err != nil {
+				return 0, err
+			}
+			return 0, ftqueue.Sleep(ctx, job, 2*time.Hour)
+		}, ftqueue.MaxAttempts(1))
+		id := s.send(order, 0)
+		after := func(values ...any) []any {
+			for _, value := range values {
+				must(ftqueue.NewSignal[any]("amount").Send(s.ctx, s.client, order.ByID(id), value))
+			}
+			s.drain()
+			status := must(order.Status(s.ctx, s.client, id))
+			return []any{status.State, time.Until(status.Until).Round(time.Hour), status.Error}
+		}
+		const why = `dropped the signal "amount", because its value does not fit: it has no value, but needs one of the type int`
+		s.equal(after(nil), []any{"waiting", time.Hour, why})
+		s.equal(after("wrong", 7), []any{"delayed", 2 * time.Hour, ""})
 	})
 }
 
@@ -60,6 +86,7 @@ func TestSignalThatComesAfterTheTimeoutIsForTheNextWait(t *testing.T) {
 		return amount.Wait(ctx, job, ftqueue.NoTimeout)
 	}, keep, ftqueue.MaxAttempts(1))
 	id := s.send(order, 0)
+	must(ftqueue.NewSignal[string]("amount").Send(s.ctx, s.client, order.ByID(id), "dropped"))
 	fake.Run(s.worker)
 	fake.Advance(time.Hour)
 	s.equal(must(amount.Send(s.ctx, s.client, order.ByID(id), 7)), false)

@@ -3,11 +3,14 @@ package ftqueue_test
 import (
 	"context"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ftqueue"
 	"ftqueue/api"
+	"ftqueue/ftqueuetest"
 )
 
 var itemsFull = &ftqueue.Error{Code: "resource_exhausted", Reason: "ITEMS_FULL"}
@@ -33,6 +36,40 @@ func TestFullMemoryMakesAParentLeaveItsSlotAndSaveNothing(t *testing.T) {
 	fake.Advance(10 * time.Second)
 	s.drain()
 	s.equal(must(parent.Result(s.ctx, s.client, id)), 285)
+}
+
+func TestRefusedParentsTakeAFifthOfTheWorkersTimeAndReturnWithinFiveMinutes(t *testing.T) {
+	// Runs that overlap count once.
+	for concurrency, want := range map[int][]float64{1: {100, 179, 258, 300}, 4: {100, 100, 100, 100}} {
+		synctest.Test(t, func(t *testing.T) {
+			var mu sync.Mutex
+			var delays []float64
+			fake := &proxy{ftqueuetest.New(t), func(request any) error {
+				if r, ok := request.(*api.ReleaseRequest); ok && r.Snooze {
+					mu.Lock()
+					defer mu.Unlock()
+					delays = append(delays, r.Delay.Round(time.Second).Seconds())
+				}
+				if r, ok := request.(*api.SaveRequest); ok && len(r.Children) > 0 {
+					return itemsFull
+				}
+				return nil
+			}}
+			s := &site{T: t, ctx: t.Context(), client: must(ftqueue.NewClient(ftqueue.Config{Caller: fake})), queue: "flows"}
+			s.configure(ftqueue.WorkerConfig{Concurrency: concurrency})
+			child := s.task("square", square)
+			parent := s.task("parent", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+				must(ftqueue.Step(ctx, job, "useful", func() (int, error) { time.Sleep(time.Second); return 0, nil }))
+				time.Sleep(20 * time.Second)
+				return 0, ftqueue.Spawn(ctx, job, "all", child.Each(numbers(1)))
+			})
+			for range want {
+				s.send(parent, 0)
+			}
+			s.drain()
+			s.equal(delays, want)
+		})
+	}
 }
 
 func TestFullMemoryDoesNotRepeatAStepUntilItsValueFits(t *testing.T) {

@@ -12,6 +12,7 @@ use super::cancellations::Cancellations;
 use super::finish::Ending;
 use super::leases::{Asked, Unkept};
 use super::pace::Pace;
+use super::patience::Turns;
 use super::results::Committer;
 use super::saver::Stop;
 use super::{Trouble, Worker};
@@ -23,6 +24,7 @@ pub(super) type Attempts = JoinSet<Option<(Job, Asked)>>;
 /// What the attempts of one run of a worker share.
 pub(super) struct Shared {
     pub(super) pace: Pace,
+    pub(super) turns: Turns,
     pub(super) cancellations: Cancellations,
     pub(super) committer: Committer,
     pub(super) is_stopping: AtomicBool,

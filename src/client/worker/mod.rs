@@ -315,6 +315,7 @@ impl Worker {
         let shared = &Arc::new(Shared {
             committer,
             pace: Pace::new(&self.queues, self.max_backoff),
+            turns: patience::Turns::default(),
             cancellations: Cancellations::new(&self.client),
             is_stopping: AtomicBool::new(false),
             is_wary: AtomicBool::new(false),

@@ -1,12 +1,34 @@
 //! How soon a job that cannot go on yet is tried again.
 
-use std::time::{Duration, SystemTime};
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant, SystemTime};
 
 use crate::client::{Job, Release};
 
 /// How long a job waits for a worker that fits, or for space in its children's queue.
 const PATIENCE: Duration = Duration::from_secs(86_400);
 const LONGEST_FOR_SPACE: Duration = Duration::from_secs(10);
+/// Refused parents take at most one part in so many of a worker's time.
+const PARTS: u32 = 5;
+const LONGEST_FOR_TURN: Duration = Duration::from_secs(300);
+
+/// When a worker's latest refused parent left, and when it returns.
+///
+/// Each run builds its children again. If a backlog of parents returned every few seconds, no child would get to run.
+#[derive(Default)]
+pub(super) struct Turns(Mutex<Option<(Instant, Instant)>>);
+
+impl Turns {
+    /// The least delay of a parent that has achieved nothing `since` then. Time in which runs overlap counts once.
+    pub(super) fn delay(&self, since: Instant) -> Duration {
+        let mut latest = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (now, (left, returns)) = (Instant::now(), latest.unwrap_or((since, since)));
+        let cost = now.saturating_duration_since(since.max(left));
+        let delay = LONGEST_FOR_TURN.min(returns.saturating_duration_since(now) + PARTS * cost);
+        *latest = Some((now, now + delay));
+        delay
+    }
+}
 
 /// None if its attempts must count by now.
 pub(super) fn next_offer(since: Option<SystemTime>) -> Option<Duration> {

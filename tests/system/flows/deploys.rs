@@ -16,15 +16,6 @@ async fn inherit(client: &Client, task: &str, checkpoint: Value) -> u64 {
     job.lease
 }
 
-/// Waits until this is in the last error of a job of `top`.
-async fn with_error(client: &Client, id: u64, text: &str) -> Job {
-    until(text, async || {
-        let job = client.get_job("top", id).await.unwrap().answer;
-        if job.last_error.contains(text) { Ok(job) } else { Err(job.last_error.clone()) }
-    })
-    .await
-}
-
 fn checkpoint(job: &Job) -> Value {
     serde_json::from_slice(&job.saved().unwrap().checkpoint).unwrap()
 }
@@ -195,6 +186,8 @@ async fn in_a_full_cluster_jobs_free_their_slot_and_repeat_no_step() {
         let steps = steps.clone();
         async move {
             if job.task() == Some("spawn") {
+                // As if it took so long to build the children.
+                tokio::time::sleep(Duration::from_secs(1)).await;
                 job.spawn(Spawn::new("parts", "top"), 0..10, part).await?;
                 job.then("joined", [job.join::<()>().await?.len().to_string()]);
             }
@@ -212,6 +205,10 @@ async fn in_a_full_cluster_jobs_free_their_slot_and_repeat_no_step() {
     };
     until("the step has snoozed twice", snoozes).await;
     assert_eq!(with_error(&client, 2, "no child fits into").await.saved(), None);
+    let log = lines.borrow().clone();
+    let refused = log.lines().find(|it| it.contains("no child fits into")).unwrap();
+    let (delay, _) = refused.split_once("again in ").unwrap().1.split_once('s').unwrap();
+    assert!(delay.parse::<f64>().unwrap() >= 5.0, "it takes over a fifth of the worker: {refused}");
     for queue in 0..100 {
         client.delete_queue(&format!("fill-{queue}")).await.unwrap();
     }

@@ -81,6 +81,15 @@ async fn death(client: &Client, queue: &str, id: u64) -> String {
     .await
 }
 
+/// Waits until this is in the last error of a job of `top`.
+async fn with_error(client: &Client, id: u64, text: &str) -> Job {
+    until(text, async || {
+        let job = client.get_job("top", id).await.unwrap().answer;
+        if job.last_error.contains(text) { Ok(job) } else { Err(job.last_error.clone()) }
+    })
+    .await
+}
+
 /// The JSON in the next job of the queue `out`.
 async fn output(client: &Client) -> Value {
     serde_json::from_slice(&take(client, "out").await.body).unwrap()

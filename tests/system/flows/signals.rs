@@ -1,5 +1,7 @@
 //! Signals, sleeps and failure handlers in `Worker::run_flows`.
 
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
 use ftqueue::{Batch, Cause, NewSignal, SignalWait};
 
 use super::*;
@@ -18,6 +20,35 @@ async fn wait(client: &Client) -> SignalWait {
         wait.cloned().ok_or_else(|| job.last_error.clone())
     })
     .await
+}
+
+/// The first job, once its last error names this value as dropped.
+async fn after_drop(client: &Client, value: &str) -> Job {
+    let job = with_error(client, 1, value).await;
+    has(&job.last_error, "dropped the signal 'go', because its value does not fit");
+    assert_eq!((job.state, job.attempts, job.signals().len()), (ItemState::Delayed, 0, 0));
+    job
+}
+
+#[tokio::test]
+async fn a_dropped_signal_shows_as_the_last_error_of_a_job_that_goes_on_waiting() {
+    let (_cluster, client) = start().await;
+    client.send_jobs("top", ["{}"]).await.unwrap();
+    signal(&client, 1, "too early").await;
+    work(&client, &["top"], async |job: Flow| {
+        let first = job.wait_for::<u64>("go", Duration::from_secs(3_600)).await??.value;
+        let second = job.wait_for::<u64>("next", None).await??.value;
+        job.then("out", [json!([first, second]).to_string()]);
+        Ok(Value::Null)
+    });
+    let first = after_drop(&client, "too early").await;
+    assert!(first.signal_wait().unwrap().end_time.is_some());
+    signal(&client, 1, "no number").await;
+    assert_eq!(after_drop(&client, "no number").await.signal_wait(), first.signal_wait());
+    for (name, body) in [("next", "wrong"), ("next", "8"), ("go", "7")] {
+        client.send_signal("top", 1, NewSignal::new(name).body(body)).await.unwrap();
+    }
+    assert_eq!(output(&client).await, json!([7, 8]));
 }
 
 #[tokio::test]
@@ -51,7 +82,8 @@ async fn a_wait_keeps_its_deadline_when_the_job_meets_other_code() {
     client.save(save.wait_for("go", Some(Duration::from_secs(3_600)))).await.unwrap();
     signal(&client, 1, "no number").await;
     work(&client, &["top"], async |job: Flow| {
-        if !job.last_error.contains("other code") {
+        static IS_OTHER_CODE: AtomicBool = AtomicBool::new(true);
+        if IS_OTHER_CODE.swap(false, Relaxed) {
             job.sleep(Duration::ZERO).await?;
         }
         let number = job.wait_for::<u64>("go", None).await??.value;

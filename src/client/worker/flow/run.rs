@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{self, Arc, PoisonError};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -28,6 +28,7 @@ pub(super) struct Run {
     log: Mutex<Log>,
     attempt: Arc<Attempt>,
     replays: AtomicBool,
+    began: Instant,
     notes: sync::Mutex<Notes>,
 }
 
@@ -38,6 +39,8 @@ struct Notes {
     is_mismatch: bool,
     wait: Option<Wait>,
     follow_ups: Commit,
+    /// When the latest new step finished.
+    stepped: Option<Instant>,
 }
 
 /// A call in progress.
@@ -54,6 +57,7 @@ impl Run {
             saver,
             attempt,
             replays: (log.replays() && job.source().is_none()).into(),
+            began: Instant::now(),
             log: log.into(),
             notes: sync::Mutex::default(),
         }
@@ -157,9 +161,11 @@ impl Run {
         let queue = refusal.metadata().get("queue").map_or("", String::as_str);
         let why = format!("no child fits into '{queue}': {}", refusal.message());
         // The application has set a queue's limit. A backlog of flows can take any time to drain.
-        let delay = match refusal.reason() == "QUEUE_AT_LIMIT" && !is_for_flows(refusal) {
-            true => next_offer(self.saver.due),
-            false => Some(next_try_for_space(self.saver.due)),
+        let delay = if refusal.reason() == "QUEUE_AT_LIMIT" && !is_for_flows(refusal) {
+            next_offer(self.saver.due)
+        } else {
+            let since = self.notes().stepped.unwrap_or(self.began);
+            Some(next_try_for_space(self.saver.due).max(self.attempt.shared.turns.delay(since)))
         };
         self.stop(Stop::Release(match delay {
             Some(delay) => Release::snooze(delay).because(why),
@@ -253,6 +259,7 @@ impl Turn<'_> {
         let finished_step = self.run.saver.can_run_twice;
         self.save(SaveRequest { finished_step, read_signal, ..SaveRequest::default() }).await?;
         self.run.attempt.is_first_again.store(finished_step, Ordering::Relaxed);
+        self.run.notes().stepped = Some(Instant::now());
         Ok(())
     }
 

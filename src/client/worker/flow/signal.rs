@@ -33,8 +33,8 @@ impl Flow {
     /// Gives the job's next [signal](crate::Client::send_signal) with this name, also one that came earlier. Until then the job
     /// holds no worker. The name has 1 to 100 bytes, and can repeat. `timeout` is up to 366 days, or `None`.
     ///
-    /// The body is read as JSON. An empty one is `null`, and any other is its text. A value that is no `T` is logged and dropped.
-    /// After [`TimedOut`], the function can go on with further calls.
+    /// The body is read as JSON. An empty one is `null`, and any other is its text. A value that is no `T` is dropped, and the
+    /// job's last error says why. After [`TimedOut`], the function can go on with further calls.
     ///
     /// # Errors
     /// The outer one ends the run, also in order to wait. Pass it on.
@@ -83,6 +83,8 @@ impl Flow {
             return turn.finish_step(0).await;
         }
         let name = turn.entry.call.name.clone();
+        let has_begun = turn.log.replays() && self.saved().is_some_and(|it| it.wait_for.is_some());
+        let mut dropped = None;
         for signal in self.signals() {
             if signal.name != name || !turn.log.read_signals.insert(signal.number) {
                 continue;
@@ -93,12 +95,21 @@ impl Flow {
                 (turn.entry.value, turn.entry.sender) = (value, Some(sender));
                 return turn.finish_step(signal.number).await;
             };
-            let why = format!("'{name}' from '{sender}' does not fit: {error}");
+            // Only a wait that has begun can go on with an error. This signal wakes the job at once.
+            if !has_begun {
+                break;
+            }
+            let from = if sender.is_empty() { sender } else { format!(" from {sender}") };
+            let why = format!("'{name}'{from}, because its value does not fit: {error}");
             self.run.saver.worker.tell(Trouble::SignalDropped { item: self, why: &why });
             // Without a checkpoint, the wait keeps its deadline.
             self.run
                 .save(SaveRequest { read_signal: signal.number, ..SaveRequest::default() })
                 .await?;
+            dropped = Some(format!("dropped the signal {why}"));
+        }
+        if let Some(why) = dropped {
+            return Err(self.run.wait_for(Wait::Again(why)));
         }
         if !turn.log.replays() {
             turn.save(SaveRequest::default()).await?;
