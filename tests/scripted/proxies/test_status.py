@@ -11,8 +11,8 @@ from stage import Stage
 
 # Neither checks the replicas. nginx chooses one for each connection, and HAProxy for each call.
 BALANCERS = {
-    "nginx": "stream { upstream all { server q0:7001; server q1:7001; server q2:7001; }"
-    " server { listen 7000; proxy_pass all; } }",
+    "nginx": "stream { upstream all { server q0:7001 max_fails=0; server q1:7001 max_fails=0;"
+    " server q2:7001 max_fails=0; } server { listen 7000; proxy_pass all; } }",
     "HAProxy": "listen all\n mode http\n bind :7000\n balance roundrobin\n default-server proto h2\n"
     " server q0 q0:7001\n server q1 q1:7001\n server q2 q2:7001\n",
 }
