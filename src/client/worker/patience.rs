@@ -7,6 +7,8 @@ use crate::client::{Job, Release};
 
 /// How long a job waits for a worker that fits, or for space in its children's queue.
 const PATIENCE: Duration = Duration::from_secs(86_400);
+/// How long a signal waits for a worker that can read it.
+const LONGEST_FOR_SIGNAL: Duration = Duration::from_secs(3_600);
 const LONGEST_FOR_SPACE: Duration = Duration::from_secs(10);
 /// Refused parents take at most one part in so many of a worker's time.
 const PARTS: u32 = 5;
@@ -34,6 +36,19 @@ impl Turns {
 pub(super) fn next_offer(since: Option<SystemTime>) -> Option<Duration> {
     let age = since?.elapsed().unwrap_or_default();
     (age < PATIENCE).then(|| Duration::from_secs((age.as_secs() / 10).clamp(1, 60)))
+}
+
+/// None if a signal that does not fit must be dropped by now.
+pub(super) fn next_offer_of_signal(
+    sent: Option<SystemTime>,
+    deadline: Option<SystemTime>,
+) -> Option<Duration> {
+    let left = match deadline {
+        Some(end) => end.duration_since(SystemTime::now()).ok()?,
+        None => Duration::MAX,
+    };
+    let young = sent.filter(|it| it.elapsed().unwrap_or_default() < LONGEST_FOR_SIGNAL);
+    next_offer(young).map(|delay| delay.min(left))
 }
 
 /// A job waits for the cluster's memory or disk without a limit.

@@ -44,8 +44,6 @@ pub(super) enum Wait {
     Children(u64),
     /// Its name, which is empty for a sleep, and the timeout.
     Signal(String, Option<Duration>),
-    /// The signal of the wait that the cluster still has, with this as the job's last error.
-    Again(String),
 }
 
 pub(super) struct Saver {
@@ -125,10 +123,6 @@ impl Saver {
         let mut request = SaveRequest::default();
         match wait {
             Wait::Children(live) => request.wait = Some(live),
-            // A save would clear the error. The log has it already.
-            Wait::Again(why) => {
-                return Err(Release::untried().because(why).summary(String::new()).into());
-            }
             Wait::Signal(name, timeout) => {
                 // The cluster refuses the longest one, and names the field.
                 let longest = prost_types::Duration { seconds: i64::MAX, nanos: 0 };

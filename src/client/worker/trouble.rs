@@ -63,7 +63,7 @@ pub enum Trouble<'a> {
     Discarded(&'a Item),
     /// The job has noted follow-ups, and now [waits](crate::Flow::wait_for) for a signal. They are sent only when it is done.
     FollowUpsHeld(&'a Item),
-    /// The value of a signal does not fit the job's [wait](crate::Flow::wait_for). The job goes on waiting.
+    /// The value of a signal does not fit the job's [wait](crate::Flow::wait_for), and no worker with other code has read it in time.
     #[non_exhaustive]
     SignalDropped {
         /// The job.

@@ -22,33 +22,46 @@ async fn wait(client: &Client) -> SignalWait {
     .await
 }
 
-/// The first job, once its last error names this value as dropped.
-async fn after_drop(client: &Client, value: &str) -> Job {
+/// The first job, once its last error names this value.
+async fn after_misfit(client: &Client, value: &str) -> Job {
     let job = with_error(client, 1, value).await;
-    has(&job.last_error, "dropped the signal 'go', because its value does not fit");
-    assert_eq!((job.state, job.attempts, job.signals().len()), (ItemState::Delayed, 0, 0));
+    has(&job.last_error, "waits for a worker with other code: the signal 'go' does not fit");
     job
 }
 
 #[tokio::test]
-async fn a_dropped_signal_shows_as_the_last_error_of_a_job_that_goes_on_waiting() {
+async fn a_signal_that_does_not_fit_waits_for_the_code_of_the_next_deploy() {
+    static IS_DEPLOYED: AtomicBool = AtomicBool::new(false);
     let (_cluster, client) = start().await;
     client.send_jobs("top", ["{}"]).await.unwrap();
-    signal(&client, 1, "too early").await;
     work(&client, &["top"], async |job: Flow| {
-        let first = job.wait_for::<u64>("go", Duration::from_secs(3_600)).await??.value;
-        let second = job.wait_for::<u64>("next", None).await??.value;
-        job.then("out", [json!([first, second]).to_string()]);
+        let answer = if IS_DEPLOYED.load(Relaxed) {
+            job.wait_for::<Value>("go", None).await??.value
+        } else {
+            Value::Bool(job.wait_for::<bool>("go", None).await??.value)
+        };
+        job.then("out", [answer.to_string()]);
         Ok(Value::Null)
     });
-    let first = after_drop(&client, "too early").await;
-    assert!(first.signal_wait().unwrap().end_time.is_some());
+    wait(&client).await;
+    signal(&client, 1, "partly").await;
+    let job = after_misfit(&client, "partly").await;
+    assert!(!String::from_utf8_lossy(&job.saved().unwrap().checkpoint).contains("mismatch"));
+    IS_DEPLOYED.store(true, Relaxed);
+    assert_eq!(output(&client).await, json!("partly"));
+}
+
+#[tokio::test]
+async fn a_signal_that_does_not_fit_is_dropped_at_the_deadline() {
+    let (_cluster, client) = start().await;
+    client.send_jobs("top", ["{}"]).await.unwrap();
     signal(&client, 1, "no number").await;
-    assert_eq!(after_drop(&client, "no number").await.signal_wait(), first.signal_wait());
-    for (name, body) in [("next", "wrong"), ("next", "8"), ("go", "7")] {
-        client.send_signal("top", 1, NewSignal::new(name).body(body)).await.unwrap();
-    }
-    assert_eq!(output(&client).await, json!([7, 8]));
+    let lines = run_logged(Worker::new(client.clone(), ["top"]), async |job: Flow| {
+        let number = job.wait_for::<u64>("go", Duration::from_secs(2)).await??.value;
+        Ok(json!(number))
+    });
+    has(&death(&client, "top", 1).await, "'go' has timed out");
+    assert_eq!(lines.borrow().matches("drops a signal").count(), 1);
 }
 
 #[tokio::test]
@@ -63,14 +76,16 @@ async fn a_job_reads_each_signal_once_and_goes_on_after_a_timeout() {
         let is_late = job.wait_for::<()>("never", Duration::ZERO).await?.is_err();
         job.sleep(Duration::from_millis(1)).await?;
         let number = job.wait_for::<u64>("go", Duration::from_secs(3_600)).await??.value;
-        job.then("out", [json!([text, is_late, number]).to_string()]);
+        let passed = job.wait_for::<String>("go", None).await??.value;
+        job.then("out", [json!([text, is_late, number, passed]).to_string()]);
         Ok(Value::Null)
     });
     let first = wait(&client).await;
     signal(&client, 1, "no number").await;
-    assert_eq!(wait(&client).await, first);
+    let job = after_misfit(&client, "no number").await;
+    assert_eq!(job.signal_wait().unwrap().end_time, first.end_time);
     signal(&client, 1, "7").await;
-    assert_eq!(output(&client).await, json!(["early", true, 7]));
+    assert_eq!(output(&client).await, json!(["early", true, 7, "no number"]));
 }
 
 #[tokio::test]
@@ -89,7 +104,8 @@ async fn a_wait_keeps_its_deadline_when_the_job_meets_other_code() {
         let number = job.wait_for::<u64>("go", None).await??.value;
         Ok(json!(number))
     });
-    assert!(wait(&client).await.end_time.is_some());
+    let job = after_misfit(&client, "no number").await;
+    assert!(job.signal_wait().unwrap().end_time.is_some());
 }
 
 #[tokio::test]

@@ -21,6 +21,8 @@ use crate::net::proto::SaveRequest;
 /// The error by which a call ends the function in order to wait.
 const WAITS: &str = "the job waits, and will run again";
 const CAUGHT: &str = "the function caught the wait: pass the errors of spawn, join, fold, wait_for and sleep on with `?`";
+/// `ftqueue status` counts the jobs whose error begins with this.
+pub(super) const OTHER_CODE: &str = "waits for a worker with other code";
 
 pub(super) struct Run {
     pub(super) saver: Arc<Saver>,
@@ -146,7 +148,7 @@ impl Run {
     }
 
     /// The first cause counts.
-    fn stop(&self, stop: Stop) -> Release {
+    pub(super) fn stop(&self, stop: Stop) -> Release {
         match self.notes().stop.get_or_insert(stop) {
             Stop::Lost => Release::failed("its lease no longer counts"),
             Stop::Release(release) => release.clone(),
@@ -212,9 +214,7 @@ impl Run {
             self.saver.save(SaveRequest { checkpoint, ..SaveRequest::default() }).await?;
         }
         Ok(match next_offer(UNIX_EPOCH.checked_add(Duration::from_secs(since))) {
-            Some(delay) => {
-                Release::untried().delay(delay).because("waits for a worker with other code")
-            }
+            Some(delay) => Release::untried().delay(delay).because(OTHER_CODE),
             None => Release::failed("no worker with other code came for a day").dead(),
         }
         .because(dead.error))

@@ -8,9 +8,10 @@ use serde_json::Value;
 
 use super::Flow;
 use super::log::timeout_of;
-use super::run::Turn;
+use super::run::{OTHER_CODE, Turn};
+use crate::client::worker::patience::next_offer_of_signal;
 use crate::client::worker::saver::Wait;
-use crate::client::{Release, Trouble};
+use crate::client::{Release, Signal, Trouble};
 use crate::net::proto::SaveRequest;
 
 const LONGEST_WAIT: Duration = Duration::from_secs(366 * 86_400);
@@ -33,8 +34,9 @@ impl Flow {
     /// Gives the job's next [signal](crate::Client::send_signal) with this name, also one that came earlier. Until then the job
     /// holds no worker. The name has 1 to 100 bytes, and can repeat. `timeout` is up to 366 days, or `None`.
     ///
-    /// The body is read as JSON. An empty one is `null`, and any other is its text. A value that is no `T` is dropped, and the
-    /// job's last error says why. After [`TimedOut`], the function can go on with further calls.
+    /// The body is read as JSON. An empty one is `null`, and any other is its text. A value that is no `T` waits up to an hour for a
+    /// worker with other code, and the job's last error says why. Then it is dropped. After [`TimedOut`], the function can go on
+    /// with further calls.
     ///
     /// # Errors
     /// The outer one ends the run, also in order to wait. Pass it on.
@@ -83,33 +85,25 @@ impl Flow {
             return turn.finish_step(0).await;
         }
         let name = turn.entry.call.name.clone();
-        let has_begun = turn.log.replays() && self.saved().is_some_and(|it| it.wait_for.is_some());
-        let mut dropped = None;
+        let mut misfits = Vec::new();
         for signal in self.signals() {
-            if signal.name != name || !turn.log.read_signals.insert(signal.number) {
+            if signal.name != name || turn.log.read_signals.contains(&signal.number) {
                 continue;
             }
             let (value, sender) =
                 (value_of(&signal.body), signal.sender.clone().unwrap_or_default());
             let Err(error) = check(&value) else {
+                turn.log.read_signals.insert(signal.number);
                 (turn.entry.value, turn.entry.sender) = (value, Some(sender));
                 return turn.finish_step(signal.number).await;
             };
-            // Only a wait that has begun can go on with an error. This signal wakes the job at once.
-            if !has_begun {
-                break;
-            }
             let from = if sender.is_empty() { sender } else { format!(" from {sender}") };
-            let why = format!("'{name}'{from}, because its value does not fit: {error}");
-            self.run.saver.worker.tell(Trouble::SignalDropped { item: self, why: &why });
-            // Without a checkpoint, the wait keeps its deadline.
-            self.run
-                .save(SaveRequest { read_signal: signal.number, ..SaveRequest::default() })
-                .await?;
-            dropped = Some(format!("dropped the signal {why}"));
+            misfits.push((signal, format!("'{name}'{from} does not fit: {error}")));
         }
-        if let Some(why) = dropped {
-            return Err(self.run.wait_for(Wait::Again(why)));
+        // The wait must begin first, so that it has a deadline. A misfit then wakes the job at once.
+        let begun = self.saved().and_then(|it| it.wait_for.as_ref());
+        if let Some(wait) = begun.filter(|_| turn.log.replays()) {
+            self.hold_or_drop(misfits, wait.end_time).await?;
         }
         if !turn.log.replays() {
             turn.save(SaveRequest::default()).await?;
@@ -123,6 +117,28 @@ impl Flow {
             .until
             .map(|end| end.duration_since(SystemTime::now()).unwrap_or_default().min(LONGEST_WAIT));
         Err(self.run.wait_for(Wait::Signal(name, left.or(timeout))))
+    }
+
+    /// Ends the run if a worker of another deploy can still come for one of these signals.
+    async fn hold_or_drop(
+        &self,
+        misfits: Vec<(&Signal, String)>,
+        deadline: Option<SystemTime>,
+    ) -> Result<(), Release> {
+        let mut held = None;
+        for (signal, why) in misfits {
+            if let Some(delay) = next_offer_of_signal(signal.send_time, deadline) {
+                let error = format!("{OTHER_CODE}: the signal {why}");
+                held = Some(Release::untried().delay(delay).because(error));
+                continue;
+            }
+            self.run.saver.worker.tell(Trouble::SignalDropped { item: self, why: &why });
+            // Without a checkpoint, the wait keeps its deadline.
+            self.run
+                .save(SaveRequest { read_signal: signal.number, ..SaveRequest::default() })
+                .await?;
+        }
+        held.map_or(Ok(()), |release| Err(self.run.stop(release.into())))
     }
 }
 
