@@ -141,5 +141,5 @@ func TestWaitKeepsItsDeadlineIfTheJobMeetsOtherCode(t *testing.T) {
 	name, timeout = "amount", 9*time.Hour
 	fake.Advance(time.Minute)
 	s.drain()
-	s.equal(time.Until(must(order.Status(s.ctx, s.client, id)).Until).Round(time.Hour), time.Hour)
+	s.equal(time.Until(s.job(id).Saved.WaitFor.EndTime).Round(time.Hour), time.Hour)
 }

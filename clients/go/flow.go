@@ -22,8 +22,6 @@ var ErrWaiting = errors.New("the job waits for its children, a signal or a time"
 type waiting struct {
 	children uint64
 	signal   *api.SignalWait
-	// The job goes back with this error to a wait that the cluster still has.
-	lastError string
 }
 
 func (waiting) Error() string { return ErrWaiting.Error() }

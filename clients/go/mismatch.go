@@ -63,8 +63,11 @@ func (j *Job) awaitOtherCode(since time.Time, difference error) error {
 	if !ok {
 		return Reject(fmt.Errorf("no worker with other code came for a day: %w", difference))
 	}
-	err := fmt.Errorf("waits for a worker with other code: %w", difference)
-	return &ending{error: err, delay: new(j.worker.spread(delay)), untried: true}
+	return forOtherCode(j.worker.spread(delay), difference)
+}
+
+func forOtherCode(delay time.Duration, difference error) error {
+	return &ending{error: fmt.Errorf("waits for a worker with other code: %w", difference), delay: &delay, untried: true}
 }
 
 // forgetMismatch follows a run that has not succeeded. If the run fitted, a later mismatch gets a day of its own.

@@ -221,11 +221,6 @@ func (j *Job) beginWait(ctx context.Context, wait waiting) error {
 	if wait.signal == nil {
 		return j.save(ctx, api.SaveRequest{Wait: &wait.children}, nil)
 	}
-	// A save would clear the error.
-	if wait.lastError != "" {
-		j.worker.release(api.ReleaseRequest{Leases: []uint64{j.Lease}, Error: abridged(wait.lastError), Untried: true})
-		return nil
-	}
 	err := j.save(ctx, api.SaveRequest{WaitFor: wait.signal}, nil)
 	j.saver.sending.Lock()
 	defer j.saver.sending.Unlock()

@@ -57,8 +57,8 @@ func (s Signal[T]) Send(ctx context.Context, client *Client, job JobRef, value T
 
 // Wait returns the value of the job's next signal with this name, also of one that came earlier. See [Job.SignalSender].
 // Until then it returns [ErrWaiting], and the job takes no slot. After the timeout it returns [ErrNoSignal].
-// The timeout is up to 366 days, or [NoTimeout]. A value that is no T is dropped, and the job's last error says why.
-// So is a signal without a value, unless T can be nil or is an empty struct.
+// The timeout is up to 366 days, or [NoTimeout]. A value that is no T waits up to an hour for a worker with other code,
+// and the job's last error says why. Then it is dropped. So is a signal without a value, unless T can be nil or is an empty struct.
 func (s Signal[T]) Wait(ctx context.Context, job *Job, timeout time.Duration) (result T, err error) {
 	if s.name == "" {
 		return result, job.mistake("a signal needs a name")
@@ -128,27 +128,23 @@ func (j *Job) await(ctx context.Context, e *entry, timeout time.Duration, fits f
 		e.TimedOut = true
 		return j.record(ctx, e, api.SaveRequest{FinishedStep: true})
 	}
-	var dropped string
+	var misfits []unfitSignal
 	for _, signal := range value(j.Saved).Signals {
 		if signal.Name != e.Name || slices.Contains(f.read, signal.Number) {
 			continue
 		}
-		f.read = append(f.read, signal.Number)
 		encoded := signalValue(signal.Body)
 		err := fits(encoded)
 		if err == nil {
+			f.read = append(f.read, signal.Number)
 			e.Value, e.Sender = encoded, signal.Sender
 			return j.record(ctx, e, api.SaveRequest{FinishedStep: true, ReadSignal: signal.Number})
 		}
-		// Only a wait that has begun can go on with an error. This signal wakes the job at once.
-		if isNew || j.Saved.WaitFor == nil {
-			break
-		}
-		which := strings.TrimSuffix(fmt.Sprintf("%q from %s", e.Name, signal.Sender), " from ")
-		dropped = fmt.Sprintf("dropped the signal %s, because its value does not fit: %v", which, err)
-		j.log(slog.LevelWarn, "drops a signal whose value does not fit", "signal", e.Name, "sender", signal.Sender, "error", err)
-		// Without a checkpoint, the wait keeps its deadline.
-		if err := j.save(ctx, api.SaveRequest{ReadSignal: signal.Number}, nil); err != nil {
+		misfits = append(misfits, unfitSignal{signal, err})
+	}
+	// The wait must begin first, so that it has a deadline. A misfit then wakes the job at once.
+	if begun := value(j.Saved).WaitFor; !isNew && begun != nil {
+		if err := j.holdOrDrop(ctx, misfits, begun.EndTime); err != nil {
 			return j.decide(err)
 		}
 	}
@@ -164,7 +160,37 @@ func (j *Job) await(ctx context.Context, e *entry, timeout time.Duration, fits f
 	if timeout != NoTimeout {
 		wait.Timeout = new(max(timeout, 0))
 	}
-	return j.decide(waiting{signal: &wait, lastError: dropped})
+	return j.decide(waiting{signal: &wait})
+}
+
+// signalPatience is how long a signal waits for a worker that can read it.
+const signalPatience = time.Hour
+
+type unfitSignal struct {
+	api.Signal
+	why error
+}
+
+// holdOrDrop ends the run if a worker of another deploy can still come for one of these signals.
+func (j *Job) holdOrDrop(ctx context.Context, misfits []unfitSignal, deadline time.Time) (held error) {
+	for _, signal := range misfits {
+		age, left := time.Since(signal.SendTime), signalPatience
+		if !deadline.IsZero() {
+			left = time.Until(deadline)
+		}
+		if age < signalPatience && left > 0 {
+			delay, _ := offerAfter(age)
+			which := strings.TrimSuffix(fmt.Sprintf("%q from %s", signal.Name, signal.Sender), " from ")
+			held = forOtherCode(min(delay, left), fmt.Errorf("the signal %s does not fit: %w", which, signal.why))
+			continue
+		}
+		j.log(slog.LevelWarn, "drops a signal whose value does not fit", "signal", signal.Name, "sender", signal.Sender, "error", signal.why)
+		// Without a checkpoint, the wait keeps its deadline.
+		if err := j.save(ctx, api.SaveRequest{ReadSignal: signal.Number}, nil); err != nil {
+			return err
+		}
+	}
+	return held
 }
 
 // signalValue lets a sender in a shell leave out the value, or its quotes.

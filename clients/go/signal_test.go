@@ -1,9 +1,11 @@
 package ftqueue_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,7 +16,11 @@ import (
 
 var amount = ftqueue.NewSignal[int]("amount")
 
-func TestSignalsCountOnceEarlyOrLateAndOneThatDoesNotFitIsDropped(t *testing.T) {
+func (s *site) retryNow(id uint64) {
+	must(s.client.API.ChangeItems(s.ctx, api.ChangeItemsRequest{Queue: s.queue, Action: api.ActionRetryNow, IDs: []uint64{id}}))
+}
+
+func TestSignalsCountOnceEarlyOrLateAndOneThatDoesNotFitIsPassedOver(t *testing.T) {
 	onBoth(t, func(s *site) {
 		child := s.task("square", square)
 		order := s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (sum int, err error) {
@@ -37,12 +43,12 @@ func TestSignalsCountOnceEarlyOrLateAndOneThatDoesNotFitIsDropped(t *testing.T) 
 
 		must(ftqueue.NewSignal[string]("amount").Send(s.ctx, s.client, order.ByID(id), "many"))
 		s.drain()
-		after := must(order.Status(s.ctx, s.client, id))
-		s.isOffered(id, `dropped the signal "amount", because its value does not fit: json: cannot unmarshal string`)
-		before.Error = s.job(id).LastError
-		s.equal(after, before)
+		s.isOffered(id, `the signal "amount" does not fit: json: cannot unmarshal string`)
+		s.equal(s.job(id).Saved.WaitFor.EndTime, before.Until)
 
-		s.equal(must(amount.Send(s.ctx, s.client, order.ByKey(fmt.Sprintf("%0200d", 0)), 2)), true)
+		// The misfit has ended the cluster's wait.
+		s.equal(must(amount.Send(s.ctx, s.client, order.ByKey(fmt.Sprintf("%0200d", 0)), 2)), false)
+		s.retryNow(id)
 		s.drain()
 		s.equal(must(order.Result(s.ctx, s.client, id)), 12)
 		s.is(failure(amount.Send(s.ctx, s.client, order.ByID(id), 3)), ftqueue.ErrNotFound)
@@ -50,34 +56,59 @@ func TestSignalsCountOnceEarlyOrLateAndOneThatDoesNotFitIsDropped(t *testing.T) 
 	})
 }
 
-func TestEarlySignalThatDoesNotFitShowsAsTheErrorUntilOneFits(t *testing.T) {
+func TestSignalThatDoesNotFitWaitsForTheCodeOfTheNextDeploy(t *testing.T) {
 	onBoth(t, func(s *site) {
+		var isDeployed atomic.Bool
+		text := ftqueue.NewSignal[string]("amount")
 		order := s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
-			if _, err := amount.Wait(ctx, job, time.Hour); err != nil {
-				return 0, err
+			if !isDeployed.Load() {
+				return amount.Wait(ctx, job, time.Hour)
 			}
-			return 0, ftqueue.Sleep(ctx, job, 2*time.Hour)
-		}, ftqueue.MaxAttempts(1))
+			got, err := text.Wait(ctx, job, time.Hour)
+			return len(got), err
+		}, keep, ftqueue.MaxAttempts(1))
 		id := s.send(order, 0)
-		after := func(values ...any) []any {
-			for _, value := range values {
-				must(ftqueue.NewSignal[any]("amount").Send(s.ctx, s.client, order.ByID(id), value))
-			}
-			s.drain()
-			status := must(order.Status(s.ctx, s.client, id))
-			return []any{status.State, time.Until(status.Until).Round(time.Hour), status.Error}
-		}
-		const why = `dropped the signal "amount", because its value does not fit: it has no value, but needs one of the type int`
-		s.equal(after(nil), []any{"waiting", time.Hour, why})
-		s.equal(after("wrong", 7), []any{"delayed", 2 * time.Hour, ""})
+		must(text.Send(s.ctx, s.client, order.ByID(id), "partly"))
+		s.drain()
+		s.isOffered(id, `waits for a worker with other code: the signal "amount" does not fit`)
+		s.equal(bytes.Contains(s.job(id).Saved.Checkpoint, []byte("mismatch")), false)
+		isDeployed.Store(true)
+		s.retryNow(id)
+		s.drain()
+		s.equal(must(order.Result(s.ctx, s.client, id)), len("partly"))
 	})
+}
+
+func TestSignalThatDoesNotFitIsDroppedAfterAnHourOrAtTheDeadline(t *testing.T) {
+	for timeout, then := range map[time.Duration]string{ftqueue.NoTimeout: "waiting", 30 * time.Minute: "done"} {
+		t.Run(then, func(t *testing.T) {
+			fake := ftqueuetest.New(t)
+			s := newSite(t, fake.Client)
+			order := s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+				if n, err := amount.Wait(ctx, job, timeout); !errors.Is(err, ftqueue.ErrNoSignal) {
+					return n, err
+				}
+				return 0, nil
+			}, keep)
+			id := s.send(order, 0)
+			must(ftqueue.NewSignal[any]("amount").Send(s.ctx, s.client, order.ByID(id), nil))
+			s.drain()
+			fake.Advance(min(timeout, time.Hour) - time.Minute)
+			s.drain()
+			s.isOffered(id, "it has no value, but needs one of the type int")
+			s.equal(len(s.job(id).Saved.Signals), 1)
+			fake.Advance(time.Minute)
+			s.drain()
+			s.equal(fmt.Sprint(must(order.Status(s.ctx, s.client, id)).State), then)
+		})
+	}
 }
 
 func TestSignalThatComesAfterTheTimeoutIsForTheNextWait(t *testing.T) {
 	fake := ftqueuetest.New(t)
 	s := newSite(t, fake.Client)
 	order := s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
-		if n, err := amount.Wait(ctx, job, time.Hour); !errors.Is(err, ftqueue.ErrNoSignal) {
+		if n, err := amount.Wait(ctx, job, 2*time.Hour); !errors.Is(err, ftqueue.ErrNoSignal) {
 			return -n, err
 		}
 		if err := ftqueue.Sleep(ctx, job, time.Minute); err != nil {
@@ -87,12 +118,14 @@ func TestSignalThatComesAfterTheTimeoutIsForTheNextWait(t *testing.T) {
 	}, keep, ftqueue.MaxAttempts(1))
 	id := s.send(order, 0)
 	must(ftqueue.NewSignal[string]("amount").Send(s.ctx, s.client, order.ByID(id), "dropped"))
-	fake.Run(s.worker)
-	fake.Advance(time.Hour)
+	for range 2 {
+		s.drain()
+		fake.Advance(time.Hour)
+	}
 	s.equal(must(amount.Send(s.ctx, s.client, order.ByID(id), 7)), false)
 	fake.Run(s.worker)
 	status := must(order.Status(s.ctx, s.client, id))
-	s.equal([]any{status.State, time.Until(status.Until).Round(time.Minute)}, []any{"delayed", 61 * time.Minute})
+	s.equal([]any{status.State, time.Until(status.Until).Round(time.Minute)}, []any{"delayed", 121 * time.Minute})
 	fake.Advance(time.Minute)
 	fake.Run(s.worker)
 	s.equal(must(order.Result(s.ctx, s.client, id)), 7)

@@ -50,7 +50,7 @@ func New(t testing.TB) *Fake {
 	return f
 }
 
-// Run runs the worker until no job is ready. The test fails if a job is left with an error, other than a snooze, a cancel or a dropped signal.
+// Run runs the worker until no job is ready. The test fails if a job is left with an error, other than a snooze or a cancel.
 // It also fails if a job waits for room in a queue that no job frees. To test failures, call [ftqueue.Worker.RunUntilEmpty] instead.
 func (f *Fake) Run(worker *ftqueue.Worker) {
 	f.t.Helper()
@@ -64,7 +64,7 @@ func (f *Fake) Run(worker *ftqueue.Worker) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, q := range byName(f.queues) {
-		for _, j := range filter(q.jobs, func(j *job) bool { return j.hasFailed && !j.waitsForSignal() }) {
+		for _, j := range filter(q.jobs, func(j *job) bool { return j.hasFailed }) {
 			f.t.Fatalf("job %d of task %s failed: %s", j.ID, j.Task, j.LastError)
 		}
 	}

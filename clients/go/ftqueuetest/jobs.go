@@ -171,7 +171,23 @@ func (f *Fake) deliver(q *queue, j *job, lease *time.Duration) api.Item {
 	f.leased[j.Lease] = j
 	item := f.view(j)
 	item.MaxAttempts, item.TimeLeft = new(q.MaxAttempts), wholeSeconds(*cmp.Or(lease, q.LeaseDuration))
+	if item.Saved != nil {
+		f.toRealClock(item.Saved)
+	}
 	return item
+}
+
+// toRealClock is for workers, which judge a signal's age and a wait's deadline by the real clock.
+func (f *Fake) toRealClock(saved *api.Saved) {
+	shift := time.Since(f.now)
+	saved.Signals = slices.Clone(saved.Signals)
+	for i, signal := range saved.Signals {
+		saved.Signals[i].SendTime = signal.SendTime.Add(shift)
+	}
+	if wait := value(saved.WaitFor); !wait.EndTime.IsZero() {
+		wait.EndTime = wait.EndTime.Add(shift)
+		saved.WaitFor = &wait
+	}
 }
 
 // each visits the jobs of these leases, and returns the leases that no longer count.

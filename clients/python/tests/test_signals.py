@@ -33,7 +33,7 @@ def test_signals_count_once_in_order_and_a_timeout_looks_different(either, app, 
         bids = [await job.wait_for_async("bid", expect=Bid) for _ in range(2)]
         await job.sleep_async(0)
         with pytest.raises(ftqueue.WaitTimeout):
-            await job.wait_for_async("bid", 0)
+            await job.wait_for_async("bid", 0, expect=Bid)
         return [*(str(bid.amount) for bid in bids), await job.wait_for_async("end"), *await job.join_async()]
 
     id = auction.send()
@@ -43,7 +43,10 @@ def test_signals_count_once_in_order_and_a_timeout_looks_different(either, app, 
     assert (status.state, status.wait_for.name, status.wait_for.end_time) == ("waiting", "bid", None)
     assert auction.signal("k", "bid", "nonsense")
     either.run(app)
-    assert "drops a signal" in caplog.text and asyncio.run(auction.signal_async("k", "bid", {"amount": 2}))
+    assert "'bid' does not fit" in caplog.text
+    # The misfit has ended the cluster's wait.
+    assert not asyncio.run(auction.signal_async("k", "bid", {"amount": 2}))
+    app.client.change_items("default", "retry_now", [id])
     app.client.send_signal("default", id, "end", "not JSON")
     while auction.status(id).state not in ("done", "dead"):
         either.run(app)
@@ -52,38 +55,50 @@ def test_signals_count_once_in_order_and_a_timeout_looks_different(either, app, 
         auction.signal(id, "bid")
 
 
-def test_a_dropped_signal_shows_as_the_error_of_a_job_that_goes_on_waiting(either, app):
+def test_a_signal_that_does_not_fit_waits_for_the_code_of_the_next_deploy(either, app):
+    hints = [bool]
+
     @app.task(keep_result=60, max_attempts=1)
     def order(job):
-        return [job.wait_for("ok", 3600, expect=bool), job.wait_for("count", expect=int)]
-
-    def after(*signals):
-        for name, value in signals:
-            order.signal(id, name, value)
-        either.run(app)
-        return order.status(id)
+        return job.wait_for("ok", 3600, expect=hints[0])
 
     id = order.send()
-    early, late = after(("ok", "too early")), after(("ok", None))
-    assert (early.state, late.state, app.client.get_item("default", id=id).attempts) == ("waiting", "waiting", 0)
-    assert early.wait_for.end_time and late.wait_for == early.wait_for
-    assert early.error.startswith("dropped the signal 'ok', because its value does not fit: ")
-    assert "null" in late.error and "null" not in early.error
-    assert after(("ok", "wrong"), ("ok", True)).error == ""
-    after(("count", 7))
-    assert order.result(id) == [True, 7]
+    either.run(app)
+    order.signal(id, "ok", "partly")
+    either.run(app)
+    job = app.client.get_item("default", id=id)
+    assert job.last_error.startswith("waits for a worker with other code: the signal 'ok' does not fit: ")
+    assert (job.state, job.attempts, b"mismatch" in job.saved.checkpoint) == ("delayed", 0, False)
+    hints[0] = bool | Literal["partly"]
+    app.client.change_items("default", "retry_now", [id])
+    either.run(app)
+    assert order.result(id) == "partly"
+
+
+def test_a_signal_that_does_not_fit_is_dropped_after_an_hour(ftqueue_fake, app, caplog):
+    task = app.task(lambda job: job.wait_for("ok", expect=bool), name="task")
+    id = task.send()
+    task.signal(id, "ok", "yes")
+    ftqueue_fake.run(app)
+    ftqueue_fake.advance(3000)
+    ftqueue_fake.run(app)
+    assert "'ok' does not fit" in task.status(id).error and "drops a signal" not in caplog.text
+    ftqueue_fake.run(app, skip_delays=True)
+    assert (task.status(id).state, caplog.text.count("drops a signal")) == ("waiting", 1)
 
 
 @pytest.mark.parametrize("misfit", ["yes", None, [True]])
-def test_a_dropped_signal_and_an_early_run_leave_the_deadline(ftqueue_fake, app, misfit):
-    task = app.task(lambda job: job.wait_for("ok", 100, expect=bool), name="task")
+def test_a_signal_that_does_not_fit_and_an_early_run_leave_the_deadline(ftqueue_fake, app, misfit):
+    task = app.task(lambda job: job.wait_for("ok", 1000, expect=bool), name="task")
     id = task.send()
     ftqueue_fake.run(app)
-    ftqueue_fake.advance(60)
     task.signal(id, "ok", misfit)
+    ftqueue_fake.advance(990)
     ftqueue_fake.run(app)
     assert ftqueue_fake.run_one(app, task).state == "delayed"
-    ftqueue_fake.advance(40)
+    ftqueue_fake.advance(10)
+    assert "does not fit" in task.status(id).error and task.status(id).state == "ready"
+    ftqueue_fake.run_one(app)
     assert not task.signal(id, "ok", True)
     job = ftqueue_fake.run_one(app, raise_errors=False)
     assert (job.state, "has not come in time" in job.last_error) == ("dead", True)

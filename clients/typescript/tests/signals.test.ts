@@ -18,7 +18,11 @@ function asCount(value: unknown): number {
   return typeof value === "number" ? value : assert.fail("not a number");
 }
 
-onBoth("signals arrive in order, once each, also early, and one that does not fit is dropped", async (app, run, log) => {
+function retryNow(app: App, queue: string, id: bigint | null): Promise<unknown> {
+  return app.client.call("ChangeItems", { queue, action: "ACTION_RETRY_NOW", ids: [id ?? 0n] });
+}
+
+onBoth("signals arrive in order, once each, also early, and one that does not fit is passed over", async (app, run, log) => {
   const count = new Signal("count", { parse: asCount });
   const seen = new Signal<{ at: Date }>("seen", { revive: { at: "date" } });
   const task = app.task("task", async (_, job) => [await job.waitFor(count), await job.waitFor(count), await job.waitFor(seen)], {
@@ -30,36 +34,55 @@ onBoth("signals arrive in order, once each, also early, and one that does not fi
   for (const _ of [1, 2]) assert.equal(await task.signal(key, count, 1, { idempotencyKey: "k".repeat(80) }), false);
   await task.signal(id, "count", "two");
   await run();
-  const { state, signal, until } = await task.status(key);
-  assert.deepEqual([state, signal, until], ["waiting", "count", undefined]);
-  assert.match(log.join(), /drops a signal 'count'.*not a number/);
+  assert.match(log.join(), /'count' does not fit.*not a number/);
   await assert.rejects(task.signal(id, "seen", { at: new Date(0) }), /revive/);
-  assert.deepEqual([await task.signal(id, seen, { at: new Date(0) }), await task.signal(id, count, 2)], [false, true]);
+  // The misfit has ended the cluster's wait.
+  assert.equal(await task.signal(id, count, 2), false);
+  await retryNow(app, task.queue, id);
+  await run();
+  const { state, signal, until } = await task.status(key);
+  assert.deepEqual([state, signal, until], ["waiting", "seen", undefined]);
+  assert.equal(await task.signal(id, seen, { at: new Date(0) }), true);
   await run();
   assert.deepEqual(await task.result(id, { timeout: 0 }), [1, 2, { at: new Date(0) }]);
   await assert.rejects(task.signal(id, count, 3), { reason: "ITEM_NOT_FOUND" });
 });
 
-onBoth("a dropped signal shows as the error of a job that goes on waiting", async (app, run) => {
-  const count = new Signal("count", { parse: (value) => (typeof value === "number" ? value : assert.fail(`it is ${value}`)) });
-  const task = app.task("task", async (_, job) => [await job.waitFor(count, { timeout: "1h" }), await job.waitFor("end")], {
-    ...KEPT,
-    maxAttempts: 1,
-  });
+onBoth("a signal that does not fit waits for the code of the next deploy", async (app, run) => {
+  let count = new Signal<unknown>("count", { parse: asCount });
+  const task = app.task("task", (_, job) => job.waitFor(count, { timeout: "1h" }), { ...KEPT, maxAttempts: 1 });
   const id = await task.send({});
-  const after = async (name: string, ...values: unknown[]) => {
-    for (const value of values) await task.signal(id, name, value);
-    await run();
-    return task.status(id);
-  };
-  const [early, late] = [await after("count", "early"), await after("count", "late")];
-  assert.match(early.error, /^dropped the signal 'count', because its value does not fit: .*it is early/);
-  assert.deepEqual(late, { ...early, state: "waiting", error: early.error.replace("early", "late") });
-  assert.ok(late.until);
-  assert.equal((await app.client.call("GetItem", { queue: task.queue, id: id ?? 0n })).item.attempts, 0);
-  assert.equal((await after("count", "wrong", 7)).error, "");
-  await after("end", true);
-  assert.deepEqual(await task.result(id, { timeout: 0 }), [7, true]);
+  await run();
+  await task.signal(id, "count", "partly");
+  await run();
+  const { item } = await app.client.call("GetItem", { queue: task.queue, id: id ?? 0n });
+  assert.match(item.lastError, /^waits for a worker with other code: the signal 'count' does not fit: .*not a number/);
+  assert.deepEqual([item.state, item.attempts], ["STATE_DELAYED", 0]);
+  assert.doesNotMatch(new TextDecoder().decode(item.saved?.checkpoint), /mismatch/);
+  count = new Signal("count");
+  await retryNow(app, task.queue, id);
+  await run();
+  assert.equal(await task.result(id, { timeout: 0 }), "partly");
+});
+
+test("the fake throws why a signal does not fit, and drops it after an hour or at the deadline", async () => {
+  for (const [timeout, before, state] of [
+    ["3d", "59m", "waiting"],
+    ["30m", "29m", "dead"],
+  ] as const) {
+    const { app, log } = newApp();
+    const fake = new Fake(app);
+    const task = app.task("task", (_, job) => job.waitFor(new Signal("count", { parse: asCount }), { timeout }));
+    const id = await task.send({});
+    await task.signal(id, "count", "many");
+    for (const pause of [before, "1m"] as const) {
+      await assert.rejects(fake.run(), /'count' does not fit.*not a number/);
+      fake.advance(pause);
+    }
+    await fake.run({ throwErrors: false });
+    assert.equal((await task.status(id)).state, state);
+    assert.match(log.join(), /drops a signal/);
+  }
 });
 
 onBoth("a job goes on after a timeout and a sleep, between a spawn and its join", async (app, run) => {
@@ -98,7 +121,7 @@ test("sleeps and timeouts follow the fake's clock, and a dropped signal keeps th
     await fake.run({ throwErrors: false });
     states.push((await task.status(id)).state);
   }
-  assert.deepEqual(states, ["delayed", "delayed", "waiting", "waiting", "dead"]);
+  assert.deepEqual(states, ["delayed", "delayed", "waiting", "delayed", "dead"]);
   assert.match((await task.status(id)).error, /'count' has not come in time/);
 });
 

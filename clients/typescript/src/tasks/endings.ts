@@ -54,6 +54,12 @@ export function offerAfter(since: number): number | undefined {
   return age < DAY ? clamp(age / 10, 1000, MINUTE) : undefined;
 }
 
+/** The same for a job whose signal does not fit. There is none if the signal must be dropped by now. */
+export function nextOfferOfSignal(sent?: Date, deadline?: Date): number | undefined {
+  const [since, left] = [Number(sent ?? 0), Number(deadline ?? Infinity) - Date.now()];
+  return Date.now() - since < 60 * MINUTE && left > 0 ? Math.min(offerAfter(since) ?? MINUTE, left) : undefined;
+}
+
 /** When the latest refused parent of this process left, and when it returns. */
 let latest = { left: -Infinity, returns: -Infinity };
 
@@ -72,11 +78,7 @@ export function nextTurn(since: number): number {
 export class Wait extends Error {
   override name = "Wait";
 
-  constructor(
-    readonly until?: Pick<SaveRequest, "wait" | "waitFor">,
-    /** The job goes back with this error to a wait that the cluster still has. */
-    readonly lastError?: string,
-  ) {
+  constructor(readonly until?: Pick<SaveRequest, "wait" | "waitFor">) {
     super("the job waits, and runs again later: throw this again if you catch it");
   }
 }

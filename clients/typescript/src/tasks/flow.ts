@@ -2,9 +2,9 @@
 
 import type { Signal as Sent } from "../generated/api.js";
 import { clamp, LONGEST_DELAY } from "../time.js";
-import { type Entry, keep, kept, title } from "./checkpoint.js";
+import { type Entry, keep, kept, OTHER_CODE, title } from "./checkpoint.js";
 import { Children } from "./children.js";
-import { Wait } from "./endings.js";
+import { Misfit, nextOfferOfSignal, Wait } from "./endings.js";
 import { type Host, Log } from "./log.js";
 import type { Registry } from "./registry.js";
 import { plainValue, type Signal, tooLate, typedValue, WaitTimeout } from "./signal.js";
@@ -96,24 +96,37 @@ export class Flow {
     if (!log.isAtEnd && begun?.name === name && begun.state === "STATE_TIMED_OUT") {
       return log.finish(Object.assign(entry, { timed_out: true }));
     }
-    let dropped: string | undefined;
+    const misfits = new Map<Sent, string>();
     for (const sent of [...this.#unread].filter((each) => each.name === name)) {
-      this.#unread.delete(sent);
       const { body, sender, number: readSignal } = sent;
       try {
         check?.(plainValue(body));
       } catch (error) {
-        // Only a wait that has begun can go on with an error. This signal wakes the job at once.
-        if (log.isAtEnd || !begun) break;
-        const why = `'${name}'${sender && ` from ${sender}`}, because its value does not fit: ${error}`;
-        this.host.warn(`drops a signal ${why}`);
-        dropped = `dropped the signal ${why}`;
-        await log.send(title(entry), { readSignal });
+        misfits.set(sent, `'${name}'${sender && ` from ${sender}`} does not fit: ${error}`);
         continue;
       }
+      this.#unread.delete(sent);
       return log.finish(Object.assign(entry, { value: plainValue(body), sender }), { readSignal });
     }
+    // The wait must begin first, so that it has a deadline. A misfit then wakes the job at once.
+    if (!log.isAtEnd && begun) await this.#holdOrDrop(entry, misfits, begun.endTime);
     if (log.isAtEnd) await log.save(entry);
-    throw new Wait({ waitFor: { name, timeout: until ? clamp(until - Date.now(), 0, LONGEST_DELAY) : timeout } }, dropped);
+    throw new Wait({ waitFor: { name, timeout: until ? clamp(until - Date.now(), 0, LONGEST_DELAY) : timeout } });
+  }
+
+  /** Ends the run if a worker of another deploy can still come for one of these signals. */
+  async #holdOrDrop(entry: Entry, misfits: Map<Sent, string>, deadline?: Date): Promise<void> {
+    let held: Misfit | undefined;
+    for (const [{ number: readSignal, sendTime }, why] of misfits) {
+      const delay = nextOfferOfSignal(sendTime, deadline);
+      if (delay) {
+        held = new Misfit(`${OTHER_CODE}the signal ${why}`, { delay });
+        continue;
+      }
+      this.host.warn(`drops a signal: ${why}`);
+      // Without a checkpoint, the wait keeps its deadline.
+      await this.log.send(title(entry), { readSignal });
+    }
+    if (held) throw held;
   }
 }

@@ -181,8 +181,6 @@ export class Log {
 
   /** The function has ended with this wait. Throws how to release the job if it cannot wait. */
   async wait(until: NonNullable<Wait["until"]>): Promise<void> {
-    // A save would clear the error.
-    if (this.#ending instanceof Wait && this.#ending.lastError) throw this.#ending;
     const checkpoint = this.#saved.mismatch === undefined ? undefined : this.#written();
     await this.send("the wait", { ...until, checkpoint }).catch((error) => {
       if (!until.waitFor || !is(error.cause, "UPGRADE_UNDER_WAY", "UNIMPLEMENTED")) throw error;

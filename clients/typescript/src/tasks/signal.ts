@@ -10,7 +10,7 @@ export function tooLate(name: string): string {
 }
 
 export interface SignalOptions<T> {
-  /** Checks the value at each send, and in the job. The job drops a signal that does not fit, and waits on with that error. */
+  /** Checks the value at each send, and in the job. A signal that does not fit waits up to an hour for other code. */
   parse?: (value: unknown) => T;
   /** A signal is plain JSON, so name its dates and bigints, as for a task. The value itself is named `value`. */
   revive?: Revive;

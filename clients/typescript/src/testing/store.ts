@@ -96,7 +96,16 @@ export class Store {
     Object.assign(item, { state: "STATE_LEASED", lease: ++this.lastLease, attempts: item.attempts + 1 });
     this.leased.set(item.lease, job);
     const { maxAttempts, leaseDuration } = queue.settings;
-    return { ...this.show(job), maxAttempts, timeLeft: wholeSeconds(lease ?? leaseDuration) };
+    const shown = this.show(job);
+    const saved = shown.saved && this.#byRealClock(shown.saved);
+    return { ...shown, saved, maxAttempts, timeLeft: wholeSeconds(lease ?? leaseDuration) };
+  }
+
+  /** A worker judges a signal's age and a wait's deadline by the real clock. */
+  #byRealClock(saved: api.Saved): api.Saved {
+    const real = (time?: Date) => time && new Date(+time + Date.now() - this.now);
+    const signals = saved.signals?.map((signal) => ({ ...signal, sendTime: real(signal.sendTime) }));
+    return { ...saved, signals, waitFor: saved.waitFor && { ...saved.waitFor, endTime: real(saved.waitFor.endTime) } };
   }
 
   ack(job: Stored): void {

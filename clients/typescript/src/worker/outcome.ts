@@ -23,7 +23,6 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
   if (delay && delay > LONGEST_DELAY)
     return judge(attempt, new Reject("a job can wait for up to 366 days", { cause: thrown }), logger);
   if (thrown instanceof Wait) {
-    if (thrown.lastError) return { error: cut(thrown.lastError, ROOM_FOR_CAUSES), untried: true };
     log("info", "leaves before its next step, because its worker stops");
     return { untried: true };
   }

@@ -163,9 +163,12 @@ class Store:
 
     def advance(self, to: float, polled: Collection[str] = ()) -> None:
         """Moves the clock, while a worker waits at the queues in `polled`. Call it also after a change of settings."""
-        self.now = to
+        passed, self.now = to - self.now, to
         self.use(polled)
         for entry in self.entries:
+            # A worker judges a signal's age by Python's clock, which does not move.
+            for signal in entry.item.saved.signals:
+                signal.send_time.FromMilliseconds(signal.send_time.ToMilliseconds() - round(passed * 1000))
             if entry.deadline <= to and entry.item.saved.wait_for.state == pb.SignalWait.STATE_WAITING:
                 entry.item.saved.wait_for.state = pb.SignalWait.STATE_TIMED_OUT
         for name, queue in list(self.queues.items()):
@@ -216,6 +219,8 @@ class Store:
         entry.deliveries += 1
         entry.item.attempts += 1
         item = self.show(entry)
+        if item.saved.wait_for.HasField("end_time"):
+            item.saved.wait_for.end_time.FromMilliseconds(int((time.time() + entry.deadline - self.now) * 1000))
         item.max_attempts, item.time_left.seconds = (
             queue.settings.max_attempts,
             seconds or queue.settings.lease_duration.seconds,

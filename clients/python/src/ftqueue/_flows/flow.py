@@ -138,11 +138,14 @@ class Flow:
             item, since = self._job.item, self._log.mismatch
             marked = None if since else self._log.with_mismatch(item.saved.wait_for if item.saved else None)
             if delay := offer_after(time.time() - since) if since else offer_after(0) if marked else next_offer(item):
-                why = f"waits for a worker with other code: {error}"
-                log.log(logging.DEBUG if item.last_error == why else logging.WARNING, "%r %s", self._job, why)
-                self._pause(Ending(delay=delay, why=why, checkpoint=marked or b""))
+                self._await_other_code(str(error), delay, marked or b"")
         # Its last error begins with the name of the class.
         self._end(FlowError(*error.args).with_traceback(error.__traceback__) if isinstance(error, Mismatch) else error)
+
+    def _await_other_code(self, difference: str, delay: float, checkpoint: bytes = b"") -> NoReturn:
+        why = f"waits for a worker with other code: {difference}"
+        log.log(logging.DEBUG if self._job.item.last_error == why else logging.WARNING, "%r %s", self._job, why)
+        self._pause(Ending(delay=delay, why=why, checkpoint=checkpoint))
 
     def _check_call(self, new: Entry) -> None:
         name = new["name"]

@@ -70,7 +70,8 @@ class FlowMethods:
 
         Args:
             timeout: Up to 366 days. By default there is no limit.
-            expect: The value is converted to this type. A signal that does not fit is logged and dropped.
+            expect: The value is converted to this type. A signal that does not fit waits up to an hour for a worker
+                with other code, and is then dropped.
 
         Raises:
             Waiting: There is none yet. That frees the worker, and the function runs again from the top later.

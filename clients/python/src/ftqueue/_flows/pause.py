@@ -32,9 +32,6 @@ def pause(session: Session, job: Job, ending: Ending) -> Steps[GiveBack | None]:
                 yield from flows.save(session, job.item, ending.version + 1, checkpoint=ending.checkpoint)
         return GiveBack(ending.why, ending.delay, untried=True)
     log.debug("%r waits", job)
-    if ending.why:
-        # The cluster still has the wait, and a save would clear the error.
-        return GiveBack(ending.why, 0, untried=True)
     try:
         yield from flows.save(
             session, job.item, ending.version + 1, wait=ending.wait, wait_for=ending.wait_for, timeout=ending.timeout

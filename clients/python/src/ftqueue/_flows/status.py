@@ -21,7 +21,7 @@ class JobStatus:
         done: Its own progress. But it counts its finished children while it waits for them, or reports none.
         total: 0 if it is unknown. Both numbers are 0 once the job is done or gone.
         progress: Only its own.
-        error: Why its last attempt failed. During a wait it is empty, or says why a signal was dropped.
+        error: Why its last attempt failed. It is empty during a wait or a sleep.
         wait_for: The signal that it waits for, and until when. A sleep has an empty name.
     """
 
@@ -66,8 +66,8 @@ def _of(item: Item) -> JobStatus:
         total=shown.total,
         progress=saved.progress,
         children=children,
-        # A parent that waits for its children has got past its last failure.
-        error="" if waits and not wait_for else item.last_error,
+        # A job that has reached a wait has got past its last failure.
+        error="" if waits or wait_for else item.last_error,
         wait_for=wait_for,
     )
 

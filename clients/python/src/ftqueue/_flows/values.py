@@ -66,7 +66,7 @@ class Ending:
         version: That of its last save. It is 0 for a job that is done and has no children.
         wait: It is not done, but waits until no more than this many children are live.
         result: For its parent.
-        wait_for: It waits for this signal, or with an empty name only for `timeout`. With the error `why`, it goes on waiting.
+        wait_for: It waits for this signal, or with an empty name only for `timeout`.
         delay: It goes back untried for so many seconds, with the error `why`, once `checkpoint` is saved.
         size: The bytes of its present checkpoint.
     """

@@ -4,6 +4,7 @@ import dataclasses
 import json
 import logging
 import time
+from datetime import datetime
 from types import NoneType
 from typing import Any, Literal
 
@@ -14,8 +15,9 @@ from .._json.write import write
 from .._plain import convert
 from .._plain.steps import Steps
 from .._tasks.job import FlowError, Job, WaitTimeout
+from .._tasks.misfit import next_offer_of_signal
 from .._tasks.task import Task
-from ..values import Saved, Seconds
+from ..values import Saved, Seconds, Signal
 from .checkpoint import Entry, Mismatch, title
 from .flow import Flow
 from .values import Ending
@@ -29,7 +31,7 @@ class Waiter(Flow):
         super().__init__(task, job)
         saved = job.item.saved or Saved(version=0)
         self._unread = list(saved.signals)
-        self._has_wait = saved.wait_for is not None
+        self._begun = saved.wait_for
         self._timed_out = saved.wait_for.name if saved.wait_for and saved.wait_for.state == "timed_out" else None
 
     def wait_for(self, name: str, timeout: Seconds | None, hint: Any) -> Steps[Any]:
@@ -62,28 +64,38 @@ class Waiter(Flow):
         if is_saved and self._timed_out == name:
             entry["timed_out"] = True
             return (yield from self._save_step(entry))
-        dropped = ""
+        misfits = []
         for signal in [it for it in self._unread if it.name == name]:
-            self._unread.remove(signal)
             try:
                 _converted(value := _parsed(signal.body), hint, title(entry))
             except Mismatch as error:
-                if not (is_saved and self._has_wait):
-                    # Only a wait that has begun can go on with an error. This signal wakes the job at once.
-                    break
                 sender = signal.sender and f" from {signal.sender}"
-                dropped = f"dropped the signal {name!r}{sender}, because its value does not fit: {error.__context__}"
-                log.error("%r drops a signal, and goes on waiting: %r", self._job, dropped)
-                # Without a checkpoint, the wait keeps its deadline.
-                yield from self._judged(self.saver.save(self._patience, read_signal=signal.number))
+                misfits.append((signal, f"the signal {name!r}{sender} does not fit: {error.__context__}"))
             else:
+                self._unread.remove(signal)
                 entry.update(value=value, sender=signal.sender)
                 return (yield from self._save_step(entry, read_signal=signal.number))
+        # The wait must begin first, so that it has a deadline. A misfit then wakes the job at once.
+        if is_saved and self._begun:
+            yield from self._hold_or_drop(misfits, self._begun.end_time)
         if not is_saved:
             yield from self._save(entry)
         if type(until := entry.get("until")) is int and 0 < until < 1 << 53:
             seconds = min(max(until / 1000 - time.time(), 0), _LONGEST)
-        yield from self._wait(Ending(wait_for=name, timeout=seconds, why=dropped))
+        yield from self._wait(Ending(wait_for=name, timeout=seconds))
+
+    def _hold_or_drop(self, misfits: list[tuple[Signal, str]], deadline: datetime | None) -> Steps[None]:
+        """Ends the run if a worker of another deploy can still come for one of these signals."""
+        held = None
+        for signal, why in misfits:
+            if delay := next_offer_of_signal(signal.send_time, deadline):
+                held = why, delay
+            else:
+                log.error("%r drops a signal, and goes on waiting: %r", self._job, why)
+                # Without a checkpoint, the wait keeps its deadline.
+                yield from self._judged(self.saver.save(self._patience, read_signal=signal.number))
+        if held:
+            self._await_other_code(*held)
 
 
 def _parsed(body: bytes) -> Any:

@@ -3,6 +3,7 @@
 During a deploy or a rollback, a worker of another release can run them. So they wait, and it costs them no attempt.
 """
 
+import math
 from datetime import UTC, datetime
 
 from ..values import Item
@@ -12,6 +13,8 @@ from .job import Retry
 # In seconds: how long after it was due an item waits like that, and the range of the delay between two offers.
 _PATIENCE = 86_400
 _SHORTEST, _LONGEST = 1, 60
+# How long a signal waits for a worker that can read it.
+_PATIENCE_OF_SIGNAL = 3600
 
 
 class Misfit(Retry):
@@ -42,3 +45,12 @@ def next_offer(item: Item) -> float | None:
 def offer_after(age: float) -> float | None:
     """The same for a job that has waited for so many seconds."""
     return min(max(age / 10, _SHORTEST), _LONGEST) if age < _PATIENCE else None
+
+
+def next_offer_of_signal(sent: datetime | None, deadline: datetime | None) -> float | None:
+    """The same for a job whose signal does not fit. None if that must be dropped by now."""
+    now = datetime.now(UTC)
+    age = (now - sent).total_seconds() if sent else math.inf
+    left = (deadline - now).total_seconds() if deadline else math.inf
+    delay = offer_after(age)
+    return min(delay, left) if delay and age < _PATIENCE_OF_SIGNAL and left > 0 else None
