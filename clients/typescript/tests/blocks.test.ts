@@ -21,6 +21,7 @@ async function prepare(handlers: Record<string, string>, options: object, afterw
   const program = `
     const { App } = await import(${JSON.stringify(new URL("../dist/index.js", import.meta.url))});
     const { execSync, spawn } = await import("node:child_process");
+    const { once } = await import("node:events");
     const { appendFileSync, existsSync } = await import("node:fs");
     const { setTimeout: sleep } = await import("node:timers/promises");
     const app = new App({ endpoints: "${cluster.endpoints}", queue: "${queue}" });
@@ -100,8 +101,12 @@ describe("a worker", { concurrency: true }, () => {
 
   const child = "new Promise((done) => spawn('sleep', ['30'], { signal: job.signal }).on('close', done))";
   const bug = "setImmediate(() => { throw new Error('bug'); })";
+  const fed = (options: string) => `((c) => (c.stdin.end(Buffer.alloc(2e6)), c))(spawn('sleep', ['20'], ${options}))`;
+  const other = `((c) => hold(_, job).catch(() => c.kill()))(${fed("{}")})`;
   for (const [what, code, exit] of [
     ["outlasts an exception that its own abort has caused", child, 0],
+    ["outlasts the broken pipe of a subprocess that its abort has killed", `once(${fed("{ signal: job.signal }")}, 'close')`, 0],
+    ["leaves any other broken pipe to Node, also just after an abort", `${other}.then(() => sleep(3000))`, 1],
     ["leaves any other exception to Node, also just after an abort", `${child}.then(() => ${bug})`, 1],
     [
       "leaves an abort's exception to the application's handler",

@@ -10,6 +10,7 @@ import { resultItems } from "../tasks/results.js";
 import type { AnyTask } from "../tasks/task.js";
 import { revived, wrap } from "../tasks/values.js";
 import { after, millis } from "../time.js";
+import { quietPipes } from "./leftovers.js";
 import { tolerate } from "./rejections.js";
 
 /** How long a function has to end after its signal has aborted. */
@@ -112,7 +113,7 @@ export class Attempt {
     if (this.stopped || (this.#hasEnded && why !== "forced")) return;
     this.stopped = new Stop(why);
     tolerate(this.stopped, GRACE);
-    this.#abort.abort(this.stopped);
+    quietPipes(() => this.#abort.abort(this.stopped));
     if (!this.#hasEnded) this.#onStop?.();
   }
 
@@ -137,7 +138,9 @@ export class Attempt {
     try {
       await ended.promise;
     } catch (error) {
-      if (!this.stopped) throw error;
+      // Jobs can share a call that has the signal of one. For the others, its abort is an ordinary failure.
+      if (!this.stopped)
+        throw error instanceof Stop ? new Error("it awaited a call with another job's signal", { cause: error }) : error;
     } finally {
       this.#hasEnded = true;
       this.#flow?.log.saver.close();

@@ -9,6 +9,16 @@ const CHANNEL = "child_process";
 const CLEANUP = 5000;
 const LAST_WORDS = 2000;
 
+/** The subprocesses of each worker that runs. */
+const watched = new Set<Set<ChildProcess>>();
+
+/** A subprocess that `abort` kills can leave input unread. Node would end the process for that EPIPE, if nobody listens. */
+export function quietPipes(abort: () => void): void {
+  const alive = [...watched].flatMap((children) => [...children]).filter((child) => !child.killed);
+  abort();
+  for (const child of alive) if (child.killed) child.stdin?.on("error", () => {});
+}
+
 /** The subprocesses that start between its construction and `close`. */
 export class Leftovers {
   readonly #children = new Set<ChildProcess>();
@@ -21,10 +31,12 @@ export class Leftovers {
 
   constructor() {
     subscribe(CHANNEL, this.#note);
+    watched.add(this.#children);
   }
 
   close(): void {
     unsubscribe(CHANNEL, this.#note);
+    watched.delete(this.#children);
   }
 
   /** Ends the subprocesses once nothing else keeps the process alive. So it never cuts short the code that follows `app.run`. */

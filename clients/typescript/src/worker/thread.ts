@@ -50,6 +50,7 @@ function report(message: Report): void {
 
 function stop(leases: bigint[], why: "lost" | "cancelled"): void {
   const known = leases.filter((lease) => held.delete(lease));
+  for (const lease of known) watchdog.stop(lease);
   if (known.length) report({ stop: known, why });
 }
 

@@ -49,6 +49,8 @@ interface Watched {
   /** How many blocks in a row have ended its earlier workers. */
   blocks: number;
   mark: Mark;
+  /** Set by a cancel or a lost lease. It counts as a `LIMIT`. */
+  stopped?: number;
 }
 
 /** Why the process has to end. */
@@ -92,6 +94,12 @@ export class Watchdog {
     if (this.#jobs.get(lease)?.mark[STATE] !== HUNG) this.#jobs.delete(lease);
   }
 
+  /** The job is cancelled, or has lost its lease. If it blocks, its signal cannot tell it. */
+  stop(lease: bigint): void {
+    const job = this.#jobs.get(lease);
+    if (job) job.stopped = now() - (job.mark[HELD_UP] as number);
+  }
+
   /** Returns once the process has to end. */
   async watch({ pulse, maxBlock, isDebugged }: Watch): Promise<Finding> {
     for (let last = pulse[0]; ; await sleep(TICK)) {
@@ -123,11 +131,13 @@ export class Watchdog {
       if (this.#blocked >= NOT_LIVE && now() > this.stopAt + NOT_LIVE)
         return { why: "during a forced stop", likely, guilty: guiltyOf(running, likely), isShutdown: true };
       // If no job is known to block, any can be the one.
-      const limits = (likely ? [likely] : running).map(({ mark }) => deadline(mark));
+      const jobs = likely ? [likely] : running;
+      const limits = jobs.map(({ mark, stopped = Infinity }) => Math.min(deadline(mark), stopped + (mark[HELD_UP] as number)));
       const isOverdue = (limit: number) =>
         limit < Infinity ? this.#blocked >= PATIENCE && now() > limit + PATIENCE : this.#blocked >= maxBlock;
       if (!(limits.length ? limits : [Infinity]).every(isOverdue)) continue;
-      const why = limits.length && !limits.includes(Infinity) ? "beyond its time limit" : `for ${maxBlock / 1000} s (maxBlock)`;
+      const beyond = jobs.some((job) => job.stopped) ? "after a cancel or a lost lease" : "beyond its time limit";
+      const why = limits.length && !limits.includes(Infinity) ? beyond : `for ${maxBlock / 1000} s (maxBlock)`;
       return { why, likely, guilty: guiltyOf(running, likely) };
     }
   }
@@ -137,7 +147,7 @@ export class Watchdog {
     const culprit = isShutdown ? undefined : guilty;
     // Another attempt would end another worker.
     const error = `blocked the event loop ${why}, and ended its worker`;
-    if (culprit) say(`${culprit.title} failed: ${error}; no attempt follows`);
+    if (culprit) say(`${culprit.title} failed: ${error}${culprit.stopped ? "" : "; no attempt follows"}`);
     else say(`the event loop is blocked ${why}, probably by ${likely?.title ?? "a callback"}, so this worker ends`);
 
     const others = (state: number) => this.#withState(state).filter((job) => job !== culprit);
@@ -204,7 +214,9 @@ function exitOnMainThread(): void {
   if (!Session) return;
   const session = Object(new Session());
   session.connectToMainThread();
-  session.post("Runtime.evaluate", { expression: 'console.trace("the event loop is blocked here"); process.exit(1)' });
+  // After the last listener, Node would print that it waits for a debugger, which is this session.
+  const mute = 'process.on("exit", () => process.getBuiltinModule("node:fs").closeSync(2))';
+  session.post("Runtime.evaluate", { expression: `console.trace("the event loop is blocked here"); ${mute}; process.exit(1)` });
   session.disconnect();
 }
 
