@@ -71,10 +71,14 @@ func (w *Worker) start(ctx context.Context, job *Job) {
 	}()
 }
 
+func (j *Job) timeLimit() time.Duration {
+	return cmp.Or(j.handler.timeLimit, j.worker.config.TimeLimit)
+}
+
 // supervise waits for the function, but not for ever once its context has ended.
 func (j *Job) supervise(ctx context.Context) (err error) {
 	w := j.worker
-	if limit := cmp.Or(j.handler.timeLimit, w.config.TimeLimit); limit > 0 {
+	if limit := j.timeLimit(); limit > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w of %v", ErrTimeLimit, limit))
 		defer cancel()
@@ -92,13 +96,14 @@ func (j *Job) supervise(ctx context.Context) (err error) {
 				}
 				w.pace(j, err)
 				j.hasReturned = true
-				delete(w.retries, j)
 			})
 			ended <- err
 		}()
 		err = recovering(func() error {
-			if err := j.obstacle(); err != nil {
-				return err
+			if j.handler.isSpent(j.Attempts) {
+				// The cluster counts the delivery of each job that a worker rejects, so the error must explain that number.
+				last := cmp.Or(j.LastError, "no attempt is left")
+				return Reject(fmt.Errorf("%s; attempt %d did not begin, because the task allows only %d", last, j.Attempts, j.handler.maxAttempts))
 			}
 			err := j.runMiddleware(ctx)
 			// The methods of an error are the job's code too. Those of a nil pointer often panic.

@@ -1,14 +1,16 @@
 package ftqueue
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
+
+	"ftqueue/api"
 )
 
-// ErrStuck ends a worker in which as many functions ignore their contexts as it has slots. Its other jobs finish first.
+// ErrStuck ends a worker in which 4 × (Concurrency − 1) + 1 functions ignore their contexts. Its other jobs first get ten minutes to finish.
 // Only the end of the process stops those functions, so let it exit.
 var ErrStuck = errors.New("ftqueue: too many functions ignore their contexts")
 
@@ -17,8 +19,24 @@ const stillRuns = "ignores its context, and still runs"
 
 var errHung = errors.New("its function " + stillRuns)
 
+const (
+	// A worker carries this many hung functions for each slot but one. One job counts for no more, so its retries cannot end a worker.
+	hangsPerSlot = 4
+	// How long running jobs have to finish once too many functions hang. One may never end.
+	stuckPatience = 10 * time.Minute
+)
+
 // isStuck needs the mutex.
-func (w *Worker) isStuck() bool { return len(w.hung) >= w.config.Concurrency }
+func (w *Worker) isStuck() bool {
+	count, hangs := 0, map[api.JobID]int{}
+	for _, job := range w.hung {
+		id := api.JobID{Queue: job.Queue, ID: job.ID}
+		if hangs[id]++; hangs[id] <= hangsPerSlot {
+			count++
+		}
+	}
+	return count > hangsPerSlot*(w.config.Concurrency-1)
+}
 
 // whyStuck returns nil while the worker can take jobs.
 func (w *Worker) whyStuck() error {
@@ -35,20 +53,30 @@ func (w *Worker) whyStuck() error {
 	return fmt.Errorf("%w, in the tasks %q", ErrStuck, slices.Compact(tasks))
 }
 
-// awaitUnstuck takes no jobs while too many functions hang. It returns an error if they outlast all other functions.
+// awaitUnstuck takes no jobs while too many functions hang. It returns an error if the worker has to end.
 // This is no shutdown yet: its timeout would stop healthy jobs, and the hung functions can still return.
 func (w *Worker) awaitUnstuck() error {
 	err := w.whyStuck()
 	if err == nil {
 		return nil
 	}
-	w.config.Logger.Error("the worker takes no more jobs, and ends once its running jobs are done", "error", err)
-	w.await(w.accepting, forever, func() bool { return w.running == 0 || !w.isStuck() })
+	w.config.Logger.Error("the worker takes no more jobs, and ends once its running jobs are done, or in 10 minutes", "error", err)
+	isOver := func() bool { return w.running == 0 || !w.isStuck() }
+	w.await(w.accepting, stuckPatience, isOver)
+	// A stop would kill such a job, and its time limit bounds the wait.
+	isSpared := func(l *lease) bool { return !l.job.hasEnded && l.job.hasSingleAttempt() && l.job.timeLimit() > 0 }
+	var hasJobs bool
+	w.await(w.accepting, forever, func() bool {
+		hasJobs = w.running > 0
+		return isOver() || len(w.keeper.find(isSpared)) == 0
+	})
 	if w.accepting.Err() != nil {
 		return nil
 	}
 	if err = w.whyStuck(); err == nil {
 		w.config.Logger.Info("a function that hung has returned, so the worker takes jobs again")
+	} else if hasJobs {
+		w.Abort()
 	}
 	return err
 }
@@ -57,7 +85,7 @@ func (w *Worker) awaitUnstuck() error {
 func (j *Job) abandon() error {
 	w := j.worker
 	w.update(func() {
-		if delete(w.retries, j); !j.hasReturned {
+		if !j.hasReturned {
 			w.running--
 			w.hung = append(w.hung, j)
 		}
@@ -67,44 +95,4 @@ func (j *Job) abandon() error {
 		return Reject(fmt.Errorf("it hung twice: %w", errHung))
 	}
 	return errHung
-}
-
-// obstacle returns why the job's function must not begin.
-func (j *Job) obstacle() error {
-	if j.handler.isSpent(j.Attempts) {
-		// The cluster counts the delivery of each job that a worker rejects, so the error must explain that number.
-		last := cmp.Or(j.LastError, "no attempt is left")
-		return Reject(fmt.Errorf("%s; attempt %d did not begin, because the task allows only %d", last, j.Attempts, j.handler.maxAttempts))
-	}
-	hangs, isAdmitted := j.admit()
-	if isAdmitted {
-		return nil
-	}
-	err := errors.New("not begun, because an earlier attempt " + stillRuns + " in this worker")
-	// One hang can be bad luck, so the job waits at no cost. One that keeps hanging must use up its attempts.
-	if hangs > 1 {
-		return err
-	}
-	return j.misfit(err)
-}
-
-// admit returns how many attempts of the job hang in this worker, and whether another can begin.
-func (j *Job) admit() (hangs int, isAdmitted bool) {
-	w := j.worker
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, other := range w.hung {
-		if other.Queue == j.Queue && other.ID == j.ID {
-			hangs++
-		}
-	}
-	if hangs == 0 {
-		return 0, true
-	}
-	// A retry can succeed, but is likely to hang too. One job's retries must not end the worker.
-	if len(w.hung)+len(w.retries) >= (w.config.Concurrency+1)/2 {
-		return hangs, false
-	}
-	w.retries[j] = true
-	return hangs, true
 }

@@ -69,8 +69,6 @@ type Worker struct {
 	running, held, settled int
 	// The attempts that are over, but whose functions still run. They take no slots.
 	hung []*Job
-	// The running attempts of the jobs in hung.
-	retries map[*Job]bool
 	// The latest suspect that has begun.
 	suspect *Job
 	// By queue, how many held jobs wait for space for their follow-ups.
@@ -91,7 +89,7 @@ func NewWorker(client *Client, config WorkerConfig) *Worker {
 	return &Worker{
 		client: client, config: config, handlers: map[string]*handler{}, blocked: map[string]int{}, changed: make(chan struct{}, 1),
 		keeper: keeper{leases: map[uint64]*lease{}, latest: map[api.JobID]*Job{}},
-		acks:   acks{added: make(chan struct{}, 1)}, bounds: bounds{checked: map[string]bound{}}, retries: map[*Job]bool{},
+		acks:   acks{added: make(chan struct{}, 1)}, bounds: bounds{checked: map[string]bound{}},
 	}
 }
 
@@ -175,7 +173,7 @@ func (w *Worker) run(ctx context.Context, untilEmpty bool) error {
 		w.config.Logger.Info("worker started", "name", w.config.Name, "queues", slices.Clone(queues), "concurrency", w.config.Concurrency)
 		err = w.receiveAll(queues, untilEmpty)
 	}
-	if accepting.Err() != nil {
+	if accepting.Err() != nil && !errors.Is(err, ErrStuck) {
 		err = nil
 	}
 	drain()

@@ -1,6 +1,7 @@
 // What tests/scripted/workers does not check, because it is special to Node or to this package.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { test } from "node:test";
 import { CallError, type Job, JobFailed, Reject } from "ftqueue";
 import { newApp, startCluster, until } from "./support.ts";
@@ -11,8 +12,67 @@ test("a job that ignores its signal fails, and ends the worker once no slot is l
   const { app } = newApp(cluster.options);
   const hang = app.task("hang", () => new Promise(() => {}), { timeLimit: 10, maxAttempts: 1 });
   const id = await hang.send({});
-  await assert.rejects(app.run({ concurrency: 1 }), /ignore job.signal/);
+  await assert.rejects(app.run({ concurrency: 1 }), /: functions ignore job.signal, in the tasks hang/);
   await assert.rejects(hang.result(id), /time limit/);
+});
+
+test("a worker in which too many jobs hang stops the others after ten minutes, but spares a single attempt", async (t) => {
+  const { app, queue, log } = newApp(cluster.options);
+  const gates = Array.from({ length: 3 }, () => Promise.withResolvers<void>());
+  const gated = ({ n }: { n: number }) => gates[n]?.promise;
+  const endless = (_: object, { signal }: Job) => once(signal, "abort");
+  await app.task("endless", endless).send({});
+  await app.task("unbounded", endless, { maxAttempts: 1 }).send({});
+  await app.task("gated", gated).sendMany([{ n: 0 }, { n: 1 }]);
+  await app.task("single", gated, { maxAttempts: 1, timeLimit: "1h" }).send({ n: 2 });
+  const hang = app.task("hang", () => new Promise(() => {}), { timeLimit: 10, maxAttempts: 1 });
+  await hang.sendMany(Array.from({ length: 4 * 24 + 1 }, () => ({})));
+  const force = new AbortController();
+  t.after(() => force.abort());
+  let hasEnded = false;
+  const run = assert.rejects(app.run({ concurrency: 25, force: force.signal }), /ignore job.signal/).finally(() => {
+    hasEnded = true;
+  });
+  await until("it takes no more jobs", () => log.join().includes("takes no more jobs"));
+
+  const now = performance.now.bind(performance);
+  const states = async () => {
+    const { items } = await app.client.call("ListItems", { queue });
+    return items.filter((it) => it.headers.task !== "hang").map((it) => `${it.state} ${it.attempts}`);
+  };
+  for (const [n, minutes] of [9, 11].entries()) {
+    performance.now = () => now() + minutes * 60_000;
+    t.after(() => Reflect.deleteProperty(performance, "now"));
+    // The end of a job makes the worker look at its clock.
+    gates[n]?.resolve();
+    await until("that job is done", async () => (await states()).length === 4 - n);
+    assert.deepEqual(await states(), Array(4 - n).fill("STATE_LEASED 1"));
+  }
+  gates[2]?.resolve();
+  await until("it ends", () => hasEnded);
+  await run;
+  assert.deepEqual(await states(), ["STATE_READY 0", "STATE_DEAD 1"]);
+});
+
+test("the cancel of a job is an ordinary failure for another that awaits its call", async () => {
+  const { app, queue } = newApp(cluster.options);
+  let shared: Promise<void> | undefined;
+  let begun = 0;
+  const task = app.task("task", (_: object, { signal }) => {
+    begun++;
+    // As `fetch` does, it rejects with the signal's reason.
+    shared ??= once(signal, "abort").then(() => signal.throwIfAborted());
+    return shared;
+  });
+  await task.sendMany([{}, {}]);
+  await app.client.call("SetQueue", { queue, maxAttempts: 1 });
+  const run = app.run({ untilEmpty: true });
+  await until("both run", () => begun === 2);
+  await task.cancel(1n);
+  await run;
+  const { item } = await app.client.call("GetItem", { queue, id: 2 });
+  assert.equal(item.state, "STATE_DEAD");
+  assert.match(item.lastError, /another job's signal; cause: stopped, because it was cancelled/);
 });
 
 test("a job that returns because of its signal is not done", async () => {

@@ -7,31 +7,27 @@ from bench import PATIENCE, QUEUE, only
 
 
 @only("go", "typescript")
-def test_a_retry_that_cannot_begin_costs_no_attempt_after_one_hang(bench):
-    bench.set(max_attempts=2, max_retry_delay=1)
-    [deaf] = bench.send("deaf")
-    bench.start(concurrency=2, time_limit=1)
-    bench.until("its retry is put off", lambda: "not begun" in bench.client.get_item(QUEUE, id=deaf).last_error)
-    assert not bench.jobs("dead")
-    [healthy] = bench.send("sleep")
-    bench.until("another job is done", lambda: healthy in bench.done())
-    assert bench.begun() == [deaf, healthy]
-    bench.open()
+def test_jobs_that_hang_once_succeed_at_their_retries_and_their_groups_go_on(bench):
+    """A provider is silent for a moment. The calls of that moment never return."""
+    bench.set(max_retry_delay=1)
+    ids = [id for group in "abcd" for task in ("blip", "sleep") for id in bench.send(task, group=group)]
+    bench.start(time_limit=1)
     assert bench.until_settled() == []
-    assert [note.attempt for note in bench.notes("begin") if note.id == deaf] == [1, 2]
+    assert sorted(bench.notes("end")) == [("end", id, attempt) for id, attempt in zip(ids, [2, 1] * 4, strict=True)]
 
 
 @only("go", "typescript")
-def test_the_retries_of_a_job_that_hangs_leave_a_slot(bench):
-    bench.set(max_attempts=3, max_retry_delay=1)
+def test_the_retries_of_one_job_all_begin_and_neither_end_a_worker_nor_take_its_slots(bench):
+    """Five hung functions of different jobs would end this worker."""
+    bench.set(max_attempts=6, max_retry_delay=1)
     [deaf] = bench.send("deaf")
-    bench.start(concurrency=3, time_limit=1)
+    bench.start(concurrency=2, time_limit=1, health="127.0.0.1:0")
     [dead] = bench.until_settled()
-    assert bench.begun() == [deaf] * 2
-    assert dead.attempts == 3
-    assert "an earlier attempt ignores" in dead.last_error
-    [healthy] = bench.send("sleep")
-    bench.until("another job is done", lambda: healthy in bench.done())
+    assert bench.begun() == [deaf] * 6
+    assert dead.attempts == 6
+    healthy = bench.send("patient", 2)
+    bench.until("two other jobs run", lambda: set(healthy) <= set(bench.begun()))
+    assert bench.probe("/readyz")[0] == 200
 
 
 @only("go", "typescript")
@@ -45,24 +41,27 @@ def test_the_retry_of_a_job_that_hangs_begins_in_a_worker_that_is_only_busy(benc
 
 
 @only("go", "typescript")
-def test_jobs_that_hang_leave_all_slots_to_other_jobs_and_none_to_their_retries(bench):
-    bench.set(max_attempts=2, max_retry_delay=1)
-    deaf = bench.send("deaf", 7)
+def test_28_jobs_that_hang_leave_all_slots_to_other_jobs_and_the_next_ends_the_worker(bench):
+    bench.set(max_attempts=1)
     long = bench.send("patient")
+    bench.send("deaf", 28)
     bench.start(time_limit=1, health="127.0.0.1:0")
-    bench.until("their retries are put off", lambda: sum("not begun" in job.last_error for job in bench.jobs()) == 7)
+    bench.until("they all hang", lambda: len(bench.jobs("dead")) == 28)
     long += bench.send("patient", 7)
     bench.until("eight healthy jobs run", lambda: set(long) <= set(bench.begun()))
-    assert not bench.jobs("dead")
-    assert sorted(bench.begun()) == deaf + long
     assert bench.probe("/readyz")[0] == bench.probe("/livez")[0] == 200
+    for id in long:
+        (bench.folder / f"open-{id}").touch()
+    bench.send("deaf")
+    assert bench.worker.wait(PATIENCE) == 1
+    assert sorted(bench.done()) == long
 
 
 def get_stuck(bench):
-    """As many jobs hang as the worker has slots. Gives the healthy job that runs beside them, and one that waits."""
+    """Too many jobs hang for a worker with two slots. Gives the healthy job that runs beside them, and one that waits."""
     bench.set(max_attempts=1)
     [long] = bench.send("patient")
-    bench.send("deaf", 2)
+    bench.send("deaf", 5)
     bench.start(concurrency=2, time_limit=1, shutdown_timeout=1, health="127.0.0.1:0")
     bench.until("it says why", lambda: re.search("takes no more jobs.*in the tasks.*deaf", bench.log()))
     problem = (503, "too many jobs hang: it ends once its running jobs are done\n")
@@ -93,16 +92,18 @@ def test_a_worker_in_which_too_many_jobs_hang_goes_on_if_one_ends(bench):
 
 
 @only("go", "typescript")
-@pytest.mark.parametrize(("slots", "is_dead"), [(1, True), (8, False)])
-def test_a_worker_without_slots_says_why_and_ends_but_one_job_ends_only_two(bench, slots, is_dead):
+@pytest.mark.parametrize(("slots", "jobs"), [(1, 1), (2, 6)])
+def test_a_worker_that_cannot_work_says_why_and_ends_but_one_job_ends_only_two(bench, slots, jobs):
     """Many jobs hang in a provider's outage. They keep their further attempts."""
-    bench.set(max_retry_delay=1)
-    ids = bench.send("deaf", slots)
+    bench.set(max_attempts=20, max_retry_delay=1)
+    ids = bench.send("deaf", jobs)
     for count in (1, 2):
         bench.start(concurrency=slots, time_limit=1)
         assert bench.worker.wait(PATIENCE) == 1
         assert bench.log().count("in the tasks") >= count
-    assert [(job.id, job.state == "dead", job.attempts) for job in bench.jobs()] == [(id, is_dead, 2) for id in ids]
+    expected = [(id, slots == 1, bench.begun().count(id)) for id in ids]
+    assert [(job.id, job.state == "dead", job.attempts) for job in bench.jobs()] == expected
+    assert slots > 1 or bench.begun() == ids * 2
 
 
 @only("typescript")
@@ -125,3 +126,19 @@ def test_a_job_that_blocks_the_event_loop_ends_two_workers_and_costs_no_other_jo
     assert "time limit" in bench.client.get_item(QUEUE, id=blocker).last_error
     assert f"task block: item {blocker} of jobs, attempt 1 failed" in bench.log()
     assert "tasks.mjs" in bench.log()
+    assert "debugger" not in bench.log()
+
+
+@only("typescript")
+@pytest.mark.parametrize("action", ["cancel", "remove"])
+def test_a_job_that_blocks_after_a_cancel_or_a_lost_lease_ends_its_worker_and_frees_its_neighbours(bench, action):
+    bench.set(lease=3600)
+    healthy = bench.send("hold", 2)
+    blocker = bench.send("block")
+    bench.start()
+    bench.until("it blocks", lambda: "has been blocked" in bench.log())
+    bench.client.change_items(QUEUE, action, blocker)
+    assert bench.worker.wait(PATIENCE) == 1
+    assert [(job.id, job.attempts) for job in bench.jobs("ready")] == [(id, 0) for id in healthy]
+    assert "after a cancel or a lost lease" in bench.log()
+    assert "debugger" not in bench.log()

@@ -34,6 +34,12 @@ func main() {
 	plain("deaf", func(ctx context.Context, job *ftqueue.Job, _ time.Duration) error {
 		return hold(context.WithoutCancel(ctx), job, 0)
 	})
+	plain("blip", func(ctx context.Context, job *ftqueue.Job, _ time.Duration) error {
+		if job.Attempts > 1 {
+			return nil
+		}
+		return hold(context.WithoutCancel(ctx), job, 0)
+	})
 	plain("fail", func(context.Context, *ftqueue.Job, time.Duration) error {
 		return fmt.Errorf("cannot deliver %s: %w", strings.Repeat("x", 2000), errors.New("HTTP 503"))
 	})

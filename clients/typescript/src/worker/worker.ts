@@ -5,12 +5,12 @@ import { Client } from "../client/client.js";
 import { ignore, is, isOutage } from "../client/errors.js";
 import { checkOptions } from "../client/settings.js";
 import type { Item } from "../generated/api.js";
-import { causes, Misfit, Reject, Wait } from "../tasks/endings.js";
+import { causes, Reject, Wait } from "../tasks/endings.js";
 import { declareHandlers } from "../tasks/failure.js";
 import { chunks, MAX_JOBS, MAX_QUEUES, oneLine } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
 import type { AnyTask } from "../tasks/task.js";
-import { after, type Duration, millis, onAbort, sleep, within } from "../time.js";
+import { after, type Duration, MINUTE, millis, onAbort, sleep, within } from "../time.js";
 import { Attempt, GRACE, Stop } from "./attempt.js";
 import { blocksOf, isSuspect } from "./blame.js";
 import { Keeper } from "./keeper.js";
@@ -31,9 +31,13 @@ const CLEARING = 30_000;
 // The delay of a job that this worker leaves to another.
 const PASS_ON = 5000;
 const DECLARE_EVERY = 30_000;
+// A worker carries this many hung functions for each slot but one. One job counts for no more, so its retries cannot end a worker.
+const HANGS_PER_SLOT = 4;
+// How long running jobs have to finish once too many functions hang. One may never end.
+const STUCK_PATIENCE = 10 * MINUTE;
 
 export interface WorkOptions {
-  /** How many jobs run at once. Functions that hang do not count, but this many of them end the worker. Default: 8. */
+  /** How many jobs run at once. Functions that hang do not count, but about four times as many end the worker. Default: 8. */
   concurrency?: number;
   /** Only these queues, and earlier ones first. Default: those of all tasks with handlers, in turns. */
   queues?: readonly string[];
@@ -133,7 +137,7 @@ export class Worker {
     let hasSignal = false;
     const onSignal = () => {
       hasSignal = true;
-      this.app.logger.info(`waiting for ${this.#held.size} jobs; another signal stops them`);
+      this.app.logger.info("finishing the running jobs; another signal stops them");
       this.#drain();
     };
     const listeners = [
@@ -164,7 +168,7 @@ export class Worker {
 
   #stuckError(): Error {
     const tasks = [...new Set(Array.from(this.#stuck, ({ task }) => task?.name))].join(", ");
-    return new Error(`${this.#stuck.size} jobs ignore job.signal, in the tasks ${tasks}: only the end of the process stops them`);
+    return new Error(`functions ignore job.signal, in the tasks ${tasks}: only the end of the process stops them`);
   }
 
   /** Stops the job that has this lease, if this worker holds it. */
@@ -177,7 +181,9 @@ export class Worker {
   }
 
   get #isStuck(): boolean {
-    return this.#stuck.size >= this.#concurrency;
+    const byJob = Map.groupBy(this.#stuck, ({ item }) => `${item.id} ${item.queue}`);
+    const count = [...byJob.values()].reduce((sum, { length }) => sum + Math.min(length, HANGS_PER_SLOT), 0);
+    return count > HANGS_PER_SLOT * (this.#concurrency - 1);
   }
 
   /** How many slots are free. */
@@ -294,20 +300,23 @@ export class Worker {
     }
   }
 
-  /**
-   * Throws if the functions that hang outlast all others. Until then this is no shutdown:
-   * its timeout would stop healthy jobs, and those functions can still end.
-   */
+  /** Throws if the worker has to end. Until then this is no shutdown: its timeout would stop healthy jobs. */
   async #awaitUnstuck(): Promise<void> {
     const { logger } = this.app;
-    logger.error(
-      oneLine(`the worker takes no more jobs, and ends once its running jobs are done: ${this.#stuckError().message}`),
-    );
+    const plan = "the worker takes no more jobs, and ends once its running jobs are done, or in 10 minutes";
+    logger.error(oneLine(`${plan}: ${this.#stuckError().message}`));
     this.#keeper?.tell({ isStuck: true });
     // A job that waits for space gives up only at a shutdown.
-    await this.#until(() => !this.#isStuck || this.#isDraining || this.#held.size === this.#settler.blocked.size);
+    const isOver = () => !this.#isStuck || this.#isDraining || this.#held.size === this.#settler.blocked.size;
+    await this.#until(isOver, STUCK_PATIENCE);
+    // A stop would kill such a job, and its time limit bounds the wait.
+    const isSpared = (it: Attempt) => it.isSingle && it.timeLimit < Infinity && !this.#settler.blocked.has(it);
+    await this.#until(() => isOver() || ![...this.#held.values()].some(isSpared));
     if (this.#isDraining) return;
-    if (this.#isStuck) throw this.#stuckError();
+    if (this.#isStuck) {
+      this.#force();
+      throw this.#stuckError();
+    }
     logger.info("a function that hung has ended, so the worker takes jobs again");
     this.#keeper?.tell({ isStuck: false });
   }
@@ -403,8 +412,12 @@ export class Worker {
 
   async #finish(attempt: Attempt): Promise<void> {
     try {
-      const { lease } = attempt.item;
-      this.#admit(attempt);
+      const { lease, attempts, lastError } = attempt.item;
+      if (attempt.isSpent) {
+        // The cluster counts the delivery of each job that a worker rejects, so the error must explain that number.
+        const note = `attempt ${attempts} did not begin, because the task allows only ${attempt.task?.options.maxAttempts}`;
+        throw new Reject(`${lastError || "no attempt is left"}; ${note}`);
+      }
       this.#keeper?.mark(lease, attempt.isSingle ? ONCE : RUNNING);
       await (this.#keeper?.run(lease, attempt.timeLimit, (timeLeft) => attempt.run(timeLeft)) ?? attempt.run());
       if (attempt.isPlain) this.#keeper?.mark(lease, DONE);
@@ -418,25 +431,6 @@ export class Worker {
         attempt.warn(`waits for '${name}', and sends its follow-ups only when it is done: to send a job now, use job.spawn`);
       await attempt.flow.log.wait(error.until);
     }
-  }
-
-  /** Throws why the job's function must not begin. */
-  #admit(attempt: Attempt): void {
-    const { item, task, isSpent } = attempt;
-    if (isSpent) {
-      // The cluster counts the delivery of each job that a worker rejects, so the error must explain that number.
-      const note = `attempt ${item.attempts} did not begin, because the task allows only ${task?.options.maxAttempts}`;
-      throw new Reject(`${item.lastError || "no attempt is left"}; ${note}`);
-    }
-    // A retry can succeed, but is likely to hang too. One job's retries must not end the worker.
-    const stuck = [...this.#stuck];
-    const hasHung = (each: Attempt) => stuck.some((other) => other.isOf(each.item));
-    if (!hasHung(attempt)) return;
-    const retries = [...this.#held.values()].filter((each) => each.running && hasHung(each));
-    if (new Set([...stuck, ...retries, attempt]).size <= Math.ceil(this.#concurrency / 2)) return;
-    const why = `not begun, because an earlier attempt ${STILL_RUNS} in this worker`;
-    // One hang can be bad luck, so the job waits at no cost. One that keeps hanging must use up its attempts.
-    throw stuck.filter((other) => other.isOf(item)).length > 1 ? new Error(why) : new Misfit(why);
   }
 
   #forget(attempt: Attempt): void {

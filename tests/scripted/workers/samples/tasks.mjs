@@ -23,6 +23,7 @@ const handlers = {
   patient: (args, job) => handlers.hold(args, job),
   late: (args, job) => handlers.hold(args, job).catch(() => handlers.snooze(args, job)),
   deaf: (args, { id, attempt }) => handlers.hold(args, { id, attempt }),
+  blip: (args, job) => job.attempt > 1 || handlers.deaf(args, job),
   async block(_, job) {
     await sleep(time(job));
     while (!isOpen()) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
