@@ -31,6 +31,8 @@ pub(in crate::core::jobs::queue) enum Stage {
 pub(in crate::core::jobs::queue) struct Spawner {
     pub(in crate::core::jobs::queue) job: Link,
     pub(in crate::core::jobs::queue) is_child: bool,
+    /// Whether it has started children before.
+    pub(in crate::core::jobs::queue) is_parent: bool,
     /// Whether the other jobs of its group wait while it snoozes.
     pub(in crate::core::jobs::queue) holds_up_group: bool,
     /// Its live children, in all queues.
@@ -65,6 +67,8 @@ impl Admission<'_> {
 
     /// Flows take what they ask for until they hold as much as is still free. From then on parents take turns: each must wait
     /// while a queue has many children of others. So one flow finishes before the next begins, and only its results must fit.
+    ///
+    /// Both limits are wider for a parent that has begun. Otherwise each parent of a backlog would get a few children at a time.
     pub(super) fn admit_children(
         &self,
         spawner: Spawner,
@@ -72,14 +76,17 @@ impl Admission<'_> {
         more: Size,
     ) -> Result<(), Rejection> {
         let after = self.used() + more.lean;
-        let is_roomy = after + self.contents.size.flows + more.flows <= self.limit();
+        let margin = if spawner.is_parent || spawner.is_child { 1 } else { 2 };
+        let is_roomy = after + margin * (self.contents.size.flows + more.flows) <= self.limit();
         if more.lean == 0 || is_roomy || self.stay_small(more.lean, targets) {
             return Ok(());
         }
         let stage = if spawner.is_child { Stage::Begun } else { Stage::Spawning };
         let left = self.end_of(stage).checked_sub(self.contents.size.lean + more.lean);
         let most = left.map_or(0, |left| (left / FOR_EACH_CHILD).clamp(1, TURN));
-        let is_crowded = |queue: &QueueId| self.children_of_others(spawner, *queue) > most / 4;
+        let spare = left.filter(|_| spawner.is_parent).map_or(0, |left| left / FOR_EACH_CHILD);
+        let crowd = spare.saturating_sub(TURN).max(most / 4);
+        let is_crowded = |queue: &QueueId| self.children_of_others(spawner, *queue) > crowd;
         let crowded = targets.iter().position(is_crowded);
         if crowded.is_none() && spawner.live + children <= most {
             return Ok(());

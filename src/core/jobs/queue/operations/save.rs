@@ -57,7 +57,8 @@ impl Queues {
         });
         let live = record.children().map_or(0, |children| children.live);
         let holds_up_group = record.group().is_some() && queue.ordered_groups().is_some();
-        let spawner = Some(Spawner { job, is_child, holds_up_group, live });
+        let is_parent = record.children().is_some();
+        let spawner = Some(Spawner { job, is_child, is_parent, holds_up_group, live });
         let beside = Beside { more, less, queues: vec![job.queue], spawner };
         let plan =
             (!save.children.is_empty()).then(|| self.plan(&[], children, last_body, &beside));

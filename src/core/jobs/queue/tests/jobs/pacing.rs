@@ -209,3 +209,50 @@ fn a_parent_waits_for_no_children_that_cannot_run_before_it() {
     let (mut queues, lease) = next_beside_children(&later, &["another root"]);
     spawn_some(&mut queues, lease).expect("the other children are not due");
 }
+
+/// Whether a job of `q` can start so many more of these children with its save of this version.
+fn spawns(
+    queues: &mut Queues,
+    (lease, version): (u64, u64),
+    child: &Content,
+    count: usize,
+) -> bool {
+    let children = vec![Batch { queue: "parts".into(), items: vec![child.clone(); count] }];
+    call(queues, JobOp::Save(Save { lease, version, children, ..Save::default() })).is_ok()
+}
+
+#[test]
+fn a_parent_that_has_begun_gets_all_its_children_although_new_parents_must_wait() {
+    let (mut queues, child) = (lean_at(Level::HIGHEST, MEMORY), content("part"));
+    for parent in 0.. {
+        push(&mut queues, "q", &["root"]);
+        let lease = next(&mut queues, "q").lease;
+        if !spawns(&mut queues, (lease, 1), &child, 2) {
+            assert!(parent > 2, "{parent}");
+            return;
+        }
+        for version in 2..=50 {
+            assert!(spawns(&mut queues, (lease, version), &child, 2), "{parent}, {version}");
+        }
+    }
+}
+
+#[test]
+fn parents_that_get_their_turns_at_once_do_not_crowd_each_other_out() {
+    let mut queues = lean_at(Level::HIGHEST, 64 << 20);
+    push(&mut queues, "q", &["sleepers", "one", "other", "late"]);
+    let [sleepers, one, other, late] = [(); 4].map(|()| next(&mut queues, "q").lease);
+    // These take the memory, but no turn.
+    let later = ItemOptions { due_time: Some(NOW + 86_400_000), ..ItemOptions::default() };
+    let (sleeper, mut version) = (Content::with_options(NOW, &later, Vec::new(), &[0; 200]), 1);
+    while spawns(&mut queues, (sleepers, version), &sleeper, 100) {
+        version += 1;
+    }
+    let child = content("part");
+    for version in 1..=10 {
+        for lease in [one, other] {
+            assert!(spawns(&mut queues, (lease, version), &child, 100), "{version}");
+        }
+    }
+    assert!(!spawns(&mut queues, (late, 1), &child, 100));
+}
