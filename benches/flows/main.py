@@ -1,8 +1,10 @@
 """A backlog of flows on little memory, while another queue sends. benches/README.md describes the method."""
 
 import argparse
+import contextlib
 import json
 import os
+import statistics
 import subprocess
 import sys
 import time
@@ -54,6 +56,7 @@ def main() -> None:
     parser.add_argument("--memory", default="128MiB", help="of each replica (default: 128MiB)")
     parser.add_argument("--replicas", type=int, default=1, help="default: 1")
     parser.add_argument("--processes", type=int, default=2, help="of the worker (default: 2)")
+    parser.add_argument("--go", action="store_true", help="run Go workers in place of Python's")
     options = parser.parse_args()
 
     cluster = Replicas(options.replicas, program=options.binary)
@@ -62,14 +65,16 @@ def main() -> None:
         client.push("other", ["x" * 200] * OTHER_JOBS)
         flow.send_many([{"children": options.children}] * options.flows)
         command = [sys.executable, "-m", "ftqueue", "tasks", "--processes", str(options.processes)]
+        commands = [[os.environ["FLOWS_GO_WORKER"]]] * options.processes if options.go else [command]
         began, variables = time.time(), os.environ | cluster.environment
-        with subprocess.Popen(command, cwd=Path(__file__).parent, env=variables, stderr=subprocess.DEVNULL) as worker:
-            try:
-                ends, sends, refusals = watch(client, options.flows)
-            finally:
-                worker.terminate()
+        with contextlib.ExitStack() as workers:
+            for each in commands:
+                worker = subprocess.Popen(each, cwd=Path(__file__).parent, env=variables, stderr=subprocess.DEVNULL)
+                workers.callback(workers.enter_context(worker).terminate)
+            ends, sends, refusals = watch(client, options.flows)
     print(f"{options.flows:,} flows of {options.children:,} children on {options.memory}")
-    print(f"first flow: {min(ends) - began:.1f} s; last flow: {max(ends) - began:.1f} s")
+    first, median, last = (at - began for at in (min(ends), statistics.median(ends), max(ends)))
+    print(f"first flow: {first:.1f} s; half of them: {median:.1f} s; last flow: {last:.1f} s")
     print(f"the other queue: {refusals:,} of {sends:,} sends were refused")
     sys.exit(bool(refusals))
 
