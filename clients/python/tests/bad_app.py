@@ -15,10 +15,13 @@ import resource
 import signal
 import socket
 import socketserver
+import sqlite3
+import struct
 import subprocess
 import threading
 import time
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta, tzinfo
 from pathlib import Path
 
@@ -35,6 +38,8 @@ class App(ftqueue.App):
 app = App()
 kept = []
 turn = threading.Lock()
+of_thread = threading.local()
+one_thread = ThreadPoolExecutor(1)
 
 
 def note(what, number=None):
@@ -173,10 +178,50 @@ def connection(port):
     return socket.create_connection(("127.0.0.1", port))
 
 
-@app.task(time_limit=0.5)
-def driver(job, port):
-    """It waits in C, and no frame has a socket."""
-    ctypes.CDLL(None).read(socket.create_connection(("127.0.0.1", port)).detach(), ctypes.create_string_buffer(1), 1)
+@functools.cache
+def connection_of_driver(port):
+    """As libpq, it connects in C."""
+    address = struct.pack("H", socket.AF_INET) + struct.pack("!H4s8x", port, socket.inet_aton("127.0.0.1"))
+    file = socket.socket().detach()
+    assert ctypes.CDLL(None).connect(file, address, len(address)) == 0
+    return file
+
+
+@app.task
+def query(job, port, in_c):
+    file = connection_of_driver(port) if in_c else connection(port).fileno()
+    note("reading")
+    note("read", ctypes.CDLL(None).read(file, ctypes.create_string_buffer(1), 1))
+
+
+@app.task
+def book(job, entry, port=None, file="."):
+    """Its thread keeps the connection, and only an `Exception` rolls back."""
+    if not hasattr(of_thread, "ledger"):
+        of_thread.ledger = sqlite3.connect("ledger")
+    try:
+        of_thread.ledger.execute("insert into entries values (?)", [entry])
+        if port:
+            fetch.function(job, port)
+        wait_until(file)
+        of_thread.ledger.commit()
+    except Exception:
+        of_thread.ledger.rollback()
+        raise
+
+
+@app.task
+async def book_in_pool(job, entry, port=None):
+    await asyncio.get_running_loop().run_in_executor(one_thread, book.function, job, entry, port)
+
+
+@app.task
+async def book_on_loop(job, entry, port=None):
+    book.function(job, entry, port)
+
+
+for each in (book, book_in_pool, book_on_loop):
+    app.task(each.function, name=f"{each.name}_briefly", time_limit=1)
 
 
 @app.task
@@ -201,6 +246,12 @@ def take_lock(job):
         note("done", job.attempts)
 
 
+@app.task(max_attempts=1)
+async def single_lock_in_pool(job):
+    await asyncio.to_thread(take_lock.function, job)
+
+
+app.task(take_lock.function, name="single_lock", max_attempts=1)
 app.task(read_shared.function, name="read_shared_briefly", time_limit=0.5)
 
 

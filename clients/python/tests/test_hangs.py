@@ -1,7 +1,9 @@
 """Jobs that wait for a silent peer, never stop, or block: their neighbours go on, and the worker works or says why not."""
 
+import contextlib
 import re
 import socket
+import sqlite3
 import time
 
 import pytest
@@ -40,7 +42,7 @@ def let_time_pass(site):
 
 @pytest.mark.parametrize(
     ("task", "flags"),
-    [(task, ()) for task in ("fetch", "fetch_in_pool", "fetch_on_loop", "fetch_twice", "driver")]
+    [(task, ()) for task in ("fetch", "fetch_in_pool", "fetch_on_loop", "fetch_twice")]
     + [("fetch", ALONE), ("fetch_on_loop", ALONE)],
 )
 def test_a_stop_ends_the_connection_for_which_a_job_waits(site, peer, task, flags):
@@ -55,8 +57,7 @@ def test_a_stop_ends_the_connection_for_which_a_job_waits(site, peer, task, flag
         for _ in range(2 if task == "fetch_twice" else 1):
             with peer.accept()[0] as accepted:
                 accepted.settimeout(TIMEOUT)
-                if task != "driver":
-                    accepted.sendall(b"HTTP/1.0 200 OK\r\n\r\na part")
+                accepted.sendall(b"HTTP/1.0 200 OK\r\n\r\na part")
                 while accepted.recv(1000):
                     pass
         until(lambda: counts(site.client, "default")[3])
@@ -75,11 +76,65 @@ def test_later_jobs_do_not_get_a_cached_connection_that_a_stop_has_ended(site, p
     site.send("neighbour")
     site.send("read_shared_briefly", port=peer.getsockname()[1])
     with site.worker(), peer.accept()[0]:
-        until(lambda: "replacing process" in site.log())
+        until(lambda: re.search("replacing process .*: a stop has ended a connection", site.log()))
         site.send("read_shared", port=peer.getsockname()[1])
         with peer.accept()[0] as second:
             second.sendall(b"x")
             assert until(lambda: site.noted("read")) == [1]
+
+
+@pytest.mark.parametrize(("in_c", "flags"), [(True, ()), (True, ALONE), (False, ALONE)])
+def test_a_stop_leaves_open_the_connection_of_a_driver_in_c_or_of_an_earlier_job(site, peer, in_c, flags):
+    site.client.set_queue("default", max_attempts=1)
+    arguments = {"port": peer.getsockname()[1], "in_c": in_c}
+    site.send("neighbour")
+    earlier = [] if in_c else [site.send("query", group="in turn", **arguments)]
+    cancelled = site.send("query", group="in turn", **arguments)
+    with site.worker(*flags), peer.accept()[0] as accepted:
+        accepted.sendall(b"x" * len(earlier))
+        until(lambda: len(site.noted("reading")) > len(earlier))
+        site.client.change_items("default", "cancel", [cancelled])
+        until(lambda: "does not stop" in site.log() or "connection ends" in site.log())
+        let_time_pass(site)
+        assert "connection ends" not in site.log()
+        accepted.sendall(b"xx")
+        if flags == ALONE:
+            site.send("query", **arguments)
+            until(lambda: site.noted("read") == [1] * (len(earlier) + 1))
+
+
+@pytest.mark.parametrize(
+    ("task", "flags"),
+    [("book", ()), ("book", ALONE), ("book", ("--concurrency", "1")), ("book_in_pool", ALONE), ("book_on_loop", ALONE)],
+)
+def test_no_later_job_commits_the_half_transaction_of_a_stopped_one(site, peer, task, flags):
+    site.client.set_queue("default", max_attempts=1)
+    (site.folder / "hasty").unlink()
+    with contextlib.closing(sqlite3.connect(site.folder / "ledger")) as ledger:
+        ledger.execute("create table entries (entry)")
+        hangs = {"file": "never"} if task == "book" else {"port": peer.getsockname()[1]}
+        site.send(f"{task}_briefly", group="in turn", entry="half", **hangs)
+        site.send(task, group="in turn", entry="whole")
+        with site.worker(*flags):
+            assert len(site.settle()) == 1
+        assert ledger.execute("select * from entries").fetchall() == [("whole",)]
+    # With one slot, the job has run on the thread of a start hook.
+    assert len(site.noted("import")) == (2 if "--concurrency" in flags else 1)
+
+
+def test_a_helper_that_is_spared_holds_up_neither_the_stopped_job_nor_its_group(site):
+    site.client.set_queue("default", max_attempts=1)
+    (site.folder / "hasty").unlink()
+    site.send("single_browse", file="go")
+    site.send("browse", group="ordered", file="never")
+    site.send("pid", group="ordered")
+    with site.worker():
+        until(lambda: site.noted("pid") or "does not stop" in site.log())
+        assert "does not stop" not in site.log()
+        [helper] = site.noted("browser")
+        site.touch("go")
+        assert site.settle() == [("dead", 1, "stopped at its time limit of 1 s")]
+        until(lambda: not lives(helper))
 
 
 @pytest.mark.parametrize("how", ["socket", "lock", "import"])
@@ -113,6 +168,7 @@ def test_a_kill_that_can_wait_spares_long_neighbours_and_the_probes_name_the_stu
         until(lambda: "retiring process" in site.log() or "killing" in site.log())
         let_time_pass(site)
         assert "killing" not in site.log()
+        assert site.log().count("not killed yet, although a group waits for it: task 'single'") == bool(group)
         [pid] = site.noted("bad")
         line = f"task 'wait', item 2 of queue 'default', attempt 1 does not stop in process {pid}"
         assert ask(site, "/livez") == ask(site, "/readyz") == (200, f"ok\n{line}")
@@ -129,6 +185,23 @@ def test_a_kill_frees_neighbours_that_wait_for_the_lock_of_a_stuck_job(site):
         until(lambda: "retiring process" in site.log())
         site.touch("go")
         until(lambda: "all other jobs there wait for a lock" in site.log() and len(site.noted("neighbour")) == 2)
+
+
+@pytest.mark.parametrize("task", ["single_lock", "single_lock_in_pool"])
+def test_a_kill_does_not_wait_for_a_single_attempt_that_waits_for_the_lock_of_a_stuck_job(site, task):
+    site.send(task)
+    site.send("lock_and_wait")
+    with site.worker("--kill-after", "1"):
+        until(lambda: "retiring process" in site.log())
+        site.touch("go")
+        until(lambda: re.search("killing process .* all other jobs there wait for a lock", site.log()))
+
+
+def test_the_log_names_the_slots_of_all_processes(site):
+    # No second child can load the app, so its slots are missing at the start.
+    site.touch("port")
+    with site.worker("--processes", "2", "--concurrency", "3"):
+        assert until(lambda: re.search(r"runs up to (\d+) jobs", site.log()))[1] == "6"
 
 
 def test_retired_children_stay_bounded_beside_jobs_with_a_single_attempt(site):

@@ -23,6 +23,7 @@ class Attempt:
         deadline: By when it must begin.
         due: When it must stop, for the reason `why`.
         stuck: Set once the child has said that its work goes on.
+        locked_since: Since when it waits for a lock without a break, beside a job that must stop.
         is_culprit: It is known to block or burn its process.
         has_returned: The child has sent all that its ack needs.
     """
@@ -33,6 +34,7 @@ class Attempt:
     due: float = math.inf
     why: str = ""
     stuck: Stuck | None = None
+    locked_since: float = math.inf
     is_culprit: bool = False
     has_returned: bool = False
 

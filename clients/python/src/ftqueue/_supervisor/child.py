@@ -30,6 +30,7 @@ from .messages import Beat, Began, Blocker, Closed, Done, Ended, Exit, Leave, Lo
 log = logging.getLogger("ftqueue")
 # Seconds between two heartbeats.
 _BEAT = 0.25
+_LOSES_HELPER = "later jobs may need what ends with %r. Start helpers in app.on_start"
 
 
 def serve(load: Callable[[], App], options: WorkOptions, *, measures: bool) -> None:
@@ -92,10 +93,18 @@ class _Killable(Local):
     def __init__(self, app: App, channel: Channel, concurrency: int) -> None:
         super().__init__(app.tasks, concurrency)
         self._channel = channel
-        self.loses_helper = False
+        self.is_leaving = False
 
     def threads_to_stop(self) -> dict[int, list[int]]:
         return {call.job.item.lease: [it.native_id or 0 for it in remains.threads(call)] for call in self.stopping}
+
+    def locked_jobs(self) -> list[int]:
+        """The leases of those whose threads all wait for a lock. It looks only while a stopped job can hold one."""
+        if not self.stopping:
+            return []
+        locked = sockets.locked_threads().keys()
+        threads = {call.job.item.lease: {it.native_id for it in call.lent_threads()} for call in self._running}
+        return [lease for lease, ids in threads.items() if ids and ids <= locked]
 
     async def does_not_stop(self, call: Call, ending: asyncio.Task[None], failure: GiveBack | None) -> None:
         """Keeps the job, so that no retry overlaps it. The supervisor decides when to kill this process."""
@@ -110,15 +119,16 @@ class _Killable(Local):
     async def has_stopped(self, call: Call) -> None:
         if call.offshoots.processes and await call.offshoots.processes.has_ended_a_helper():
             self._leave(call)
+        if self._threads.is_spoiled:
+            self._leave(call, "%r was stopped on the thread of the start hooks, and may have left work half done")
 
     def has_cut(self) -> None:
         self._channel.send(messages.Cut())
 
-    def _leave(self, call: Call) -> None:
-        if not self.loses_helper:
-            self.loses_helper = True
-            message = "replacing process %d: later jobs may need what ends with %r. Start helpers in app.on_start"
-            log.warning(message, os.getpid(), call.job)
+    def _leave(self, call: Call, why: str = _LOSES_HELPER) -> None:
+        if not self.is_leaving:
+            self.is_leaving = True
+            log.warning("replacing process %d: %s", os.getpid(), why % call.job)
             self._channel.send(Leave())
 
 
@@ -140,8 +150,7 @@ class _Child:
             self._channel.send(self._ready())
             loop.add_reader(self._channel.socket, self._read)
             while not self._exits.is_set():
-                locked = list(sockets.locked_threads()) if self._host.stopping else []
-                self._channel.send(Beat(self._host.threads_to_stop(), locked))
+                self._channel.send(Beat(self._host.threads_to_stop(), self._host.locked_jobs()))
                 with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(self._exits.wait(), _BEAT)
         if self._host.stopping:
@@ -204,7 +213,7 @@ class _Child:
 
         def may_begin() -> bool:
             # The job was on its way when this process asked to be replaced.
-            if self._host.loses_helper:
+            if self._host.is_leaving:
                 return False
             # In this order, a supervisor that has heard nothing by the deadline knows that the job never begins.
             if place is None:

@@ -166,7 +166,7 @@ class Beat:
 
     Attributes:
         threads: The system's ids of the threads of jobs that must stop, by lease.
-        locked: Those of the threads that wait for a lock, if there is such a job.
+        locked: The leases of the jobs that wait for a lock, if any job must stop.
     """
 
     threads: dict[int, list[int]]
@@ -182,4 +182,4 @@ class Logged:
 
 
 class Leave:
-    """The child asks to be replaced: a signal has told it to end, or it has lost a helper."""
+    """The child asks to be replaced: a signal has told it to end, or a stop has left it unfit for later jobs."""

@@ -63,6 +63,9 @@ class Pool:
         self._is_draining = self._will_arrange = False
         self._tick()
 
+    def capacity(self) -> int:
+        return self._size.processes * self.concurrency
+
     def slots(self) -> int:
         each, processes, children = self.concurrency, self._size.processes, self.children.all
         # A job that no child can take now is left to other workers.
@@ -74,11 +77,11 @@ class Pool:
         healthy = sum(len(child.attempts) for child in children) - stuck
         # All suspects share one slot.
         suspects = len(self._suspects) + bool(self._aside and self._aside.attempts)
-        return min(healthy + free, processes * each) + stuck + max(suspects - 1, 0)
+        return min(healthy + free, self.capacity()) + stuck + max(suspects - 1, 0)
 
     def admits(self, item: Item) -> bool:
         # No crash makes more suspects. Further ones are left to other workers.
-        return not outcome.is_suspect(item) or len(self._suspects) < self._size.processes * self.concurrency
+        return not outcome.is_suspect(item) or len(self._suspects) < self.capacity()
 
     def why_not_live(self) -> str:
         # A restart would hand the job to the next worker, and block that too.
@@ -198,23 +201,34 @@ class Pool:
                 log.warning(message, child.pid, self._size.max_retired)
         for child in troubled:
             if why := self._why_kill(child, troubled):
-                if _is_blocked(child):
-                    child.kill_for_block(f"{why} (--kill-after)")
-                else:
-                    late = f"has not stopped within {self._size.kill_after:g} s (--kill-after)"
-                    child.kill_for(child.stuck[0], f"{late}, and {why}")
+                self._kill(child, why)
+
+    def _kill(self, child: Process, why: str) -> None:
+        """Waits for jobs with a single attempt, except those that would themselves wait for ever."""
+        if spared := [it for it in child.single_attempts() if not self._is_locked_out(it)]:
+            if not child.is_spared:
+                child.is_spared = True
+                message = "process %d is not killed yet, although %s: %r has a single attempt, and still runs there"
+                log.warning(message, child.pid, why, spared[0].job)
+        elif _is_blocked(child):
+            child.kill_for_block(f"{why} (--kill-after)")
+        else:
+            late = f"has not stopped within {self._size.kill_after:g} s (--kill-after)"
+            child.kill_for(child.stuck[0], f"{late}, and {why}")
+
+    def _is_locked_out(self, attempt: Attempt) -> bool:
+        return attempt.locked_since + max(self._size.kill_after, _NOT_LIVE) < time.monotonic()
 
     def _why_kill(self, child: Process, troubled: list[Process]) -> str:
-        """Empty while the kill can wait. It restarts the child's healthy jobs, and would end those with a single attempt."""
-        long_ago = time.monotonic() - self._size.kill_after
-        if child.is_ending or _stuck_since(child) > long_ago or child.has_single_attempts():
+        """Empty while the kill can wait. It restarts the child's healthy jobs."""
+        if child.is_ending or _stuck_since(child) + self._size.kill_after > time.monotonic():
             return ""
         if _holds_group(child):
             return "a group waits for it"
         if _is_blocked(child):
             if len(child.attempts) > 1 and child.silence() > self._size.kill_after:
                 return "its other jobs wait"
-        elif child.unlocked < min(long_ago, time.monotonic() - _NOT_LIVE):
+        elif (healthy := child.healthy()) and all(map(self._is_locked_out, healthy)):
             return "all other jobs there wait for a lock"
         is_short = any(self._is_crippled(it) and (child.is_retired or it is child) for it in troubled)
         return "the worker needs the slots" if is_short else ""
@@ -255,7 +269,8 @@ class Pool:
             is_strict = self._is_full(child) or 1 in (self.concurrency, self._size.recycle_jobs)
             if is_strict or not self._must_stand_in(child):
                 peak = f", at {child.memory >> 20} MiB" if child.memory else ""
-                log.info("replacing process %d after %d jobs%s", child.pid, child.jobs_so_far, peak)
+                cut = ": a stop has ended a connection that the app may have cached" if child.has_cut else ""
+                log.info("replacing process %d after %d jobs%s%s", child.pid, child.jobs_so_far, peak, cut)
                 child.is_leaving = True
         if child.is_leaving and not child.attempts:
             child.exit()

@@ -45,9 +45,9 @@ class Process:
         stuck: Those of them that go on although they must stop, the oldest first.
         is_retired: It gets no jobs while it has stuck ones or is blocked, and ends once it has no others.
         is_kept: The log has said that too many others are retired.
+        is_spared: The log has said that its kill waits for a job with a single attempt.
         is_leaving: It gets no more jobs, and ends after those that it has.
         has_cut: A stop has ended one of its connections, so later jobs are better off in another child.
-        unlocked: When one of its healthy jobs last waited for no lock.
         code: Its exit code, once it has ended and its jobs are judged; negative for a signal.
 
     Raises:
@@ -73,14 +73,14 @@ class Process:
         self.attempts: dict[int, Attempt] = {}
         self.stuck: list[Attempt] = []
         self.jobs_so_far = self.memory = self.logged = 0
-        self.is_leaving = self.is_retired = self.is_kept = self.has_cut = False
+        self.is_leaving = self.is_retired = self.is_kept = self.is_spared = self.has_cut = False
         self.code: int | None = None
         self._changed = changed
         self._loop = asyncio.get_running_loop()
         self._heard = time.monotonic()
         self._told_to_exit = math.inf
         self._has_warned = False
-        self.started = self.unlocked = self._heard
+        self.started = self._heard
         self._is_killed = self._is_blocked = self._is_forced = False
         self._killing = threading.Lock()
         self._threads_to_stop: dict[int, list[int]] = {}
@@ -109,9 +109,12 @@ class Process:
         """Whether a job would begin at once, and no kill is in sight."""
         return self.listens() and not self._burner()
 
-    def has_single_attempts(self) -> bool:
-        """Whether a kill would be the end of a healthy job."""
-        return any(outcome.has_single_attempt(it.job) for it in self.attempts.values() if not it.stuck)
+    def healthy(self) -> list[Attempt]:
+        return [it for it in self.attempts.values() if not it.stuck]
+
+    def single_attempts(self) -> list[Attempt]:
+        """The healthy jobs that a kill would end for good."""
+        return [it for it in self.healthy() if outcome.has_single_attempt(it.job)]
 
     def run(self, attempt: Attempt) -> None:
         attempt.deadline = time.monotonic() + BEGIN_WITHIN
@@ -218,7 +221,7 @@ class Process:
         burner = self._burner()
         if burner and burner.stuck:
             burner.is_culprit = True
-            if not self.has_single_attempts() or burner.stuck.since + _REPRIEVE < time.monotonic():
+            if not self.single_attempts() or burner.stuck.since + _REPRIEVE < time.monotonic():
                 self.kill_for(burner, "does not stop, and keeps a core busy")
 
     def _burner(self) -> Attempt | None:
@@ -254,9 +257,8 @@ class Process:
                         attempt.end(None)
             case Beat(threads, locked):
                 self._threads_to_stop = threads
-                healthy = [lease for lease, attempt in self.attempts.items() if not attempt.stuck]
-                if not healthy or any(self._board.thread(lease) not in locked for lease in healthy):
-                    self.unlocked = self._heard
+                for lease, each in self.attempts.items():
+                    each.locked_since = min(each.locked_since, self._heard) if lease in locked else math.inf
             case messages.Cut():
                 self.has_cut = True
             case Began(lease, limit) if attempt := self.attempts.get(lease):

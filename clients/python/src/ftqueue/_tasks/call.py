@@ -24,7 +24,7 @@ from .job import Job, JobStopped, Reject, Retry, Snooze
 from .misfit import misfit
 from .offshoots import Offshoots
 from .task import Task
-from .threads import Threads, raise_in
+from .threads import Interrupted, Threads, raise_in
 from .time_limit import TimeLimit
 
 log = logging.getLogger("ftqueue")
@@ -68,7 +68,7 @@ class Call:
         """Raises JobStopped in one of those, unless it has gone back to its pool."""
         with self.offshoots.returning:
             if is_lent := thread in self.lent_threads():
-                raise_in(thread.ident or 0)
+                raise_in(thread.ident or 0, JobStopped if thread is self.thread else Interrupted)
             return is_lent
 
     def _begin_on_thread(self, context: contextvars.Context) -> tuple[Awaitable[object], contextlib.ExitStack] | None:

@@ -34,6 +34,9 @@ class Host(Protocol):
     @property
     def tasks(self) -> Mapping[str, TaskFacts]: ...
 
+    def capacity(self) -> int:
+        """How many jobs it runs at once if all is well."""
+
     def slots(self) -> int:
         """How many jobs the worker can have now, including those that it has."""
 

@@ -54,7 +54,7 @@ async def _call(hook: Callable[[], object], thread: Threads) -> None:
 
 
 async def _call_plain(hook: Callable[[], object], thread: Threads) -> object:
-    context = contextvars.copy_context()
+    context, thread.has_run_hook = contextvars.copy_context(), True
     try:
         result = await thread.run(lambda: context.run(hook))
     except ValueError as error:

@@ -16,7 +16,7 @@ from .host import GRACE
 from .job import Job, JobStopped
 from .lifespan import explain_thread_error
 from .misfit import Misfit, unknown_task
-from .offshoots import follow_pools
+from .offshoots import follow_connections, follow_pools
 from .outcome import GiveBack
 from .task import Task
 from .threads import Threads
@@ -69,6 +69,10 @@ class Local:
         self.stopping: set[Call] = set()
         self._is_draining = False
         follow_pools()
+        follow_connections()
+
+    def capacity(self) -> int:
+        return self._concurrency
 
     def slots(self) -> int:
         return self._concurrency - len(self._stuck)

@@ -10,11 +10,13 @@ import contextvars
 import functools
 import multiprocessing.process
 import subprocess
+import sys
 import threading
 import weakref
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from . import waits
 from .helpers import is_helper_task, is_helper_thread
 from .subprocesses import Subprocesses
 
@@ -23,12 +25,18 @@ _BEFORE_ENV = 10
 
 
 class Offshoots:
-    """Those of the job with this lease, whose task is in `module`. `processes` is None until it has started one."""
+    """Those of the job with this lease, whose task is in `module`.
+
+    Attributes:
+        processes: None until it has started one.
+        connections: The inodes of the sockets that it has connected from Python, by descriptor.
+    """
 
     def __init__(self, lease: int, module: str) -> None:
         self.lease = lease
         self._package = module.partition(".")[0]
         self.processes: Subprocesses | None = None
+        self.connections: dict[int, int | None] = {}
         self._futures: set[Any] = set()
         self._threads: set[weakref.ref[threading.Thread]] = set()
         self._borrowed: set[threading.Thread] = set()
@@ -47,8 +55,9 @@ class Offshoots:
         """Leaves out threads, asyncio tasks and processes, which are often idle helpers that later jobs use too."""
         return any(isinstance(future, concurrent.futures.Future) for future in self._futures.copy())
 
-    def any_runs(self) -> bool:
-        return bool(self._futures or self.threads() or (self.processes and self.processes.may_run()))
+    def any_runs(self, spared: set[int]) -> bool:
+        """Leaves out the processes in `spared`, and their descendants."""
+        return bool(self._futures or self.threads() or (self.processes and self.processes.may_run(spared)))
 
     def threads(self) -> list[threading.Thread]:
         """Its own except helpers, and those of pools that work for it now."""
@@ -98,6 +107,19 @@ def follow_pools() -> None:
     """Follows calls in pools of threads or processes. Such a call is always work of the job that makes it."""
     _follow(concurrent.futures.ThreadPoolExecutor, "submit", _submit_to_thread)
     _follow(concurrent.futures.ProcessPoolExecutor, "submit", _submit)
+
+
+@functools.cache
+def follow_connections() -> None:
+    """A driver that connects in C, such as libpq, raises no such event."""
+
+    def note(event: str, arguments: tuple[Any, ...]) -> None:
+        if event == "socket.connect" and (offshoots := _current.get()):
+            file = arguments[0].fileno()
+            offshoots.connections[file] = waits.socket_at(file)
+
+    if sys.platform == "linux":
+        sys.addaudithook(note)
 
 
 @functools.cache

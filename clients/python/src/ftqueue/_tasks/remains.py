@@ -3,6 +3,8 @@
 import asyncio
 import atexit
 import contextlib
+import gc
+import inspect
 import logging
 import os
 import signal
@@ -33,13 +35,13 @@ async def end(
 ) -> None:
     """Waits until nothing is left of a stopped job. Its processes get SIGTERM, and SIGKILL after `patience` seconds.
 
-    Those in `helpers` are spared while other jobs run.
+    Those in `helpers` are spared while other jobs run. The job does not wait for them, because they end with their child.
     """
     spared = helpers if others_run() else set()
     kill_at = time.monotonic() + patience
     _signal(call, signal.SIGTERM, spared)
     try:
-        while not running.done() or call.offshoots.any_runs():
+        while not running.done() or call.offshoots.any_runs(spared):
             await (asyncio.sleep(_POLL) if running.done() else asyncio.wait([running], timeout=_POLL))
             if spared and not others_run():
                 spared, kill_at = set(), time.monotonic() + patience
@@ -51,6 +53,16 @@ async def end(
         running.cancel()
     if not running.cancelled() and (error := running.result()) is not None:
         free_frames(error)
+    if not inspect.iscoroutinefunction(call.task.function):
+        await _collect()
+
+
+async def _collect() -> None:
+    """A connection of an ended thread can be in a cycle, as SQLite's is, and keep its locks. Jobs that end together share this."""
+    before = gc.get_stats()[-1]["collections"]
+    await asyncio.sleep(0)
+    if gc.get_stats()[-1]["collections"] == before:
+        gc.collect()
 
 
 async def end_of_work(call: Call) -> None:

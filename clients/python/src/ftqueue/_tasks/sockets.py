@@ -7,7 +7,7 @@ import sys
 import threading
 import time
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from types import FrameType
 
 from . import waits
@@ -15,10 +15,9 @@ from .helpers import package_of
 
 
 class Sockets:
-    """Make it before the first job. The sockets that are open by then belong to the application, or to the worker."""
+    """Only a connection that the attempt itself has opened is ended. The application keeps any other for later jobs."""
 
     def __init__(self) -> None:
-        self._shared = waits.open_sockets()
         # For each thread of the last round: its socket, and since when it waits for that.
         self._before: dict[threading.Thread, tuple[int, float]] = {}
         self._now: dict[threading.Thread, tuple[int, float]] = {}
@@ -26,14 +25,16 @@ class Sockets:
     def next_round(self) -> None:
         self._before, self._now = self._now, {}
 
-    def wake(self, thread: threading.Thread, patience: float, prepare: Callable[[str], bool]) -> None:
+    def wake(
+        self, thread: threading.Thread, own: Mapping[int, int | None], patience: float, prepare: Callable[[str], bool]
+    ) -> None:
         """Shuts down the thread's connection once it has waited for that in all rounds of `patience` seconds.
 
-        `prepare` first gets the peer's address, and can refuse.
+        `own` has the attempt's connections. `prepare` first gets the peer's address, and can refuse.
         """
         files = waits.files_of(thread.native_id or 0)
         # A thread that waits for several files is an event loop, which can serve others.
-        if len(files) != 1 or not (inode := waits.socket_at(file := files.pop())) or inode in self._shared:
+        if len(files) != 1 or not (inode := waits.socket_at(file := files.pop())) or inode != own.get(file):
             return
         last, since = self._before.get(thread, (None, 0))
         self._now[thread] = (inode, since := since if last == inode else time.monotonic())
@@ -69,12 +70,11 @@ def _driver(top: FrameType) -> str:
 
 
 def _peer(copy: socket.socket) -> str:
-    """Empty unless it is a connection. A pair without names is a pipe, as between the processes of a pool."""
-    kind, listens = (copy.getsockopt(socket.SOL_SOCKET, it) for it in (socket.SO_TYPE, socket.SO_ACCEPTCONN))
-    if kind != socket.SOCK_STREAM or listens:
+    """Empty for datagrams."""
+    if copy.getsockopt(socket.SOL_SOCKET, socket.SO_TYPE) != socket.SOCK_STREAM:
         return ""
     try:
         peer = copy.getpeername()
     except OSError:
         return "a host that does not accept it"
-    return f"{peer[0]} port {peer[1]}" if isinstance(peer, tuple) else peer and repr(peer)
+    return f"{peer[0]} port {peer[1]}" if isinstance(peer, tuple) else repr(peer)

@@ -40,8 +40,8 @@ class Subprocesses:
         self._handles.add(handle)
         self._is_on_loop |= asyncio._get_running_loop() is not None
 
-    def may_run(self) -> bool:
-        return sys.platform != "linux" or bool(self.living())
+    def may_run(self, spared: set[int]) -> bool:
+        return sys.platform != "linux" or bool(self._living_except(spared))
 
     def living(self) -> set[int]:
         known = {pid for pid, began in self._known.copy() if began is not None and family.start_time(pid) == began}
@@ -57,7 +57,7 @@ class Subprocesses:
 
     def send_signal(self, number: int, spared: set[int]) -> list[str]:
         """Leaves out `spared` and their descendants. Returns the names of those that get their first signal."""
-        living = self.living() - (family.descendants(spared) if spared else set())
+        living = self._living_except(spared)
         names = [family.name_of(pid) for pid in sorted(living - self._signalled)]
         self._signalled |= living
         family.send_signal(living, number)
@@ -69,6 +69,9 @@ class Subprocesses:
             if self._is_on_loop and self._is_referred_to():
                 await asyncio.sleep(pause)
         return self._is_referred_to()
+
+    def _living_except(self, spared: set[int]) -> set[int]:
+        return self.living() - (family.descendants(spared) if spared else set())
 
     def _all_handles(self) -> list[Any]:
         """The job's thread can add one meanwhile."""

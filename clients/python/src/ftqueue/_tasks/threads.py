@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import ctypes
+import itertools
 import queue
 import threading
 from collections import deque
@@ -12,11 +13,17 @@ from typing import TypeVar, cast
 from .job import JobStopped
 
 T = TypeVar("T")
+# Seconds between two looks at a thread that frees its thread-locals.
+_POLL = 0.005
 
 
-def raise_in(thread: int) -> None:
-    """Raises JobStopped in the thread when it next runs Python code."""
-    ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(JobStopped))
+class Interrupted(JobStopped, Exception):
+    """For the event loop's thread, or one of another pool. That serves later jobs, so `except Exception` must clean up."""
+
+
+def raise_in(thread: int, kind: type[JobStopped] = JobStopped) -> None:
+    """Raises it in the thread when it next runs Python code."""
+    ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(kind))
 
 
 class _Call:
@@ -25,6 +32,8 @@ class _Call:
         self._lock = threading.Lock()
         self._thread: int | None = None
         self._is_stopped = False
+        self.spoils_thread = False
+        self.ended_thread: threading.Thread | None = None
         self.ended = asyncio.Event()
         self.result: object = None
         self.error: BaseException | None = None
@@ -43,12 +52,14 @@ class _Call:
                     self._thread = None
         except BaseException as error:  # noqa: BLE001 - `Threads.run` raises it
             self.error = error
+            self.spoils_thread |= isinstance(error, JobStopped)
 
     def stop(self) -> None:
         """At most once."""
         with self._lock:
             self._is_stopped = True
             if self._thread is not None:
+                self.spoils_thread = True
                 raise_in(self._thread)
 
 
@@ -56,6 +67,12 @@ class Threads:
     """A pool, so that what a thread keeps, such as a database connection, serves many jobs.
 
     Its threads are daemons, unlike those of `concurrent.futures`: a job that hangs must not keep the process alive.
+
+    A thread ends after JobStopped. That skips `except Exception`, so the next job could commit half a transaction.
+
+    Attributes:
+        has_run_hook: Later jobs need what the hook has opened on its thread, so no thread ends early.
+        is_spoiled: A thread was kept for that reason.
     """
 
     def __init__(self) -> None:
@@ -65,12 +82,14 @@ class Threads:
         self._ended: deque[asyncio.Event] = deque()
         self._is_waking = False
         self._owners = 1
+        self._names = (f"ftqueue-job-{number}" for number in itertools.count())
+        self.has_run_hook = self.is_spoiled = False
 
     async def run(self, function: Callable[[], T]) -> T:
         """If cancelled, stops the function and waits until it has ended. If cancelled again, leaves it behind."""
         if self._busy == self._threads:
             loop = asyncio.get_running_loop()
-            threading.Thread(target=self._serve, args=(loop,), name=f"ftqueue-job-{self._threads}", daemon=True).start()
+            threading.Thread(target=self._serve, args=(loop,), name=next(self._names), daemon=True).start()
             self._threads += 1
         call = _Call(function)
         self._busy += 1
@@ -81,6 +100,10 @@ class Threads:
             call.stop()
             await call.ended.wait()
         self._busy -= 1
+        self._threads -= bool(call.ended_thread)
+        self.is_spoiled |= call.spoils_thread and self.has_run_hook
+        while call.ended_thread and call.ended_thread.is_alive():
+            await asyncio.sleep(_POLL)
         if call.error is not None:
             try:
                 raise call.error
@@ -99,8 +122,11 @@ class Threads:
             self._calls.put(None)
 
     def _serve(self, loop: asyncio.AbstractEventLoop) -> None:
-        while call := self._calls.get():
+        ends = False
+        while not ends and (call := self._calls.get()):
             call.run()
+            if ends := call.spoils_thread and not self.has_run_hook:
+                call.ended_thread = threading.current_thread()
             self._ended.append(call.ended)
             # An idle thread must not keep what its last job has raised.
             del call

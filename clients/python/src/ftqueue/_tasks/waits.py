@@ -38,7 +38,9 @@ class _Call(NamedTuple):
 
 def threads() -> set[int]:
     """The system's ids, also of threads that Python does not know."""
-    return _numbers("task")
+    with contextlib.suppress(OSError):
+        return set(map(int, os.listdir("/proc/self/task")))
+    return set()
 
 
 def files_of(thread: int) -> set[int]:
@@ -71,10 +73,6 @@ def socket_at(file: int) -> int | None:
     return None
 
 
-def open_sockets() -> set[int]:
-    return set(filter(None, map(socket_at, _numbers("fd"))))
-
-
 def _call_of(thread: int) -> _Call:
     number, *arguments = _text(f"task/{thread}/syscall").split() or [""]
     if number.isdecimal() and sys.maxsize > 1 << 32:
@@ -88,12 +86,6 @@ def _memory(address: int, size: int) -> bytes:
     """The call may have returned, and freed this. Unlike a pointer, the file then raises."""
     with open("/proc/self/mem", "rb", buffering=0) as memory:
         return os.pread(memory.fileno(), size, address)
-
-
-def _numbers(folder: str) -> set[int]:
-    with contextlib.suppress(OSError):
-        return set(map(int, os.listdir(f"/proc/self/{folder}")))
-    return set()
 
 
 def _text(name: str) -> str:

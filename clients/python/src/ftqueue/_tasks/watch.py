@@ -17,7 +17,7 @@ from . import remains
 from .call import Call
 from .helpers import package_of
 from .sockets import Sockets
-from .threads import raise_in
+from .threads import Interrupted, raise_in
 from .time_limit import reached
 
 log = logging.getLogger("ftqueue")
@@ -66,7 +66,7 @@ class Watch:
             self._sockets.next_round()
             for call in self._stopping.copy():
                 for thread in call.lent_threads():
-                    self._sockets.wake(thread, self._patience, functools.partial(self._prepare, call, thread))
+                    self._wake(call, thread, self._patience)
             if self._asked is None:
                 self._asked, self._report_after = time.monotonic(), _BLOCKED
                 self._on_loop(self._answer)
@@ -81,6 +81,9 @@ class Watch:
         with contextlib.suppress(RuntimeError):
             self._loop.call_soon_threadsafe(callback)
 
+    def _wake(self, call: Call, thread: threading.Thread, patience: float) -> None:
+        self._sockets.wake(thread, call.offshoots.connections, patience, functools.partial(self._prepare, call, thread))
+
     def _prepare(self, call: Call, thread: threading.Thread, peer: str) -> bool:
         """The thread must raise when it wakes. Otherwise it could take the end of the connection for that of its data."""
         place = remains.place(thread)
@@ -88,7 +91,7 @@ class Watch:
             if self._blocker() is not call:
                 return False
             call.job._stopped = call.job._stopped or reached(call.task.time_limit or 0)
-            raise_in(thread.ident or 0)
+            raise_in(thread.ident or 0, Interrupted)
         elif not call.stop_thread(thread):
             return False
         call.waited_for = call.waited_for or f"{peer}{place}"
@@ -113,8 +116,7 @@ class Watch:
             message = "%s has blocked the event loop for %d s%s. Make blocking calls in a plain function"
             log.warning(message, repr(call.job) if call else "a call", seconds, remains.place(self._loop_thread))
         if call and call.limit and (overdue := min(-call.limit.left(), seconds)) > 0:
-            prepare = functools.partial(self._prepare, call, self._loop_thread)
-            self._sockets.wake(self._loop_thread, _BLOCKS_FOR_SOCKET, prepare)
+            self._wake(call, self._loop_thread, _BLOCKS_FOR_SOCKET)
             if overdue > _BLOCKS_FOR_PROCESS:
                 # A supervisor would have killed this process. Without one, each retry would hang another worker for good.
                 message = "the worker ends: %r still blocks the event loop %d s after its time limit%s"

@@ -225,7 +225,7 @@ class Worker:
         own = [task for task in self._tasks.values() if task.queue in self._queues]
         await self._settler.persist(lambda: run_async(self._settler.bounds.extend(own)))
         await self._settler.persist(self._check_attempts)
-        log.info("worker %s runs up to %d jobs of %s", self._name, self._host.slots(), ", ".join(self._queues))
+        log.info("worker %s runs up to %d jobs of %s", self._name, self._host.capacity(), ", ".join(self._queues))
 
     async def _check_attempts(self) -> None:
         """Warns of tasks whose queue allows fewer attempts than they do."""
