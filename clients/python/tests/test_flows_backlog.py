@@ -67,9 +67,13 @@ def test_a_backlog_of_parents_drains_early_flows_first_and_leaves_room(caplog):
 
 def test_refused_parents_return_far_enough_apart_for_children_to_run(monkeypatch):
     monkeypatch.setattr(pause, "_last_turn", 0.0)
+    monkeypatch.setattr(pause, "_last_left", 0.0)
+    # All runs began together, and one ends every 0.1 s.
+    ends = (number / 10 for number in range(1, 1001))
+    monkeypatch.setattr(pause, "time", SimpleNamespace(monotonic=lambda: 0.0, process_time=ends.__next__))
     item = SimpleNamespace(push_time=None, due_time=None)
-    delays = [pause.snooze_for_turn(item, "no child fits", cost=0.1).delay for _ in range(1000)]
-    assert delays[0] == 10 and 200 < delays[499] <= 250 and max(delays) <= 300.001
+    delays = [pause.snooze_for_turn(item, "no child fits", began=0.0).delay for _ in range(1000)]
+    assert delays[0] == 10 and delays[499] == pytest.approx(250) and max(delays) == 300
 
 
 def test_jobs_whose_checkpoints_have_filled_the_disk_can_finish(caplog):

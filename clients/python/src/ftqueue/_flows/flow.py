@@ -217,7 +217,7 @@ class Flow:
         queue = refusal.metadata.get("queue")
         why = f"no child fits into {repr(queue) if queue else 'the cluster'}: {refusal}"
         if refusal.reason != "QUEUE_AT_LIMIT" or refusal.metadata.get("setting") == "flows":
-            self._end(snooze_for_turn(self._job.item, why, time.process_time() - self._began))
+            self._end(snooze_for_turn(self._job.item, why, self._began))
         self._end(Snooze(delay, why) if (delay := next_offer(self._job.item)) else refusal)
 
     def _judged(self, call: Steps[Any]) -> Steps[Any]:

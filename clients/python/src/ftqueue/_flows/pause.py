@@ -20,7 +20,8 @@ log = logging.getLogger("ftqueue")
 _LONGEST_SNOOZE = 10.0
 # Refused parents return so far apart that they take at most one part in so many of the process, and within so many seconds.
 _PARTS, _LONGEST_TURN = 5, 300.0
-_last_turn = 0.0
+# When the latest one returns, and the processor time at which it left.
+_last_turn = _last_left = 0.0
 
 
 def pause(session: Session, job: Job, ending: Ending) -> Steps[GiveBack | None]:
@@ -51,13 +52,14 @@ def _delay(item: Item) -> float:
     return min(next_offer(item) or _LONGEST_SNOOZE, _LONGEST_SNOOZE)
 
 
-def snooze_for_turn(item: Item, why: str, cost: float) -> Snooze:
-    """For a parent whose run has taken `cost` seconds of processor time in vain.
+def snooze_for_turn(item: Item, why: str, began: float) -> Snooze:
+    """For a parent that has run in vain since the processor time `began`. Time in which such runs overlap counts once.
 
     Each such run builds its children again. If a backlog of parents returned every few seconds, no child would get to run.
     """
-    global _last_turn
-    now = time.monotonic()
+    global _last_turn, _last_left
+    now, left = time.monotonic(), time.process_time()
+    cost, _last_left = max(left - max(began, _last_left), 0), left
     _last_turn = min(max(_last_turn, now) + _PARTS * cost, now + _LONGEST_TURN)
     return Snooze(max(_delay(item), _last_turn - now), why)
 
