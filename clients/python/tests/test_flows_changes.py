@@ -175,7 +175,8 @@ def test_a_wait_keeps_its_deadline_when_the_job_meets_other_code(ftqueue_fake, d
     # The longer timeout would show if the wait began again.
     deploy("new")
     ftqueue_fake.run_one(*release_that_waits(7200))
-    assert abs(order.status(id).wait_for.end_time - deadline).total_seconds() < 60
+    # The signal has ended this wait too, so only the saved state has its deadline.
+    assert abs(old.client.get_item("default", id=id).saved.wait_for.end_time - deadline).total_seconds() < 60
 
 
 @pytest.mark.parametrize("fits_in_between", [False, True])
