@@ -22,6 +22,11 @@ async fn wait(client: &Client) -> SignalWait {
     .await
 }
 
+/// Also a wait that a signal has ended.
+fn saved_wait(job: &Job) -> &SignalWait {
+    job.saved().unwrap().wait_for.as_ref().unwrap()
+}
+
 /// The first job, once its last error names this value.
 async fn after_misfit(client: &Client, value: &str) -> Job {
     let job = with_error(client, 1, value).await;
@@ -83,7 +88,7 @@ async fn a_job_reads_each_signal_once_and_goes_on_after_a_timeout() {
     let first = wait(&client).await;
     signal(&client, 1, "no number").await;
     let job = after_misfit(&client, "no number").await;
-    assert_eq!(job.signal_wait().unwrap().end_time, first.end_time);
+    assert_eq!(saved_wait(&job).end_time, first.end_time);
     signal(&client, 1, "7").await;
     assert_eq!(output(&client).await, json!(["early", true, 7, "no number"]));
 }
@@ -105,7 +110,7 @@ async fn a_wait_keeps_its_deadline_when_the_job_meets_other_code() {
         Ok(json!(number))
     });
     let job = after_misfit(&client, "no number").await;
-    assert!(job.signal_wait().unwrap().end_time.is_some());
+    assert!(saved_wait(&job).end_time.is_some());
 }
 
 #[tokio::test]
