@@ -28,6 +28,13 @@ impl FtQueueAdmin for Sends {
         Err(Status::unimplemented("it only makes backups"))
     }
 
+    async fn set_quota(
+        &self,
+        _: Request<crate::net::proto::SetQuotaRequest>,
+    ) -> Result<Response<crate::net::proto::SetQuotaResponse>, Status> {
+        Err(Status::unimplemented("it only makes backups"))
+    }
+
     async fn set_replicas(
         &self,
         _: Request<crate::net::proto::SetReplicasRequest>,

@@ -96,7 +96,8 @@ pub(super) async fn run_until_told(
     let monitor =
         Monitor::new(handle.clone(), calls.slowest.clone(), sockets.cluster, sockets.history_step);
     callers.spawn(erased(monitor.clone().run()));
-    let observers = api::Observers { calls, monitor, last_backup: api::LastBackup::default() };
+    let (last_backup, shares) = (api::LastBackup::default(), api::Shares::of_replica(memory.bytes));
+    let observers = api::Observers { calls, monitor, last_backup, shares };
     if let Some(listener) = metrics {
         callers.spawn(erased(metrics::serve(
             listener,

@@ -12,6 +12,7 @@ mod configure;
 mod internal;
 mod name;
 pub(crate) mod options;
+mod share;
 mod terms;
 pub mod work;
 
@@ -26,6 +27,8 @@ pub use self::configure::{Configure, Objection};
 pub use self::internal::{InternalOp, RatedGroup, SlotBatch};
 pub use self::name::{Name, QueueId};
 pub(crate) use self::name::{integer, is_internal};
+pub use self::share::{Resource, prefix_of};
+pub(crate) use self::share::{is_prefix, most_for_all, with_reserve};
 pub use self::terms::{Condition, Terms};
 use self::work::{JobOp, JobReply};
 use crate::model::codec::{Malformed, Reader, Writer, varint_len, zigzag_len};
@@ -228,6 +231,17 @@ pub enum Rejection {
         /// The setting's value.
         limit: u64,
     },
+    /// A prefix would hold more than its quota.
+    OverQuota {
+        /// The first batch for that prefix, as in [`Self::QueueAtLimit`]. 0 if the call has none.
+        batch: u8,
+        /// Of what.
+        resource: Resource,
+        /// The quota.
+        limit: u64,
+    },
+    /// The limit of prefixes and callers with quotas is reached.
+    QuotasFull,
     /// A lease of a commit no longer counts.
     LeaseLost {
         /// The index of the first such lease in the commit, from 0.

@@ -15,7 +15,7 @@ use crate::net::watched::File;
 
 /// How long a verdict is kept, and so how long a certificate can outlive its expiry.
 const KEPT_FOR: Duration = Duration::from_secs(60);
-/// How many verdicts are kept: twice as many as there can be connections.
+/// How many verdicts are kept.
 const MAX_KEPT: usize = 8_192;
 /// The most certificates in a chain. The number of paths through them grows with its factorial.
 const MAX_CHAIN: usize = 5;
@@ -50,6 +50,8 @@ type Verdict = Result<Arc<[Box<str>]>, &'static str>;
 pub(crate) struct ClientCa {
     authorities: Authorities,
     pub dates: Dates,
+    /// When its file was read.
+    pub read_at: Instant,
     kept: Mutex<Kept>,
 }
 
@@ -70,7 +72,7 @@ impl ClientCa {
     /// Names the file and the cause.
     pub(crate) fn parse(file: &File) -> Result<Self, String> {
         let (authorities, dates) = (Authorities::parse(file)?, Dates::of_authorities(file)?);
-        Ok(Self { authorities, dates, kept: Mutex::default() })
+        Ok(Self { authorities, dates, read_at: Instant::now(), kept: Mutex::default() })
     }
 
     /// The verdict on a caller's certificate. None if it is new here, and too many others have just come.

@@ -11,6 +11,7 @@ mod no_space;
 mod queues;
 mod request;
 mod services;
+mod shares;
 mod sqs;
 #[cfg(test)]
 mod tests;
@@ -53,6 +54,7 @@ pub(crate) use access::security::Security;
 pub(crate) use calls::CallStats;
 pub(crate) use http::HttpPort;
 pub(crate) use queues::offline;
+pub(crate) use shares::{Seat, Shares};
 pub(crate) use sqs::{SqsPort, SqsSettings};
 pub(crate) use transport::origin::Origin;
 
@@ -94,6 +96,7 @@ pub(crate) struct Observers {
     pub calls: CallStats,
     pub monitor: Monitor,
     pub last_backup: LastBackup,
+    pub shares: Shares,
 }
 
 /// Serves calls and counts them in `calls`, until `stop` completes and all connections have closed. Idle connections are
@@ -103,7 +106,7 @@ pub(crate) struct Observers {
 /// When the server cannot be built or fails as a whole.
 pub(crate) async fn serve(
     ports: Ports,
-    Observers { calls, monitor, last_backup }: Observers,
+    Observers { calls, monitor, last_backup, shares }: Observers,
     replica: Handle,
     backups: Backups,
     settings: Settings,
@@ -114,13 +117,25 @@ pub(crate) async fn serve(
     let health = health::Health::new(replica.readiness(), settings.replication);
     let health = HealthServer::new(health.with_replica(replica.clone()));
     let gate = security.gate.clone();
-    let monitor = monitor::Service::new(monitor, replica.clone(), security.clone(), &capacity);
+    let monitor = monitor::Service::new(
+        monitor,
+        replica.clone(),
+        security.clone(),
+        shares.clone(),
+        &capacity,
+    );
     let monitor = MonitorServer::new(monitor);
-    let admin =
-        admin::Admin::new(replica.clone(), backups, last_backup, settings.durability, security);
+    let admin = admin::Admin::new(
+        replica.clone(),
+        backups,
+        last_backup,
+        settings.durability,
+        security,
+        shares.clone(),
+    );
     let admin = FtQueueAdminServer::new(admin);
     let executor = || executor::Executor::new(replica.clone(), gate.clone());
-    let queues = queues::bounded(queues::QueuesService::new(executor(), &capacity), &capacity);
+    let queues = queues::bounded(queues::QueuesService::new(executor(), &capacity));
     let queue = FtQueueServer::new(integers::Service::new(executor()));
     let routes = Routes::default()
         .add_service(queue.max_decoding_message_size(MAX_REQUEST))
@@ -132,19 +147,20 @@ pub(crate) async fn serve(
     let service = ServiceBuilder::new()
         .layer(calls)
         .layer(identify::Identify(gate.clone()))
-        .layer(admission::Admission::new(capacity.calls, capacity.streams, capacity.reflections))
+        .layer(admission::Admission)
         .layer(MapRequestLayer::new(deadline::begin))
         .layer(MapRequestLayer::new(compression::look_at_messages))
         .layer(MapRequestLayer::new(reflection::in_one_version))
         .layer(MapResponseLayer::new(refusals::explain))
         .layer(MapResponseLayer::new(long_answers::hold))
         .service(routes.prepare());
-    let permits = Permits::up_to(capacity.connections);
+    tasks::spawn(shares::keep_up(shares.clone(), replica.clone(), gate.clone()));
+    let permits = Permits::of(shares);
     let accept =
         |port, protocol| connections::accept(port, protocol, gate.clone(), permits.clone());
     let (tell, stopping) = watch::channel(false);
     let (grpc, mut others) = (BoxCloneSyncService::new(service.clone()), Vec::new());
-    let bridge = Arc::new(http::Bridge::new(grpc.clone(), &capacity));
+    let bridge = Arc::new(http::Bridge::new(grpc.clone()));
     let connect = http::grpc_port::router(bridge.clone(), ports.has_connect, &capacity);
     let (http_1, http_2) = connections::by_version(accept(ports.grpc, Protocol::Grpc));
     others.push(tasks::spawn(http::serve(http_1, connect.clone(), http::IDLE, stopping.clone())));
@@ -153,7 +169,7 @@ pub(crate) async fn serve(
         others.push(tasks::spawn(http::serve(incoming, router, http::IDLE, stopping.clone())));
     }
     if let Some(SqsPort { listener, settings }) = ports.sqs {
-        let router = sqs::router(settings, grpc, replica, gate.clone(), &capacity)?;
+        let router = sqs::router(settings, grpc, replica, gate.clone())?;
         let incoming = accept(listener, Protocol::Http);
         others.push(tasks::spawn(http::serve(incoming, router, sqs::IDLE, stopping)));
     }
@@ -175,7 +191,7 @@ pub(crate) async fn serve(
 pub(crate) async fn serve_bare(listener: TcpListener, routes: Routes) -> Result<(), Error> {
     let service = BoxCloneService::new(routes.prepare());
     let capacity = Capacity::of(u64::MAX);
-    let permits = Permits::up_to(capacity.connections);
+    let permits = Permits::of(Shares::of_replica(u64::MAX));
     let incoming = connections::accept(listener, Protocol::Grpc, Arc::default(), permits);
     run(incoming, capacity, service, Box::pin(pending())).await
 }

@@ -41,6 +41,11 @@ impl Caller {
         self.name.as_deref().unwrap_or(ANONYMOUS)
     }
 
+    /// The same, but none for the anonymous caller.
+    pub(crate) fn own_name(&self) -> Option<&str> {
+        self.name.as_deref()
+    }
+
     /// Whether it is the caller with this name. Anybody can be the anonymous one, so that never counts.
     pub(crate) fn is(&self, name: &str) -> bool {
         self.name.as_deref() == Some(name)

@@ -183,6 +183,9 @@ pub(crate) fn needs(command: &Command) -> Needs<'_> {
             JobOp::ListSubscriptions { queue, topic: _, after: _, most: _ } => {
                 ("ListSubscriptions", Read, queue.as_ref().map_or(Target::Cluster, name))
             }
+            JobOp::SetQuota { holder: _, resource: _, limit: _ } => {
+                ("SetQuota", Right::Admin, Target::Cluster)
+            }
         },
         Command::Configure(_) => ("SetReplicas", Right::Admin, Target::Cluster),
         Command::Internal(_) | Command::InForce(_) => {

@@ -1,7 +1,6 @@
 //! The page that is scraped, over HTTP: one request a connection, few connections, and none for long.
 
 use std::convert::Infallible;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -13,7 +12,7 @@ use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Mutex, Semaphore};
+use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, warn};
 
@@ -23,7 +22,7 @@ use crate::core::jobs::queue::{Lookup, Queues};
 use crate::model::operation::{Name, QueueId};
 use crate::net::tasks;
 use crate::net::tls::Protocol;
-use crate::server::api::{Denial, Observers, Origin, Purpose, Security};
+use crate::server::api::{Denial, Observers, Origin, Purpose, Seat, Security, Shares};
 use crate::server::callers::Right;
 use crate::server::journal::QueueTimes;
 use crate::server::monitor::task_metrics;
@@ -33,7 +32,7 @@ use crate::server::runtime::{Durability, Handle, QueueStats, Refusal};
 const PATH: &str = "/metrics";
 /// What may be done with it.
 const METHODS: &str = "GET, HEAD";
-/// The most connections at a time; one too many is closed at once.
+/// The most connections at a time; a further one closes the oldest of the address that has the most.
 const MAX_CONNECTIONS: usize = 16;
 /// How long a connection may take in all.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -125,7 +124,7 @@ pub(crate) async fn serve(
 ) {
     let source =
         Arc::new(Source { replica, observers, durability, security, queues: Mutex::new(None) });
-    let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
+    let guests = Shares::of_guests(MAX_CONNECTIONS);
     loop {
         let (stream, peer) = match listener.accept().await {
             Ok(accepted) => accepted,
@@ -135,25 +134,28 @@ pub(crate) async fn serve(
                 continue;
             }
         };
-        let Ok(permit) = Arc::clone(&permits).try_acquire_owned() else {
-            continue;
-        };
-        let source = Arc::clone(&source);
+        let (mut presence, source) = (guests.enter(peer), Arc::clone(&source));
         tasks::spawn(async move {
-            if timeout(TIMEOUT, talk(stream, peer, &source)).await.is_err() {
-                debug!("a connection for metrics took too long");
+            let seat = Arc::clone(&presence.seat);
+            tokio::select! {
+                talked = timeout(TIMEOUT, talk(stream, &seat, &source)) => if talked.is_err() {
+                    debug!("a connection for metrics took too long");
+                },
+                () = presence.closed() => {}
             }
-            drop(permit);
         });
+        // The connection that must close for it does so now, which bounds their descriptors.
+        tokio::task::yield_now().await;
     }
 }
 
-async fn talk(stream: TcpStream, peer: SocketAddr, source: &Source) {
+async fn talk(stream: TcpStream, seat: &Arc<Seat>, source: &Source) {
+    let peer = seat.address;
     let stream = match source.security.gate.accept(stream, Protocol::Http).await {
         Ok(stream) => stream,
         Err(error) => return debug!(%peer, %error, "a handshake for metrics failed"),
     };
-    let origin = &Origin::of(&stream, peer);
+    let origin = &*Origin::of(&stream, seat);
     let answer = |request: Request<hyper::body::Incoming>| async move {
         Ok::<_, Infallible>(answer(&request, origin, source).await)
     };

@@ -10,6 +10,7 @@
 //! replicas   the states of the replicas
 //! own_status a replica's report as `Status` answers it
 //! holder     which queue holds the memory or the disk
+//! resources  which prefixes and callers hold what can run short
 //! diagnosis  what is wrong with the cluster, for the page and `ftqueue status`
 //! events     what happened lately
 //! bursts     deaths and ended leases, as few such events
@@ -30,6 +31,7 @@ mod overview;
 mod own_status;
 mod replicas;
 mod report;
+mod resources;
 mod status;
 mod tasks;
 mod tracks;
@@ -46,6 +48,7 @@ use tokio::time::{MissedTickBehavior, interval};
 
 pub(crate) use self::history::Slowest;
 pub(crate) use self::own_status::{has_differed, own_status, own_usage};
+pub(crate) use self::resources::{LARGEST, list_resources};
 pub(crate) use self::tasks::{TaskMetrics, list_tasks, task_metrics};
 pub(crate) use self::viewer::Viewer;
 pub(crate) use self::watch::Watch;

@@ -12,7 +12,7 @@ use super::viewer::Viewer;
 use super::watch::Watch;
 use crate::core::jobs::queue::{LONGEST, QueueFacts, Queues};
 use crate::model::operation::Name;
-use crate::net::proto::{GetOverviewResponse, QueueStatus, Totals};
+use crate::net::proto::{GetOverviewResponse, QueueStatus, Resource, Totals};
 use crate::server::callers::Right;
 use crate::server::runtime::{Readiness, Refusal};
 
@@ -24,7 +24,7 @@ const SEARCH_SHARE: u32 = 300;
 const SEARCH_EVERY: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(300));
 
 impl Watch {
-    /// The overview, with up to `limit` queues that begin with `prefix`. It has no warnings yet.
+    /// The overview, with up to `limit` queues that begin with `prefix`. It has no warnings yet. `of_callers` are the resources of the ports.
     ///
     /// # Errors
     /// If the replica stops, or too many ask for its status.
@@ -33,6 +33,7 @@ impl Watch {
         viewer: &Viewer,
         prefix: &str,
         limit: usize,
+        of_callers: Vec<Resource>,
     ) -> Result<GetOverviewResponse, Refusal> {
         let (queues, more_queues) = self.notable(viewer, prefix, limit).await?;
         let (totals, report) = (self.totals(viewer).await?, self.replica.report().await?);
@@ -50,7 +51,7 @@ impl Watch {
         let voters = report.configuration.slots.iter().filter(|place| place.votes).count();
         let fullness = self.replicas.fullness(&report);
         // Every caller that gets an overview may also call `Status`, so the findings reveal nothing new.
-        let answer = (String::new(), Ok(own_status(&report, viewer)));
+        let answer = (String::new(), Ok(own_status(&report, of_callers, viewer)));
         let findings = diagnose(&[answer], fullness.seconds_until_full);
         Ok(GetOverviewResponse {
             time_ms: wall_clock(),

@@ -2,14 +2,19 @@
 
 use super::history::milliseconds;
 use super::holder::holder;
+use super::resources::in_brief;
 use super::viewer::Viewer;
 use crate::core::replica::{Progress, SlotReport};
 use crate::model::types::{ReplicaId, ViewNumber};
 use crate::net::proto::{self, Configuration, Place, StatusResponse};
 use crate::server::runtime::{PeerReport, Readiness, Reason, Report, View};
 
-/// Without `durability` and `security`, which only the server knows.
-pub(crate) fn own_status(report: &Report, viewer: &Viewer) -> StatusResponse {
+/// Without `durability` and `security`, which only the server knows. `of_callers` are the resources of its ports.
+pub(crate) fn own_status(
+    report: &Report,
+    of_callers: Vec<proto::Resource>,
+    viewer: &Viewer,
+) -> StatusResponse {
     let (reason, why_not) = match &report.readiness {
         Readiness::Ready => ("", String::new()),
         Readiness::NotReady(reason, why) => (reason.name(), why.clone()),
@@ -35,13 +40,16 @@ pub(crate) fn own_status(report: &Report, viewer: &Viewer) -> StatusResponse {
         reason: reason.to_owned(),
         security: None,
         rejects: report.rejects.unwrap_or_default().to_owned(),
-        usage: Some(own_usage(report, viewer)),
+        usage: Some(proto::Usage {
+            resources: in_brief(report, of_callers, viewer),
+            ..own_usage(report, viewer)
+        }),
         configuration: configuration(report),
         comparison: Some(comparison(report)),
     }
 }
 
-/// How full the replica is. It names only queues that the viewer has a right on.
+/// How full the replica is, without `resources`. It names only queues that the viewer has a right on.
 pub(crate) fn own_usage(report: &Report, viewer: &Viewer) -> proto::Usage {
     let (service, usage) = (&report.service, &report.service.usage);
     proto::Usage {
@@ -71,6 +79,7 @@ pub(crate) fn own_usage(report: &Report, viewer: &Viewer) -> proto::Usage {
             service.small_queues_fit_memory,
             viewer,
         )),
+        resources: Vec::new(),
         disk_holder: Some(holder(
             service.disk_holder.as_ref(),
             service.disk_family.as_ref(),

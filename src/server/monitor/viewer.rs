@@ -17,6 +17,11 @@ impl Viewer {
         self.0.as_deref().filter(|caller| !caller.has_on_all(right))
     }
 
+    /// Its name, if it has one.
+    pub(crate) fn name(&self) -> Option<&str> {
+        self.0.as_deref().and_then(Caller::own_name)
+    }
+
     pub(crate) fn has(&self, right: Right, queue: &Name) -> bool {
         self.limited(right).is_none_or(|caller| caller.has(right, &queue.to_string()))
     }

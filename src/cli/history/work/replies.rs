@@ -29,7 +29,8 @@ impl Asked {
             | JobOp::GetKey { .. }
             | JobOp::GetQueue { .. }
             | JobOp::ListSchedules { .. }
-            | JobOp::ListSubscriptions { .. } => other(Vec::new()),
+            | JobOp::ListSubscriptions { .. }
+            | JobOp::SetQuota { .. } => other(Vec::new()),
             JobOp::SetSchedule { queue, .. }
             | JobOp::DeleteSchedule { queue, .. }
             | JobOp::Subscribe { queue, .. }
@@ -140,6 +141,7 @@ impl Told {
                 | JobReply::Key(_)
                 | JobReply::Saved(..)
                 | JobReply::Signalled(..)
+                | JobReply::Quota(_)
                 | JobReply::Results(_),
             ) => Self::Refused,
         }

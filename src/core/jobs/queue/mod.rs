@@ -9,7 +9,7 @@
 //! operations  what each operation does; start at `execute.rs`
 //! state       `Queues`, which holds all that follows; `Queues::change` is the one way to change a queue
 //! admission   whether something fits
-//! tables      what spans queues: schedules, subscriptions, rankings, uploads
+//! tables      what spans queues: schedules, subscriptions, shares, rankings, uploads
 //! requests    the answers that are kept for retries
 //! events      what happened, for the journal and the monitor
 //! items       one queue and its items
@@ -48,6 +48,7 @@ pub(crate) use observe::holders::Family;
 pub use observe::holders::{HeldFor, Holder};
 pub(crate) use observe::lookup::{Lookup, Pattern};
 pub(crate) use observe::on_disk::Growth;
+pub use observe::shares::{Share, Shares};
 pub(crate) use observe::stalls::Stall;
 pub use observe::stats::{LONGEST, QueueLength, QueueStats};
 pub use observe::tasks::TaskCounts;

@@ -6,9 +6,14 @@ use super::Service;
 use super::cluster::Cluster;
 use super::compare::report::ComparisonReport;
 use super::space::usage::Usage;
-use crate::core::jobs::queue::{Action, Activity, Family, Holder, ItemEvents, Queues, Recording};
+use crate::core::jobs::queue::{
+    Action, Activity, Family, Holder, ItemEvents, Queues, Recording, Shares,
+};
 use crate::model::operation::work::job_event::Position;
 use crate::model::types::{Instant, Seq};
+
+/// A report names so many prefixes for each resource.
+const LEADING: usize = 3;
 
 /// What the service says of itself.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -29,6 +34,8 @@ pub struct ServiceReport {
     pub memory_family: Option<Family>,
     /// The same for the disk.
     pub disk_family: Option<Family>,
+    /// Which prefixes hold the most of each resource, and those that have quotas.
+    pub shares: Vec<Shares>,
     /// The length of all bodies and headers, in bytes.
     pub payload_bytes: u64,
     /// Whether small queues take pushes, even if the memory is full for large ones.
@@ -56,7 +63,8 @@ impl ServiceReport {
             disk_holder: queues.holder_of_disk(),
             memory_family: memory_fills.then(|| queues.family_of_memory()).flatten(),
             disk_family: disk_fills.then(|| queues.family_of_disk()).flatten(),
-            payload_bytes: queues.payloads(None).1,
+            shares: queues.shares(LEADING, &[]),
+            payload_bytes: queues.payload(),
             small_queues_fit_memory: queues.small_queues_fit_memory(),
             small_queues_fit_disks: service.small_queues_fit_disks(cluster, now),
             item_events: service.item_events,

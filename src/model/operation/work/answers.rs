@@ -48,6 +48,8 @@ pub enum JobReply {
     Results(Box<ResultPage>),
     /// Signal: the job's id, and whether that has ended its wait.
     Signalled(u64, bool),
+    /// Set quota: the one before; 0 for none.
+    Quota(u64),
 }
 
 /// Why a key is taken. It is free if both are none.

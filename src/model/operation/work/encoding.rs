@@ -3,7 +3,8 @@
 use bytes::Bytes;
 
 use super::limits::{
-    LEASE, MAX_ERROR, MAX_IDS, MAX_ITEMS, MAX_NAME, MAX_NAMES, MAX_RELEASE_DELAY, MAX_TOUCHED,
+    LEASE, MAX_ERROR, MAX_IDS, MAX_ITEMS, MAX_LIMIT, MAX_NAME, MAX_NAMES, MAX_RELEASE_DELAY,
+    MAX_TOUCHED,
 };
 use super::{
     Batch, By, Content, ForParents, ItemAction, JobOp, MAX_CONTENT, Publication, ReceiveExtras,
@@ -11,6 +12,7 @@ use super::{
     TextChanges, TopicPattern, Which, Whose, is_topic, time,
 };
 use crate::model::codec::{Malformed, Reader, Writer, varint_len};
+use crate::model::operation::Resource;
 use crate::model::operation::options::Options as _;
 
 const PUSH: u8 = 8;
@@ -52,6 +54,7 @@ const FINISH: u8 = 79;
 const LIST_RESULTS: u8 = 80;
 const SIGNAL: u8 = 81;
 const UNTRUSTED_MOVE: u8 = 82;
+const SET_QUOTA: u8 = 83;
 
 /// Replaces a state's byte, to select items by key.
 const BY_KEY: u8 = 5;
@@ -70,7 +73,7 @@ const ACTIONS: [ItemAction; 6] = {
 
 /// Whether an operation with this tag is one of these.
 pub(crate) fn is_work(tag: u8) -> bool {
-    matches!(tag, PUSH..=FREE_KEY | PUBLISH..=MOVE | RECEIVE_WITH_LATER_EXTRAS..=FREE_OLDEST_KEYS | SAVE..=UNTRUSTED_MOVE)
+    matches!(tag, PUSH..=FREE_KEY | PUBLISH..=MOVE | RECEIVE_WITH_LATER_EXTRAS..=FREE_OLDEST_KEYS | SAVE..=SET_QUOTA)
 }
 
 impl JobOp {
@@ -115,6 +118,7 @@ impl JobOp {
             Self::Subscribe { .. } => SUBSCRIBE,
             Self::Unsubscribe { .. } => UNSUBSCRIBE,
             Self::ListSubscriptions { .. } => LIST_SUBSCRIPTIONS,
+            Self::SetQuota { .. } => SET_QUOTA,
         }
     }
 
@@ -297,6 +301,11 @@ impl JobOp {
                 text(queue, writer);
                 pattern.encode(writer);
             }
+            Self::SetQuota { holder, resource, limit } => {
+                text(holder, writer);
+                writer.u8(*resource as u8);
+                writer.varint(*limit);
+            }
             Self::ListSubscriptions { queue, topic, after, most } => {
                 text(queue.as_deref().unwrap_or_default(), writer);
                 text(topic.as_deref().unwrap_or_default(), writer);
@@ -405,6 +414,12 @@ impl JobOp {
                 Self::Unsubscribe { queue: name(reader)?, pattern: TopicPattern::decode(reader)? }
             }
             LIST_SUBSCRIPTIONS => list_subscriptions(reader)?,
+            SET_QUOTA => {
+                let (holder, resource) = (name(reader)?, Resource::decode(reader.u8()?)?);
+                let limit = Some(reader.varint()?).filter(|limit| *limit <= MAX_LIMIT);
+                let limit = limit.ok_or(Malformed("a quota is too great"))?;
+                Self::SetQuota { holder, resource, limit }
+            }
             _ => return Err(Malformed("an operation's tag is unknown")),
         })
     }

@@ -56,11 +56,13 @@ pub const MAX_KEEP: u32 = 366 * 24 * 3_600;
 pub const LATEST: u64 = 1 << 46;
 /// The highest limit of a queue on its items or bytes. A kept answer has 48 bits for it.
 pub const MAX_LIMIT: u64 = (1 << 48) - 1;
-/// The most schedules, of all queues together.
+/// The most prefixes and callers that have quotas.
+pub const MAX_QUOTAS: usize = 1_000;
+/// The most schedules, of all queues together, without the reserve.
 pub const MAX_SCHEDULES: usize = 10_000;
-/// The most subscriptions, of all queues together.
+/// The most subscriptions, likewise.
 pub const MAX_SUBSCRIPTIONS: usize = 10_000;
-/// The most items that one call publishes into queues. A single item reaches all subscriptions.
+/// The most items that one call publishes into queues. A single item reaches all subscriptions of a prefix.
 pub const MAX_COPIES: usize = MAX_SUBSCRIPTIONS;
 /// The longest cron expression, in bytes.
 pub const MAX_CRON: usize = 200;

@@ -40,8 +40,8 @@ pub use self::task::OTHER_TASKS;
 pub use self::texts::{TextChanges, Texts};
 pub(crate) use self::topics::is_topic;
 pub use self::topics::{Copies, Publication, Subscription, TopicPattern};
-use super::QueueId;
 use super::options::Options as _;
+use super::{QueueId, Resource};
 use crate::model::types::Level;
 
 /// One of the calls of `Queues`.
@@ -294,6 +294,15 @@ pub enum JobOp {
         /// 1 to [`limits::MAX_TOUCHED`].
         most: u32,
     },
+    /// Set or remove a quota.
+    SetQuota {
+        /// A prefix or a caller, as the resource says.
+        holder: Box<str>,
+        /// One that has quotas.
+        resource: Resource,
+        /// Up to [`limits::MAX_LIMIT`]; 0 for none.
+        limit: u64,
+    },
 }
 
 /// Items for one queue.
@@ -356,6 +365,7 @@ impl JobOp {
             Self::Save(save) if save.finished_step || save.uses_signals() => Level::SIGNALS,
             Self::Set { texts, .. } if !texts.on_failure.is_empty() => Level::SIGNALS,
             Self::Signal { .. }
+            | Self::SetQuota { .. }
             | Self::Move { is_trusted: false, .. }
             | Self::Change { action: ItemAction::CancelQuietly | ItemAction::Restart, .. } => {
                 Level::SIGNALS

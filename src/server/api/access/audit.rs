@@ -9,8 +9,9 @@ use tracing::field::display;
 use tracing::{info, warn};
 
 use super::denial::Denial;
+use super::gate::Pass;
 use crate::model::operation::work::{JobOp, JobReply, Which};
-use crate::model::operation::{Command, Executed, QueueId, Reply};
+use crate::model::operation::{Command, Executed, QueueId, Reply, Resource};
 use crate::model::text::beginning;
 use crate::model::types::ReplicaId;
 use crate::net::tasks;
@@ -159,6 +160,20 @@ fn as_runs(ids: &[u64]) -> String {
         _ => run[0].to_string(),
     });
     runs.collect::<Vec<_>>().join(",")
+}
+
+/// Logs a quota with its limits before and after. 0 is none.
+pub(in crate::server::api) fn quota_set(
+    pass: Option<&Pass>,
+    (holder, resource): (&str, Resource),
+    [from, to]: [u64; 2],
+    sequence: u64,
+) {
+    let (caller, address) = (
+        pass.and_then(|it| it.caller.as_deref()).map(Caller::name),
+        pass.map(|it| display(it.address)),
+    );
+    info!(target: TARGET, caller, address, holder, resource = resource.name(), from, to, sequence, "audit: quota set");
 }
 
 /// Logs a list of replicas that the cluster has accepted.

@@ -4,15 +4,18 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Instant;
 
 use hyper::HeaderMap;
 use hyper::header::AUTHORIZATION;
+use hyper::http::Extensions;
 use tokio::net::TcpStream;
 
 use super::audit::Audit;
 use super::denial::Denial;
 use crate::net::tls::{Acceptor, ClientCa, Protocol, Stream};
 use crate::net::watched::Watched;
+use crate::server::api::shares::Account;
 use crate::server::api::transport::origin::Origin;
 use crate::server::callers::{Caller, Missing, Right, Roster, SqsKey, TokenHash, is_whole_token};
 use crate::server::monitor::Viewer;
@@ -59,7 +62,48 @@ pub(in crate::server::api) fn viewer(pass: Option<&Pass>) -> Viewer {
     Viewer(pass.and_then(|pass| pass.caller.clone()))
 }
 
+/// The account of a call that has passed the gate.
+pub(in crate::server::api) fn account(extensions: &Extensions) -> Arc<Account> {
+    let origin = extensions.get::<Arc<Origin>>().expect("each connection has one");
+    match extensions.get::<Pass>() {
+        Some(pass) => origin.seat.account_of(pass.caller.as_deref().and_then(Caller::own_name)),
+        // Health checks have no credentials, also on the connection of a known caller.
+        None => origin.seat.account(),
+    }
+}
+
 impl Gate {
+    /// It differs once a file has changed that can revoke credentials.
+    pub(in crate::server::api) fn versions(&self) -> (Option<String>, Option<Instant>) {
+        let roster = self.callers.as_ref().map(|roster| roster.get().hash.clone());
+        (roster, self.client_ca.as_ref().map(|ca| ca.get().read_at))
+    }
+
+    /// Whether the credentials of a connection's last call are still valid. None if that cannot be checked now.
+    pub(in crate::server::api) fn still_knows(
+        &self,
+        origin: &Origin,
+        caller: Option<&str>,
+        token: Option<TokenHash>,
+    ) -> Option<bool> {
+        let names = match self.check_connection(origin, false) {
+            Err(Denial::Busy) => return None,
+            Err(Denial::CertificateInvalid { .. }) => return Some(false),
+            checked => checked.ok().flatten(),
+        };
+        let Some((caller, roster)) = caller.zip(self.callers.as_ref().map(Watched::get)) else {
+            return Some(true);
+        };
+        let certified = names.and_then(|names| roster.by_certificate(&names).ok().flatten());
+        Some(match token {
+            Some(token) => roster.by_token(&token).is_some(),
+            None => {
+                certified.is_some()
+                    || roster.named.iter().any(|it| it.is(caller) && !it.access_keys.is_empty())
+            }
+        })
+    }
+
     /// Whether it admits every call without a check.
     pub(in crate::server::api) fn is_open(&self) -> bool {
         self.tls.is_none() && !self.asks_who()
@@ -146,11 +190,13 @@ impl Gate {
             }
             return Ok(None);
         };
-        let named = match (token(headers)?, &names) {
+        let token = token(headers)?.map(|token| (token, TokenHash::of(token)));
+        let named = match (token, &names) {
             (Some(token), _) => Some(owner(token, &roster)?),
             (None, Some(names)) => roster.by_certificate(names).map_err(invalid)?,
             (None, None) => None,
         };
+        origin.seat.note_token(token.map(|(_, hash)| hash));
         let advice = match names {
             Some(_) => "no URI or DNS name of its certificate is in the callers file",
             None => {
@@ -186,8 +232,10 @@ fn token(headers: &HeaderMap) -> Result<Option<&[u8]>, Denial> {
     }
 }
 
-fn owner<'a>(token: &[u8], roster: &'a Roster) -> Result<&'a Arc<Caller>, Denial> {
-    let hash = TokenHash::of(token);
+fn owner<'a>(
+    (token, hash): (&[u8], TokenHash),
+    roster: &'a Roster,
+) -> Result<&'a Arc<Caller>, Denial> {
     // The check digits only explain a refusal, so a good token costs one hash.
     roster.by_token(&hash).ok_or_else(|| match is_whole_token(token) {
         true => Denial::TokenUnknown { hash: hash.short() },

@@ -1,14 +1,20 @@
 //! The limits of the gRPC port, derived from the replica's memory.
 //!
 //! Calls, long requests and unread answers together get about an eighth of the memory. A request or an answer is in memory
-//! twice for a while, encoded and decoded, so their budgets count double. Connections and streams come on top.
+//! twice for a while, encoded and decoded, so their budgets count double. Connections and streams come on top, and so does the
+//! reserve of each limit.
 
 use crate::model::operation::work::limits::{MAX_ERROR, MAX_ITEMS, MAX_NAME, MAX_PUSH};
 
 const KIB: usize = 1 << 10;
 const MIB: usize = 1 << 20;
+/// Beyond this much memory most buffers of a replica no longer grow. So each further [`FOR_WORKER`] bytes hold a connection and a call.
+const LARGE: usize = 1 << 30;
+const FOR_WORKER: usize = 256 * KIB;
+/// The most connections, and the most calls.
+const MOST: usize = 65_536;
 /// More than the longest page of items that `Receive` answers, in bytes.
-const LONGEST_ANSWER: usize = MAX_PUSH + MAX_ITEMS * (MAX_ERROR + MAX_NAME + 200);
+pub(super) const LONGEST_ANSWER: usize = MAX_PUSH + MAX_ITEMS * (MAX_ERROR + MAX_NAME + 200);
 
 /// The limits of one replica's port.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -17,6 +23,10 @@ pub(in crate::server::api) struct Capacity {
     pub connections: usize,
     /// Calls in progress on all connections. One that was begun and not finished takes 12 to 20 KiB.
     pub calls: usize,
+    /// Acks and renewals beyond those.
+    pub finishes: usize,
+    /// Probes and admins' calls beyond those. Each is short, unless its caller does not read the answer.
+    pub probes: usize,
     /// Open health and reflection streams. One for each connection, which a client with built-in health checking uses.
     pub streams: usize,
     /// How many of those can be of reflection. HTTP/2 buffers up to 650 KiB for one whose caller does not read.
@@ -33,20 +43,25 @@ impl Capacity {
     /// For a replica with so many bytes of memory.
     pub(in crate::server::api) fn of(memory: u64) -> Self {
         let memory = usize::try_from(memory).unwrap_or(usize::MAX);
-        let connections = (memory / (512 * KIB)).clamp(128, 4_096);
+        let count = |each: usize| {
+            (memory.min(LARGE) / each + memory.saturating_sub(LARGE) / FOR_WORKER).clamp(128, MOST)
+        };
+        let (connections, calls) = (count(512 * KIB), count(384 * KIB));
         Self {
             connections,
-            calls: (memory / (384 * KIB)).clamp(128, 16_384),
+            calls,
+            finishes: calls / 8,
+            probes: 64,
             streams: connections,
-            reflections: (memory / (16 * MIB)).clamp(4, connections),
+            reflections: (memory / (16 * MIB)).clamp(4, 4_096),
             medium_requests: (memory / 128).clamp(MIB, 32 * MIB),
             long_requests: (memory / 64).clamp(MAX_PUSH, 32 * MIB),
             answers: (memory / 64).clamp(2 * LONGEST_ANSWER, 64 * MIB),
         }
     }
 
-    /// How many of the calls can be receives. However many workers wait, `Push` and `Ack` still get permits.
-    pub(in crate::server::api) fn receives(&self) -> usize {
+    /// How many of the calls can be receives that wait. However many workers wait, `Push` and `Ack` still get places.
+    pub(in crate::server::api) fn waits(&self) -> usize {
         self.calls / 4 * 3
     }
 
@@ -94,8 +109,10 @@ mod tests {
 
     #[test]
     fn a_large_replica_has_the_limits_that_the_docs_name() {
-        let it = Capacity::of(6 << 30);
-        assert_eq!((it.connections, it.calls, it.calls_of_connection()), (4_096, 16_384, 1_024));
+        let it = Capacity::of(4 << 30);
+        assert_eq!((it.connections, it.calls, it.waits()), (14_336, 15_018, 11_262));
+        let it = Capacity::of(17 << 30);
+        assert_eq!((it.connections, it.calls, it.calls_of_connection()), (65_536, 65_536, 1_024));
         assert_eq!((it.medium_requests, it.long_requests), (32 * MIB, 32 * MIB));
         assert_eq!((it.answers, it.answers_of_connection()), (64 * MIB, 8 * MIB));
         assert_eq!(it.windows(), (256 << 10, 512 << 10));

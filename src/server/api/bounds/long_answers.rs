@@ -1,7 +1,7 @@
 //! The memory of long answers, which stay here until their callers read them.
 //!
-//! An answer waits for memory before it is encoded. Each connection can take only a share, so a caller that reads nothing
-//! holds up only itself.
+//! An answer waits for memory before it is encoded. Each connection can take only a share, and each caller must leave room
+//! for one answer. So a caller that reads nothing holds up only itself.
 
 use std::sync::{Arc, OnceLock};
 
@@ -11,8 +11,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::body::Body;
 use tonic::codegen::http::Response;
 
-use super::capacity::Capacity;
+use super::capacity::{Capacity, LONGEST_ANSWER};
 use super::unread::Unread;
+use crate::server::api::transport::origin::Origin;
 
 /// Answers up to this length, in bytes, need no reservation.
 pub(in crate::server::api) const SHORT: usize = 4 << 10;
@@ -20,17 +21,18 @@ pub(in crate::server::api) const SHORT: usize = 4 << 10;
 /// The memory budget for the long answers of all connections.
 pub(in crate::server::api) struct LongAnswers {
     free: Arc<Semaphore>,
-    /// What one connection can take of it, in bytes.
-    share: usize,
+    /// What one connection can take of it, and one caller, in bytes.
+    of_connection: usize,
+    of_caller: usize,
 }
 
-/// What is left of a connection's share. Its first long answer sets the size.
+/// What is left of the share of a connection or a caller. Its first long answer sets the size.
 pub(in crate::server::api) struct Share(OnceLock<Arc<Semaphore>>);
 
 /// The part of the budget that one answer holds. It goes into the extensions of the response, for [`hold`].
 #[derive(Clone)]
 pub(in crate::server::api) struct Budget {
-    _taken: Arc<[OwnedSemaphorePermit; 2]>,
+    _taken: Arc<[OwnedSemaphorePermit; 3]>,
     unread: Arc<Unread>,
 }
 
@@ -43,22 +45,31 @@ impl Share {
 impl LongAnswers {
     pub(in crate::server::api) fn new(capacity: &Capacity) -> Self {
         let free = Arc::new(Semaphore::new(capacity.answers));
-        Self { free, share: capacity.answers_of_connection() }
+        Self {
+            free,
+            of_connection: capacity.answers_of_connection(),
+            of_caller: capacity.answers - LONGEST_ANSWER,
+        }
     }
 
-    /// Waits until `bytes` are available. `share` and `unread` belong to the answer's connection.
+    /// Waits until `bytes` are available, for an answer on this connection to the caller with this share.
     pub(in crate::server::api) async fn take(
         &self,
         bytes: usize,
-        share: &Share,
-        unread: &Arc<Unread>,
+        origin: &Origin,
+        caller: &Share,
     ) -> Budget {
-        let bytes = u32::try_from(bytes.min(self.share)).expect("a share is small");
-        let share = share.0.get_or_init(|| Arc::new(Semaphore::new(self.share)));
-        let of_share = Arc::clone(share).acquire_many_owned(bytes).await;
-        let of_all = Arc::clone(&self.free).acquire_many_owned(bytes).await;
-        let taken = [of_share, of_all].map(|taken| taken.expect("a semaphore is never closed"));
-        Budget { _taken: Arc::new(taken), unread: Arc::clone(unread) }
+        let bytes = u32::try_from(bytes.min(self.of_connection)).expect("a share is small");
+        let of = |Share(share): &Share, most| {
+            Arc::clone(share.get_or_init(|| Arc::new(Semaphore::new(most))))
+        };
+        let taken = [
+            of(&origin.share, self.of_connection).acquire_many_owned(bytes).await,
+            of(caller, self.of_caller).acquire_many_owned(bytes).await,
+            Arc::clone(&self.free).acquire_many_owned(bytes).await,
+        ];
+        let taken = taken.map(|taken| taken.expect("a semaphore is never closed"));
+        Budget { _taken: Arc::new(taken), unread: Arc::clone(&origin.unread) }
     }
 }
 

@@ -1,20 +1,19 @@
 //! The memory of long requests. Counting calls does not bound it: 16,384 pushes of 1 MiB would be 16 GiB.
 //!
 //! A request reserves memory as soon as its length is known, before its message is read, and keeps it until it is answered.
-//! If the budget is used up, the request is refused. It must not wait: its unread bytes would fill its connection's window,
+//! If its caller's share is used up, the request is refused. It must not wait: its unread bytes would fill its connection's window,
 //! and block the requests there that do have a reservation.
 
 use std::sync::{Arc, OnceLock};
 
 use http_body_util::{BodyStream, StreamBody};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_stream::StreamExt as _;
 use tonic::Status;
 use tonic::body::Body;
 
-use super::capacity::Capacity;
 use super::push_fields::PushFields;
 use crate::server::api::errors::{Failure, Unread};
+use crate::server::api::shares::{Account, Place, Pool};
 
 /// Requests up to this length, in bytes, need no reservation.
 const SHORT: usize = 4 << 10;
@@ -23,61 +22,29 @@ const MEDIUM: usize = 64 << 10;
 /// What gRPC puts before a message: a flag, and four bytes for its length.
 const PREFIX: usize = 5;
 
-/// The memory budgets for the long requests of all connections.
-#[derive(Clone)]
-pub(in crate::server::api) struct LongRequests {
-    medium: Budget,
-    long: Budget,
-}
-
-#[derive(Clone)]
-struct Budget {
-    free: Arc<Semaphore>,
-    /// Its size, in bytes.
-    limit: usize,
-}
-
 /// The memory that one request has reserved, if any. Dropping it releases the reservation.
-pub(in crate::server::api) type Taken = Arc<OnceLock<OwnedSemaphorePermit>>;
+pub(in crate::server::api) type Taken = Arc<OnceLock<Place>>;
 
-impl LongRequests {
-    pub(in crate::server::api) fn new(capacity: &Capacity) -> Self {
-        let budget = |limit| Budget { free: Arc::new(Semaphore::new(limit)), limit };
-        Self { medium: budget(capacity.medium_requests), long: budget(capacity.long_requests) }
-    }
-
-    /// Makes a body fail unless it is one message of at most `limit` bytes that fits the budget.
-    pub(in crate::server::api) fn watch(
-        &self,
-        body: Body,
-        limit: usize,
-        fields: PushFields,
-    ) -> (Body, Taken) {
-        let mut reading = Reading { fields, ..self.reading(limit) };
-        let taken = Arc::clone(&reading.taken);
-        let frames = BodyStream::new(body).map(move |frame| {
-            let frame = frame?;
-            frame.data_ref().map(|bytes| reading.read(bytes)).transpose()?;
-            Ok::<_, Status>(frame)
-        });
-        (Body::new(StreamBody::new(frames)), taken)
-    }
-
-    fn reading(&self, limit: usize) -> Reading {
-        Reading {
-            budgets: self.clone(),
-            limit,
-            prefix: [0; PREFIX],
-            read: 0,
-            fields: PushFields::default(),
-            taken: Taken::default(),
-        }
-    }
+/// Makes a body fail unless it is one message of at most `limit` bytes that fits the share of its caller.
+pub(in crate::server::api) fn watch(
+    body: Body,
+    account: Arc<Account>,
+    limit: usize,
+    fields: PushFields,
+) -> (Body, Taken) {
+    let mut reading = Reading { fields, ..Reading::new(account, limit) };
+    let taken = Arc::clone(&reading.taken);
+    let frames = BodyStream::new(body).map(move |frame| {
+        let frame = frame?;
+        frame.data_ref().map(|bytes| reading.read(bytes)).transpose()?;
+        Ok::<_, Status>(frame)
+    });
+    (Body::new(StreamBody::new(frames)), taken)
 }
 
 /// How far a request was read.
 struct Reading {
-    budgets: LongRequests,
+    account: Arc<Account>,
     limit: usize,
     prefix: [u8; PREFIX],
     read: usize,
@@ -86,6 +53,11 @@ struct Reading {
 }
 
 impl Reading {
+    fn new(account: Arc<Account>, limit: usize) -> Self {
+        let (fields, taken) = Default::default();
+        Self { account, limit, prefix: [0; PREFIX], read: 0, fields, taken }
+    }
+
     fn read(&mut self, bytes: &[u8]) -> Result<(), Failure> {
         self.prefix
             .iter_mut()
@@ -98,8 +70,7 @@ impl Reading {
             return Ok(());
         }
         let [_, length @ ..] = self.prefix;
-        let announced = u32::from_be_bytes(length);
-        let length = announced as usize;
+        let length = u32::from_be_bytes(length) as usize;
         if length > self.limit {
             return Err(Failure::Unread(Unread::TooLarge { limit: self.limit }));
         }
@@ -108,9 +79,8 @@ impl Reading {
             return Err(Failure::Unread(Unread::Malformed { said }));
         }
         if length > SHORT && self.taken.get().is_none() {
-            let budget = if length <= MEDIUM { &self.budgets.medium } else { &self.budgets.long };
-            let taken = Arc::clone(&budget.free).try_acquire_many_owned(announced);
-            let taken = taken.map_err(|_| Failure::TooManyBytes { limit: budget.limit })?;
+            let pool = if length <= MEDIUM { Pool::MediumRequests } else { Pool::LongRequests };
+            let taken = self.account.take(pool, length).map_err(Failure::Crowded)?;
             self.taken.get_or_init(|| taken);
         }
         // Only a push or a commit can be so long.
@@ -121,12 +91,14 @@ impl Reading {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::server::api::bounds::capacity::Capacity;
+    use crate::server::api::shares::Shares;
     use crate::test_tools::Random;
 
     const LIMIT: usize = 1 << 20;
 
-    fn budgets() -> LongRequests {
-        LongRequests::new(&Capacity::of(u64::MAX))
+    fn account() -> Arc<Account> {
+        Shares::new(&Capacity::of(u64::MAX), 0).account("caller")
     }
 
     fn prefix(length: usize) -> Vec<u8> {
@@ -136,19 +108,19 @@ mod tests {
     #[test]
     fn a_long_push_of_empty_items_is_refused_before_it_is_whole() {
         let begun = [prefix(LIMIT), [0x12, 0].repeat(2 * SHORT)].concat();
-        let read = budgets().reading(LIMIT).read(&begun);
+        let read = Reading::new(account(), LIMIT).read(&begun);
         assert!(matches!(read, Err(Failure::Invalid(_))));
     }
 
     #[test]
     fn the_longest_requests_keep_out_only_each_other() {
-        let budgets = budgets();
+        let account = account();
         let begin = |length| {
-            let mut reading = budgets.reading(LIMIT);
+            let mut reading = Reading::new(Arc::clone(&account), LIMIT);
             reading.read(&prefix(length)).map(|()| reading)
         };
         let mut begun: Vec<_> = (0..32).map(|_| begin(LIMIT).ok().unwrap()).collect();
-        assert!(matches!(begin(MEDIUM + 1), Err(Failure::TooManyBytes { .. })));
+        assert!(matches!(begin(MEDIUM + 1), Err(Failure::Crowded(_))));
         assert!(begin(MEDIUM).is_ok());
         begun.pop();
         assert!(begin(LIMIT).is_ok());
@@ -157,14 +129,14 @@ mod tests {
 
     #[test]
     fn one_message_reserves_its_memory_once_however_it_is_cut() {
-        let (budgets, mut random) = (budgets(), Random::new(1));
+        let (account, mut random) = (account(), Random::new(1));
         for _ in 0..200 {
             let length = random.index(2 * SHORT);
             let bytes = [prefix(length), random.bytes(length)].concat();
-            let mut reading = budgets.reading(LIMIT);
+            let mut reading = Reading::new(Arc::clone(&account), LIMIT);
             assert!(bytes.chunks(1 + random.index(9)).all(|frame| reading.read(frame).is_ok()));
             let taken = if length > SHORT { length } else { 0 };
-            assert_eq!(budgets.medium.free.available_permits(), budgets.medium.limit - taken);
+            assert_eq!(account.held(Pool::MediumRequests), taken);
             assert!(reading.read(&[0]).is_err(), "a second message would have no room");
         }
     }

@@ -1,4 +1,4 @@
-//! Limits on calls in progress: permits and memory.
+//! Limits on calls in progress: places and memory.
 
 pub(super) mod admission;
 pub(super) mod capacity;

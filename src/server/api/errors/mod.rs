@@ -1,6 +1,8 @@
 //! The one table of errors: which gRPC code, reason and details a call gets that was not answered. The reasons and the
 //! metadata keys are part of the API: clients decide by them.
 
+mod shares;
+
 use std::collections::HashMap;
 
 use tonic::{Code, Status};
@@ -8,17 +10,20 @@ use tonic_types::{ErrorDetails, FieldViolation, StatusExt as _};
 
 use super::access::denial::Denial;
 use super::request::Violation;
+use super::shares::Crowded;
 use crate::model::operation::work::limits::{
-    MAX_ANNOTATION_BYTES, MAX_ANNOTATIONS, MAX_COPIES, MAX_SCHEDULES, MAX_SIGNAL_BYTES,
+    MAX_ANNOTATION_BYTES, MAX_ANNOTATIONS, MAX_COPIES, MAX_QUOTAS, MAX_SCHEDULES, MAX_SIGNAL_BYTES,
     MAX_SIGNALS, MAX_SUBSCRIPTIONS, MAX_TASKS,
 };
-use crate::model::operation::{Objection, Rejection, RequestName};
+use crate::model::operation::{Objection, Rejection, RequestName, prefix_of};
 use crate::net::proto::Holder;
 use crate::server::callers::Right;
 use crate::server::runtime::{Refusal, Unavailable};
 
 /// The domain of all reasons.
 pub(super) const DOMAIN: &str = "ftqueue.v1";
+
+const WHO_HOLDS: &str = "'ftqueue usage' shows which prefix holds the most";
 
 /// Why a request could not be read.
 #[derive(Debug)]
@@ -64,10 +69,8 @@ pub(super) enum Failure {
         /// For people, in whole sentences.
         advice: String,
     },
-    /// As many streams are open as may be.
-    TooManyStreams { limit: usize },
-    /// Other long requests take all the bytes that there are for them.
-    TooManyBytes { limit: usize },
+    /// The caller holds its share of something at this replica, or its quota. Nothing was executed.
+    Crowded(Crowded),
     /// The replica could not get the bodies of an answer. Items that were handed out are released again.
     BodyUnavailable {
         /// Whether one of them may still come. Otherwise no replica has them, and the items are dead.
@@ -112,8 +115,15 @@ impl Failure {
             Self::Invalid(violations) => violations.iter().map(field).collect(),
             _ => Vec::new(),
         };
+        let is_quota =
+            matches!(self, Self::Rejected { rejection: Rejection::OverQuota { .. }, .. });
         let Row { code, reason, mut message, mut metadata } = row(self);
         if let Some((what, name)) = subject {
+            if is_quota && what == "queue" {
+                let prefix = prefix_of(&name);
+                message = format!("prefix {}: {message}", crate::model::text::shown_apart(prefix));
+                metadata.push(("prefix", prefix.to_owned()));
+            }
             if what == "topic" {
                 message = format!(
                     "a queue that subscribes is full, so no queue got the items; {message}"
@@ -185,23 +195,7 @@ fn row(failure: Failure) -> Row {
             ),
             metadata: vec![outcome(false), ("limit", limit.to_string())],
         },
-        Failure::TooManyBytes { limit } => Row {
-            code: Code::ResourceExhausted,
-            reason: "OVERLOADED",
-            message: format!(
-                "long requests already take {} MiB at this replica, the limit: try again, or try another replica",
-                limit >> 20
-            ),
-            metadata: vec![outcome(false), ("limit", limit.to_string())],
-        },
-        Failure::TooManyStreams { limit } => Row {
-            code: Code::ResourceExhausted,
-            reason: "OVERLOADED",
-            message: format!(
-                "{limit} streams are already open at this replica, the limit: try another one"
-            ),
-            metadata: vec![outcome(false), ("limit", limit.to_string())],
-        },
+        Failure::Crowded(crowded) => shares::crowded(crowded),
         Failure::Refused(Refusal::DeadlineExceeded { sent, waited, waiting_for }) => Row {
             code: Code::DeadlineExceeded,
             reason: "DEADLINE_EXCEEDED",
@@ -388,6 +382,16 @@ fn rejected(rejection: Rejection, sequence: u64, duplicate: bool) -> Row {
             );
             (Code::ResourceExhausted, "QUEUE_AT_LIMIT", message)
         }
+        Rejection::OverQuota { resource, limit, batch: _ } => {
+            shares::over_quota(resource, limit, &mut metadata)
+        }
+        Rejection::QuotasFull => {
+            metadata.push(("limit", MAX_QUOTAS.to_string()));
+            let message = format!(
+                "{MAX_QUOTAS} prefixes and callers have quotas already, the limit: remove some"
+            );
+            (Code::ResourceExhausted, "QUOTAS_FULL", message)
+        }
         Rejection::FlowsFull { .. } => {
             metadata.push(("setting", "flows".to_owned()));
             let message = "flows hold much of the memory, so parents take turns: this one goes on when more children have ended";
@@ -431,12 +435,15 @@ fn rejected(rejection: Rejection, sequence: u64, duplicate: bool) -> Row {
         }
         Rejection::SchedulesFull => {
             metadata.push(("limit", MAX_SCHEDULES.to_string()));
-            let message = format!("there are already {MAX_SCHEDULES} schedules, the limit");
+            let message =
+                format!("there are already {MAX_SCHEDULES} schedules, the limit: {WHO_HOLDS}");
             (Code::ResourceExhausted, "SCHEDULES_FULL", message)
         }
         Rejection::SubscriptionsFull => {
             metadata.push(("limit", MAX_SUBSCRIPTIONS.to_string()));
-            let message = format!("there are already {MAX_SUBSCRIPTIONS} subscriptions, the limit");
+            let message = format!(
+                "there are already {MAX_SUBSCRIPTIONS} subscriptions, the limit: {WHO_HOLDS}"
+            );
             (Code::ResourceExhausted, "SUBSCRIPTIONS_FULL", message)
         }
         Rejection::TooManyCopies => {

@@ -2,6 +2,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::*;
+use crate::model::operation::Resource;
 use crate::model::types::ReplicaId;
 use crate::server::callers::Missing;
 
@@ -69,12 +70,36 @@ fn every_failure() -> Vec<Expected> {
         (
             rejected(Rejection::SchedulesFull),
             (Code::ResourceExhausted, "SCHEDULES_FULL", "limit=10000 sequence=12"),
-            "there are already 10000 schedules, the limit",
+            "there are already 10000 schedules, the limit: 'ftqueue usage' shows which prefix holds the most",
         ),
         (
             rejected(Rejection::SubscriptionsFull),
             (Code::ResourceExhausted, "SUBSCRIPTIONS_FULL", "limit=10000 sequence=12"),
-            "there are already 10000 subscriptions, the limit",
+            "there are already 10000 subscriptions, the limit: 'ftqueue usage' shows which prefix holds the most",
+        ),
+        (
+            rejected(Rejection::OverQuota { batch: 0, resource: Resource::Disk, limit: 1 << 20 }),
+            (
+                Code::ResourceExhausted,
+                "QUEUE_AT_LIMIT",
+                "limit_bytes=1048576 quota=disk sequence=12",
+            ),
+            "the quota of 1.0 MiB of disk would be exceeded: add workers, remove jobs, or have an admin raise it with 'ftqueue quota'",
+        ),
+        (
+            rejected(Rejection::OverQuota { batch: 0, resource: Resource::Queues, limit: 5 }),
+            (Code::ResourceExhausted, "QUEUES_FULL", "limit=5 quota=queues sequence=12"),
+            "the quota of 5 queues would be exceeded: delete some, or have an admin raise it with 'ftqueue quota'",
+        ),
+        (
+            rejected(Rejection::OverQuota { batch: 0, resource: Resource::Schedules, limit: 5 }),
+            (Code::ResourceExhausted, "SCHEDULES_FULL", "limit=5 quota=schedules sequence=12"),
+            "the quota of 5 schedules would be exceeded: delete some, or have an admin raise it with 'ftqueue quota'",
+        ),
+        (
+            rejected(Rejection::QuotasFull),
+            (Code::ResourceExhausted, "QUOTAS_FULL", "limit=1000 sequence=12"),
+            "1000 prefixes and callers have quotas already, the limit: remove some",
         ),
         (
             rejected(Rejection::NameTaken),
@@ -314,9 +339,23 @@ fn every_failure() -> Vec<Expected> {
             "this replica's disk is full; the operation was not executed",
         ),
         (
-            Failure::TooManyStreams { limit: 9 },
-            (Code::ResourceExhausted, "OVERLOADED", "limit=9 outcome=not_executed"),
-            "9 streams are already open at this replica, the limit: try another one",
+            crowded(false),
+            (
+                Code::ResourceExhausted,
+                "OVERLOADED",
+                "caller=shop held=8 limit=9 outcome=not_executed resource=waits",
+            ),
+            "this replica has room for 9 waiting receives, and caller shop has 8, which is its share now: try again, or try another \
+             replica. 'ftqueue usage' shows who has the most",
+        ),
+        (
+            crowded(true),
+            (
+                Code::ResourceExhausted,
+                "OVERLOADED",
+                "caller=shop held=8 limit=9 outcome=not_executed quota=waits resource=waits",
+            ),
+            "caller shop has 8 waiting receives at this replica, and its quota is 9: use fewer, or have an admin raise it with 'ftqueue quota'",
         ),
         (
             late(true),
@@ -427,6 +466,11 @@ fn every_failure_has_its_code_reason_and_details() {
 }
 
 /// The tables in docs/reference/errors.md have a row for each reason, with its code and the keys of its metadata, and no others.
+fn crowded(is_quota: bool) -> Failure {
+    let (resource, what) = ("waits", "waiting receives");
+    Failure::Crowded(Crowded { resource, what, caller: "shop".into(), held: 8, limit: 9, is_quota })
+}
+
 #[test]
 fn the_page_of_errors_lists_them_all() {
     let mut keys_of: BTreeMap<(String, String), BTreeSet<String>> = BTreeMap::new();
@@ -443,6 +487,11 @@ fn the_page_of_errors_lists_them_all() {
         ("CHILDREN_LIVE", "lease"),
         ("QUEUE_AT_LIMIT", "queue"),
         ("QUEUE_AT_LIMIT", "topic"),
+        ("QUEUE_AT_LIMIT", "prefix"),
+        ("QUEUES_FULL", "queue"),
+        ("QUEUES_FULL", "prefix"),
+        ("SCHEDULES_FULL", "queue"),
+        ("SCHEDULES_FULL", "prefix"),
     ] {
         let (_, keys) = keys_of.iter_mut().find(|((_, its), _)| its == reason).unwrap();
         keys.insert(subject.to_owned());

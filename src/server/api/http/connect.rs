@@ -24,10 +24,11 @@ use super::json::from_json;
 use super::refusal::Refusal;
 use super::request::{Budget, LONGEST_OTHER, LONGEST_PUSH, malformed};
 use crate::net::proto;
-use crate::server::api::bounds::capacity::Capacity;
 use crate::server::api::bounds::long_answers::owning;
 use crate::server::api::deadline;
 use crate::server::api::errors::Failure;
+use crate::server::api::shares::Pool;
+use crate::server::api::transport::origin::Origin;
 
 const JSON: &str = "application/json";
 const PROTOBUF: &str = "application/proto";
@@ -53,8 +54,8 @@ pub(super) enum Format {
 }
 
 impl Bridge {
-    pub(in crate::server::api) fn new(grpc: Grpc, capacity: &Capacity) -> Self {
-        Self { grpc, methods: LazyLock::new(methods), budget: Budget::new(capacity, LONGEST_PUSH) }
+    pub(in crate::server::api) fn new(grpc: Grpc) -> Self {
+        Self { grpc, methods: LazyLock::new(methods), budget: Budget::of(Pool::HttpBodies) }
     }
 
     /// The unary method at this path.
@@ -137,8 +138,10 @@ pub(super) async fn call(
     };
     let (budget, kind, is_json) =
         (bridge.budget.clone(), method.input(), matches!(format, Format::Json(_)));
+    let origin = Arc::clone(head.extensions.get::<Arc<Origin>>().expect("each connection has one"));
     let message = async move {
-        let body = budget.read(body, limit, is_gzip).await?;
+        // By now the caller is known.
+        let body = budget.read((body, &origin.seat.account()), limit, is_gzip).await?;
         if is_json { from_json(kind, &body) } else { Ok(body) }
     };
     bridge.pass(head, message, format).await

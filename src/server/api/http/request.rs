@@ -6,15 +6,15 @@ use std::sync::Arc;
 use axum::body::{Body, HttpBody as _};
 use flate2::write::GzDecoder;
 use http_body_util::BodyExt as _;
-use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
+use tokio::sync::Mutex;
 use tokio::task::yield_now;
 
 use crate::model::text::beginning;
-use crate::server::api::bounds::capacity::Capacity;
 use crate::server::api::errors::{Failure, Unread};
+use crate::server::api::shares::{Account, Place, Pool};
 
 /// The longest body with items, in bytes: 1 MiB of them in base64, and room to spare.
-pub(super) const LONGEST_PUSH: usize = 2 << 20;
+pub(in crate::server::api) const LONGEST_PUSH: usize = 2 << 20;
 /// The longest other body, in bytes.
 pub(super) const LONGEST_OTHER: usize = 128 << 10;
 /// The first bytes of a body do not count against the budget.
@@ -27,29 +27,25 @@ const QUOTED: usize = 400;
 /// The memory budget for the long bodies that are being read.
 #[derive(Clone)]
 pub(in crate::server::api) struct Budget {
-    free: Arc<Semaphore>,
-    /// Its size, in bytes.
-    limit: usize,
+    pool: Pool,
     /// Bodies are inflated one at a time, once they are whole. Otherwise a few bytes from each caller could take megabytes.
     inflating: Arc<Mutex<()>>,
 }
 
 impl Budget {
-    /// It has room for at least one body of `longest` bytes.
-    pub(in crate::server::api) fn new(capacity: &Capacity, longest: usize) -> Self {
-        let limit = capacity.long_requests.max(longest);
-        Self { free: Arc::new(Semaphore::new(limit)), limit, inflating: Arc::default() }
+    pub(in crate::server::api) fn of(pool: Pool) -> Self {
+        Self { pool, inflating: Arc::default() }
     }
 
     /// Reads a body of up to `limit` bytes. Memory is reserved as the bytes arrive, so a header alone reserves none. A body
     /// in gzip has the same limit once it is inflated.
     pub(super) async fn read(
         &self,
-        body: Body,
+        (body, account): (Body, &Arc<Account>),
         limit: usize,
         is_gzip: bool,
     ) -> Result<Vec<u8>, Failure> {
-        let (read, _reserved) = self.read_and_hold(body, limit).await?;
+        let (read, _reserved) = self.read_and_hold((body, account), limit).await?;
         // The Connect protocol allows an empty body with any encoding.
         if !is_gzip || read.is_empty() {
             return Ok(read);
@@ -58,28 +54,25 @@ impl Budget {
         inflate(&read, limit).await
     }
 
-    /// Reads a body that is not compressed. Its memory stays reserved until the permit is dropped.
+    /// Reads a body that is not compressed. Its memory stays reserved until the place is dropped.
     pub(in crate::server::api) async fn read_and_hold(
         &self,
-        mut body: Body,
+        (mut body, account): (Body, &Arc<Account>),
         limit: usize,
-    ) -> Result<(Vec<u8>, OwnedSemaphorePermit), Failure> {
+    ) -> Result<(Vec<u8>, Place), Failure> {
         let too_large = Failure::Unread(Unread::TooLarge { limit });
         if body.size_hint().lower() > limit as u64 {
             return Err(too_large);
         }
         let mut read = Vec::new();
-        let take = |bytes| Arc::clone(&self.free).try_acquire_many_owned(bytes);
-        let mut taken = take(0).expect("a semaphore is never closed");
+        let mut taken = account.empty_place(self.pool);
         while let Some(frame) = body.frame().await {
             let Ok(bytes) = frame.map_err(|error| malformed(&error))?.into_data() else { continue };
             let length = read.len() + bytes.len();
             if length > limit {
                 return Err(too_large);
             }
-            let needed = length.saturating_sub(SHORT) - taken.num_permits();
-            let more = take(needed as u32);
-            taken.merge(more.map_err(|_| Failure::TooManyBytes { limit: self.limit })?);
+            taken.grow_to(length.saturating_sub(SHORT)).map_err(Failure::Crowded)?;
             read.extend_from_slice(&bytes);
         }
         Ok((read, taken))
@@ -129,7 +122,13 @@ mod tests {
     use flate2::bufread::GzEncoder;
 
     use super::*;
+    use crate::server::api::bounds::capacity::Capacity;
+    use crate::server::api::shares::Shares;
     use crate::test_tools::Random;
+
+    fn budget() -> (Budget, Arc<Account>) {
+        (Budget::of(Pool::HttpBodies), Shares::new(&Capacity::of(0), 0).account("caller"))
+    }
 
     fn gzip(bytes: &[u8]) -> Vec<u8> {
         let mut zipped = Vec::new();
@@ -152,9 +151,8 @@ mod tests {
 
     #[test]
     fn bodies_are_inflated_in_steps_and_one_at_a_time() {
-        let (budget, zipped) =
-            (Budget::new(&Capacity::of(0), LONGEST_PUSH), gzip(&vec![0; LONGEST_OTHER]));
-        let read = || Box::pin(budget.read(zipped.clone().into(), LONGEST_OTHER, true));
+        let ((budget, account), zipped) = (budget(), gzip(&vec![0; LONGEST_OTHER]));
+        let read = || Box::pin(budget.read((zipped.clone().into(), &account), LONGEST_OTHER, true));
         let (mut first, mut second) = (read(), read());
         assert!(poll(first.as_mut()).is_pending());
         assert!((0..100).all(|_| poll(second.as_mut()).is_pending()));
@@ -190,14 +188,16 @@ mod tests {
 
     #[tokio::test]
     async fn long_bodies_share_a_budget_and_short_ones_need_none() {
-        let budget = Budget::new(&Capacity::of(0), LONGEST_PUSH);
-        let read = async |length| budget.read(vec![0; length].into(), LONGEST_PUSH, false).await;
-        let others = budget.free.try_acquire_many(budget.limit as u32).unwrap();
+        let (budget, account) = budget();
+        let read = async |length| {
+            budget.read((vec![0; length].into(), &account), LONGEST_PUSH, false).await
+        };
+        let others = account.take(Pool::HttpBodies, LONGEST_PUSH).unwrap();
         assert!(read(SHORT).await.is_ok());
-        assert!(matches!(read(SHORT + 1).await, Err(Failure::TooManyBytes { .. })));
+        assert!(matches!(read(SHORT + 1).await, Err(Failure::Crowded(_))));
         drop(others);
         assert!(read(LONGEST_PUSH).await.is_ok());
         assert!(matches!(read(LONGEST_PUSH + 1).await, Err(Failure::Unread(_))));
-        assert_eq!(budget.free.available_permits(), budget.limit);
+        assert_eq!(account.held(Pool::HttpBodies), 0);
     }
 }

@@ -49,7 +49,16 @@ pub(super) fn subject(work: &JobOp, rejection: Rejection) -> Option<(&'static st
         Rejection::QueueAtLimit { .. } if let JobOp::Move { to: Some(to), .. } = work => {
             Some(("queue", to.to_string()))
         }
-        Rejection::QueueAtLimit { batch, .. } | Rejection::FlowsFull { batch } => {
+        Rejection::OverQuota { .. }
+            if let JobOp::Set { queue, .. }
+            | JobOp::SetSchedule { queue, .. }
+            | JobOp::Subscribe { queue, .. } = work =>
+        {
+            Some(("queue", queue.to_string()))
+        }
+        Rejection::QueueAtLimit { batch, .. }
+        | Rejection::OverQuota { batch, .. }
+        | Rejection::FlowsFull { batch } => {
             let topics = work.publications().iter().map(|it| ("topic", &*it.topic));
             let mut all = work.batches().map(|(queue, _)| ("queue", queue)).chain(topics);
             all.nth(batch.into()).map(|(what, name)| (what, name.to_owned()))

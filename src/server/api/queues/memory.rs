@@ -18,12 +18,13 @@ use crate::model::operation::work::limits::{
 };
 use crate::model::operation::work::{Content, Flow, Item, QueueSummary};
 use crate::net::proto::queues_server::{QueuesServer, SERVICE_NAME};
-use crate::server::api::bounds::capacity::Capacity;
+use crate::server::api::access::gate::account;
 use crate::server::api::bounds::long_answers::{self, Budget, LongAnswers};
-use crate::server::api::bounds::long_requests::LongRequests;
+use crate::server::api::bounds::long_requests;
 use crate::server::api::bounds::push_fields::PushFields;
 use crate::server::api::errors::Failure;
 use crate::server::api::executor::Executor;
+use crate::server::api::shares::Account;
 use crate::server::api::transport::origin::Origin;
 use crate::server::runtime::Refusal;
 
@@ -36,16 +37,14 @@ const PER_ROW: usize = MAX_NAME + 200;
 const LEAST_WAIT: Duration = Duration::from_millis(200);
 
 /// Serves `Queues` within the memory budgets for long requests and answers.
-pub(in crate::server::api) fn bounded(service: QueuesService, capacity: &Capacity) -> Bounded {
-    let server = QueuesServer::new(service).max_decoding_message_size(MAX_PUSH);
-    Bounded { server, requests: Arc::new(LongRequests::new(capacity)) }
+pub(in crate::server::api) fn bounded(service: QueuesService) -> Bounded {
+    Bounded { server: QueuesServer::new(service).max_decoding_message_size(MAX_PUSH) }
 }
 
-/// The service that [`bounded`] makes. Its clones share the budgets.
+/// The service that [`bounded`] makes.
 #[derive(Clone)]
 pub(in crate::server::api) struct Bounded {
     server: QueuesServer<QueuesService>,
-    requests: Arc<LongRequests>,
 }
 
 impl NamedService for Bounded {
@@ -69,7 +68,7 @@ impl Service<http::Request<Body>> for Bounded {
             Some("Save") => (MAX_PUSH, PushFields::of_save()),
             _ => (MAX_OTHER, PushFields::default()),
         };
-        let (body, taken) = self.requests.watch(body, limit, fields);
+        let (body, taken) = long_requests::watch(body, account(&head.extensions), limit, fields);
         let answer = self.server.call(http::Request::from_parts(head, body));
         Box::pin(async move {
             let _taken = taken;
@@ -82,6 +81,7 @@ impl Service<http::Request<Body>> for Bounded {
 pub(super) struct Reservation<'a> {
     answers: &'a LongAnswers,
     origin: Arc<Origin>,
+    pub(super) account: Arc<Account>,
     begun: Instant,
     timeout: Duration,
     budget: Option<Budget>,
@@ -91,7 +91,8 @@ impl<'a> Reservation<'a> {
     /// An empty reservation, for a call that may take `timeout` from now on.
     pub(super) fn of<T>(request: &Request<T>, timeout: Duration, answers: &'a LongAnswers) -> Self {
         let origin = Arc::clone(request.extensions().get().expect("each connection has one"));
-        Self { answers, origin, begun: Instant::now(), timeout, budget: None }
+        let account = account(request.extensions());
+        Self { answers, origin, account, begun: Instant::now(), timeout, budget: None }
     }
 
     /// Reserves memory for a page of `most` queues, before the call is executed. Returns the time that is left for the call.
@@ -176,7 +177,7 @@ impl<'a> Reservation<'a> {
         if bytes <= long_answers::SHORT {
             return Ok(());
         }
-        let budget = self.answers.take(bytes, &self.origin.share, &self.origin.unread);
+        let budget = self.answers.take(bytes, &self.origin, &self.account.answers);
         let budget = timeout(self.left(), budget).await.map_err(|_| {
             let waiting_for =
                 "memory for its answer: callers read earlier answers too slowly".into();

@@ -9,6 +9,7 @@ mod memory;
 mod moves;
 mod new_items;
 pub(crate) mod offline;
+mod receive;
 mod request;
 mod response;
 mod settings;
@@ -19,7 +20,6 @@ mod whole_flows;
 
 use std::sync::Arc;
 
-use tokio::sync::Semaphore;
 use tonic::{Request, Response, Status};
 
 use self::answered::{Answered, subject, unanswerable};
@@ -28,13 +28,12 @@ use self::flows::Parents;
 use self::memory::Reservation;
 pub(super) use self::memory::bounded;
 pub(super) use self::request::Check;
-use self::request::wait_of;
 use super::access::gate::viewer;
 use super::bounds::capacity::Capacity;
 use super::bounds::long_answers::LongAnswers;
 use super::errors::Failure;
 use super::executor::{Call, Executor};
-use crate::model::operation::work::{Copies, JobOp, JobReply, ReceiveExtras, Report};
+use crate::model::operation::work::{Copies, JobOp, JobReply, Report};
 use crate::model::operation::{Command, Executed, Name, Rejection, Reply};
 use crate::net::proto::queues_server::Queues;
 use crate::net::proto::{
@@ -53,22 +52,17 @@ use crate::net::proto::{
     SetQueueResponse, SetScheduleRequest, SetScheduleResponse, SubscribeRequest, SubscribeResponse,
     UnsubscribeRequest, UnsubscribeResponse,
 };
-use crate::server::runtime::{Refusal, Wait, WaitsSince};
 
 /// The service of one replica.
 pub(super) struct QueuesService {
     executor: Executor,
-    /// Permits for receives. However many workers wait for items, `Push` and `Ack` are still admitted.
-    receives: Semaphore,
-    max_receives: usize,
     answers: LongAnswers,
 }
 
 impl QueuesService {
     /// A service that has its operations executed by `executor`.
     pub(super) fn new(executor: Executor, capacity: &Capacity) -> Self {
-        let (max_receives, answers) = (capacity.receives(), LongAnswers::new(capacity));
-        Self { executor, receives: Semaphore::new(max_receives), max_receives, answers }
+        Self { executor, answers: LongAnswers::new(capacity) }
     }
 
     async fn execute(&self, call: Call, check: Check, work: JobOp) -> Result<Answered, Status> {
@@ -154,48 +148,7 @@ impl Queues for QueuesService {
         &self,
         request: Request<ReceiveRequest>,
     ) -> Result<Response<ReceiveResponse>, Status> {
-        let Ok(_permit) = self.receives.try_acquire() else {
-            return Err(Failure::Refused(Refusal::Overloaded { limit: self.max_receives }).into());
-        };
-        let mut check = Check::default();
-        let wait = check.wait(request.get_ref().wait.as_ref());
-        let (timeout, most) = wait_of(&request, wait);
-        let since = request.extensions().get::<WaitsSince>().cloned().unwrap_or_default();
-        let mut call = Call::of(&request);
-        (call.timeout, call.wait) = (timeout, Some(Wait { most, since }));
-        let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
-        let ReceiveRequest {
-            queues,
-            max_items,
-            lease_duration,
-            wait: _,
-            acks,
-            worker,
-            as_text,
-            must_exist,
-            runs,
-            keep_first_time,
-        } = request.into_inner();
-        call.must_exist(must_exist);
-        let queues = check.queues(queues);
-        let most = check.most_items(max_items);
-        let lease = check.lease(lease_duration);
-        let time = if keep_first_time { times::now() } else { 0 };
-        let extras = ReceiveExtras { runs, time, ..check.extras(acks, worker) };
-        let answered =
-            self.execute(call, check, JobOp::Receive { queues, most, lease, extras }).await?;
-        let (lost, acks_done) = (answered.lost(), matches!(answered.done, JobReply::Exchanged(..)));
-        let Answered {
-            done: JobReply::Received(mut items) | JobReply::Exchanged(_, mut items),
-            sequence,
-            ..
-        } = answered
-        else {
-            unanswerable(&answered.done)
-        };
-        reservation.for_received(&mut items, runs, &self.executor).await?;
-        let items = items.into_iter().map(|item| response::item(item, as_text)).collect();
-        Ok(reservation.respond(ReceiveResponse { items, sequence, lost, acks_done }))
+        self.receive_or_wait(request).await
     }
 
     async fn ack(&self, request: Request<AckRequest>) -> Result<Response<AckResponse>, Status> {

@@ -1,4 +1,4 @@
-//! The service for operators and tools: status, backups, body checks, and changes to the list of replicas.
+//! The service for operators and tools: status, backups, body checks, quotas, and changes to the list of replicas.
 
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -7,12 +7,12 @@ use tonic::{Request, Response, Status};
 
 use super::backup::{self, BackupStream};
 use super::last_backup::LastBackup;
-use super::replicas;
+use super::{quotas, replicas};
 use crate::net::proto::ft_queue_admin_server::FtQueueAdmin;
 use crate::net::proto::{
     BackupRequest, CheckBodiesRequest, CheckBodiesResponse, CheckReplicasRequest,
-    CheckReplicasResponse, ConfirmBackupRequest, ConfirmBackupResponse, SetReplicasRequest,
-    SetReplicasResponse, StatusRequest, StatusResponse,
+    CheckReplicasResponse, ConfirmBackupRequest, ConfirmBackupResponse, SetQuotaRequest,
+    SetQuotaResponse, SetReplicasRequest, SetReplicasResponse, StatusRequest, StatusResponse,
 };
 use crate::server::api::Origin;
 use crate::server::api::access::audit;
@@ -20,7 +20,8 @@ use crate::server::api::access::gate::{Pass, viewer};
 use crate::server::api::access::security::Security;
 use crate::server::api::deadline::timeout_of;
 use crate::server::api::errors::Failure;
-use crate::server::monitor::own_status;
+use crate::server::api::shares::Shares;
+use crate::server::monitor::{LARGEST, own_status};
 use crate::server::runtime::{Backups, Durability, Handle};
 
 /// The admin service.
@@ -30,6 +31,7 @@ pub(in crate::server::api) struct Admin {
     last_backup: LastBackup,
     durability: Durability,
     security: Security,
+    shares: Shares,
 }
 
 impl Admin {
@@ -40,8 +42,9 @@ impl Admin {
         last_backup: LastBackup,
         durability: Durability,
         security: Security,
+        shares: Shares,
     ) -> Self {
-        Self { replica, backups, last_backup, durability, security }
+        Self { replica, backups, last_backup, durability, security, shares }
     }
 }
 
@@ -53,7 +56,11 @@ impl FtQueueAdmin for Admin {
     ) -> Result<Response<StatusResponse>, Status> {
         let report = self.replica.report().await.map_err(Failure::Refused)?;
         let (durability, security) = (self.durability.to_string(), Some(self.security.report()));
-        let status = own_status(&report, &viewer(request.extensions().get()));
+        let status = own_status(
+            &report,
+            self.shares.report(LARGEST, None),
+            &viewer(request.extensions().get()),
+        );
         Ok(Response::new(StatusResponse { durability, security, ..status }))
     }
 
@@ -88,8 +95,16 @@ impl FtQueueAdmin for Admin {
         request: Request<CheckReplicasRequest>,
     ) -> Result<Response<CheckReplicasResponse>, Status> {
         let report = self.replica.compare().await.map_err(Failure::Refused)?;
-        let before = own_status(&report, &viewer(request.extensions().get())).comparison;
+        let before =
+            own_status(&report, Vec::new(), &viewer(request.extensions().get())).comparison;
         Ok(Response::new(CheckReplicasResponse { before }))
+    }
+
+    async fn set_quota(
+        &self,
+        request: Request<SetQuotaRequest>,
+    ) -> Result<Response<SetQuotaResponse>, Status> {
+        Ok(Response::new(quotas::set(&self.replica, &self.security.gate, &request).await?))
     }
 
     async fn set_replicas(

@@ -8,6 +8,7 @@ pub(super) mod health;
 pub(super) mod integers;
 pub(super) mod last_backup;
 pub(super) mod monitor;
+mod quotas;
 pub(super) mod reflection;
 mod replicas;
 mod search;

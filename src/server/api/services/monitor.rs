@@ -12,9 +12,9 @@ use crate::model::operation::work::limits::{MAX_ANSWER, MAX_NAME};
 use crate::net::proto::{
     GetOverviewRequest, GetOverviewResponse, GetQueueReportRequest, GetQueueReportResponse,
     ListActionsRequest, ListActionsResponse, ListEventsRequest, ListEventsResponse,
-    ListQueueStatusesRequest, ListQueueStatusesResponse, ListTasksRequest, ListTasksResponse,
-    ListWorkersRequest, ListWorkersResponse, SearchQueuesRequest, SearchQueuesResponse,
-    monitor_server,
+    ListQueueStatusesRequest, ListQueueStatusesResponse, ListResourcesRequest,
+    ListResourcesResponse, ListTasksRequest, ListTasksResponse, ListWorkersRequest,
+    ListWorkersResponse, SearchQueuesRequest, SearchQueuesResponse, monitor_server,
 };
 use crate::server::api::access::denial::Denial;
 use crate::server::api::access::gate::{self, Pass};
@@ -24,9 +24,10 @@ use crate::server::api::bounds::long_answers::LongAnswers;
 use crate::server::api::deadline::timeout_of;
 use crate::server::api::errors::Failure;
 use crate::server::api::request::Violation;
+use crate::server::api::shares::Shares;
 use crate::server::api::transport::origin::Origin;
 use crate::server::callers::{Missing, Right};
-use crate::server::monitor::{Monitor, Viewer, list_tasks};
+use crate::server::monitor::{LARGEST, Monitor, Viewer, list_resources, list_tasks};
 use crate::server::runtime::{Handle, Refusal};
 
 /// The most queues in an answer.
@@ -47,6 +48,7 @@ pub(in crate::server::api) struct Service {
     monitor: Monitor,
     replica: Handle,
     security: Security,
+    shares: Shares,
     answers: LongAnswers,
 }
 
@@ -55,9 +57,10 @@ impl Service {
         monitor: Monitor,
         replica: Handle,
         security: Security,
+        shares: Shares,
         capacity: &Capacity,
     ) -> Self {
-        Self { monitor, replica, security, answers: LongAnswers::new(capacity) }
+        Self { monitor, replica, security, shares, answers: LongAnswers::new(capacity) }
     }
 
     /// Reserves memory for an answer of this size, and then waits for the answer, until the call's deadline.
@@ -68,8 +71,9 @@ impl Service {
         answer: impl Future<Output = Result<A, Refusal>>,
     ) -> Result<Response<A>, Status> {
         let origin: &Arc<Origin> = request.extensions().get().expect("each connection has one");
+        let account = gate::account(request.extensions());
         let answered = async {
-            let budget = self.answers.take(bytes, &origin.share, &origin.unread).await;
+            let budget = self.answers.take(bytes, origin, &account.reports).await;
             let mut response = Response::new(answer.await?);
             response.extensions_mut().insert(budget);
             Ok(response)
@@ -132,12 +136,26 @@ impl monitor_server::Monitor for Service {
         let (GetOverviewRequest { prefix, limit }, viewer) = (request.get_ref(), viewer(&request));
         let limit = size("limit", *limit, 50)?;
         let answer = async {
-            let overview = self.monitor.look().await?.overview(&viewer, prefix, limit).await?;
+            let of_callers = self.shares.report(LARGEST, None);
+            let overview =
+                self.monitor.look().await?.overview(&viewer, prefix, limit, of_callers).await?;
             let security = self.security.report();
             let warnings = [security.warnings, security.file_errors].concat();
             Ok(GetOverviewResponse { warnings, ..overview })
         };
         self.answer(&request, REPORT + limit * PER_QUEUE, answer).await
+    }
+
+    async fn list_resources(
+        &self,
+        request: Request<ListResourcesRequest>,
+    ) -> Result<Response<ListResourcesResponse>, Status> {
+        let (most, viewer) = (size("limit", request.get_ref().limit, 20)?, viewer(&request));
+        let answer = async {
+            list_resources(&self.replica, self.shares.report(most, viewer.name()), &viewer, most)
+                .await
+        };
+        self.answer(&request, MAX_ANSWER, answer).await
     }
 
     async fn list_queue_statuses(

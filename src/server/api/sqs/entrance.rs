@@ -54,7 +54,9 @@ async fn act(
             "Content-Type must be application/x-amz-json-1.0 or application/x-www-form-urlencoded.",
         )
     })?;
-    let read = timeout(BODY_WITHIN, door.budget.read_and_hold(body, LONGEST_REQUEST)).await;
+    let account = origin.seat.account();
+    let read =
+        timeout(BODY_WITHIN, door.budget.read_and_hold((body, &account), LONGEST_REQUEST)).await;
     let read = read.map_err(|_| Kind::TooSlow.because("The request's body did not arrive."))?;
     let (body, reserved) = read.map_err(unread)?;
     let length = body.len();

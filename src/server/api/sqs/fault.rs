@@ -181,7 +181,7 @@ impl From<Failure> for Fault {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::operation::Rejection;
+    use crate::model::operation::{Rejection, Resource};
     use crate::server::api::access::denial::Denial;
     use crate::server::runtime::Refusal;
 
@@ -193,7 +193,11 @@ mod tests {
             (rejected(Rejection::AnnotationsFull), 400),
             (rejected(Rejection::BytesFull { limit: 1 }), 503),
             (Failure::Refused(Refusal::StorageFull), 503),
-            (Failure::TooManyBytes { limit: 1 }, 503),
+            (Failure::Refused(Refusal::Backlogged { limit: 1 }), 503),
+            (
+                rejected(Rejection::OverQuota { batch: 0, resource: Resource::Memory, limit: 1 }),
+                503,
+            ),
             (Failure::BodyUnavailable { is_late: true }, 503),
         ] {
             let fault = Fault::from(failure);

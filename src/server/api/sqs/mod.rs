@@ -50,14 +50,14 @@ use self::ids::Unique;
 use self::services::Services;
 use self::summaries::Summaries;
 use super::access::gate::Gate;
-use super::bounds::capacity::Capacity;
 use super::http::{Budget, Grpc, Hosts};
+use super::shares::Pool;
 use crate::server::runtime::Handle;
 
 /// How long an idle connection is kept. The pools of the SDKs give theirs up sooner.
 pub(super) const IDLE: Duration = Duration::from_secs(300);
 /// The longest request, in bytes. Escapes can make a request six times as long as its message.
-const LONGEST_REQUEST: usize = 13 << 19;
+pub(super) const LONGEST_REQUEST: usize = 13 << 19;
 /// Work on more bytes than these leaves the thread, which can be the replication thread.
 const QUICK: usize = 32 << 10;
 /// How many threads do such work at a time.
@@ -103,7 +103,6 @@ pub(super) fn router(
     grpc: Grpc,
     replica: Handle,
     gate: Arc<Gate>,
-    capacity: &Capacity,
 ) -> Result<Router, &'static str> {
     let door = Door {
         services: Services(grpc),
@@ -113,7 +112,7 @@ pub(super) fn router(
         hosts: Hosts(hosts),
         url,
         disks_are_encrypted,
-        budget: Budget::new(capacity, LONGEST_REQUEST),
+        budget: Budget::of(Pool::SqsBodies),
         threads_aside: Arc::new(Semaphore::new(THREADS_ASIDE)),
         move_tasks: Arc::new(Semaphore::new(MOVE_TASKS)),
         unique: Unique::new().ok_or("the system gives no random bytes")?,

@@ -68,7 +68,12 @@ impl Edge {
             let monitor = Monitor::new(handle.clone(), calls.slowest.clone(), String::new(), 10);
             super::serve(
                 super::Ports { grpc: listener, has_connect: true, http: None, sqs: None },
-                super::Observers { calls, monitor, last_backup: Default::default() },
+                super::Observers {
+                    calls,
+                    monitor,
+                    last_backup: Default::default(),
+                    shares: super::Shares::of_replica(u64::MAX),
+                },
                 handle,
                 backups,
                 super::Settings {

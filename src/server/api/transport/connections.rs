@@ -1,4 +1,4 @@
-//! Callers' connections. Limits their number, and closes those that never send anything or never read their answers.
+//! Callers' connections. Closes those that never send anything, never read their answers, or lose their seats.
 
 use std::io;
 use std::net::SocketAddr;
@@ -7,7 +7,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
@@ -18,14 +17,14 @@ use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::transport::server::Connected;
 use tracing::{debug, warn};
 
+use super::descriptors::CLOSING;
 use super::origin::Origin;
 use super::pace::Pace;
 use crate::net::tasks;
 use crate::net::tls::{HANDSHAKE, Protocol, Stream};
 use crate::server::api::access::gate::Gate;
+use crate::server::api::shares::{Presence, Shares};
 
-/// Descriptors that are not for connections: log, sockets, files, name look-ups.
-const OTHER_DESCRIPTORS: u64 = 64;
 /// How long a connection has to begin: the TLS handshake, HTTP/2's preface and its first frame.
 const BEGIN_WITHIN: Duration = Duration::from_secs(10);
 /// The bytes of the last two.
@@ -46,18 +45,23 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// How often the log says that callers speak TLS to a port without it.
 const HINT_EVERY: Duration = Duration::from_secs(60);
 
-/// The permits for connections. The ports for gRPC, HTTP and SQS share them.
+/// The descriptors and the seats for connections. The ports for gRPC, HTTP and SQS share them.
 #[derive(Clone)]
 pub(in crate::server::api) struct Permits {
     free: Arc<Semaphore>,
-    limit: usize,
+    shares: Shares,
 }
 
 impl Permits {
-    /// `most` permits, or fewer if the limit on open files requires it.
-    pub(in crate::server::api) fn up_to(most: usize) -> Self {
-        let limit = connection_limit(most);
-        Self { free: Arc::new(Semaphore::new(limit)), limit }
+    pub(in crate::server::api) fn of(shares: Shares) -> Self {
+        Self { free: Arc::new(Semaphore::new(shares.most_connections() + CLOSING)), shares }
+    }
+
+    /// So many seats, and one guest.
+    #[cfg(test)]
+    pub(in crate::server::api) fn up_to(connections: usize) -> Self {
+        use crate::server::api::bounds::capacity::Capacity;
+        Self::of(Shares::new(&Capacity { connections, ..Capacity::of(0) }, 1))
     }
 }
 
@@ -81,16 +85,16 @@ pub(in crate::server::api) struct Connection {
     /// When to check next whether the connection has stalled.
     next_check: Pin<Box<Sleep>>,
     read_within: Duration,
-    /// Whether over half of the permits were taken when it was accepted.
+    /// Whether over half of the seats were taken when it was accepted.
     pub is_crowded: bool,
+    presence: Presence,
     _permit: OwnedSemaphorePermit,
 }
 
 /// The connections that are ready for HTTP. Each holds a permit, which bounds their number.
 pub(in crate::server::api) type Incoming = UnboundedReceiverStream<io::Result<Connection>>;
 
-/// Accepts connections up to the limit. A connection beyond it is closed at once, so that its caller can try another replica
-/// instead of waiting.
+/// Accepts all connections. Beyond the limit each closes another one, so no caller waits in the system's backlog.
 pub(in crate::server::api) fn accept(
     listener: TcpListener,
     protocol: Protocol,
@@ -114,11 +118,11 @@ fn accept_within(
                 () = ready.closed() => return,
                 admitted = admit(&listener, &permits.free) => admitted,
             };
-            let is_crowded = permits.free.available_permits() < permits.limit / 2;
+            let (presence, is_crowded) = (permits.shares.enter(peer), permits.shares.is_crowded());
             let (gate, ready) = (Arc::clone(&gate), ready.clone());
             // A task for each, so that a slow handshake holds up nobody else.
             tasks::spawn(async move {
-                match begin(stream, peer, permit, is_crowded, &gate, limits).await {
+                match begin(stream, presence, permit, is_crowded, &gate, limits).await {
                     Ok(connection) => drop(ready.send(Ok(connection))),
                     Err(error) => debug!(%peer, %error, "a connection failed before it began"),
                 }
@@ -151,17 +155,17 @@ pub(in crate::server::api) fn by_version(mut incoming: Incoming) -> (Incoming, I
     (first.into(), second.into())
 }
 
-/// The next connection for which there is a permit.
+/// The next connection, once a descriptor is free for it.
 async fn admit(
     listener: &TcpListener,
     permits: &Arc<Semaphore>,
 ) -> (TcpStream, SocketAddr, OwnedSemaphorePermit) {
     loop {
         match listener.accept().await {
-            Ok((stream, peer)) => match Arc::clone(permits).try_acquire_owned() {
-                Ok(permit) => return (stream, peer, permit),
-                Err(_) => debug!(%peer, "connection refused: the limit is reached"),
-            },
+            Ok((stream, peer)) => {
+                let permit = Arc::clone(permits).acquire_owned().await;
+                return (stream, peer, permit.expect("a semaphore is never closed"));
+            }
             Err(error) => {
                 // Most likely out of descriptors. Retrying at once would be a busy loop.
                 warn!(%error, "cannot accept a connection: is the limit on open files reached?");
@@ -173,7 +177,7 @@ async fn admit(
 
 async fn begin(
     stream: TcpStream,
-    peer: SocketAddr,
+    mut presence: Presence,
     permit: OwnedSemaphorePermit,
     is_crowded: bool,
     gate: &Gate,
@@ -181,9 +185,12 @@ async fn begin(
 ) -> io::Result<Connection> {
     let deadline = Instant::now() + limits.begin_within;
     stream.set_nodelay(true)?;
-    let stream = timeout_at(deadline, gate.accept(stream, limits.protocol)).await??;
+    let stream = tokio::select! {
+        begun = timeout_at(deadline, gate.accept(stream, limits.protocol)) => begun??,
+        () = presence.closed() => return Err(io::ErrorKind::ConnectionAborted.into()),
+    };
     Ok(Connection {
-        origin: Arc::new(Origin::of(&stream, peer)),
+        origin: Origin::of(&stream, &presence.seat),
         stream,
         peeked: Vec::new(),
         pace: Pace::default(),
@@ -191,6 +198,7 @@ async fn begin(
         next_check: Box::pin(sleep_until(deadline)),
         read_within: limits.read_within,
         is_crowded,
+        presence,
         _permit: permit,
     })
 }
@@ -203,30 +211,6 @@ fn hint_at_tls(peer: SocketAddr) {
         *last = Some(Instant::now());
         warn!(%peer, "a caller speaks TLS, but this replica does not: see --tls-cert");
     }
-}
-
-/// How many connections the descriptor limit allows, up to `most`. Raises that limit as far as needed and allowed.
-fn connection_limit(most: usize) -> usize {
-    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    let wanted = most as u64 + OTHER_DESCRIPTORS;
-    // None is no limit.
-    let possible = maximum.map_or(wanted, |maximum| maximum.min(wanted));
-    let mut have = current.unwrap_or(u64::MAX);
-    if have < possible {
-        match setrlimit(Resource::Nofile, Rlimit { current: Some(possible), maximum }) {
-            Ok(()) => have = possible,
-            Err(error) => debug!(%error, "cannot raise the limit on open files"),
-        }
-    }
-    let available = usize::try_from(have.saturating_sub(OTHER_DESCRIPTORS)).unwrap_or(usize::MAX);
-    if available < most {
-        warn!(
-            open_files = have,
-            connections = available.max(1),
-            "few connections are possible: raise the limit on open files (ulimit -n)"
-        );
-    }
-    available.clamp(1, most)
 }
 
 impl Connected for Connection {
@@ -247,8 +231,11 @@ impl Connection {
         Ok(first != *b"PRI" && first.iter().all(u8::is_ascii_uppercase))
     }
 
-    /// Waits for the caller, and fails once its time is up.
+    /// Waits for the caller, and fails once its time is up or it must close.
     fn wait<T>(&mut self, context: &mut Context<'_>) -> Poll<io::Result<T>> {
+        if self.presence.closing.poll(context).is_ready() {
+            return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
+        }
         while self.next_check.as_mut().poll(context).is_ready() {
             if self.missing > 0 || self.origin.unread.has_waited_for_a_turn() {
                 return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
@@ -368,24 +355,23 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_connection_beyond_the_limit_is_closed_until_a_permit_is_free() {
+    async fn beyond_the_limit_each_connection_closes_the_one_before_it() {
         let (listener, address) = bind().await;
-        let mut connections = pin!(accept_one(listener));
-
+        let mut connections = accept(listener, Protocol::Grpc, Arc::default(), Permits::up_to(1));
         let _first_caller = TcpStream::connect(address).await.unwrap();
-        let first = connections.next().await.unwrap().unwrap();
-
-        let mut second_caller = TcpStream::connect(address).await.unwrap();
-        let mut byte = [0];
-        let closed = tokio::select! {
-            read = second_caller.read(&mut byte) => read.unwrap_or(0),
-            _ = connections.next() => panic!("there was no room"),
-        };
-        assert_eq!(closed, 0);
-
-        drop(first);
-        let _third_caller = TcpStream::connect(address).await.unwrap();
-        assert!(connections.next().await.unwrap().is_ok());
+        let mut first = connections.next().await.unwrap().unwrap();
+        let mut last = None::<(TcpStream, Connection)>;
+        for _ in 0..2 * CLOSING {
+            let caller = TcpStream::connect(address).await.unwrap();
+            let guest = connections.next().await.unwrap().unwrap();
+            if let Some((_caller, mut before)) = last.replace((caller, guest)) {
+                assert_eq!(
+                    before.read_u8().await.unwrap_err().kind(),
+                    io::ErrorKind::ConnectionAborted
+                );
+            }
+        }
+        assert!(tokio::time::timeout(SOON, first.read_u8()).await.is_err());
     }
 
     #[tokio::test]

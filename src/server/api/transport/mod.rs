@@ -2,6 +2,7 @@
 
 pub(super) mod compression;
 pub(super) mod connections;
+pub(super) mod descriptors;
 pub(super) mod origin;
 mod pace;
 pub(super) mod refusals;

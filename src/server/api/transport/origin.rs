@@ -6,6 +6,7 @@ use std::sync::Arc;
 use crate::net::tls::{Chain, Stream};
 use crate::server::api::bounds::long_answers::Share;
 use crate::server::api::bounds::unread::Unread;
+use crate::server::api::shares::Seat;
 
 /// A caller's connection.
 pub(crate) struct Origin {
@@ -15,12 +16,24 @@ pub(crate) struct Origin {
     pub(in crate::server::api) chain: Option<Chain>,
     pub(in crate::server::api) unread: Arc<Unread>,
     pub(in crate::server::api) share: Share,
+    pub(in crate::server::api) seat: Arc<Seat>,
 }
 
 impl Origin {
-    /// The origin of a connection from this address. Its handshake, if any, is complete.
-    pub(crate) fn of(stream: &Stream, address: SocketAddr) -> Self {
-        let is_tls = matches!(stream, Stream::Tls(_));
-        Self { address, is_tls, chain: stream.chain(), unread: Arc::default(), share: Share::new() }
+    /// The origin of a connection whose handshake, if any, is complete.
+    pub(crate) fn of(stream: &Stream, seat: &Arc<Seat>) -> Arc<Self> {
+        Self::new(seat, matches!(stream, Stream::Tls(_)), stream.chain())
+    }
+
+    pub(in crate::server::api) fn new(
+        seat: &Arc<Seat>,
+        is_tls: bool,
+        chain: Option<Chain>,
+    ) -> Arc<Self> {
+        let (address, unread, share) = (seat.address, Arc::default(), Share::new());
+        let origin =
+            Arc::new(Self { address, is_tls, chain, unread, share, seat: Arc::clone(seat) });
+        seat.set_origin(&origin);
+        origin
     }
 }

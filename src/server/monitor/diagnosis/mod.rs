@@ -40,6 +40,7 @@ use self::finding::Finding;
 pub(crate) use self::list::{counted, latest};
 pub(super) use self::memory::is_memory_full;
 pub(crate) use self::memory::memory_percent;
+pub(super) use self::share::NEARLY_FULL;
 pub(crate) use self::states::states_differ;
 pub(crate) use self::words::time;
 

@@ -1,7 +1,7 @@
 //! How full something is.
 
 /// From this percentage on, a person is warned.
-pub(super) const NEARLY_FULL: u64 = 80;
+pub(in crate::server::monitor) const NEARLY_FULL: u64 = 80;
 
 /// Rounded, since pushes stop up to one push below the limit.
 pub(super) fn percent(part: u64, whole: u64) -> Option<u64> {

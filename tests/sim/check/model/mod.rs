@@ -127,6 +127,7 @@ impl Model {
             JobOp::ListSubscriptions { queue, topic, after, most } => {
                 self.list_subscriptions(queue.as_deref(), topic.as_deref(), after.as_ref(), *most)?
             }
+            JobOp::SetQuota { .. } => unreachable!("the model knows no limit of the cluster"),
             JobOp::Receive { queues, most, lease, extras } => {
                 self.receive(queues, *most, *lease, extras)
             }

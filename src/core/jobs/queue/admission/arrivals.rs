@@ -8,7 +8,7 @@ use super::Admission;
 use super::flows::{Spawner, Stage};
 use super::overdraft::Credit;
 use crate::core::jobs::queue::size::Size;
-use crate::model::operation::{QueueId, Rejection};
+use crate::model::operation::{QueueId, Rejection, Resource, prefix_of};
 
 /// A number of items, and what they count for.
 #[derive(Clone, Copy, Default)]
@@ -49,9 +49,9 @@ pub(in crate::core::jobs::queue) struct Commit<'a> {
     pub(in crate::core::jobs::queue) comes: Load,
     /// The bytes that those need, with the new queues and with what queues take for their first jobs.
     pub(in crate::core::jobs::queue) needed: u64,
-    /// The queues that get them and exist, and how many others there are.
+    /// The queues that get them and exist, and the names of the others.
     pub(in crate::core::jobs::queue) targets: &'a [QueueId],
-    pub(in crate::core::jobs::queue) new_queues: u64,
+    pub(in crate::core::jobs::queue) new_queues: &'a [&'a str],
     pub(in crate::core::jobs::queue) leaving: &'a [(QueueId, Load)],
     pub(in crate::core::jobs::queue) beside: &'a Beside,
     /// Whether it acks jobs.
@@ -79,17 +79,18 @@ impl Admission<'_> {
         Ok(())
     }
 
-    /// Refuses more items than all queues together can have.
-    pub(in crate::core::jobs::queue) fn admit_items(
+    /// Refuses more items than all queues together can have. They go to queues with these prefixes.
+    pub(in crate::core::jobs::queue) fn admit_items<'a>(
         &self,
-        comes: u64,
-        goes: u64,
+        more: u64,
+        mut prefixes: impl Iterator<Item = &'a str>,
     ) -> Result<(), Rejection> {
-        let limit = self.limits.items;
-        match grows_beyond(self.contents.items, comes, goes, limit) {
-            true => Err(Rejection::ItemsFull { limit }),
-            false => Ok(()),
-        }
+        let (total, limit) = (self.contents.items, self.limits.items);
+        let fits = more == 0
+            || total + more <= limit
+            || prefixes
+                .all(|prefix| self.counts_fit((prefix, Resource::Jobs), [total, more], limit));
+        if fits { Ok(()) } else { Err(Rejection::ItemsFull { limit }) }
     }
 
     /// Refuses a push or a commit that does not fit the cluster.
@@ -100,7 +101,9 @@ impl Admission<'_> {
         let Commit { leaving, beside, .. } = *commit;
         let comes = commit.comes.size + beside.more;
         let goes: Load = leaving.iter().map(|(_, load)| *load).sum();
-        self.admit_items(commit.comes.items, goes.items)?;
+        let prefixes = commit.targets.iter().map(|queue| self.prefix_of(*queue));
+        let prefixes = prefixes.chain(commit.new_queues.iter().map(|name| prefix_of(name)));
+        self.admit_items(commit.comes.items.saturating_sub(goes.items), prefixes)?;
         match beside.spawner.filter(|_| self.paces_flows()) {
             Some(spawner) => self.admit_children(
                 spawner,
@@ -124,7 +127,9 @@ impl Admission<'_> {
         let freed = leaving.iter().filter(|(queue, _)| !fills_large || self.is_large(*queue));
         // A stage of a pipeline can make more than it takes. The overdraft bounds that.
         if !self.has_overdraft() || !commit.finishes || fills_large {
-            self.admit(comes.beyond(freed.map(|(_, load)| load.size).sum()), targets)?;
+            let more = comes.beyond(freed.map(|(_, load)| load.size).sum());
+            self.admit(more, targets)?;
+            commit.new_queues.iter().try_for_each(|name| self.admit_as_small(more, name))?;
         }
         Ok(())
     }

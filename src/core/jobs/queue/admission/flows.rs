@@ -3,8 +3,8 @@
 //! Children and saved state pay ahead for all that they need to finish. So only what begins is refused, and a backlog of flows
 //! cannot fill the memory that it needs to drain.
 
+use super::Admission;
 use super::overdraft::Credit;
-use super::{Admission, FOR_ITEMS, LAST};
 use crate::core::jobs::queue::size::Size;
 use crate::model::operation::work::Link;
 use crate::model::operation::{QueueId, Rejection};
@@ -15,7 +15,7 @@ const TURN: u64 = 2_000;
 /// It also has at most one for so many bytes that are left. So its children find room for theirs.
 const FOR_EACH_CHILD: u64 = 1 << 10;
 
-/// How many eighths of the last tenth a large queue can use. Each stage gets more than the one before, which it frees.
+/// How many eighths of the reserve a lone prefix can use. Each stage gets more than the one before, which it frees.
 #[derive(Clone, Copy)]
 pub(in crate::core::jobs::queue) enum Stage {
     /// A job's first save, an early signal, or a failure handler.
@@ -58,15 +58,17 @@ impl Admission<'_> {
         queue: QueueId,
         stage: Stage,
     ) -> Result<(), Rejection> {
-        let most = self.end_of(if self.paces_flows() { stage } else { Stage::Begun });
+        let stage = if self.paces_flows() { stage } else { Stage::Begun };
         let drains = self.has_overdraft()
             && more.lean <= self.room_with(Credit::Lasting)
-            && (self.contents.size.lean + more.lean <= most || !self.is_large(queue));
+            && (self.left_for_flows(more.lean, queue, stage).is_some() || !self.is_large(queue));
         if drains { Ok(()) } else { self.admit(more, &[queue]) }
     }
 
     /// Flows take what they ask for until they hold as much as is still free. From then on parents take turns: each must wait
     /// while a queue has many children of others. So one flow finishes before the next begins, and only its results must fit.
+    ///
+    /// They also take turns while the prefix of their children is over its quota.
     ///
     /// Both limits are wider for a parent that has begun. Otherwise each parent of a backlog would get a few children at a time.
     pub(super) fn admit_children(
@@ -78,11 +80,18 @@ impl Admission<'_> {
         let after = self.used() + more.lean;
         let margin = if spawner.is_parent || spawner.is_child { 1 } else { 2 };
         let is_roomy = after + margin * (self.contents.size.flows + more.flows) <= self.limit();
-        if more.lean == 0 || is_roomy || self.stay_small(more.lean, targets) {
+        let stay_small =
+            self.has_room(more.lean) && targets.iter().all(|it| self.stays_small(more.lean, *it));
+        let fits_quota =
+            |queue: &QueueId| self.admit_size_to_quota(self.prefix_of(*queue), more, 0).is_ok();
+        let fits_quotas = targets.iter().all(fits_quota);
+        if more.lean == 0 || fits_quotas && (is_roomy || stay_small) {
             return Ok(());
         }
         let stage = if spawner.is_child { Stage::Begun } else { Stage::Spawning };
-        let left = self.end_of(stage).checked_sub(self.contents.size.lean + more.lean);
+        let left = self.left_for_flows(more.lean, spawner.job.queue, stage);
+        let left =
+            left.map(|left| if fits_quotas { left } else { left.min(TURN * FOR_EACH_CHILD) });
         let most = left.map_or(0, |left| (left / FOR_EACH_CHILD).clamp(1, TURN));
         let spare = left.filter(|_| spawner.is_parent).map_or(0, |left| left / FOR_EACH_CHILD);
         let crowd = spare.saturating_sub(TURN).max(most / 4);
@@ -105,9 +114,5 @@ impl Admission<'_> {
         let busy =
             flows.busy(|it| (it.is_fresh || !spawner.is_child) && !(it.has_group && is_blocking));
         busy.saturating_sub(own.into())
-    }
-
-    fn end_of(&self, stage: Stage) -> u64 {
-        self.limit() + self.memory() / FOR_ITEMS / LAST * stage as u64 / 8
     }
 }

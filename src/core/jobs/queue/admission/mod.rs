@@ -2,6 +2,8 @@
 //!
 //! ```text
 //! mod        the limits that follow from the replicas' memory M
+//! shares     which prefix is refused first
+//! quotas     what admins allow each prefix
 //! arrivals   jobs that come by a push, a commit or a move
 //! flows      saved state and children
 //! hand_outs  leases
@@ -15,20 +17,25 @@ pub(super) mod arrivals;
 pub(super) mod flows;
 mod hand_outs;
 mod overdraft;
+pub(super) mod quotas;
 mod released;
+mod shares;
 
 use self::overdraft::Overdraft;
 use self::released::Release;
 use crate::core::jobs::queue::limits::Limits;
 use crate::core::jobs::queue::size::Size;
+use crate::core::jobs::queue::tables::holdings::Holdings;
 use crate::core::jobs::queue::tables::queues::QueueTable;
-use crate::model::operation::{QueueId, Rejection};
+use crate::core::jobs::queue::tables::quotas::Quotas;
+use crate::model::operation::{QueueId, Rejection, Resource, prefix_of};
 use crate::model::types::Level;
 
 /// The part of M that queues and items can take. A copy needs a second state.
 const FOR_ITEMS: u64 = 3;
-/// The last tenth of that is only for small queues: those that hold at most a hundredth of it.
+/// The last tenth of that is a reserve, which `shares` divides.
 const LAST: u64 = 10;
+/// A small queue holds at most this part of it.
 const SMALL: u64 = 100;
 /// The part of M that leases always have, so that workers can drain full queues. A large queue that has
 /// leases can add to them only within half of it.
@@ -59,6 +66,8 @@ pub(super) struct Budget {
 #[derive(Clone, Copy)]
 pub(super) struct Contents<'a> {
     pub(super) queues: &'a QueueTable,
+    pub(super) holdings: &'a Holdings,
+    pub(super) quotas: &'a Quotas,
     /// How many of them have leased items.
     pub(super) leasing: u64,
     pub(super) items: u64,
@@ -112,7 +121,7 @@ impl<'a> Admission<'a> {
         self.counted(self.contents.size)
     }
 
-    /// From where on large queues take no pushes, in bytes.
+    /// From where on the prefix that holds the most is refused, in bytes.
     pub(super) fn limit(&self) -> u64 {
         match self.released {
             Some(release) => release.limit(self),
@@ -133,43 +142,81 @@ impl<'a> Admission<'a> {
         }
     }
 
-    /// Whether a queue is kept out of the last tenth.
+    /// Whether a queue is not small.
     fn is_large(&self, queue: QueueId) -> bool {
         self.last_tenth().is_some_and(|(_, small)| self.counted(self.size_of(queue)) > small)
     }
 
+    fn prefix_of(&self, queue: QueueId) -> &str {
+        self.contents.queues.get(&queue).map_or("", |queue| queue.name.prefix())
+    }
+
     /// Whether these queues can grow by so many bytes together.
     fn can_grow(&self, more: u64, queues: &[QueueId]) -> bool {
-        self.used() + more <= self.limit() || self.stay_small(more, queues)
+        self.used() + more <= self.limit()
+            || self.has_room(more)
+                && queues.iter().all(|it| self.stays_small(more, *it) || self.has_share(more, *it))
     }
 
-    /// The same if they also stay small.
-    fn stay_small(&self, more: u64, queues: &[QueueId]) -> bool {
-        self.last_tenth().is_some_and(|(end, small)| {
-            self.used() + more <= end
-                && queues.iter().all(|it| self.counted(self.size_of(*it)) + more <= small)
-        })
+    /// Whether so many bytes fit at all, with the whole reserve.
+    fn has_room(&self, more: u64) -> bool {
+        self.last_tenth().is_some_and(|(end, _)| self.used() + more <= end)
     }
 
-    /// Refuses what does not fit. It goes to these queues, or to new ones.
+    /// Whether a queue is still small with so many bytes more, and they fit its prefix.
+    fn stays_small(&self, more: u64, queue: QueueId) -> bool {
+        self.last_tenth()
+            .is_some_and(|(_, small)| self.counted(self.size_of(queue)) + more <= small)
+            && self.has_share_for_small(more, self.prefix_of(queue))
+    }
+
+    /// Refuses what does not fit into these queues.
     pub(super) fn admit(&self, size: Size, queues: &[QueueId]) -> Result<(), Rejection> {
         let more = self.counted(size);
         if more == 0 || self.can_grow(more, queues) { Ok(()) } else { Err(self.full()) }
     }
 
-    /// Refuses so many new queues if they do not fit, with so much in each.
-    pub(super) fn admit_queues(&self, new: u64, content: Size) -> Result<(), Rejection> {
-        let count = self.contents.queues.len() as u64;
-        let size = (0..new).map(|_| Size::QUEUE + content).sum();
-        if new > 0 && (count + new > self.limits.queues || self.admit(size, &[]).is_err()) {
-            return Err(Rejection::QueuesFull { limit: count.min(self.limits.queues) });
-        }
-        Ok(())
+    /// The same for what can use the reserve like a small queue: a new queue of this name, or its settings.
+    pub(super) fn admit_as_small(&self, size: Size, queue: &str) -> Result<(), Rejection> {
+        let more = self.counted(size);
+        let fits = more == 0
+            || self.used() + more <= self.limit()
+            || self.has_room(more) && self.has_share_for_small(more, prefix_of(queue));
+        if fits { Ok(()) } else { Err(self.full()) }
     }
 
-    /// Whether small queues take pushes, even if the memory is full for large ones.
+    /// The same for a queue that may not exist yet.
+    pub(super) fn admit_to(
+        &self,
+        size: Size,
+        (id, name): (Option<QueueId>, &str),
+    ) -> Result<(), Rejection> {
+        id.map_or_else(|| self.admit_as_small(size, name), |id| self.admit(size, &[id]))
+    }
+
+    /// Refuses a new queue if it does not fit with this content, or the quota of its prefix.
+    pub(super) fn admit_queue(&self, name: &str, content: Size) -> Result<(), Rejection> {
+        self.admit_queue_to_quota(name)?;
+        self.admit_queues(&[name], content)
+    }
+
+    /// Refuses new queues of these names if they do not fit, with so much in each.
+    fn admit_queues(&self, new: &[&str], content: Size) -> Result<(), Rejection> {
+        let (count, limit) = (self.contents.queues.len() as u64, self.limits.queues);
+        let size = new.iter().map(|_| Size::QUEUE + content).sum();
+        let fits = |name: &&str| {
+            self.counts_fit((prefix_of(name), Resource::Queues), [count, new.len() as u64], limit)
+                && self.admit_as_small(size, name).is_ok()
+        };
+        match new.iter().all(fits) {
+            true => Ok(()),
+            false => Err(Rejection::QueuesFull { limit: count.min(limit) }),
+        }
+    }
+
+    /// Whether the small queues of some prefixes take pushes, even if the memory is full for large ones.
     pub(super) fn admits_small_queues(&self) -> bool {
-        self.last_tenth().is_some() && self.admit(Size::QUEUE, &[]).is_ok()
+        self.has_room(self.counted(Size::QUEUE))
     }
 
     /// How many bytes new names of tasks can take, beside so many that their jobs need. They leave the last tenth to the jobs

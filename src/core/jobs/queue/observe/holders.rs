@@ -107,16 +107,13 @@ impl Queues {
         self.admission().admits_small_queues()
     }
 
-    /// The length of the bodies and headers of a queue, if one is given, and that of all queues, in bytes. Among all, a body
-    /// that several queues share counts once.
-    pub(crate) fn payloads(&self, queue: Option<QueueId>) -> (u64, u64) {
-        let queue = queue.and_then(|id| self.queues.get(&id));
-        let all = match self.bodies.saved_bytes {
+    /// The length of the bodies and headers of all queues, in bytes. A body that several queues share counts once.
+    pub(crate) fn payload(&self) -> u64 {
+        match self.bodies.saved_bytes {
             0 => self.size.payload,
             // A body's length has its options too, so the difference alone can be too low.
             saved => self.size.payload.saturating_sub(saved).max(self.bodies.bytes()),
-        };
-        (queue.map_or(0, |queue| queue.size().payload), all)
+        }
     }
 
     fn holder(&self, id: QueueId, bytes: u64) -> Option<Holder> {

@@ -9,6 +9,7 @@
 //! tree     the descendants of a job
 //! held     the oldest lease of a queue
 //! holders  the queue that holds the most memory or disk
+//! shares   what each prefix holds
 //! lookup   the queue of an id or a lease
 //! on_disk  what the state takes in a snapshot, and the limit that follows from a disk
 //! effects  the running hash of what operations did
@@ -22,6 +23,7 @@ pub(super) mod holders;
 pub(super) mod lookup;
 pub(super) mod on_disk;
 mod search;
+pub(super) mod shares;
 pub(super) mod stalls;
 pub(super) mod stats;
 pub(super) mod tasks;

@@ -200,6 +200,10 @@ impl Queues {
             JobOp::ListSubscriptions { queue, topic, after, most } => {
                 self.list_subscriptions((queue.as_deref(), topic.as_deref()), after.as_ref(), *most)
             }
+            JobOp::SetQuota { holder, resource, limit } => {
+                let before = self.quotas.set(holder, *resource, *limit);
+                before.map(JobReply::Quota).ok_or(Rejection::QuotasFull)
+            }
         }
     }
 

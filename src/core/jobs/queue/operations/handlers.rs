@@ -27,7 +27,8 @@ impl Queues {
         // There is none if it was turned off meanwhile.
         if let Some((task, mut handler)) = queue.handler_of(item) {
             let comes = Load { items: 1, size: handler.size() };
-            self.admission().admit_items(comes.items, 0)?;
+            let prefix = self.queues.get(&id).map(|queue| queue.name.prefix());
+            self.admission().admit_items(comes.items, prefix.into_iter())?;
             self.admission().admit_saved(comes.size, id, Stage::New)?;
             let (least_id, mut for_tasks) =
                 (self.least_id, self.admission().room_for_tasks(comes.size.lean));

@@ -30,13 +30,14 @@ impl Queues {
 
     fn push_integer(&mut self, id: QueueId, item: i64) -> Result<Answer, Rejection> {
         let load = Load { items: 1, size: Size::INTEGER };
-        self.queue(id)?;
+        let prefix = self.queue(id)?.name.prefix();
         let admission = self.admission();
         if let Err(refusal) = admission.admit_to_queue(id, [load, Load::default()], 0) {
             self.note(id, |events| events.refused += 1);
             return Err(refusal);
         }
-        admission.admit_items(1, 0)?;
+        admission.admit_size_to_quota(prefix, load.size, 0)?;
+        admission.admit_items(1, [prefix].into_iter())?;
         admission.admit(load.size, &[id])?;
         let least_id = self.least_id;
         self.change(id, |queue, _| queue.push(Value::Integer(item), least_id))

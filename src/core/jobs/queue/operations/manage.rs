@@ -28,12 +28,12 @@ impl Queues {
         let id = match found {
             // Like the first settings, texts can use the last tenth.
             Some((id, queue)) if queue.is_in_use() => {
-                self.admission().admit(more, &[]).map(|()| id)?
+                self.admission().admit_as_small(more, name).map(|()| id)?
             }
-            Some((id, _)) => self.admit_settings(more).map(|()| id)?,
+            Some((id, _)) => self.admit_settings(name, more).map(|()| id)?,
             None => self
                 .admission()
-                .admit_queues(1, Size::IN_USE + more)
+                .admit_queue(name, Size::IN_USE + more)
                 .map(|()| self.make(Name::from(name)))?,
         };
         let clock = self.clock;
@@ -47,10 +47,10 @@ impl Queues {
     }
 
     /// The first settings of a queue can use the last tenth, so that an operator can pause a large queue that is full.
-    fn admit_settings(&self, texts: Size) -> Result<(), Rejection> {
+    fn admit_settings(&self, name: &str, texts: Size) -> Result<(), Rejection> {
         let limit = self.queues.len() as u64;
         self.admission()
-            .admit(Size::IN_USE + texts, &[])
+            .admit_as_small(Size::IN_USE + texts, name)
             .map_err(|_| Rejection::QueuesFull { limit })
     }
 

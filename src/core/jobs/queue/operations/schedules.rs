@@ -10,7 +10,7 @@ use crate::model::operation::work::limits::{MAX_ANSWER, MAX_SCHEDULES};
 use crate::model::operation::work::{
     Content, ItemOptions, JobReply, Link, Occurrence, Schedule, Skips,
 };
-use crate::model::operation::{Name, QueueId, Rejection};
+use crate::model::operation::{Name, QueueId, Rejection, Resource, prefix_of};
 use crate::model::types::Level;
 
 /// How long a schedule waits after its item was refused, in milliseconds.
@@ -25,23 +25,25 @@ impl Queues {
         new: &Schedule,
     ) -> Result<JobReply, Rejection> {
         let old = self.find(queue).and_then(|id| self.schedules.get(id, &new.name));
-        if old.is_none() && self.schedules.len() >= MAX_SCHEDULES {
+        let (held, total) = ((prefix_of(queue), Resource::Schedules), self.schedules.len() as u64);
+        self.admission().admit_to_quota(held, old.is_none().into(), 0)?;
+        if old.is_none() && !self.admission().counts_fit(held, [total, 1], MAX_SCHEDULES as u64) {
             return Err(Rejection::SchedulesFull);
         }
         let more = Size::of_schedule(new).beyond(old.map(Size::of_schedule).unwrap_or_default());
-        self.admission().admit(more, self.find(queue).as_slice())?;
+        self.admission().admit_to(more, (self.find(queue), queue))?;
         let same_times = old.filter(|old| (&old.cron, &old.zone) == (&new.cron, &new.zone));
         let (last, skips) = old.map(|old| (old.last, old.skips)).unwrap_or_default();
         let next = same_times.unwrap_or(new).next;
         let schedule = Schedule { next, last, skips, ..new.clone() };
         let id = self.find_or_make(Name::from(queue))?;
-        self.schedules.put(id, schedule.clone(), next.time);
+        self.change_rules(prefix_of(queue), |all, _| all.put(id, schedule.clone(), next.time));
         Ok(JobReply::Schedules(vec![schedule], false))
     }
 
     pub(super) fn delete_schedule(&mut self, queue: &str, name: &str) -> JobReply {
         if let Some(id) = self.find(queue) {
-            self.schedules.remove(id, name);
+            self.change_rules(prefix_of(queue), |all, _| all.remove(id, name));
         }
         JobReply::Deleted
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::new_items::{NewBatch, Target};
 use crate::core::jobs::queue::admission::arrivals::{Beside, Commit, Load};
+use crate::core::jobs::queue::admission::quotas::Arrival;
 use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::flows::{Fate, Shift};
@@ -22,6 +23,13 @@ struct Planned<'a> {
     /// What the state keeps of each item that is not skipped.
     kept: Vec<Content>,
     load: Load,
+}
+
+impl Planned<'_> {
+    fn arrival(&self) -> Arrival<'_> {
+        let Target { name: queue, place: batch, .. } = self.new.target;
+        Arrival { queue, is_new: self.new.queue.is_none(), batch, size: self.load.size }
+    }
 }
 
 /// A job that a call is about to ack.
@@ -94,6 +102,9 @@ impl Queues {
         }));
         let plan = self.plan_batches(batches, !leaving.is_empty(), last_body);
         self.check_queues(&plan, &leaving)?;
+        // Children take turns instead.
+        let arrivals = plan.iter().filter(|_| beside.spawner.is_none()).map(Planned::arrival);
+        self.admission().admit_to_quotas(arrivals, acks.iter().map(|it| it.queue), &leaving)?;
         leaving.extend(beside.less.map(|(queue, size)| (queue, Load { items: 0, size })));
         let targets = Vec::from_iter(plan.iter().filter_map(|batch| batch.new.queue));
         let new = plan.iter().filter(|it| it.new.queue.is_none()).map(|it| it.new.target.name);
@@ -102,7 +113,7 @@ impl Queues {
             comes: plan.iter().map(|batch| batch.load).sum(),
             needed,
             targets: &targets,
-            new_queues: BTreeSet::from_iter(new).len() as u64,
+            new_queues: &Vec::from_iter(BTreeSet::from_iter(new)),
             leaving: &leaving,
             beside,
             finishes: !acks.is_empty(),

@@ -6,7 +6,7 @@ use crate::model::operation::work::limits::{FIFO, FIFO_WINDOW, MAX_SUBSCRIPTIONS
 use crate::model::operation::work::{
     JobReply, SettingChanges, Subscription, TextChanges, TopicPattern,
 };
-use crate::model::operation::{Name, QueueId, Rejection};
+use crate::model::operation::{Name, QueueId, Rejection, Resource, prefix_of};
 use crate::model::types::Level;
 
 impl Queues {
@@ -16,12 +16,14 @@ impl Queues {
         pattern: &TopicPattern,
         lossy: bool,
     ) -> Result<JobReply, Rejection> {
-        let id = self.find(queue);
+        let (id, prefix) = (self.find(queue), prefix_of(queue));
         if id.is_none_or(|id| !self.subscriptions.has(id, pattern)) {
-            if self.subscriptions.len() >= MAX_SUBSCRIPTIONS {
+            let (held, total) =
+                ((prefix, Resource::Subscriptions), self.subscriptions.len() as u64);
+            if !self.admission().counts_fit(held, [total, 1], MAX_SUBSCRIPTIONS as u64) {
                 return Err(Rejection::SubscriptionsFull);
             }
-            self.admission().admit(Size::of_subscription(pattern), id.as_slice())?;
+            self.admission().admit_to(Size::of_subscription(pattern), (id, queue))?;
             // SQS clients take it for a FIFO queue by its name, and publishers never pass their port.
             // The keys of an existing queue keep their meaning.
             if self.level >= Level::SNOOZE && id.is_none() && queue.ends_with(FIFO) {
@@ -30,11 +32,15 @@ impl Queues {
             }
         }
         let id = self.find_or_make(Name::from(queue))?;
-        Ok(JobReply::Changed(self.subscriptions.put(id, pattern, lossy).into()))
+        Ok(JobReply::Changed(
+            self.change_rules(prefix, |_, all| all.put(id, pattern, lossy)).into(),
+        ))
     }
 
     pub(super) fn unsubscribe(&mut self, queue: &str, pattern: &TopicPattern) -> JobReply {
-        let removed = self.find(queue).is_some_and(|id| self.subscriptions.remove(id, pattern));
+        let removed = self.find(queue).is_some_and(|id| {
+            self.change_rules(prefix_of(queue), |_, all| all.remove(id, pattern))
+        });
         JobReply::Changed(removed.into())
     }
 

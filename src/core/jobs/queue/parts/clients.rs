@@ -5,7 +5,7 @@ use super::{signed, unsigned};
 use crate::core::jobs::queue::requests::{AnswerRecord, Asked, CachedReply, ClientRecord};
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::work::NewIds;
-use crate::model::operation::{Answer, IntegerOp, Rejection, RequestName};
+use crate::model::operation::{Answer, IntegerOp, Rejection, RequestName, Resource};
 
 pub(super) fn encode_client(client: &ClientRecord, writer: &mut Writer<'_>) {
     writer.count(client.name.len());
@@ -77,6 +77,10 @@ fn encode_result(result: Result<CachedReply, Rejection>, writer: &mut Writer<'_>
         Err(Rejection::NameNotFound) => return writer.u8(20),
         Err(Rejection::ChildrenLive { place }) => return writer.bytes(&[21, place]),
         Err(Rejection::SiblingsNotAllowed) => return writer.u8(22),
+        Err(Rejection::OverQuota { batch, resource, limit }) => {
+            unsigned(23, limit, writer);
+            return writer.bytes(&[resource as u8, batch]);
+        }
         Err(
             Rejection::RequestForgotten { .. }
             | Rejection::RequestReused
@@ -88,6 +92,7 @@ fn encode_result(result: Result<CachedReply, Rejection>, writer: &mut Writer<'_>
             | Rejection::SignalsFull
             | Rejection::AnnotationsFull
             | Rejection::ItemNotFound
+            | Rejection::QuotasFull
             | Rejection::SchedulesFull
             | Rejection::SubscriptionsFull,
         ) => unreachable!("no named request is kept with {result:?}"),
@@ -137,6 +142,10 @@ fn decode_result(reader: &mut Reader<'_>) -> Result<Result<CachedReply, Rejectio
         20 => return Ok(Err(Rejection::NameNotFound)),
         21 => return Ok(Err(Rejection::ChildrenLive { place: reader.u8()? })),
         22 => return Ok(Err(Rejection::SiblingsNotAllowed)),
+        23 => {
+            let (limit, resource) = (reader.varint()?, Resource::decode(reader.u8()?)?);
+            return Ok(Err(Rejection::OverQuota { batch: reader.u8()?, resource, limit }));
+        }
         _ => return Err(Malformed("a result's tag is unknown")),
     })))
 }

@@ -1,14 +1,14 @@
-//! The parts of a queue that are no items: its tasks, its texts, its kept keys, its schedules and its subscriptions.
+//! The parts that are no items: tasks, texts, kept keys, schedules, subscriptions and quotas.
 
 use super::queues::counted;
-use super::{Each, KEPT_KEY, SCHEDULE, SUBSCRIPTION, TASK, TEXTS, text, unsigned};
+use super::{Each, KEPT_KEY, QUOTA, SCHEDULE, SUBSCRIPTION, TASK, TEXTS, text, unsigned};
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::state::Queues;
 use crate::core::jobs::queue::tables::schedules::Stored;
 use crate::model::codec::{Malformed, Reader, Writer};
-use crate::model::operation::QueueId;
-use crate::model::operation::work::limits::{MAX_NAME, MAX_SUBSCRIPTIONS};
+use crate::model::operation::work::limits::{MAX_LIMIT, MAX_NAME, MAX_SUBSCRIPTIONS};
 use crate::model::operation::work::{Schedule, Skips, TextChanges, Texts, TopicPattern};
+use crate::model::operation::{Name, QueueId, Resource, with_reserve};
 
 pub(super) fn encode_tasks<E>(
     queue: &StoredQueue,
@@ -72,10 +72,9 @@ impl Queues {
 
     pub(super) fn take_subscription(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
         let (pattern, lossy) = (TopicPattern::decode(reader)?, reader.bool()?);
-        let last =
-            self.queues.last_key_value().ok_or(Malformed("a subscription is of no queue"))?;
-        if !self.subscriptions.put(*last.0, &pattern, lossy)
-            || self.subscriptions.len() > MAX_SUBSCRIPTIONS
+        let (id, name) = self.last_queue().ok_or(Malformed("a subscription is of no queue"))?;
+        if !self.change_rules(name.prefix(), |_, all| all.put(id, &pattern, lossy))
+            || self.subscriptions.len() as u64 > with_reserve(MAX_SUBSCRIPTIONS as u64)
         {
             return Err(Malformed("a subscription is there twice, or there are too many"));
         }
@@ -117,10 +116,35 @@ impl Queues {
         let mut schedule = Schedule::decode(reader)?;
         schedule.skips = Skips::decode(reader)?;
         let stored = Stored { schedule, version, next_try };
-        let queue = self.queues.last_key_value().ok_or(Malformed("a schedule is of no queue"))?;
-        if version > self.schedules.last_version || !self.schedules.insert(*queue.0, stored) {
+        let (id, name) = self.last_queue().ok_or(Malformed("a schedule is of no queue"))?;
+        if version > self.schedules.last_version
+            || !self.change_rules(name.prefix(), |all, _| all.insert(id, stored))
+        {
             return Err(Malformed("a schedule contradicts the rest of the state"));
         }
         Ok(())
+    }
+
+    fn last_queue(&self) -> Option<(QueueId, Name)> {
+        self.queues.last_key_value().map(|(id, queue)| (*id, queue.name.clone()))
+    }
+
+    pub(super) fn encode_quotas<E>(&self, part: &mut Vec<u8>, each: Each<'_, E>) -> Result<(), E> {
+        self.quotas.iter().try_for_each(|(holder, resource, limit)| {
+            part.clear();
+            let mut writer = Writer::new(part);
+            unsigned(QUOTA, holder.len() as u64, &mut writer);
+            writer.bytes(holder.as_bytes());
+            unsigned(resource as u8, limit, &mut writer);
+            each(part)
+        })
+    }
+
+    pub(super) fn take_quota(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
+        let (holder, resource) = (text(reader, MAX_NAME)?, Resource::decode(reader.u8()?)?);
+        let limit = reader.varint()?;
+        let fits = (1..=MAX_LIMIT).contains(&limit)
+            && self.quotas.set(&holder, resource, limit) == Some(0);
+        fits.then_some(()).ok_or(Malformed("a quota is impossible, or is there twice"))
     }
 }

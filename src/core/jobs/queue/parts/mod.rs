@@ -6,6 +6,7 @@
 //!             | memory and last body, once there is a limit                               first
 //! version  13 | last version of a schedule, if there ever was one                           second
 //! room     18 | the limit that follows from the disks, or 0 | overdraft                     unless both are 0
+//! quota    23 | prefix or caller | resource | limit
 //! client    4 | name | last use | forgotten through | answers            in the order of their last use
 //! answer        number | what was asked | sequence | result              numbers rising
 //! queue     5 | id | name | next item id | settings | items that joined the line again      in the order of the ids
@@ -59,7 +60,7 @@ use super::state::totals::Tally;
 use crate::model::codec::{MAX_VARINT_LEN, Malformed, Reader, Writer};
 use crate::model::operation::work::limits::{MAX_ERROR, MAX_NAME, MAX_SAVED};
 use crate::model::operation::work::{Content, MAX_CONTENT};
-use crate::model::operation::{Name, QueueId};
+use crate::model::operation::{Name, QueueId, with_reserve};
 use crate::model::types::{Level, Stub};
 
 const COUNTS: u8 = 1;
@@ -83,6 +84,7 @@ const ROOM: u8 = 18;
 const TASK: u8 = 20;
 const RESULTS: u8 = 21;
 const DELETED_CHILDREN: u8 = 22;
+const QUOTA: u8 = 23;
 const GROUP_RATE: u8 = 30;
 
 /// No sequence or id is as great: the next one is counted in 64 bits.
@@ -164,6 +166,7 @@ impl Queues {
             writer.varint(overdraft);
             each(&part)?;
         }
+        self.encode_quotas(&mut part, each)?;
         for (id, queue) in self.queues.iter() {
             part.clear();
             let mut writer = Writer::new(&mut part);
@@ -234,6 +237,7 @@ impl Queues {
                 self.take_deleted_children(reader)?
             }
             GROUP_RATE if self.level >= Level::SNOOZE => self.take_group_rate(reader)?,
+            QUOTA if self.level >= Level::SIGNALS => self.take_quota(reader)?,
             TEXTS => self.take_texts(reader)?,
             ONE_TIME => self.requests.one_time.take_part(reader, self.sequence)?,
             KEPT_KEY => self.take_kept_key(reader)?,
@@ -323,8 +327,8 @@ impl Queues {
         {
             return Err(Malformed("a number of the state is too great"));
         }
-        if queues > self.limits.queues
-            || items > self.limits.items
+        if queues > with_reserve(self.limits.queues)
+            || items > with_reserve(self.limits.items)
             || !(0..MOST.cast_signed()).contains(&self.last_id)
         {
             return Err(Malformed("a state has more than it may"));
@@ -341,7 +345,7 @@ impl Queues {
         if !self.enter(id, &queue.name) {
             return Err(Malformed("two queues have one name"));
         }
-        self.settle(id, Tally::default(), Tally::of(&queue));
+        self.settle((id, &queue.name), Tally::default(), Tally::of(&queue));
         self.queues.insert(id, queue);
         Ok(())
     }

@@ -3,7 +3,7 @@
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::limits::Limits;
 use crate::model::operation::work::{JobOp, JobReply, NewIds, Report};
-use crate::model::operation::{Answer, Command, IntegerOp, Rejection, Reply};
+use crate::model::operation::{Answer, Command, IntegerOp, Rejection, Reply, Resource};
 use crate::model::types::Level;
 
 /// What a named request asked for.
@@ -166,6 +166,9 @@ enum Outcome {
     NameNotFound,
     ChildrenLive,
     SiblingsNotAllowed,
+    OverMemory,
+    OverDisk,
+    OverQueues,
 }
 
 impl Kept {
@@ -200,6 +203,20 @@ impl Kept {
                 let [low @ .., 0, 0] = limit.to_le_bytes() else { return None };
                 more = low;
                 (if of_bytes { Outcome::AtMaxBytes } else { Outcome::AtMaxItems }, batch.into())
+            }
+            (
+                Kind::PushItems | Kind::Push | Kind::Create,
+                Err(Rejection::OverQuota { batch, resource, limit }),
+            ) => {
+                let [low @ .., 0, 0] = limit.to_le_bytes() else { return None };
+                more = low;
+                let outcome = match resource {
+                    Resource::Memory => Outcome::OverMemory,
+                    Resource::Disk => Outcome::OverDisk,
+                    Resource::Queues => Outcome::OverQueues,
+                    _ => return None,
+                };
+                (outcome, batch.into())
             }
             (Kind::PushItems, Err(Rejection::QueuesFull { .. })) => (Outcome::QueuesFull, 0),
             (Kind::PushItems, Err(Rejection::ItemsFull { .. })) => (Outcome::ItemsFull, 0),
@@ -249,7 +266,11 @@ impl Kept {
         let (value, [a, b, c, d, e, f]) = (self.second, self.more);
         let more = u64::from_le_bytes([a, b, c, d, e, f, 0, 0]);
         let place = u8::try_from(value).ok().filter(|_| self.kind == Kind::PushItems).unwrap_or(0);
+        let over = |resource| Err(Rejection::OverQuota { batch: place, resource, limit: more });
         Ok(CachedReply::Answer(match self.outcome {
+            Outcome::OverMemory => return over(Resource::Memory),
+            Outcome::OverDisk => return over(Resource::Disk),
+            Outcome::OverQueues => return over(Resource::Queues),
             Outcome::Queue => Answer::Queue(value),
             Outcome::Destroyed => Answer::Destroyed,
             Outcome::Label => Answer::Label(Some(value)),
@@ -384,6 +405,7 @@ mod tests {
             Ok(CachedReply::Lost((1 << 100) - 2)),
             not_found,
             Err(Rejection::QueueAtLimit { batch: 0, of_bytes: true, limit: (1 << 48) - 1 }),
+            Err(Rejection::OverQuota { batch: 0, resource: Resource::Disk, limit: 1 << 47 }),
             Err(Rejection::LeaseLost { place: 99 }),
             Err(Rejection::ChildrenLive { place: 0 }),
             Err(Rejection::ChildrenLive { place: 99 }),
@@ -408,8 +430,8 @@ mod tests {
                 assert_eq!((kept.asked(), kept.result(limits, None)), (this, result));
             }
         }
-        // Each call's answers: 1 + 1 + 2 + 1 + 2 + 2 + 1 + 1 + 1; its rejections: 1 + 1 + 0 + 4 + 3 + 2 + 1 + 10 + 1.
-        assert_eq!(fitting, 12 + 23);
+        // Each call's answers: 1 + 1 + 2 + 1 + 2 + 2 + 1 + 1 + 1; its rejections: 2 + 1 + 0 + 5 + 3 + 2 + 1 + 11 + 1.
+        assert_eq!(fitting, 12 + 26);
         let other = Err(Rejection::QueueNotFound { queue: 8 });
         assert!(Kept::new(1, 1, Asked::Integer(IntegerOp::Pop { queue }), other).is_none());
     }

@@ -13,6 +13,8 @@ impl Queues {
     pub(in crate::core::jobs::queue) fn admission(&self) -> Admission<'_> {
         let contents = Contents {
             queues: &self.queues,
+            holdings: &self.holdings,
+            quotas: &self.quotas,
             leasing: self.rankings.leasing(),
             items: self.items,
             size: self.total_size(),

@@ -31,7 +31,9 @@ use super::items::{Now, StoredQueue};
 use super::limits::Limits;
 use super::requests::Requests;
 use super::size::Size;
+use super::tables::holdings::Holdings;
 use super::tables::queues::QueueTable;
+use super::tables::quotas::Quotas;
 use super::tables::rankings::{Ranking, Rankings};
 use super::tables::schedules::Schedules;
 use super::tables::subscriptions::Subscriptions;
@@ -77,6 +79,8 @@ pub struct Queues {
     /// The queues with dead letters that wait for memory, all with the number 0.
     pub(super) letters: Ranking,
     pub(super) rankings: Rankings,
+    pub(super) holdings: Holdings,
+    pub(super) quotas: Quotas,
     pub(super) schedules: Schedules,
     pub(super) subscriptions: Subscriptions,
     pub(super) untold: Untold,
@@ -142,6 +146,8 @@ impl Queues {
             cleanings: Ranking::default(),
             letters: Ranking::default(),
             rankings: Rankings::default(),
+            holdings: Holdings::default(),
+            quotas: Quotas::default(),
             schedules: Schedules::default(),
             subscriptions: Subscriptions::default(),
             untold: Untold::default(),
@@ -182,6 +188,8 @@ impl Queues {
             cleanings: self.cleanings.clone(),
             letters: self.letters.clone(),
             rankings: self.rankings.clone(),
+            holdings: self.holdings.clone(),
+            quotas: self.quotas.clone(),
             schedules: self.schedules.clone(),
             subscriptions: self.subscriptions.clone(),
             untold: self.untold.clone(),
@@ -289,6 +297,7 @@ impl Queues {
         self.schedules.add_to(&mut digest);
         self.subscriptions.add_to(&mut digest);
         self.untold.add_to(&mut digest);
+        self.quotas.add_to(&mut digest);
         digest.finish()
     }
 
@@ -318,10 +327,11 @@ impl Queues {
 
     /// The queue of a name, made if there is none.
     pub(super) fn find_or_make(&mut self, name: Name) -> Result<QueueId, Rejection> {
-        match self.id_of(&name) {
-            Some(id) => Ok(id),
-            None => self.admission().admit_queues(1, Size::default()).map(|()| self.make(name)),
+        if let Some(id) = self.id_of(&name) {
+            return Ok(id);
         }
+        self.admission().admit_queue(&name.to_string(), Size::default())?;
+        Ok(self.make(name))
     }
 
     /// Makes a queue that was admitted.
@@ -329,7 +339,7 @@ impl Queues {
         self.last_id += 1;
         self.enter(self.last_id, &name);
         let queue = StoredQueue::new(name, self.first_id.max(self.least_id));
-        self.settle(self.last_id, Tally::default(), Tally::of(&queue));
+        self.settle((self.last_id, &queue.name), Tally::default(), Tally::of(&queue));
         self.queues.insert(self.last_id, queue);
         self.last_id
     }
@@ -354,9 +364,11 @@ impl Queues {
         assert_eq!(named, Some(id), "{} named another queue", queue.name);
         // Its items count as steps only when they are freed.
         let steps = self.steps;
-        self.settle(id, Tally::of(&queue), Tally::default());
-        self.steps =
-            steps + self.schedules.remove_all_of(id) + self.subscriptions.remove_all_of(id);
+        self.settle((id, &queue.name), Tally::of(&queue), Tally::default());
+        let rules = self.change_rules(queue.name.prefix(), |schedules, subscriptions| {
+            schedules.remove_all_of(id) + subscriptions.remove_all_of(id)
+        });
+        self.steps = steps + rules;
         self.first_id = self.first_id.max(queue.ready().next_id());
         self.untold.add_deleted(id, &queue);
         self.deleted.insert(id, queue);

@@ -9,7 +9,10 @@ use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::leases::Leases;
 use crate::core::jobs::queue::items::work_state::WorkState;
 use crate::core::jobs::queue::size::Size;
+use crate::core::jobs::queue::tables::holdings::Held;
 use crate::core::jobs::queue::tables::rankings::shift;
+use crate::core::jobs::queue::tables::schedules::Schedules;
+use crate::core::jobs::queue::tables::subscriptions::Subscriptions;
 use crate::model::operation::{Name, QueueId};
 use crate::model::text::shown;
 
@@ -23,6 +26,7 @@ pub(in crate::core::jobs::queue) struct Shared<'a> {
 /// What one queue adds to the totals. The default is that of a queue that does not exist.
 #[derive(Clone, Copy, Default)]
 pub(in crate::core::jobs::queue) struct Tally {
+    queues: u64,
     items: u64,
     dead: u64,
     counts: [u64; 4],
@@ -41,6 +45,7 @@ impl Tally {
     pub(in crate::core::jobs::queue) fn of(queue: &StoredQueue) -> Self {
         let (counts @ [.., dead], work) = (queue.counts(), queue.work());
         Self {
+            queues: 1,
             items: counts.iter().sum(),
             dead,
             counts,
@@ -85,16 +90,35 @@ impl Queues {
             self.untold.add(parent, shift);
             self.untold.note_queue(parent, id, has);
         });
-        let after = Tally::of(queue);
+        let (after, name) = (Tally::of(queue), queue.name.clone());
         drop(changing);
-        self.settle(id, before, after);
+        self.settle((id, &name), before, after);
         Some(changed)
+    }
+
+    /// Adds or removes schedules and subscriptions of queues that have this prefix.
+    pub(in crate::core::jobs::queue) fn change_rules<T>(
+        &mut self,
+        prefix: &str,
+        change: impl FnOnce(&mut Schedules, &mut Subscriptions) -> T,
+    ) -> T {
+        let all = |Self { schedules, subscriptions, .. }: &Self| {
+            Held::of_rules(
+                schedules.size() + subscriptions.size(),
+                schedules.len(),
+                subscriptions.len(),
+            )
+        };
+        let before = all(self);
+        let changed = change(&mut self.schedules, &mut self.subscriptions);
+        self.holdings.shift(prefix, [before, all(self)]);
+        changed
     }
 
     /// The one place that updates the totals.
     pub(in crate::core::jobs::queue) fn settle(
         &mut self,
-        id: QueueId,
+        (id, name): (QueueId, &Name),
         before: Tally,
         after: Tally,
     ) {
@@ -110,6 +134,8 @@ impl Queues {
         self.records = self.records - before.records + after.records;
         self.size = self.size - before.size + after.size;
         self.rankings.shift(id, [before.size, after.size]);
+        let held = |it: &Tally| Held::of_queues(it.size, it.queues, it.items);
+        self.holdings.shift(name.prefix(), [held(&before), held(&after)]);
         if after.dead > before.dead {
             self.note(id, |events| events.died += after.dead - before.dead);
         }

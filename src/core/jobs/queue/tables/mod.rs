@@ -2,6 +2,8 @@
 //!
 //! ```text
 //! queues         the queues, by their ids
+//! holdings       what each prefix holds
+//! quotas         what prefixes and callers can hold
 //! rankings       which queues hold the most, or are due next
 //! schedules      the schedules
 //! subscriptions  which queues subscribe to which topics
@@ -9,7 +11,9 @@
 //! uploads        operations that come in pieces
 //! ```
 
+pub(super) mod holdings;
 pub(super) mod queues;
+pub(super) mod quotas;
 pub(super) mod rankings;
 pub(super) mod schedules;
 pub(super) mod subscriptions;

@@ -7,9 +7,9 @@ use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::tree::{Tree, TreeSet};
 use crate::model::codec::Writer;
-use crate::model::operation::QueueId;
 use crate::model::operation::work::Schedule;
 use crate::model::operation::work::limits::MAX_SCHEDULES;
+use crate::model::operation::{QueueId, with_reserve};
 
 type Key = (QueueId, Arc<str>);
 
@@ -73,7 +73,8 @@ impl Schedules {
         self.size += Size::of_schedule(&stored.schedule);
         self.by_try.insert((stored.next_try, stored.version));
         let is_new = self.by_version.insert(stored.version, key.clone()).is_none();
-        self.all.insert(key, stored).is_none() && is_new && self.all.len() <= MAX_SCHEDULES
+        let is_new = self.all.insert(key, stored).is_none() && is_new;
+        is_new && self.all.len() as u64 <= with_reserve(MAX_SCHEDULES as u64)
     }
 
     /// Adds or replaces one, with a new version.

@@ -357,7 +357,7 @@ fn a_push_to_small_queues_can_use_some_of_the_reserve() {
 
     // The log's part of this disk's reserve is 800 bytes.
     alone.tell(Event::Space(Space { size: 6_400, free: plenty, ..Space::default() }));
-    let is_small = |more| alone.replica.service().is_small_on_disk(None, more);
+    let is_small = |more| alone.replica.service().is_small_on_disk((None, "new"), more);
     assert_eq!([100, 101].map(is_small), [true, false]);
 }
 

@@ -112,7 +112,10 @@ impl Service {
             // Such jobs can go on to wait. They must leave the reserve to those that have begun, and to small queues.
             Some(Growth::First(queue)) => {
                 self.has_space_to_begin()
-                    || self.is_small_on_disk(Some(queue), push_bytes(operation).unwrap_or(0) as u64)
+                    || self.is_small_on_disk(
+                        (Some(queue), ""),
+                        push_bytes(operation).unwrap_or(0) as u64,
+                    )
             }
             // A refusal would cost the job its step, and the space comes within seconds. Clients repeat this one.
             Some(Growth::Further) if self.awaits_snapshot(cluster) => {
@@ -127,11 +130,11 @@ impl Service {
     }
 
     /// A push that also acks can use some of the reserve: otherwise, the first stage of a pipeline could never drain its
-    /// backlog. So can a push that goes only to small queues: otherwise, one queue's backlog would stop all others.
+    /// backlog. So can a push whose queues have a share of it: otherwise, one queue's backlog would stop all others.
     fn can_use_reserve(&self, operation: &Operation) -> bool {
         match &operation.command {
             Command::Integer(IntegerOp::Push { queue, item }) => {
-                self.is_small_on_disk(Some(*queue), size_of_val(item) as u64)
+                self.has_share_of_disk((Some(*queue), ""), size_of_val(item) as u64)
             }
             Command::Job(work) if drains(work) => true,
             Command::Job(work) if work.items().next().is_some() => {
@@ -139,9 +142,9 @@ impl Service {
                 let queues = &self.state.queues;
                 let subscribers =
                     work.publications().iter().flat_map(|it| queues.subscribers(&it.topic));
-                let mut all =
-                    work.batches().map(|(name, _)| queues.find(name)).chain(subscribers.map(Some));
-                all.all(|queue| self.is_small_on_disk(queue, more))
+                let pushed = work.batches().map(|(name, _)| (queues.find(name), name));
+                let mut all = pushed.chain(subscribers.map(|id| (Some(id), "")));
+                all.all(|queue| self.has_share_of_disk(queue, more))
             }
             _ => false,
         }

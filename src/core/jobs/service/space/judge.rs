@@ -1,5 +1,5 @@
 //! One rule serves memory and disk. A replica that lacks space steps aside while a majority of the others has space. Otherwise
-//! it stays, and pushes are refused: first those to large queues, then all.
+//! it stays, and pushes are refused: first those of the prefix that holds the most, at last all.
 
 use std::time::Duration;
 
@@ -8,17 +8,11 @@ use crate::core::jobs::service::{Cluster, Service};
 use crate::core::messages::event::{Reason, Refusal, Space};
 use crate::core::messages::wire::SpaceReport;
 use crate::core::planted::planted;
-use crate::model::operation::{InternalOp, QueueId};
+use crate::model::operation::InternalOp;
 use crate::model::types::{Instant, Level, ReplicaId, ReplicaSet};
 
 /// How soon a limit is sent again: it can get lost with a view.
 const LIMIT_INTERVAL: Duration = Duration::from_secs(1);
-/// A small queue has at most this part of all queues' payload. So a disk that other files have filled makes no exception.
-const SMALL_OF_PAYLOAD: u64 = 100;
-/// It also has at most this part of the log's reserve, so that it cannot make the disk tight by itself.
-const SMALL_OF_RESERVE: u64 = 8;
-/// People are told that small queues take pushes only if these can hold so many bytes.
-const USEFUL_PAYLOAD: u64 = 1 << 10;
 
 /// Machines of one size differ by some megabytes. So a state can be this much too large for a memory, without consequences.
 pub(in crate::core::jobs::service) fn slack(memory: u64) -> u64 {
@@ -92,38 +86,6 @@ impl Service {
         let has_space =
             |it: Space| it.free + self.log_reserve(it.size) / 8 >= self.reserve_to_drain();
         self.space_usage.space.is_none_or(has_space)
-    }
-
-    /// The most payload that a small queue has, in bytes.
-    fn small_payload(&self) -> u64 {
-        let (size, free) =
-            self.space_usage.space.map_or((u64::MAX, u64::MAX), |it| (it.size, it.free));
-        // Many small queues must not use up what commits need to drain a backlog.
-        if free.saturating_add(self.log_reserve(size) / 4) < self.reserve_to_drain() {
-            return 0;
-        }
-        let (_, all) = self.state.queues.payloads(None);
-        (all / SMALL_OF_PAYLOAD).min(self.log_reserve(size) / SMALL_OF_RESERVE)
-    }
-
-    /// Whether a queue is small, even with so many bytes more. None is a queue that does not exist yet.
-    pub(in crate::core::jobs::service) fn is_small_on_disk(
-        &self,
-        queue: Option<QueueId>,
-        more: u64,
-    ) -> bool {
-        // An empty body takes space too.
-        self.state.queues.payloads(queue).0 + more.max(1) <= self.small_payload()
-    }
-
-    /// Whether small queues take pushes, even if the disks are short.
-    pub(in crate::core::jobs::service) fn small_queues_fit_disks(
-        &self,
-        cluster: &impl Cluster,
-        now: Instant,
-    ) -> bool {
-        self.small_payload() >= USEFUL_PAYLOAD
-            && self.refusal_for_disks(cluster, now, true).is_none()
     }
 
     /// The refusal of a push, if disks are too full for one. One that can use some of the reserve is refused only once they

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! judge      how full the replicas are, the limit that follows, and which replica steps aside     CAPACITY
+//! shares     which pushes can use the reserve of a disk
 //! reserve    the room that snapshots need, and the lower limit that follows from a small disk
 //! headroom   what follows from that for the protocol
 //! usage      how full this replica is, for people
@@ -10,6 +11,7 @@
 pub(super) mod headroom;
 pub(super) mod judge;
 mod reserve;
+mod shares;
 pub(super) mod usage;
 
 use crate::core::messages::event::{Reason, Space};

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::model::codec::Writer;
-use crate::model::operation::{Command, Condition, Terms, decode_operations};
+use crate::model::operation::{Command, Condition, Resource, Terms, decode_operations};
 use crate::test_tools::Random;
 
 fn random_work(random: &mut Random) -> JobOp {
@@ -23,7 +23,12 @@ fn random_work(random: &mut Random) -> JobOp {
     };
     let item = Content::with_options(9, &options, vec![("k", "v")], b"b");
     let some = |random: &mut Random| ["*", "t", "t*", "é*"][random.index(4)];
-    match random.below(35) {
+    match random.below(36) {
+        35 => {
+            let resource =
+                [Resource::Memory, Resource::Schedules, Resource::Waits][random.index(3)];
+            JobOp::SetQuota { holder: name(random), resource, limit: random.of_any_length(48) }
+        }
         33 => {
             let by = if random.below(2) == 0 { By::Id(7) } else { By::Key(name(random)) };
             let (value, sender) = (b"true"[..].into(), "ann".into());

@@ -25,6 +25,7 @@ mod released;
 mod room;
 mod rules;
 mod runs;
+mod shares;
 mod signals;
 mod snoozes;
 mod suspects;
@@ -403,6 +404,7 @@ fn again(queues: &Queues) -> Queues {
     built.parts_end().unwrap();
     assert_eq!(built.digest(), queues.digest());
     assert_eq!(built.size, queues.size, "else one of them has room that the other has not");
+    assert_eq!(built.holdings.all(), queues.holdings.all(), "likewise");
     assert_eq!(built.items, queues.items);
     assert!(built.due.iter().eq(queues.due.iter()));
     assert!(built.cleanings.iter().eq(queues.cleanings.iter()));

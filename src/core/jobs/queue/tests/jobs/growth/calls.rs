@@ -3,7 +3,7 @@
 use super::super::group_rate::refill_of;
 use super::*;
 use crate::core::jobs::queue::check_of;
-use crate::model::operation::Terms;
+use crate::model::operation::{Resource, Terms};
 
 /// How many kinds of steps there are.
 pub(super) const KINDS: u64 = 30;
@@ -65,6 +65,30 @@ impl Driver {
     pub(super) fn step(&mut self, kind: u64) {
         let Shape { from_many, to_many, batch, .. } = self.shape;
         let (shape, queue, to) = (self.shape, self.queue(from_many), self.queue(to_many));
+        // Further large queues compete for the reserve.
+        let rival = |name: Box<str>, bit| match self.queues.level() >= Level::SIGNALS
+            && &*name == "0"
+            && shape.has(bit)
+        {
+            true => format!("p{}.large", shape.bits >> 35 & 1).into(),
+            false => name,
+        };
+        let (queue, to) = (rival(queue, 36), rival(to, 37));
+        if shape.has(38)
+            && shape.has(39)
+            && self.queues.level() >= Level::SIGNALS
+            && self.counter % 16 == 0
+        {
+            let (holder, limit) =
+                (format!("p{}", self.random.below(3)).into(), self.pick([0, 3, 20_000]));
+            let resource = self.pick([
+                Resource::Memory,
+                Resource::Disk,
+                Resource::Queues,
+                Resource::Schedules,
+            ]);
+            self.call(JobOp::SetQuota { holder, resource, limit });
+        }
         let work = match kind {
             0..5 => JobOp::Push { queue: to, items: self.items(batch) },
             5..9 => {
@@ -324,7 +348,11 @@ impl Driver {
     pub(super) fn queue(&mut self, of_many: bool) -> Box<str> {
         self.counter += 1;
         let number = if of_many { self.random.below(QUEUES) } else { 0 };
-        if number % 4 == 3 { format!("{number:q<100}").into() } else { number.to_string().into() }
+        match number % 8 {
+            3 | 7 => format!("{number:q<100}").into(),
+            6 => format!("p{}.{number}", number % 3).into(),
+            _ => number.to_string().into(),
+        }
     }
 
     /// In most phases this is a queue that exists, because a full state takes no new ones.

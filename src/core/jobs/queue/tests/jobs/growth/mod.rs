@@ -239,6 +239,7 @@ fn grow_and_drain(has_flows: bool, least: usize) {
             call(&mut queues, JobOp::Delete { queue: queue.into() }).unwrap();
         }
         assert_eq!((queues.items_memory(), queues.needs_clock()), (0, false));
+        assert_eq!(queues.holdings.all(), []);
     }
     assert!(kinds.len() >= least || seeds().count() < 16, "only these calls succeeded: {kinds:?}");
 }

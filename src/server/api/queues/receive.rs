@@ -1,0 +1,68 @@
+//! The call `Receive`.
+
+use tonic::{Request, Response, Status};
+
+use super::answered::{Answered, unanswerable};
+use super::memory::Reservation;
+use super::request::wait_of;
+use super::{Check, QueuesService, response, times};
+use crate::model::operation::work::{JobOp, JobReply, ReceiveExtras};
+use crate::net::proto::{ReceiveRequest, ReceiveResponse};
+use crate::server::api::errors::Failure;
+use crate::server::api::executor::Call;
+use crate::server::api::shares::Pool;
+use crate::server::runtime::{Wait, WaitsSince};
+
+impl QueuesService {
+    /// Without a place to wait, a receive still acks, and takes the jobs that are there. It is refused only if it has done nothing.
+    pub(super) async fn receive_or_wait(
+        &self,
+        request: Request<ReceiveRequest>,
+    ) -> Result<Response<ReceiveResponse>, Status> {
+        let mut check = Check::default();
+        let wait = check.wait(request.get_ref().wait.as_ref());
+        let (timeout, most) = wait_of(&request, wait);
+        let since = request.extensions().get::<WaitsSince>().cloned().unwrap_or_default();
+        let mut reservation = Reservation::of(&request, timeout, &self.answers);
+        let place = reservation.account.take(Pool::Waits, (!most.is_zero()).into());
+        let mut call = Call::of(&request);
+        (call.timeout, call.wait) = (timeout, place.is_ok().then_some(Wait { most, since }));
+        let ReceiveRequest {
+            queues,
+            max_items,
+            lease_duration,
+            wait: _,
+            acks,
+            worker,
+            as_text,
+            must_exist,
+            runs,
+            keep_first_time,
+        } = request.into_inner();
+        call.must_exist(must_exist);
+        let queues = check.queues(queues);
+        let most = check.most_items(max_items);
+        let lease = check.lease(lease_duration);
+        let time = if keep_first_time { times::now() } else { 0 };
+        let extras = ReceiveExtras { runs, time, ..check.extras(acks, worker) };
+        let answered =
+            self.execute(call, check, JobOp::Receive { queues, most, lease, extras }).await?;
+        let (lost, acks_done) = (answered.lost(), matches!(answered.done, JobReply::Exchanged(..)));
+        let Answered {
+            done: JobReply::Received(mut items) | JobReply::Exchanged(_, mut items),
+            sequence,
+            ..
+        } = answered
+        else {
+            unanswerable(&answered.done)
+        };
+        // An empty response would make its worker ask again at once.
+        if let Some(crowded) = place.err().filter(|_| items.is_empty() && !acks_done) {
+            reservation.account.note_refusal(Pool::Waits);
+            return Err(Failure::Crowded(crowded).into());
+        }
+        reservation.for_received(&mut items, runs, &self.executor).await?;
+        let items = items.into_iter().map(|item| response::item(item, as_text)).collect();
+        Ok(reservation.respond(ReceiveResponse { items, sequence, lost, acks_done }))
+    }
+}
