@@ -196,7 +196,9 @@ impl Gate {
             (None, Some(names)) => roster.by_certificate(names).map_err(invalid)?,
             (None, None) => None,
         };
-        origin.seat.note_token(token.map(|(_, hash)| hash));
+        if named.is_some() {
+            origin.seat.note_token(token.map(|(_, hash)| hash));
+        }
         let advice = match names {
             Some(_) => "no URI or DNS name of its certificate is in the callers file",
             None => {

@@ -54,8 +54,7 @@ fn urgency(request: &Request<Body>) -> Option<Pool> {
         ("/ftqueue.v1.Queues", "Ack" | "Renew" | "Release" | "Commit" | "Save") => {
             Some(Pool::Finishes)
         }
-        ("/grpc.health.v1.Health", "Check")
-        | ("/ftqueue.v1.FTQueueAdmin", _)
+        ("/ftqueue.v1.FTQueueAdmin", _)
         | ("/ftqueue.v1.Monitor", "GetOverview" | "ListResources") => Some(Pool::Probes),
         _ => caller.filter(|it| it.has_on_all(Right::Admin)).map(|_| Pool::Probes),
     }
@@ -65,7 +64,8 @@ fn urgency(request: &Request<Body>) -> Option<Pool> {
 fn places(request: &Request<Body>, origin: &Origin) -> Result<(Place, Option<Place>), Crowded> {
     let (path, account) = (request.uri().path(), account(request.extensions()));
     // Anybody can check the health, so that must close no connection of another.
-    if !path.starts_with("/grpc.health.")
+    let is_health = path.starts_with("/grpc.health.");
+    if !is_health
         && let Err(crowded) = origin.seat.claim(&account)
         && urgency(request).is_none()
     {
@@ -78,9 +78,10 @@ fn places(request: &Request<Body>, origin: &Origin) -> Result<(Place, Option<Pla
         let reflection = (path != STREAMS[0]).then(|| take(Pool::Reflections)).transpose()?;
         return Ok((take(Pool::Streams)?, reflection));
     }
-    let place = account.take(Pool::Calls, 1).or_else(|crowded| {
-        urgency(request).and_then(|pool| account.take(pool, 1).ok()).ok_or(crowded)
-    });
+    let place =
+        account.take(if is_health { Pool::Checks } else { Pool::Calls }, 1).or_else(|crowded| {
+            urgency(request).and_then(|pool| account.take(pool, 1).ok()).ok_or(crowded)
+        });
     Ok((place.inspect_err(|_| account.note_refusal(Pool::Calls))?, None))
 }
 
@@ -216,9 +217,9 @@ mod tests {
         let mut caller = Deaf::to(&shares(1, 0, 0));
         assert!(caller.is_admitted(POP).await && !caller.is_admitted(POP).await);
         for index in 0..Capacity::of(0).probes {
-            assert!(caller.is_admitted(PROBES[index % PROBES.len()]).await);
+            assert!(caller.is_admitted(PROBES[1 + index % 2]).await);
         }
-        assert!(!caller.is_admitted(PROBES[0]).await);
+        assert!(!caller.is_admitted(PROBES[1]).await && caller.is_admitted(PROBES[0]).await);
         for (call, admitted) in [("Ack", true), ("Renew", true), ("Ack", false)] {
             assert_eq!(caller.is_admitted(&format!("/ftqueue.v1.Queues/{call}")).await, admitted);
         }

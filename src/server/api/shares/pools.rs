@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 
-use super::{Crowded, Shares};
+use super::{Crowded, Shares, lock};
 use crate::model::operation::{Resource, most_for_all};
 use crate::net::proto;
 use crate::server::api::bounds::capacity::Capacity;
@@ -18,6 +18,8 @@ pub(in crate::server::api) enum Pool {
     Finishes,
     /// Probes and admins' calls, likewise.
     Probes,
+    /// Health checks. They need no credentials, so they take no place from those who have some.
+    Checks,
     Streams,
     Reflections,
     MediumRequests,
@@ -27,11 +29,12 @@ pub(in crate::server::api) enum Pool {
     SqsBodies,
 }
 
-pub(super) const POOLS: [Pool; 10] = [
+pub(super) const POOLS: [Pool; 11] = [
     Pool::Calls,
     Pool::Waits,
     Pool::Finishes,
     Pool::Probes,
+    Pool::Checks,
     Pool::Streams,
     Pool::Reflections,
     Pool::MediumRequests,
@@ -47,6 +50,7 @@ impl Pool {
             Self::Waits => capacity.waits(),
             Self::Finishes => capacity.finishes,
             Self::Probes => capacity.probes,
+            Self::Checks => capacity.probes + capacity.finishes,
             Self::Streams => capacity.streams,
             Self::Reflections => capacity.reflections,
             Self::MediumRequests => capacity.medium_requests,
@@ -59,7 +63,9 @@ impl Pool {
     /// Its word in errors and metrics, and what people call it.
     fn names(self) -> (&'static str, &'static str) {
         match self {
-            Self::Calls | Self::Finishes | Self::Probes => ("calls", "calls in progress"),
+            Self::Calls | Self::Finishes | Self::Probes | Self::Checks => {
+                ("calls", "calls in progress")
+            }
             Self::Waits => (Resource::Waits.name(), "waiting receives"),
             Self::Streams | Self::Reflections => ("streams", "open streams"),
             Self::MediumRequests | Self::LongRequests | Self::HttpBodies | Self::SqsBodies => {
@@ -153,6 +159,16 @@ impl Account {
     /// Counts a call that was refused for lack of a place. Not each [`Crowded`] ends so.
     pub(in crate::server::api) fn note_refusal(&self, pool: Pool) {
         self.shares.0.totals[pool as usize].refused.fetch_add(1, Relaxed);
+    }
+}
+
+impl Drop for Account {
+    fn drop(&mut self) {
+        let mut accounts = lock(&self.shares.0.accounts);
+        // The caller can have a new account already.
+        if accounts.get(&self.name).is_some_and(|account| account.strong_count() == 0) {
+            accounts.remove(&self.name);
+        }
     }
 }
 

@@ -24,6 +24,9 @@ use crate::server::callers::TokenHash;
 /// callers behind one address can go on.
 const IDLE: u64 = 10;
 
+/// The one holder of all seats on which no call has come yet. Many addresses then get no more than one caller does.
+const UNKNOWN: &str = "";
+
 /// What is known of one connection, from its accept on.
 pub(crate) struct Seat {
     pub address: SocketAddr,
@@ -83,7 +86,7 @@ impl Shares {
     /// Takes in a connection that was just accepted. Another one can have to close for it.
     pub(crate) fn enter(&self, address: SocketAddr) -> Presence {
         let (account, now) = (self.account(&address.ip().to_canonical().to_string()), self.now());
-        let (holder, (open, closing)) = (Arc::clone(&account.name), oneshot::channel());
+        let (of_address, (open, closing)) = (Arc::clone(&account.name), oneshot::channel());
         let mut seats = lock(&self.0.seats);
         seats.last_id += 1;
         let seat = Arc::new(Seat {
@@ -97,6 +100,7 @@ impl Shares {
             origin: OnceLock::new(),
         });
         let (stamp, is_guest) = ((now, seat.id), seats.rooms[0].len() >= seats.limit);
+        let holder = if is_guest { of_address } else { UNKNOWN.into() };
         seats.add(Entry { seat: Arc::clone(&seat), holder, stamp, is_guest, _open: open }, now);
         Presence { seat, closing: Closing(Some(closing)) }
     }
@@ -228,7 +232,13 @@ impl Seats {
             refused: self.refused,
             holders: Vec::new(),
         };
-        (resource, self.rooms[0].all())
+        let mut held = self.rooms[0].all();
+        if held.remove(UNKNOWN).is_some() {
+            for entry in self.entries.values().filter(|entry| *entry.holder == *UNKNOWN) {
+                *held.entry(Arc::clone(&entry.seat.account().name)).or_default() += 1;
+            }
+        }
+        (resource, held)
     }
 
     /// Closes a holder's idlest connections until it has no more than its quota.
@@ -247,10 +257,8 @@ impl Seats {
         quota: Option<usize>,
         now: u64,
     ) -> Result<(), Crowded> {
-        let (held, entry) = (self.rooms[0].held(holder), self.take(id));
-        let (limit, has_own) =
-            (self.limit, entry.as_ref().is_some_and(|it| !it.is_guest && it.holder == *holder));
-        let held = held - usize::from(has_own);
+        let entry = self.take(id);
+        let (held, limit) = (self.rooms[0].held(holder), self.limit);
         let quota = quota.filter(|quota| held >= *quota);
         let refusal = || Crowded {
             resource: Resource::Connections.name(),
@@ -263,12 +271,16 @@ impl Seats {
         // Without an entry it is being closed.
         let Some(entry) = entry else { return Err(refusal()) };
         if quota.is_some() || self.rooms[0].len() >= limit {
-            let larger =
-                self.rooms[0].largest().filter(|(most, _)| *most > held + 1 && quota.is_none());
-            let gives_way = match larger {
-                Some((_, larger)) => self.idlest(false, &larger, now),
-                None => self.idlest(false, holder, now).filter(|(used, _)| used + IDLE <= now),
-            };
+            let is_idle = |(used, _): &Stamp| used + IDLE <= now;
+            let of_others = quota.is_none().then(|| {
+                self.idlest(false, UNKNOWN, now).filter(is_idle).or_else(|| {
+                    let (_, larger) =
+                        self.rooms[0].largest().filter(|(most, _)| *most > held + 1)?;
+                    self.idlest(false, &larger, now)
+                })
+            });
+            let gives_way =
+                of_others.flatten().or_else(|| self.idlest(false, holder, now).filter(is_idle));
             let Some((_, other)) = gives_way else {
                 let address = entry.seat.address.ip().to_canonical().to_string().into();
                 self.add(Entry { holder: address, is_guest: true, ..entry }, now);

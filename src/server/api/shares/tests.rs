@@ -99,6 +99,16 @@ fn silent_connections_count_for_their_address_and_take_no_seat_from_others() {
 }
 
 #[test]
+fn strangers_with_many_addresses_give_way_at_last_with_all_their_seats() {
+    let shares = shares();
+    let mut strangers: Vec<_> = (0..SEATS as u8).map(|host| connect(&shares, 100 + host)).collect();
+    let _first = seated(&shares, "fleet", SEATS / 2);
+    (0..10).for_each(|_| shares.pass_second());
+    let _others = seated(&shares, "fleet", SEATS / 2);
+    assert_eq!(open(&mut strangers), 0);
+}
+
+#[test]
 fn a_flood_of_guests_closes_only_those_of_its_own_address() {
     let shares = shares();
     let (_hog, mut probe) = (seated(&shares, "hog", SEATS), connect(&shares, 9));
@@ -139,6 +149,5 @@ fn quotas_close_the_surplus_and_refuse_more() {
 fn nothing_is_kept_of_callers_that_have_gone() {
     let shares = shares();
     drop((seated(&shares, "team", SEATS), connect(&shares, 7)));
-    shares.pass_second();
     assert!(lock(&shares.0.accounts).is_empty() && lock(&shares.0.seats).all().is_empty());
 }

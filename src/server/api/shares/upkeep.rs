@@ -41,7 +41,6 @@ pub(in crate::server::api) async fn keep_up(shares: Shares, replica: Handle, gat
 impl Shares {
     pub(super) fn pass_second(&self) {
         self.0.seconds.fetch_add(1, Relaxed);
-        lock(&self.0.accounts).retain(|_, account| account.strong_count() > 0);
     }
 
     /// A caller that has more connections than its quota loses the idlest. Its waits end by themselves.

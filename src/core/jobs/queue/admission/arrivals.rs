@@ -125,13 +125,15 @@ impl Admission<'_> {
         // Otherwise commits could move the last tenth from small queues into a large one.
         let fills_large = targets.iter().any(|queue| self.is_large(*queue));
         let freed = leaving.iter().filter(|(queue, _)| !fills_large || self.is_large(*queue));
+        let more = comes.beyond(freed.map(|(_, load)| load.size).sum());
         // A stage of a pipeline can make more than it takes. The overdraft bounds that.
-        if !self.has_overdraft() || !commit.finishes || fills_large {
-            let more = comes.beyond(freed.map(|(_, load)| load.size).sum());
-            self.admit(more, targets)?;
-            commit.new_queues.iter().try_for_each(|name| self.admit_as_small(more, name))?;
+        if self.has_overdraft() && commit.finishes && !fills_large {
+            let fits = more.lean == 0
+                || targets.iter().all(|it| self.has_share_for_next_stage(more.lean, *it));
+            return if fits { Ok(()) } else { Err(self.full()) };
         }
-        Ok(())
+        self.admit(more, targets)?;
+        commit.new_queues.iter().try_for_each(|name| self.admit_as_small(more, name))
     }
 
     /// Counts what queues take for their first jobs too. Only a call that finishes jobs can add to the overdraft.

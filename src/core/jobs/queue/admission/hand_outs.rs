@@ -2,7 +2,7 @@
 
 use super::overdraft::Credit;
 use super::released::Release;
-use super::{Admission, FOR_ITEMS, FOR_LEASES};
+use super::{Admission, FOR_LEASES};
 use crate::core::jobs::queue::size::Size;
 use crate::model::operation::QueueId;
 
@@ -56,7 +56,7 @@ impl Admission<'_> {
         let (share, own) = (self.memory() / FOR_LEASES, self.size_of(queue).leases);
         let (limit, share) = match own > share / FEW && self.is_large(queue) {
             true => (self.limit(), share / 2),
-            false => (self.memory() / FOR_ITEMS, share),
+            false => (self.end_for_small(0, self.prefix_of(queue)), share),
         };
         // Leases that began while there was room have taken the memory of items. They leave the share to the others.
         let of_share = share.saturating_sub(self.contents.size.leases);

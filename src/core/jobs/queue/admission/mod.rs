@@ -160,7 +160,7 @@ impl<'a> Admission<'a> {
 
     /// Whether so many bytes fit at all, with the whole reserve.
     fn has_room(&self, more: u64) -> bool {
-        self.last_tenth().is_some_and(|(end, _)| self.used() + more <= end)
+        self.last_tenth().is_some_and(|(end, _)| self.taken() + more <= end)
     }
 
     /// Whether a queue is still small with so many bytes more, and they fit its prefix.

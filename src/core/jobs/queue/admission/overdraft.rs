@@ -44,13 +44,13 @@ impl Admission<'_> {
         if !self.has_overdraft() {
             return taken;
         }
-        let beyond = self.used().saturating_sub(self.memory() / FOR_ITEMS);
+        let beyond = self.taken().saturating_sub(self.memory() / FOR_ITEMS);
         (taken + self.contents.size.lean).saturating_sub(size_before).min(beyond)
     }
 
     /// By how many bytes the present operation can still make the state grow.
     pub(super) fn room_with(&self, credit: Credit) -> u64 {
-        (self.memory() / FOR_ITEMS).saturating_sub(self.used())
+        (self.memory() / FOR_ITEMS).saturating_sub(self.taken())
             + self.most_with(credit).saturating_sub(self.overdrawn())
     }
 

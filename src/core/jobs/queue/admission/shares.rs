@@ -4,13 +4,15 @@
 //! queues come last. Release 0.5.0 kept the whole reserve for small queues and flows, whoever held them.
 
 use super::flows::Stage;
-use super::{Admission, FOR_ITEMS, LAST};
+use super::{Admission, FOR_ITEMS, FOR_LEASES, LAST};
 use crate::model::operation::{QueueId, Resource, most_for_all};
 use crate::model::types::Level;
 
-/// How many eighths of the reserve a lone prefix leaves free: with a push, and with a push to a small queue. Each [`Stage`] lies between.
+/// How many eighths of the reserve a lone prefix leaves free: with a push, with a push to a small queue, and with a commit
+/// that acks and pushes to one. Each [`Stage`] lies between the first two.
 const PUSH: u64 = 8;
 const SMALL_QUEUE: u64 = 3;
+const NEXT_STAGE: u64 = 2;
 /// A prefix with a large queue counts as holding at least this part of the limit. So several such leave room for small queues.
 const LEAST_OF_LARGE: u64 = 4;
 
@@ -19,15 +21,38 @@ impl Admission<'_> {
         self.level >= Level::SIGNALS && self.released.is_none()
     }
 
+    /// What the state takes of its limit and the reserve, in bytes. Leases within their own share take nothing from other prefixes.
+    pub(super) fn taken(&self) -> u64 {
+        let of_leases = self.contents.size.leases.min(self.memory() / FOR_LEASES);
+        self.used() - if self.has_shares() { of_leases } else { 0 }
+    }
+
     /// Whether a queue that is not small can grow by so many bytes.
     pub(super) fn has_share(&self, more: u64, queue: QueueId) -> bool {
+        let prefix = self.prefix_of(queue);
         self.has_shares()
-            && self.used() + more <= self.end_for_large(more, self.prefix_of(queue), PUSH)
+            && self.held(prefix) + more <= self.limit()
+            && self.taken() + more <= self.end_for_large(more, prefix, PUSH)
     }
 
     /// Whether a small queue of this prefix can.
     pub(super) fn has_share_for_small(&self, more: u64, prefix: &str) -> bool {
-        !self.has_shares() || self.used() + more <= self.end(self.held(prefix) + more, SMALL_QUEUE)
+        !self.has_shares() || self.taken() + more <= self.end_for_small(more, prefix)
+    }
+
+    /// Whether it can by a commit that acks. Its pipeline must drain whatever others hold, so a queue whose workers are idle always can.
+    pub(super) fn has_share_for_next_stage(&self, more: u64, queue: QueueId) -> bool {
+        let is_idle =
+            || self.contents.queues.get(&queue).is_none_or(|it| matches!(it.counts(), [0, 0, ..]));
+        !self.has_shares()
+            || self.taken() + more <= self.limit()
+            || self.taken() + more <= self.end(self.held(self.prefix_of(queue)) + more, NEXT_STAGE)
+            || is_idle()
+    }
+
+    /// Up to where the state can grow for a small queue of this prefix, in bytes.
+    pub(super) fn end_for_small(&self, more: u64, prefix: &str) -> u64 {
+        self.end(self.held(prefix) + more, if self.has_shares() { SMALL_QUEUE } else { 0 })
     }
 
     /// How many bytes are left for the flows of a large queue after so many more. None if those do not fit.

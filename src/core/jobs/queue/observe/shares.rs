@@ -43,14 +43,15 @@ impl Queues {
     }
 
     fn shares_of(&self, resource: Resource, most: usize, wanted: &[Arc<str>]) -> Shares {
-        let limited = self.quotas.iter().filter(|(_, of, _)| *of == resource).map(|(it, ..)| it);
+        let limited = self.quotas.iter().filter(|(_, of, _)| *of == resource).map(|(it, ..)| &**it);
         let leading = self.holdings.leading(resource, most.max(COMPARED));
-        let share = |prefix: &Arc<str>| Share {
-            prefix: Arc::clone(prefix),
+        let share = |prefix: &str| Share {
+            prefix: prefix.into(),
             held: self.holdings.of(prefix).of(resource),
             quota: self.quotas.of(prefix, resource),
         };
-        let all: BTreeSet<_> = leading.chain(limited).chain(wanted).collect();
+        let all: BTreeSet<_> =
+            leading.chain(limited).chain(wanted.iter().map(|it| &**it)).collect();
         let mut all: Vec<_> = all.into_iter().map(share).collect();
         all.sort_by_key(|share| Reverse(share.held));
         let is_shown = |(place, it): &(usize, Share)| {

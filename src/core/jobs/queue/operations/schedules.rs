@@ -31,19 +31,20 @@ impl Queues {
             return Err(Rejection::SchedulesFull);
         }
         let more = Size::of_schedule(new).beyond(old.map(Size::of_schedule).unwrap_or_default());
+        self.admission().admit_size_to_quota(prefix_of(queue), more, 0)?;
         self.admission().admit_to(more, (self.find(queue), queue))?;
         let same_times = old.filter(|old| (&old.cron, &old.zone) == (&new.cron, &new.zone));
         let (last, skips) = old.map(|old| (old.last, old.skips)).unwrap_or_default();
         let next = same_times.unwrap_or(new).next;
         let schedule = Schedule { next, last, skips, ..new.clone() };
         let id = self.find_or_make(Name::from(queue))?;
-        self.change_rules(prefix_of(queue), |all, _| all.put(id, schedule.clone(), next.time));
+        self.change_rules(&queue.into(), |all, _| all.put(id, schedule.clone(), next.time));
         Ok(JobReply::Schedules(vec![schedule], false))
     }
 
     pub(super) fn delete_schedule(&mut self, queue: &str, name: &str) -> JobReply {
         if let Some(id) = self.find(queue) {
-            self.change_rules(prefix_of(queue), |all, _| all.remove(id, name));
+            self.change_rules(&queue.into(), |all, _| all.remove(id, name));
         }
         JobReply::Deleted
     }

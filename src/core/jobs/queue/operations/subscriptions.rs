@@ -16,10 +16,10 @@ impl Queues {
         pattern: &TopicPattern,
         lossy: bool,
     ) -> Result<JobReply, Rejection> {
-        let (id, prefix) = (self.find(queue), prefix_of(queue));
+        let id = self.find(queue);
         if id.is_none_or(|id| !self.subscriptions.has(id, pattern)) {
             let (held, total) =
-                ((prefix, Resource::Subscriptions), self.subscriptions.len() as u64);
+                ((prefix_of(queue), Resource::Subscriptions), self.subscriptions.len() as u64);
             if !self.admission().counts_fit(held, [total, 1], MAX_SUBSCRIPTIONS as u64) {
                 return Err(Rejection::SubscriptionsFull);
             }
@@ -33,14 +33,14 @@ impl Queues {
         }
         let id = self.find_or_make(Name::from(queue))?;
         Ok(JobReply::Changed(
-            self.change_rules(prefix, |_, all| all.put(id, pattern, lossy)).into(),
+            self.change_rules(&queue.into(), |_, all| all.put(id, pattern, lossy)).into(),
         ))
     }
 
     pub(super) fn unsubscribe(&mut self, queue: &str, pattern: &TopicPattern) -> JobReply {
-        let removed = self.find(queue).is_some_and(|id| {
-            self.change_rules(prefix_of(queue), |_, all| all.remove(id, pattern))
-        });
+        let removed = self
+            .find(queue)
+            .is_some_and(|id| self.change_rules(&queue.into(), |_, all| all.remove(id, pattern)));
         JobReply::Changed(removed.into())
     }
 

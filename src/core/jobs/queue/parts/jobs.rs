@@ -73,7 +73,7 @@ impl Queues {
     pub(super) fn take_subscription(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
         let (pattern, lossy) = (TopicPattern::decode(reader)?, reader.bool()?);
         let (id, name) = self.last_queue().ok_or(Malformed("a subscription is of no queue"))?;
-        if !self.change_rules(name.prefix(), |_, all| all.put(id, &pattern, lossy))
+        if !self.change_rules(&name, |_, all| all.put(id, &pattern, lossy))
             || self.subscriptions.len() as u64 > with_reserve(MAX_SUBSCRIPTIONS as u64)
         {
             return Err(Malformed("a subscription is there twice, or there are too many"));
@@ -118,7 +118,7 @@ impl Queues {
         let stored = Stored { schedule, version, next_try };
         let (id, name) = self.last_queue().ok_or(Malformed("a schedule is of no queue"))?;
         if version > self.schedules.last_version
-            || !self.change_rules(name.prefix(), |all, _| all.insert(id, stored))
+            || !self.change_rules(&name, |all, _| all.insert(id, stored))
         {
             return Err(Malformed("a schedule contradicts the rest of the state"));
         }

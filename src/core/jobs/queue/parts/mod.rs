@@ -237,7 +237,7 @@ impl Queues {
                 self.take_deleted_children(reader)?
             }
             GROUP_RATE if self.level >= Level::SNOOZE => self.take_group_rate(reader)?,
-            QUOTA if self.level >= Level::SIGNALS => self.take_quota(reader)?,
+            QUOTA => self.take_quota(reader)?,
             TEXTS => self.take_texts(reader)?,
             ONE_TIME => self.requests.one_time.take_part(reader, self.sequence)?,
             KEPT_KEY => self.take_kept_key(reader)?,

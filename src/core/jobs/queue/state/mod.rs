@@ -365,7 +365,7 @@ impl Queues {
         // Its items count as steps only when they are freed.
         let steps = self.steps;
         self.settle((id, &queue.name), Tally::of(&queue), Tally::default());
-        let rules = self.change_rules(queue.name.prefix(), |schedules, subscriptions| {
+        let rules = self.change_rules(&queue.name, |schedules, subscriptions| {
             schedules.remove_all_of(id) + subscriptions.remove_all_of(id)
         });
         self.steps = steps + rules;

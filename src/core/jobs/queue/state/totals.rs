@@ -96,10 +96,10 @@ impl Queues {
         Some(changed)
     }
 
-    /// Adds or removes schedules and subscriptions of queues that have this prefix.
+    /// Adds or removes schedules and subscriptions of the queue with this name.
     pub(in crate::core::jobs::queue) fn change_rules<T>(
         &mut self,
-        prefix: &str,
+        queue: &Name,
         change: impl FnOnce(&mut Schedules, &mut Subscriptions) -> T,
     ) -> T {
         let all = |Self { schedules, subscriptions, .. }: &Self| {
@@ -111,7 +111,7 @@ impl Queues {
         };
         let before = all(self);
         let changed = change(&mut self.schedules, &mut self.subscriptions);
-        self.holdings.shift(prefix, [before, all(self)]);
+        self.holdings.shift(queue, [before, all(self)]);
         changed
     }
 
@@ -135,7 +135,7 @@ impl Queues {
         self.size = self.size - before.size + after.size;
         self.rankings.shift(id, [before.size, after.size]);
         let held = |it: &Tally| Held::of_queues(it.size, it.queues, it.items);
-        self.holdings.shift(name.prefix(), [held(&before), held(&after)]);
+        self.holdings.shift(name, [held(&before), held(&after)]);
         if after.dead > before.dead {
             self.note(id, |events| events.died += after.dead - before.dead);
         }

@@ -1,10 +1,13 @@
 //! What the queues of each prefix hold together. It follows from the queues, so no snapshot has it.
 
+use std::borrow::Borrow;
+use std::cmp::Ordering;
+use std::ops::Range;
 use std::sync::Arc;
 
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::tree::{Tree, TreeSet};
-use crate::model::operation::Resource;
+use crate::model::operation::{Name, Resource};
 
 /// What prefixes hold, in the order of [`Resource`]. Each is ranked in such steps, so that most operations change no ranking.
 pub(in crate::core::jobs::queue) const RANKED: [(Resource, u64); 6] = [
@@ -54,12 +57,55 @@ impl Held {
     }
 }
 
+/// A prefix as a part of some queue's name. No queue has paid for a copy of it.
+#[derive(Clone, Debug, Default)]
+struct Prefix(Arc<str>, Range<u32>);
+
+impl Prefix {
+    fn of(queue: &Name) -> Self {
+        let Name::Text(name) = queue else { return Self::default() };
+        let (prefix, short) = (queue.prefix(), |it| u32::try_from(it).unwrap_or(0));
+        let start = name.find(prefix).unwrap_or(0);
+        Self(Arc::clone(name), short(start)..short(start + prefix.len()))
+    }
+
+    fn as_str(&self) -> &str {
+        self.0.get(self.1.start as usize..self.1.end as usize).unwrap_or_default()
+    }
+}
+
+impl Borrow<str> for Prefix {
+    fn borrow(&self) -> &str {
+        self.as_str()
+    }
+}
+
+impl Ord for Prefix {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.as_str().cmp(other.as_str())
+    }
+}
+
+impl PartialOrd for Prefix {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Prefix {
+    fn eq(&self, other: &Self) -> bool {
+        self.as_str() == other.as_str()
+    }
+}
+
+impl Eq for Prefix {}
+
 #[derive(Clone, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Holdings {
     /// Only prefixes that hold something.
-    by_prefix: Tree<Arc<str>, Held>,
+    by_prefix: Tree<Prefix, Held>,
     /// For each resource, the prefixes that hold a step or more, the greatest first.
-    rankings: [TreeSet<(u64, Arc<str>)>; 6],
+    rankings: [TreeSet<(u64, Prefix)>; 6],
 }
 
 impl Holdings {
@@ -67,18 +113,19 @@ impl Holdings {
         self.by_prefix.get(prefix).copied().unwrap_or_default()
     }
 
-    /// A part of what a prefix holds has changed.
+    /// A part of what a queue's prefix holds has changed.
     pub(in crate::core::jobs::queue) fn shift(
         &mut self,
-        prefix: &str,
+        queue: &Name,
         parts @ [old, new]: [Held; 2],
     ) {
         if old == new {
             return;
         }
+        let prefix = queue.prefix();
         let held = match self.by_prefix.get_mut(prefix) {
             Some(held) => held,
-            None => self.by_prefix.get_or_default(&prefix.into()),
+            None => self.by_prefix.get_or_default(&Prefix::of(queue)),
         };
         let before = *held;
         held.shift(parts);
@@ -89,9 +136,9 @@ impl Holdings {
         for (ranking, (resource, step)) in self.rankings.iter_mut().zip(RANKED) {
             let [before, after] = [before, after].map(|it| it.of(resource) >> step.ilog2());
             if before != after {
-                ranking.remove(&(!before, prefix.into()));
+                ranking.remove(&(!before, Prefix::of(queue)));
                 if after > 0 {
-                    ranking.insert((!after, prefix.into()));
+                    ranking.insert((!after, Prefix::of(queue)));
                 }
             }
         }
@@ -102,13 +149,17 @@ impl Holdings {
         &self,
         resource: Resource,
         most: usize,
-    ) -> impl Iterator<Item = &Arc<str>> {
+    ) -> impl Iterator<Item = &str> {
         let ranked = self.rankings.get(resource as usize).into_iter().flat_map(TreeSet::iter);
-        ranked.map(|(_, prefix)| prefix).take(most).chain(self.by_prefix.keys().take(most))
+        ranked
+            .map(|(_, prefix)| prefix)
+            .take(most)
+            .chain(self.by_prefix.keys().take(most))
+            .map(Prefix::as_str)
     }
 
     #[cfg(test)]
-    pub(in crate::core::jobs::queue) fn all(&self) -> Vec<(Arc<str>, Held)> {
-        self.by_prefix.iter().map(|(prefix, held)| (Arc::clone(prefix), *held)).collect()
+    pub(in crate::core::jobs::queue) fn all(&self) -> Vec<(&str, Held)> {
+        self.by_prefix.iter().map(|(prefix, held)| (prefix.as_str(), *held)).collect()
     }
 }

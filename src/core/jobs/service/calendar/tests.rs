@@ -323,7 +323,7 @@ fn a_commit_that_acks_can_use_some_of_the_reserve() {
 }
 
 #[test]
-fn a_push_to_small_queues_can_use_some_of_the_reserve() {
+fn small_queues_and_other_prefixes_can_use_some_of_the_reserve() {
     let mut alone = Alone::start();
     let batch = |queue: &str, bytes: usize| Batch {
         queue: queue.into(),
@@ -348,9 +348,17 @@ fn a_push_to_small_queues_can_use_some_of_the_reserve() {
     // A small queue has up to about 1,000 bytes now.
     assert!(is_refused(size, short, &[("backlog", 1)]));
     assert!(is_refused(size, short, &[("mail", 1), ("backlog", 1)]));
-    assert!(is_refused(size, short, &[("mail", 600), ("mail", 600)]));
-    assert!(!is_refused(size, short, &[("mail", 600)]));
-    assert!(is_refused(size, short, &[("mail", 600)]));
+    assert!(is_refused(size, short, &[("backlog.mail", 600), ("backlog.mail", 600)]));
+    assert!(!is_refused(size, short, &[("backlog.mail", 600)]));
+    assert!(is_refused(size, short, &[("backlog.mail", 600)]));
+    // The large queue of another prefix goes on, the further the less it holds.
+    assert!(!is_refused(size, short, &[("shop", 20_000)]));
+    assert!(!is_refused(size, 95 << 20, &[("shop", 1)]));
+    assert!(is_refused(size, 92 << 20, &[("shop", 1)]));
+    assert!(is_refused(size, short, &[("shop", 50_000)]));
+    // The small queues of the largest prefix stop before those of others.
+    assert!(is_refused(size, 78 << 20, &[("backlog.new", 1)]));
+    assert!(!is_refused(size, 78 << 20, &[("mail", 1)]));
     assert!(!is_refused(size, short, &[("mail", 1), ("new", 1)]));
     assert!(is_refused(size, 70 << 20, &[("mail", 1)]), "the rest is for commits");
     assert!(is_refused(size, tight, &[("mail", 1)]));

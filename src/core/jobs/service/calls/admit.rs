@@ -137,6 +137,10 @@ impl Service {
                 self.has_share_of_disk((Some(*queue), ""), size_of_val(item) as u64)
             }
             Command::Job(work) if drains(work) => true,
+            Command::Job(work) if let JobOp::SetSchedule { queue, schedule } = &**work => {
+                let queue = (self.state.queues.find(queue), &**queue);
+                self.has_share_of_disk(queue, schedule.item.len() as u64)
+            }
             Command::Job(work) if work.items().next().is_some() => {
                 let more = work.contents().map(|item| item.payload_len() as u64).sum();
                 let queues = &self.state.queues;

@@ -97,7 +97,8 @@ fn prefixes_that_send_all_they_can_end_with_equal_shares_and_leave_room_for_smal
         work(&mut queues, names[random.index(3)], 30);
         let first = random.index(3);
         (first..first + 3).for_each(|it| fill(&mut queues, names[it % 3]));
-        assert!(queues.fill().0 <= ALL / 1_000 * 975);
+        send(&mut queues, "small", 10).unwrap();
+        work(&mut queues, "small", 10);
     }
     let shares = names.map(|name| held(&queues, name));
     assert!(shares.iter().all(|it| (250..400).contains(it)), "{shares:?}");
