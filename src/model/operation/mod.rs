@@ -2,7 +2,7 @@
 //!
 //! An operation is a tag byte and its fields. If the tag has the bit [`NAMED`], the request's name follows: the number as a
 //! varint, the client's length in one byte, the client, and as a varint the sequence at which the client was unknown.
-//! An actor and [`Terms`] can come before the tag. A replica that does not know a tag reports that instead of guessing.
+//! An actor or a sender, and [`Terms`], can come before the tag. A replica that does not know a tag reports that instead of guessing.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 #![deny(clippy::unwrap_used, clippy::indexing_slicing, clippy::cast_possible_truncation)]
 
@@ -12,6 +12,7 @@ mod configure;
 mod internal;
 mod name;
 pub(crate) mod options;
+mod sender;
 mod share;
 mod terms;
 pub mod work;
@@ -27,6 +28,7 @@ pub use self::configure::{Configure, Objection};
 pub use self::internal::{InternalOp, RatedGroup, SlotBatch};
 pub use self::name::{Name, QueueId};
 pub(crate) use self::name::{integer, is_internal};
+pub(crate) use self::sender::Sender;
 pub use self::share::{Resource, prefix_of};
 pub(crate) use self::share::{is_prefix, most_for_all, with_reserve};
 pub use self::terms::{Condition, Terms};
@@ -146,10 +148,11 @@ pub struct Operation {
     rare: Option<Box<Rare>>,
 }
 
-/// What few operations have.
+/// What only some operations have.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 struct Rare {
     actor: Option<Box<Actor>>,
+    sender: Option<Sender>,
     unknown_at: u64,
     terms: Terms,
 }
@@ -376,7 +379,7 @@ impl Operation {
     /// The same with these terms.
     #[must_use]
     pub fn with_terms(mut self, terms: Terms) -> Self {
-        self.rare = Rare { terms, ..self.take_rare() }.boxed();
+        self.change_rare(|rare| rare.terms = terms);
         self
     }
 
@@ -387,11 +390,34 @@ impl Operation {
 
     /// An actor must [suit](Actor::suits) the command.
     pub(crate) fn set_actor(&mut self, actor: Option<Actor>) {
-        self.rare = Rare { actor: actor.map(Box::new), ..self.take_rare() }.boxed();
+        self.change_rare(|rare| rare.actor = actor.map(Box::new));
     }
 
-    fn take_rare(&mut self) -> Rare {
-        self.rare.take().map(|it| *it).unwrap_or_default()
+    /// Who sent its jobs.
+    pub(crate) fn sender(&self) -> Option<&Sender> {
+        self.rare.as_ref()?.sender.as_ref()
+    }
+
+    /// A sender must [suit](Sender::suits) the command.
+    pub(crate) fn set_sender(&mut self, sender: Option<Sender>) {
+        self.change_rare(|rare| rare.sender = sender);
+    }
+
+    /// Whether it names its caller in a way that release 0.5.0 cannot read.
+    pub(crate) fn has_caller_of_0_6(&self) -> bool {
+        self.sender().is_some()
+    }
+
+    /// It keeps the box: a push with a sender passes here several times.
+    fn change_rare(&mut self, change: impl FnOnce(&mut Rare)) {
+        if let Some(rare) = self.rare.as_deref_mut() {
+            change(rare);
+            self.rare.take_if(|rare| **rare == Rare::default());
+        } else {
+            let mut rare = Rare::default();
+            change(&mut rare);
+            self.rare = rare.boxed();
+        }
     }
 
     /// For a client's first request: the sequence through which the called replica had executed when it found the client
@@ -408,7 +434,7 @@ impl Operation {
     }
 
     pub(crate) fn set_unknown_at(&mut self, sequence: u64) {
-        self.rare = Rare { unknown_at: sequence, ..self.take_rare() }.boxed();
+        self.change_rare(|rare| rare.unknown_at = sequence);
     }
 
     /// The level that a replica must know to execute it.
@@ -420,6 +446,9 @@ impl Operation {
             Command::Internal(internal) => internal.level(),
             Command::Configure(_) | Command::InForce(_) => Level::WIDE,
         };
+        if self.has_caller_of_0_6() {
+            return level.max(Level::SIGNALS);
+        }
         if self.actor().is_some() { level.max(Level::SNOOZE) } else { level }
     }
 
@@ -438,6 +467,9 @@ impl Operation {
         };
         if let Some(actor) = self.actor() {
             actor.encode(&mut writer);
+        }
+        if let Some(sender) = self.sender() {
+            sender.encode(&mut writer);
         }
         self.terms().encode(&mut writer);
         writer.u8(if self.request.is_some() { tag | NAMED } else { tag });
@@ -472,13 +504,15 @@ impl Operation {
         let name = self.request.as_ref().map_or(0, |request| {
             varint_len(request.number) + 1 + request.client.len() + varint_len(self.unknown_at())
         });
-        Some(self.terms().encoded_len() + 1 + fields + name)
+        let sender = self.sender().map_or(0, Sender::encoded_len);
+        Some(sender + self.terms().encoded_len() + 1 + fields + name)
     }
 
     fn decode(reader: &mut Reader<'_>, message: Option<&Bytes>) -> Result<Self, Malformed> {
-        let (actor, tag) = match reader.u8()? {
-            actor::TAG => (Some(Box::new(Actor::decode(reader)?)), reader.u8()?),
-            tag => (None, tag),
+        let (actor, sender, tag) = match reader.u8()? {
+            actor::TAG => (Some(Box::new(Actor::decode(reader)?)), None, reader.u8()?),
+            sender::TAG => (None, Some(Sender::decode(reader)?), reader.u8()?),
+            tag => (None, None, tag),
         };
         let (terms, tag) = Terms::decode(tag, reader)?;
         let command = match tag & !NAMED {
@@ -497,19 +531,14 @@ impl Operation {
         if actor.is_some() && !Actor::suits(&command) {
             return Err(Malformed("an operation has an actor, but manages no queue"));
         }
-        if !is_named {
-            return Ok(Self {
-                command,
-                request: None,
-                rare: Rare { actor, unknown_at: 0, terms }.boxed(),
-            });
+        if sender.is_some() && !Sender::suits(&command) {
+            return Err(Malformed("an operation has a sender, but no job"));
         }
-        let request = Some(RequestName::decode(reader)?);
-        Ok(Self {
-            command,
-            request,
-            rare: Rare { actor, unknown_at: reader.varint()?, terms }.boxed(),
-        })
+        let (request, unknown_at) = match is_named {
+            true => (Some(RequestName::decode(reader)?), reader.varint()?),
+            false => (None, 0),
+        };
+        Ok(Self { command, request, rare: Rare { actor, sender, unknown_at, terms }.boxed() })
     }
 }
 

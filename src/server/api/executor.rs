@@ -18,7 +18,8 @@ use super::no_space::Explainer;
 use super::queues::times::now;
 use super::transport::origin::Origin;
 use crate::model::operation::{
-    Actor, Command, Condition, Executed, IntegerOp, Operation, Rejection, Reply, RequestName, Terms,
+    Actor, Command, Condition, Executed, IntegerOp, Operation, Rejection, Reply, RequestName,
+    Sender, Terms,
 };
 use crate::server::callers::{AccessCheck, Blocked, Caller, Decision, Missing, Right, needs};
 use crate::server::monitor::Viewer;
@@ -108,8 +109,11 @@ impl Executor {
             return Err(Failure::Refused(no_time()));
         }
         let mut operation = Operation::new(command, request).with_terms(terms);
+        let caller = pass.as_ref().and_then(|pass| pass.caller.as_deref());
+        if let Some(caller) = caller.filter(|_| Sender::suits(&operation.command)) {
+            operation.set_sender(Sender::new(caller.name()));
+        }
         if let Some(address) = address.filter(|_| Actor::suits(&operation.command)) {
-            let caller = pass.as_ref().and_then(|pass| pass.caller.as_deref());
             let (caller, address) =
                 (caller.map_or("", Caller::name).to_owned(), address.to_canonical().to_string());
             operation.set_actor(Some(Actor { caller, address, time: now() }));

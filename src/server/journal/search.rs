@@ -187,6 +187,7 @@ impl Search {
             body_start: preview.as_ref().map(|content| text(content.body())),
             to_queue: text(event.target.1),
             to_id: event.target.0,
+            sender: text(event.sender),
         }
     }
 }

@@ -39,7 +39,7 @@ impl Service {
         cluster.levels().filter(move |(id, level)| counts(*id, *level))
     }
 
-    fn looks_new(&self) -> bool {
+    pub(super) fn looks_new(&self) -> bool {
         let queues = &self.state.queues;
         queues.sequence() == 0 && queues.memory_limit().is_none() && self.config.opens_cluster
     }

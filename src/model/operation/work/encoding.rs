@@ -54,6 +54,7 @@ const FINISH: u8 = 79;
 const LIST_RESULTS: u8 = 80;
 const SIGNAL: u8 = 81;
 const UNTRUSTED_MOVE: u8 = 82;
+/// The next tag is that of a sender.
 const SET_QUOTA: u8 = 83;
 
 /// Replaces a state's byte, to select items by key.

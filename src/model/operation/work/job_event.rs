@@ -3,6 +3,7 @@
 //! ```text
 //! time     255 | milliseconds since 1970 | is late                            holds for all that follows
 //! subject  254 | position | sequence | queue's id | check of its name 4       likewise, but the position counts up
+//! sender   253 | length | caller                                              holds until the next subject; empty for none
 //! event    kind | state | id | lease | attempt | waits since | group | key | worker | error | preview
 //! ```
 //!
@@ -19,6 +20,8 @@ use crate::model::operation::QueueId;
 
 const TIME: u8 = 255;
 const SUBJECT: u8 = 254;
+/// Only operations of level 5 have senders. So release 0.5.0 can read all that was written before that level.
+const SENDER: u8 = 253;
 /// A bit beside the state. Release 0.4.0 never set it.
 const HAS_TASK: u8 = 128;
 
@@ -142,6 +145,8 @@ pub(crate) struct JobEvent<'a> {
     pub preview: &'a [u8],
     /// For a move: the item's new id, and the name of its new queue.
     pub target: (u64, &'a [u8]),
+    /// For a push: its caller, if it had one. [`encode_sender`] writes it, once for all events of a batch.
+    pub sender: &'a [u8],
 }
 
 impl<'a> JobEvent<'a> {
@@ -162,6 +167,7 @@ impl<'a> JobEvent<'a> {
             error,
             preview,
             target: (0, &[]),
+            sender: &[],
         }
     }
 
@@ -198,6 +204,7 @@ impl<'a> JobEvent<'a> {
         kind: u8,
         reader: &mut Reader<'a>,
         last_task: &mut &'a [u8],
+        sender: &'a [u8],
     ) -> Result<Self, Malformed> {
         let kind = EventKind::NAMED.get(usize::from(kind)).ok_or(Malformed("no kind of event"))?.0;
         let (bits, id, lease) = (reader.u8()?, reader.varint()?, reader.varint()?);
@@ -226,6 +233,7 @@ impl<'a> JobEvent<'a> {
             error,
             preview,
             target,
+            sender,
         })
     }
 }
@@ -274,19 +282,31 @@ impl Stamp {
     }
 }
 
+/// The next events of the subject have this sender.
+pub(crate) fn encode_sender(name: &[u8], writer: &mut Writer<'_>) {
+    writer.u8(SENDER);
+    writer.count(name.len());
+    writer.bytes(name);
+}
+
 /// The events in these bytes, up to the first that cannot be read.
 pub(crate) fn events_in(bytes: &[u8]) -> impl Iterator<Item = (Stamp, Subject, JobEvent<'_>)> {
-    let (mut reader, mut stamp, mut next, mut task) =
-        (Reader::new(bytes), Stamp::default(), Subject::default(), &[][..]);
+    let (mut reader, mut stamp, mut next) =
+        (Reader::new(bytes), Stamp::default(), Subject::default());
+    let (mut task, mut sender) = (&[][..], &[][..]);
     std::iter::from_fn(move || {
         loop {
             match reader.u8().ok()? {
                 TIME => stamp = Stamp { time: reader.varint().ok()?, is_late: reader.bool().ok()? },
-                SUBJECT => (next, task) = (Subject::decode(&mut reader).ok()?, &[]),
+                SUBJECT => (next, task, sender) = (Subject::decode(&mut reader).ok()?, &[], &[]),
+                SENDER => {
+                    let length = reader.count(usize::MAX).ok()?;
+                    sender = reader.take(length).ok()?;
+                }
                 kind => {
                     let subject = next;
                     next.position = next.position.next();
-                    let event = JobEvent::decode(kind, &mut reader, &mut task).ok()?;
+                    let event = JobEvent::decode(kind, &mut reader, &mut task, sender).ok()?;
                     return Some((stamp, subject, event));
                 }
             }
@@ -325,6 +345,16 @@ mod tests {
             "0380 01000000 0000000000 0174  0300 01000000 0000000000  0380 01000000 0000000000 00";
         assert_eq!(bytes[start..], unhex(expected));
         assert!(events_in(&bytes).skip(2).map(|it| it.2).eq([named, done, named]));
+
+        let start = bytes.len();
+        let mut writer = Writer::new(&mut bytes);
+        encode_sender(b"al", &mut writer);
+        [done, done].iter().for_each(|event| event.encode(&mut writer, false));
+        subject.encode(&mut writer);
+        done.encode(&mut writer, false);
+        assert!(bytes[start..].starts_with(&unhex("fd 02616c  0300")));
+        let sent = JobEvent { sender: b"al", ..done };
+        assert!(events_in(&bytes).skip(5).map(|it| it.2).eq([sent, sent, done]));
 
         let mut random = Random::new(1);
         for _ in 0..20_000 {

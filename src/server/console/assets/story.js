@@ -130,6 +130,7 @@ export function storySection(queue, story, now) {
       cell: (step) => [
         isAttempt(step) && `attempt ${count(step.event.attempt)}: `,
         outcome(step.end ?? step.event),
+        step.event.sender && h("span.soft", {}, " (sender ", line(step.event.sender, 64), ")"),
         !!step.saves && h("span.soft", {}, ` (${counted(step.saves, step.end?.kind === "saved" ? "earlier save" : "save")})`),
       ],
     },

@@ -1,6 +1,8 @@
 //! What events hold, and what searches find.
 
 use super::*;
+use crate::core::jobs::queue::check_of;
+use crate::model::operation::{RequestName, Sender};
 
 #[test]
 fn every_kind_of_event_has_its_fields() {
@@ -78,6 +80,41 @@ fn every_kind_of_event_has_its_fields() {
     );
     kinds.extend(flow.into_iter().map(|event| event.kind));
     assert_eq!(kinds.len(), EventKind::NAMED.len());
+}
+
+#[test]
+fn a_push_names_its_sender_also_in_pieces_and_the_state_does_not() {
+    let by = |name: &str, mut operation: Operation| {
+        operation.set_sender(Sender::new(name));
+        operation
+    };
+    let plain = push("mail", &ItemOptions::default());
+    let request = Some(RequestName { client: "c".into(), number: 1 });
+    let named = Operation::new(plain.command.clone(), request);
+    // The second job is skipped, and the third replaces the first.
+    let replacing = ItemOptions { replace: Some(true), ..keyed("k") };
+    let calls = [push("mail", &replacing), push("mail", &keyed("k")), push("mail", &replacing)];
+    let (mut rig, mut nameless) = (Rig::new(KEEP), Rig::new(KEEP));
+    for (operation, name) in calls.into_iter().chain([named.clone()]).zip(["a", "b", "c", "d"]) {
+        rig.one(by(name, operation.clone()));
+        nameless.one(operation);
+    }
+    assert_eq!(rig.queues.digest(), nameless.queues.digest());
+    assert!(rig.queues.apply(&named).duplicate, "the name is no part of the request");
+
+    let mut bytes = Vec::new();
+    by("e", plain.clone()).encode(&mut bytes);
+    let (length, check) = (bytes.len() as u64, check_of(&bytes, Level::WIDE));
+    let piece =
+        |part: &[u8]| internal(InternalOp::Piece { upload: 1, bytes: part.to_vec().into() });
+    let mut entry = Vec::from_iter(bytes.chunks(2).map(piece));
+    entry.extend([internal(InternalOp::Whole { upload: 1, length, check }), plain]);
+    rig.run(&[entry]);
+    let (events, _) = rig.pages(rig.everything("mail"));
+    assert_eq!(
+        Vec::from_iter(events.iter().map(|it| format!("{} {}", it.kind, it.sender))),
+        ["pushed a", "skipped b", "replaced ", "pushed c", "pushed d", "pushed e", "pushed "]
+    );
 }
 
 #[test]

@@ -256,6 +256,7 @@ fn plain_list(bytes: &[u8], stamp: Stamp) -> impl Iterator<Item = (QueueId, JobE
             body_start: preview.as_ref().map(|content| text(content.body())),
             to_queue: text(event.target.1),
             to_id: event.target.0,
+            sender: text(event.sender),
         };
         (subject.queue.id, plain)
     })

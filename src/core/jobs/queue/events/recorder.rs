@@ -13,10 +13,12 @@ use crate::core::jobs::queue::items::item_record::ItemRecord;
 use crate::core::jobs::queue::items::tasks::bounded;
 use crate::core::jobs::queue::items::value::Value;
 use crate::model::codec::Writer;
-use crate::model::operation::work::job_event::{EventKind, JobEvent, Position, QueueTag, Subject};
+use crate::model::operation::work::job_event::{
+    EventKind, JobEvent, Position, QueueTag, Subject, encode_sender,
+};
 use crate::model::operation::work::limits::MAX_HEADER_BYTES;
 use crate::model::operation::work::{Content, State};
-use crate::model::operation::{Name, QueueId};
+use crate::model::operation::{Name, QueueId, Sender};
 
 /// How much of a body is noted, in bytes.
 const BODY_START: usize = 200;
@@ -43,6 +45,10 @@ pub(in crate::core::jobs::queue) struct Recorder {
     is_subject_written: bool,
     /// The last task since the subject. A batch mostly has one, whose name would be half of its events' bytes.
     task: Vec<u8>,
+    /// That of the call that is being executed.
+    pub(in crate::core::jobs::queue) sender: Option<Sender>,
+    /// Whether `bytes` gives it to the next event.
+    is_sender_written: bool,
     /// What waits for the timeline.
     pub(in crate::core::jobs::queue) actions: Vec<Action>,
     /// The error of the items that leave now.
@@ -213,7 +219,7 @@ impl Recorder {
         // One call can publish thousands of items. Their previews must not push out other events.
         if !self.recording.is_some_and(|it| it.has_bodies && self.bytes.len() <= it.most_bytes / 2)
         {
-            return self.write(queue, &event);
+            return self.write_event(queue, &event, true);
         }
         let (body, mut headers, mut room) = (pushed.body(), pushed.headers(), MAX_HEADER_BYTES);
         // A header can be as long as a body.
@@ -221,10 +227,15 @@ impl Recorder {
             room.checked_sub(key.len() + value.len()).map(|left| room = left).is_some()
         });
         let preview = Content::new(0, headers, body.get(..BODY_START).unwrap_or(body));
-        self.write(queue, &JobEvent { preview: preview.bytes(), ..event });
+        self.write_event(queue, &JobEvent { preview: preview.bytes(), ..event }, true);
     }
 
     fn write(&mut self, name: &Name, event: &JobEvent<'_>) {
+        self.write_event(name, event, false);
+    }
+
+    /// Only an event of a job that the call itself has sent names the call's sender.
+    fn write_event(&mut self, name: &Name, event: &JobEvent<'_>, is_sent: bool) {
         let (Some(position), Some(recording)) = (self.next, self.recording) else { return };
         if self.bytes.len() > recording.most_bytes {
             self.begin_at(position);
@@ -234,6 +245,12 @@ impl Recorder {
             let (sequence, id) = self.subject;
             Subject { position, sequence, queue: tag_of(id, name) }.encode(&mut writer);
             self.task.clear();
+            self.is_sender_written = false;
+        }
+        let sender = self.sender.as_ref().filter(|_| is_sent);
+        if self.is_sender_written != sender.is_some() {
+            self.is_sender_written = sender.is_some();
+            encode_sender(sender.map(Sender::name).unwrap_or_default(), &mut writer);
         }
         let is_new_task = !event.task.is_empty() && event.task != self.task;
         if is_new_task {

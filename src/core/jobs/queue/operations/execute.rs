@@ -110,6 +110,7 @@ impl Queues {
     /// An `IntegerOp` is a call of the service `FTQueue`, for integers. `JobOp` is a call of `Queues`.
     fn execute(&mut self, operation: &Operation) -> Executed {
         let action = self.action_of(operation);
+        self.recorder.sender = operation.sender().copied();
         let result = match &operation.command {
             Command::Integer(action) => self.act(*action).map(Reply::Integer),
             Command::Job(work) => {
@@ -125,6 +126,7 @@ impl Queues {
                 unreachable!("it is no call")
             }
         };
+        self.recorder.sender = None;
         self.tell_parents();
         if let (Some(action), Ok(reply)) = (action, &result) {
             self.note_outcome(*action, reply);

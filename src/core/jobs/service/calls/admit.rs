@@ -8,7 +8,7 @@ use crate::core::jobs::service::{Cluster, Service};
 use crate::core::messages::event::{CallId, Reason, Refusal};
 use crate::model::operation::work::{Content, ItemAction, JobOp, Released, Report};
 use crate::model::operation::{Command, IntegerOp, Operation};
-use crate::model::types::Instant;
+use crate::model::types::{Instant, Level};
 
 /// Annotations of up to so many bytes can be set like any other setting, also while pushes are refused.
 const SHORT_TEXTS: usize = 1 << 10;
@@ -29,6 +29,7 @@ impl Service {
         now: Instant,
         mut call: Call,
     ) -> Result<Call, Refusal> {
+        self.strip_unknown_caller(cluster, &mut call.operation);
         self.strip_unknown_extras(cluster, &mut call);
         self.strip_unknown_details(cluster, &mut call.operation);
         if let Some(refusal) = self.refusal_of(cluster, now, &call) {
@@ -36,6 +37,17 @@ impl Service {
         }
         self.stamp(cluster, now, &mut call.operation)?;
         Ok(call)
+    }
+
+    /// A caller's name is only for the record. So no call waits for an upgrade because of it. Nor does it raise the level of an
+    /// old cluster: a replica that is away may be in the middle of a downgrade.
+    fn strip_unknown_caller(&self, cluster: &impl Cluster, operation: &mut Operation) {
+        if self.state.level() < Level::SIGNALS
+            && operation.has_caller_of_0_6()
+            && (!self.looks_new() || self.awaits_upgrade(cluster, operation).is_some())
+        {
+            operation.set_sender(None);
+        }
     }
 
     /// Until all replicas know the extras of a receive, a receive goes without them, so that workers go on during an upgrade. Its answer shows

@@ -9,7 +9,7 @@ use crate::core::messages::event::{CallId, Effect, Refusal, Unavailable};
 use crate::model::operation::work::limits::{MAX_DELAY, MAX_IDS};
 use crate::model::operation::work::{Content, JobOp, ReceiveExtras, Released, Report, Save};
 use crate::model::operation::{
-    Actor, Command, IntegerOp, InternalOp, Operation, decode_operations,
+    Actor, Command, IntegerOp, InternalOp, Operation, Sender, decode_operations,
 };
 use crate::model::types::{
     Incarnation, Instant, Level, LocalSeq, Member, Quorum, ReplicaId, ReplicaSet,
@@ -260,6 +260,32 @@ fn during_an_upgrade_a_call_goes_without_its_actor() {
                 wait_until: None,
             };
             assert_eq!(service().admit(&Alone(level), START, call).unwrap().operation, *expected);
+        }
+    }
+}
+
+#[test]
+fn below_level_5_a_call_goes_without_a_caller_that_older_replicas_cannot_read() {
+    let mut sent = push();
+    sent.set_sender(Sender::new("web"));
+    for asked in [sent] {
+        let plain = Operation::new(asked.command.clone(), None);
+        // The level of the state, unless the cluster is new; and that of the replica.
+        for (reached, known, expected) in [
+            (None, Level::SNOOZE, &plain),
+            (None, Level::SIGNALS, &asked),
+            (Some(Level::SNOOZE), Level::SIGNALS, &plain),
+            (Some(Level::SIGNALS), Level::SIGNALS, &asked),
+        ] {
+            let mut service = service();
+            if let Some(level) = reached {
+                let raise = Operation::new(InternalOp::Raise { level }, None);
+                service.state.queues.deliver(ME, &raise);
+                service.state.queues.deliver(ME, &push());
+            }
+            let operation = asked.clone();
+            let call = Call { id: CallId(1), operation, deadline: Instant(9), wait_until: None };
+            assert_eq!(service.admit(&Alone(known), START, call).unwrap().operation, *expected);
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::model::codec::Writer;
-use crate::model::operation::{Command, Condition, Resource, Terms, decode_operations};
+use crate::model::operation::{Command, Condition, Resource, Sender, Terms, decode_operations};
 use crate::test_tools::Random;
 
 fn random_work(random: &mut Random) -> JobOp {
@@ -216,7 +216,10 @@ fn what_is_written_is_read_and_junk_never_panics() {
         if matches!(work, JobOp::Push { .. }) && random.below(2) == 0 {
             terms.one_time_name = Some([random.below(99), u64::MAX]);
         }
-        let operation = Operation::new(work, None).with_terms(terms);
+        let mut operation = Operation::new(work, None).with_terms(terms);
+        if Sender::suits(&operation.command) {
+            operation.set_sender(Sender::new(&"s".repeat(random.index(80))));
+        }
         let mut bytes = Vec::new();
         operation.encode(&mut bytes);
         assert!(operation.known_len().is_none_or(|length| length == bytes.len()));
