@@ -107,6 +107,7 @@ pub(super) async fn run_until_told(
             security.clone(),
         )));
     }
+    let audit = security.gate.audit.clone();
     let api =
         api::serve(ports, observers, handle, backups, settings, security, told_to_stop(stopping));
     let mut api = callers.spawn(api);
@@ -122,7 +123,10 @@ pub(super) async fn run_until_told(
     }
     stop.send_replace(true);
     tokio::select! {
-        ended = end(ring, api, durability) => ended,
+        ended = end(ring, api, durability) => {
+            audit.flush();
+            ended
+        }
         signal = signals.next() => {
             match durability {
                 Durability::Fsync => warn!(signal, "stopped at once by a second signal"),

@@ -13,7 +13,7 @@ use crate::cli::flags::settings;
 use crate::core::messages::wire::{ClusterId, ClusterKey};
 use crate::net::tls::{Acceptor, ClientCa, Identity};
 use crate::net::watched::{File, Watched, Watcher};
-use crate::server::api::Gate;
+use crate::server::api::{Gate, log_callers};
 use crate::server::callers;
 
 /// What protects a replica.
@@ -101,7 +101,8 @@ impl SecurityArguments {
         }
         if let Some(path) = &self.callers {
             let parse = |file: &File| callers::parse(&file.bytes).map_err(|why| file.error(&why));
-            gate.callers = Some(files.watch(&[path], move |read| parse(&read[0]))?);
+            gate.callers =
+                Some(files.watch_and_tell(&[path], move |read| parse(&read[0]), log_callers)?);
         }
         // Without the port the file is not read, so settings can name it before it exists.
         if serves_sqs && self.callers.is_some() {

@@ -1,5 +1,5 @@
-//! Who asked for an operation that manages a queue. It travels in the log, so that each replica's timeline has it. No effect of
-//! the operation depends on it.
+//! Who asked for an operation that manages a queue. It travels in the log, for each replica's timeline and for the audit log.
+//! No effect of the operation depends on it.
 //!
 //! ```text
 //! actor  77 | time | length | caller | length | address        before the terms
@@ -25,10 +25,11 @@ pub(crate) struct Actor {
 }
 
 impl Actor {
-    /// Whether the timeline shows such commands. Only those can have an actor.
+    /// Whether the timeline or the audit log shows what such commands change. Only those can have an actor.
     pub(crate) fn suits(command: &Command) -> bool {
         use JobOp::{Change, Delete, Move, Remove, Retry, Set};
         match command {
+            _ if Self::is_of_0_6(command) => true,
             Command::Job(work) => matches!(
                 **work,
                 Set { .. }
@@ -40,6 +41,12 @@ impl Actor {
             ),
             other => matches!(other, Command::Integer(IntegerOp::Destroy { .. })),
         }
+    }
+
+    /// Whether release 0.5.0 knows such a command only without an actor.
+    pub(super) fn is_of_0_6(command: &Command) -> bool {
+        let Command::Job(work) = command else { return false };
+        matches!(**work, JobOp::SetSchedule { .. } | JobOp::DeleteSchedule { .. })
     }
 
     pub(super) fn encode(&self, writer: &mut Writer<'_>) {
@@ -77,6 +84,9 @@ mod tests {
         let bytes = unhex("4d 05 02616c 033a3a31  02 02");
         assert_eq!(decode_operations(&bytes), Ok(vec![destroy.with_unknown_at(0)]));
         assert!(decode_operations(&unhex("4d 05 00 00  05 02")).is_err(), "a pop has none");
+        let bytes = [bytes, unhex("4d 05 00 00  18 0171 0173")].concat();
+        let unschedule = decode_operations(&bytes).unwrap().remove(1);
+        assert_eq!(unschedule.level(), Level::SIGNALS);
 
         let mut random = Random::new(1);
         for _ in 0..20_000 {

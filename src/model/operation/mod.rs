@@ -405,7 +405,7 @@ impl Operation {
 
     /// Whether it names its caller in a way that release 0.5.0 cannot read.
     pub(crate) fn has_caller_of_0_6(&self) -> bool {
-        self.sender().is_some()
+        self.sender().is_some() || self.actor().is_some() && Actor::is_of_0_6(&self.command)
     }
 
     /// It keeps the box: a push with a sender passes here several times.

@@ -69,10 +69,28 @@ impl Watcher {
         paths: &[&Path],
         parse: impl Fn(&[File]) -> Result<T, String> + Send + 'static,
     ) -> Result<Watched<T>, String> {
+        self.watch_and_tell(paths, parse, |_, _| {})
+    }
+
+    /// The same, and `tell` gets the old and the new value once a change is in force.
+    ///
+    /// # Errors
+    /// As [`Self::watch`].
+    pub(crate) fn watch_and_tell<T: Send + Sync + 'static>(
+        &mut self,
+        paths: &[&Path],
+        parse: impl Fn(&[File]) -> Result<T, String> + Send + 'static,
+        tell: fn(&T, &T),
+    ) -> Result<Watched<T>, String> {
         let files = File::read_all(paths)?;
         let watched = Watched::fixed(parse(&files)?);
         let shared = watched.clone();
-        let apply = move |files: &[File]| parse(files).map(|value| drop(shared.replace(value)));
+        let apply = move |files: &[File]| {
+            parse(files).map(|value| {
+                let old = shared.replace(value);
+                tell(&old, &shared.get());
+            })
+        };
         for mounted in paths.iter().copied().filter_map(Mounted::find) {
             warn!("{}", mounted.warning());
             self.mounted.push(mounted);

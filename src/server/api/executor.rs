@@ -134,12 +134,7 @@ impl Executor {
             (Err(stopped), _) => Err(Failure::Refused(stopped.unchecked())),
         };
         if let (Some((pass, command)), Ok(executed)) = (audited, &answer) {
-            audit::executed(
-                pass.caller.as_deref().map(Caller::name),
-                pass.address,
-                &command,
-                executed,
-            );
+            audit::executed(&self.gate, pass, &command, executed);
         }
         let failure = match answer {
             Ok(Executed {
@@ -161,6 +156,12 @@ impl Executor {
     pub(super) fn require(&self, call: &Call, command: Command) -> Result<(), Failure> {
         self.authorize(call.pass.as_ref(), call.method, &mut Operation::new(command, None))
             .map(drop)
+    }
+
+    /// Tells the audit log of jobs that a call has read from the replica's state, and not by its operation.
+    pub(super) fn note_read(&self, call: &Call, queue: &str, jobs: usize) {
+        let method = call.method.unwrap_or_default();
+        audit::read(&self.gate, call.pass.as_ref(), method, (Some(queue), None), jobs);
     }
 
     /// The replica, for what needs no rights.
@@ -202,8 +203,7 @@ impl Executor {
         let caller = pass.caller.as_deref();
         // A caller that manages nothing must not be able to flood the log by QDestroy.
         if needs.right == Right::Manage && caller.is_none_or(|it| it.has_on_some(Right::Manage)) {
-            let queue = (needs.queue(), needs.queue_id());
-            audit::requested(caller.map(Caller::name), pass.address, needs.call, queue);
+            audit::managing(&self.gate, pass, &operation.command);
         }
         Ok(access_check)
     }

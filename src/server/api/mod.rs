@@ -33,6 +33,7 @@ use tonic_health::pb::health_server::HealthServer;
 use tower::ServiceBuilder;
 use tower::util::{BoxCloneService, BoxCloneSyncService, MapRequestLayer, MapResponseLayer};
 
+use self::access::audit::changes::log_change;
 use self::access::identify;
 use self::bounds::capacity::Capacity;
 use self::bounds::{admission, long_answers};
@@ -48,6 +49,7 @@ use crate::net::tls::Protocol;
 use crate::server::monitor::Monitor;
 use crate::server::runtime::{Backups, Durability, Handle};
 
+pub(crate) use access::audit::changes::log_callers;
 pub(crate) use access::denial::Denial;
 pub(crate) use access::gate::{Gate, Purpose};
 pub(crate) use access::security::Security;
@@ -117,6 +119,9 @@ pub(crate) async fn serve(
     let health = health::Health::new(replica.readiness(), settings.replication);
     let health = HealthServer::new(health.with_replica(replica.clone()));
     let gate = security.gate.clone();
+    if gate.asks_who() {
+        replica.log_changes_by(log_change);
+    }
     let monitor = monitor::Service::new(
         monitor,
         replica.clone(),

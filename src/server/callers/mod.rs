@@ -7,6 +7,7 @@ mod access_key;
 mod caller;
 mod file;
 mod needs;
+mod outline;
 mod rights;
 mod roster;
 #[cfg(test)]

@@ -13,7 +13,7 @@ use super::journaling::Journaling;
 use super::push_budget::PushBudget;
 use super::shared::Shared;
 use crate::core::config::UNSENT_BYTES;
-use crate::core::jobs::queue::{Activity, QueueStats, Queues};
+use crate::core::jobs::queue::{Activity, Change, QueueStats, Queues};
 use crate::core::messages::wire::ClusterKey;
 use crate::core::replica::{BodyStatus, Image, Readiness, Refusal, Report, Unavailable};
 use crate::model::operation::{Executed, Operation};
@@ -170,6 +170,11 @@ impl Handle {
             journal: Journaling::default(),
             turn: Arc::default(),
         }
+    }
+
+    /// From now on the event loop calls `log` for each call of this replica that has changed settings or schedules.
+    pub(crate) fn log_changes_by(&self, log: fn(&Change)) {
+        self.shared.log_change.get_or_init(|| log);
     }
 
     /// The replica's status. Queries bypass the calls, so it is answered however many of those wait.

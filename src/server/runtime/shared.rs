@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, TryLockError};
 use std::time::Duration;
 
 use tokio::sync::mpsc;
@@ -11,7 +11,7 @@ use tracing::warn;
 
 use super::log_room::BackupTurn;
 use super::progress::Percent;
-use crate::core::jobs::queue::Stored;
+use crate::core::jobs::queue::{Change, Stored};
 use crate::core::messages::entry::LooseBodies;
 use crate::core::replica::{Image, Snapshot};
 use crate::core::storage::{
@@ -52,6 +52,8 @@ pub(super) struct Shared {
     /// How far a snapshot and a backup are.
     pub(super) snapshot: Percent,
     pub(super) backup: Percent,
+    /// What logs the changes of this replica's calls, if there is an audit log.
+    pub(super) log_change: Arc<OnceLock<fn(&Change)>>,
     /// See [`Self::for_threads`].
     _held: Option<mpsc::Sender<Infallible>>,
 }

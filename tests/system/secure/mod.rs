@@ -1,5 +1,6 @@
 //! Secured clusters of real processes on loopback: TLS, callers and their rights, and files that change under load.
 
+mod audit;
 mod authorities;
 mod certificates;
 mod changes;

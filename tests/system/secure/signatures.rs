@@ -91,6 +91,7 @@ fn send(body: &str) -> Request {
 async fn a_good_signature_makes_the_call_its_owners() {
     let door = Door::open().await;
     door.has_logged(&["audit: requested", "caller=\"ops\"", "queue=\"orders\""]).await;
+    door.has_logged(&["audit: queue changed", "caller=\"ops\"", "queue=\"orders\""]).await;
     door.ask(&send("by-json").signed(&door.shop)).await.is(200, &["MessageId"]);
     let form = Request::form("Action=SendMessage&QueueUrl=orders&MessageBody=by-form");
     // A form names its action itself, so this header counts for nothing.
@@ -100,6 +101,8 @@ async fn a_good_signature_makes_the_call_its_owners() {
     door.ask(&send(&"long".repeat(50_000)).signed(&door.shop)).await.is(200, &["MessageId"]);
     let items = door.items();
     assert!(["by-json", "by-form", "long"].iter().all(|it| items.contains(it)), "{items}");
+    let events = door.site.run(&door.cluster, "admin", &["events", "orders"]).out;
+    assert_eq!(events.matches("sender shop").count(), 3, "{events}");
 }
 
 #[tokio::test]

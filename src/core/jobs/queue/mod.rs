@@ -40,6 +40,7 @@ pub use bodies::{Bodies, Stored};
 pub(crate) use events::action::Action;
 pub use events::activity::ItemEvents;
 pub(crate) use events::activity::{Activity, MOST_ACTIVE};
+pub(crate) use events::change::Change;
 pub(crate) use events::recorder::Recording;
 pub(crate) use items::slots::{LONGEST_REFILL, Taken};
 pub use limits::Limits;

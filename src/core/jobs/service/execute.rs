@@ -74,6 +74,8 @@ impl Service {
         effects: &mut Vec<Effect>,
     ) -> u64 {
         let (origin, before) = (message.name.member(), self.state.queues.steps());
+        // Only the replica that was called logs a change, and a restart does not log it again.
+        self.state.queues.set_notes_changes(self.notes_changes && origin == self.me);
         while let Some((operation, place, call)) =
             message.next(self.state.queues.steps() - before >= most_steps)
         {
@@ -95,6 +97,7 @@ impl Service {
                 self.answer(call, executed, effects);
             }
         }
+        self.state.queues.set_notes_changes(false);
         if message.is_done() {
             self.state.queues.end_entry();
             self.note_executed(message);

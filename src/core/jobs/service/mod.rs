@@ -88,6 +88,8 @@ pub struct Service {
     refused: Refused,
     /// What this replica's messages did to items.
     item_events: ItemEvents,
+    /// Whether somebody takes their changes of settings and schedules.
+    notes_changes: bool,
 }
 
 /// How many calls were refused since the start.
@@ -119,6 +121,7 @@ impl Service {
             has_opened: false,
             refused: Refused::default(),
             item_events: ItemEvents::default(),
+            notes_changes: false,
         }
     }
 }

@@ -7,7 +7,7 @@ use super::cluster::Cluster;
 use super::compare::report::ComparisonReport;
 use super::space::usage::Usage;
 use crate::core::jobs::queue::{
-    Action, Activity, Family, Holder, ItemEvents, Queues, Recording, Shares,
+    Action, Activity, Change, Family, Holder, ItemEvents, Queues, Recording, Shares,
 };
 use crate::model::operation::work::job_event::Position;
 use crate::model::types::{Instant, Seq};
@@ -97,6 +97,12 @@ impl Service {
     /// See [`Queues::take_actions`].
     pub(crate) fn take_actions(&mut self) -> Vec<Action> {
         self.state.queues.take_actions()
+    }
+
+    /// What this replica's calls did to settings and schedules, since this was asked last. The first time, nothing.
+    pub(crate) fn take_changes(&mut self) -> Vec<Change> {
+        self.notes_changes = true;
+        self.state.queues.take_changes()
     }
 
     /// How much of the disk must stay free, in bytes.

@@ -11,7 +11,7 @@ use hyper::header::AUTHORIZATION;
 use hyper::http::Extensions;
 use tokio::net::TcpStream;
 
-use super::audit::Audit;
+use super::audit::sums::Audit;
 use super::denial::Denial;
 use crate::net::tls::{Acceptor, ClientCa, Protocol, Stream};
 use crate::net::watched::Watched;

@@ -324,10 +324,12 @@ impl Queues for QueuesService {
             std::mem::take(&mut check).finish().map_err(Failure::Invalid)?;
             self.executor.require(&call, nothing(queue.clone()).into())?;
         }
-        let Answered { sequence, .. } = self.execute(call, check, nothing(queue)).await?;
+        let Answered { sequence, .. } =
+            self.execute(call.clone(), check, nothing(queue.clone())).await?;
         let replica = self.executor.replica();
         let Found { items, ids, next, next_lease } =
             search.run(replica, reservation.left()).await?;
+        self.executor.note_read(&call, &queue, items.len());
         let parents = Parents::of(&items, replica, viewer).await?;
         let ListItemsResponse { mut items, next_page_token, .. } =
             response::page(items, next, sequence, as_text);

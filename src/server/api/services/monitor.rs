@@ -16,6 +16,7 @@ use crate::net::proto::{
     ListResourcesResponse, ListTasksRequest, ListTasksResponse, ListWorkersRequest,
     ListWorkersResponse, SearchQueuesRequest, SearchQueuesResponse, monitor_server,
 };
+use crate::server::api::access::audit;
 use crate::server::api::access::denial::Denial;
 use crate::server::api::access::gate::{self, Pass};
 use crate::server::api::access::security::Security;
@@ -245,6 +246,10 @@ impl monitor_server::Monitor for Service {
         let bytes = MAX_ANSWER.min(search.most * PER_EVENT) + GAPS;
         let answer = events::page(&self.replica, viewer(&request), search);
         let (metadata, page, extensions) = self.answer(&request, bytes, answer).await?.into_parts();
-        Ok(Response::from_parts(metadata, page.ok_or(Failure::QueueNotHere)?, extensions))
+        let page = page.ok_or(Failure::QueueNotHere)?;
+        let jobs = page.events.iter().filter(|event| event.body_start.is_some()).count();
+        let (pass, queue) = (request.extensions().get::<Pass>(), Some(asked.queue.as_str()));
+        audit::read(&self.security.gate, pass, "ListEvents", (queue, None), jobs);
+        Ok(Response::from_parts(metadata, page, extensions))
     }
 }

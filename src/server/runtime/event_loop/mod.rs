@@ -237,6 +237,10 @@ impl EventLoop {
         // while it joins the view.
         let is_late = self.stopped_by.is_none() && *self.readiness.borrow() != Readiness::Ready;
         self.journal.follow(&mut self.replica, is_late);
+        let changes = self.replica.service_mut().take_changes();
+        if let Some(log) = self.shared.log_change.get() {
+            changes.iter().for_each(*log);
+        }
         self.follow_difference();
         self.publish_readiness();
     }

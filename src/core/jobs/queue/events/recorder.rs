@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::action::Action;
+use super::change::Change;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::details::Details;
@@ -51,6 +52,9 @@ pub(in crate::core::jobs::queue) struct Recorder {
     is_sender_written: bool,
     /// What waits for the timeline.
     pub(in crate::core::jobs::queue) actions: Vec<Action>,
+    /// What waits for the audit log, and whether the next calls are noted for it.
+    pub(in crate::core::jobs::queue) changes: Vec<Change>,
+    pub(in crate::core::jobs::queue) notes_changes: bool,
     /// The error of the items that leave now.
     pub(in crate::core::jobs::queue) cause: &'static str,
 }

@@ -1,15 +1,13 @@
 //! Notes what operators do to queues, for the timeline. No part of the state, and it takes no longer for a long queue.
 
 use std::ops::Range;
-use std::time::Duration;
 
 use crate::core::jobs::queue::events::action::Action;
+use crate::core::jobs::queue::events::change::values;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::job_event::Position;
-use crate::model::operation::work::{
-    ItemAction, JobOp, JobReply, QueueSummary, Settings, Texts, Which,
-};
+use crate::model::operation::work::{ItemAction, JobOp, JobReply, QueueSummary, Texts, Which};
 use crate::model::operation::{Actor, Command, IntegerOp, Operation, QueueId, Reply};
 
 /// How many changed annotations an action names.
@@ -143,60 +141,4 @@ fn differences(before: Option<&QueueSummary>, after: &QueueSummary) -> String {
     all.extend(keys.by_ref().take(ANNOTATIONS).map(|key| format!("annotation {key}")));
     all.extend(keys.next().map(|_| "more annotations".to_owned()));
     all.join(", ")
-}
-
-/// The settings by the flags of `ftqueue set`. It names every field, so that a new one cannot be forgotten.
-fn values(settings: &Settings, texts: &Texts) -> [(&'static str, String); 20] {
-    let Settings {
-        paused: _,
-        lease,
-        max_attempts,
-        max_items,
-        max_bytes,
-        max_leased,
-        max_per_period,
-        max_leased_per_group,
-        retry_delay,
-        max_retry_delay,
-        retry_jitter,
-        keep_keys,
-        keep_dead,
-        rate_period,
-        max_age,
-        max_idle,
-        key_window,
-        max_per_group,
-        group_period,
-        exempt_wakes,
-        private_results,
-        trusts_dead_queue: _,
-    } = *settings;
-    let time =
-        |seconds: u32| humantime::format_duration(Duration::from_secs(seconds.into())).to_string();
-    let rate = |count: u32, period| match count {
-        0 => "0".to_owned(),
-        count => format!("{count}/{}", time(period)),
-    };
-    [
-        ("lease", time(lease)),
-        ("max-attempts", max_attempts.to_string()),
-        ("max-items", max_items.to_string()),
-        ("max-bytes", max_bytes.to_string()),
-        ("max-leased", max_leased.to_string()),
-        ("max-leased-per-group", max_leased_per_group.to_string()),
-        ("rate", rate(max_per_period, rate_period)),
-        ("rate-per-group", rate(max_per_group, group_period)),
-        ("retry-delay", time(retry_delay)),
-        ("max-retry-delay", time(max_retry_delay)),
-        ("retry-jitter", retry_jitter.to_string()),
-        ("keep-keys", time(keep_keys)),
-        ("keep-dead", time(keep_dead)),
-        ("max-age", time(max_age)),
-        ("max-idle", time(max_idle)),
-        ("key-window", time(key_window)),
-        ("dead-queue", texts.dead_queue.as_deref().unwrap_or("none").to_owned()),
-        ("exempt-wakes", exempt_wakes.to_string()),
-        ("private-results", private_results.to_string()),
-        ("failure handlers", texts.on_failure.len().to_string()),
-    ]
 }

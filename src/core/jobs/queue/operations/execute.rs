@@ -109,7 +109,7 @@ impl Queues {
 
     /// An `IntegerOp` is a call of the service `FTQueue`, for integers. `JobOp` is a call of `Queues`.
     fn execute(&mut self, operation: &Operation) -> Executed {
-        let action = self.action_of(operation);
+        let (action, declared) = (self.action_of(operation), self.declared_by(&operation.command));
         self.recorder.sender = operation.sender().copied();
         let result = match &operation.command {
             Command::Integer(action) => self.act(*action).map(Reply::Integer),
@@ -130,6 +130,9 @@ impl Queues {
         self.tell_parents();
         if let (Some(action), Ok(reply)) = (action, &result) {
             self.note_outcome(*action, reply);
+        }
+        if let Some(before) = declared {
+            self.note_change(operation, *before);
         }
         Executed { sequence: self.sequence, duplicate: false, result }
     }

@@ -23,10 +23,12 @@
 //! timers         what ends by itself
 //! refills        the slots of rates
 //! actions        what the timeline shows of a call
+//! changes        what the audit log shows of a call
 //! ```
 
 mod actions;
 mod by_id;
+mod changes;
 mod execute;
 mod handlers;
 mod labelled;

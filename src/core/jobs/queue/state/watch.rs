@@ -1,10 +1,11 @@
-//! How the journal and the monitor learn what happened.
+//! How the journal, the monitor and the audit log learn what happened.
 
 use std::ops::Range;
 
 use super::Queues;
 use crate::core::jobs::queue::events::action::Action;
 use crate::core::jobs::queue::events::activity::{Activity, ItemEvents, Noted};
+use crate::core::jobs::queue::events::change::Change;
 use crate::core::jobs::queue::events::recorder::{Recording, tag_of};
 use crate::model::operation::work::job_event::{Position, QueueTag};
 use crate::model::operation::{Name, QueueId};
@@ -36,6 +37,16 @@ impl Queues {
     /// The actions since the last call.
     pub(crate) fn take_actions(&mut self) -> Vec<Action> {
         std::mem::take(&mut self.recorder.actions)
+    }
+
+    /// Sets whether the next calls are noted for [`Self::take_changes`].
+    pub(crate) fn set_notes_changes(&mut self, is_on: bool) {
+        self.recorder.notes_changes = is_on;
+    }
+
+    /// What those calls did to settings and schedules, since this was asked last.
+    pub(crate) fn take_changes(&mut self) -> Vec<Change> {
+        std::mem::take(&mut self.recorder.changes)
     }
 
     /// The operations of this entry of the log follow.

@@ -47,6 +47,7 @@ impl Service {
             && (!self.looks_new() || self.awaits_upgrade(cluster, operation).is_some())
         {
             operation.set_sender(None);
+            operation.set_actor(None);
         }
     }
 

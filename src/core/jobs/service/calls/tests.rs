@@ -268,7 +268,10 @@ fn during_an_upgrade_a_call_goes_without_its_actor() {
 fn below_level_5_a_call_goes_without_a_caller_that_older_replicas_cannot_read() {
     let mut sent = push();
     sent.set_sender(Sender::new("web"));
-    for asked in [sent] {
+    let unschedule = JobOp::DeleteSchedule { queue: "mail".into(), name: "nightly".into() };
+    let mut unschedule = Operation::new(unschedule, None);
+    unschedule.set_actor(Some(Actor::default()));
+    for asked in [sent, unschedule] {
         let plain = Operation::new(asked.command.clone(), None);
         // The level of the state, unless the cluster is new; and that of the replica.
         for (reached, known, expected) in [
