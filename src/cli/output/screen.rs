@@ -19,8 +19,7 @@ pub(crate) fn fit(table: &mut Table) {
 /// so control characters are removed.
 pub(crate) fn wrapped(paragraph: &str) -> String {
     let mut lines = vec![String::new()];
-    for word in paragraph.split_whitespace() {
-        let word: String = word.chars().filter(|letter| !letter.is_control()).collect();
+    for word in words(paragraph) {
         let line = lines.last().map_or(0, |line| line.chars().count());
         if line > 0 && line + 1 + word.chars().count() > usize::from(WIDTH) {
             lines.push(String::new());
@@ -35,6 +34,20 @@ pub(crate) fn wrapped(paragraph: &str) -> String {
     lines.join("\n")
 }
 
+/// A command in quotes counts as one word, so that it can be pasted.
+fn words(paragraph: &str) -> Vec<String> {
+    let (mut words, mut is_in_command) = (Vec::<String>::new(), false);
+    for word in paragraph.split_whitespace() {
+        let shown: String = word.chars().filter(|letter| !letter.is_control()).collect();
+        match words.last_mut().filter(|_| is_in_command) {
+            Some(command) => command.extend([" ", shown.as_str()]),
+            None => words.push(shown),
+        }
+        is_in_command = word == "'ftqueue" || is_in_command && !word.contains('\'');
+    }
+    words
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -47,6 +60,13 @@ mod tests {
         assert_eq!(wrapped(&[word; 8].join(" ")).len(), 79);
         let long = "x".repeat(90);
         assert_eq!(wrapped(&format!("a {long} b")), format!("a\n{long}\nb"));
+    }
+
+    #[test]
+    fn a_command_stays_on_one_line() {
+        let (before, command) = ("x".repeat(60), "'ftqueue purge a --state dead'.");
+        let text = format!("{before} {command} {before}");
+        assert_eq!(wrapped(&text), format!("{before}\n{command}\n{before}"));
     }
 
     #[test]
