@@ -32,6 +32,10 @@ pub(super) fn holder(
     let held_for = match largest.held_for {
         Some(HeldFor::Flows) => "flows",
         Some(HeldFor::Signals) => "signals",
+        Some(HeldFor::GroupRate) => "group_rate",
+        Some(HeldFor::KeptKeys) => "kept_keys",
+        Some(HeldFor::KeyWindow) => "key_window",
+        Some(HeldFor::Annotations) => "annotations",
         None => "",
     };
     proto::Holder {

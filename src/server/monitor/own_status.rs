@@ -2,7 +2,7 @@
 
 use super::history::milliseconds;
 use super::holder::holder;
-use super::resources::in_brief;
+use super::resources::{in_brief, only_largest};
 use super::viewer::Viewer;
 use crate::core::replica::{Progress, SlotReport};
 use crate::model::types::{ReplicaId, ViewNumber};
@@ -49,7 +49,7 @@ pub(crate) fn own_status(
     }
 }
 
-/// How full the replica is, without `resources`. It names only queues that the viewer has a right on.
+/// How full the replica is. Its `resources` have only the largest prefixes. It names only queues that the viewer has a right on.
 pub(crate) fn own_usage(report: &Report, viewer: &Viewer) -> proto::Usage {
     let (service, usage) = (&report.service, &report.service.usage);
     proto::Usage {
@@ -79,7 +79,7 @@ pub(crate) fn own_usage(report: &Report, viewer: &Viewer) -> proto::Usage {
             service.small_queues_fit_memory,
             viewer,
         )),
-        resources: Vec::new(),
+        resources: only_largest(report, viewer),
         disk_holder: Some(holder(
             service.disk_holder.as_ref(),
             service.disk_family.as_ref(),

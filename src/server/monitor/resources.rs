@@ -34,7 +34,15 @@ pub(super) fn in_brief(
     all
 }
 
-/// The same with `most` of the largest holders, all quotas, and the viewer's own prefixes.
+/// Only the prefix that holds the most of each resource. Unlike the quotas, that is cheap enough for each refusal.
+pub(super) fn only_largest(report: &Report, viewer: &Viewer) -> Vec<proto::Resource> {
+    let first =
+        |it: &Shares| Shares { leading: it.leading.iter().take(1).cloned().collect(), ..*it };
+    let shares: Vec<_> = report.service.shares.iter().map(first).collect();
+    seen(&shares, report, Vec::new(), viewer)
+}
+
+/// The resources with `most` of the largest holders, all quotas, and the viewer's own prefixes.
 ///
 /// # Errors
 /// If the replica stops, or too many ask for its status.

@@ -3,20 +3,23 @@
 use bytesize::ByteSize;
 
 use super::share::percent;
+use super::words::{argument, holder_name, looks_like_command};
 use crate::model::text::shown_apart;
-use crate::net::proto::{Holder, Usage};
+use crate::net::proto::{Holder, Holding, Resource, Usage};
 
 /// Other files are suspected if bodies and headers are less than this part of what is taken of a disk.
 const LITTLE: u64 = 10;
+/// A prefix is named if it holds at least this percentage of what all hold.
+const LARGE_PERCENT: u64 = 10;
 
-const LOOK: &str =
+pub(super) const LOOK: &str =
     "See 'ftqueue queues': start more workers for ready jobs, and retry or purge dead ones.";
 const DRAINS: &str = "Flows hold most of that. They drain by themselves if workers run their children, and parents take turns \
     meanwhile. Check in 'ftqueue queues' that each of their queues has workers, and is not paused.";
 
 /// Whole sentences.
 pub(crate) fn memory_advice(usage: &Usage) -> String {
-    let queues = of_queues(usage.memory_holder.as_ref());
+    let queues = of_queues(usage.memory_holder.as_ref(), largest(usage, "memory"));
     if usage.disks_lower_limit {
         return format!(
             "{queues} Or give the replicas more disk space: it limits the queues, not --memory."
@@ -29,8 +32,9 @@ pub(crate) fn memory_advice(usage: &Usage) -> String {
 pub(crate) fn disk_advice(usage: &Usage) -> String {
     let taken = usage.disk_size_bytes.saturating_sub(usage.disk_free_bytes);
     let holder = usage.disk_holder.as_ref();
+    let queues = of_queues(holder, largest(usage, "disk"));
     let Some(little) = holder.filter(|holder| holder.total_bytes < taken / LITTLE) else {
-        return format!("{} Or free space outside the data directory.", of_queues(holder));
+        return format!("{queues} Or free space outside the data directory.");
     };
     let (total, taken) = (ByteSize(little.total_bytes), ByteSize(taken));
     let others = format!(
@@ -39,40 +43,64 @@ pub(crate) fn disk_advice(usage: &Usage) -> String {
     if little.queue_bytes == 0 && little.prefix_bytes == 0 {
         others
     } else {
-        format!("{others} {}", of_queues(holder))
+        format!("{others} {queues}")
     }
 }
 
+/// The prefix that holds the most of a resource. A replica of an older release reports none.
+pub(super) fn largest<'a>(usage: &'a Usage, name: &str) -> Option<(&'a Resource, &'a Holding)> {
+    let resource = usage.resources.iter().find(|it| it.name == name)?;
+    Some((resource, resource.holders.first()?))
+}
+
+/// Who still can push when the memory or the disks are full, if anybody can.
+pub(super) fn who_goes_on(usage: &Usage) -> &'static str {
+    if usage.resources.is_empty() {
+        return "Small queues go on while the reserve lasts.";
+    }
+    "The prefix that holds the most is refused first. Other prefixes and small queues go on while the reserve lasts."
+}
+
 /// A replica of an older release reports no holder.
-fn of_queues(holder: Option<&Holder>) -> String {
+fn of_queues(holder: Option<&Holder>, largest: Option<(&Resource, &Holding)>) -> String {
     let Some(holder) = holder else { return LOOK.to_owned() };
     let share = percent(holder.queue_bytes, holder.total_bytes).filter(|_| holder.queue_bytes > 0);
-    let family = of_family(holder);
+    let together = match largest {
+        // Names such as `shop1` and `shop2` have a prefix each, so only their common beginning shows who it is.
+        Some((resource, prefix)) if holder.prefix_bytes / 2 <= prefix.held => {
+            of_prefix(holder, resource, prefix)
+        }
+        _ => of_family(holder),
+    };
     let Some(share) = share else {
         let spread = "No queue holds a large part: it is spread over many queues. ";
-        return format!("{}{LOOK}", family.as_deref().unwrap_or(spread));
+        return format!("{}{LOOK}", together.as_deref().unwrap_or(spread));
     };
     let queue = match &*holder.queue {
         "" => "Another queue, on which you have no permission,".to_owned(),
         name if looks_like_command(name) => "One queue (see 'ftqueue queues')".to_owned(),
         name => format!("Queue {}", shown_apart(name)),
     };
-    let (bytes, family) = (ByteSize(holder.queue_bytes), family.unwrap_or_default());
-    format!("{family}{queue} holds {bytes}, {share}% of what all queues hold. {}", remedy(holder))
+    let (bytes, together) = (ByteSize(holder.queue_bytes), together.unwrap_or_default());
+    format!("{together}{queue} holds {bytes}, {share}% of what all queues hold. {}", remedy(holder))
 }
 
-/// A sentence, and a space.
+/// A sentence, and a space. None if the sentence on the queue says the same.
+fn of_prefix(holder: &Holder, resource: &Resource, prefix: &Holding) -> Option<String> {
+    let share = percent(prefix.held, resource.used).filter(|it| *it >= LARGE_PERCENT)?;
+    (prefix.holder != holder.queue || prefix.held / 2 >= holder.queue_bytes).then(|| {
+        let (name, bytes) = (holder_name(resource, prefix), ByteSize(prefix.held));
+        format!("{name} holds the most: {bytes}, or {share}%. ")
+    })
+}
+
+/// The same for the queues whose names have a common beginning.
 fn of_family(Holder { prefix, prefix_bytes, total_bytes, .. }: &Holder) -> Option<String> {
     let share = percent(*prefix_bytes, *total_bytes)?;
     (*prefix_bytes > 0 && !looks_like_command(prefix)).then(|| {
         let (prefix, bytes) = (shown_apart(prefix), ByteSize(*prefix_bytes));
         format!("The queues whose names begin with {prefix} hold about {bytes}, {share}% of what all queues hold. ")
     })
-}
-
-/// Advice has commands that people paste. A name must not pass for one.
-fn looks_like_command(name: &str) -> bool {
-    name.contains('\'') || name.contains("--")
 }
 
 /// Whether flows that can still finish hold most of it.
@@ -82,6 +110,9 @@ pub(super) fn has_live_flows(holder: &Holder) -> bool {
 
 fn remedy(holder: &Holder) -> String {
     let name = argument(&holder.queue);
+    if let Some(advice) = of_settings(&holder.held_for, name) {
+        return advice;
+    }
     let purge = |state: &str| format!("'ftqueue purge {name} --state {state}'");
     let drains = if has_live_flows(holder) && !holder.paused { DRAINS } else { "" };
     if let id @ 1.. = holder.parent_id {
@@ -120,15 +151,31 @@ fn remedy(holder: &Holder) -> String {
             purge("dead")
         ),
         "" => format!(
-            "It has no jobs, but keeps the keys of finished ones: see --keep-keys in 'ftqueue set {name}'."
+            "It has no jobs, but a setting can hold memory: look for --keep-keys, --key-window, --rate-per-group and annotations \
+             in 'ftqueue set {name}'."
         ),
         _ => LOOK.to_owned(),
     }
 }
 
-/// A name in a command that people paste. One that a shell or the command could misread is left for them to fill in.
-fn argument(name: &str) -> &str {
-    let is_plain = name.starts_with(|first: char| first.is_ascii_alphanumeric())
-        && name.chars().all(|char| char.is_ascii_alphanumeric() || "._-:/".contains(char));
-    if is_plain { name } else { "NAME" }
+/// The advice for memory that a setting holds. Neither workers nor the removal of jobs free that at once.
+fn of_settings(held_for: &str, name: &str) -> Option<String> {
+    let of_keys = |flag: &str| {
+        format!(
+            "It mostly holds the deduplication keys that {flag} keeps, each until its time ends. A shorter time frees them sooner, \
+             but lets later duplicates run: for example, 'ftqueue set {name} {flag} 1m'."
+        )
+    };
+    match held_for {
+        "kept_keys" => Some(of_keys("--keep-keys")),
+        "key_window" => Some(of_keys("--key-window")),
+        "group_rate" => Some(format!(
+            "It mostly holds what --rate-per-group remembers of each group, until the group has no jobs and its period has ended. \
+             Use fewer groups or a shorter period, or lift the limit with 'ftqueue set {name} --rate-per-group 0'."
+        )),
+        "annotations" => Some(format!(
+            "It mostly holds annotations. 'ftqueue set {name}' shows them, and its --remove-annotation removes one."
+        )),
+        _ => None,
+    }
 }

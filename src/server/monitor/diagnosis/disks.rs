@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::advice::disk_advice;
+use super::advice::{disk_advice, who_goes_on};
 use super::answers::{Answer, has_member, hears, told, usages};
 use super::finding::{Finding, Severity};
 use super::share::{NEARLY_FULL, percent};
-use super::words::{SMALL_QUEUES_GO_ON, named, sentence};
+use super::words::{named, sentence};
 use crate::net::proto::Usage;
 
 /// How much is taken of the disk without its reserve, in percent. The disk is short at 100.
@@ -48,11 +48,8 @@ fn short(answers: &[Answer]) -> Option<Finding> {
     let small_fit =
         serving().all(|(_, it)| it.disk_holder.as_ref().is_some_and(|it| it.small_queues_fit));
     let finding = Finding::new(severity, "disk_full", headline, advice);
-    Some(
-        finding
-            .and((refuse && small_fit).then_some(SMALL_QUEUES_GO_ON))
-            .and(advice_for_fullest(answers)),
-    )
+    let others = serving().next().filter(|_| refuse && small_fit).map(|(_, it)| who_goes_on(it));
+    Some(finding.and(others).and(advice_for_fullest(answers)))
 }
 
 /// Writes fail for lack of room, although the file system has far more free than the reserve.
@@ -81,7 +78,7 @@ fn filling(answers: &[Answer]) -> Option<Finding> {
     let (least, most) = (percents.iter().min()?, percents.iter().max()?);
     let range = if least == most { format!("{most}%") } else { format!("{least} to {most}%") };
     let headline = format!("{} {range} full", disks_are(&ids));
-    let advice = "At 100% a replica takes no more pushes to large queues.";
+    let advice = "At 100% a replica refuses pushes, first those of the prefix that holds the most.";
     Some(
         Finding::new(Severity::Warning, "disk_nearly_full", headline, advice)
             .and(advice_for_fullest(answers)),

@@ -2,15 +2,15 @@
 
 use bytesize::ByteSize;
 
-use super::advice::{has_live_flows, memory_advice};
+use super::advice::{has_live_flows, largest, memory_advice, who_goes_on};
 use super::answers::{Answer, usages};
 use super::finding::{Finding, Severity};
 use super::share::{NEARLY_FULL, percent};
-use super::words::{SMALL_QUEUES_GO_ON, time};
+use super::words::time;
 use crate::net::proto::Usage;
 
-/// How much the items take of the memory that they may take, in percent. Large queues take no pushes at 100,
-/// and small ones can raise it further.
+/// How much the items take of the memory that they may take, in percent. A lone prefix is refused at 100.
+/// Other prefixes and small queues can raise it further.
 pub(crate) fn memory_percent(usage: &Usage) -> Option<u64> {
     percent(usage.items_memory_bytes, usage.items_memory_limit_bytes)
 }
@@ -31,22 +31,21 @@ pub(super) fn diagnose(answers: &[Answer], seconds_until_full: Option<u64>) -> O
         let advice = format!("Their jobs take the {limit} of memory that they may.");
         // Parents wait for their turns.
         let all_run = !usage.memory_holder.as_ref().is_some_and(has_live_flows);
-        Finding::new(
-            Severity::Critical,
-            "memory",
-            "The queues are full; pushes are refused",
-            advice,
-        )
-        .and(all_run.then_some("Workers go on."))
-        .and(small_fit.then_some(SMALL_QUEUES_GO_ON))
+        // The less the largest prefix holds, the further it gets into the reserve before it is refused.
+        let is_shared = largest(usage, "memory").is_some_and(|(_, it)| it.held < limit.0 / 10 * 9);
+        let headline = match is_shared && small_fit {
+            true => "The queues are full, and use their reserve",
+            false => "The queues are full; pushes are refused",
+        };
+        Finding::new(Severity::Critical, "memory", headline, advice)
+            .and(all_run.then_some("Workers go on."))
     } else if percent >= NEARLY_FULL {
         let advice = format!("Pushes are refused once their jobs take {limit} of memory.");
         let left = seconds_until_full.map(|seconds| time(seconds.saturating_mul(1_000)));
         Finding::new(Severity::Warning, "memory", format!("The queues are {percent}% full"), advice)
             .and(left.map(|left| format!("At this rate, that is in about {left}.")))
-            .and(small_fit.then_some("Small queues take pushes beyond that."))
     } else {
         return None;
     };
-    Some(finding.and([memory_advice(usage)]))
+    Some(finding.and(small_fit.then(|| who_goes_on(usage))).and([memory_advice(usage)]))
 }

@@ -11,6 +11,7 @@
 //! trouble    those troubles in words, with their remedies
 //! verdict    whether calls are answered
 //! states, memory, disks, bodies, clocks, paths   the other findings
+//! resources  other limits that run short, and quotas
 //! advice     what holds the memory or the disk, and how to free it
 //! share, words   percentages, and pieces of sentences
 //! ```
@@ -25,6 +26,7 @@ mod finding;
 mod list;
 mod memory;
 mod paths;
+mod resources;
 mod share;
 mod states;
 #[cfg(test)]
@@ -41,8 +43,9 @@ pub(crate) use self::list::{counted, latest};
 pub(super) use self::memory::is_memory_full;
 pub(crate) use self::memory::memory_percent;
 pub(super) use self::share::NEARLY_FULL;
+pub(crate) use self::share::nearly_full;
 pub(crate) use self::states::states_differ;
-pub(crate) use self::words::time;
+pub(crate) use self::words::{amount, time};
 
 /// The findings. The first says which replicas serve, also if all is well.
 ///
@@ -53,6 +56,7 @@ pub(crate) fn diagnose(answers: &[Answer], seconds_until_full: Option<u64>) -> V
     findings.extend(list::diagnose(answers));
     findings.extend(memory::diagnose(answers, seconds_until_full));
     findings.extend(disks::diagnose(answers));
+    findings.extend(resources::diagnose(answers));
     findings.extend(bodies::diagnose(answers));
     findings.extend(clocks::diagnose(answers));
     findings.extend(paths::diagnose(answers));

@@ -1,8 +1,10 @@
 //! Pieces of sentences.
 
-use crate::model::types::{ReplicaId, in_words};
+use bytesize::ByteSize;
 
-pub(super) const SMALL_QUEUES_GO_ON: &str = "Small queues still take pushes.";
+use crate::model::text::shown_apart;
+use crate::model::types::{ReplicaId, in_words};
+use crate::net::proto::{Holding, Resource};
 
 /// Such as "replicas 1 and 2".
 pub(super) fn named(ids: &[u32]) -> String {
@@ -26,4 +28,37 @@ pub(crate) fn time(milliseconds: u64) -> String {
         7_200..172_800 => format!("{} h", seconds / 3_600),
         _ => format!("{} days", seconds / 86_400),
     }
+}
+
+/// Whether the resource of this name is counted in bytes.
+pub(super) fn is_in_bytes(resource: &str) -> bool {
+    ["memory", "disk"].contains(&resource)
+}
+
+/// So much of the resource of this name.
+pub(crate) fn amount(resource: &str, amount: u64) -> String {
+    if is_in_bytes(resource) { ByteSize(amount).to_string() } else { amount.to_string() }
+}
+
+/// A prefix or a caller, at the beginning of a sentence.
+pub(super) fn holder_name(resource: &Resource, holding: &Holding) -> String {
+    let kind = if resource.of_callers { "caller" } else { "prefix" };
+    match &*holding.holder {
+        _ if holding.hidden => format!("Another {kind}"),
+        "" => "The empty prefix".to_owned(),
+        name if looks_like_command(name) => format!("One {kind} (see 'ftqueue usage')"),
+        name => format!("{} {}", sentence(kind), shown_apart(name)),
+    }
+}
+
+/// Advice has commands that people paste. A name must not pass for one.
+pub(super) fn looks_like_command(name: &str) -> bool {
+    name.contains('\'') || name.contains("--")
+}
+
+/// A name in a command that people paste. One that a shell or the command could misread is left for them to fill in.
+pub(super) fn argument(name: &str) -> &str {
+    let is_plain = name.starts_with(|first: char| first.is_ascii_alphanumeric() || first == ':')
+        && name.chars().all(|char| char.is_ascii_alphanumeric() || "._-:/".contains(char));
+    if is_plain { name } else { "NAME" }
 }

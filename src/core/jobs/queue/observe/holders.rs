@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::{Name, QueueId};
@@ -27,7 +28,7 @@ pub struct Holder {
     pub bytes: u64,
     /// The id of its job whose results take the most memory, and those bytes. None in a holder of the disk.
     pub parent: Option<(u64, u64)>,
-    /// What at least half of it is held for. None in a holder of the disk.
+    /// What at least half of it is held for; without jobs, the most of it. None in a holder of the disk.
     pub held_for: Option<HeldFor>,
 }
 
@@ -38,6 +39,27 @@ pub enum HeldFor {
     Flows,
     /// Jobs that wait for a signal, or sleep.
     Signals,
+    /// What `rate_per_group` remembers of each group.
+    GroupRate,
+    /// The keys that `keep_keys` keeps.
+    KeptKeys,
+    /// The keys of a `key_window`.
+    KeyWindow,
+    /// Annotations.
+    Annotations,
+}
+
+/// The largest part of what a queue can hold without any job, and its bytes.
+fn remembered(queue: &StoredQueue) -> Option<(HeldFor, u64)> {
+    let work = queue.work()?;
+    let keys = if work.settings.key_window > 0 { HeldFor::KeyWindow } else { HeldFor::KeptKeys };
+    let parts = [
+        (HeldFor::GroupRate, work.rates_groups().then(|| work.size_of_group_rate())),
+        (keys, work.indexes.keys().map(|it| it.kept_size())),
+        (HeldFor::Annotations, work.texts().map(|it| Size::of_texts(it))),
+    ];
+    let parts = parts.into_iter().filter_map(|(what, size)| Some((what, size?.lean)));
+    parts.filter(|(_, bytes)| *bytes > 0).max_by_key(|(_, bytes)| *bytes)
 }
 
 impl Queues {
@@ -47,8 +69,12 @@ impl Queues {
         let queue = self.queues.get(&id)?;
         let parent = queue.flows().and_then(|flows| flows.results.largest());
         let (summary, size) = (queue.report(id), queue.size());
-        let are_most = |jobs: u64| jobs > 0 && 2 * jobs >= summary.counts.iter().sum();
-        let held_for = if are_most(summary.waiting_for_signals) {
+        let all: u64 = summary.counts.iter().sum();
+        let are_most = |jobs: u64| jobs > 0 && 2 * jobs >= all;
+        let besides_jobs = remembered(queue).filter(|(_, it)| all == 0 || 2 * it >= size.lean);
+        let held_for = if let Some((what, _)) = besides_jobs {
+            Some(what)
+        } else if are_most(summary.waiting_for_signals) {
             Some(HeldFor::Signals)
         } else {
             let are_linked = are_most(summary.children + summary.waiting_parents);

@@ -1,6 +1,7 @@
 //! The situations that an operator meets, and what the diagnosis says of them.
 
 mod one_replica;
+mod resources;
 mod room;
 
 use super::finding::Severity;

@@ -1,6 +1,6 @@
 //! Memory, disks and bodies.
 
-use crate::net::proto::{Holder, StatusResponse, Usage};
+use crate::net::proto::{Holder, Holding, Resource, StatusResponse, Usage};
 use crate::server::monitor::diagnosis::finding::Severity;
 use crate::server::monitor::diagnosis::{Answer, diagnose, disk_percent, memory_percent};
 
@@ -69,11 +69,25 @@ fn holder(queue: &str, state: &str) -> Holder {
 
 /// The findings for memory and disks that are nearly full, and then full.
 fn said_of(holder: &Holder) -> Vec<String> {
+    said_with(holder, None)
+}
+
+/// The same from replicas that know prefixes. This one holds the most of 100 MiB.
+fn said_with(holder: &Holder, prefix: Option<&Holding>) -> Vec<String> {
+    let resources = |it: &Holding| {
+        ["memory", "disk"].map(|name| Resource {
+            name: name.to_owned(),
+            used: 100 << 20,
+            holders: vec![it.clone()],
+            ..Resource::default()
+        })
+    };
     let findings = [(80, 80), (111, 101)].into_iter().flat_map(|(memory, disk)| {
         let mut answers = cluster(memory, [disk; 3]);
         for id in 0..3 {
             let usage = status(&mut answers, id).usage.as_mut().unwrap();
             (usage.memory_holder, usage.disk_holder) = (Some(holder.clone()), Some(holder.clone()));
+            usage.resources = prefix.into_iter().flat_map(resources).collect();
         }
         said(&answers)
     });
@@ -104,7 +118,7 @@ fn the_advice_names_the_queue_and_fits_its_state() {
         (holder("mail", "leased"), "'ftqueue workers mail'", false),
         (holder("mail", "delayed"), "'ftqueue purge mail --state delayed'", false),
         (holder("mail", "dead"), "'ftqueue purge mail --state dead'", false),
-        (holder("mail", ""), "--keep-keys", false),
+        (holder("mail", ""), "--keep-keys, --key-window, --rate-per-group and annotations", false),
         (holder("", "dead"), "Another queue, on which you have no permission, holds", false),
         (holder("a\x1b[2J", "dead"), r"Queue a\u{1b}[2J holds", false),
         (holder("a; reboot", "dead"), "'ftqueue retry NAME'", false),
@@ -128,11 +142,78 @@ fn small_queues_are_said_to_take_pushes_only_while_they_do() {
     for small_queues_fit in [false, true] {
         for finding in &said_of(&Holder { small_queues_fit, ..holder("mail", "dead") })[2..] {
             assert_eq!(
-                finding.contains("Small queues still take pushes."),
+                finding.contains("Small queues go on while the reserve lasts."),
                 small_queues_fit,
                 "{finding}"
             );
         }
+    }
+}
+
+#[test]
+fn memory_that_a_setting_holds_is_blamed_on_that_setting_alone() {
+    let settings = [
+        ("group_rate", "'ftqueue set mail --rate-per-group 0'"),
+        ("kept_keys", "'ftqueue set mail --keep-keys 1m'"),
+        ("key_window", "'ftqueue set mail --key-window 1m'"),
+        ("annotations", "--remove-annotation"),
+    ];
+    for (state, (held_for, cure)) in ["", "ready"].into_iter().cycle().zip(settings) {
+        let finding =
+            said_of(&Holder { held_for: held_for.into(), ..holder("mail", state) }).remove(0);
+        assert!(finding.contains(cure) && !finding.contains("more workers"), "{finding}");
+        assert_eq!(finding.contains("--keep-keys"), held_for == "kept_keys", "{finding}");
+    }
+}
+
+fn prefix(name: &str, mebibytes: u64) -> Holding {
+    Holding { holder: name.to_owned(), hidden: name.is_empty(), held: mebibytes << 20, quota: 0 }
+}
+
+#[test]
+fn the_prefix_that_holds_the_most_is_named_once() {
+    let large = |queue: &str, bytes: u64, family: &str| Holder {
+        total_bytes: 100 << 20,
+        queue_bytes: bytes << 20,
+        prefix: family.to_owned(),
+        prefix_bytes: if family.is_empty() { 0 } else { 80 << 20 },
+        ..holder(queue, "ready")
+    };
+    for (holder, largest, expected, unexpected) in [
+        (
+            large("a.x", 90, ""),
+            prefix("a", 95),
+            "Prefix a holds the most: 95.0 MiB, or 95%. Queue a.x",
+            "begin",
+        ),
+        (
+            large("", 0, "a.b"),
+            prefix("a", 85),
+            "Prefix a holds the most: 85.0 MiB, or 85%. See",
+            "begin",
+        ),
+        (large("", 0, ""), prefix("", 85), "Another prefix holds the most", "spread"),
+        (large("", 0, "shop"), prefix("shop7", 12), "begin with shop hold about", "Prefix"),
+        (large("mail", 90, ""), prefix("mail", 90), "Queue mail holds", "Prefix"),
+        (large("", 0, ""), prefix("a", 9), "spread over many queues", "Prefix"),
+    ] {
+        for finding in said_with(&holder, Some(&largest)) {
+            assert!(finding.contains(expected) && !finding.contains(unexpected), "{finding}");
+        }
+    }
+}
+
+#[test]
+fn pushes_are_not_said_to_be_refused_while_all_prefixes_can_use_the_reserve() {
+    for (held, small_queues_fit, expected) in [
+        (95, true, "The queues are full; pushes are refused. "),
+        (30, true, "The queues are full, and use their reserve. "),
+        (30, false, "The queues are full; pushes are refused. "),
+    ] {
+        let holder = Holder { small_queues_fit, ..holder("a.x", "ready") };
+        let finding = said_with(&holder, Some(&prefix("a", held))).remove(2);
+        assert!(finding.starts_with(expected), "{finding}");
+        assert_eq!(finding.contains("Other prefixes and small queues go on"), small_queues_fit);
     }
 }
 

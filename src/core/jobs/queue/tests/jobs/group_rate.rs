@@ -3,7 +3,7 @@
 use super::footprint::measured;
 use super::lean::*;
 use super::*;
-use crate::core::jobs::queue::{Hindrance, Taken};
+use crate::core::jobs::queue::{HeldFor, Hindrance, Taken};
 use crate::model::types::Level;
 
 const DAY: u32 = 86_400;
@@ -130,6 +130,25 @@ fn a_full_queue_keeps_its_rate_and_drains_without_growing() {
     fill(&mut queues);
     let set = JobOp::Set { queue: "q".into(), changes: rate(1, 5), texts: Default::default() };
     assert_eq!(call(&mut queues, set), Err(queues.admission().full()));
+}
+
+#[test]
+fn the_setting_is_named_that_keeps_the_memory_of_a_drained_queue() {
+    const OWN_KEY: Kind = |n| ItemOptions { key: name(n, 16), ..PLAIN(n) };
+    for (changes, kind, expected) in [
+        (SettingChanges { keep_keys: Some(DAY), ..rate(1, DAY) }, OWN_GROUP, HeldFor::GroupRate),
+        (SettingChanges { keep_keys: Some(DAY), ..rate(1, DAY) }, OWN_KEY, HeldFor::KeptKeys),
+        (SettingChanges { key_window: Some(DAY), ..rate(1, DAY) }, OWN_KEY, HeldFor::KeyWindow),
+    ] {
+        let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+        configure(&mut queues, "q", changes);
+        for _ in 0..20 {
+            push_hundred(&mut queues, "q", kind, 200).unwrap();
+        }
+        assert_eq!(queues.holder_of_memory().unwrap().held_for, None, "it is a backlog");
+        assert_eq!(work(&mut queues).len(), 2_000);
+        assert_eq!(queues.holder_of_memory().unwrap().held_for, Some(expected));
+    }
 }
 
 #[test]
