@@ -55,6 +55,8 @@ fn every_flag_is_an_environment_variable() {
                 &["annotations", "remove_annotations", "scoped", "deleted"],
                 &["on_failure", "no_on_failure", "exempt_wakes", "no_exempt_wakes"],
                 &["private_results", "no_private_results", "from_start", "idempotency_key"],
+                &["quota_memory", "quota_disk", "quota_queues", "quota_schedules", "queue_prefix"],
+                &["quota_caller", "quota_connections", "quota_waits"],
                 &[
                     "push",
                     "work",
@@ -144,6 +146,40 @@ fn labels_items_and_names_are_arguments() {
         let error = parsed(wrong).map(drop).unwrap_err();
         assert_eq!(error.exit_code(), i32::from(Exit::Usage.code()), "{wrong}");
     }
+}
+
+#[test]
+fn a_quota_needs_its_kind_of_holder_and_a_prefix_replaces_a_name() {
+    for (line, is_valid) in [
+        ("quota", true),
+        ("quota a --memory 1MiB --disk 0 --queues 1 --schedules none", true),
+        ("quota --caller a --connections 1 --waits 1", true),
+        ("quota --memory 1MiB", false),
+        ("quota --waits 1", false),
+        ("quota a --waits 1", false),
+        ("quota --caller a --queues 1", false),
+        ("quota a --caller a", false),
+        ("pause --prefix a", true),
+        ("resume a", true),
+        ("resume", false),
+        ("delete a --prefix a", false),
+        ("delete --prefix=", false),
+        ("delete --prefix *", false),
+        ("usage --limit 1000", true),
+        ("usage --limit 0", false),
+    ] {
+        let parsed = Cli::try_parse_from(["ftqueue"].into_iter().chain(line.split(' ')));
+        assert_eq!(parsed.is_ok(), is_valid, "{line}");
+    }
+}
+
+#[test]
+fn no_variable_sets_a_quota_or_a_prefix() {
+    let program = Cli::command();
+    let flags = program.get_subcommands().flat_map(clap::Command::get_arguments);
+    let is_meant = |id: &str| id.starts_with("quota_") || id == "queue_prefix";
+    let flags: Vec<_> = flags.filter(|flag| is_meant(flag.get_id().as_str())).collect();
+    assert!(flags.len() >= 11 && flags.iter().all(|flag| flag.get_env().is_none()), "{flags:?}");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The calls of `Monitor` that the commands make. They are not ordered, so their sequence is 0.
+//! The calls that only the commands make: those of `Monitor`, and `SetQuota`.
 
 use super::{Ask, CallError, Client};
 

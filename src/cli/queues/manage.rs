@@ -8,6 +8,7 @@ use serde_json::json;
 use super::bulk::{Bulk, ConsentArguments, items_in, refused};
 use super::filter::{FILTER, FilterArguments, Simple};
 use super::letters::{Places, left_in};
+use super::prefix::{self, Target, TargetArguments};
 use super::{Caller, interruptible, items, named, names, queue_name, schedule, subscriptions};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
@@ -172,14 +173,16 @@ async fn remove(
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Deletes the queue, its settings, its schedules, its subscriptions and all its jobs, including those that workers hold now. To keep the queue, use \
-`ftqueue purge`. If it has jobs, schedules or subscriptions, this asks first; a script must pass --yes.
+`ftqueue purge`. If it has jobs, schedules or subscriptions, this asks first; a script must pass --yes. --prefix always asks, \
+and also deletes the queues that hold the results of its queues.
 
 Examples:
   ftqueue delete mail
-  ftqueue delete mail --yes")]
+  ftqueue delete mail --yes
+  ftqueue delete --prefix billing")]
 pub(crate) struct DeleteArguments {
     #[command(flatten)]
-    queue: QueueArguments,
+    target: TargetArguments,
 
     /// Do not ask
     #[arg(long)]
@@ -188,11 +191,15 @@ pub(crate) struct DeleteArguments {
 
 /// Runs `delete`.
 pub(super) async fn delete(arguments: DeleteArguments) -> io::Result<Exit> {
-    let DeleteArguments { queue, yes } = arguments;
-    let caller = queue.caller();
+    let DeleteArguments { target, yes } = arguments;
+    let caller = target.caller();
+    let name = match target.get() {
+        Target::Queue(name) => name,
+        Target::Prefix(many) => return prefix::delete(&caller, many, yes).await,
+    };
     if !yes {
         // This removes nothing, so a signal may end the process.
-        let (client, name) = (&caller.client, &queue.name);
+        let client = &caller.client;
         let counts = async {
             let found = names::set(client, name, QueueUpdate::default()).await?;
             let schedules = count(schedule::all(client, name).await)?;
@@ -217,12 +224,12 @@ pub(super) async fn delete(arguments: DeleteArguments) -> io::Result<Exit> {
         }
     }
     interruptible(async {
-        match caller.client.delete_queue(&queue.name).await {
+        match caller.client.delete_queue(name).await {
             Ok(_) => {
-                let text = format!("deleted {}", named(&queue.name));
-                caller.done(&text, &json!({ "deleted": queue.name }))
+                let text = format!("deleted {}", named(name));
+                caller.done(&text, &json!({ "deleted": name }))
             }
-            Err(error) => names::failed(&caller, "delete", &queue.name, &error).await,
+            Err(error) => names::failed(&caller, "delete", name, &error).await,
         }
     })
     .await

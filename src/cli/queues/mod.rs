@@ -17,6 +17,8 @@ mod names;
 mod options;
 mod peek;
 mod policy;
+mod prefix;
+mod quota;
 mod rate;
 mod retry;
 mod schedule;
@@ -30,6 +32,7 @@ mod subscriptions;
 mod tables;
 mod tasks;
 mod timeline;
+mod usage;
 mod variables;
 mod work;
 mod workers;
@@ -125,6 +128,12 @@ pub(crate) enum QueuesCommand {
     /// Delete a queue with all its jobs
     Delete(manage::DeleteArguments),
 
+    /// Show which prefixes and callers hold the memory, connections and other limits
+    Usage(usage::UsageArguments),
+
+    /// Set or show the quotas of a prefix or a caller
+    Quota(quota::QuotaArguments),
+
     /// Send a job at fixed times, as cron does
     Schedule(schedule::ScheduleArguments),
 
@@ -181,6 +190,8 @@ pub(crate) async fn run(command: QueuesCommand) -> io::Result<Exit> {
         QueuesCommand::Import(arguments) => import::run(arguments).await,
         QueuesCommand::Purge(arguments) => manage::purge(arguments).await,
         QueuesCommand::Delete(arguments) => manage::delete(arguments).await,
+        QueuesCommand::Usage(arguments) => usage::run(arguments).await,
+        QueuesCommand::Quota(arguments) => interruptible(quota::run(arguments)).await,
         QueuesCommand::Schedule(arguments) => interruptible(schedule::run(arguments)).await,
         QueuesCommand::Signal(arguments) => interruptible(signal::run(arguments)).await,
         QueuesCommand::Receive(arguments) => interruptible(leases::receive(arguments)).await,

@@ -179,7 +179,7 @@ pub(super) fn phrases(queue: &QueueInfo) -> Vec<String> {
     phrases.into_iter().flatten().collect()
 }
 
-fn size(text: &str) -> Result<u64, String> {
+pub(super) fn size(text: &str) -> Result<u64, String> {
     let size = text.parse::<ByteSize>().map(|size| size.0);
     size.map_err(|_| "expected a number with a unit, such as 500MB or 2GiB".to_owned())
 }

@@ -9,6 +9,7 @@ use super::json::QueueRecord;
 use super::manage::QueueArguments;
 use super::options::{format_length, header, short_text};
 use super::policy::{PolicyArguments, phrases};
+use super::prefix::{self, Target, TargetArguments};
 use super::{Caller, named, names, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::positive_duration;
@@ -142,45 +143,54 @@ fn settings_of(queue: &QueueInfo) -> String {
 /// The arguments of `pause`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Workers finish the jobs that they have, and get no new ones until `ftqueue resume`. Jobs can still be sent.
+Workers finish the jobs that they have, and get no new ones until `ftqueue resume`. Jobs can still be sent. --prefix pauses the \
+queues that exist now, but not the queues of their results.
 
-Example:
-  ftqueue pause mail")]
+Examples:
+  ftqueue pause mail
+  ftqueue pause --prefix billing")]
 pub(crate) struct PauseArguments {
     #[command(flatten)]
-    queue: QueueArguments,
+    target: TargetArguments,
 }
 
 /// Runs `pause`.
 pub(super) async fn pause(arguments: PauseArguments) -> io::Result<Exit> {
-    set_paused(&arguments.queue, true).await
+    set_paused(&arguments.target, true).await
 }
 
 /// The arguments of `resume`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Example:
-  ftqueue resume mail")]
+--prefix resumes all its queues, also those that were paused one by one.
+
+Examples:
+  ftqueue resume mail
+  ftqueue resume --prefix billing")]
 pub(crate) struct ResumeArguments {
     #[command(flatten)]
-    queue: QueueArguments,
+    target: TargetArguments,
 }
 
 /// Runs `resume`.
 pub(super) async fn resume(arguments: ResumeArguments) -> io::Result<Exit> {
-    set_paused(&arguments.queue, false).await
+    set_paused(&arguments.target, false).await
 }
 
-async fn set_paused(arguments: &QueueArguments, paused: bool) -> io::Result<Exit> {
-    let caller = arguments.caller();
+async fn set_paused(target: &TargetArguments, paused: bool) -> io::Result<Exit> {
+    let caller = target.caller();
+    let name = match target.get() {
+        Target::Queue(name) => name,
+        Target::Prefix(many) => return prefix::set_paused(&caller, many, paused).await,
+    };
     let update = QueueUpdate::default().paused(paused);
     let (verb, done) = if paused { ("pause", "paused") } else { ("resume", "resumed") };
-    match names::set(&caller.client, &arguments.name, update).await {
+    match names::set(&caller.client, name, update).await {
         Ok(queue) => {
             let (name, ready, leased) = (named(&queue.name), queue.ready, queue.leased);
             let text = format!("{done} {name}: {ready} ready, {leased} leased");
             caller.done(&text, &QueueRecord::from(&queue))
         }
-        Err(error) => names::failed(&caller, verb, &arguments.name, &error).await,
+        Err(error) => names::failed(&caller, verb, name, &error).await,
     }
 }

@@ -2,7 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::net::proto::{Comparison, Configuration, Holder, Place, Standing, Usage};
+use crate::net::proto::{
+    Comparison, Configuration, Holder, Holding, Place, Resource, Standing, Usage,
+};
 use crate::server::monitor::diagnosis::{Answer, disk_percent, memory_percent};
 
 /// A replica as `--json` has it. Keys are added, never renamed.
@@ -131,6 +133,20 @@ fn usage(usage: &Usage) -> Value {
         "disks_lower_limit": usage.disks_lower_limit,
         "memory_holder": usage.memory_holder.as_ref().map(holder),
         "disk_holder": usage.disk_holder.as_ref().map(holder),
+        "resources": usage.resources.iter().map(resource).collect::<Vec<_>>(),
+    })
+}
+
+/// Something that can run short, and who holds it.
+pub(in crate::cli) fn resource(resource: &Resource) -> Value {
+    let holding = |it: &Holding| json!({ "holder": it.holder, "hidden": it.hidden, "held": it.held, "quota": it.quota });
+    json!({
+        "name": resource.name,
+        "of_callers": resource.of_callers,
+        "used": resource.used,
+        "limit": resource.limit,
+        "refused": resource.refused,
+        "holders": resource.holders.iter().map(holding).collect::<Vec<_>>(),
     })
 }
 

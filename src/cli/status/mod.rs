@@ -2,6 +2,7 @@
 
 mod balancers;
 pub(super) mod json;
+pub(super) mod resources;
 mod security;
 mod space;
 mod stalls;
@@ -46,6 +47,8 @@ answer at slightly different moments.
 
 `memory full` and `disk full` say how near a replica is to refusing pushes, which it does at 100%. A warning appears from \
 80%. Copies, snapshots, backups and checks in progress are shown below the table.
+
+It warns from 80% of any other limit or quota too, and names the prefix or caller that holds the most. `ftqueue usage` shows all.
 
 It also names the queues whose jobs wait for other code, for a worker that has their task, or for space.
 

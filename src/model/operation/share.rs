@@ -5,7 +5,7 @@ use super::work::limits::FIFO;
 use crate::model::codec::Malformed;
 
 /// What the name of a queue of results begins with. The name of its source follows.
-const RESULTS: &str = "ftqueue.results.";
+pub(crate) const RESULTS: &str = "ftqueue.results.";
 /// The reserve is this part of a limit, on top of it.
 const RESERVE: u64 = 9;
 

@@ -12,10 +12,12 @@ mod letters;
 mod metrics;
 mod moves;
 mod names;
+mod prefixes;
 mod purges;
 mod search;
 mod stories;
 mod task_figures;
+mod usage;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 

@@ -1,0 +1,276 @@
+//! `--prefix` of `pause`, `resume` and `delete`: one call for each of many queues.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use clap::Args;
+use serde_json::json;
+use tokio::task::JoinSet;
+
+use super::bulk::refused;
+use super::schedule::AT_ONCE;
+use super::{Caller, interruptible, jobs, named, print, queue_name, tell};
+use crate::cli::exit::Exit;
+use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
+use crate::client::{CallError, Client, QueueUpdate};
+use crate::model::operation::work::limits::MAX_NAME;
+use crate::model::operation::{RESULTS, is_internal, prefix_of};
+
+/// How many names a question has.
+const EXAMPLES: usize = 3;
+
+/// One queue or many, and how they are called.
+#[derive(Args, Debug)]
+pub(super) struct TargetArguments {
+    /// The queue's name
+    #[arg(value_name = "NAME", value_parser = queue_name, required_unless_present = "queue_prefix")]
+    name: Option<String>,
+
+    /// All queues with this prefix: `billing` takes billing.mail, but not billing2.mail. If it has '.', ':' or '/', or ends in
+    /// '*': all queues whose names begin with it
+    #[arg(long = "prefix", value_name = "PREFIX", value_parser = Prefix::parse)]
+    #[arg(conflicts_with = "name")]
+    queue_prefix: Option<Prefix>,
+
+    #[command(flatten)]
+    connection: ConnectionArguments,
+    #[command(flatten)]
+    output: OutputArguments,
+}
+
+/// What a command is about.
+pub(super) enum Target<'a> {
+    Queue(&'a str),
+    Prefix(&'a Prefix),
+}
+
+impl TargetArguments {
+    pub(super) fn caller(&self) -> Caller {
+        Caller::new(&self.connection, self.output)
+    }
+
+    pub(super) fn get(&self) -> Target<'_> {
+        match &self.queue_prefix {
+            Some(prefix) => Target::Prefix(prefix),
+            None => Target::Queue(self.name.as_deref().expect("clap requires one of the two")),
+        }
+    }
+}
+
+/// Which queues `--prefix` names.
+#[derive(Clone, Debug)]
+pub(super) struct Prefix {
+    /// What their names begin with. Never empty.
+    start: String,
+    /// Whether that must be their whole prefix.
+    is_whole: bool,
+}
+
+/// A queue's name, and how many jobs it has.
+type Found = (String, u64);
+
+impl Prefix {
+    fn parse(text: &str) -> Result<Self, String> {
+        let start = text.strip_suffix('*').unwrap_or(text);
+        if !(1..=MAX_NAME).contains(&start.len()) {
+            return Err(format!("a prefix has 1 to {MAX_NAME} bytes: it cannot name all queues"));
+        }
+        Ok(Self {
+            start: start.to_owned(),
+            is_whole: start == text && !start.contains(['.', ':', '/']),
+        })
+    }
+
+    /// Internal queues belong to all teams, so a short beginning such as `f*` must not take them.
+    fn has(&self, queue: &str) -> bool {
+        queue.starts_with(&self.start)
+            && (!self.is_whole || prefix_of(queue) == self.start)
+            && (!is_internal(queue) || self.start.starts_with("ftqueue"))
+    }
+
+    /// Whether a queue has the results of one of its queues.
+    fn has_source_of(&self, queue: &str) -> bool {
+        queue.strip_prefix(RESULTS).is_some_and(|source| self.has(source))
+    }
+
+    /// What follows "queues".
+    fn in_words(&self) -> String {
+        let which = if self.is_whole { "with the prefix" } else { "beginning with" };
+        format!("{which} {}", named(&self.start))
+    }
+
+    /// Its queues by name. Those of results come last, because a caller can lack the permission to delete them.
+    async fn find(&self, client: &Client, with_results: bool) -> Result<Vec<Found>, CallError> {
+        let of_results = format!("{RESULTS}{}", self.start);
+        let of_results = (with_results && of_results.len() <= MAX_NAME).then_some(of_results);
+        let mut found = BTreeMap::new();
+        for start in [Some(self.start.clone()), of_results].into_iter().flatten() {
+            let mut next: Option<String> = None;
+            loop {
+                let page = client.list_queues(&start, 1_000, next.as_deref()).await?.answer;
+                for it in page.entries {
+                    let is_own = self.has(&it.name);
+                    if is_own || with_results && self.has_source_of(&it.name) {
+                        let held = it.ready + it.leased + it.delayed + it.dead;
+                        found.insert((!is_own, it.name), held);
+                    }
+                }
+                next = page.next;
+                if next.is_none() {
+                    break;
+                }
+            }
+        }
+        Ok(found.into_iter().map(|((_, name), held)| (name, held)).collect())
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Action {
+    Pause,
+    Resume,
+    Delete,
+}
+
+impl Action {
+    /// The command, and what it did.
+    fn words(self) -> [&'static str; 2] {
+        match self {
+            Self::Pause => ["pause", "paused"],
+            Self::Resume => ["resume", "resumed"],
+            Self::Delete => ["delete", "deleted"],
+        }
+    }
+
+    async fn call(self, client: Client, (queue, held): Found) -> Result<u64, CallError> {
+        if self == Self::Delete {
+            client.delete_queue(&queue).await?;
+        } else {
+            // Somebody can have deleted the queue since it was listed.
+            let update = QueueUpdate::default().paused(self == Self::Pause).must_exist(true);
+            client.update_queue(&queue, update).await?;
+        }
+        Ok(held)
+    }
+}
+
+/// Runs `pause` or `resume`.
+pub(super) async fn set_paused(caller: &Caller, prefix: &Prefix, paused: bool) -> io::Result<Exit> {
+    let action = if paused { Action::Pause } else { Action::Resume };
+    match prefix.find(&caller.client, false).await {
+        Ok(found) => apply(caller, prefix, action, found).await,
+        Err(error) => caller.failed(action.words()[0], &error),
+    }
+}
+
+/// Runs `delete`. It asks even if the queues are empty, because nobody has seen their names yet.
+pub(super) async fn delete(caller: &Caller, prefix: &Prefix, yes: bool) -> io::Result<Exit> {
+    // This removes nothing, so a signal may end the process.
+    let found = match prefix.find(&caller.client, true).await {
+        Ok(found) => found,
+        Err(error) => return caller.failed("delete", &error),
+    };
+    if !yes && !found.is_empty() {
+        let names: Vec<_> = found.iter().take(EXAMPLES).map(|(name, _)| named(name)).collect();
+        let more = if found.len() > EXAMPLES { ", …" } else { "" };
+        let question = format!(
+            "Delete {} {} ({}{more}), with {} and all schedules and subscriptions, for good?",
+            queues(found.len()),
+            prefix.in_words(),
+            names.join(", "),
+            jobs(found.iter().map(|(_, held)| held).sum())
+        );
+        if let Some(exit) = refused(&question, "nothing was deleted")? {
+            return Ok(exit);
+        }
+    }
+    interruptible(apply(caller, prefix, Action::Delete, found)).await
+}
+
+/// After a failure it begins no further call, but waits for those in flight, so that its count is true.
+async fn apply(
+    caller: &Caller,
+    prefix: &Prefix,
+    action: Action,
+    found: Vec<Found>,
+) -> io::Result<Exit> {
+    let [command, done] = action.words();
+    if found.is_empty() {
+        return nothing_found(caller, &format!("there is no queue {}", prefix.in_words()));
+    }
+    let (mut found, mut calls) = (found.into_iter(), JoinSet::new());
+    let (mut count, mut held, mut failure) = (0_usize, 0_u64, None::<CallError>);
+    loop {
+        let free = if failure.is_none() { AT_ONCE - calls.len() } else { 0 };
+        for queue in found.by_ref().take(free) {
+            calls.spawn(action.call(caller.client.clone(), queue));
+        }
+        let Some(ended) = calls.join_next().await else { break };
+        match ended.expect("a call does not panic") {
+            Ok(more) => (count, held) = (count + 1, held + more),
+            // It was deleted meanwhile.
+            Err(error) if error.reason() == "QUEUE_NOT_FOUND" => {}
+            Err(error) => failure = failure.or(Some(error)),
+        }
+    }
+    let text = format!("{done} {} {}, with {}", queues(count), prefix.in_words(), jobs(held));
+    let Some(error) = failure else {
+        let key = format!("{done}_queues");
+        return caller.done(&text, &json!({ key: count, "jobs": held }));
+    };
+    let exit = caller.failed(command, &error)?;
+    if count > 0 {
+        tell(&format!("  before   {text}"));
+    }
+    Ok(exit)
+}
+
+/// It is most likely a misspelling, so it fails like the name of a queue that does not exist.
+fn nothing_found(caller: &Caller, message: &str) -> io::Result<Exit> {
+    if caller.json {
+        let error = json!({
+            "code": "NOT_FOUND",
+            "reason": "QUEUE_NOT_FOUND",
+            "outcome": "not_executed",
+            "message": message,
+            "metadata": {},
+        });
+        print(&json!({ "error": error }))?;
+    }
+    caller.hint(&format!("{message}: see `ftqueue queues`"));
+    Ok(Exit::Refused)
+}
+
+fn queues(count: usize) -> String {
+    if count == 1 { "1 queue".to_owned() } else { format!("{count} queues") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_prefix_takes_its_own_queues_and_no_neighbour() {
+        let all = "f f.a f.ab f:a f-a f-b.a f2.a ftqueue.releases.f ftqueue.results.f.a ftqueue.results.f2.a";
+        for (text, own, results) in [
+            ("f", "f f.a f.ab f:a f-a", "ftqueue.results.f.a"),
+            ("f-b", "f-b.a", ""),
+            ("f.", "f.a f.ab", "ftqueue.results.f.a"),
+            ("f.ab", "f.ab", ""),
+            ("f-*", "f-a f-b.a", ""),
+            ("f*", "f f.a f.ab f:a f-a f-b.a f2.a", "ftqueue.results.f.a ftqueue.results.f2.a"),
+            ("ftqueue", "ftqueue.releases.f", ""),
+            ("ftqueue.results.f2", "ftqueue.results.f2.a", ""),
+        ] {
+            let prefix = Prefix::parse(text).unwrap();
+            let taken = |takes: fn(&Prefix, &str) -> bool| {
+                all.split(' ').filter(|it| takes(&prefix, it)).collect::<Vec<_>>().join(" ")
+            };
+            assert_eq!(
+                [taken(Prefix::has), taken(Prefix::has_source_of)],
+                [own, results],
+                "{text}"
+            );
+        }
+    }
+}

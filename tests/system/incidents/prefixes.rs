@@ -1,0 +1,48 @@
+//! `pause`, `resume` and `delete` with `--prefix`.
+
+use serde_json::json;
+use tokio::task::JoinSet;
+
+use super::*;
+use crate::tool::words;
+
+const RESULTS: &str = "ftqueue.results.billing.0";
+const NEIGHBOURS: [&str; 2] = ["billing2.mail", "ftqueue.results.billing2.mail"];
+
+#[tokio::test]
+async fn a_prefix_takes_more_than_a_page_of_queues_and_no_neighbour() {
+    let cluster = &Cluster::start_with(1, &[QUICK]).await;
+    let (client, mut sending) = (client_of(cluster), JoinSet::new());
+    let own = (0..1_001).map(|number| format!("billing.{number}"));
+    let all: Vec<_> = own.chain(NEIGHBOURS.map(String::from)).chain([RESULTS.to_owned()]).collect();
+    for some in all.chunks(100) {
+        let (client, some) = (client.clone(), some.to_vec());
+        sending.spawn(async move {
+            for queue in some {
+                client.send(&queue, ["job"]).await.unwrap();
+            }
+        });
+    }
+    sending.join_all().await;
+    let names = |paused: bool| {
+        let mut queues = json(cluster, &["queues"]);
+        queues.retain(|it| it["paused"] == paused);
+        each(&queues, "name")
+    };
+
+    let paused = ok(cluster, &words("pause --prefix billing"));
+    assert_eq!(paused, "paused 1001 queues with the prefix billing, with 1001 jobs\n");
+    assert_eq!(names(false), json!([NEIGHBOURS[0], RESULTS, NEIGHBOURS[1]]));
+    let resumed = json(cluster, &words("resume --prefix billing.100"));
+    assert_eq!(resumed, [json!({ "resumed_queues": 2, "jobs": 2 })]);
+    assert_eq!(names(true).as_array().unwrap().len(), 999);
+
+    let (exit, _, err) = run(cluster, &words("delete --prefix billing"));
+    assert!(exit == 2 && err.contains("1002 queues") && err.contains("1002 jobs"), "{err}");
+    let deleted = json(cluster, &words("delete --prefix billing --yes"));
+    assert_eq!(deleted, [json!({ "deleted_queues": 1_002, "jobs": 1_002 })]);
+
+    let (exit, _, err) = run(cluster, &words("pause --prefix billing"));
+    assert!(exit == 1 && err.contains("no queue with the prefix billing"), "{err}");
+    assert_eq!((names(false), names(true)), (json!(NEIGHBOURS), json!([])));
+}
