@@ -20,6 +20,7 @@ type TaskList = Monitor.ListTasksResponse;
 type TaskRow = Monitor.TaskStatus;
 type WorkerFacts = Monitor.ListWorkersResponse;
 type WorkerRow = Monitor.WorkerStatus;
+type Resource = Monitor.Resource;
 
 type Item = Queues.Item;
 type Settings = Queues.Queue;
@@ -33,6 +34,7 @@ interface Files {
   "search.json": Monitor.SearchQueuesResponse;
   "queue.json": QueueFacts;
   "events.json": JournalPage;
+  "resources.json": Monitor.ListResourcesResponse;
   "tasks.json": TaskList;
   "workers.json": WorkerFacts;
 }

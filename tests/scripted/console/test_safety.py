@@ -65,6 +65,10 @@ def test_a_limited_token_over_https(start, page, look, tmp_path, pytestconfig):
     page.goto(cluster.url("#/workers"))
     expect(page.locator("#workers")).to_contain_text("worker of invoices")
     assert "salaries" not in page.content() and "of receipts" not in page.content()
+    page.goto(cluster.url("#/usage"))
+    expect(page.locator("#prefixes .name")).to_have_count(2)
+    expect(page.locator("#callers")).to_contain_text("billing")
+    assert "salaries" not in page.content()
     page.goto(cluster.url("#/queues/salaries"))
     expect(page.locator("h1")).to_have_text("You have no permission on salaries")
 
@@ -105,6 +109,9 @@ def test_html_in_every_text(cluster, page, look):
     shows_text("html-finished", "#story tbody", "#details")
     page.goto(cluster.url(f"#/workers/{quote(HTML, safe='')}"))
     shows_text("html-workers", "h1", "#workers .name")
+    page.goto(cluster.url("#/usage"))
+    expect(page.locator("#prefixes .name")).to_have_text(HTML.partition("/")[0])
+    expect(page.locator("body img")).to_have_count(0)
 
 
 @pytest.mark.provokes("status of 404")

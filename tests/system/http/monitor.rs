@@ -215,6 +215,7 @@ async fn a_caller_learns_nothing_of_other_queues() {
         "/status.json?prefix=s",
         "/workers.json",
         "/tasks.json",
+        "/resources.json",
         "/queue.json?name=outbox",
     ] {
         let said = team.get(path).ok().to_string();

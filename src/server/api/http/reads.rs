@@ -16,7 +16,7 @@ use super::request::malformed;
 use crate::server::api::errors::Failure;
 
 /// Each path, and the method behind it. The query has the fields of its request.
-pub(super) const READS: [(&str, &str); 7] = [
+pub(super) const READS: [(&str, &str); 8] = [
     ("/status.json", "/ftqueue.v1.Monitor/GetOverview"),
     ("/queue.json", "/ftqueue.v1.Monitor/GetQueueReport"),
     ("/actions.json", "/ftqueue.v1.Monitor/ListActions"),
@@ -24,6 +24,7 @@ pub(super) const READS: [(&str, &str); 7] = [
     ("/workers.json", "/ftqueue.v1.Monitor/ListWorkers"),
     ("/tasks.json", "/ftqueue.v1.Monitor/ListTasks"),
     ("/events.json", "/ftqueue.v1.Monitor/ListEvents"),
+    ("/resources.json", "/ftqueue.v1.Monitor/ListResources"),
 ];
 
 pub(super) async fn read(

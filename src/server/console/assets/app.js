@@ -11,6 +11,7 @@ import { openQueue } from "./queue.js";
 import { currentRoute } from "./route.js";
 import { openSearch } from "./search-all.js";
 import { openTasks } from "./tasks.js";
+import { openUsage } from "./usage.js";
 import { openWorkers } from "./workers.js";
 
 /** @typedef {(status: Status) => import("./dom.js").Content} Drawing */
@@ -45,6 +46,7 @@ function chooseView() {
   const redraw = () => asked || draw(false);
   if (route.view === "tasks") return openTasks(route);
   if (route.view === "workers") return openWorkers(route);
+  if (route.view === "usage") return openUsage();
   if (route.view === "queues" && route.name) return itemOf(route) ? openJob(route, redraw) : openQueue(route, redraw);
   if (route.view === "search") return openSearch(route, redraw);
   if (route.view === "" || route.view === "queues") return openOverview(route);

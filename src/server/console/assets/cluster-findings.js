@@ -2,12 +2,16 @@
 
 import { h } from "./dom.js";
 import { clock } from "./format.js";
+import { link } from "./route.js";
 import { line } from "./text.js";
 
 /** @typedef {import("./parts.js").Finding} Finding */
 
 /** The chart that bears out a kind of finding. @type {Record<string, Finding["chart"]>} */
 const CHARTS = { replicas: "latency", memory: "ready", disk_full: "ready", disk_nearly_full: "ready" };
+
+/** The kinds of findings that the view Usage bears out. */
+const SHORTAGES = ["memory", "disk_full", "disk_nearly_full", "limit", "quota"];
 
 /** A flag, or a command in quotes. */
 const CODE = /(--[a-z-]+|'ftqueue [^']+')/;
@@ -25,6 +29,18 @@ function drawn({ severity, kind, headline, advice }) {
   return { level, headline: line(headline, 500), advice: prose(advice), chart: CHARTS[kind] };
 }
 
+/** The same outside the view Usage. @param {ClusterFinding} found @returns {Finding} */
+function linked(found) {
+  const finding = drawn(found);
+  const more = SHORTAGES.includes(found.kind) && [" See ", h("a", { href: link("usage") }, "who holds what"), "."];
+  return { ...finding, advice: [finding.advice, more] };
+}
+
+/** The findings on what runs short. @param {Status} status */
+export function shortages(status) {
+  return status.findings.filter(({ kind }) => SHORTAGES.includes(kind)).map(drawn);
+}
+
 /** Why this replica answers no calls. @param {Status} status @returns {Finding} */
 export function notServing(status) {
   const finding = drawn(status.findings[0]);
@@ -35,5 +51,5 @@ export function notServing(status) {
 /** The first says which replicas serve, also if all is well. @param {Status} status @returns {[Finding, ...Finding[]]} */
 export function clusterFindings(status) {
   const [first, ...further] = status.findings;
-  return [status.serving ? drawn(first) : notServing(status), ...further.map(drawn)];
+  return [status.serving ? drawn(first) : notServing(status), ...further.map(linked)];
 }

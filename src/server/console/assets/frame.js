@@ -38,6 +38,7 @@ export function header(route, status, signIn) {
       h("a", { href: link(""), "aria-current": route.view === "" && "page" }, "Overview"),
       h("a", { href: link("tasks"), "aria-current": route.view === "tasks" && "page" }, "Tasks"),
       h("a", { href: link("workers"), "aria-current": route.view === "workers" && "page" }, "Workers"),
+      h("a", { href: link("usage"), "aria-current": route.view === "usage" && "page" }, "Usage"),
       h("a", { href: link("search"), "aria-current": route.view === "search" && "page" }, "Search"),
     ),
     h(
@@ -61,6 +62,7 @@ export function footer(route, status) {
   const commands = {
     tasks: ["tasks"],
     workers: ["workers"],
+    usage: ["usage"],
     search: ["search", route.name || "TEXT"],
     queues: route.name ? ["peek", route.name] : ["queues"],
   };
