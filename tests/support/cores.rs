@@ -5,7 +5,7 @@ use std::sync::{Condvar, Mutex};
 use std::thread;
 
 /// Parts of the names of tests that keep their replicas busy.
-const BUSY: [&str; 14] = [
+const BUSY: [&str; 15] = [
     "backlog::",
     "cluster::attacks",
     "cluster::keys",
@@ -18,6 +18,7 @@ const BUSY: [&str; 14] = [
     "power::",
     "replicas::",
     "secure::changes",
+    "shares::",
     "survive::",
     "under_load",
 ];

@@ -6,6 +6,7 @@ pub(crate) mod bystander;
 pub(crate) mod calls;
 pub(crate) mod capacity;
 pub(crate) mod cluster;
+pub(crate) mod connection;
 mod cores;
 pub(crate) mod dev_cluster;
 pub(crate) mod files;

@@ -17,6 +17,7 @@ mod power;
 mod programs;
 mod replicas;
 mod secure;
+mod shares;
 mod survive;
 
 #[path = "../support/mod.rs"]

@@ -1,6 +1,5 @@
 //! Callers and replicas that disagree about TLS, and many handshakes at once.
 
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use rustls::ClientConnection;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -9,6 +8,7 @@ use super::line::{Line, STATUS, tls};
 use super::site::{Site, client};
 use crate::cluster::Cluster;
 use crate::support::bystander::Bystander;
+use crate::support::connection::allow_many_connections;
 use crate::tool::{endpoints, run, until};
 
 #[tokio::test]
@@ -57,8 +57,7 @@ async fn a_thousand_handshakes_at_once_cost_no_change_of_view() {
 }
 
 async fn flood_with_handshakes(api_threads: &str) {
-    let maximum = getrlimit(Resource::Nofile).maximum;
-    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).unwrap();
+    allow_many_connections();
     let site = Site::new();
     let cluster = site.start(3, &[("FTQUEUE_API_THREADS", api_threads)]).await;
     // A client is slower than the replica. So all connect first, and then send one prepared greeting.
