@@ -47,14 +47,14 @@ def test_a_backlog_of_parents_drains_early_flows_first_and_leaves_room(caplog):
         finished.append(len(ran))
 
     def is_over():
-        # This queue is large, so it gets nothing from the reserve for small ones. A refusal raises.
+        # This queue is large and its prefix holds the most, so it gets little of the reserve. A refusal raises.
         client.remove_items("other", ids=[client.send("other", "x" * 250)])
         return len(finished) == 18
 
     with replica(FTQUEUE_MEMORY="64MiB") as client:
         # Annotations are the cheapest way to take memory. With other jobs, they leave room for only some of the children.
         for number in range(280):
-            client.set_queue(f"ballast-{number}", annotations={"text": "x" * 64_000})
+            client.set_queue(f"other.ballast-{number}", annotations={"text": "x" * 64_000})
         with pytest.raises(ftqueue.Full):
             while True:
                 client.push("other", ["x" * 250] * 100)

@@ -20,7 +20,7 @@ async fn with_short_jobs(mut site: Site) -> (Site, Jobs) {
 /// One push that always has the same name, and is as large as those that fill the memory. Returns whether it was a duplicate.
 async fn push_by_name(site: &Site) -> Result<bool, Refusal> {
     let push = &PushRequest {
-        queue: "other".to_owned(),
+        queue: "backlog.other".to_owned(),
         items: vec![NewItem { body: vec![7; SHORT].into(), ..NewItem::default() }; 100],
         request: Some(RequestName { client: "patient".to_owned(), number: 1 }),
         ..Default::default()
@@ -32,8 +32,8 @@ async fn push_by_name(site: &Site) -> Result<bool, Refusal> {
 #[tokio::test]
 async fn pushes_are_refused_while_workers_backups_and_purges_go_on() {
     let (mut site, jobs) = with_short_jobs(Site::small(3)).await;
-    // A small queue would still take pushes.
-    Jobs::new(site.calls(), "other", SHORT).push(1_000).await.unwrap();
+    // A small queue, or one of another prefix, would still take pushes.
+    Jobs::new(site.calls(), "backlog.other", SHORT).push(1_000).await.unwrap();
     assert!(!push_by_name(&site).await.unwrap());
     let held = jobs.fill("ITEMS_FULL", TOO_MANY).await;
     assert!(held > TOO_MANY / 5, "only {held} jobs fit");

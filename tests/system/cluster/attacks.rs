@@ -7,6 +7,7 @@ use ftqueue::testing::proto::QIdRequest;
 use http_body_util::Full;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
+use tokio::task::JoinSet;
 use tonic::body::Body;
 use tonic::codegen::http::{self, Method};
 use tonic::transport::Channel;
@@ -21,6 +22,9 @@ use super::raw::{self, begin_call, cancel, empty_call, frame, message};
 use super::victim::{answers_a_newcomer, assert_flat, resident, target};
 use crate::cluster::{Cluster, LIMIT};
 use crate::support::bystander::Bystander;
+
+/// This memory allows 15,018 calls at a time. By default their limit would follow from the machine.
+const FOR_15_018_CALLS: (&str, &str) = ("FTQUEUE_MEMORY", "4GiB");
 
 /// A call of `QId`, but for what is said otherwise.
 struct Hostile {
@@ -166,12 +170,12 @@ async fn streams_that_never_end_are_bounded() {
 }
 
 /// As many calls as many connections may begin, none of which is ever finished: those beyond the limit on all of them
-/// are refused, as is every other caller's then; what they cost is bounded, and given back.
+/// are refused, as is every other call from that address then; what they cost is bounded, and given back.
 #[tokio::test]
 async fn calls_that_never_end_are_bounded_on_all_connections() {
-    /// 16,384 calls of some 12 KiB; all 40,000 would take twice as much.
-    const MOST: u64 = 256 << 20;
-    let cluster = Cluster::start(1).await;
+    /// 16 KiB for each call that fits. All 40,000 would take twice as much.
+    const MOST: u64 = 15_018 * (16 << 10);
+    let cluster = Cluster::start_with(1, &[FOR_15_018_CALLS]).await;
     let mut client = cluster.client(0).await;
     client.q_id(QIdRequest { label: 1 }).await.unwrap();
     let before = resident(&cluster, 0);
@@ -207,7 +211,7 @@ async fn calls_that_never_end_are_bounded_on_all_connections() {
 #[tokio::test]
 async fn streams_of_answers_are_bounded() {
     const STREAMS: usize = 4_096;
-    let cluster = Cluster::start_with(1, &[("FTQUEUE_MEMORY", "6GiB")]).await;
+    let cluster = Cluster::start_with(1, &[("FTQUEUE_MEMORY", "1536MiB")]).await;
     let bystander = Bystander::start(&cluster, 0).await;
     let before = resident(&cluster, 0);
     let watched = || HealthCheckRequest { service: String::new() };
@@ -282,7 +286,7 @@ async fn endless_headers_are_cut_off() {
 /// Callers who take all places and read no answer are cut off, sooner than for their silence; then others have the places.
 #[tokio::test]
 async fn a_caller_that_reads_no_answer_is_cut_off() {
-    let cluster = Cluster::start(1).await;
+    let cluster = Cluster::start_with(1, &[FOR_15_018_CALLS]).await;
     let calls: Vec<u8> = (0..1_024).flat_map(empty_call).collect();
     let mut greedy = Vec::new();
     let mut client = cluster.client(0).await;
@@ -331,32 +335,36 @@ async fn answers_that_nobody_reads_are_bounded() {
     bystander.stop().await;
 }
 
-/// As many connections as there may be, and more: those beyond are closed at once, and when the flood is over
-/// newcomers are served again.
+/// Twice as many connections as the replica can have open files. It closes the surplus at once, answers probes meanwhile,
+/// and serves newcomers afterwards.
 #[tokio::test]
 async fn connections_beyond_the_limit_are_closed() {
     const DESCRIPTORS: usize = 200;
+    /// It keeps so many of them for its own files and sockets.
+    const OTHERS: usize = 64;
     let mut cluster = Cluster::start_some(1, &[]);
     cluster.replicas[0].start_with_descriptors(DESCRIPTORS);
     cluster.replicas[0].until(Serving).await;
     let bystander = Bystander::start(&cluster, 0).await;
     let before = resident(&cluster, 0);
     for _ in 0..5 {
-        let mut flood = Vec::new();
+        let mut open = JoinSet::new();
         for _ in 0..2 * DESCRIPTORS {
-            flood.push(raw::begin(target(&cluster), None).await);
+            let mut stream = raw::begin(target(&cluster), None).await;
+            open.spawn(async move { drop(stream.read_to_end(&mut Vec::new()).await) });
         }
-        // The last ones are closed; the first ones are not.
-        let mut bytes = Vec::new();
-        let last = flood.last_mut().unwrap();
-        let closed = tokio::time::timeout(LIMIT, last.read_to_end(&mut bytes)).await;
-        assert!(closed.is_ok(), "one connection too many stays open");
-        drop(flood);
+        while open.len() > DESCRIPTORS - OTHERS {
+            let closed = tokio::time::timeout(LIMIT, open.join_next()).await;
+            assert!(closed.is_ok(), "{} connections stay open", open.len());
+        }
+        assert_eq!(cluster.replicas[0].health("").await, Some(Serving));
+        open.shutdown().await;
     }
-    let started = Instant::now();
-    while cluster.replicas[0].health("").await.is_none() {
-        assert!(started.elapsed() < LIMIT, "newcomers are not served after the flood");
+    let (started, mut newcomer) = (Instant::now(), cluster.client(0).await);
+    while let Err(status) = newcomer.q_id(QIdRequest { label: 1 }).await {
+        assert!(started.elapsed() < LIMIT, "newcomers are not served after the flood: {status:?}");
     }
+    assert!(!cluster.replicas[0].log().contains("cannot accept a connection"));
     assert_flat(&cluster, before);
     bystander.stop().await;
 }

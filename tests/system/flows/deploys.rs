@@ -175,11 +175,15 @@ async fn in_a_full_cluster_jobs_free_their_slot_and_repeat_no_step() {
         client.send_jobs("top", vec![later; 100]).await.unwrap();
     }
     let filler = QueueUpdate::default().annotation("filler", "x".repeat(65_000));
+    // One prefix would have to leave a reserve. And flows get a part of whatever is free, so the last bytes must go too.
     for queue in 0.. {
-        if let Err(error) = client.update_queue(&format!("fill-{queue}"), filler.clone()).await {
+        if let Err(error) = client.update_queue(&format!("fill{queue}"), filler.clone()).await {
             has(error.reason(), "_FULL");
             break;
         }
+    }
+    for (queue, count) in [("rest", 100), ("last", 1)] {
+        while client.send_jobs(queue, vec![NewJob::new(""); count]).await.is_ok() {}
     }
     let steps = Arc::new(AtomicU64::new(0));
     let lines = run_logged(Worker::new(client.clone(), ["top"]), move |job| {
@@ -210,7 +214,7 @@ async fn in_a_full_cluster_jobs_free_their_slot_and_repeat_no_step() {
     let (delay, _) = refused.split_once("again in ").unwrap().1.split_once('s').unwrap();
     assert!(delay.parse::<f64>().unwrap() >= 5.0, "it takes over a fifth of the worker: {refused}");
     for queue in 0..100 {
-        client.delete_queue(&format!("fill-{queue}")).await.unwrap();
+        client.delete_queue(&format!("fill{queue}")).await.unwrap();
     }
     assert_eq!(output(&client).await, 1);
     assert_eq!(take(&client, "joined").await.body, b"10");

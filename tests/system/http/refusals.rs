@@ -1,6 +1,6 @@
 //! What the HTTP port refuses before anything is executed.
 
-use std::io::{Read as _, Write as _};
+use std::io::{ErrorKind, Read as _, Write as _};
 use std::net::TcpStream;
 
 use serde_json::{Value, json};
@@ -113,12 +113,22 @@ fn answered(port: &Port) -> Option<TcpStream> {
     stream.read_exact(&mut [0]).ok().map(|()| stream)
 }
 
+/// Reads what has arrived, and says whether more can come.
+fn is_open(mut stream: &TcpStream) -> bool {
+    stream.set_nonblocking(true).unwrap();
+    stream.read_to_end(&mut Vec::new()).is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
+}
+
 #[tokio::test]
 async fn connections_are_bounded() {
     let (cluster, mut ports) = start(1, &[("FTQUEUE_MEMORY", "64MiB")]).await;
     ports.push(Port { address: cluster.replicas[0].grpc.to_string(), ..ports[0].clone() });
-    let open: Vec<_> = ports.iter().cycle().take(200).map_while(answered).collect();
-    assert!((120..=128).contains(&open.len()), "{}", open.len());
-    drop(open);
-    wait_for("room for a connection", || answered(&ports[0]).ok_or(()));
+    let open: Vec<_> = ports.iter().cycle().take(220).map_while(answered).collect();
+    assert_eq!(open.len(), 220, "each new connection is answered");
+    // Both ports together have 128 seats and 64 guests. Each further connection closes an older guest.
+    wait_for("the surplus is closed", || match open.iter().filter(|it| is_open(it)).count() {
+        184..=192 => Ok(()),
+        count => Err(count),
+    });
+    assert!(open[..120].iter().all(is_open), "a connection has lost its seat");
 }

@@ -203,8 +203,9 @@ async fn a_newer_version_replaces_only_the_older_one_of_its_input() {
 async fn a_full_cluster_stops_an_import_and_not_its_workers() {
     let cluster = Cluster::start_with(1, &[QUICK, ("FTQUEUE_MEMORY", "64MiB")]).await;
     let client = client_of(&cluster);
+    // With another prefix, it would leave the import a share.
     let refusal = loop {
-        if let Err(error) = client.send_jobs("large", vec![NewJob::new([7; 200]); 100]).await {
+        if let Err(error) = client.send_jobs("q.large", vec![NewJob::new([7; 200]); 100]).await {
             break error;
         }
     };
@@ -214,9 +215,9 @@ async fn a_full_cluster_stops_an_import_and_not_its_workers() {
     import(&cluster, &[], &input, (1, "ITEMS_FULL"));
     import(&cluster, &[], &input, (1, "ITEMS_FULL"));
     send(&client, "small", vec![NewJob::new([7; 200]); 100]).await;
-    let lease = take(&client, "large", "w", 100).await[0].lease;
+    let lease = take(&client, "q.large", "w", 100).await[0].lease;
     client.commit(ftqueue::Commit::default().ack(lease).send("next", ["a", "b"])).await.unwrap();
-    said(&cluster, "delete large --yes");
+    said(&cluster, "delete q.large --yes");
     until("the memory is free", || try_import(&cluster, &[], &input).0 == 0);
     assert!(bodies(&cluster, "q --limit 9999") == json!(all));
 }

@@ -325,29 +325,15 @@ async fn other_requests_and_too_many_get_nothing() {
     let cut_off = asked.and_then(|()| endless.read_to_string(&mut said)).is_err();
     assert!(cut_off || said.starts_with("HTTP/1.1 4"), "{said}");
 
-    // Those that say nothing take all places; one more is closed at once.
+    // Those that say nothing take all places. A scrape gets in, and closes the oldest of them.
     let idle: Vec<_> = (0..MAX_CONNECTIONS).map(|_| TcpStream::connect(address).unwrap()).collect();
-    let mut one_more = TcpStream::connect(address).unwrap();
-    // One that has a place and says nothing is closed after 10 s.
-    one_more.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
-    match one_more.read(&mut [0]) {
+    assert!(ask(address, "GET /metrics").0.starts_with("HTTP/1.1 200 OK"));
+    let mut oldest = &idle[0];
+    // One that keeps its place and says nothing is closed after 10 s.
+    oldest.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
+    match oldest.read(&mut [0]) {
         Ok(read) => assert_eq!(read, 0, "nothing was asked"),
         Err(error) => assert_eq!(error.kind(), std::io::ErrorKind::ConnectionReset),
-    }
-    drop(idle);
-    let since = Instant::now();
-    loop {
-        let mut stream = TcpStream::connect(address).unwrap();
-        stream.set_read_timeout(Some(LIMIT)).unwrap();
-        let mut said = String::new();
-        let asked = stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n");
-        if asked.and_then(|()| stream.read_to_string(&mut said)).is_ok()
-            && said.starts_with("HTTP/1.1 200 OK")
-        {
-            break;
-        }
-        assert!(since.elapsed() < LIMIT, "the places are not given back");
-        tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
 

@@ -8,7 +8,7 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::version::TLS13;
 
-use super::line::{Line, STATUS, scrape, tls, tls_with};
+use super::line::{Line, STATUS, certificate_is_refused, scrape, tls, tls_with};
 use super::pki::{Authority, ca_named, named, openssl};
 use super::site::{IN_FORCE, Site, change};
 use crate::cluster::{Cluster, free_ports};
@@ -56,10 +56,12 @@ impl Judges {
         chain.cert.push(signer.der.clone());
         for chain in chains.into_iter().chain([chain]) {
             let tls = tls_with(&self.site, Some(chain), &TLS13);
-            let line = Line::open(self.cluster.replicas[0].grpc, &tls).await.unwrap();
+            let address = self.cluster.replicas[0].grpc;
             match expected {
-                GOOD => drop(line.call(STATUS, &[]).await.unwrap()),
-                why => line.is_refused("CERTIFICATE_INVALID", why).await,
+                GOOD => {
+                    drop(Line::open(address, &tls).await.unwrap().call(STATUS, &[]).await.unwrap())
+                }
+                why => certificate_is_refused(address, &tls, why).await,
             }
         }
     }

@@ -1,13 +1,15 @@
 //! Callers with certificates.
 
+use std::time::{Duration, Instant};
+
 use ftqueue::ClientOptions;
 use rcgen::{ExtendedKeyUsagePurpose, KeyPair, date_time_ymd};
 use rustls::version::{TLS12, TLS13};
 
-use super::line::{Line, STATUS, tls, tls_with};
+use super::line::{Line, STATUS, certificate_is_refused, tls, tls_with};
 use super::pki::{Authority, Pair, named};
 use super::site::{IN_FORCE, Site, change, client};
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, LIMIT};
 
 const BILLING: &str = "spiffe://example.org/billing";
 
@@ -81,11 +83,15 @@ async fn a_certificate_names_one_caller_and_a_token_comes_first() {
 async fn a_revoked_certificate_stops_working_on_open_connections_and_resumed_sessions() {
     let (site, authority, cluster) = start(&[]).await;
     let tls = tls_with(&site, authority.sign(&named(&[BILLING])).for_rustls(), &TLS13);
-    let open = async || Line::open(cluster.replicas[0].grpc, &tls).await.unwrap();
-    let line = open().await;
+    let address = cluster.replicas[0].grpc;
+    let line = Line::open(address, &tls).await.unwrap();
     line.call(STATUS, &[]).await.unwrap();
     // Behind an older list of the same authority.
     change(&cluster, IN_FORCE, || site.append("callers.pem", &authority.revoke(1))).await;
-    line.is_refused("CERTIFICATE_INVALID", "revoked").await;
-    open().await.is_refused("CERTIFICATE_INVALID", "revoked").await;
+    let revoked = Instant::now();
+    while line.is_refused_or_closed("CERTIFICATE_INVALID", "revoked").await {
+        assert!(revoked.elapsed() < LIMIT, "the connection stays open");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    certificate_is_refused(address, &tls, "revoked").await;
 }

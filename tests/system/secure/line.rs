@@ -114,10 +114,31 @@ impl Line {
 
     /// Checks that a call for the status is refused, with this reason and these words.
     pub(crate) async fn is_refused(&self, expected: &str, words: &str) {
+        assert!(self.is_refused_or_closed(expected, words).await, "{words}: it was closed");
+    }
+
+    /// The same, but false if the connection is closed. That happens to invalid credentials within a second after a file has changed.
+    pub(crate) async fn is_refused_or_closed(&self, expected: &str, words: &str) -> bool {
         let status = self.call(STATUS, &[]).await.expect_err(words);
+        if status.get_details_error_info().is_none() {
+            return false;
+        }
         assert_eq!(reason(&status), expected, "{words}");
         assert!(status.message().contains(words), "{words}: {status}");
+        true
     }
+}
+
+/// Checks that a new connection's certificate is refused with these words. After a file has changed, the replica can close it first.
+pub(crate) async fn certificate_is_refused(address: SocketAddr, tls: &Tls, words: &str) {
+    for _ in 0..5 {
+        if let Some(line) = Line::open(address, tls).await
+            && line.is_refused_or_closed("CERTIFICATE_INVALID", words).await
+        {
+            return;
+        }
+    }
+    panic!("{words}: each connection was closed");
 }
 
 pub(crate) fn reason(status: &Status) -> String {
