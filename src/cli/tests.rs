@@ -61,6 +61,7 @@ fn every_flag_is_an_environment_variable() {
                     "push",
                     "work",
                     "read",
+                    "monitor",
                     "manage",
                     "signal",
                     "publish",

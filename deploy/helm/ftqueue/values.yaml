@@ -77,7 +77,7 @@ metrics:
     # Prometheus' defaults if empty.
     interval: ""
     scrapeTimeout: ""
-    # For a cluster with callersSecret: a Secret with the entry token, of a caller that has read = ["*"].
+    # For a cluster with callersSecret: a Secret with the entry token, of a caller that has monitor = ["*"].
     tokenSecret: ""
     # If empty, Prometheus trusts the entry ca.crt of tlsSecret, and expects the name of the headless Service.
     tlsConfig: {}

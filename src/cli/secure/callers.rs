@@ -26,6 +26,7 @@ use crate::server::callers::{self, Caller, Right};
   push = ["invoices*", "7"]                        # add jobs; * only at the end
   work = ["payments"]                              # take and finish jobs
   read = ["payments"]                              # look at jobs
+  monitor = ["invoices*"]                          # see metrics and other figures, but no jobs
   manage = ["invoices*"]                           # set, purge, retry, delete
   publish = ["invoice.*"]                          # publish to these topics
   subscribe = ["order.*"]                          # have its queues get these topics

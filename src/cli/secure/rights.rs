@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::server::callers::{Right, check_pattern};
 
-const HINT: &str = r#"# Add its rights: push, work, read, manage or signal = ["QUEUE", "PREFIX*"]; publish or subscribe = ["TOPIC", "PREFIX*"]; backup or admin = true"#;
+const HINT: &str = r#"# Add its rights: push, work, read, monitor, manage or signal = ["QUEUE", "PREFIX*"]; publish or subscribe = ["TOPIC", "PREFIX*"]; backup or admin = true"#;
 
 /// What the caller can do.
 #[derive(Args, Debug)]
@@ -22,6 +22,10 @@ pub(super) struct RightsArguments {
     /// Look at the jobs of this queue
     #[arg(long, value_name = "QUEUE", value_parser = pattern)]
     read: Vec<String>,
+
+    /// See the metrics and other figures of this queue, but not its jobs
+    #[arg(long, value_name = "QUEUE", value_parser = pattern)]
+    monitor: Vec<String>,
 
     /// Set, purge, retry and delete this queue
     #[arg(long, value_name = "QUEUE", value_parser = pattern)]
@@ -55,6 +59,7 @@ impl RightsArguments {
             (Right::Push, &self.push),
             (Right::Work, &self.work),
             (Right::Read, &self.read),
+            (Right::Monitor, &self.monitor),
             (Right::Manage, &self.manage),
             (Right::Signal, &self.signal),
             (Right::Publish, &self.publish),

@@ -30,6 +30,7 @@ access key, which is public. To revoke the pair, remove it from the caller's `ac
 Examples:
   umask 077; set -C   # keep secrets private, and overwrite none
   ftqueue token shop --push 'mail*' --add-to callers.toml > shop.token
+  ftqueue token prometheus --monitor '*' --add-to callers.toml > prometheus.token
   ftqueue token nightly --backup --add-to callers.toml > nightly.token
   ftqueue token billing --sqs --sqs-key-file certs/sqs.key > billing.env")]
 pub(crate) struct TokenArguments {

@@ -26,7 +26,7 @@ pub(crate) struct Caller {
     pub(super) backup: bool,
     pub(super) reflection: bool,
     /// In the order of [`Right::BY_NAME`].
-    pub(super) grants: [Grant; 7],
+    pub(super) grants: [Grant; 8],
     /// The names in its certificates.
     pub certificates: Vec<Box<str>>,
     /// How many tokens it has.
@@ -90,7 +90,7 @@ impl Caller {
     }
 
     fn grants(&self, right: Right) -> &[Grant] {
-        let [push, work, read, manage, signal, publish, subscribe] = &self.grants;
+        let [push, work, manage, signal, read, monitor, publish, subscribe] = &self.grants;
         std::slice::from_ref(match right {
             Right::Push => push,
             Right::Work => work,
@@ -99,7 +99,10 @@ impl Caller {
             Right::Signal => signal,
             Right::Publish => publish,
             Right::Subscribe => subscribe,
-            Right::Any => return &self.grants[..5],
+            Right::Monitor => monitor,
+            Right::Any => return &self.grants[..6],
+            Right::OnJobs => return &self.grants[..5],
+            Right::Figures => return &self.grants[4..6],
             Right::Backup | Right::Admin => return &[],
         })
     }

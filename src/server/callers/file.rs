@@ -170,7 +170,7 @@ fn grant(
     let mut grants = Right::BY_NAME.iter().zip(&mut caller.grants);
     let Some((_, grant)) = grants.find(|(right, _)| right.name() == key) else {
         let what = format!(
-            "unknown key: expected {other_keys}, push, work, read, manage, signal, publish, subscribe, backup or admin"
+            "unknown key: expected {other_keys}, push, work, read, monitor, manage, signal, publish, subscribe, backup or admin"
         );
         return Err(Mistake { at, what });
     };

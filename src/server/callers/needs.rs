@@ -160,7 +160,7 @@ pub(crate) fn needs(command: &Command) -> Needs<'_> {
                 ("ChangeItems", Manage, name(queue))
             }
             // A caller whose push was skipped can ask why.
-            JobOp::GetKey { queue, key: _ } => ("GetKey", Any, name(queue)),
+            JobOp::GetKey { queue, key: _ } => ("GetKey", Right::OnJobs, name(queue)),
             JobOp::FreeKey { queue, key: _ } | JobOp::FreeOldestKeys { queue } => {
                 ("FreeKey", Manage, name(queue))
             }

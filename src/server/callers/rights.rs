@@ -7,7 +7,7 @@ use crate::core::jobs::queue::Pattern;
 use crate::model::operation::Name;
 use crate::model::operation::work::limits::MAX_NAME;
 
-/// What a call can need. No right on queues implies another.
+/// What a call can need. No right on queues implies another, but `Read` allows all that `Monitor` does.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Right {
     /// Add items, and create the queue.
@@ -20,8 +20,14 @@ pub(crate) enum Right {
     Manage,
     /// Send signals to jobs.
     Signal,
-    /// Any of the five: know that the queue exists.
+    /// See counts, ages and rates, but nothing that a job holds.
+    Monitor,
+    /// Any of the six: know that the queue exists.
     Any,
+    /// Any of them but `Monitor`.
+    OnJobs,
+    /// `Monitor` or `Read`.
+    Figures,
     /// Publish to a topic.
     Publish,
     /// Have a queue get a topic's items.
@@ -33,13 +39,14 @@ pub(crate) enum Right {
 }
 
 impl Right {
-    /// The rights that are granted by name: five on queues, and two on topics.
-    pub(crate) const BY_NAME: [Self; 7] = [
+    /// The rights that are granted by name: six on queues, and two on topics.
+    pub(crate) const BY_NAME: [Self; 8] = [
         Self::Push,
         Self::Work,
-        Self::Read,
         Self::Manage,
         Self::Signal,
+        Self::Read,
+        Self::Monitor,
         Self::Publish,
         Self::Subscribe,
     ];
@@ -54,12 +61,14 @@ impl Right {
         match self {
             Self::Push => "push",
             Self::Work => "work",
-            Self::Read => "read",
+            // Programs written for 0.5.0 expect `read` when figures are refused, and that right still allows them.
+            Self::Read | Self::Figures => "read",
+            Self::Monitor => "monitor",
             Self::Manage => "manage",
             Self::Signal => "signal",
             Self::Publish => "publish",
             Self::Subscribe => "subscribe",
-            Self::Any => "any",
+            Self::Any | Self::OnJobs => "any",
             Self::Backup => "backup",
             Self::Admin => "admin",
         }

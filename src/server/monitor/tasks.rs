@@ -47,9 +47,10 @@ impl Scope {
         replica.read(read).await
     }
 
-    /// All that the viewer may read, without the internal and the deleted ones.
+    /// All whose figures the viewer may see, without the internal and the deleted ones.
     async fn all(replica: &Handle, viewer: &Viewer) -> Result<Self, Refusal> {
-        let wanted = |name: &Name| viewer.has(Right::Read, name) && !is_internal(&name.to_string());
+        let wanted =
+            |name: &Name| viewer.has(Right::Figures, name) && !is_internal(&name.to_string());
         let tags = Vec::from_iter(replica.journal.task_totals().into_iter().map(|it| it.0.queue));
         let read = move |queues: &Queues| {
             let named = |tag: QueueTag| match queues.look_up_id(tag.id) {
@@ -63,7 +64,7 @@ impl Scope {
         let mut known = replica.read(read).await?;
         known.retain(|name, _| wanted(name));
         // The highest id stands for the viewer's queues that have no row, so it learns that figures can be missing.
-        let id = if viewer.reads_all() { 0 } else { QueueId::MAX };
+        let id = if viewer.monitors_all() { 0 } else { QueueId::MAX };
         let rest = [(QueueTag { id, check: 0 }, String::new())];
         let tagged = known.iter().map(|(name, tag)| (*tag, name.to_string())).chain(rest).collect();
         let (mut names, mut after) = (BTreeSet::from_iter(known.into_keys()), None::<String>);
@@ -112,7 +113,7 @@ impl Scope {
     }
 }
 
-/// The tasks of one queue, or of all that the viewer may read. None if there is no such queue. The window is in milliseconds
+/// The tasks of one queue, or of all whose figures the viewer may see. None if there is no such queue. The window is in milliseconds
 /// since 1970, with 0 for an open end.
 ///
 /// # Errors
@@ -141,6 +142,9 @@ pub(crate) async fn list_tasks(
         let (mut status, (queue, task)) = (known.remove(&label).unwrap_or_default(), label);
         status.figures.get_or_insert_default();
         status.history.get_or_insert_default();
+        if !viewer.has(Right::Read, &Name::from(&*queue)) {
+            remove_errors(&mut status);
+        }
         TaskStatus { queue, task, ready, leased, delayed, dead, ..status }
     };
     let mut tasks: Vec<_> = stored.into_iter().map(status).collect();
@@ -152,6 +156,14 @@ pub(crate) async fn list_tasks(
         tasks,
         ..answer
     }))
+}
+
+/// Errors can quote what a job holds.
+fn remove_errors(TaskStatus { figures, changes, .. }: &mut TaskStatus) {
+    let of_changes = changes.iter_mut().flat_map(|it| [&mut it.before, &mut it.after]);
+    for figures in of_changes.chain([figures]).flatten() {
+        (figures.error, figures.error_count) = (String::new(), 0);
+    }
 }
 
 /// Higher ranks are listed first. They are coarse, so that rows stay in place while somebody reads them.

@@ -31,9 +31,9 @@ impl Viewer {
         self.limited(Right::Any).is_none()
     }
 
-    /// Whether it may look into all queues.
-    pub(super) fn reads_all(&self) -> bool {
-        self.limited(Right::Read).is_none()
+    /// Whether it may see the figures of all queues.
+    pub(crate) fn monitors_all(&self) -> bool {
+        self.limited(Right::Figures).is_none()
     }
 
     /// Up to `most` of the queues that it may know of, by name, and whether more follow.

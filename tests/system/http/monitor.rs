@@ -196,9 +196,10 @@ async fn a_replica_without_a_majority_says_what_it_knows() {
 async fn a_caller_learns_nothing_of_other_queues() {
     let site = Site::new();
     site.add_caller("team", "read = ['own-*']\npush = ['outbox']");
+    site.add_caller("viewer", "monitor = ['*']");
     let (_cluster, ports) =
         start(1, &site.settings(&[QUICK, ("FTQUEUE_TLS_OPTIONAL", "true")])).await;
-    let [admin, team] = ["admin", "team"]
+    let [admin, team, viewer] = ["admin", "team", "viewer"]
         .map(|name| ports[0].with(&format!("Authorization: Bearer {}", site.token(name))));
     for (queue, worker) in [("own-a", "ours"), ("outbox", "secret-1"), ("secret", "secret-2")] {
         push(&admin, queue, 5, json!({ "headers": { "task": worker } }));
@@ -232,6 +233,14 @@ async fn a_caller_learns_nothing_of_other_queues() {
     assert_eq!(team.get("/tasks.json?queue=outbox").refusal(), "403 RIGHT_MISSING");
     assert_eq!(team.get("/queue.json?name=secret").refusal(), "403 RIGHT_MISSING");
     assert_eq!(ports[0].get("/status.json").refusal(), "401 CREDENTIALS_MISSING");
+
+    // Figures come without errors.
+    for (caller, error) in [(&team, "ours"), (&viewer, "")] {
+        let figures = &caller.get("/tasks.json?queue=own-a").ok()["tasks"][0]["figures"];
+        assert!(figures["failed"] == 1 && figures["error"] == error, "{figures}");
+    }
+    let report = viewer.get("/queue.json?name=secret").ok();
+    assert!(report["queue"]["dead"] == 1 && !report.to_string().contains("secret-2"), "{report}");
 }
 
 #[tokio::test]

@@ -24,7 +24,8 @@ async fn an_added_caller_has_the_rights_of_its_flags() {
     site.append("callers.toml", "# no line break follows");
     let inode = || fs::metadata(site.path("callers.toml")).unwrap().ino();
     let (before, odd) = (inode(), "\"\\\n\x7f日");
-    let flags = "--push mail* --push 7 --work w --read r --manage m --publish p --subscribe";
+    let flags =
+        "--push mail* --push 7 --work w --read r --monitor f --manage m --publish p --subscribe";
     let (exit, token, err) = add(&site, &format!("shop {flags} {odd}"));
     assert_eq!((exit, err.as_str(), inode()), (0, "", before));
     let pair = add(&site, &format!("sqs --admin --sqs --sqs-key-file {}", site.path("sqs.key"))).1;
@@ -32,7 +33,7 @@ async fn an_added_caller_has_the_rights_of_its_flags() {
     let listed = run(&["callers", &site.path("callers.toml"), "--json"]).object();
     let shop = json!({
         "name": "shop", "tokens": 1, "certificates": [], "access_keys": [], "admin": false, "backup": false, "reflection": true,
-        "push": ["7", "mail*"], "work": ["w"], "read": ["r"], "manage": ["m"], "signal": [], "publish": ["p"], "subscribe": [odd],
+        "push": ["7", "mail*"], "work": ["w"], "read": ["r"], "monitor": ["f"], "manage": ["m"], "signal": [], "publish": ["p"], "subscribe": [odd],
     });
     assert_eq!(listed["callers"][1], shop);
     let sqs = &listed["callers"][2];

@@ -13,7 +13,8 @@ use super::line::{Line, reason, tls};
 use super::site::{Site, client};
 
 /// The rights on queues, and then those on topics.
-const RIGHTS: [&str; 7] = ["push", "work", "read", "manage", "signal", "publish", "subscribe"];
+const RIGHTS: [&str; 8] =
+    ["push", "work", "read", "manage", "signal", "monitor", "publish", "subscribe"];
 
 /// How a request says which queue it means.
 #[derive(Clone, Copy, PartialEq)]
@@ -113,7 +114,7 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
         "Queues/GetItem" => row!("read", Name, GetItemRequest { queue, by }),
         "Queues/FindItems" => row!("read", Name, FindItemsRequest { queue }),
         "Queues/ChangeItems" => row!("manage", Name, ChangeItemsRequest { queue, action, ids }),
-        "Queues/GetKey" => row!("any", Name, GetKeyRequest { queue, key }),
+        "Queues/GetKey" => row!("any but monitor", Name, GetKeyRequest { queue, key }),
         "Queues/FreeKey" => row!("manage", Name, FreeKeyRequest { queue, key }),
         // What it tells to whom is tested in `incidents`.
         "Queues/CheckLeases" => row!("known", Nothing, CheckLeasesRequest { leases }),
@@ -132,7 +133,7 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
         "Monitor/GetQueueReport" => {
             ("any", By::Name, GetQueueReportRequest { name: queue }.encode_to_vec())
         }
-        "Monitor/ListTasks" => row!("read", Name, ListTasksRequest { queue }),
+        "Monitor/ListTasks" => row!("monitor or read", Name, ListTasksRequest { queue }),
         "Monitor/ListActions" => row!("read", Name, ListActionsRequest { queue }),
         // What it finds for whom is tested in `incidents::search`.
         "Monitor/SearchQueues" => {
@@ -141,6 +142,11 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
         }
         "Monitor/ListWorkers" => row!("read", Name, ListWorkersRequest { queue }),
         "Monitor/ListEvents" => row!("read", Name, ListEventsRequest { queue }),
+        "Monitor/ListResources" => row!("known", Nothing, ListResourcesRequest {}),
+        "FTQueueAdmin/SetQuota" => {
+            let (resource, holder) = ("queues".to_owned(), "nobody".to_owned());
+            row!("admin", Nothing, SetQuotaRequest { resource, holder })
+        }
         "FTQueueAdmin/Status" => row!("known", Nothing, StatusRequest {}),
         "FTQueueAdmin/SetReplicas" => row!("admin", Nothing, SetReplicasRequest {}),
         "FTQueueAdmin/CheckBodies" => row!("admin", Nothing, CheckBodiesRequest {}),
@@ -160,8 +166,12 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
 
 /// What a caller gets who is named after its only right.
 fn expected(needs: &str, by: By, caller: &str, whose: Whose) -> &'static str {
-    let knows = whose == Whose::Own && RIGHTS[..5].contains(&caller);
-    let has = whose == Whose::Own && needs == caller || knows && needs == "any";
+    let knows = whose == Whose::Own && RIGHTS[..6].contains(&caller);
+    let has = match needs {
+        "any" => knows,
+        "any but monitor" => knows && caller != "monitor",
+        _ => whose == Whose::Own && needs.split(" or ").any(|right| right == caller),
+    };
     match by {
         _ if (needs, caller) == ("backup", "backup") => "OK",
         _ if has || caller == "admin" || ["nothing", "known"].contains(&needs) => "OK",
@@ -239,7 +249,7 @@ async fn each_method_needs_its_right_and_no_other_will_do() {
     let cases = callers.flat_map(|caller| all.map(|whose| (caller, whose)));
     // For a caller without a right on queues, `none` has shown that a missing queue is like a foreign one.
     let cases =
-        cases.filter(|(caller, whose)| *whose != Whose::Missing || !RIGHTS[5..].contains(caller));
+        cases.filter(|(caller, whose)| *whose != Whose::Missing || !RIGHTS[6..].contains(caller));
     let mut numbers = 0..;
     for path in methods() {
         for (caller, whose) in

@@ -96,7 +96,7 @@ impl Service {
         name: &str,
     ) -> Result<Name, Failure> {
         if !(1..=MAX_NAME).contains(&name.len()) {
-            let field = if right == Right::Read { "queue" } else { "name" };
+            let field = if right == Right::Any { "name" } else { "queue" };
             return Err(out_of_range(field, format!("must have 1 to {MAX_NAME} bytes")));
         }
         let queue = Name::from(name);
@@ -191,7 +191,7 @@ impl monitor_server::Monitor for Service {
         let ListTasksRequest { queue, since_time_ms: since, before_time_ms: before } =
             request.get_ref();
         let name = Some(queue).filter(|name| !name.is_empty());
-        let queue = name.map(|name| self.allowed(&request, "ListTasks", Right::Read, name));
+        let queue = name.map(|name| self.allowed(&request, "ListTasks", Right::Figures, name));
         let (queue, viewer) = (queue.transpose()?, viewer(&request));
         if (1..=*since).contains(before) {
             return Err(
