@@ -7,6 +7,7 @@
 //! askers     which worker asked for which queue, and when
 //! history    half an hour of values
 //! tracks     the queues that have a history
+//! pace       how long attempts take under a rate, for a queue's demand
 //! replicas   the states of the replicas
 //! own_status a replica's report as `Status` answers it
 //! holder     which queue holds the memory or the disk
@@ -29,6 +30,7 @@ mod history;
 mod holder;
 mod overview;
 mod own_status;
+mod pace;
 mod replicas;
 mod report;
 mod resources;

@@ -82,8 +82,9 @@ impl Watch {
         most: usize,
     ) -> Result<ListQueueStatusesResponse, Refusal> {
         let (facts, more) = self.list(viewer, prefix, after, most).await?;
-        let queues: Vec<_> =
+        let mut queues: Vec<_> =
             facts.iter().map(|it| self.status(viewer, it, Instant::now())).collect();
+        self.add_demands(&mut queues).await?;
         let next_after =
             queues.last().filter(|_| more).map(|it| it.name.clone()).unwrap_or_default();
         Ok(ListQueueStatusesResponse { queues, next_after, serving: self.serves_since.is_some() })
@@ -142,7 +143,7 @@ impl Watch {
         }
     }
 
-    /// A queue's status, without its workers and its trend.
+    /// A queue's status, without its demand, its workers and its trend.
     pub(super) fn status(&self, viewer: &Viewer, facts: &QueueFacts, now: Instant) -> QueueStatus {
         let (name, settings) = (&facts.summary.name, &facts.summary.settings);
         let counts @ [ready, leased, delayed, dead] = facts.summary.counts;
@@ -164,6 +165,7 @@ impl Watch {
             in_per_second,
             out_per_second,
             failed_per_second,
+            demand: 0,
             workers: 0,
             asked_ms: self.unasked_for(name, now).map(milliseconds),
             hindrance: self.hindrance(facts, now).map(word).unwrap_or_default().to_owned(),
@@ -184,8 +186,16 @@ impl Watch {
         }
     }
 
-    /// Adds the workers and the trends.
+    async fn add_demands(&self, statuses: &mut [QueueStatus]) -> Result<(), Refusal> {
+        let names: Vec<_> = statuses.iter().map(|status| Name::from(&*status.name)).collect();
+        let demands = self.demands(&names).await?;
+        statuses.iter_mut().zip(demands).for_each(|(status, demand)| status.demand = demand);
+        Ok(())
+    }
+
+    /// Adds the demands, the workers and the trends.
     pub(super) async fn complete(&self, statuses: &mut [QueueStatus]) -> Result<(), Refusal> {
+        self.add_demands(statuses).await?;
         for page in statuses.chunks_mut(PAGE_WITH_LEASES) {
             let names: Vec<_> = page.iter().map(|status| Name::from(&*status.name)).collect();
             let read = move |queues: &Queues| {

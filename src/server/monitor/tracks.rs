@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use super::bursts::Bursts;
 use super::events::Events;
 use super::history::{History, Point, wall_clock};
+use super::pace::Pace;
 use super::traffic::Traffic;
 use crate::core::jobs::queue::{Activity, ItemEvents, QueueFacts};
 use crate::model::operation::Name;
@@ -42,6 +43,8 @@ pub(super) struct Track {
     pub total: ItemEvents,
     /// When a worker last asked for items, or finished one.
     pub asked: Option<Instant>,
+    /// Only if it has a rate.
+    pub pace: Option<Pace>,
     /// How much traffic it had lately.
     weight: f64,
     /// What the events have said so far.
@@ -87,11 +90,21 @@ impl Tracks {
                 track.asked = (events.done > 0).then_some(now).or(track.asked);
             }
         }
+        for (name, count) in &activity.begun {
+            if let Some(track) = self.0.get_mut(name) {
+                track.pace.get_or_insert_default().begin(*count);
+            }
+        }
         for (name, _) in &activity.asks {
             if let Some(track) = self.0.get_mut(name) {
                 track.asked = Some(now);
             }
         }
+    }
+
+    /// The queues that have a rate, and their paces.
+    pub(super) fn paces(&mut self) -> impl Iterator<Item = (&Name, &mut Pace)> {
+        self.0.iter_mut().filter_map(|(name, track)| Some((name, track.pace.as_mut()?)))
     }
 
     /// Gives the tracks of quiet queues to those that had more traffic in this step alone.
@@ -126,6 +139,8 @@ impl Tracks {
             let (name, ready) = (&facts.summary.name, facts.summary.count(State::Ready));
             let mut track = before.remove(name).unwrap_or_default();
             let flow = traffic.of_last_step(Some(name));
+            track.pace =
+                facts.summary.settings.has_rate().then(|| track.pace.take().unwrap_or_default());
             track.tell(facts, *obstacle, events);
             track.history.add(Point::new(ready, flow, lasted));
             // A backlog that stands still is worth a history too.

@@ -142,7 +142,11 @@ mod tests {
         let (begun, name) = (Instant::now(), Name::from("q"));
         let mut traffic = Traffic::new(begun);
         let total = ItemEvents { pushed: 600, failed: 30, leases_ended: 30, ..Default::default() };
-        traffic.add(&Activity { total, queues: vec![(name.clone(), total)], asks: Vec::new() });
+        traffic.add(&Activity {
+            total,
+            queues: vec![(name.clone(), total)],
+            ..Activity::default()
+        });
         let rates = [1, 2, 3, 4, 5, 6, 7].map(|step| {
             let now = begun + step * Duration::from_secs(10);
             traffic.end_step(now);

@@ -13,6 +13,9 @@ use crate::core::jobs::queue::{ItemEvents, LONGEST, Queues};
 use crate::model::operation::Name;
 use crate::server::runtime::{Handle, Readiness, Refusal};
 
+/// For how many queues one turn of the event loop finds the demand. Each can have to look at 1,000 groups.
+const DEMANDS: usize = 20;
+
 /// What a monitor knows.
 pub(crate) struct Watch {
     pub(super) replica: Handle,
@@ -30,6 +33,8 @@ pub(crate) struct Watch {
     /// The queues that lead by some measure, and until when that counts.
     pub(super) leaders: Option<(Vec<Name>, Instant)>,
     slowest: Slowest,
+    /// When the paces got their last sample.
+    sampled: Instant,
     /// The seconds between two values of a history, and how many of them have begun.
     step: u32,
     seconds: u32,
@@ -50,6 +55,7 @@ impl Watch {
             deaths: RecentDeaths::default(),
             leaders: None,
             slowest,
+            sampled: Instant::now(),
             step,
             seconds: 0,
         }
@@ -66,6 +72,24 @@ impl Watch {
         busiest.into_iter().map(|(name, track)| (name.clone(), track.total)).collect()
     }
 
+    /// How many jobs of each queue could be running at once.
+    ///
+    /// # Errors
+    /// If the replica stops.
+    pub(crate) async fn demands(&self, queues: &[Name]) -> Result<Vec<u64>, Refusal> {
+        let attempt = |name: &Name| Some(self.tracks.get(name)?.pace.as_ref()?.attempt());
+        let mut demands = Vec::new();
+        for page in queues.chunks(DEMANDS) {
+            let page =
+                Vec::from_iter(page.iter().map(|it| (it.clone(), attempt(it).unwrap_or_default())));
+            let read = move |it: &Queues| {
+                Vec::from_iter(page.iter().map(|(name, attempt)| it.demand(name, *attempt)))
+            };
+            demands.extend(self.replica.read(read).await?);
+        }
+        Ok(demands)
+    }
+
     /// Takes in what happened since the last time.
     pub(super) async fn catch_up(&mut self) -> Result<(), Refusal> {
         let (activity, now) = (self.replica.take_activity().await?, Instant::now());
@@ -80,6 +104,7 @@ impl Watch {
     /// A second has passed.
     pub(super) async fn tick(&mut self) -> Result<(), Refusal> {
         self.catch_up().await?;
+        self.sample_paces().await?;
         // It is refused while many ask for the status. The next second will do.
         if let Ok(report) = self.replica.report().await {
             self.replicas.observe(&report, &mut self.events);
@@ -88,6 +113,22 @@ impl Watch {
         if self.seconds > self.step {
             self.seconds = 1;
             self.end_step().await?;
+        }
+        Ok(())
+    }
+
+    /// Notes how many jobs run in each queue that has a rate.
+    async fn sample_paces(&mut self) -> Result<(), Refusal> {
+        let passed = std::mem::replace(&mut self.sampled, Instant::now()).elapsed();
+        let names: Vec<_> = self.tracks.paces().map(|(name, _)| name.clone()).collect();
+        // A replica that does not serve counts no attempts.
+        if names.is_empty() || self.serves_since.is_none() {
+            return Ok(());
+        }
+        let read = move |it: &Queues| Vec::from_iter(names.iter().map(|name| it.leased_in(name)));
+        let leased = self.replica.read(read).await?;
+        for ((_, pace), leased) in self.tracks.paces().zip(leased) {
+            pace.sample(leased, passed);
         }
         Ok(())
     }

@@ -88,18 +88,19 @@ def check_keda(checks, started):
         checks.equal(f"KEDA's numbers for {what}", seen, list(expected))
 
     started.call("set", "mail", "--create")
-    expect("an empty queue", 0, 0)
+    expect("an empty queue", 0)
     for options in [[], [], [], ["--delay=1h"], ["--group=a"], ["--group=a"]]:
         started.call("send", "mail", "job", *options)
-    expect("three jobs, a delayed one and a group of two", 4, 0)
+    expect("three jobs, a delayed one and a group of two", 4)
     started.call("receive", "mail", "--lease=1h")
-    expect("a job that runs", 3, 1)
-    started.call("set", "mail", "--max-leased=3")
-    expect("max_leased", 2, 1)
-    started.call("set", "mail", "--rate=1/day")
-    expect("a rate", 1, 1)
+    expect("a job that runs", 4)
     started.call("pause", "mail")
-    expect("a paused queue", 0, 1)
+    expect("a paused queue", 1)
+    started.call("resume", "mail")
+    started.call("set", "mail", "--max-leased=3")
+    expect("max_leased", 3)
+    started.call("set", "mail", "--rate=1/day")
+    expect("a rate", 1)
 
 
 def check(checks, binary, folder):

@@ -126,9 +126,9 @@ class Story:
         self.checks.true("a replica finds its memory limit", 'memory="1.0 GiB"' in run("kubectl", "logs", "ftqueue-0").stdout)
 
     def keda(self):
-        url, field = re.search(r"url: http(://\S+)\s+valueLocation: (\w+)\n", PAGE).groups()
+        url, field = re.search(r"url: http(://\S+)\s+valueLocation: queue\.(\w+)\n", PAGE).groups()
         self.call("send", "mail", "job")
-        self.checks.equal("the recipe's URL has the number", json.loads(fetch(f"https{url}")).get(field), 1)
+        self.checks.equal("the recipe's URL has the number", json.loads(fetch(f"https{url}"))["queue"].get(field), 1)
 
     def upgrade(self):
         with self.load("upgrade"):

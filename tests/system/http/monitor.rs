@@ -75,9 +75,12 @@ async fn a_queue_says_why_it_does_not_move() {
         "{standing}"
     );
     assert_eq!(port.get("/queue.json?name=a+%2B%26%C3%BC").ok()["queue"]["hindrance"], "");
-    for (queue, available) in [("no_worker", 3), ("paused", 0), ("groups", 0), ("max_leased", 0)] {
+    for (queue, available, demand) in
+        [("no_worker", 3, 3), ("paused", 0, 0), ("groups", 0, 1), ("max_leased", 0, 1)]
+    {
         let report = port.get(&format!("/queue.json?name={queue}")).ok();
         assert_eq!(report["available"], available, "{report}");
+        assert_eq!(report["queue"]["demand"], demand, "{report}");
     }
     assert_eq!(port.get("/queue.json?name=none").refusal(), "404 QUEUE_NOT_FOUND");
     assert_eq!(port.get("/status.json?limit=1001").refusal(), "400 FIELD_OUT_OF_RANGE");
@@ -88,6 +91,19 @@ async fn a_queue_says_why_it_does_not_move() {
     receive(port, "no_worker", "w", 1);
     until(port, "/queue.json?name=no_worker", |it| has_event(it, "workers_back"));
     until(port, "/queue.json?name=no_worker", |it| it["queue"]["hindrance"] == "workers_busy");
+}
+
+#[tokio::test]
+async fn the_demand_of_a_queue_with_a_rate_grows_while_its_jobs_run() {
+    let (_cluster, ports) = start(1, &[]).await;
+    let port = &ports[0];
+    let rate = json!({ "rate": { "count": 10, "period": "1s" } });
+    port.call("Queues/SetQueue", json!({ "queue": "sms", "policy": rate }));
+    push(port, "sms", 100, json!({}));
+    assert_eq!(port.get("/queue.json?name=sms").ok()["queue"]["demand"], 1);
+    assert_eq!(receive(port, "sms", "w", 8).len(), 8);
+    // That is more than the jobs that run, and those that can begin within a second.
+    until(port, "/queue.json?name=sms", |it| it["queue"]["demand"].as_u64() > Some(18));
 }
 
 #[tokio::test]

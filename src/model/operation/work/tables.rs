@@ -97,6 +97,11 @@ impl Settings {
         if self.key_window > 0 { self.key_window } else { self.keep_keys }
     }
 
+    /// Whether the queue has a rate, or its groups do.
+    pub(crate) fn has_rate(&self) -> bool {
+        self.max_per_period > 0 || self.max_per_group > 0
+    }
+
     /// Whether an ack keeps its item's key.
     pub(crate) fn keeps_acked_keys(&self) -> bool {
         self.keep_keys > 0 && self.key_window == 0

@@ -68,6 +68,8 @@ pub(crate) struct Activity {
     /// In all queues.
     pub total: ItemEvents,
     pub queues: Vec<(Name, ItemEvents)>,
+    /// How many attempts began, in the queues that have a rate.
+    pub begun: Vec<(Name, u64)>,
     /// The queues that workers asked for, and their names. A worker without one has the empty name.
     pub asks: Vec<(Name, Arc<str>)>,
 }
@@ -77,6 +79,7 @@ pub(crate) struct Activity {
 pub(in crate::core::jobs::queue) struct Noted {
     total: ItemEvents,
     queues: BTreeMap<QueueId, ItemEvents>,
+    begun: BTreeMap<QueueId, u64>,
     asks: BTreeMap<Box<str>, BTreeSet<Arc<str>>>,
     pairs: usize,
 }
@@ -90,6 +93,13 @@ impl Noted {
         count(&mut self.total);
         if self.queues.len() < MOST_ACTIVE || self.queues.contains_key(&queue) {
             count(self.queues.entry(queue).or_default());
+        }
+    }
+
+    /// So many attempts begin in a queue that has a rate.
+    pub(in crate::core::jobs::queue) fn begin(&mut self, queue: QueueId, count: u64) {
+        if self.begun.len() < MOST_ACTIVE || self.begun.contains_key(&queue) {
+            *self.begun.entry(queue).or_default() += count;
         }
     }
 
@@ -116,6 +126,7 @@ impl Noted {
         name_of: impl Fn(QueueId) -> Option<Name>,
     ) -> Activity {
         let named = |(id, events)| Some((name_of(id)?, events));
+        let begun = |(id, count)| Some((name_of(id)?, count));
         let pairs = |(queue, workers): (Box<str>, BTreeSet<Arc<str>>)| {
             let queue = Name::from(&*queue);
             workers.into_iter().map(move |worker| (queue.clone(), worker))
@@ -123,6 +134,7 @@ impl Noted {
         Activity {
             total: self.total,
             queues: self.queues.into_iter().filter_map(named).collect(),
+            begun: self.begun.into_iter().filter_map(begun).collect(),
             asks: self.asks.into_iter().flat_map(pairs).collect(),
         }
     }

@@ -273,6 +273,28 @@ impl Groups {
         count
     }
 
+    /// How many ready items can be leased before their groups have `each` leases, counted up to `most`. Groups that wait for their
+    /// rate give none.
+    pub(in crate::core::jobs::queue) fn ready_below(
+        &self,
+        each: u32,
+        limit: u32,
+        most: usize,
+    ) -> usize {
+        let is_below = move |(order, _): &(Order, Head)| order.2 < each;
+        let mut count = 0;
+        for ((_, _, leases, _), (number, ..)) in
+            self.with_capacity(limit).flat_map(|class| class.take_while(is_below))
+        {
+            let room = ((each - leases) as usize).min(most - count);
+            count += 1 + self.lines.under(&number).take(room - 1).count();
+            if count == most {
+                break;
+            }
+        }
+        count
+    }
+
     /// Whether this ready item can be leased without breaking its group's limit or order.
     pub(in crate::core::jobs::queue) fn admits(
         &self,

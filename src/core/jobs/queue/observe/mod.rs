@@ -4,6 +4,7 @@
 //! search   a key, a group or a message, without knowing its queue
 //! find     items that match a filter, and what they wait for
 //! facts    one queue at one moment
+//! demand   how many of its jobs could be running at once
 //! stats    all queues, in steps
 //! tasks    the jobs of one queue, by task
 //! tree     the descendants of a job
@@ -15,6 +16,7 @@
 //! effects  the running hash of what operations did
 //! ```
 
+mod demand;
 mod effects;
 pub(super) mod facts;
 mod find;

@@ -127,9 +127,10 @@ impl Queues {
                 self.queues.get(&id).is_some_and(|it| it.allowance() > 0 && it.first().is_some());
             return;
         };
-        let for_leases = room.for_leases;
+        let (for_leases, before, mut has_rate) = (room.for_leases, batch.items.len(), false);
         self.serve(id, |queue, Shared { leases, recorder, .. }| {
             planted_panic("receive", &queue.name);
+            has_rate = queue.settings().has_rate();
             let most_leases = (for_leases < ANY_BATCH).then(|| queue.size().leases + for_leases);
             let (mut run, max_attempts) = (None, Some(queue.settings().max_attempts));
             while batch.items.len() < batch.most
@@ -165,6 +166,9 @@ impl Queues {
                 }
             }
         });
+        if has_rate && let Some(noted) = &mut self.noted {
+            noted.begin(id, (batch.items.len() - before) as u64);
+        }
     }
 
     /// Does something with the item of each lease that counts; gives which do not, by bit.

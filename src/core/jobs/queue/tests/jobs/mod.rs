@@ -6,6 +6,7 @@ mod admission;
 mod backlog;
 mod by_id;
 mod cleaning;
+mod demand;
 mod encoding;
 mod flows;
 mod footprint;
