@@ -51,7 +51,7 @@ use crate::server::runtime::{Backups, Durability, Handle};
 
 pub(crate) use access::audit::changes::log_callers;
 pub(crate) use access::denial::Denial;
-pub(crate) use access::gate::{Gate, Purpose};
+pub(crate) use access::gate::{Gate, Purpose, viewer};
 pub(crate) use access::security::Security;
 pub(crate) use calls::CallStats;
 pub(crate) use http::HttpPort;

@@ -5,6 +5,7 @@ use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crate::model::codec::Writer;
+use crate::model::operation::QueueId;
 use crate::model::operation::work::job_event::{Position, Stamp};
 
 /// How long events wait for others to share their write. A crash loses those of this time.
@@ -13,11 +14,14 @@ const GATHER: Duration = Duration::from_millis(100);
 const WORTH_WRITING: usize = 256 << 10;
 
 /// All events with these positions.
+#[derive(Default)]
 pub(super) struct Batch {
     pub(super) covered: Range<Position>,
     /// The earliest and the latest of their stamps, in milliseconds since 1970.
     pub(super) times: [u64; 2],
     pub(super) bytes: Vec<u8>,
+    /// Their queues in their order, and the hashes of their prefixes. No file has those.
+    pub(super) prefixes: Vec<(QueueId, u64)>,
 }
 
 pub(super) struct Inbox {
@@ -39,21 +43,27 @@ impl Inbox {
     }
 
     /// Drops the events if the inbox is full. An empty batch then says where the gap ends.
-    pub(super) fn add(&self, covered: Range<Position>, stamp: Stamp, events: &[u8]) {
+    pub(super) fn add(
+        &self,
+        covered: Range<Position>,
+        stamp: Stamp,
+        events: &[u8],
+        prefixes: &[(QueueId, u64)],
+    ) {
         let mut guard = self.lock();
         let Waiting { batches, bytes } = &mut *guard;
         let before = *bytes;
         if before > self.most_bytes {
             batches.pop_if(|last| last.covered.is_empty());
             let (covered, times) = (covered.end..covered.end, [stamp.time; 2]);
-            batches.push(Batch { covered, times, bytes: Vec::new() });
+            batches.push(Batch { covered, times, ..Batch::default() });
             return;
         }
         if batches.last().is_none_or(|last| last.covered.end != covered.start) {
             batches.push(Batch {
                 covered: covered.clone(),
                 times: [stamp.time; 2],
-                bytes: Vec::new(),
+                ..Batch::default()
             });
             *bytes += size_of::<Batch>();
         }
@@ -64,8 +74,9 @@ impl Inbox {
         if !events.is_empty() {
             stamp.encode(&mut Writer::new(&mut batch.bytes));
             batch.bytes.extend_from_slice(events);
+            batch.prefixes.extend_from_slice(prefixes);
         }
-        *bytes += batch.bytes.len() - length;
+        *bytes += batch.bytes.len() - length + size_of_val(prefixes);
         if before == 0 || before < WORTH_WRITING && *bytes >= WORTH_WRITING {
             self.changed.notify_one();
         }

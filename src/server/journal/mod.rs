@@ -12,11 +12,13 @@
 //! timeline what operators did, in a file of its own
 //! timings  how long jobs wait and run, for the metrics
 //! tasks    what the jobs of each task did in the last day
-//! summary  the file that keeps those figures
+//! census   which prefix gives way in the tables of both
+//! summary  the file that keeps the figures of tasks
 //! hand_outs, durations   how long attempts took: as events arrive, and on a page of events
 //! ```
 
 mod bloom;
+mod census;
 mod durations;
 mod frame;
 mod hand_outs;
@@ -131,8 +133,14 @@ impl Journal {
     }
 
     /// Takes all events with these positions, or drops them if too many wait. It never waits for the disk.
-    pub(crate) fn add(&self, covered: Range<Position>, stamp: Stamp, events: &[u8]) {
-        self.0.inbox.add(covered, stamp, events);
+    pub(crate) fn add(
+        &self,
+        covered: Range<Position>,
+        stamp: Stamp,
+        events: &[u8],
+        prefixes: &[(QueueId, u64)],
+    ) {
+        self.0.inbox.add(covered, stamp, events, prefixes);
     }
 
     /// What operators did.
@@ -163,7 +171,7 @@ impl Journal {
             let (mut tasks, mut timings) = (locked(&self.0.tasks), locked(&self.0.timings));
             timings.make_room(batch.times[0]);
             let span = Span { covered: batch.covered, times: batch.times };
-            tasks.add(&Block { span, bytes: &batch.bytes }, Some(&mut timings));
+            tasks.add(&Block { span, bytes: &batch.bytes }, &batch.prefixes, Some(&mut timings));
         }
         locked(&self.0.tasks).tidy_if_due(now, |end| self.0.timeline.deleted(now, end));
         store.summarize(now, || frame::frame(0, |writer| locked(&self.0.tasks).encode(writer)));

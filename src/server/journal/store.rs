@@ -161,7 +161,7 @@ impl Store {
     }
 
     /// Writes the events of a batch that the journal does not have yet. If it cannot, they leave a gap.
-    pub(super) fn append(&mut self, Batch { covered, times, bytes }: &Batch) {
+    pub(super) fn append(&mut self, Batch { covered, times, bytes, .. }: &Batch) {
         if covered.end <= self.end {
             return;
         }

@@ -50,7 +50,7 @@ impl Summary {
             self.behind <= MOST_EVENTS
         });
         for segment in &segments[segments.len() - fitting.count()..] {
-            blocks(&segment.read_events(folder)).for_each(|block| tasks.add(&block, None));
+            blocks(&segment.read_events(folder)).for_each(|block| tasks.add(&block, &[], None));
             tasks.tidy(now);
         }
     }

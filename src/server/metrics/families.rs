@@ -10,11 +10,13 @@ use prometheus_client::registry::Registry;
 use super::comparisons::of_comparisons;
 use super::format::Format;
 use super::queues::{of_events, of_events_by_queue, of_queues, of_times, whole};
+use super::resources::of_resources;
 use super::security::of_security;
 use super::tasks::of_tasks;
 use super::usage::of_usage;
 use super::writer::{Families, Histogram};
 use crate::model::operation::Name;
+use crate::net::proto::Resource;
 use crate::server::api::{CallStats, Security};
 use crate::server::journal::QueueTimes;
 use crate::server::monitor::TaskMetrics;
@@ -27,10 +29,15 @@ pub(super) struct Scrape {
     pub(super) report: Report,
     pub(super) counters: Counters,
     pub(super) durability: Durability,
+    /// Whether the caller sees the figures of all queues. Otherwise it gets no counters of all callers' jobs and calls.
+    pub(super) is_of_all: bool,
     pub(super) queues: QueueStats,
+    /// Of the queues that `queues` names, in their order.
+    pub(super) demands: Vec<u64>,
     pub(super) by_queue: Vec<(Name, ItemEvents)>,
     pub(super) times: Vec<(Option<Name>, QueueTimes)>,
     pub(super) tasks: TaskMetrics,
+    pub(super) resources: Vec<Resource>,
     pub(super) calls: CallStats,
     pub(super) security: Security,
     /// In seconds since 1970.
@@ -60,7 +67,7 @@ impl Collector for Scrape {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let mut families = Families(encoder);
         self.of_replica(&mut families)?;
-        of_queues(&self.queues, self.now, &mut families)?;
+        of_queues(&self.queues, &self.demands, self.now, &mut families)?;
         of_usage(&self.report.service.usage, &mut families)?;
         of_comparisons(&self.report, &mut families)?;
         families.gauge_if_known(
@@ -68,14 +75,18 @@ impl Collector for Scrape {
             "When the newest good backup was made; absent until `ftqueue backup` has told this process of one",
             self.last_backup.map(whole),
         )?;
-        of_events(&self.report.service.item_events, &mut families)?;
         of_events_by_queue(&self.by_queue, &mut families)?;
         of_times(&self.times, &mut families)?;
         of_tasks(&self.tasks, &mut families)?;
-        self.of_calls(&mut families)?;
-        of_security(&self.security, &mut families)?;
+        of_resources(&self.resources, &mut families)?;
         self.of_progress(&mut families)?;
         self.of_peers(&mut families)?;
+        if !self.is_of_all {
+            return Ok(());
+        }
+        of_events(&self.report.service.item_events, &mut families)?;
+        self.of_calls(&mut families)?;
+        of_security(&self.security, &mut families)?;
         for ((name, count), help) in self.report.counters.each().zip(RingCounters::meanings()) {
             families.counter(&format!("ring_{name}"), help, count)?;
         }

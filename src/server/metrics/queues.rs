@@ -15,6 +15,7 @@ const STATES: [&str; 4] = ["ready", "leased", "delayed", "dead"];
 /// Writes what is in the queues.
 pub(super) fn of_queues(
     stats: &QueueStats,
+    demands: &[u64],
     now: SystemTime,
     families: &mut Families<'_>,
 ) -> fmt::Result {
@@ -25,7 +26,7 @@ pub(super) fn of_queues(
         "items",
         "Items of all queues by state. Dead ones have failed for good and wait for somebody: see `ftqueue peek NAME --state \
          dead`, then `ftqueue retry` or `ftqueue purge`",
-        by_state(&stats.items).map(|(state, count)| ([("state", state)], count)),
+        by_state(&stats.all.items).map(|(state, count)| ([("state", state)], count)),
     )?;
     let help =
         "Jobs that wait for their children. They are among the delayed ones of ftqueue_items";
@@ -45,49 +46,75 @@ pub(super) fn of_queues(
         "How long ago the item was pushed that waits at the head of a queue: the oldest of all queues, 0 if no item is \
          ready. If it rises, workers are missing, too slow, or fail. By the replicas' wall clocks; integers of QPush have no \
          time",
-        stats.pushed_at.map_or(Duration::ZERO, |pushed_at| age(pushed_at, now)),
+        stats.all.pushed_at.map_or(Duration::ZERO, |pushed_at| age(pushed_at, now)),
     )?;
     families.seconds("longest_held_item", "The longest time for which a worker has held an item that is still leased, across renewals; 0 if there is none. If \
-         it rises, a job hangs. It can be too low after a restart", Duration::from_secs(stats.held.into()))?;
+         it rises, a job hangs. It can be too low after a restart", Duration::from_secs(stats.all.held.into()))?;
     families.seconds(
         "blocked_group_age",
         "How long items have waited behind one of their group that has failed and waits for its retry; 0 if none do. See \
          `ftqueue peek NAME --state delayed`, then `ftqueue retry --now` or `ftqueue cancel`",
-        stats.blocked_since.map_or(Duration::ZERO, |since| age(since, now)),
+        stats.all.blocked_since.map_or(Duration::ZERO, |since| age(since, now)),
     )?;
-    let queues: Vec<_> =
-        stats.named().map(|queue| (label(&queue.name.to_string()), queue)).collect();
+    let prefixes: Vec<_> = stats.prefixes.iter().map(|(name, it)| (label(name), it)).collect();
+    of_each(
+        ("prefix", "up to 2,000 prefixes, each with all its queues"),
+        &prefixes,
+        now,
+        families,
+    )?;
+    let named = stats.named();
+    let queues: Vec<_> = named.iter().map(|(name, it)| (label(&name.to_string()), *it)).collect();
+    let which = "up to 600 queues. Prefixes take turns, each with its longest and oldest";
+    of_each(("queue", which), &queues, now, families)?;
     families.gauges(
-        "queue_items",
-        "Items by queue and state, of the first 100 queues by each of: items, dead items, waiting time, holding time, blocked time",
-        queues.iter().flat_map(|(name, queue)| {
-            by_state(&queue.items)
-                .map(move |(state, count)| ([("queue", name.as_str()), ("state", state)], count))
+        "queue_demand",
+        "How many jobs could be running at once, within the queue's rates, groups, limits and pause. Divide it by a worker's \
+         concurrency to size a fleet. Of the queues in ftqueue_queue_items",
+        queues.iter().zip(demands).map(|((name, _), it)| ([("queue", name.as_str())], whole(*it))),
+    )?;
+    let prefixes: Vec<_> = named.iter().map(|(name, _)| label(name.prefix())).collect();
+    families.gauges(
+        "queue_prefix",
+        "Always 1. It gives the prefix of each queue in ftqueue_queue_items, for joins",
+        queues.iter().zip(&prefixes).map(|((name, _), prefix)| {
+            ([("queue", name.as_str()), ("prefix", prefix.as_str())], 1)
+        }),
+    )
+}
+
+/// Writes the counts and the ages of each queue, or of each prefix. `key` is that word, and `which` says which ones there are.
+fn of_each(
+    (key, which): (&'static str, &str),
+    all: &[(String, &QueueLength)],
+    now: SystemTime,
+    families: &mut Families<'_>,
+) -> fmt::Result {
+    let each = || all.iter().map(move |(name, length)| ((key, name.as_str()), *length));
+    let help = |of: &str| format!("ftqueue_{of}_seconds by {key}, of those in ftqueue_{key}_items");
+    families.gauges(
+        &format!("{key}_items"),
+        &format!("Items by {key} and state, of {which}"),
+        each().flat_map(|(name, it)| {
+            by_state(&it.items).map(move |(state, count)| ([name, ("state", state)], count))
         }),
     )?;
     families.seconds_of_each(
-        "queue_longest_held_item",
-        "ftqueue_longest_held_item_seconds by queue, of the queues in ftqueue_queue_items",
-        queues.iter().map(|(name, queue)| {
-            ([("queue", name.as_str())], Duration::from_secs(queue.held.into()))
+        &format!("{key}_longest_held_item"),
+        &help("longest_held_item"),
+        each().map(|(name, it)| ([name], Duration::from_secs(it.held.into()))),
+    )?;
+    families.seconds_of_each(
+        &format!("{key}_blocked_group_age"),
+        &help("blocked_group_age"),
+        each().map(|(name, it)| {
+            ([name], it.blocked_since.map_or(Duration::ZERO, |since| age(since, now)))
         }),
     )?;
     families.seconds_of_each(
-        "queue_blocked_group_age",
-        "ftqueue_blocked_group_age_seconds by queue, of the queues in ftqueue_queue_items",
-        queues.iter().map(|(name, queue)| {
-            (
-                [("queue", name.as_str())],
-                queue.blocked_since.map_or(Duration::ZERO, |it| age(it, now)),
-            )
-        }),
-    )?;
-    families.seconds_of_each(
-        "queue_oldest_item_age",
-        "ftqueue_oldest_item_age_seconds by queue, of the queues in ftqueue_queue_items",
-        queues.iter().filter_map(|(name, queue)| {
-            Some(([("queue", name.as_str())], age_of_next(queue, now)?))
-        }),
+        &format!("{key}_oldest_item_age"),
+        &help("oldest_item_age"),
+        each().filter_map(|(name, it)| Some(([name], age_of_next(it, now)?))),
     )
 }
 
@@ -151,7 +178,7 @@ pub(super) fn of_events_by_queue(
     let queues: Vec<_> = queues.iter().map(|(name, it)| (label(&name.to_string()), *it)).collect();
     families.counters(
         "queue_events",
-        "What happened to the items of the 100 busiest queues, whichever replica was called: use max over replicas, not sum",
+        "What happened to the items of 100 queues, the busiest of each prefix, whichever replica was called: use max over replicas, not sum",
         queues.iter().flat_map(|(name, events)| {
             let ItemEvents { pushed, done, failed, leases_ended, died, expired, skipped, refused, dropped, fired } = *events;
             let counts = [

@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::Full;
@@ -13,20 +13,16 @@ use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Mutex;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
-use super::families::Scrape;
 use super::format::Format;
-use crate::core::jobs::queue::{Lookup, Queues};
-use crate::model::operation::{Name, QueueId};
+use super::source::Source;
 use crate::net::tasks;
 use crate::net::tls::Protocol;
-use crate::server::api::{Denial, Observers, Origin, Purpose, Seat, Security, Shares};
+use crate::server::api::{Denial, Observers, Origin, Purpose, Seat, Security, Shares, viewer};
 use crate::server::callers::Right;
-use crate::server::journal::QueueTimes;
-use crate::server::monitor::task_metrics;
-use crate::server::runtime::{Durability, Handle, QueueStats, Refusal};
+use crate::server::runtime::{Durability, Handle};
 
 /// Where the page is.
 const PATH: &str = "/metrics";
@@ -41,79 +37,6 @@ const MAX_REQUEST: usize = 8 << 10;
 /// How long to wait when the system has no more descriptors or memory for a connection.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// The replica spends at most one part in this many of its time on scanning its queues.
-const LOOKS: u32 = 10;
-
-/// What the page is made of.
-struct Source {
-    replica: Handle,
-    observers: Observers,
-    durability: Durability,
-    security: Security,
-    /// The result of the last scan of the queues.
-    queues: Mutex<Option<Look>>,
-}
-
-/// A scan of all queues.
-struct Look {
-    stats: QueueStats,
-    /// When it expires.
-    ends: Instant,
-}
-
-impl Source {
-    /// The queues' statistics. Scanning many queues takes a while, so frequent scrapes get a cached result.
-    async fn queues(&self) -> Result<QueueStats, Refusal> {
-        let mut last = self.queues.lock().await;
-        let begun = Instant::now();
-        if let Some(look) = last.as_ref().filter(|look| begun < look.ends) {
-            return Ok(look.stats.clone());
-        }
-        let stats = self.replica.queue_stats().await?;
-        *last = Some(Look { stats: stats.clone(), ends: begun + begun.elapsed() * LOOKS });
-        Ok(stats)
-    }
-
-    /// How long jobs wait and run, by the names of their queues. Deleted queues are left out.
-    async fn times(&self) -> Result<Vec<(Option<Name>, QueueTimes)>, Refusal> {
-        let all = self.replica.journal.timings();
-        let read = move |queues: &Queues| {
-            let named = |(id, times): (Option<QueueId>, _)| match id.map(|id| queues.look_up_id(id))
-            {
-                Some(Lookup::Queue(name)) => Some((Some(name.clone()), times)),
-                Some(Lookup::Gone | Lookup::NotYet) => None,
-                None => Some((None, times)),
-            };
-            all.into_iter().filter_map(named).collect()
-        };
-        self.replica.read(read).await
-    }
-
-    async fn scrape(&self) -> Result<Scrape, Refusal> {
-        let (queues, times) = (self.queues().await?, self.times().await?);
-        let tasks = task_metrics(&self.replica).await?;
-        let by_queue = self.observers.monitor.look().await?.counters();
-        let (report, counters) = self.replica.report_and_counters().await?;
-        let (durability, calls, now) =
-            (self.durability, self.observers.calls.clone(), SystemTime::now());
-        let security = self.security.clone();
-        let last_backup = self.observers.last_backup.unix_seconds();
-        Ok(Scrape {
-            last_backup,
-            report,
-            counters,
-            durability,
-            queues,
-            by_queue,
-            times,
-            tasks,
-            calls,
-            security,
-            now,
-        })
-    }
-}
-
 /// Serves the page until the process ends.
 pub(crate) async fn serve(
     listener: TcpListener,
@@ -123,7 +46,7 @@ pub(crate) async fn serve(
     security: Security,
 ) {
     let source =
-        Arc::new(Source { replica, observers, durability, security, queues: Mutex::new(None) });
+        Arc::new(Source { replica, observers, durability, security, looks: Mutex::default() });
     let guests = Shares::of_guests(MAX_CONNECTIONS);
     loop {
         let (stream, peer) = match listener.accept().await {
@@ -184,11 +107,12 @@ async fn answer<B>(
         refusal.headers_mut().insert(ALLOW, HeaderValue::from_static(METHODS));
         return refusal;
     }
-    let purpose = Purpose::AllQueues(Right::Read);
-    if let Err(denial) = source.security.gate.admit(origin, request.headers(), "metrics", purpose) {
-        return denied(&denial);
-    }
-    let scrape = match source.scrape().await {
+    let purpose = Purpose::SomeQueues(Right::Figures);
+    let viewer = match source.security.gate.admit(origin, request.headers(), "metrics", purpose) {
+        Ok(pass) => viewer(Some(&pass)),
+        Err(denial) => return denied(&denial),
+    };
+    let scrape = match source.scrape(&viewer).await {
         Ok(scrape) => scrape,
         Err(refusal) => return said(StatusCode::SERVICE_UNAVAILABLE, format!("{refusal:?}\n")),
     };

@@ -1,4 +1,4 @@
-//! What the page says of tasks. Only callers with `read` on all queues get the page, so it can name them.
+//! What the page says of tasks.
 
 use std::fmt;
 

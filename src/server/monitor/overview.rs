@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::diagnosis::diagnose;
@@ -145,8 +146,8 @@ impl Watch {
         // Callers that give up during the search must not start it again and again.
         let known = self.leaders.take().map(|(names, _)| names).unwrap_or_default();
         self.leaders = Some((known, begun + SEARCH_EVERY.0));
-        let stats = self.replica.queue_stats().await?;
-        let names: Vec<_> = stats.named().map(|queue| queue.name.clone()).collect();
+        let stats = self.replica.queue_stats(Arc::new(|_: &Name| true)).await?;
+        let names: Vec<_> = stats.named().into_iter().map(|(name, _)| name.clone()).collect();
         let pause = (begun.elapsed() * SEARCH_SHARE).clamp(SEARCH_EVERY.0, SEARCH_EVERY.1);
         self.leaders = Some((names.clone(), Instant::now() + pause));
         Ok(names)

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::history::wall_clock;
 use super::viewer::Viewer;
-use crate::core::jobs::queue::{Lookup, Queues};
+use crate::core::jobs::queue::{Lookup, Queues, in_turns};
 use crate::model::operation::work::OTHER_TASKS;
 use crate::model::operation::work::job_event::QueueTag;
-use crate::model::operation::{Name, QueueId, is_internal};
+use crate::model::operation::{Name, QueueId, is_internal, prefix_of};
 use crate::net::proto::{ListTasksResponse, TaskStatus};
 use crate::server::callers::Right;
 use crate::server::journal::{TaskKey, TaskQuery, TaskReport, TaskTotals};
@@ -23,6 +23,7 @@ const MOST: usize = 1_000;
 type Label = (String, String);
 /// How many jobs are ready, leased, delayed and dead.
 type Stored = BTreeMap<Label, [u64; 4]>;
+type Rows = Vec<(Label, [u64; 4])>;
 
 /// What the metrics say of tasks.
 pub(crate) struct TaskMetrics {
@@ -89,28 +90,50 @@ impl Scope {
         })
     }
 
-    /// The stored jobs of these tasks, and of as many others as fit.
+    /// The stored jobs of these tasks, and of as many others as fit. For those, prefixes take turns.
     async fn stored(&self, replica: &Handle, first: Vec<Label>) -> Result<Stored, Refusal> {
         let mut stored: Stored = first.into_iter().map(|label| (label, [0; 4])).collect();
+        let known = stored.len();
+        let (mut nameless, mut named) = (Rows::new(), Rows::new());
         for names in Vec::from_iter(self.names.iter().cloned()).chunks(QUEUES.0) {
             let asked = names.to_vec();
             let read =
                 move |it: &Queues| Vec::from_iter(asked.iter().map(|name| it.task_counts(name)));
             for (queue, rows) in names.iter().zip(replica.read(read).await?) {
                 for row in rows.into_iter().flatten() {
-                    // Queues without tasks must not take all rows.
-                    let most = if row.task.is_empty() { MOST / 2 } else { MOST - 1 };
-                    let mut label = (queue.to_string(), row.task);
-                    if stored.len() >= most && !stored.contains_key(&label) {
-                        label = (String::new(), OTHER_TASKS.to_owned());
+                    let label = (queue.to_string(), row.task);
+                    if stored.contains_key(&label) {
+                        add(&mut stored, label, row.counts);
+                    } else if label.1.is_empty() {
+                        nameless.push((label, row.counts));
+                    } else {
+                        named.push((label, row.counts));
                     }
-                    let sums = stored.entry(label).or_default();
-                    sums.iter_mut().zip(row.counts).for_each(|(sum, count)| *sum += count);
                 }
             }
+            // Queues without tasks must not take all rows.
+            nameless = cut(nameless, (MOST / 2).saturating_sub(known), &mut stored);
+            named = cut(named, (MOST - 1).saturating_sub(known + nameless.len()), &mut stored);
+        }
+        for (label, counts) in nameless.into_iter().chain(named) {
+            add(&mut stored, label, counts);
         }
         Ok(stored)
     }
+}
+
+fn add(stored: &mut Stored, label: Label, counts: [u64; 4]) {
+    let sums = stored.entry(label).or_default();
+    sums.iter_mut().zip(counts).for_each(|(sum, count)| *sum += count);
+}
+
+/// Up to `most` of the rows. The others are added to the sum of all that have none.
+fn cut(rows: Rows, most: usize, stored: &mut Stored) -> Rows {
+    let mut rows = in_turns(rows, |((queue, _), _)| prefix_of(queue));
+    for (_, counts) in rows.split_off(most.min(rows.len())) {
+        add(stored, (String::new(), OTHER_TASKS.to_owned()), counts);
+    }
+    rows
 }
 
 /// The tasks of one queue, or of all whose figures the viewer may see. None if there is no such queue. The window is in milliseconds
@@ -173,12 +196,18 @@ fn rank(task: &TaskStatus) -> (bool, bool, bool, bool) {
     (is_failing, !task.changes.is_empty(), failed > done / 9, failed > 0 || task.dead > 0)
 }
 
-/// The tasks of all queues that have any. The other queues have their own metrics.
+/// The tasks of the viewer's queues that have any. The other queues have their own metrics. Among many queues, the `leading` ones of
+/// the viewer are never left out.
 ///
 /// # Errors
 /// If the replica stops.
-pub(crate) async fn task_metrics(replica: &Handle) -> Result<TaskMetrics, Refusal> {
-    let scope = Scope::all(replica, &Viewer(None)).await?;
+pub(crate) async fn task_metrics(
+    replica: &Handle,
+    viewer: &Viewer,
+    leading: &[Name],
+) -> Result<TaskMetrics, Refusal> {
+    let mut scope = Scope::all(replica, viewer).await?;
+    scope.names.extend(leading.iter().filter(|name| !is_internal(&name.to_string())).cloned());
     let mut totals: Vec<_> = scope.labelled(replica.journal.task_totals()).collect();
     let labels = totals.iter().map(|(label, _)| label.clone()).collect();
     let mut stored = scope.stored(replica, labels).await?;

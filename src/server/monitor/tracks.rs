@@ -1,6 +1,5 @@
-//! The queues that have a history, counters and events. If there are more than a thousand, it is the busiest ones.
+//! The queues that have a history, counters and events. If there are more than a thousand, it is the busiest ones of each prefix.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -8,8 +7,8 @@ use super::bursts::Bursts;
 use super::events::Events;
 use super::history::{History, Point, wall_clock};
 use super::pace::Pace;
-use super::traffic::Traffic;
-use crate::core::jobs::queue::{Activity, ItemEvents, QueueFacts};
+use super::traffic::{Flow, Traffic};
+use crate::core::jobs::queue::{Activity, ItemEvents, QueueFacts, in_turns};
 use crate::model::operation::Name;
 use crate::model::operation::work::State;
 
@@ -17,6 +16,8 @@ use crate::model::operation::work::State;
 pub(super) const MOST_TRACKS: usize = 1_000;
 /// What a step leaves of a queue's weight: it halves in about 6 minutes.
 const DECAY: f64 = 0.98;
+/// A queue with less weight is idle. After a single job, that takes about 20 minutes.
+const IDLE: f64 = 0.1;
 
 /// Why a queue's ready items do not move.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -54,6 +55,14 @@ pub(super) struct Track {
     leases_ended: Bursts,
 }
 
+/// Queues with their weights, by their claim to a place: prefixes take turns, each with its busiest queue. Idle queues come last.
+fn by_claim(mut queues: Vec<(f64, &Name)>) -> impl Iterator<Item = &Name> {
+    queues.sort_by(|(one, _), (other, _)| other.total_cmp(one));
+    let idle = queues.split_off(queues.partition_point(|(weight, _)| *weight >= IDLE));
+    let ordered = [queues, idle].map(|queues| in_turns(queues, |(_, name)| name.prefix()));
+    ordered.into_iter().flatten().map(|(_, name)| name)
+}
+
 impl Tracks {
     pub(super) fn get(&self, name: &Name) -> Option<&Track> {
         self.0.get(name)
@@ -67,16 +76,15 @@ impl Tracks {
         self.0.keys().cloned().collect()
     }
 
-    /// Up to `most` of the queues that are `wanted`, the busiest first.
+    /// Up to `most` of the queues that are `wanted`: the busiest of each prefix.
     pub(super) fn busiest(
         &self,
         most: usize,
         wanted: impl Fn(&Name) -> bool,
     ) -> Vec<(&Name, &Track)> {
-        let mut tracks: Vec<_> = self.all().filter(|(name, _)| wanted(name)).collect();
-        tracks.sort_by(|(_, one), (_, other)| other.weight.total_cmp(&one.weight));
-        tracks.truncate(most);
-        tracks
+        let tracks = self.all().filter(|(name, _)| wanted(name));
+        let names = by_claim(tracks.map(|(name, track)| (track.weight, name)).collect());
+        names.take(most).filter_map(|name| self.0.get_key_value(name)).collect()
     }
 
     pub(super) fn add(&mut self, activity: &Activity, now: Instant) {
@@ -85,6 +93,7 @@ impl Tracks {
             if self.0.len() < MOST_TRACKS || self.0.contains_key(name) {
                 let track = self.0.entry(name.clone()).or_default();
                 track.total.add(*events);
+                track.weight += Flow::from(events).volume().max(1) as f64;
                 track.died.add(events.died, time);
                 track.leases_ended.add(events.leases_ended, time);
                 track.asked = (events.done > 0).then_some(now).or(track.asked);
@@ -107,22 +116,21 @@ impl Tracks {
         self.0.iter_mut().filter_map(|(name, track)| Some((name, track.pace.as_mut()?)))
     }
 
-    /// Gives the tracks of quiet queues to those that had more traffic in this step alone.
+    /// Gives the tracks of quiet queues to those that had more traffic in this step alone, or whose prefixes have fewer.
     pub(super) fn admit_busiest(&mut self, traffic: &Traffic) {
         let others = traffic.active().filter(|(name, _)| !self.0.contains_key(name));
-        let mut others: Vec<_> =
-            others.map(|(name, flow)| (Reverse(flow.volume()), name)).collect();
-        others.sort_unstable();
-        let quiet = self.all().map(|(name, track)| {
-            (track.weight + traffic.of(Some(name)).volume() as f64, name.clone())
-        });
-        let mut quiet: Vec<_> = quiet.collect();
-        quiet.sort_by(|(one, _), (other, _)| one.total_cmp(other));
-        for ((Reverse(volume), name), (weight, quiet)) in others.into_iter().zip(quiet) {
-            if volume as f64 > weight {
-                self.0.remove(&quiet);
-                self.0.insert(name.clone(), Track::default());
-            }
+        let others: Vec<_> = others.map(|(name, flow)| (flow.volume() as f64, name)).collect();
+        if others.is_empty() {
+            return;
+        }
+        let mut before = std::mem::take(&mut self.0);
+        let weights: Vec<_> =
+            before.iter().rev().map(|(name, it)| (it.weight, name.clone())).collect();
+        let known = weights.iter().map(|(weight, name)| (*weight, name));
+        for name in by_claim(known.chain(others).collect()).take(MOST_TRACKS) {
+            let new =
+                || Track { weight: traffic.of(Some(name)).volume() as f64, ..Track::default() };
+            self.0.insert(name.clone(), before.remove(name).unwrap_or_else(new));
         }
     }
 
@@ -144,7 +152,7 @@ impl Tracks {
             track.tell(facts, *obstacle, events);
             track.history.add(Point::new(ready, flow, lasted));
             // A backlog that stands still is worth a history too.
-            track.weight = DECAY * track.weight + (flow.volume() + ready.min(1)) as f64;
+            track.weight = DECAY * track.weight + ready.min(1) as f64;
             self.0.insert(name.clone(), track);
         }
     }
@@ -203,5 +211,20 @@ mod tests {
         tracks.admit_busiest(&traffic);
         let expected: Vec<_> = (2..=1_000).chain([3_000]).map(Name::Label).collect();
         assert_eq!(tracks.names(), expected);
+    }
+
+    #[test]
+    fn a_prefix_with_countless_busy_queues_leaves_rates_and_counters_to_another() {
+        let (now, small) = (Instant::now(), Name::from("small.mail"));
+        let (mut tracks, mut traffic) = (Tracks::default(), Traffic::new(now));
+        let pushes = |pushed| ItemEvents { pushed, ..Default::default() };
+        let large = (0..12_000).map(|n| (Name::from(&*format!("large.{n}")), pushes(50)));
+        let queues = large.chain([(small.clone(), pushes(1))]).collect();
+        let activity = Activity { queues, ..Activity::default() };
+        tracks.add(&activity, now);
+        traffic.add(&activity);
+        tracks.admit_busiest(&traffic);
+        assert_eq!((traffic.of(Some(&small)).pushed, tracks.names().len()), (1, MOST_TRACKS));
+        assert!(tracks.busiest(2, |_| true).iter().any(|(name, _)| **name == small));
     }
 }

@@ -1,11 +1,11 @@
 //! Rates: what happened to items in the last six steps of the history, and in the step that has begun.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::ops::Add;
 use std::time::{Duration, Instant};
 
 use crate::core::jobs::queue::{Activity, ItemEvents, MOST_ACTIVE};
-use crate::model::operation::Name;
+use crate::model::operation::{Name, most_for_all};
 
 /// How many whole steps count for a rate.
 const STEPS: usize = 6;
@@ -24,12 +24,14 @@ pub(super) struct Flow {
 pub(super) struct Traffic {
     past: VecDeque<Step>,
     present: Step,
+    /// How many queues of each prefix the present step has.
+    prefixes: HashMap<String, u64>,
 }
 
 struct Step {
     begun: Instant,
     total: Flow,
-    /// At most [`MOST_ACTIVE`].
+    /// At most [`MOST_ACTIVE`], and a reserve for the prefixes that have fewer.
     queues: BTreeMap<Name, Flow>,
 }
 
@@ -88,16 +90,22 @@ impl Step {
 
 impl Traffic {
     pub(super) fn new(now: Instant) -> Self {
-        Self { past: VecDeque::new(), present: Step::new(now) }
+        Self { past: VecDeque::new(), present: Step::new(now), prefixes: HashMap::new() }
     }
 
     pub(super) fn add(&mut self, activity: &Activity) {
         let Step { total, queues, .. } = &mut self.present;
         *total = *total + Flow::from(&activity.total);
         for (name, events) in &activity.queues {
-            if queues.len() < MOST_ACTIVE || queues.contains_key(name) {
-                let flow = queues.entry(name.clone()).or_default();
+            if let Some(flow) = queues.get_mut(name) {
                 *flow = *flow + Flow::from(events);
+                continue;
+            }
+            let held = self.prefixes.get(name.prefix()).copied().unwrap_or(0) + 1;
+            let most = most_for_all(held, MOST_ACTIVE as u64).unwrap_or(0);
+            if most > queues.len() as u64 {
+                self.prefixes.insert(name.prefix().to_owned(), held);
+                queues.insert(name.clone(), Flow::from(events));
             }
         }
     }
@@ -108,6 +116,7 @@ impl Traffic {
         if self.past.len() == STEPS {
             self.past.pop_front();
         }
+        self.prefixes.clear();
         self.past.push_back(std::mem::replace(&mut self.present, Step::new(now)));
         lasted
     }

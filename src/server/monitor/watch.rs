@@ -9,8 +9,10 @@ use super::history::{History, Point, Slowest};
 use super::replicas::Replicas;
 use super::tracks::{MOST_TRACKS, Tracks};
 use super::traffic::Traffic;
+use super::viewer::Viewer;
 use crate::core::jobs::queue::{ItemEvents, LONGEST, Queues};
 use crate::model::operation::Name;
+use crate::server::callers::Right;
 use crate::server::runtime::{Handle, Readiness, Refusal};
 
 /// For how many queues one turn of the event loop finds the demand. Each can have to look at 1,000 groups.
@@ -66,9 +68,9 @@ impl Watch {
         Duration::from_secs(self.step.into())
     }
 
-    /// What happened to the items of the busiest queues, at most [`LONGEST`], since each has had a history.
-    pub(crate) fn counters(&self) -> Vec<(Name, ItemEvents)> {
-        let busiest = self.tracks.busiest(LONGEST, |_| true);
+    /// What happened to the items of the viewer's busiest queues, at most [`LONGEST`], since each has had a history.
+    pub(crate) fn counters(&self, viewer: &Viewer) -> Vec<(Name, ItemEvents)> {
+        let busiest = self.tracks.busiest(LONGEST, |name| viewer.has(Right::Figures, name));
         busiest.into_iter().map(|(name, track)| (name.clone(), track.total)).collect()
     }
 

@@ -16,7 +16,7 @@ use crate::core::config::UNSENT_BYTES;
 use crate::core::jobs::queue::{Activity, Change, QueueStats, Queues};
 use crate::core::messages::wire::ClusterKey;
 use crate::core::replica::{BodyStatus, Image, Readiness, Refusal, Report, Unavailable};
-use crate::model::operation::{Executed, Operation};
+use crate::model::operation::{Executed, Name, Operation};
 use crate::model::types::Stub;
 use crate::net::tasks::erased;
 use crate::server::callers::{AccessCheck, Blocked};
@@ -93,14 +93,13 @@ impl WaitsSince {
     }
 }
 
+type Wanted = Arc<dyn Fn(&Name) -> bool + Send + Sync>;
 type Reader = Box<dyn FnOnce(&Queues) -> Box<dyn Any + Send> + Send>;
 
 /// What is asked of the replica besides operations.
 pub(crate) enum Query {
     /// The replica's status, and the event loop's counters.
     Report(oneshot::Sender<(Report, Counters)>),
-    /// The statistics of some more queues; true once all are covered.
-    Queues(QueueStats, oneshot::Sender<(QueueStats, bool)>),
     /// To look at the queues.
     Read(Box<dyn FnOnce(&Queues) + Send>),
     /// An image of the state, for a backup.
@@ -209,18 +208,20 @@ impl Handle {
         self.ask(Query::Compare).await
     }
 
-    /// The queues' statistics. The replica keeps working meanwhile, so they are not a consistent snapshot.
+    /// The statistics of the queues that are `wanted`. The replica keeps working meanwhile, so they are not a consistent snapshot.
     ///
     /// # Errors
-    /// As [`Self::report`].
-    pub(crate) async fn queue_stats(&self) -> Result<QueueStats, Refusal> {
+    /// If the replica is stopping.
+    pub(crate) async fn queue_stats(&self, wanted: Wanted) -> Result<QueueStats, Refusal> {
         let mut stats = QueueStats::default();
         loop {
-            let is_all;
-            (stats, is_all) = self.ask(|answer| Query::Queues(stats, answer)).await?;
+            let wanted = Arc::clone(&wanted);
+            let read = move |queues: &Queues| (queues.look(&mut stats, &*wanted), stats);
+            let (is_all, seen) = self.read(read).await?;
             if is_all {
-                return Ok(stats);
+                return Ok(seen);
             }
+            stats = seen;
         }
     }
 

@@ -52,8 +52,8 @@ impl Journaling {
         let Some((journal, recording)) = &self.0 else { return };
         let (delivered, service) = (replica.delivered_through(), replica.service_mut());
         journal.set_reserve(service.disk_reserve());
-        service.drain_events(*recording, delivered, |covered, events| {
-            journal.add(covered, Stamp { time: wall_clock(), is_late }, events);
+        service.drain_events(*recording, delivered, |covered, events, prefixes| {
+            journal.add(covered, Stamp { time: wall_clock(), is_late }, events, prefixes);
         });
         for action in actions {
             journal.timeline().add(action, Stamp { time: wall_clock(), is_late });

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use ftqueue::{Client, Receive, RequestName};
+use ftqueue::{Client, NewJob, Receive, RequestName};
 use rustix::process::Signal;
 
 use super::line::{Line, STATUS, scrape, tls};
@@ -104,10 +104,11 @@ async fn a_replica_that_lags_behind_the_creation_of_a_queue_judges_it_by_its_nam
 }
 
 #[tokio::test]
-async fn the_metrics_need_the_right_to_read_all_queues() {
+async fn the_metrics_need_the_right_to_monitor_or_to_read() {
     let site = Site::new();
-    site.add_caller("prometheus", "read = ['*']");
-    site.add_caller("other", "read = ['a*']\nmanage = ['*']");
+    site.add_caller("prometheus", "monitor = ['*']");
+    site.add_caller("reader", "read = ['*']");
+    site.add_caller("other", "work = ['*']\nmanage = ['*']");
     let ports = free_ports(2);
     let [address, sqs] = [0, 1].map(|index| format!("127.0.0.1:{}", ports[index]));
     let (ca, sqs_key) = (site.path("ca.pem"), site.path("sqs.key"));
@@ -122,7 +123,8 @@ async fn the_metrics_need_the_right_to_read_all_queues() {
     for (tls, caller, code, words) in [
         (None, Some("prometheus"), 401, "TLS_REQUIRED"),
         (tls(&site), None, 401, "CREDENTIALS_MISSING"),
-        (tls(&site), Some("other"), 403, "lacks the right read on queue *"),
+        (tls(&site), Some("other"), 403, "lacks the right monitor or read on queue *"),
+        (tls(&site), Some("reader"), 200, "\nftqueue_queues 0\n"),
         (tls(&site), Some("prometheus"), 200, "denied_calls_total{reason=\"RIGHT_MISSING\"} 1\n"),
     ] {
         let page = scrape(&address, &tls, caller.map(|caller| site.token(caller))).await;
@@ -130,6 +132,56 @@ async fn the_metrics_need_the_right_to_read_all_queues() {
         let words = include_str!("../../../docs/reference/security.md").split('`');
         for metric in words.filter(|word| word.starts_with("ftqueue_")) {
             assert_eq!(page.contains(&format!("\n{metric}")), code == 200, "{metric}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn many_busy_queues_take_no_metrics_from_a_team_and_its_page_has_only_its_own() {
+    let site = Site::new();
+    site.add_caller("team", "monitor = ['small.*']");
+    let address = format!("127.0.0.1:{}", free_ports(1)[0]);
+    let settings = [("FTQUEUE_METRICS", &*address), ("FTQUEUE_DURABILITY", "async")];
+    let cluster = site.start(1, &settings).await;
+    let admin = client(&cluster, site.options("admin"));
+    let page = async |caller: &str| scrape(&address, &tls(&site), Some(site.token(caller))).await;
+    // The monitor counts from its first look on.
+    page("admin").await;
+    let large = (0..120).map(|number| (format!("large.{number}"), "large", 3));
+    for (queue, task, count) in large.chain([("small.mail".to_owned(), "greet", 2)]) {
+        let jobs = (0..count).map(|_| NewJob::new("x").header("task", task));
+        admin.send_jobs(&queue, jobs).await.unwrap();
+        let received = admin.receive(&[&queue], Receive::default()).await.unwrap().answer;
+        admin.ack(&[received[0].lease]).await.unwrap();
+    }
+    let wanted = [
+        r#"ftqueue_queue_items{queue="small.mail",state="dead"} 0"#,
+        r#"ftqueue_queue_oldest_item_age_seconds{queue="small.mail"} "#,
+        r#"ftqueue_queue_demand{queue="small.mail"} 1"#,
+        r#"ftqueue_queue_prefix{queue="small.mail",prefix="small"} 1"#,
+        r#"ftqueue_queue_events_total{queue="small.mail",event="pushed"} 2"#,
+        r#"ftqueue_job_run_seconds_count{queue="small.mail"} 1"#,
+        r#"ftqueue_task_events_total{queue="small.mail",task="greet",event="done"} 1"#,
+        r#"ftqueue_prefix_items{prefix="small",state="ready"} 1"#,
+        r#"ftqueue_resource_held{resource="queues",holder="small"} 1"#,
+    ];
+    for (caller, queues, holder) in [("admin", 121, "large"), ("team", 1, "n/a")] {
+        let begun = Instant::now();
+        // The journal takes its events a moment later, and a scan counts for a while.
+        let page = loop {
+            let page = page(caller).await;
+            let Some(missing) = wanted.iter().find(|line| !page.contains(**line)) else {
+                break page;
+            };
+            assert!(begun.elapsed() < LIMIT, "{caller} lacks {missing}:\n{page}");
+        };
+        assert!(page.contains(&format!("\nftqueue_queues {queues}\n")), "{page}");
+        assert!(
+            page.contains(&format!(r#"{{resource="queues",holder="{holder}"}} 120"#)),
+            "{page}"
+        );
+        for foreign in ["=\"large", "=\"admin\"", "\nftqueue_calls_total"] {
+            assert_eq!(page.contains(foreign), caller == "admin", "{foreign}");
         }
     }
 }

@@ -54,6 +54,7 @@ pub(crate) use observe::stalls::Stall;
 pub use observe::stats::{LONGEST, QueueLength, QueueStats};
 pub use observe::tasks::TaskCounts;
 pub(crate) use observe::tree::{Slice, Walk};
+pub(crate) use observe::turns::in_turns;
 pub(crate) use operations::moves::MovePage;
 pub(crate) use parts::{MAX_STATE_PART, body_part};
 pub use state::Queues;

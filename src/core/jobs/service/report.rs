@@ -9,6 +9,7 @@ use super::space::usage::Usage;
 use crate::core::jobs::queue::{
     Action, Activity, Change, Family, Holder, ItemEvents, Queues, Recording, Shares,
 };
+use crate::model::operation::QueueId;
 use crate::model::operation::work::job_event::Position;
 use crate::model::types::{Instant, Seq};
 
@@ -89,7 +90,7 @@ impl Service {
         &mut self,
         recording: Recording,
         delivered_through: Seq,
-        take: impl FnOnce(Range<Position>, &[u8]),
+        take: impl FnOnce(Range<Position>, &[u8], &[(QueueId, u64)]),
     ) {
         self.state.queues.drain_events(recording, delivered_through.0, take);
     }

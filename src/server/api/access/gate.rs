@@ -45,6 +45,8 @@ pub(crate) enum Purpose {
     Reflection,
     /// It needs this right on all queues.
     AllQueues(Right),
+    /// It needs this right on at least one.
+    SomeQueues(Right),
     /// The status, or an operation whose rights are checked when it is decoded.
     Other,
 }
@@ -58,7 +60,7 @@ pub(crate) struct Pass {
 }
 
 /// What the caller with this pass may see.
-pub(in crate::server::api) fn viewer(pass: Option<&Pass>) -> Viewer {
+pub(crate) fn viewer(pass: Option<&Pass>) -> Viewer {
     Viewer(pass.and_then(|pass| pass.caller.clone()))
 }
 
@@ -137,10 +139,16 @@ impl Gate {
         purpose: Purpose,
     ) -> Result<Pass, Denial> {
         let caller = self.identify(origin, headers, purpose);
+        let lacks = |caller: &Caller, right| {
+            let (caller, missing) = (caller.name().to_owned(), Missing::on("*", right));
+            Denial::RightMissing { caller, missing }
+        };
         let caller = caller.and_then(|caller| match (caller, purpose) {
             (Some(caller), Purpose::AllQueues(right)) if !caller.has_on_all(right) => {
-                let (caller, missing) = (caller.name().to_owned(), Missing::on("*", right));
-                Err(Denial::RightMissing { caller, missing })
+                Err(lacks(&caller, right))
+            }
+            (Some(caller), Purpose::SomeQueues(right)) if !caller.has_on_some(right) => {
+                Err(lacks(&caller, right))
             }
             (caller, _) => Ok(caller),
         });
@@ -212,7 +220,9 @@ impl Gate {
     fn anonymous<'a>(&self, roster: &'a Roster, purpose: Purpose) -> Option<&'a Arc<Caller>> {
         let anonymous = roster.anonymous.as_ref().filter(|anonymous| match purpose {
             Purpose::Reflection => anonymous.may_reflect(),
-            Purpose::AllQueues(_) | Purpose::Other => anonymous.has_rights(),
+            Purpose::AllQueues(_) | Purpose::SomeQueues(_) | Purpose::Other => {
+                anonymous.has_rights()
+            }
         })?;
         self.anonymous_calls.fetch_add(1, Relaxed);
         Some(anonymous)

@@ -33,6 +33,7 @@ use super::hand_outs::HandOuts;
 use super::segment::{Block, FIRST, Span};
 use super::timings::Timings;
 use crate::model::codec::{Malformed, Reader, Writer};
+use crate::model::operation::QueueId;
 use crate::model::operation::work::job_event::{EventKind, Position, QueueTag, events_in};
 use crate::net::proto::TaskGap;
 
@@ -78,8 +79,13 @@ impl Tasks {
         self.end
     }
 
-    /// Counts the events that are new. Those of an earlier process come without `timings`, and stay out of the metrics.
-    pub(super) fn add(&mut self, block: &Block<'_>, mut timings: Option<&mut Timings>) {
+    /// Counts the events that are new. Those of an earlier process come without `prefixes` and `timings`, and stay out of the metrics.
+    pub(super) fn add(
+        &mut self,
+        block: &Block<'_>,
+        prefixes: &[(QueueId, u64)],
+        mut timings: Option<&mut Timings>,
+    ) {
         use EventKind::{Dead, Done, Failed};
         let Span { covered, times } = &block.span;
         if covered.start > self.end {
@@ -88,6 +94,7 @@ impl Tasks {
         }
         let start = self.end.max(covered.start);
         self.end = self.end.max(covered.end);
+        let mut prefixes = prefixes.iter().peekable();
         for (stamp, subject, event) in events_in(block.bytes) {
             if subject.position < start {
                 continue;
@@ -102,11 +109,14 @@ impl Tasks {
             if stamp.is_late {
                 self.note_gap(stamp.time, true);
             }
-            let row = self.table.row(subject.queue, event.task);
+            let id = subject.queue.id;
+            while prefixes.next_if(|(queue, _)| *queue != id).is_some() {}
+            let prefix = prefixes.peek().map(|(_, prefix)| *prefix);
+            let row = self.table.row(subject.queue, prefix, event.task);
             row.count(stamp.time / 1_000, &event, took);
-            if let Some(timings) = &mut timings {
+            if let Some((timings, prefix)) = timings.as_mut().zip(prefix) {
                 row.totals.count(event.kind, took);
-                took.into_iter().for_each(|took| timings.add(subject.queue.id, stamp.time, took));
+                took.into_iter().for_each(|took| timings.add((id, prefix), stamp.time, took));
             }
         }
     }

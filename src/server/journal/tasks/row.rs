@@ -39,6 +39,8 @@ impl TaskTotals {
 #[derive(Clone, Default)]
 pub(super) struct Row {
     pub(super) key: TaskKey,
+    /// The hash of its queue's prefix. None until this process has counted one of its jobs.
+    pub(super) prefix: Option<u64>,
     pub(super) past: Past,
     pub(super) examples: Examples,
     pub(super) totals: TaskTotals,

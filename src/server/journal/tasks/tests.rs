@@ -15,6 +15,7 @@ const QUEUE: QueueTag = QueueTag { id: 1, check: 7 };
 struct Rig {
     tasks: Tasks,
     queue: QueueTag,
+    prefix: u64,
     /// Each job is one entry, and has its number as its lease.
     entry: u64,
     now: u64,
@@ -26,6 +27,7 @@ impl Rig {
         Self {
             tasks: Tasks::new(Duration::MAX),
             queue: QUEUE,
+            prefix: 0,
             entry: 1,
             now: START,
             is_late: false,
@@ -45,7 +47,7 @@ impl Rig {
                 .encode(&mut writer, false);
         }
         let span = Span { covered: position..end, times: [self.now; 2] };
-        self.tasks.add(&Block { span, bytes: &bytes }, None);
+        self.tasks.add(&Block { span, bytes: &bytes }, &[(self.queue.id, self.prefix)], None);
         self.entry += 1;
     }
 
@@ -182,6 +184,27 @@ fn names_beyond_the_bound_count_as_other_until_idle_ones_give_way() {
 }
 
 #[test]
+fn the_prefix_with_the_most_rows_gives_way_until_both_have_half() {
+    for (task, most) in [("", table::MOST[0]), ("a", table::MOST[1])] {
+        let mut rig = Rig::new();
+        for prefix in [0_u64, 1, 0] {
+            for number in 1..=400 {
+                (rig.prefix, rig.queue.id) = (prefix, 1_000 * prefix.cast_signed() + number);
+                rig.job(task, 1, "");
+            }
+        }
+        rig.pass(MINUTE);
+        let rows = &rig.tasks.table.rows;
+        let own = |prefix: u64| {
+            rows.iter().filter(|row| row.prefix == Some(prefix) && row.key.task == task).count()
+        };
+        assert_eq!([0, 1].map(own), [most / 2; 2], "{task:?}");
+        let done: u64 = rows.iter().map(|row| past::sum(&row.past.slices()).done).sum();
+        assert!(done == 1_200 && rows.len() <= 401, "{task:?}: {done}");
+    }
+}
+
+#[test]
 fn deleted_queues_leave_their_rows_to_others() {
     let mut rig = Rig::new();
     for id in 2..102 {
@@ -215,7 +238,7 @@ fn beyond_its_memory_the_oldest_figures_become_a_gap() {
     let wide = wide.encoded();
     for number in 0..300 {
         let queue = QueueTag { id: 1 + number % 2, ..QUEUE };
-        let row = rig.tasks.table.row(queue, number.to_string().as_bytes());
+        let row = rig.tasks.table.row(queue, None, number.to_string().as_bytes());
         let ages = (0..20).chain((1..45).map(|slice| slice * 1_800));
         ages.for_each(|age| row.past.push((START / 1_000 - age, &wide)));
     }

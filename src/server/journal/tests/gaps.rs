@@ -165,7 +165,7 @@ fn an_answer_joins_the_oldest_of_very_many_gaps() {
         rig.one(push("mail", &ItemOptions::default()));
         rig.journal.flush(TIMELESS);
         rig.execute(&[push("mail", &ItemOptions::default())], |_| {});
-        rig.queues.drain_events(rig.recording, rig.entry, |_, bytes| {
+        rig.queues.drain_events(rig.recording, rig.entry, |_, bytes, _| {
             rig.given.extend(plain_list(bytes, rig.stamp));
         });
     }

@@ -85,9 +85,9 @@ impl Rig {
     }
 
     fn drain(&mut self) {
-        self.queues.drain_events(self.recording, self.entry, |covered, bytes| {
+        self.queues.drain_events(self.recording, self.entry, |covered, bytes, prefixes| {
             self.given.extend(plain_list(bytes, self.stamp));
-            self.journal.add(covered, self.stamp, bytes);
+            self.journal.add(covered, self.stamp, bytes, prefixes);
         });
     }
 

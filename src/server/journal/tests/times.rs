@@ -100,3 +100,15 @@ fn a_hundred_queues_have_timings_of_their_own_until_they_are_idle() {
     pass(&mut rig, "q102");
     assert_eq!(counts(&rig), [1, 3]);
 }
+
+#[test]
+fn a_prefix_with_many_busy_queues_leaves_timings_to_another() {
+    let mut rig = Rig::new(KEEP);
+    let large = || (0..120).map(|number| format!("large.{number}"));
+    for queue in large().chain(["small.mail".to_owned()]).chain(large()) {
+        rig.run(&[vec![push(&queue, &ItemOptions::default()), receive(&queue, 1)]]);
+    }
+    rig.journal.flush(TIMELESS);
+    let (timings, small) = (rig.journal.timings(), Some(rig.tag("small.mail").id));
+    assert!(timings.len() == 101 && timings.iter().any(|(id, _)| *id == small));
+}

@@ -142,10 +142,6 @@ impl EventLoop {
                 report.service.usage.backup_percent = self.shared.backup.get();
                 answer.send((report, self.counters.clone())).ok();
             }
-            Some(Query::Queues(mut stats, answer)) => {
-                let is_all = self.replica.service().queues().look(&mut stats);
-                answer.send((stats, is_all)).ok();
-            }
             Some(Query::Read(read)) => read(self.replica.service().queues()),
             Some(Query::Image(answer)) => {
                 answer.send(self.replica.make_image(&mut self.effects)).ok();

@@ -4,6 +4,8 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use twox_hash::XxHash3_64;
+
 use super::action::Action;
 use super::change::Change;
 use crate::core::jobs::queue::digest::Digest;
@@ -39,6 +41,8 @@ pub(in crate::core::jobs::queue) struct Recorder {
     /// All events from the position `from` on.
     bytes: Vec<u8>,
     from: Position,
+    /// The queues of those events in their order, and the hashes of their prefixes. The journal's tables are divided by them.
+    prefixes: Vec<(QueueId, u64)>,
     /// The position of the next event, while an entry is executed that is recorded from its beginning.
     next: Option<Position>,
     /// The sequence and the queue of the next event, and whether `bytes` has said so.
@@ -75,11 +79,11 @@ impl Recorder {
         &mut self,
         recording: Recording,
         next_entry: Position,
-        take: impl FnOnce(Range<Position>, &[u8]),
+        take: impl FnOnce(Range<Position>, &[u8], &[(QueueId, u64)]),
     ) {
         let until = self.next.unwrap_or(next_entry);
         if self.recording.replace(recording).is_some() && self.from < until {
-            take(self.from..until, &self.bytes);
+            take(self.from..until, &self.bytes, &self.prefixes);
         }
         self.begin_at(until);
     }
@@ -249,6 +253,9 @@ impl Recorder {
             let (sequence, id) = self.subject;
             Subject { position, sequence, queue: tag_of(id, name) }.encode(&mut writer);
             self.task.clear();
+            if self.prefixes.last().is_none_or(|(last, _)| *last != id) {
+                self.prefixes.push((id, XxHash3_64::oneshot(name.prefix().as_bytes())));
+            }
             self.is_sender_written = false;
         }
         let sender = self.sender.as_ref().filter(|_| is_sent);
@@ -266,6 +273,7 @@ impl Recorder {
 
     fn begin_at(&mut self, from: Position) {
         self.bytes.clear();
+        self.prefixes.clear();
         (self.from, self.is_subject_written) = (from, false);
     }
 }

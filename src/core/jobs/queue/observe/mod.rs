@@ -6,6 +6,7 @@
 //! facts    one queue at one moment
 //! demand   how many of its jobs could be running at once
 //! stats    all queues, in steps
+//! turns    how prefixes share the places of a bounded list
 //! tasks    the jobs of one queue, by task
 //! tree     the descendants of a job
 //! held     the oldest lease of a queue
@@ -30,3 +31,4 @@ pub(super) mod stalls;
 pub(super) mod stats;
 pub(super) mod tasks;
 pub(super) mod tree;
+pub(super) mod turns;

@@ -4,14 +4,18 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::held::HeldSearch;
+use super::turns::in_turns;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::item_record::ItemRecord;
 use crate::core::jobs::queue::items::value::Value;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::{Name, QueueId};
 
-/// How many queues [`QueueStats`] has by name for each measure: items, dead items, waiting time, holding time and blocked time.
+/// How many queues [`QueueStats`] has by name for each measure: items, dead items, waiting time, holding time and blocked time. It
+/// has as many empty ones.
 pub const LONGEST: usize = 100;
+/// How many prefixes have totals. Those with the oldest queues come first, so a flood of new names pushes none out.
+const PREFIXES: usize = 2_000;
 /// How many queues and leases one step looks at: calls wait for that.
 const STEP: usize = 500;
 /// How many woken parents at the head of a line are passed, to find an item whose waiting time is known.
@@ -29,9 +33,11 @@ pub struct QueueStats {
     search: Option<(QueueId, HeldSearch)>,
     /// How many queues there are.
     pub queues: u64,
-    /// How many items of all queues are ready, leased, delayed and dead.
-    pub items: [u64; 4],
-    /// How many of the delayed ones wait for their children.
+    /// All of them together.
+    pub all: QueueLength,
+    /// The same for each prefix.
+    pub prefixes: BTreeMap<Box<str>, QueueLength>,
+    /// How many of the delayed items wait for their children.
     pub waiting_parents: u64,
     /// How many of them wait for a signal, or sleep.
     pub waiting_for_signals: u64,
@@ -39,24 +45,25 @@ pub struct QueueStats {
     pub bytes: u64,
     /// See `bytes`.
     pub most_bytes: u64,
-    /// See [`QueueLength::pushed_at`]: the earliest of all queues.
-    pub pushed_at: Option<u64>,
-    /// See [`QueueLength::held`]: the longest of all queues.
-    pub held: u32,
-    /// See [`QueueLength::blocked_since`]: the earliest of all queues.
-    pub blocked_since: Option<u64>,
-    /// The leading queues by each measure. Of equal ones the oldest queues are kept.
-    leading: Box<[Leading; 5]>,
+    /// The leading queues by each measure.
+    leading: [Leading; 6],
 }
 
-/// Up to [`LONGEST`] queues, in the order of some measure.
-type Leading = BTreeMap<(u64, Reverse<QueueId>), QueueLength>;
+/// Up to [`LONGEST`] queues that lead by some measure, and more while the look goes on. Prefixes take turns.
+#[derive(Clone, Debug, Default)]
+struct Leading(Vec<Leader>);
 
-/// How long a queue is.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, Debug)]
+struct Leader {
+    /// The lowest is first: the greatest measure, and of equal ones the oldest queue.
+    rank: (Reverse<u64>, QueueId),
+    name: Name,
+    length: QueueLength,
+}
+
+/// How long a queue is. Several together have the sum of their items, and the gravest of their times.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct QueueLength {
-    /// Its name.
-    pub name: Name,
     /// How many items are ready, leased, delayed and dead.
     pub items: [u64; 4],
     /// When the item was pushed, or due, that is handed out next, in milliseconds since 1970 by the clock of the replica that was
@@ -69,53 +76,73 @@ pub struct QueueLength {
     pub blocked_since: Option<u64>,
 }
 
-impl QueueStats {
-    /// The longest queues, at most [`LONGEST`], the longest first.
-    pub fn longest(&self) -> impl Iterator<Item = &QueueLength> {
-        let [longest, ..] = &*self.leading;
-        longest.values().rev()
+impl QueueLength {
+    fn add(&mut self, other: &Self) {
+        self.items.iter_mut().zip(other.items).for_each(|(sum, count)| *sum += count);
+        self.pushed_at = self.pushed_at.into_iter().chain(other.pushed_at).min();
+        self.held = self.held.max(other.held);
+        self.blocked_since = self.blocked_since.into_iter().chain(other.blocked_since).min();
+    }
+}
+
+impl Leading {
+    fn offer(&mut self, leader: Leader) {
+        self.0.push(leader);
+        // A queue that is cut now would be cut in the end too: later ones can only push it back.
+        if self.0.len() == 4 * LONGEST {
+            self.cut();
+        }
     }
 
+    fn cut(&mut self) {
+        self.0.sort_by_key(|it| it.rank);
+        self.0 = in_turns(std::mem::take(&mut self.0), |it| it.name.prefix());
+        self.0.truncate(LONGEST);
+    }
+}
+
+impl QueueStats {
     /// The queues that lead by any measure, each once. So an alert can name its queue, however short that is.
-    pub fn named(&self) -> impl Iterator<Item = &QueueLength> {
-        let all = self.leading.iter().flatten().map(|((_, Reverse(id)), queue)| (id, queue));
-        all.collect::<BTreeMap<_, _>>().into_values()
+    pub fn named(&self) -> Vec<(&Name, &QueueLength)> {
+        let all = self.leading.iter().flat_map(|leading| &leading.0);
+        let by_id: BTreeMap<_, _> = all.map(|it| (it.rank.1, (&it.name, &it.length))).collect();
+        by_id.into_values().collect()
     }
 
     fn add(&mut self, id: QueueId, queue: &StoredQueue, held: u32) {
         let (items, pushed_at) = (queue.counts(), queue.next_pushed_at());
-        self.last = id;
+        let blocked_since =
+            queue.blocked_group().map(|it| it.waits_since).filter(|it| *it >= FIRST_TIME);
+        let length = QueueLength { items, pushed_at, held, blocked_since };
         self.queues += 1;
         if let Some(flows) = queue.flows() {
             self.waiting_parents += flows.waiting.len() - flows.timeouts.len();
             self.waiting_for_signals += flows.timeouts.len();
         }
-        self.items.iter_mut().zip(items).for_each(|(sum, count)| *sum += count);
-        self.pushed_at = self.pushed_at.into_iter().chain(pushed_at).min();
-        self.held = self.held.max(held);
-        let blocked_since =
-            queue.blocked_group().map(|it| it.waits_since).filter(|it| *it >= FIRST_TIME);
-        self.blocked_since = self.blocked_since.into_iter().chain(blocked_since).min();
-        let [_, leased, _, dead] = items;
+        self.all.add(&length);
+        let prefix = queue.name.prefix();
+        if let Some(total) = self.prefixes.get_mut(prefix) {
+            total.add(&length);
+        } else if self.prefixes.len() < PREFIXES {
+            self.prefixes.insert(prefix.into(), length);
+        }
+        let ([_, leased, _, dead], count) = (items, items.iter().sum::<u64>());
         let measures = [
-            Some(items.iter().sum()),
+            (count > 0).then_some(count),
             (dead > 0).then_some(dead),
             pushed_at.map(|time| u64::MAX - time),
             (leased > 0).then_some(held.into()),
             blocked_since.map(|time| u64::MAX - time),
+            // A busy queue whose workers keep up is mostly empty.
+            (count == 0).then_some(0),
         ];
         for (leading, measure) in self.leading.iter_mut().zip(measures) {
-            let Some(rank) = measure.map(|measure| (measure, Reverse(id))) else { continue };
-            if leading.len() == LONGEST {
-                if leading.first_key_value().is_some_and(|(lowest, _)| rank < *lowest) {
-                    continue;
-                }
-                leading.pop_first();
-            }
-            leading.insert(
-                rank,
-                QueueLength { name: queue.name.clone(), items, pushed_at, held, blocked_since },
-            );
+            let Some(measure) = measure else { continue };
+            leading.offer(Leader {
+                rank: (Reverse(measure), id),
+                name: queue.name.clone(),
+                length,
+            });
         }
     }
 }
@@ -143,21 +170,27 @@ impl StoredQueue {
 }
 
 impl Queues {
-    /// Looks at some more queues; true once that were all. What changes meanwhile is seen or not.
-    pub(crate) fn look(&self, stats: &mut QueueStats) -> bool {
+    /// Looks at some more of the queues that are `wanted`; true once that were all. What changes meanwhile is seen or not.
+    pub(crate) fn look(&self, stats: &mut QueueStats, wanted: &dyn Fn(&Name) -> bool) -> bool {
         (stats.bytes, stats.most_bytes) = self.fill();
         let mut budget = STEP;
         for (id, queue) in self.queues.after(stats.last) {
             let begun = stats.search.take().filter(|(of, _)| of == id);
             let mut search = begun.map(|(_, search)| search).unwrap_or_default();
-            let is_over = queue.work().is_none_or(|it| search.go_on(it, self.clock, &mut budget));
+            let is_wanted = wanted(&queue.name);
+            let work = queue.work().filter(|_| is_wanted);
+            let is_over = work.is_none_or(|it| search.go_on(it, self.clock, &mut budget));
             if !is_over || budget == 0 {
                 stats.search = Some((*id, search));
                 return false;
             }
-            stats.add(*id, queue, search.seconds);
+            if is_wanted {
+                stats.add(*id, queue, search.seconds);
+            }
+            stats.last = *id;
             budget -= 1;
         }
+        stats.leading.iter_mut().for_each(Leading::cut);
         true
     }
 }
@@ -195,10 +228,37 @@ mod tests {
         }
     }
 
-    fn stats(queues: &Queues) -> QueueStats {
+    fn stats_of(queues: &Queues, wanted: &dyn Fn(&Name) -> bool) -> QueueStats {
         let mut stats = QueueStats::default();
-        while !queues.look(&mut stats) {}
+        while !queues.look(&mut stats, wanted) {}
         stats
+    }
+
+    fn stats(queues: &Queues) -> QueueStats {
+        stats_of(queues, &|_| true)
+    }
+
+    fn longest(stats: &QueueStats) -> impl Iterator<Item = &QueueLength> {
+        stats.leading[0].0.iter().map(|it| &it.length)
+    }
+
+    #[test]
+    fn a_prefix_with_many_long_queues_pushes_out_no_other_and_each_prefix_has_totals() {
+        let mut queues = Queues::new(Limits::DEFAULT);
+        push(&mut queues, "small.early", &[900]);
+        (0..STEP).for_each(|number| push(&mut queues, &format!("large.{number}"), &[1, 2]));
+        push(&mut queues, "small.late", &[800]);
+        push(&mut queues, "small.empty", &[1]);
+        let lease = receive(&mut queues, "small.empty", 60);
+        work(&mut queues, JobOp::Ack { leases: vec![lease] });
+        let is_small = |name: &Name| name.prefix() == "small";
+        let (all, own) = (stats(&queues), stats_of(&queues, &is_small));
+        let small = all.named().into_iter().filter(|(name, _)| is_small(name)).count();
+        assert_eq!((small, all.named().len()), (3, LONGEST + 1));
+        assert_eq!(all.prefixes["large"].items, [2 * STEP as u64, 0, 0, 0]);
+        assert_eq!((own.queues, own.named().len(), own.prefixes.len()), (3, 3, 1));
+        assert_eq!((own.all.items, own.all.pushed_at), ([2, 0, 0, 0], Some(FIRST_TIME + 800)));
+        assert_eq!(all.prefixes["small"], own.all);
     }
 
     #[test]
@@ -215,19 +275,19 @@ mod tests {
             }
         }
         let stats = stats(&queues);
-        assert_eq!((stats.queues, stats.items), (1_000, [49_500, 0, 0, 0]));
-        assert_eq!(stats.pushed_at, Some(FIRST_TIME + 2));
-        let lengths: Vec<_> = stats.longest().map(|queue| queue.items[0]).collect();
+        assert_eq!((stats.queues, stats.all.items), (1_000, [49_500, 0, 0, 0]));
+        assert_eq!(stats.all.pushed_at, Some(FIRST_TIME + 2));
+        let lengths: Vec<_> = longest(&stats).map(|queue| queue.items[0]).collect();
         let expected: Vec<_> = (90..100).rev().flat_map(|length| [length; 10]).collect();
         assert_eq!(lengths, expected);
-        assert!(stats.longest().all(|queue| queue.pushed_at.is_some()));
+        assert!(longest(&stats).all(|queue| queue.pushed_at.is_some()));
     }
 
     #[test]
     fn the_time_is_that_of_the_item_that_is_next() {
         let mut queues = Queues::new(Limits::DEFAULT);
         let next = |queues: &Queues| {
-            let pushed_at = stats(queues).longest().next().unwrap().pushed_at;
+            let pushed_at = longest(&stats(queues)).next().unwrap().pushed_at;
             pushed_at.map(|time| time - FIRST_TIME)
         };
         push(&mut queues, "mail", &[10, 20]);
@@ -264,13 +324,13 @@ mod tests {
         (5..7).for_each(|from| queues.tick(from));
         work(&mut queues, JobOp::Renew { leases: vec![first], lease: None });
         let mut seen = QueueStats::default();
-        assert_eq!([(); 3].map(|()| queues.look(&mut seen)), [false, false, true]);
-        assert_eq!((seen.held, seen.queues, seen.named().count()), (7, 1, 1));
+        assert_eq!([(); 3].map(|()| queues.look(&mut seen, &|_| true)), [false, false, true]);
+        assert_eq!((seen.all.held, seen.queues, seen.named().len()), (7, 1, 1));
         // Its next worker starts from zero.
         let as_what = Released::Untried(0);
         work(&mut queues, JobOp::Release { leases: vec![first], as_what, error: "".into() });
         receive(&mut queues, "mail", 60);
-        assert_eq!(stats(&queues).held, 2);
+        assert_eq!(stats(&queues).all.held, 2);
     }
 
     #[test]

@@ -59,13 +59,13 @@ impl Queues {
         self.recorder.end_entry();
     }
 
-    /// Gives `take` the events since the last call, and the positions that they cover. `begun` is the last entry whose execution
-    /// has begun. The first call only starts the recording, so a state from a snapshot leaves a gap.
+    /// Gives `take` the events since the last call, the positions that they cover, and the prefixes of their queues. `begun` is the last
+    /// entry whose execution has begun. The first call only starts the recording, so a state from a snapshot leaves a gap.
     pub(crate) fn drain_events(
         &mut self,
         recording: Recording,
         begun: u64,
-        take: impl FnOnce(Range<Position>, &[u8]),
+        take: impl FnOnce(Range<Position>, &[u8], &[(QueueId, u64)]),
     ) {
         let next_entry = Position { round: self.round, entry: begun + 1, index: 0 };
         self.recorder.drain(recording, next_entry, take);

@@ -60,7 +60,7 @@ fn a_task_stays_with_its_job_in_counts_and_events() {
         call(queues, subscribe("copy", "news", false)).unwrap();
         configure(queues, "dead", SettingChanges::default());
         redirect(queues, "q", "dead");
-        queues.drain_events(recording, 0, |_, _| {});
+        queues.drain_events(recording, 0, |_, _, _| {});
         queues.begin_entry(1);
 
         call(queues, publish("news", vec![job("mail", length)])).unwrap();
@@ -81,7 +81,7 @@ fn a_task_stays_with_its_job_in_counts_and_events() {
         assert_eq!(queues.task_counts(&"copy".into()).unwrap(), []);
 
         let mut tasks = Vec::new();
-        queues.drain_events(recording, 1, |_, bytes| {
+        queues.drain_events(recording, 1, |_, bytes, _| {
             let events = events_in(bytes).filter(|(.., event)| event.id > 0);
             tasks.extend(events.map(|(.., event)| event.task.to_vec()));
         });
