@@ -6,7 +6,8 @@
 # All replicas hold the same queues, so their sizes and ages are the max over replicas. Each event and call is counted by
 # one replica, so these are the sum.
 #
-# Only some queues have metrics of their own. For old and dead items, the part after `or` covers the others.
+# Only some queues have metrics of their own. If none of them raises an alert for a prefix, the prefix's totals do. For old and dead
+# items, a last `or` covers all other queues.
 groups:
   - name: ftqueue
     rules:
@@ -54,37 +55,48 @@ groups:
       - alert: FTQueueItemsWait
         expr: >
           max by (queue) (ftqueue_queue_oldest_item_age_seconds) > 600
+          or max by (prefix) (ftqueue_prefix_oldest_item_age_seconds) > 600
+            unless on (prefix) (ftqueue_queue_prefix and on (queue) ftqueue_queue_oldest_item_age_seconds > 600)
           or max(ftqueue_oldest_item_age_seconds > 600
             unless ftqueue_oldest_item_age_seconds <= max without (queue) (ftqueue_queue_oldest_item_age_seconds))
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: "a job of {{ with $labels.queue }}queue {{ . }}{{ else }}some queue{{ end }} has waited for {{ $value | humanizeDuration }}"
+          summary: "a job of {{ with $labels.queue }}queue {{ . }}{{ else }}{{ with $labels.prefix }}prefix {{ . }}{{ else }}some queue{{ end }}{{ end }} has waited for {{ $value | humanizeDuration }}"
           runbook: docs/operations/troubleshooting-jobs.md#jobs-pile-up
       # The age is 0 while the failing item is attempted. The window keeps the alert from ending at each attempt.
       - alert: FTQueueGroupBlocked
-        expr: max by (queue) (max_over_time(ftqueue_queue_blocked_group_age_seconds[10m])) > 600
+        expr: >
+          max by (queue) (max_over_time(ftqueue_queue_blocked_group_age_seconds[10m])) > 600
+          or max by (prefix) (max_over_time(ftqueue_prefix_blocked_group_age_seconds[10m])) > 600
+            unless on (prefix) (max_over_time(ftqueue_queue_prefix[10m])
+              and on (queue) max_over_time(ftqueue_queue_blocked_group_age_seconds[10m]) > 600)
         labels:
           severity: warning
         annotations:
-          summary: "jobs of queue {{ $labels.queue }} have waited for {{ $value | humanizeDuration }} behind a failing job of their group"
+          summary: "jobs of {{ with $labels.queue }}queue {{ . }}{{ else }}{{ with $labels.prefix }}prefix {{ . }}{{ else }}some queue{{ end }}{{ end }} have waited for {{ $value | humanizeDuration }} behind a failing job of their group"
           runbook: docs/operations/troubleshooting-jobs.md#a-group-is-blocked
       - alert: FTQueueDeadItems
         expr: >
           max by (queue) (ftqueue_queue_items{state="dead"}) > 0
+          or max by (prefix) (ftqueue_prefix_items{state="dead"}) > 0
+            unless on (prefix) (ftqueue_queue_prefix and on (queue) ftqueue_queue_items{state="dead"} > 0)
           or max(ftqueue_items{state="dead"} - sum without (queue) (ftqueue_queue_items) or ftqueue_items{state="dead"}) > 0
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value }} jobs of {{ with $labels.queue }}queue {{ . }}{{ else }}further queues{{ end }} have failed for good"
+          summary: "{{ $value }} jobs of {{ with $labels.queue }}queue {{ . }}{{ else }}{{ with $labels.prefix }}prefix {{ . }}{{ else }}further queues{{ end }}{{ end }} have failed for good"
           runbook: docs/operations/troubleshooting-jobs.md#retry-dead-jobs
       - alert: FTQueueItemHeld
-        expr: max by (queue) (ftqueue_queue_longest_held_item_seconds) > 3600
+        expr: >
+          max by (queue) (ftqueue_queue_longest_held_item_seconds) > 3600
+          or max by (prefix) (ftqueue_prefix_longest_held_item_seconds) > 3600
+            unless on (prefix) (ftqueue_queue_prefix and on (queue) ftqueue_queue_longest_held_item_seconds > 3600)
         labels:
           severity: warning
         annotations:
-          summary: "a worker has held a job of queue {{ $labels.queue }} for {{ $value | humanizeDuration }}"
+          summary: "a worker has held a job of {{ with $labels.queue }}queue {{ . }}{{ else }}{{ with $labels.prefix }}prefix {{ . }}{{ else }}some queue{{ end }}{{ end }} for {{ $value | humanizeDuration }}"
           runbook: docs/operations/troubleshooting-jobs.md#a-job-hangs
       - alert: FTQueueLeasesEnd
         expr: sum(increase(ftqueue_leases_ended_total[10m])) > 10
@@ -100,6 +112,26 @@ groups:
         annotations:
           summary: "the queues are {{ $value | humanizePercentage }} full"
           runbook: docs/operations/full-memory.md
+      # The limits of the memory and the disk have their own alerts. `^ 0` keeps only the name of the largest holder.
+      - alert: FTQueueShareNearlyFull
+        expr: >
+          max by (resource, holder) (
+            ftqueue_resource_held / ftqueue_resource_quota > 0.8
+            or topk without (holder) (1, ftqueue_resource_held) ^ 0
+              * ignoring (holder) group_left () (ftqueue_resource_used{resource!~"memory|disk"} / ftqueue_resource_limit > 0.8))
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "a limit or quota on {{ $labels.resource }} is {{ $value | humanizePercentage }} full, and {{ or $labels.holder \"the empty prefix\" }} holds the most of it"
+          runbook: docs/operations/sharing.md
+      - alert: FTQueueCallersRefused
+        expr: sum by (resource) (increase(ftqueue_resource_refused_total[5m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "callers are refused because they hold too many {{ $labels.resource }}"
+          runbook: docs/operations/sharing.md
       # The reserve does not count as room: at 100 % the disk is short.
       - alert: FTQueueDiskNearlyFull
         expr: >

@@ -159,6 +159,83 @@ tests:
               runbook: docs/operations/troubleshooting-jobs.md#retry-dead-jobs
             exp_labels: {queue: mail, severity: warning}
 
+  - name: a prefix has an alert only if none of its queues has
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x10}
+      - {series: 'ftqueue_queue_prefix{instance="q0", queue="a.mail", prefix="a"}', values: 1+0x10}
+      - {series: 'ftqueue_queue_items{instance="q0", queue="a.mail", state="dead"}', values: 2+0x10}
+      - {series: 'ftqueue_queue_oldest_item_age_seconds{instance="q0", queue="a.mail"}', values: 700+0x10}
+      - {series: 'ftqueue_queue_blocked_group_age_seconds{instance="q0", queue="a.mail"}', values: 700+0x10}
+      - {series: 'ftqueue_queue_longest_held_item_seconds{instance="q0", queue="a.mail"}', values: 4000+0x10}
+      - {series: 'ftqueue_prefix_items{instance="q0", prefix="a", state="dead"}', values: 2+0x10}
+      - {series: 'ftqueue_prefix_oldest_item_age_seconds{instance="q0", prefix="a"}', values: 700+0x10}
+      - {series: 'ftqueue_prefix_blocked_group_age_seconds{instance="q0", prefix="a"}', values: 700+0x10}
+      - {series: 'ftqueue_prefix_longest_held_item_seconds{instance="q0", prefix="a"}', values: 4000+0x10}
+      - {series: 'ftqueue_queue_prefix{instance="q0", queue="b.well", prefix="b"}', values: 1+0x10}
+      - {series: 'ftqueue_queue_items{instance="q0", queue="b.well", state="dead"}', values: 0+0x10}
+      - {series: 'ftqueue_prefix_items{instance="q0", prefix="b", state="dead"}', values: 1+0x10}
+      - {series: 'ftqueue_prefix_oldest_item_age_seconds{instance="q0", prefix="b"}', values: 650+0x10}
+      - {series: 'ftqueue_prefix_blocked_group_age_seconds{instance="q0", prefix="b"}', values: 650+0x10}
+      - {series: 'ftqueue_prefix_longest_held_item_seconds{instance="q0", prefix="b"}', values: 3900+0x10}
+    promql_expr_test:
+      - expr: count by (queue, prefix) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{queue="a.mail"}', value: 4}
+          - {labels: '{prefix="b"}', value: 4}
+    alert_rule_test:
+      - alertname: FTQueueItemHeld
+        eval_time: 10m
+        exp_alerts:
+          - exp_annotations:
+              summary: a worker has held a job of queue a.mail for 1h 6m 40s
+              runbook: docs/operations/troubleshooting-jobs.md#a-job-hangs
+            exp_labels: {queue: a.mail, severity: warning}
+          - exp_annotations:
+              summary: a worker has held a job of prefix b for 1h 5m 0s
+              runbook: docs/operations/troubleshooting-jobs.md#a-job-hangs
+            exp_labels: {prefix: b, severity: warning}
+
+  - name: a quota and the connections of one replica are nearly full, and waits are refused
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x10}
+      - {series: 'ftqueue_resource_used{instance="q0", resource="memory"}', values: 90+0x10}
+      - {series: 'ftqueue_resource_limit{instance="q0", resource="memory"}', values: 100+0x10}
+      - {series: 'ftqueue_resource_held{instance="q0", resource="memory", holder="shop"}', values: 80+0x10}
+      - {series: 'ftqueue_resource_quota{instance="q0", resource="memory", holder="shop"}', values: 100+0x10}
+      - {series: 'ftqueue_resource_held{instance="q0", resource="memory", holder="billing"}', values: 9+0x10}
+      - {series: 'ftqueue_resource_quota{instance="q0", resource="memory", holder="billing"}', values: 10+0x10}
+      - {series: 'ftqueue_resource_used{instance="q0", resource="connections"}', values: 85+0x10}
+      - {series: 'ftqueue_resource_limit{instance="q0", resource="connections"}', values: 100+0x10}
+      - {series: 'ftqueue_resource_held{instance="q0", resource="connections", holder="leaky"}', values: 60+0x10}
+      - {series: 'ftqueue_resource_held{instance="q0", resource="connections", holder="shop"}', values: 25+0x10}
+      - {series: 'ftqueue_resource_used{instance="q1", resource="connections"}', values: 80+0x10}
+      - {series: 'ftqueue_resource_limit{instance="q1", resource="connections"}', values: 100+0x10}
+      - {series: 'ftqueue_resource_held{instance="q1", resource="connections", holder="shop"}', values: 80+0x10}
+      - {series: 'ftqueue_resource_refused_total{instance="q0", resource="connections"}', values: 7+0x10}
+      - {series: 'ftqueue_resource_refused_total{instance="q0", resource="waits"}', values: 0+1x10}
+    promql_expr_test:
+      - expr: count by (alertname, resource) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="FTQueueShareNearlyFull", resource="memory"}', value: 1}
+          - {labels: '{alertname="FTQueueShareNearlyFull", resource="connections"}', value: 1}
+          - {labels: '{alertname="FTQueueCallersRefused", resource="waits"}', value: 1}
+    alert_rule_test:
+      - alertname: FTQueueShareNearlyFull
+        eval_time: 10m
+        exp_alerts:
+          - exp_annotations:
+              summary: a limit or quota on memory is 90% full, and billing holds the most of it
+              runbook: docs/operations/sharing.md
+            exp_labels: {resource: memory, holder: billing, severity: warning}
+          - exp_annotations:
+              summary: a limit or quota on connections is 85% full, and leaky holds the most of it
+              runbook: docs/operations/sharing.md
+            exp_labels: {resource: connections, holder: leaky, severity: warning}
+
   - name: a group is blocked, its failing item is attempted from minute 12 to 14, and it succeeds in minute 17
     interval: 1m
     input_series:
