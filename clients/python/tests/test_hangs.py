@@ -166,12 +166,15 @@ def test_a_kill_that_can_wait_spares_long_neighbours_and_the_probes_name_the_stu
     site.send("wait", group=group)
     with site.worker("--kill-after", "1", *HEALTH):
         until(lambda: "retiring process" in site.log() or "killing" in site.log())
+        until(lambda: not group or "not killed yet" in site.log() or "killing" in site.log())
         let_time_pass(site)
         assert "killing" not in site.log()
         assert site.log().count("not killed yet, although a group waits for it: task 'single'") == bool(group)
         [pid] = site.noted("bad")
         line = f"task 'wait', item 2 of queue 'default', attempt 1 does not stop in process {pid}"
-        assert ask(site, "/livez") == ask(site, "/readyz") == (200, f"ok\n{line}")
+        assert ask(site, "/livez") == (200, f"ok\n{line}")
+        # No child counts as able to take a job while it is late by a second.
+        until(lambda: ask(site, "/readyz") == (200, f"ok\n{line}"))
         site.touch("go")
         until(lambda: not lives(pid))
     assert (site.noted("neighbour"), site.noted("done")) == ([1], [1] * 9)
@@ -238,9 +241,10 @@ def test_another_child_takes_over_from_one_that_a_job_without_a_time_limit_block
         [blocked] = until(lambda: site.noted("bad"))
         site.send("pid", 3)
         until(lambda: len(site.noted("pid")) == 3)
-        status, text = ask(site, "/livez")
-        assert status == 200 and re.search(rf"process {blocked} has been blocked .*'block_until_killed'", text)
-        assert re.search(r"'block_until_killed', .* has blocked the event loop for \d+ s at \S+bad_app.py", site.log())
+        _, text = until(lambda: (seen := ask(site, "/livez"))[0] == 200 and seen)
+        assert re.search(rf"process {blocked} has been blocked .*'block_until_killed'", text)
+        line = r"'block_until_killed', .* has blocked the event loop for \d+ s at \S+bad_app.py"
+        until(lambda: re.search(line, site.log()))
         site.touch("never")
         site.touch("go")
         assert site.settle() == []

@@ -81,8 +81,7 @@ def test_an_outage_past_the_limit_of_retired_children_restarts_no_healthy_job(si
         assert until(lambda: site.noted("pid")) == site.noted("import")[1:]
         # Without a healthy job, it is replaced although the limit is still reached.
         site.touch("go2")
-        until(lambda: len(site.noted("import")) == 3)
-        assert list(map(lives, site.noted("import"))) == [True, False, True]
+        until(lambda: list(map(lives, site.noted("import"))) == [True, False, True])
         site.touch("go1")
         assert site.settle() == [("dead", 1, KILLED)] * 2
     assert (site.noted("neighbour"), site.noted("done")) == ([1, 1], [1, 1])
@@ -164,7 +163,7 @@ def test_later_jobs_have_their_helper_after_a_time_limit(site, has_hook):
         dead = site.settle()
         site.send("browse")
         assert site.settle() == dead
-        assert list(map(lives, site.noted("browser"))) == ([True] if has_hook else [False, True])
+        until(lambda: list(map(lives, site.noted("browser"))) == ([True] if has_hook else [False, True]))
         worker.terminate()
         assert worker.wait(TIMEOUT) == 0
     until(lambda: not any(map(lives, site.noted("browser"))))

@@ -109,7 +109,8 @@ def test_a_kill_waits_for_a_neighbour_with_a_single_attempt(site):
         assert (site.left()[0][0], len(site.noted("bad"))) == ("leased", 1)
         site.touch("go")
         until(lambda: len(site.noted("bad")) == 2)
-        assert site.left()[0][:2] == ("leased", 2)
+        # The neighbour's ack is a call of its own.
+        assert until(lambda: len(left := site.left()) == 1 and left)[0][:2] == ("leased", 2)
 
 
 def test_a_worker_whose_new_child_hangs_is_not_ready(site):
@@ -142,10 +143,11 @@ def test_a_job_that_blocks_the_event_loop_fails_and_its_neighbours_do_not(site, 
 
 
 def test_a_frozen_job_fails_the_probe_keeps_no_other_job_and_can_be_cancelled(site):
-    frozen = site.send("unlimited_regex")
     with site.worker("--health", "127.0.0.1:0"):
+        # The supervisor logs through the child, so this must come before the job freezes that.
+        port = int(until(lambda: re.search(r"127.0.0.1:(\d+)", site.log()))[1])
+        frozen = site.send("unlimited_regex")
         [pid] = until(lambda: site.noted("bad"))
-        port = int(re.search(r"127.0.0.1:(\d+)", site.log())[1])
         other = site.send("pid")
         until(lambda: probe(port, "/livez")[0] == 503)
         [item] = site.client.receive("default", wait=TIMEOUT)
@@ -153,7 +155,8 @@ def test_a_frozen_job_fails_the_probe_keeps_no_other_job_and_can_be_cancelled(si
         site.client.release([item], untried=True)
         site.client.change_items("default", "cancel", [frozen])
         assert site.settle() == [("dead", 1, "cancelled")]
-        assert not lives(pid) and probe(port, "/livez")[0] == 200
+        # The cancel has made the job dead at once. The worker learns of that later, and then kills the process.
+        until(lambda: not lives(pid) and probe(port, "/livez")[0] == 200)
     assert len(site.noted("pid")) == 1
 
 
