@@ -155,7 +155,7 @@ async fn failed(caller: &Caller, target: &str, moved: u64, error: &CallError) ->
         "QUEUE_NOT_FOUND" => {
             tell(&format!("  missing  {}: `ftqueue set --create` creates it", named(target)));
         }
-        "QUEUE_AT_LIMIT" => {
+        "QUEUE_AT_LIMIT" if !error.metadata().contains_key("quota") => {
             tell(
                 "  hint     a target must take up to 1,000 items at once: move fewer with --limit",
             );

@@ -134,6 +134,9 @@ impl Target for Topic {
 
     fn hint(&self, failure: &Failure) -> Option<String> {
         match failure.reason.as_str() {
+            "QUEUE_AT_LIMIT" if failure.metadata.contains_key("quota") => {
+                Some("`ftqueue usage` shows which prefix is at its quota".to_owned())
+            }
             "QUEUE_AT_LIMIT" => Some(format!("{} queue is full", self.where_to_look())),
             "TOO_MANY_COPIES" => Some("publish fewer items at a time, with --batch".to_owned()),
             _ => None,
