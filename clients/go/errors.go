@@ -51,6 +51,8 @@ type Error struct {
 	Message  string
 	Outcome  Outcome
 	cause    error
+	// Whether the client stays at the replica that had no place for this try.
+	stays bool
 }
 
 func (e *Error) Error() string {
@@ -73,6 +75,12 @@ func (e *Error) Is(kind error) bool {
 		return kind == ErrUnavailable
 	}
 	return kind == kinds[e.Code]
+}
+
+// lacksPlace reports whether the caller has its share or its quota of this resource at a replica.
+func lacksPlace(err error, resource string) bool {
+	refusal, ok := errors.AsType[*Error](err)
+	return ok && refusal.Reason == "OVERLOADED" && refusal.Metadata["resource"] == resource
 }
 
 func notExecuted(code, reason, message string) *Error {

@@ -71,10 +71,18 @@ func (w *Worker) declareHandlers(queues []string) (rest func()) {
 			}
 		}
 	}
+	// By queue, the last failure. The log has each only once.
+	failures := map[string]string{}
 	try := func() {
 		for queue, tasks := range wanted {
 			err := w.setHandlers(queue, tasks)
-			if err != nil && w.accepting.Err() == nil {
+			switch last := failures[queue]; {
+			case w.accepting.Err() != nil:
+			case err == nil && last != "":
+				delete(failures, queue)
+				w.config.Logger.Info("now in force", "declaration", "the failure handlers of "+queue)
+			case err != nil && last != err.Error():
+				failures[queue] = err.Error()
 				w.config.Logger.Error("cannot declare failure handlers (on_failure); trying again later", "queue", queue, "error", err)
 			}
 			// Each further queue would take a whole timeout too.

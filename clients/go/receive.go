@@ -22,6 +22,8 @@ const (
 	passOn = 5 * time.Second
 	// How many different jobs must fail in a row for MaxBackoff.
 	suspicious = 3
+	// Once receives have had places to wait for this long, a refusal is news again.
+	warnAfter = 5 * time.Minute
 )
 
 // receiveAll starts jobs until the worker stops.
@@ -92,6 +94,13 @@ func (w *Worker) receive(queues []string, most int, wait time.Duration) ([]api.I
 	}
 	asked := time.Now()
 	response, err := w.client.API.Receive(w.receiving, request)
+	// The replica has found no job, and the client has paused.
+	if lacksPlace(err, "waits") {
+		if time.Since(w.crowded) > warnAfter {
+			w.config.Logger.Warn("receives cannot wait, so they ask for jobs about once a second", "error", err)
+		}
+		w.crowded, response, err = time.Now(), new(api.ReceiveResponse), nil
+	}
 	w.heard(err)
 	if err != nil {
 		w.acks.add(acks...)

@@ -16,6 +16,8 @@ const (
 	// How long an address has before the next one is tried in parallel, as in RFC 8305.
 	headStart  = 250 * time.Millisecond
 	learnEvery = 10 * time.Second
+	// In this time, a client that finds no place tries each replica once.
+	moveEvery = 30 * time.Second
 )
 
 // replicas chooses which replica a client calls. All calls share one link, until a try on it fails.
@@ -31,6 +33,9 @@ type replicas struct {
 	current       *link
 	search        *search
 	learned       time.Time
+	// How many more links it can leave for lack of a place, and since when that count holds.
+	moves      int
+	movesSince time.Time
 }
 
 type search struct {
@@ -80,6 +85,20 @@ func (r *replicas) leave(l *link) {
 			l.close()
 		}()
 	}
+}
+
+// stays is for a refusal for lack of a place. If all replicas have refused, further connections would only add load.
+func (r *replicas) stays(l *link) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.current != l {
+		return false
+	}
+	if time.Since(r.movesSince) > moveEvery {
+		r.moves, r.movesSince = len(r.endpoints), time.Now()
+	}
+	r.moves--
+	return r.moves < 0
 }
 
 func (r *replicas) known() []string {

@@ -106,8 +106,12 @@ func (s *session) tryAll(ctx context.Context, call api.Call, response any) *Erro
 		if !err.Is(ErrUnavailable) {
 			refusals++
 		}
-		count := len(s.known())
-		if !isOfReplica(err) || refusals > count || (maybeExecuted && !call.Repeatable) {
+		count, cannotWait := len(s.known()), err.stays && lacksPlace(err, "waits")
+		if cannotWait {
+			// The pause replaces the wait, so that no caller's loop spins.
+			sleep(ctx, min(poll+rand.N(poll), waitOf(call)))
+		}
+		if cannotWait || !isOfReplica(err) || refusals > count || (maybeExecuted && !call.Repeatable) {
 			result = err
 			break
 		}
@@ -117,7 +121,7 @@ func (s *session) tryAll(ctx context.Context, call api.Call, response any) *Erro
 		if receive, ok := call.Request.(*api.ReceiveRequest); ok {
 			receive.Wait = new(time.Duration)
 		}
-		if err.Reason == "NOT_CONNECTED" || tries%count == 0 {
+		if err.Reason == "NOT_CONNECTED" || err.stays || tries%count == 0 {
 			// With full jitter, so that callers that failed together do not return together.
 			sleep(ctx, rand.N(pause))
 			pause = min(2*pause, time.Second)
@@ -148,6 +152,10 @@ func (s *session) tryOne(ctx context.Context, call api.Call, response any) *Erro
 		timeout = min(timeout, wait+max((timeout-wait)/time.Duration(min(len(s.known()), 3)+1), shortestTry))
 	}
 	err = l.try(ctx, call, response, timeout)
+	if err != nil && (lacksPlace(err, "waits") || lacksPlace(err, "connections")) && s.stays(l) {
+		err.stays = true
+		return err
+	}
 	// A caller that gives up early says nothing about the replica.
 	if err != nil && isOfReplica(err) && (ctx.Err() == nil || time.Since(began) > wait+shortestTry) {
 		if err.Reason == "REMOVED" {

@@ -58,6 +58,8 @@ type Worker struct {
 	// The cancel function of working, while the worker runs.
 	abort  atomic.Pointer[context.CancelCauseFunc]
 	warned atomic.Int64
+	// When a Receive last found no place to wait. Only the goroutine of Run uses it.
+	crowded time.Time
 	// For the probe.
 	hasStarted, isCutOff atomic.Bool
 	// At a stop, these end in this order.
@@ -167,8 +169,9 @@ func (w *Worker) run(ctx context.Context, untilEmpty bool) error {
 	helpers.Go(w.renewLeases)
 	helpers.Go(w.watchCancels)
 	helpers.Go(w.sendAcks)
-	queues, err := w.declare()
+	queues, missing, err := w.declare()
 	if err == nil {
+		helpers.Go(func() { w.keepDeclaring(missing) })
 		helpers.Go(w.declareHandlers(slices.Clone(queues)))
 		w.config.Logger.Info("worker started", "name", w.config.Name, "queues", slices.Clone(queues), "concurrency", w.config.Concurrency)
 		err = w.receiveAll(queues, untilEmpty)
@@ -190,33 +193,6 @@ func (w *Worker) limitShutdown() {
 		w.config.Logger.Warn("the shutdown timeout has passed: stopping the running jobs", "timeout", limit)
 		w.Abort()
 	}
-}
-
-// declare stores what the tasks need, and returns the worker's queues.
-func (w *Worker) declare() ([]string, error) {
-	ctx, queues := w.accepting, slices.Clone(w.config.Queues)
-	for _, h := range w.handlers {
-		queue := h.defaults.Queue
-		if !slices.Contains(queues, queue) {
-			if len(w.config.Queues) > 0 {
-				continue
-			}
-			queues = append(queues, queue)
-		}
-		if err := w.persist(ctx, func() error { return w.bounds.check(ctx, w.client, queue, h.keepResult) }); err != nil {
-			return nil, err
-		}
-		for i := 0; i < len(h.topics) && !w.config.NoDeclare; i++ {
-			subscribed, err := call(ctx, w, w.client.API.Subscribe, api.SubscribeRequest{Subscription: &api.Subscription{Queue: queue, Pattern: h.topics[i]}})
-			if err != nil {
-				return nil, err
-			}
-			if subscribed.Warning != "" {
-				w.config.Logger.Warn("doubtful topic pattern", "task", h.defaults.Task, "warning", subscribed.Warning)
-			}
-		}
-	}
-	return queues, nil
 }
 
 // update changes the fields below mu, and wakes await.

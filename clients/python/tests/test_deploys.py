@@ -7,11 +7,12 @@ import threading
 from datetime import date, timedelta
 
 import pytest
-from support import TIMEOUT, counts, until
+from support import TIMEOUT, Refusal, counts, until
+from test_flows_faults import proxy
 
 import ftqueue
 from ftqueue._plain.steps import run
-from ftqueue._tasks import misfit, register, release
+from ftqueue._tasks import misfit, missing, register, release
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
 REGISTER = "ftqueue.releases.shop"
@@ -59,8 +60,8 @@ class Worker:
     """Only a worker's part in deploys, so that the test decides the order of all rounds."""
 
     def __init__(self, app, queues=None):
-        self._session = app.client._session
-        self.part = release.Release(self._session, app._declared, queues or app._queues())
+        self._session, self.missing = app.client._session, missing.Missing()
+        self.part = release.Release(self._session, app._declared, queues or app._queues(), self.missing)
         run(self.part.begin())
 
     def round(self):
@@ -234,6 +235,57 @@ def test_what_only_a_new_worker_can_run_waits_for_it(cluster, client, monkeypatc
     newer.send()
     before.run(until_empty=True)
     assert counts(client, "default") == (0, 0, 0, 1)
+
+
+def without_room(cluster, refused):
+    """A proxy that refuses the settings of these queues, and the schedules with these names."""
+    # It cannot pass on that a queue is missing.
+    cluster.client(timeout=TIMEOUT).set_queue(REGISTER)
+
+    def call(request, send):
+        if (request.schedule.name if hasattr(request, "schedule") else request.queue) in refused:
+            raise Refusal("RESOURCE_EXHAUSTED", "QUEUES_FULL", "no room", sequence="1")
+        return send(request)
+
+    return proxy(cluster, SetQueue=call, SetSchedule=call)
+
+
+@pytest.mark.parametrize("name", [None, "shop"])
+def test_only_a_queue_whose_limits_find_no_room_waits(cluster, client, caplog, monkeypatch, name):
+    monkeypatch.setattr(release, "ROUND", 0.2)
+    caplog.set_level("INFO")
+    app, rates, refused = ftqueue.App(name=name), {}, {"limited", "plain", "refused"}
+    app.queue("limited", max_per_hour=36_000)
+    app.queue("plain", lease=30)
+
+    def note(job):
+        rates[job.item.queue] = client.get_queue(job.item.queue).policy.max_per_hour
+
+    for queue in ("limited", "plain"):
+        app.task(note, name=queue, queue=queue).send()
+    for schedule in ("refused", "stored"):
+        app.task(note, name=schedule, queue="plain", cron="0 3 29 2 *")
+    with without_room(cluster, refused):
+        with pytest.raises(ftqueue.Full):
+            app.declare()
+        with working(app):
+            until(lambda: rates)
+            assert [it.name for it in client.list_schedules("plain")] == ["stored"]
+            refused.clear()
+            until(lambda: len(rates) == 2 and caplog.text.count("now in force") == 3)
+    assert (rates, len(list(client.list_schedules("plain")))) == ({"limited": 36_000, "plain": 0}, 2)
+    [warning] = [record.getMessage() for record in caplog.records if record.levelname == "WARNING"]
+    assert "schedule 'refused' of queue 'plain': no room" in warning and "takes no jobs of 'limited'" in warning
+
+
+def test_a_refused_schedule_is_not_stored_once_a_newer_release_runs(cluster, client):
+    with without_room(cluster, refused := {"report"}):
+        first = Worker(old())
+        Worker(new())
+        refused.clear()
+        first.round()
+        run(first.missing.retry())
+    assert state(client) == NEW
 
 
 def test_apps_without_a_name_undo_nothing_and_keep_no_notes(client):

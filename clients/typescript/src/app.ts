@@ -4,7 +4,7 @@ import type { ClientOptions } from "./client/settings.js";
 import type { Item, PolicyInput, ScheduleInput } from "./generated/api.js";
 import { declareHandlers, ON_FAILURE } from "./tasks/failure.js";
 import { newEvent, type Outgoing, type SendOptions } from "./tasks/items.js";
-import type { Hook, Logger } from "./tasks/registry.js";
+import type { Declaration, Hook, Logger } from "./tasks/registry.js";
 import { keepResults } from "./tasks/results.js";
 import { type AnyTask, type Handler, Task, type TaskOptions } from "./tasks/task.js";
 import { type Duration, millis } from "./time.js";
@@ -82,21 +82,38 @@ export class App {
 
   /** Stores the declared settings, schedules, subscriptions and failure handlers, as a starting worker does. It also turns off handlers that are gone. */
   async declare(): Promise<void> {
-    await this.declareQueues();
+    for (const { store } of this.declarations()) await store();
     await declareHandlers(this);
   }
 
   /** @internal */
-  async declareQueues(): Promise<void> {
+  declarations(): Declaration[] {
+    const all: Declaration[] = [];
+    const add = (queue: string, what: string, store: Declaration["store"], isLimit = false) =>
+      all.push({ queue, what: `${what} of ${queue}`, store, isLimit });
     for (const [queue, { lease, maxAttempts, paused, ...policy }] of this.#settings) {
-      await this.client.call("SetQueue", { queue, leaseDuration: lease, maxAttempts, paused, policy });
+      const limits = [
+        paused,
+        maxAttempts === 1,
+        policy.maxLeased,
+        policy.maxPerHour,
+        policy.rate?.count,
+        policy.ratePerGroup?.count,
+      ];
+      const store = () => this.client.call("SetQueue", { queue, leaseDuration: lease, maxAttempts, paused, policy });
+      add(queue, "the settings", store, limits.some(Boolean));
     }
     for (const { queue, options } of this.#tasks.values()) {
       const { topics = [], lossy, keepResult } = options;
-      for (const pattern of topics) await this.client.call("Subscribe", { subscription: { queue, pattern, lossy } });
-      if (keepResult) await keepResults(this.client, queue, millis(keepResult));
+      for (const pattern of topics)
+        add(queue, `the subscription ${pattern}`, () =>
+          this.client.call("Subscribe", { subscription: { queue, pattern, lossy } }),
+        );
+      if (keepResult) add(queue, "the results queue", () => keepResults(this.client, queue, millis(keepResult)));
     }
-    for (const schedule of this.schedules) await this.client.call("SetSchedule", { schedule });
+    for (const schedule of this.schedules)
+      add(schedule.queue ?? "", `the schedule ${schedule.name}`, () => this.client.call("SetSchedule", { schedule }));
+    return all;
   }
 
   /** Runs jobs until SIGTERM or SIGINT. It outlasts outages, but throws `CallError` if the cluster refuses the worker. */

@@ -136,11 +136,17 @@ pub(super) async fn call<C: Cluster>(
         let tells =
             |(_, it): &(_, Failure)| it.is_misconfigured || it.cause == FailureCause::Replica;
         let is_misconfigured = last_round.iter().all(|(_, failure)| failure.is_misconfigured);
-        if !failures.is_empty() && (!is_misconfigured || failures.iter().any(tells)) {
-            last_round = failures;
-        }
         let now = Instant::now();
         let left = deadline.saturating_duration_since(now);
+        // So does the caller's share or quota. The last round is often too short for any answer.
+        let keeps_refusal = left < LEAST_ROUND
+            && last_round.iter().any(|(_, failure)| failure.metadata.contains_key("resource"));
+        if !failures.is_empty()
+            && !keeps_refusal
+            && (!is_misconfigured || failures.iter().any(tells))
+        {
+            last_round = failures;
+        }
         if left < LEAST_ROUND || last_round.iter().all(|(_, failure)| failure.is_unknown_method()) {
             let (location, failure) = most_telling(last_round);
             let result = Err(in_all(failure, maybe_executed));

@@ -1,5 +1,6 @@
 //! Turns on the failure handlers of a worker's tasks in its queues.
 
+use std::mem::take;
 use std::time::Duration;
 
 use tokio::time::sleep;
@@ -10,23 +11,14 @@ use crate::client::{CallError, Job, Release};
 use crate::net::proto::{GetQueueRequest, Queue, SetQueueRequest};
 
 /// The longest pause before a refused declaration is tried again.
-const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+const LONGEST_PAUSE: Duration = Duration::from_secs(30);
 
 impl Worker {
     /// Outlasts an outage, so that the first jobs get their handlers. Gives the queues that have refused them.
-    pub(super) async fn declare(&self, queues: &[String]) -> Vec<String> {
+    pub(super) async fn declare(&self) -> Vec<String> {
         let mut refused = Vec::new();
-        for queue in queues {
-            let why = loop {
-                match self.declare_in(queue).await {
-                    Ok(true) => break None,
-                    Ok(false) => break Some("finish the upgrade to 0.6.0".to_owned()),
-                    Err(error) if is_outage(&error) => self.tell(Trouble::Failed(&error)),
-                    Err(error) => break Some(format!("{} ({})", error.message(), error.reason())),
-                }
-                sleep(PAUSE).await;
-            };
-            if let Some(why) = why {
+        for queue in &self.queues {
+            if let Some(why) = self.refusal_of(queue).await {
                 self.tell(Trouble::Undeclared { queue, why: &why });
                 refused.push(queue.clone());
             }
@@ -38,7 +30,27 @@ impl Worker {
         let mut pause = PAUSE;
         while !queues.is_empty() {
             sleep(pause).await;
-            (queues, pause) = (self.declare(&queues).await, LONGEST_PAUSE.min(2 * pause));
+            pause = LONGEST_PAUSE.min(2 * pause);
+            for queue in take(&mut queues) {
+                if self.refusal_of(&queue).await.is_some() {
+                    queues.push(queue);
+                } else {
+                    self.tell(Trouble::Declared(&queue));
+                }
+            }
+        }
+    }
+
+    /// Tries until a replica answers. None if the queue has the handlers now.
+    async fn refusal_of(&self, queue: &str) -> Option<String> {
+        loop {
+            match self.declare_in(queue).await {
+                Ok(true) => return None,
+                Ok(false) => return Some("finish the upgrade to 0.6.0".to_owned()),
+                Err(error) if is_outage(&error) => self.tell(Trouble::Failed(&error)),
+                Err(error) => return Some(format!("{} ({})", error.message(), error.reason())),
+            }
+            sleep(PAUSE).await;
         }
     }
 

@@ -23,7 +23,7 @@ use std::time::Duration;
 
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use self::attempt::{Attempt, Attempts, Shared};
 use self::cancellations::Cancellations;
@@ -47,6 +47,8 @@ const LAST_ANSWER: Duration = Duration::from_millis(500);
 const PAUSE: Duration = Duration::from_secs(1);
 /// The first pause before a commit or a save is repeated. It doubles up to [`PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
+/// Once receives have had places to wait for this long, a refusal is news again.
+const WARN_AFTER: Duration = Duration::from_secs(300);
 
 /// Works on the items of queues until it is stopped.
 ///
@@ -327,7 +329,7 @@ impl Worker {
         if !self.handled.is_empty() {
             let refused = tokio::select! {
                 () = &mut stop => return Ok(()),
-                refused = Box::pin(self.declare(&self.queues)) => refused,
+                refused = Box::pin(self.declare()) => refused,
             };
             watching.spawn(erased(self.clone().declare_later(refused)));
         }
@@ -344,7 +346,7 @@ impl Worker {
             jobs.spawn(self.clone().see_through(item, since, running, attempt));
         };
         let mut jobs = Attempts::new();
-        let (mut items, mut was_answered) = (Vec::new(), false);
+        let (mut items, mut was_answered, mut crowded) = (Vec::new(), false, None);
         let ended = 'working: loop {
             while let Some(ended) = jobs.try_join_next() {
                 if let Ok(Some(next)) = ended {
@@ -360,7 +362,7 @@ impl Worker {
                     let asked = Asked::now();
                     has_asked.store(true, Ordering::Relaxed);
                     let most = if is_wary.load(Ordering::Relaxed) { 1 } else { free };
-                    items = self.next_items(turn, most, &mut was_answered).await?;
+                    items = self.next_items(turn, most, &mut was_answered, &mut crowded).await?;
                     self.confirm(&mut items, asked).await
                 });
                 loop {
@@ -437,12 +439,13 @@ impl Worker {
         Ok(received)
     }
 
-    /// The next items; none after a failure that may pass.
+    /// The next items; none after a failure that may pass. `crowded` is when a receive last found no place to wait.
     async fn next_items(
         &self,
         turn: Turn<'_>,
         free: usize,
         was_answered: &mut bool,
+        crowded: &mut Option<Instant>,
     ) -> Result<Vec<Job>, CallError> {
         let options = self.options(turn.most(free));
         let mut options = turn.longest_wait().into_iter().fold(options, ReceiveOptions::wait);
@@ -457,6 +460,13 @@ impl Worker {
             }
             // Later, it is more likely a file that is being replaced.
             Err(error) if error.failure().is_misconfigured && !*was_answered => Err(error),
+            // The client has tried for the whole wait, with pauses. Each try would have taken a job that was there.
+            Err(error) if error.metadata().get("resource").is_some_and(|it| it == "waits") => {
+                if crowded.replace(Instant::now()).is_none_or(|last| last.elapsed() > WARN_AFTER) {
+                    self.tell(Trouble::Polling(&error));
+                }
+                Ok(Vec::new())
+            }
             // If the queues are full, other workers free space as they finish items.
             Err(error) if error.is_temporary() || error.reason() == "ITEMS_FULL" => {
                 self.tell(Trouble::Failed(&error));
@@ -475,7 +485,7 @@ impl Worker {
     fn tell(&self, trouble: Trouble<'_>) {
         match (&self.tell, trouble) {
             (Some(tell), _) => tell(trouble),
-            (None, Trouble::Postponed { .. }) => tracing::info!("{trouble}"),
+            (None, Trouble::Postponed { .. } | Trouble::Declared(_)) => tracing::info!("{trouble}"),
             (None, Trouble::Undeclared { .. }) => tracing::error!("{trouble}"),
             (None, _) => tracing::warn!("{trouble}"),
         }

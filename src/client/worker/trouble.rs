@@ -79,6 +79,11 @@ pub enum Trouble<'a> {
         /// Why it has not.
         why: &'a str,
     },
+    /// The queue of this name has taken the failure handlers after all.
+    Declared(&'a str),
+    /// No replica has a place for a receive to wait, so the worker asks for jobs about once a second. It is reported once, until
+    /// receives have had places for five minutes.
+    Polling(&'a CallError),
 }
 
 impl fmt::Display for Trouble<'_> {
@@ -147,6 +152,14 @@ impl fmt::Display for Trouble<'_> {
                 "cannot turn on the failure handlers (on_failure) of {}: {}; trying again later",
                 shown_apart(queue),
                 shown(why)
+            ),
+            Self::Declared(queue) => {
+                write!(f, "now in force: the failure handlers of {}", shown_apart(queue))
+            }
+            Self::Polling(error) => write!(
+                f,
+                "receives cannot wait, so they ask for jobs about once a second: {}",
+                refusal(error)
             ),
             Self::Suspect(item) => {
                 about(f, "", item, "runs alone")?;

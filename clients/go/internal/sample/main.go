@@ -63,6 +63,10 @@ func main() {
 		job.Progress(2, 3)
 		return hold(ctx, job, 0)
 	})
+	if topic := os.Getenv("TOPIC"); topic != "" {
+		event := ftqueue.NewTask[struct{}]("event", ftqueue.Queue("team.events"), ftqueue.Topics(topic))
+		event.Handle(worker, func(context.Context, *ftqueue.Job, struct{}) error { return nil })
+	}
 	handleFlows()
 	must(worker.RunUntilSignal(context.Background()))
 }

@@ -3,7 +3,7 @@ import { CALLS } from "../generated/tables.js";
 import type { Call } from "../schema.js";
 import { clamp, type Duration, MINUTE, millis, sleep } from "../time.js";
 import { encode, type Fields } from "./codec.js";
-import { CallError, is, isOutage } from "./errors.js";
+import { CallError, is, isOutage, lacksPlace } from "./errors.js";
 import type { Link } from "./link.js";
 import { Merger } from "./merge.js";
 import { type Name, Names, newName } from "./names.js";
@@ -125,12 +125,17 @@ export class Client implements Caller {
         maybeExecuted ||= error.outcome === "unknown";
         // Another replica may be newer, and a new link reads the credentials again.
         const isRefusal = is(error, "UNIMPLEMENTED", "UNAUTHENTICATED");
-        const isFinal = error.outcome === "executed" || !(isRefusal || isOutage(error));
+        const stays = link && lacksPlace(error, "waits", "connections") && replicas.stays(link);
+        const cannotWait = stays && lacksPlace(error, "waits");
+        // The pause replaces the wait, so that no caller's loop spins.
+        if (cannotWait) await sleep(Math.min(((1 + Math.random()) / 2) * LONGEST_PAUSE, wait), signal);
+        const isFinal = cannotWait || error.outcome === "executed" || !(isRefusal || isOutage(error));
         if (link && is(error, "REMOVED")) replicas.learn(link, true);
-        if (link && !isFinal) replicas.leave(link);
+        if (link && !isFinal && !stays) replicas.leave(link);
         if (!best || isFinal || vagueness(error) < Math.max(vagueness(best), 1)) best = error;
 
-        const pause = tries % replicas.count ? 0 : Math.random() * Math.min(25 * 2 ** (tries / replicas.count), LONGEST_PAUSE);
+        const longest = Math.min(25 * 2 ** (tries / replicas.count), LONGEST_PAUSE);
+        const pause = tries % replicas.count && !stays ? 0 : Math.random() * longest;
         // A try costs at most its share, however long the event loop was blocked.
         left -= clamp(spent, 0, share) + pause;
         if (isFinal || left < 1 || (isRefusal && ++refusals > replicas.count) || (maybeExecuted && !isRepeatable)) {

@@ -43,6 +43,11 @@ export function isOutage(error: unknown): boolean {
   return is(error, "UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELED", "OVERLOADED");
 }
 
+/** Whether the caller has its share or its quota of one of these at a replica. */
+export function lacksPlace(error: unknown, ...resources: ("waits" | "connections")[]): boolean {
+  return is(error, "OVERLOADED") && resources.some((it) => it === (error as CallError).metadata.resource);
+}
+
 export function ofResponse(endpoint: string, status: number, body: unknown): CallError {
   const sent: Partial<CallError> = Object(body);
   const { reason, metadata = {} } = sent;

@@ -5,6 +5,8 @@ import { Link } from "./link.js";
 import { isEndpoint, type Settings } from "./settings.js";
 
 const LEARN_EVERY = 10_000;
+// In this time, a client that finds no place tries each replica once.
+const MOVE_EVERY = 30_000;
 
 /** Which replica a client calls. All calls share one link, until a try on it fails. */
 export class Replicas {
@@ -12,6 +14,8 @@ export class Replicas {
   readonly #failures: Map<string, number>;
   #link?: Link;
   #nextLearning = 0;
+  /** How many more links it can leave for lack of a place, and until when that count holds. */
+  #moves = { left: 0, until: 0 };
   #isClosed = false;
 
   constructor(readonly settings: Settings) {
@@ -42,6 +46,13 @@ export class Replicas {
     this.#link = undefined;
     const failures = this.#failures.get(link.endpoint) ?? 0;
     if (this.#failures.delete(link.endpoint)) this.#failures.set(link.endpoint, failures + 1);
+  }
+
+  /** After a refusal for lack of a place. If all replicas have refused, further connections would only add load. */
+  stays(link: Link): boolean {
+    if (link !== this.#link) return false;
+    if (performance.now() >= this.#moves.until) this.#moves = { left: this.count, until: performance.now() + MOVE_EVERY };
+    return --this.#moves.left < 0;
   }
 
   close(): void {

@@ -22,6 +22,16 @@ export interface Hook {
   aroundJob?(job: Job, next: () => Promise<void>): Promise<unknown>;
 }
 
+/** Something that an app stores in the cluster. */
+export interface Declaration {
+  readonly queue: string;
+  /** Its name, with its queue. */
+  readonly what: string;
+  /** Whether jobs could run too fast or too often without it. */
+  readonly isLimit?: boolean;
+  store(): Promise<unknown>;
+}
+
 /** What tasks and workers need of their `App`, which imports them. */
 export interface Registry {
   readonly client: Caller;
@@ -29,7 +39,7 @@ export interface Registry {
   readonly hooks: readonly Hook[];
   readonly schedules: ScheduleInput[];
   /** All of `declare` but the failure handlers. */
-  declareQueues(): Promise<void>;
+  declarations(): Declaration[];
   handled(): AnyTask[];
   taskOf(item: Item): AnyTask | undefined;
   hooked(outgoing: Outgoing, idempotencyKey?: string): Outgoing;

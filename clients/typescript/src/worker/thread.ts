@@ -2,7 +2,7 @@
 
 import { parentPort, workerData } from "node:worker_threads";
 import { Client } from "../client/client.js";
-import { isOutage } from "../client/errors.js";
+import { isOutage, lacksPlace } from "../client/errors.js";
 import type { ReceiveRequest, ReceiveResponse } from "../generated/api.js";
 import { chunks, MAX_JOBS } from "../tasks/items.js";
 import { after, sleep, within } from "../time.js";
@@ -32,7 +32,7 @@ async function heard<T>(call: Promise<T>): Promise<T> {
     isCutOff = false;
     return response;
   } catch (error) {
-    isCutOff = isOutage(error);
+    isCutOff = isOutage(error) && !lacksPlace(error, "waits");
     throw error;
   }
 }

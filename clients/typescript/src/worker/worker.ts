@@ -2,7 +2,7 @@ import { setMaxListeners } from "node:events";
 import { hostname } from "node:os";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Client } from "../client/client.js";
-import { ignore, is, isOutage } from "../client/errors.js";
+import { ignore, is, isOutage, lacksPlace } from "../client/errors.js";
 import { checkOptions } from "../client/settings.js";
 import type { Item } from "../generated/api.js";
 import { causes, Reject, Wait } from "../tasks/endings.js";
@@ -16,6 +16,7 @@ import { blocksOf, isSuspect } from "./blame.js";
 import { Keeper } from "./keeper.js";
 import { Leftovers } from "./leftovers.js";
 import { DONE, NOT_BEGUN, now, ONCE, RUNNING } from "./marks.js";
+import { Missing } from "./missing.js";
 import { isFault, judge, STILL_RUNS } from "./outcome.js";
 import { Pace } from "./pace.js";
 import { Settler } from "./settler.js";
@@ -31,6 +32,8 @@ const CLEARING = 30_000;
 // The delay of a job that this worker leaves to another.
 const PASS_ON = 5000;
 const DECLARE_EVERY = 30_000;
+// Once receives have had places to wait for this long, a refusal is news again.
+const WARN_AFTER = 5 * MINUTE;
 // A worker carries this many hung functions for each slot but one. One job counts for no more, so its retries cannot end a worker.
 const HANGS_PER_SLOT = 4;
 // How long running jobs have to finish once too many functions hang. One may never end.
@@ -87,6 +90,7 @@ export class Worker {
   readonly #maxBlock: number;
   readonly #pace: Pace;
   readonly #settler: Settler;
+  readonly #missing: Missing;
   /** The fake has no leases to keep. */
   readonly #keeper?: Keeper;
   /** By lease, from the delivery until the ending is stored. */
@@ -101,6 +105,10 @@ export class Worker {
   #receiving?: Promise<unknown>;
   #cancelDeadline?: () => void;
   #isForced = false;
+  /** When a Receive last found no place to wait. */
+  #crowded = -Infinity;
+  /** Why the failure handlers are not declared, if they are not. */
+  #undeclared = "";
   #failure?: unknown;
 
   constructor(
@@ -122,6 +130,7 @@ export class Worker {
     setMaxListeners(0, this.#ended.signal);
     this.#pace = new Pace(millis(options.maxBackoff ?? 0), app.logger);
     this.#settler = new Settler(app, this.#draining.signal, this.#ended.signal, () => this.#wake());
+    this.#missing = new Missing(app.logger);
     if (!(app.client instanceof Client)) return;
     const onCrash = (error: Error) => {
       this.#failure ??= error;
@@ -221,11 +230,12 @@ export class Worker {
 
   async #begin(): Promise<void> {
     if (this.options.declare ?? true) {
-      await this.app.declareQueues();
+      for (const declaration of this.app.declarations()) await this.#missing.store(declaration);
       await this.#declareHandlers();
     }
     for (const { name, queue, options } of this.app.handled().filter((task) => this.#queues.includes(task.queue))) {
-      await this.#settler.keepResults(queue, millis(options.keepResult ?? 0));
+      const store = () => this.#settler.keepResults(queue, millis(options.keepResult ?? 0));
+      if (options.keepResult) await this.#missing.store({ queue, what: `the results queue of ${queue}`, store });
       if (!options.maxAttempts) continue;
       const most = (await this.app.client.call("GetQueue", { queue }).catch(ignore("NOT_FOUND")))?.queue.maxAttempts ?? 20;
       if (most && most < options.maxAttempts)
@@ -240,9 +250,13 @@ export class Worker {
     if (!tasks.length) return;
     try {
       await declareHandlers(this.app, this.#queues, tasks);
+      if (this.#undeclared) this.app.logger.info("now in force: the failure handlers");
+      this.#undeclared = "";
     } catch (error) {
       if (isOutage(error) && !is(error, "UPGRADE_UNDER_WAY")) throw error;
-      this.app.logger.error(oneLine(`cannot declare the failure handlers, so jobs can die without them; trying again: ${error}`));
+      const line = oneLine(`cannot declare the failure handlers, so jobs can die without them; trying again: ${error}`);
+      if (line !== this.#undeclared) this.app.logger.error(line);
+      this.#undeclared = line;
     }
     // A queue can be deleted, or another release declared.
     this.#declareLater(tasks);
@@ -266,6 +280,7 @@ export class Worker {
     };
     await this.#settler.persist(() => this.#begin().catch(noteOutage), this.#draining.signal);
     this.#keeper?.tell({ cannotBegin: false });
+    this.#missing.keep(this.#draining.signal, () => this.#wake()).catch(() => {});
     // The turn lets all jobs that end together share the next Receive.
     for (let suspect: Attempt | undefined; !this.#isDraining; await nextTurn()) {
       if (this.#isStuck) {
@@ -275,8 +290,9 @@ export class Worker {
       // A job that waits for space lends its slot to other queues: this can be the full one's only worker.
       const stalled = new Set(Array.from(blocked, ({ item }) => item.queue));
       const spare = this.#spare;
-      const [queues, free] =
-        spare > 0 ? [this.#queues, spare] : [this.#queues.filter((it) => !stalled.has(it)), spare + blocked.size];
+      const { held } = this.#missing;
+      const open = this.#queues.filter((it) => !held.includes(it));
+      const [queues, free] = spare > 0 ? [open, spare] : [open.filter((it) => !stalled.has(it)), spare + blocked.size];
       if (free <= 0 || !queues.length || this.#pace.rest) {
         await within(this.#pace.rest || Infinity, this.#changed.promise);
         continue;
@@ -294,8 +310,9 @@ export class Worker {
       if (suspect) await this.#isolate(suspect, attempts);
       else for (const attempt of attempts) void this.#start(attempt);
       if (items?.length === 0 && this.options.untilEmpty) {
-        if (wasIdle) return;
-        if (this.#held.size && !acks.length) await within(POLL, this.#changed.promise);
+        const isHeldBack = open.length < this.#queues.length;
+        if (wasIdle && !isHeldBack) return;
+        if ((this.#held.size || isHeldBack) && !acks.length) await within(POLL, this.#changed.promise);
       }
     }
   }
@@ -337,6 +354,13 @@ export class Worker {
       }
       return [];
     } catch (error) {
+      // The replica has found no job, and the client has paused.
+      if (lacksPlace(error, "waits")) {
+        if (performance.now() > this.#crowded + WARN_AFTER)
+          this.app.logger.warn(oneLine(`receives cannot wait, so they ask for jobs about once a second: ${error}`));
+        this.#crowded = performance.now();
+        return [];
+      }
       if (!isOutage(error) && !is(error, "RESOURCE_EXHAUSTED")) throw error;
       this.#settler.warn(error);
       return void (await this.#until(() => this.#isDraining, POLL));

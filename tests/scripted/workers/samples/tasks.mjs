@@ -91,6 +91,7 @@ for (const [name, handler] of Object.entries(handlers)) {
     batch: name === "total",
   });
 }
+if (process.env.TOPIC) app.task("event", () => {}, { queue: "team.events", topics: [process.env.TOPIC] });
 await app.run({
   concurrency: Number(process.env.CONCURRENCY),
   maxBackoff: setting("MAX_BACKOFF"),

@@ -186,6 +186,9 @@ def mistake(job, kind):
         job.join()
 
 
+if "TOPIC" in os.environ:
+    app.task(lambda job: None, name="event", queue="team.events", topics=[os.environ["TOPIC"]])
+
 if __name__ == "__main__":
     logging.basicConfig(level=logging.INFO)
     app.run(**setting("CONCURRENCY"), **setting("MAX_BACKOFF"), health=os.environ.get("HEALTH"))

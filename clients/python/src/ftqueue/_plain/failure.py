@@ -143,6 +143,12 @@ def of_status(
     return kind(message, code=code, reason=reason or code, outcome=outcome, metadata=metadata)
 
 
+def lacks_place(error: Error) -> str:
+    """`waits` or `connections`, if the caller has its share or its quota of those at a replica. Otherwise empty."""
+    resource = error.metadata.get("resource", "")
+    return resource if error.reason == "OVERLOADED" and resource in ("waits", "connections") else ""
+
+
 def not_connected(message: str) -> Error:
     return errors.Unavailable(message, code="UNAVAILABLE", reason="NOT_CONNECTED", outcome="not_executed")
 

@@ -1,6 +1,7 @@
 """Which replica a client calls. All its calls share one link, until a try on that link fails."""
 
 import copy
+import logging
 import threading
 import time
 import weakref
@@ -12,10 +13,15 @@ from .settings import Settings
 from .steps import Steps, T, Wait
 from .transport.link import Link
 
+log = logging.getLogger("ftqueue")
 # Seconds between two refreshes of the cluster's endpoints.
 _LEARN_EVERY = 10
 # Seconds after which a response is late.
 _LATE = 0.25
+# Seconds in which a client that finds no place tries each replica once.
+_MOVE_EVERY = 30
+# After so many seconds without such a refusal, the next one is news.
+_WARN_AFTER = 300
 
 
 class Replicas:
@@ -28,6 +34,9 @@ class Replicas:
         self._links: weakref.WeakSet[Link] = weakref.WeakSet()
         self._search: Future[Link | Error] | None = None
         self._next_learning = 0.0
+        # How many more links it can leave for lack of a place, and until when that count holds.
+        self._moves, self._moves_end = 0, 0.0
+        self._crowded_until = 0.0
         self.is_closed = False
 
     def __len__(self) -> int:
@@ -63,6 +72,22 @@ class Replicas:
             if why and why.reason == "REMOVED":
                 # It may be the last replica that this client knows, and it answers for a few more seconds.
                 self._start_learning(link)
+
+    def stays(self, link: Link) -> bool:
+        """After a refusal for lack of a place. If all replicas have refused, further connections would only add load."""
+        with self._lock:
+            if self._link is not link:
+                return False
+            if (now := time.monotonic()) >= self._moves_end:
+                self._moves, self._moves_end = len(self._endpoints), now + _MOVE_EVERY
+            self._moves -= 1
+            return self._moves < 0
+
+    def warn_of_polling(self, why: Error) -> None:
+        """Only once, until receives have had places to wait for a while."""
+        if time.monotonic() >= self._crowded_until:
+            log.warning("receives cannot wait, so they ask for jobs about once a second: %s", why)
+        self._crowded_until = time.monotonic() + _WARN_AFTER
 
     def waiting_for(self, link: Link, call: Steps[T], wait: float = 0) -> Steps[T]:
         """Leaves the link if the caller gives up on a late response, as by an alarm or `asyncio.timeout`.

@@ -150,8 +150,13 @@ class Session:
             is_refusal = isinstance(result, Unsupported) or result.code == "UNAUTHENTICATED"
             refusals += is_refusal
             is_final = result.outcome == "executed" or not (isinstance(result, Unavailable) or is_refusal)
-            if not is_final and not isinstance(link, Error):
+            stays = not isinstance(link, Error) and bool(failure.lacks_place(result)) and replicas.stays(link)
+            if not is_final and not stays and not isinstance(link, Error):
                 replicas.leave(link, result)
+            if stays and failure.lacks_place(result) == "waits":
+                # The pause replaces the wait. The next try does not wait, so it needs no place.
+                replicas.warn_of_polling(result)
+                yield Wait(max(min(random.uniform(0.5, 1) * _LONGEST_PAUSE, wait_ends - time.monotonic()), 0))
             if is_final or refusals > len(replicas) or (maybe_executed and not repeatable):
                 error = result
                 break
@@ -160,7 +165,7 @@ class Session:
 
             failures += 1
             deadline = min(deadline, time.monotonic() + self.timeout)
-            if isinstance(link, Error) or failures % len(replicas) == 0:
+            if isinstance(link, Error) or stays or failures % len(replicas) == 0:
                 # With full jitter, so that callers that failed together do not return together.
                 left = deadline - time.monotonic()
                 yield Wait(max(min(random.uniform(0, pause), left), 0))

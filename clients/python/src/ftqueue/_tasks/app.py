@@ -223,8 +223,8 @@ class App:
         """
         if prune and self._declared.app:
             run(remember_all(self.client._session, self._declared))
-        run(self._declared.store_all(self.client._session))
-        run(Bounds(self.client._session).extend(self.tasks.values()))
+        for each in self._declared.all(self.client._session) + Bounds(self.client._session).of(self.tasks.values()):
+            run(each.store())
         run(Handlers(self.client._session, self.tasks, self._queues()).declare())
         for queue in self._all_queues() if prune else ():
             run(self._declared.prune(self.client._session, queue))

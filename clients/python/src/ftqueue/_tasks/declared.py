@@ -3,7 +3,8 @@
 import dataclasses
 import hashlib
 import logging
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
+from functools import partial
 
 from .._plain import convert, queues, topics
 from .._plain.session import Session
@@ -12,6 +13,7 @@ from ..errors import NotFound
 from ..values import NewItem, QueueSettings
 from . import events, limits
 from .cron import check_cron
+from .missing import Declaration
 
 log = logging.getLogger("ftqueue")
 
@@ -88,26 +90,39 @@ class Declared:
             parts.append(repr((place, cron, time_zone, message)).encode())
         return hashlib.sha256(repr(sorted(parts)).encode()).hexdigest()[:16]
 
-    def store_all(self, session: Session) -> Steps[None]:
-        for queue in self.queue_names():
-            yield from self.store(session, queue)
+    def all(self, session: Session) -> list[Declaration]:
+        return [each for queue in self.queue_names() for each in self.of_queue(session, queue)]
 
-    def store(self, session: Session, queue: str) -> Steps[None]:
-        """Stores the settings, subscriptions and schedules of one queue."""
+    def of_queue(
+        self, session: Session, queue: str, before_settings: Callable[[], Steps[None]] | None = None
+    ) -> list[Declaration]:
+        """Its settings, subscriptions and schedules, in that order."""
         keep_keys = 0.0
-        if queue in self.settings:
+
+        def set_queue() -> Steps[None]:
+            nonlocal keep_keys
+            if before_settings:
+                yield from before_settings()
             policy = (yield from queues.set_queue(session, queue, **self.settings[queue])).policy
             keep_keys = (policy.key_window or policy.keep_keys) if policy else 0
-        for pattern in self.patterns(queue):
-            yield from topics.subscribe(session, queue, pattern, lossy=self._subscriptions[queue, pattern])
-        for (of_queue, name), (cron, time_zone, item) in self._schedules.items():
-            if of_queue != queue:
-                continue
+
+        def set_schedule(name: str) -> Steps[None]:
+            cron, time_zone, item = self._schedules[queue, name]
             yield from queues.set_schedule(session, queue, name, cron, item, time_zone=time_zone)
             # No two firings are closer than a minute.
             if item.key and keep_keys >= 60:
                 message = "schedule %r has a key, so it skips each firing within %d s after a job: queue %r keeps keys"
                 log.warning(message, name, keep_keys, queue)
+
+        found = []
+        if queue in self.settings:
+            found.append(Declaration(queue, "the settings", set_queue, _has_limit(self.settings[queue])))
+        for pattern in self.patterns(queue):
+            subscribe = partial(topics.subscribe, session, queue, pattern, lossy=self._subscriptions[queue, pattern])
+            found.append(Declaration(queue, f"the subscription {pattern!r}", subscribe))
+        for name in self.schedule_names(queue):
+            found.append(Declaration(queue, f"the schedule {name!r}", partial(set_schedule, name)))
+        return found
 
     def prune(self, session: Session, queue: str) -> Steps[None]:
         """Deletes the schedules of a queue that any code once declared, and this app does not."""
@@ -118,3 +133,10 @@ class Declared:
         for schedule in stored:
             if _MARK in schedule.item.headers and (queue, schedule.name) not in self._schedules:
                 yield from queues.delete_schedule(session, queue, schedule.name)
+
+
+def _has_limit(settings: QueueSettings) -> bool:
+    """Whether jobs could run too fast or too often without these settings."""
+    rates = [rate[0] for rate in (settings.get("rate"), settings.get("rate_per_group")) if rate]
+    others = [settings.get(name) for name in ("max_per_hour", "max_leased", "paused")]
+    return any([*rates, *others]) or settings.get("max_attempts") == 1

@@ -54,7 +54,8 @@ class Handlers:
     def _try(self, queue: str) -> Steps[None]:
         try:
             yield from self._declare(queue, set())
-            self._reasons.pop(queue, None)
+            if self._reasons.pop(queue, None):
+                log.info("now in force: the failure handlers of queue %r", queue)
         except Error as error:
             if _is_outage(error):
                 raise

@@ -7,6 +7,7 @@ in a race is corrected by the next round.
 
 import asyncio
 import contextlib
+import functools
 import logging
 import random
 from collections.abc import Iterable
@@ -18,6 +19,7 @@ from .._plain.steps import Steps, run_async
 from ..errors import Denied, Error, Full, InvalidRequest, NotFound, Unsupported
 from . import undo
 from .declared import Declared
+from .missing import Missing
 from .register import Note, Register, key_of, new_note
 
 log = logging.getLogger("ftqueue")
@@ -35,8 +37,9 @@ _Notes = dict[str, list[Note]]
 class Release:
     """One worker's part in this. `works_on` are its queues."""
 
-    def __init__(self, session: Session, declared: Declared, works_on: Iterable[str]) -> None:
+    def __init__(self, session: Session, declared: Declared, works_on: Iterable[str], missing: Missing) -> None:
         self._session = session
+        self._missing = missing
         self._declared = declared
         self._register = Register(session, declared.app)
         self._claims = sorted({*works_on, *declared.queue_names()})
@@ -49,6 +52,8 @@ class Release:
         # The notes of the last round.
         self._seen: set[int] = set()
         self._is_alone = False
+        # Why the last round has failed, if it has.
+        self._reason = ""
 
     def begin(self) -> Steps[None]:
         """The first round. If the cluster takes no notes, it only stores the declarations."""
@@ -57,30 +62,34 @@ class Release:
         except Error as error:
             if not isinstance(error, Denied | Unsupported | Full) and error.reason != "CLOCKS_DIFFER":
                 raise
-            self._is_alone = not error.temporary
-            yield from self._declared.store_all(self._session)
+            self._is_alone, self._reason = not error.temporary, error.reason
+            yield from self._missing.store(*self._declared.all(self._session))
             message = "a deploy can leave old schedules and settings behind: cannot use the queue %r: %s"
             level = logging.WARNING if self._declared.queue_names() else logging.INFO
             log.log(level, message, self._register.queue, error)
 
     async def keep(self) -> None:
         """Does further rounds until it is cancelled. It finishes writing its notes, unless it is cancelled again."""
-        reason = ""
         while not self._is_alone:
             await asyncio.sleep(ROUND)
             announcing = asyncio.create_task(run_async(self._announce()))
             try:
                 await run_async(self._apply(await asyncio.shield(announcing)))
-                reason = ""
+                if self._reason:
+                    log.info("schedules and settings are kept up to date again")
+                self._reason = ""
             except asyncio.CancelledError:
                 # A note that arrived after `leave` would count as a running worker.
                 with contextlib.suppress(Error):
                     await announcing
                 raise
             except Error as error:
-                if error.reason != reason:
+                if error.reason != self._reason:
                     log.warning("cannot keep schedules and settings up to date: %s; trying again", error)
-                reason = error.reason
+                self._reason = error.reason
+            # Right after a round, which has shown which queues a newer release has taken over.
+            self._missing.tell()
+            await run_async(self._missing.retry())
 
     def leave(self, session: Session) -> Steps[None]:
         """Lets an older release take over without waiting for this worker's silence."""
@@ -116,6 +125,8 @@ class Release:
                 is_due = all(not set(self._claims).isdisjoint(claims.get(release, ())) for release in releases)
             else:
                 is_due = newest[queue] == self._id and (queue in self._pending or releases != {self._id})
+            if newest.get(queue) != self._id:
+                self._missing.forget(queue)
             if is_due:
                 self._pending.add(queue)
                 undone = yield from self._store(queue, of_queue, notes["setting"])
@@ -148,8 +159,8 @@ class Release:
             # The notes come first, so that whatever is stored can be undone after a crash.
             fields = {"queue": queue, "release": self._id, "schedules": schedules, "patterns": patterns}
             yield from self._register.write([new_note("stored", f"{self._id}/{queue}", fields, replace=True)])
-            yield from undo.remember(session, self._register, queue, settings - noted.keys())
-            yield from self._declared.store(session, queue)
+            remember = functools.partial(undo.remember, session, self._register, queue, settings - noted.keys())
+            yield from self._missing.store(*self._declared.of_queue(session, queue, remember))
 
         others = [note for note in stored if note.fields["release"] != self._id]
         outdated = [note for name, note in noted.items() if name not in settings]

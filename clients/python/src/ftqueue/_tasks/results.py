@@ -8,6 +8,7 @@ import math
 import time
 from collections.abc import Iterable, Mapping
 from datetime import timedelta
+from functools import partial
 
 from .._plain import queues
 from .._plain.session import Session
@@ -17,6 +18,7 @@ from ..values import Item, NewItem
 from . import letters
 from .host import TaskFacts
 from .limits import shortened
+from .missing import Declaration
 
 # Ready items would set off the alert for items that wait.
 _DELAY = timedelta(days=366)
@@ -115,7 +117,7 @@ def wait(
 class Bounds:
     """Sees to it that no result goes to a queue without `max_age`.
 
-    This is no declaration: a rollback would undo that, and the results that are left would stay for ever.
+    No release owns this: a rollback would undo it, and the results that are left would stay for ever.
     """
 
     def __init__(self, session: Session) -> None:
@@ -124,11 +126,13 @@ class Bounds:
         self._longest: dict[str, float] = {}
         self._checked: dict[str, tuple[float, float]] = {}
 
-    def extend(self, tasks: Iterable[TaskFacts]) -> Steps[None]:
-        """Keeps results at least as long as these tasks ask."""
-        for task in tasks:
-            if task.keep_result:
-                yield from self.check(task.queue, task.keep_result)
+    def of(self, tasks: Iterable[TaskFacts]) -> list[Declaration]:
+        """What keeps results at least as long as these tasks ask."""
+        return [
+            Declaration(task.queue, "the results queue", partial(self.check, task.queue, task.keep_result))
+            for task in tasks
+            if task.keep_result
+        ]
 
     def check(self, queue: str, seconds: float) -> Steps[None]:
         """For each result, because `using` can send a task to any queue, and a queue of results can be deleted.

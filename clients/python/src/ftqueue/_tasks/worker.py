@@ -24,6 +24,7 @@ from .health import serve_health
 from .host import GRACE, Host
 from .job import Job
 from .local import Local
+from .missing import Missing
 from .outcome import CANCELLED, FORCED, LOST, is_suspect
 from .pace import Pace
 from .release import Release
@@ -132,7 +133,8 @@ class Worker:
         self._declared = declared if self._options.get("declare", True) else None
         # Only a name tells an earlier release from another app, whose schedules must stay.
         has_releases = self._declared and declared.app
-        self._release = Release(self._client._session, declared, self._queues) if has_releases else None
+        self._missing = Missing()
+        self._release = Release(self._client._session, declared, self._queues, self._missing) if has_releases else None
 
     def _in_this_process(self, tasks: Mapping[str, Task[Any]], concurrency: int) -> tuple[Host, Keeper]:
         keeper = LeaseKeeper(self._client, self._lost, on_cancelled=self._cancelled)
@@ -214,18 +216,25 @@ class Worker:
             self._keeper.close()
 
     async def _begin(self) -> None:
+        missing = self._missing
         if release := self._release:
             await self._settler.persist(lambda: run_async(release.begin()))
-            self._rounds = asyncio.create_task(release.keep())
         elif declared := self._declared:
-            await self._settler.persist(lambda: run_async(declared.store_all(self._client._session)))
+            await self._settler.persist(lambda: run_async(missing.store(*declared.all(self._client._session))))
+        own = [task for task in self._tasks.values() if task.queue in self._queues]
+        await self._settler.persist(lambda: run_async(missing.store(*self._settler.bounds.of(own))))
+        missing.tell()
+        self._rounds = asyncio.create_task(self._keep_declaring())
         handlers = Handlers(self._client._session, self._tasks, self._queues, may_set=bool(self._declared))
         await self._settler.persist(lambda: run_async(handlers.begin()))
         self._handlers = asyncio.create_task(handlers.keep())
-        own = [task for task in self._tasks.values() if task.queue in self._queues]
-        await self._settler.persist(lambda: run_async(self._settler.bounds.extend(own)))
         await self._settler.persist(self._check_attempts)
         log.info("worker %s runs up to %d jobs of %s", self._name, self._host.capacity(), ", ".join(self._queues))
+
+    async def _keep_declaring(self) -> None:
+        if self._release:
+            await self._release.keep()
+        await self._missing.keep()
 
     async def _check_attempts(self) -> None:
         """Warns of tasks whose queue allows fewer attempts than they do."""
@@ -265,7 +274,7 @@ class Worker:
             if isinstance(self._host, Local):
                 self._host.check()
             self._runner.changed.clear()
-            rests = {queue: self._pace.rest_of_queue(queue) for queue in self._queues}
+            rests = {queue: self._rest_of(queue) for queue in self._queues}
             queues = [queue for queue, rest in rests.items() if not rest]
             one_by_one = self._had_suspect or all(map(self._pace.is_slow, queues))
             free = min(self._runner.free() + len(self._piggyback), 1 if one_by_one else MAX_ITEMS)
@@ -291,14 +300,16 @@ class Worker:
                     return
                 await self._changed(_POLL)
 
+    def _rest_of(self, queue: str) -> float:
+        """Seconds in which the worker does not receive from a queue."""
+        return _POLL if queue in self._missing.held else self._pace.rest_of_queue(queue)
+
     async def _free_space(self) -> bool:
         """If all jobs wait for space, starts one job of a full queue: this may be that queue's only worker."""
         waiting = self._settler.waiting.values()
         # Skip the queues that already have a waiting job, so that each queue gets at most one extra job.
         full = {target for _, targets in waiting for target in targets} - {source for source, _ in waiting}
-        queues = [queue for queue in self._queues if queue in full and not self._pace.rest_of_queue(queue)][
-            :_MAX_QUEUES
-        ]
+        queues = [queue for queue in self._queues if queue in full and not self._rest_of(queue)][:_MAX_QUEUES]
         if not queues or len(waiting) < len(self._runner.running):
             return False
         if items := await self._settler.persist(lambda: self._receive_from(queues, 1, 0)):

@@ -1,0 +1,85 @@
+"""Workers for which the cluster has no room: for a declaration, for a receive that waits, or for a connection."""
+
+import contextlib
+import http.client
+import json
+import threading
+import time
+
+import ftqueue
+from bench import PATIENCE, only
+
+CALLER = "127.0.0.1"
+
+
+def call(bench, method, **request):
+    """On a connection of its own, because the tests leave the bench's client none."""
+    connection = http.client.HTTPConnection(bench.cluster.endpoints[0], timeout=PATIENCE)
+    with contextlib.closing(connection):
+        connection.request("POST", f"/ftqueue.v1.{method}", json.dumps(request), {"content-type": "application/json"})
+        response = connection.getresponse()
+        assert response.status == 200, response.read()
+        return json.load(response)
+
+
+def set_quota(bench, resource, holder, limit):
+    call(bench, "FTQueueAdmin/SetQuota", resource=resource, holder=holder, limit=limit)
+
+
+def usage(bench, resource):
+    return next(it for it in call(bench, "Monitor/ListResources")["resources"] if it["name"] == resource)
+
+
+def use_up(bench, resource):
+    """A receive that waits takes all of a quota of 1, until the test ends."""
+    client = bench.cluster.client(timeout=PATIENCE)
+
+    def wait():
+        with contextlib.suppress(ftqueue.Error):
+            client.receive("other", wait=10 * PATIENCE)
+
+    threading.Thread(target=wait, daemon=True).start()
+    bench.until("a receive waits", lambda: int(usage(bench, "waits").get("used", 0)))
+    set_quota(bench, resource, CALLER, 1)
+    bench.until("it is in force", lambda: any(int(it.get("quota", 0)) for it in usage(bench, resource)["holders"]))
+
+
+@only("supervisor", "python", "go", "typescript")
+def test_a_worker_whose_declaration_is_refused_works_and_says_so(bench):
+    bench.client.set_queue("team.other")
+    set_quota(bench, "queues", "team", 1)
+    [id] = bench.send("sleep")
+    bench.start(topic="sold")
+    bench.until("the job is done", lambda: bench.done() == [id])
+    [warning] = bench.until("it warns", lambda: [it for it in bench.log().splitlines() if "not in force" in it])
+    assert all(word in warning for word in ("subscription", "sold", "team.events", "the quota of 1 queues"))
+
+    set_quota(bench, "queues", "team", 0)
+    bench.until("it has tried again", lambda: "now in force" in bench.log())
+    assert [it.pattern for it in bench.client.list_subscriptions(queue="team.events")] == ["sold"]
+    assert bench.log().count("not in force") == 1
+
+
+def test_a_worker_without_a_place_to_wait_polls_slowly_and_says_so_once(bench):
+    use_up(bench, "waits")
+    began = time.monotonic()
+    bench.start(health="127.0.0.1:0")
+    bench.until("it says why", lambda: "its quota is 1" in bench.log())
+    for _ in range(2):
+        before = int(usage(bench, "waits")["refused"])
+        bench.until("it asks again", lambda before=before: int(usage(bench, "waits")["refused"]) > before + 1)
+        [id] = bench.send("sleep")
+        bench.until("the job is done", lambda id=id: id in bench.done())
+    assert int(usage(bench, "waits")["refused"]) < 30 + 4 * (time.monotonic() - began)
+    assert bench.log().count("its quota is 1") == 1 and "receives cannot wait" in bench.log()
+    if "health probe" in bench.log():
+        assert bench.probe("/readyz") == (200, "ok\n")
+
+
+def test_a_worker_without_a_place_for_its_connection_says_so_and_goes_on_later(bench):
+    [id] = bench.send("sleep")
+    use_up(bench, "connections")
+    bench.start()
+    bench.until("it says why", lambda: "connections at this replica, and its quota is 1" in bench.log())
+    set_quota(bench, "connections", CALLER, 0)
+    bench.until("the job is done", lambda: id in bench.done())
