@@ -431,8 +431,8 @@ type Usage struct {
 	MemoryBytes uint64 `wire:"1"`
 	// The memory that all queues and their items take, without long bodies.
 	ItemsMemoryBytes uint64 `wire:"2"`
-	// When `items_memory_bytes` reaches this, pushes to large queues are refused with ITEMS_FULL. Small queues can raise it
-	// by another ninth.
+	// When `items_memory_bytes` reaches this, the prefix that holds the most is refused with ITEMS_FULL. Other prefixes and
+	// small queues can raise it by another ninth.
 	ItemsMemoryLimitBytes uint64 `wire:"3"`
 	// The size of its data directory's file system, or its --disk-quota if that has less room left. 0 until it is known, as in
 	// the next two fields.
@@ -474,6 +474,9 @@ type Usage struct {
 	DiskHolder *Holder `wire:"20"`
 	// Whether `items_memory_limit_bytes` follows from the disks, which have no room for the snapshots of larger queues.
 	DisksLowerLimit bool `wire:"21"`
+	// What can run short. Each has its three largest holders, and up to ten others that hold 80 % of their quotas or more.
+	// ListResources gives more.
+	Resources []Resource `wire:"22"`
 }
 
 // Which queue holds the most of the memory, or of the disk.
@@ -501,8 +504,39 @@ type Holder struct {
 	// What those results take.
 	ParentBytes uint64 `wire:"10"`
 	// Only for the memory: what most of that queue is held for. `flows`: children, waiting parents, results and checkpoints;
-	// `signals`: jobs that wait for a signal, or sleep. Empty for neither. More words can be added.
+	// `signals`: jobs that wait for a signal, or sleep; `group_rate`: what `rate_per_group` remembers of each group; `kept_keys` and
+	// `key_window`: the keys that `keep_keys` or `key_window` keeps; `annotations`. Empty for none of these. More words can be added.
 	HeldFor string `wire:"11"`
+}
+
+// Something that can run short, and who holds it. Whoever holds the most is refused first.
+type Resource struct {
+	// For prefixes: `memory` and `disk`, in bytes; `queues`, `schedules`, `jobs` and `subscriptions`. For callers: `connections`,
+	// `calls`, `waits` and `streams`. More words can be added.
+	Name string `wire:"1"`
+	// Whether callers hold it, at this replica. Otherwise prefixes hold it, in the whole cluster.
+	OfCallers bool `wire:"2"`
+	// What all hold together. It can exceed `limit` by a ninth, which is the reserve.
+	Used uint64 `wire:"3"`
+	// What a lone holder can have. For the disk: `used`, and what is free at this replica above its reserve. 0 if it is not known.
+	Limit uint64 `wire:"4"`
+	// Only with `of_callers`: how many calls this replica has refused, and how many connections it has closed, for a share or a
+	// quota since it started.
+	Refused uint64 `wire:"5"`
+	// Some of its holders, the largest first.
+	Holders []Holding `wire:"6"`
+}
+
+// What a prefix or a caller holds of a resource.
+type Holding struct {
+	// The prefix, which is empty for queues that have none, such as those of labels. Or the caller's name, or else its IP address.
+	Holder string `wire:"1"`
+	// Whether the name is left out, because the caller may not know it.
+	Hidden bool `wire:"2"`
+	// How much it holds.
+	Held uint64 `wire:"3"`
+	// Its quota; 0 for none.
+	Quota uint64 `wire:"4"`
 }
 
 // A cluster's list of replicas.

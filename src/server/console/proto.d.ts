@@ -54,14 +54,14 @@ declare namespace Queues {
 }
 
 declare namespace Monitor {
-  interface Responses { GetOverview: GetOverviewResponse; ListQueueStatuses: ListQueueStatusesResponse; GetQueueReport: GetQueueReportResponse; ListWorkers: ListWorkersResponse; ListTasks: ListTasksResponse; ListActions: ListActionsResponse; SearchQueues: SearchQueuesResponse; ListEvents: ListEventsResponse }
+  interface Responses { GetOverview: GetOverviewResponse; ListQueueStatuses: ListQueueStatusesResponse; GetQueueReport: GetQueueReportResponse; ListWorkers: ListWorkersResponse; ListTasks: ListTasksResponse; ListActions: ListActionsResponse; SearchQueues: SearchQueuesResponse; ListEvents: ListEventsResponse; ListResources: ListResourcesResponse }
   interface GetOverviewResponse { time_ms: number; cluster: string; version: string; replica: number; serving: boolean; reason: string; why_not: string; serving_ms: number; majority: number; caller: CallerInfo; warnings: string[]; fullness: Fullness; replicas: ReplicaStatus[]; totals: Totals; history: History; queues: QueueStatus[]; more_queues: boolean; events: Event[]; findings: [Finding, ...Finding[]] }
   interface CallerInfo { name: string; admin: boolean; push: boolean }
   interface Fullness { memory_bytes: number; memory_limit_bytes: number; disk_size_bytes: number; disk_free_bytes: number; disk_reserve_bytes: number; full: string; seconds_until_full?: number }
   interface ReplicaStatus { id: number; state: string; state_ms: number; detail: string; behind: number; copy_percent?: number; disk_free_bytes?: number; disk_is_short: boolean }
   interface Totals { queues: number; ready: number; leased: number; delayed: number; dead: number; in_per_second: number; out_per_second: number; failed_per_second: number; partial: boolean }
   interface History { end_time_ms: number; step_ms: number; ready: number[]; in_per_second: number[]; out_per_second: number[]; failed_per_second: number[]; slowest_call_ms: number[] }
-  interface QueueStatus { name: string; ready: number; leased: number; delayed: number; dead: number; bytes: number; paused: boolean; oldest_ms?: number; in_per_second: number; out_per_second: number; failed_per_second: number; workers: number; asked_ms?: number; hindrance: string; at_limit: boolean; trend: number[]; may: QueueRights; blocked_group?: BlockedGroup; waiting_parents: number; waiting_for_signals: number; stall?: Stall }
+  interface QueueStatus { name: string; ready: number; leased: number; delayed: number; dead: number; bytes: number; paused: boolean; oldest_ms?: number; in_per_second: number; out_per_second: number; failed_per_second: number; workers: number; asked_ms?: number; hindrance: string; at_limit: boolean; trend: number[]; may: QueueRights; blocked_group?: BlockedGroup; waiting_parents: number; waiting_for_signals: number; stall?: Stall; demand: number }
   interface QueueRights { push: boolean; read: boolean; manage: boolean; signal: boolean }
   interface BlockedGroup { group: string; item_id: number; oldest_ms: number }
   interface Stall { cause: string; item_id: number; waits_for: string; advice: string }
@@ -85,6 +85,9 @@ declare namespace Monitor {
   interface SearchQueuesResponse { hits: SearchHit[]; next_page_token: string; partial: boolean; history_time_ms: number; serving: boolean }
   interface SearchHit { queue: string; field: string; stored: number; id: number; state: string; time_ms: number }
   interface ListEventsResponse { events: JobEvent[]; next_page_token: string; end_position: string; start_time_ms: number; gaps: JournalGap[]; enabled: boolean; has_bodies: boolean; serving: boolean; time_ms: number }
-  interface JobEvent { position: string; sequence: number; time_ms: number; late: boolean; kind: string; queue: string; id: number; state: string; group: string; key: string; attempt: number; lease: number; worker: string; error: string; headers: Record<string, string>; body_start?: string; to_queue: string; to_id: number; task: string; waited_ms?: number; ran_ms?: number }
+  interface JobEvent { position: string; sequence: number; time_ms: number; late: boolean; kind: string; queue: string; id: number; state: string; group: string; key: string; attempt: number; lease: number; worker: string; error: string; headers: Record<string, string>; body_start?: string; to_queue: string; to_id: number; task: string; waited_ms?: number; ran_ms?: number; sender: string }
   interface JournalGap { start_position: string; end_position: string; start_time_ms: number; end_time_ms: number }
+  interface ListResourcesResponse { replica: number; resources: Resource[] }
+  interface Resource { name: string; of_callers: boolean; used: number; limit: number; refused: number; holders: Holding[] }
+  interface Holding { holder: string; hidden: boolean; held: number; quota: number }
 }

@@ -464,6 +464,7 @@ export interface Usage {
   memoryHolder?: Holder;
   diskHolder?: Holder;
   disksLowerLimit: boolean;
+  resources?: Resource[];
 }
 
 export interface Holder {
@@ -478,6 +479,22 @@ export interface Holder {
   parentId: bigint;
   parentBytes: bigint;
   heldFor?: string;
+}
+
+export interface Resource {
+  name: string;
+  ofCallers: boolean;
+  used: bigint;
+  limit: bigint;
+  refused: bigint;
+  holders: Holding[];
+}
+
+export interface Holding {
+  holder: string;
+  hidden: boolean;
+  held: bigint;
+  quota: bigint;
 }
 
 export interface Configuration {

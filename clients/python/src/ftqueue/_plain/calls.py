@@ -15,6 +15,7 @@ CALLS = {
     'CheckBodies': Call('0.4.0', 'REPEAT_SAFE', [], {}),
     'CheckReplicas': Call('0.5.0', 'REPEAT_SAFE', [], {}),
     'SetReplicas': Call('0.3.0', 'REPEAT_SAFE', [], {}),
+    'SetQuota': Call('0.6.0', 'REPEAT_SAFE', [], {}),
     'Push': Call('0.2.0', 'REPEAT_WITH_NAME', [], {'items': {'text': '0.4.0', 'group': '0.3.0', 'delay': '0.3.0', 'due_time': '0.3.0', 'priority': '0.3.0', 'key': '0.3.0', 'ttl': '0.3.0', 'replace': '0.4.0'}, 'must_exist': '0.4.0', 'one_time_name': '0.4.0'}),
     'Publish': Call('0.4.0', 'REPEAT_WITH_NAME', [], {}),
     'Commit': Call('0.3.0', 'REPEAT_WITH_NAME', [], {'pushes': {'items': {'text': '0.4.0', 'replace': '0.4.0'}, 'siblings': '0.5.0'}, 'must_exist': '0.4.0'}),

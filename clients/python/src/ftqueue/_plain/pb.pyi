@@ -240,7 +240,7 @@ class SetReplicasResponse(_message.Message):
     def __init__(self, number: _Optional[int] = ...) -> None: ...
 
 class Usage(_message.Message):
-    __slots__ = ("memory_bytes", "items_memory_bytes", "items_memory_limit_bytes", "disk_size_bytes", "disk_free_bytes", "disk_reserve_bytes", "disk_is_short", "body_bytes", "loose_bytes", "missing_bodies", "missing_bytes", "lost_bodies", "copy_percent", "snapshot_percent", "backup_percent", "check_percent", "damaged_bodies", "disks_refuse_pushes", "memory_holder", "disk_holder", "disks_lower_limit")
+    __slots__ = ("memory_bytes", "items_memory_bytes", "items_memory_limit_bytes", "disk_size_bytes", "disk_free_bytes", "disk_reserve_bytes", "disk_is_short", "body_bytes", "loose_bytes", "missing_bodies", "missing_bytes", "lost_bodies", "copy_percent", "snapshot_percent", "backup_percent", "check_percent", "damaged_bodies", "disks_refuse_pushes", "memory_holder", "disk_holder", "disks_lower_limit", "resources")
     MEMORY_BYTES_FIELD_NUMBER: _ClassVar[int]
     ITEMS_MEMORY_BYTES_FIELD_NUMBER: _ClassVar[int]
     ITEMS_MEMORY_LIMIT_BYTES_FIELD_NUMBER: _ClassVar[int]
@@ -262,6 +262,7 @@ class Usage(_message.Message):
     MEMORY_HOLDER_FIELD_NUMBER: _ClassVar[int]
     DISK_HOLDER_FIELD_NUMBER: _ClassVar[int]
     DISKS_LOWER_LIMIT_FIELD_NUMBER: _ClassVar[int]
+    RESOURCES_FIELD_NUMBER: _ClassVar[int]
     memory_bytes: int
     items_memory_bytes: int
     items_memory_limit_bytes: int
@@ -283,7 +284,54 @@ class Usage(_message.Message):
     memory_holder: Holder
     disk_holder: Holder
     disks_lower_limit: bool
-    def __init__(self, memory_bytes: _Optional[int] = ..., items_memory_bytes: _Optional[int] = ..., items_memory_limit_bytes: _Optional[int] = ..., disk_size_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_reserve_bytes: _Optional[int] = ..., disk_is_short: _Optional[bool] = ..., body_bytes: _Optional[int] = ..., loose_bytes: _Optional[int] = ..., missing_bodies: _Optional[int] = ..., missing_bytes: _Optional[int] = ..., lost_bodies: _Optional[int] = ..., copy_percent: _Optional[int] = ..., snapshot_percent: _Optional[int] = ..., backup_percent: _Optional[int] = ..., check_percent: _Optional[int] = ..., damaged_bodies: _Optional[int] = ..., disks_refuse_pushes: _Optional[bool] = ..., memory_holder: _Optional[_Union[Holder, _Mapping]] = ..., disk_holder: _Optional[_Union[Holder, _Mapping]] = ..., disks_lower_limit: _Optional[bool] = ...) -> None: ...
+    resources: _containers.RepeatedCompositeFieldContainer[Resource]
+    def __init__(self, memory_bytes: _Optional[int] = ..., items_memory_bytes: _Optional[int] = ..., items_memory_limit_bytes: _Optional[int] = ..., disk_size_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_reserve_bytes: _Optional[int] = ..., disk_is_short: _Optional[bool] = ..., body_bytes: _Optional[int] = ..., loose_bytes: _Optional[int] = ..., missing_bodies: _Optional[int] = ..., missing_bytes: _Optional[int] = ..., lost_bodies: _Optional[int] = ..., copy_percent: _Optional[int] = ..., snapshot_percent: _Optional[int] = ..., backup_percent: _Optional[int] = ..., check_percent: _Optional[int] = ..., damaged_bodies: _Optional[int] = ..., disks_refuse_pushes: _Optional[bool] = ..., memory_holder: _Optional[_Union[Holder, _Mapping]] = ..., disk_holder: _Optional[_Union[Holder, _Mapping]] = ..., disks_lower_limit: _Optional[bool] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ...) -> None: ...
+
+class Resource(_message.Message):
+    __slots__ = ("name", "of_callers", "used", "limit", "refused", "holders")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    OF_CALLERS_FIELD_NUMBER: _ClassVar[int]
+    USED_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    REFUSED_FIELD_NUMBER: _ClassVar[int]
+    HOLDERS_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    of_callers: bool
+    used: int
+    limit: int
+    refused: int
+    holders: _containers.RepeatedCompositeFieldContainer[Holding]
+    def __init__(self, name: _Optional[str] = ..., of_callers: _Optional[bool] = ..., used: _Optional[int] = ..., limit: _Optional[int] = ..., refused: _Optional[int] = ..., holders: _Optional[_Iterable[_Union[Holding, _Mapping]]] = ...) -> None: ...
+
+class Holding(_message.Message):
+    __slots__ = ("holder", "hidden", "held", "quota")
+    HOLDER_FIELD_NUMBER: _ClassVar[int]
+    HIDDEN_FIELD_NUMBER: _ClassVar[int]
+    HELD_FIELD_NUMBER: _ClassVar[int]
+    QUOTA_FIELD_NUMBER: _ClassVar[int]
+    holder: str
+    hidden: bool
+    held: int
+    quota: int
+    def __init__(self, holder: _Optional[str] = ..., hidden: _Optional[bool] = ..., held: _Optional[int] = ..., quota: _Optional[int] = ...) -> None: ...
+
+class SetQuotaRequest(_message.Message):
+    __slots__ = ("resource", "holder", "limit")
+    RESOURCE_FIELD_NUMBER: _ClassVar[int]
+    HOLDER_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    resource: str
+    holder: str
+    limit: int
+    def __init__(self, resource: _Optional[str] = ..., holder: _Optional[str] = ..., limit: _Optional[int] = ...) -> None: ...
+
+class SetQuotaResponse(_message.Message):
+    __slots__ = ("previous_limit", "sequence")
+    PREVIOUS_LIMIT_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    previous_limit: int
+    sequence: int
+    def __init__(self, previous_limit: _Optional[int] = ..., sequence: _Optional[int] = ...) -> None: ...
 
 class Holder(_message.Message):
     __slots__ = ("total_bytes", "queue_bytes", "queue", "state", "paused", "small_queues_fit", "prefix", "prefix_bytes", "parent_id", "parent_bytes", "held_for")
