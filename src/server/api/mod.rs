@@ -159,7 +159,7 @@ pub(crate) async fn serve(
         .layer(MapResponseLayer::new(refusals::explain))
         .layer(MapResponseLayer::new(long_answers::hold))
         .service(routes.prepare());
-    tasks::spawn(shares::keep_up(shares.clone(), replica.clone(), gate.clone()));
+    tasks::spawn(shares::upkeep::keep_up(shares.clone(), replica.clone(), gate.clone()));
     let permits = Permits::of(shares);
     let accept =
         |port, protocol| connections::accept(port, protocol, gate.clone(), permits.clone());

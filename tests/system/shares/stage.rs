@@ -59,7 +59,7 @@ impl Stage {
         allow_many_connections();
         let site = Site::new();
         for team in ["hog", "shop"] {
-            let rights = ["push", "work", "read", "manage", "subscribe"];
+            let rights = ["push", "work", "read", "manage", "subscribe", "publish"];
             site.add_caller(
                 team,
                 &rights.map(|right| format!("{right} = ['{team}.*']\n")).concat(),

@@ -15,7 +15,7 @@ use super::audit::sums::Audit;
 use super::denial::Denial;
 use crate::net::tls::{Acceptor, ClientCa, Protocol, Stream};
 use crate::net::watched::Watched;
-use crate::server::api::shares::Account;
+use crate::server::api::shares::{Account, Seat};
 use crate::server::api::transport::origin::Origin;
 use crate::server::callers::{Caller, Missing, Right, Roster, SqsKey, TokenHash, is_whole_token};
 use crate::server::monitor::Viewer;
@@ -84,11 +84,11 @@ impl Gate {
     /// Whether the credentials of a connection's last call are still valid. None if that cannot be checked now.
     pub(in crate::server::api) fn still_knows(
         &self,
-        origin: &Origin,
+        seat: &Seat,
         caller: Option<&str>,
         token: Option<TokenHash>,
     ) -> Option<bool> {
-        let names = match self.check_connection(origin, false) {
+        let names = match self.certified(seat) {
             Err(Denial::Busy) => return None,
             Err(Denial::CertificateInvalid { .. }) => return Some(false),
             checked => checked.ok().flatten(),
@@ -177,7 +177,11 @@ impl Gate {
         if self.tls.is_some() && !origin.is_tls && !self.tls_optional {
             return Err(Denial::TlsRequired { had_token });
         }
-        let certified = self.client_ca.as_ref().zip(origin.chain.as_ref());
+        self.certified(&origin.seat)
+    }
+
+    fn certified(&self, seat: &Seat) -> Result<Option<Arc<[Box<str>]>>, Denial> {
+        let certified = self.client_ca.as_ref().zip(seat.chain.get());
         let names = certified.map(|(ca, chain)| ca.get().verify(chain).ok_or(Denial::Busy));
         names.transpose()?.transpose().map_err(|why| Denial::CertificateInvalid { why })
     }

@@ -168,7 +168,7 @@ mod tests {
         fn to(shares: &Shares) -> Self {
             let presence = shares.enter(([127, 0, 0, 1], 1).into());
             Self {
-                origin: Origin::new(&presence.seat, false, None),
+                origin: Origin::new(&presence.seat, false),
                 answers: Vec::new(),
                 _presence: presence,
             }

@@ -13,6 +13,10 @@ const LARGE: usize = 1 << 30;
 const FOR_WORKER: usize = 256 * KIB;
 /// The most connections, and the most calls.
 const MOST: usize = 65_536;
+/// The longest body of Connect with items, in bytes: 1 MiB of them in base64, and room to spare.
+pub(in crate::server::api) const LONGEST_PUSH: usize = 2 * MIB;
+/// The longest request of SQS, in bytes. Escapes can make a request six times as long as its message.
+pub(in crate::server::api) const LONGEST_REQUEST: usize = 13 << 19;
 /// More than the longest page of items that `Receive` answers, in bytes.
 pub(super) const LONGEST_ANSWER: usize = MAX_PUSH + MAX_ITEMS * (MAX_ERROR + MAX_NAME + 200);
 

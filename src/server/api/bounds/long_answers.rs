@@ -13,7 +13,6 @@ use tonic::codegen::http::Response;
 
 use super::capacity::{Capacity, LONGEST_ANSWER};
 use super::unread::Unread;
-use crate::server::api::transport::origin::Origin;
 
 /// Answers up to this length, in bytes, need no reservation.
 pub(in crate::server::api) const SHORT: usize = 4 << 10;
@@ -52,24 +51,24 @@ impl LongAnswers {
         }
     }
 
-    /// Waits until `bytes` are available, for an answer on this connection to the caller with this share.
+    /// Waits until `bytes` are available, in the shares of the answer's connection and its caller too.
     pub(in crate::server::api) async fn take(
         &self,
         bytes: usize,
-        origin: &Origin,
-        caller: &Share,
+        [connection, caller]: [&Share; 2],
+        unread: &Arc<Unread>,
     ) -> Budget {
         let bytes = u32::try_from(bytes.min(self.of_connection)).expect("a share is small");
         let of = |Share(share): &Share, most| {
             Arc::clone(share.get_or_init(|| Arc::new(Semaphore::new(most))))
         };
         let taken = [
-            of(&origin.share, self.of_connection).acquire_many_owned(bytes).await,
+            of(connection, self.of_connection).acquire_many_owned(bytes).await,
             of(caller, self.of_caller).acquire_many_owned(bytes).await,
             Arc::clone(&self.free).acquire_many_owned(bytes).await,
         ];
         let taken = taken.map(|taken| taken.expect("a semaphore is never closed"));
-        Budget { _taken: Arc::new(taken), unread: Arc::clone(&origin.unread) }
+        Budget { _taken: Arc::new(taken), unread: Arc::clone(unread) }
     }
 }
 

@@ -37,7 +37,7 @@ use tokio::net::TcpListener;
 pub(super) use self::connect::{Bridge, Grpc, PREFIX, failed};
 pub(super) use self::guard::Hosts;
 use self::refusal::Refusal;
-pub(super) use self::request::{Budget, LONGEST_PUSH};
+pub(super) use self::request::Budget;
 pub(super) use self::server::{IDLE, serve};
 
 /// Where HTTP is served.

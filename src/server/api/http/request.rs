@@ -13,9 +13,7 @@ use crate::model::text::beginning;
 use crate::server::api::errors::{Failure, Unread};
 use crate::server::api::shares::{Account, Place, Pool};
 
-/// The longest body with items, in bytes: 1 MiB of them in base64, and room to spare.
-pub(in crate::server::api) const LONGEST_PUSH: usize = 2 << 20;
-/// The longest other body, in bytes.
+/// The longest body without items, in bytes.
 pub(super) const LONGEST_OTHER: usize = 128 << 10;
 /// The first bytes of a body do not count against the budget.
 const SHORT: usize = 16 << 10;
@@ -122,7 +120,7 @@ mod tests {
     use flate2::bufread::GzEncoder;
 
     use super::*;
-    use crate::server::api::bounds::capacity::Capacity;
+    use crate::server::api::bounds::capacity::{Capacity, LONGEST_PUSH};
     use crate::server::api::shares::Shares;
     use crate::test_tools::Random;
 

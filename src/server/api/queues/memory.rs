@@ -177,7 +177,11 @@ impl<'a> Reservation<'a> {
         if bytes <= long_answers::SHORT {
             return Ok(());
         }
-        let budget = self.answers.take(bytes, &self.origin, &self.account.answers);
+        let budget = self.answers.take(
+            bytes,
+            [&self.origin.share, &self.account.answers],
+            &self.origin.unread,
+        );
         let budget = timeout(self.left(), budget).await.map_err(|_| {
             let waiting_for =
                 "memory for its answer: callers read earlier answers too slowly".into();

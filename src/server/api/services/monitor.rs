@@ -74,7 +74,8 @@ impl Service {
         let origin: &Arc<Origin> = request.extensions().get().expect("each connection has one");
         let account = gate::account(request.extensions());
         let answered = async {
-            let budget = self.answers.take(bytes, origin, &account.reports).await;
+            let budget =
+                self.answers.take(bytes, [&origin.share, &account.reports], &origin.unread).await;
             let mut response = Response::new(answer.await?);
             response.extensions_mut().insert(budget);
             Ok(response)

@@ -14,7 +14,7 @@ mod room;
 mod seats;
 #[cfg(test)]
 mod tests;
-mod upkeep;
+pub(super) mod upkeep;
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -25,13 +25,12 @@ pub(in crate::server::api) use self::pools::{Account, Place, Pool};
 use self::pools::{POOLS, Total};
 use self::seats::Seats;
 pub(crate) use self::seats::{Presence, Seat};
-pub(in crate::server::api) use self::upkeep::keep_up;
 use super::bounds::capacity::Capacity;
 use crate::model::operation::Resource;
 use crate::net::proto;
 
 /// How many connections can be open beyond the limit.
-pub(super) const GUESTS: usize = 64;
+const GUESTS: usize = 64;
 
 /// What all callers hold at one replica. Cheap to clone.
 #[derive(Clone)]
@@ -66,7 +65,7 @@ impl Shares {
     /// For a replica with so many bytes of memory. Raises the limit on open files as far as it needs.
     pub(crate) fn of_replica(memory: u64) -> Self {
         let mut capacity = Capacity::of(memory);
-        capacity.connections = super::transport::descriptors::allow(capacity.connections);
+        capacity.connections = super::transport::descriptors::allow(capacity.connections, GUESTS);
         Self::new(&capacity, GUESTS)
     }
 

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use super::{Crowded, Shares, lock};
 use crate::model::operation::{Resource, most_for_all};
 use crate::net::proto;
-use crate::server::api::bounds::capacity::Capacity;
+use crate::server::api::bounds::capacity::{Capacity, LONGEST_PUSH, LONGEST_REQUEST};
 use crate::server::api::bounds::long_answers::Share;
 
 /// Something that calls take while they are in progress. [`Capacity`] explains the limits.
@@ -55,8 +55,8 @@ impl Pool {
             Self::Reflections => capacity.reflections,
             Self::MediumRequests => capacity.medium_requests,
             Self::LongRequests => capacity.long_requests,
-            Self::HttpBodies => capacity.long_requests.max(crate::server::api::http::LONGEST_PUSH),
-            Self::SqsBodies => capacity.long_requests.max(crate::server::api::sqs::LONGEST_REQUEST),
+            Self::HttpBodies => capacity.long_requests.max(LONGEST_PUSH),
+            Self::SqsBodies => capacity.long_requests.max(LONGEST_REQUEST),
         }
     }
 

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::task::{Context, Poll};
 
 use tokio::sync::oneshot;
@@ -17,7 +17,7 @@ use super::room::{Room, Stamp};
 use super::{Account, Crowded, Shares, lock};
 use crate::model::operation::Resource;
 use crate::net::proto;
-use crate::server::api::transport::origin::Origin;
+use crate::net::tls::Chain;
 use crate::server::callers::TokenHash;
 
 /// After so many seconds without a call, a connection gives way to a new one of its own holder. So a leak refuses nobody for long, and
@@ -38,7 +38,8 @@ pub(crate) struct Seat {
     /// How many calls it has in progress, and the second in which the last one ended.
     calls: AtomicUsize,
     last_used: AtomicU64,
-    pub(super) origin: OnceLock<Weak<Origin>>,
+    /// The caller's certificates, from the handshake on. They are not verified yet.
+    pub(in crate::server::api) chain: OnceLock<Chain>,
 }
 
 /// Who made a connection's last call. A proxy can use one connection for several callers.
@@ -97,7 +98,7 @@ impl Shares {
             is_claimed: AtomicBool::new(false),
             calls: AtomicUsize::new(0),
             last_used: AtomicU64::new(now),
-            origin: OnceLock::new(),
+            chain: OnceLock::new(),
         });
         let (stamp, is_guest) = ((now, seat.id), seats.rooms[0].len() >= seats.limit);
         let holder = if is_guest { of_address } else { UNKNOWN.into() };
@@ -142,10 +143,6 @@ impl Seat {
 
     pub(super) fn known(&self) -> Known {
         lock(&self.known).clone()
-    }
-
-    pub(in crate::server::api) fn set_origin(&self, origin: &Arc<Origin>) {
-        self.origin.get_or_init(|| Arc::downgrade(origin));
     }
 
     /// Makes sure that the connection has a seat. It counts for the first caller that gets it one.

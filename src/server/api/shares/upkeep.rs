@@ -61,10 +61,9 @@ impl Shares {
         let (seats, mut is_done, mut closed) = (lock(&self.0.seats).all(), true, HashMap::new());
         for step in seats.chunks(STEP) {
             for seat in step {
-                let Some(origin) = seat.origin.get().and_then(|it| it.upgrade()) else { continue };
                 let known = seat.known();
                 match gate.still_knows(
-                    &origin,
+                    seat,
                     known.is_named.then_some(&*known.account.name),
                     known.token,
                 ) {

@@ -13,7 +13,8 @@ use tokio::time::timeout;
 use super::fault::{Fault, Kind};
 use super::visit::Visit;
 use super::wire::{self, Protocol};
-use super::{Door, LONGEST_REQUEST, actions, caller};
+use super::{Door, actions, caller};
+use crate::server::api::bounds::capacity::LONGEST_REQUEST;
 use crate::server::api::errors::{Failure, Unread};
 use crate::server::api::transport::origin::Origin;
 

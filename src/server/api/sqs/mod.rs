@@ -56,8 +56,6 @@ use crate::server::runtime::Handle;
 
 /// How long an idle connection is kept. The pools of the SDKs give theirs up sooner.
 pub(super) const IDLE: Duration = Duration::from_secs(300);
-/// The longest request, in bytes. Escapes can make a request six times as long as its message.
-pub(super) const LONGEST_REQUEST: usize = 13 << 19;
 /// Work on more bytes than these leaves the thread, which can be the replication thread.
 const QUICK: usize = 32 << 10;
 /// How many threads do such work at a time.

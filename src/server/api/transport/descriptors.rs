@@ -3,19 +3,16 @@
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tracing::{debug, warn};
 
-use crate::server::api::shares::GUESTS;
-
 /// Descriptors that are not for connections: log, sockets, files, name look-ups.
 const OTHER_DESCRIPTORS: u64 = 64;
 /// How many connections can be open although they were told to close.
 pub(super) const CLOSING: usize = 8;
-/// The descriptors that are not for connections with seats.
-const BESIDES: u64 = OTHER_DESCRIPTORS + (GUESTS + CLOSING) as u64;
 
-/// How many seats the limit allows, up to `most`. Raises that limit as far as needed and allowed.
-pub(in crate::server::api) fn allow(most: usize) -> usize {
+/// How many seats the limit allows, up to `most`, beside so many guests. Raises that limit as far as needed and allowed.
+pub(in crate::server::api) fn allow(most: usize, guests: usize) -> usize {
+    let besides = OTHER_DESCRIPTORS + (guests + CLOSING) as u64;
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    let wanted = most as u64 + BESIDES;
+    let wanted = most as u64 + besides;
     // None is no limit.
     let possible = maximum.map_or(wanted, |maximum| maximum.min(wanted));
     let mut have = current.unwrap_or(u64::MAX);
@@ -25,7 +22,7 @@ pub(in crate::server::api) fn allow(most: usize) -> usize {
             Err(error) => debug!(%error, "cannot raise the limit on open files"),
         }
     }
-    let available = usize::try_from(have.saturating_sub(BESIDES)).unwrap_or(usize::MAX);
+    let available = usize::try_from(have.saturating_sub(besides)).unwrap_or(usize::MAX);
     if available < most {
         warn!(
             open_files = have,

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use crate::net::tls::{Chain, Stream};
+use crate::net::tls::Stream;
 use crate::server::api::bounds::long_answers::Share;
 use crate::server::api::bounds::unread::Unread;
 use crate::server::api::shares::Seat;
@@ -12,8 +12,6 @@ use crate::server::api::shares::Seat;
 pub(crate) struct Origin {
     pub(in crate::server::api) address: SocketAddr,
     pub(in crate::server::api) is_tls: bool,
-    /// The caller's certificates, not verified yet.
-    pub(in crate::server::api) chain: Option<Chain>,
     pub(in crate::server::api) unread: Arc<Unread>,
     pub(in crate::server::api) share: Share,
     pub(in crate::server::api) seat: Arc<Seat>,
@@ -22,18 +20,14 @@ pub(crate) struct Origin {
 impl Origin {
     /// The origin of a connection whose handshake, if any, is complete.
     pub(crate) fn of(stream: &Stream, seat: &Arc<Seat>) -> Arc<Self> {
-        Self::new(seat, matches!(stream, Stream::Tls(_)), stream.chain())
+        if let Some(chain) = stream.chain() {
+            seat.chain.get_or_init(|| chain);
+        }
+        Self::new(seat, matches!(stream, Stream::Tls(_)))
     }
 
-    pub(in crate::server::api) fn new(
-        seat: &Arc<Seat>,
-        is_tls: bool,
-        chain: Option<Chain>,
-    ) -> Arc<Self> {
+    pub(in crate::server::api) fn new(seat: &Arc<Seat>, is_tls: bool) -> Arc<Self> {
         let (address, unread, share) = (seat.address, Arc::default(), Share::new());
-        let origin =
-            Arc::new(Self { address, is_tls, chain, unread, share, seat: Arc::clone(seat) });
-        seat.set_origin(&origin);
-        origin
+        Arc::new(Self { address, is_tls, unread, share, seat: Arc::clone(seat) })
     }
 }
