@@ -49,6 +49,8 @@ class Missing:
                 if str(each) in self._told:
                     log.info("now in force: %s", each)
                 self._drop(each)
+                if each.is_limit:
+                    self.held.discard(each.queue)
 
     def tell(self) -> None:
         """Warns of new refusals, once for each reason."""
@@ -82,12 +84,10 @@ class Missing:
             pause = min(2 * pause, _LONGEST_PAUSE)
 
     def forget(self, queue: str) -> None:
-        """A newer release declares this queue."""
+        """A newer release declares this queue. It can be refused too, so a queue that is held stays with its workers."""
         for each in [each for each, _ in self._refused.values() if each.queue == queue]:
             self._drop(each)
 
     def _drop(self, declaration: Declaration) -> None:
         self._refused.pop(str(declaration), None)
         self._told.discard(str(declaration))
-        if declaration.is_limit:
-            self.held.discard(declaration.queue)
