@@ -69,8 +69,7 @@ pub(in crate::server::api) fn account(extensions: &Extensions) -> Arc<Account> {
     let origin = extensions.get::<Arc<Origin>>().expect("each connection has one");
     match extensions.get::<Pass>() {
         Some(pass) => origin.seat.account_of(pass.caller.as_deref().and_then(Caller::own_name)),
-        // Health checks have no credentials, also on the connection of a known caller.
-        None => origin.seat.account(),
+        None => origin.seat.account_of_address(),
     }
 }
 

@@ -176,6 +176,26 @@ mod tests {
         }
     }
 
+    #[tokio::test]
+    async fn a_connection_closes_for_another_although_its_next_request_has_begun() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let incoming =
+            connections::accept(listener, Protocol::Http, Arc::default(), Permits::up_to(0));
+        let ((_stop, stopping), (begin, mut begun)) = (watch::channel(false), watch::channel(()));
+        let never = move || {
+            begin.send_replace(());
+            std::future::pending::<()>()
+        };
+        tokio::spawn(serve(incoming, Router::new().route("/", get(never)), IDLE, stopping));
+        let mut caller = TcpStream::connect(address).unwrap();
+        caller.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+        caller.write_all(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\nGET").unwrap();
+        begun.changed().await.unwrap();
+        let _next = TcpStream::connect(address).unwrap();
+        assert_eq!(read(&caller).await.unwrap(), "");
+    }
+
     #[tokio::test(start_paused = true)]
     async fn a_caller_sees_the_end_as_soon_as_requests_are_no_longer_served() {
         let (caller, _server) = idle_for(IDLE + LINGER / 2).await;

@@ -83,10 +83,15 @@ pub(super) struct Seats {
     refused: u64,
 }
 
+/// The holder of what a caller without a name takes.
+fn name_of(address: SocketAddr) -> String {
+    address.ip().to_canonical().to_string()
+}
+
 impl Shares {
     /// Takes in a connection that was just accepted. Another one can have to close for it.
     pub(crate) fn enter(&self, address: SocketAddr) -> Presence {
-        let (account, now) = (self.account(&address.ip().to_canonical().to_string()), self.now());
+        let (account, now) = (self.account(&name_of(address)), self.now());
         let (of_address, (open, closing)) = (Arc::clone(&account.name), oneshot::channel());
         let mut seats = lock(&self.0.seats);
         seats.last_id += 1;
@@ -124,11 +129,21 @@ impl Seat {
     pub(in crate::server::api) fn account_of(&self, caller: Option<&str>) -> Arc<Account> {
         let mut known = lock(&self.known);
         if known.is_named.then_some(&*known.account.name) != caller {
-            let address = || self.address.ip().to_canonical().to_string();
+            let address = || name_of(self.address);
             known.account = self.shares.account(&caller.map_or_else(address, str::to_owned));
             known.is_named = caller.is_some();
         }
         Arc::clone(&known.account)
+    }
+
+    /// The account of a call without credentials, such as a health check. The connection stays that of its caller.
+    pub(in crate::server::api) fn account_of_address(&self) -> Arc<Account> {
+        let known = lock(&self.known);
+        if known.is_named {
+            self.shares.account(&name_of(self.address))
+        } else {
+            Arc::clone(&known.account)
+        }
     }
 
     /// The account of its last call.
@@ -279,7 +294,7 @@ impl Seats {
             let gives_way =
                 of_others.flatten().or_else(|| self.idlest(false, holder, now).filter(is_idle));
             let Some((_, other)) = gives_way else {
-                let address = entry.seat.address.ip().to_canonical().to_string().into();
+                let address = name_of(entry.seat.address).into();
                 self.add(Entry { holder: address, is_guest: true, ..entry }, now);
                 return Err(refusal());
             };

@@ -231,11 +231,17 @@ impl Connection {
         Ok(first != *b"PRI" && first.iter().all(u8::is_ascii_uppercase))
     }
 
+    /// Fails once the connection must close, and wakes the task then.
+    fn may_stay(&mut self, context: &mut Context<'_>) -> io::Result<()> {
+        match self.presence.closing.poll(context) {
+            Poll::Ready(()) => Err(io::ErrorKind::ConnectionAborted.into()),
+            Poll::Pending => Ok(()),
+        }
+    }
+
     /// Waits for the caller, and fails once its time is up or it must close.
     fn wait<T>(&mut self, context: &mut Context<'_>) -> Poll<io::Result<T>> {
-        if self.presence.closing.poll(context).is_ready() {
-            return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
-        }
+        self.may_stay(context)?;
         while self.next_check.as_mut().poll(context).is_ready() {
             if self.missing > 0 || self.origin.unread.has_waited_for_a_turn() {
                 return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
@@ -296,6 +302,8 @@ impl AsyncWrite for Connection {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        // HTTP/1 does not read while the next request is in its buffer, but it flushes in each turn.
+        self.may_stay(context)?;
         // TLS has a buffer of its own, so this too can wait for a caller that does not read.
         let polled = Pin::new(&mut self.stream).poll_flush(context);
         if polled.is_pending() { self.wait(context) } else { polled }

@@ -128,7 +128,11 @@ impl Admission<'_> {
         let more = comes.beyond(freed.map(|(_, load)| load.size).sum());
         // A stage of a pipeline can make more than it takes. The overdraft bounds that.
         if self.has_overdraft() && commit.finishes && !fills_large {
+            // Small queues that feed themselves or each other are never idle, and must drain too.
+            let only_passes_on = commit.comes.items <= leaving.len() as u64
+                && !leaving.iter().any(|(it, _)| self.is_large(*it));
             let fits = more.lean == 0
+                || only_passes_on
                 || targets.iter().all(|it| self.has_share_for_next_stage(more.lean, *it));
             return if fits { Ok(()) } else { Err(self.full()) };
         }

@@ -1,6 +1,6 @@
 //! Whether new work fits the quotas of its prefix.
 //!
-//! A quota never refuses what a worker adds for a job of the same prefix, or a job's children. So a prefix that is over its quota still drains.
+//! No quota refuses children, or what a worker adds for a job of the same prefix, or of one that is at its own quota. So such a prefix still drains.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,6 +38,9 @@ impl Admission<'_> {
             }
             let (comes, new) = sums.entry(prefix).or_default();
             *comes += size;
+            if draining.iter().any(|source| self.admit_size_to_quota(source, *comes, 0).is_err()) {
+                return Ok(());
+            }
             new.extend((is_new && !is_internal(queue)).then_some(queue));
             let goes = leaving.iter().filter(|(queue, _)| self.prefix_of(*queue) == prefix);
             let more = comes.beyond(goes.map(|(_, load)| load.size).sum());

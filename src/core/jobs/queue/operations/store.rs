@@ -102,8 +102,8 @@ impl Queues {
         }));
         let plan = self.plan_batches(batches, !leaving.is_empty(), last_body);
         self.check_queues(&plan, &leaving)?;
-        // Children take turns instead.
-        let arrivals = plan.iter().filter(|_| beside.spawner.is_none()).map(Planned::arrival);
+        let arrivals =
+            plan.iter().filter(|it| it.new.target.parent.is_none()).map(Planned::arrival);
         self.admission().admit_to_quotas(arrivals, acks.iter().map(|it| it.queue), &leaving)?;
         leaving.extend(beside.less.map(|(queue, size)| (queue, Load { items: 0, size })));
         let targets = Vec::from_iter(plan.iter().filter_map(|batch| batch.new.queue));

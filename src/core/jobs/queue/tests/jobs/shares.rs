@@ -217,6 +217,30 @@ fn a_prefix_over_its_quota_drains_and_its_flows_finish() {
 }
 
 #[test]
+fn prefixes_at_their_quotas_drain_into_each_other_but_one_with_room_waits() {
+    let mut queues = shared();
+    ["orders", "billing"].into_iter().for_each(|name| drop(send(&mut queues, name, 1)));
+    quota(&mut queues, "billing", Resource::Disk, 200).unwrap();
+    let acks = vec![receive(&mut queues, "orders", 1, None)[0].lease];
+    let commit =
+        JobOp::Commit { acks, pushes: vec![Batch { queue: "billing".into(), items: jobs(1) }] };
+    assert_eq!(call(&mut queues, commit.clone()), over(Resource::Disk, 200));
+    quota(&mut queues, "orders", Resource::Disk, 200).unwrap();
+    assert!(call(&mut queues, commit).is_ok());
+}
+
+#[test]
+fn a_small_queue_of_the_largest_prefix_can_feed_itself_while_others_hold_the_reserve() {
+    let mut queues = shared();
+    push(&mut queues, "a.loop", &["x", "x"]);
+    fill(&mut queues, "a.large");
+    (0..20).for_each(|number| fill(&mut queues, &format!("b{number}")));
+    let acks = vec![receive(&mut queues, "a.loop", 1, None)[0].lease];
+    let pushes = vec![Batch { queue: "a.loop".into(), items: jobs(1) }];
+    assert!(call(&mut queues, JobOp::Commit { acks, pushes }).is_ok());
+}
+
+#[test]
 fn over_its_quota_a_parent_has_a_limited_number_of_children() {
     let mut queues = lean_at(Level::HIGHEST, 1 << 30);
     send(&mut queues, "shop.a", 1).unwrap();

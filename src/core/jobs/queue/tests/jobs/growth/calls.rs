@@ -77,7 +77,7 @@ impl Driver {
         if shape.has(38)
             && shape.has(39)
             && self.queues.level() >= Level::SIGNALS
-            && self.counter % 16 == 0
+            && self.counter.is_multiple_of(16)
         {
             let (holder, limit) =
                 (format!("p{}", self.random.below(3)).into(), self.pick([0, 3, 20_000]));
