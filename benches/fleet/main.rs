@@ -82,12 +82,12 @@ async fn fill(connection: &Connection, Options { memory, fill, .. }: &Options) {
     println!("--memory {memory}: the queues hold {held} of {}, after {took:.0?}", ByteSize(limit));
 }
 
-/// Waits until the replica takes less than a twentieth of a core, so that no snapshot is measured.
+/// Waits until the replica takes less than a third of a core, so that no snapshot is measured. A fleet that asks again takes less.
 async fn until_calm(replica: &Replica) {
     for _ in 0..120 {
         let before = replica.processor_time();
         sleep(Duration::from_secs(1)).await;
-        if replica.processor_time().saturating_sub(before) < Duration::from_millis(50) {
+        if replica.processor_time().saturating_sub(before) < Duration::from_millis(330) {
             return;
         }
     }

@@ -6,6 +6,8 @@ use crate::model::codec::Malformed;
 
 /// What the name of a queue of results begins with. The name of its source follows.
 pub(crate) const RESULTS: &str = "ftqueue.results.";
+/// The same for the queue in which the workers of an app note their releases. The name of the app follows.
+const RELEASES: &str = "ftqueue.releases.";
 /// The reserve is this part of a limit, on top of it.
 const RESERVE: u64 = 9;
 
@@ -71,9 +73,11 @@ impl Resource {
 /// The first part of a queue's name. Queues with the same one share their memory, disk and quotas.
 ///
 /// It ends at the first `.`, `:` or `/`. A name without those ends it at `-` or `_`, because SQS allows nothing else.
-/// Results have the prefix of their source, and labels have the empty one. This decides what is executed.
+/// Results have the prefix of their source, and notes on releases that of their app. Labels have the empty one.
+/// This decides what is executed.
 pub fn prefix_of(queue: &str) -> &str {
-    let queue = queue.strip_prefix(RESULTS).unwrap_or(queue);
+    let queue =
+        queue.strip_prefix(RESULTS).or_else(|| queue.strip_prefix(RELEASES)).unwrap_or(queue);
     let queue = queue.strip_suffix(FIFO).unwrap_or(queue);
     let end = |ends: &[u8]| queue.bytes().position(|byte| ends.contains(&byte));
     match end(b".:/").or_else(|| end(b"-_")) {
@@ -128,7 +132,8 @@ mod tests {
             ("billing_mail.fifo", "billing"),
             ("ftqueue.results.billing.mail", "billing"),
             ("ftqueue.results.mail", "mail"),
-            ("ftqueue.releases.shop", "ftqueue"),
+            ("ftqueue.releases.shop", "shop"),
+            ("ftqueue.other", "ftqueue"),
             ("007", "007"),
             ("7", ""),
             ("-7", ""),

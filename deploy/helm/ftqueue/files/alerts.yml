@@ -191,8 +191,12 @@ groups:
         annotations:
           summary: "the clock of {{ $labels.instance }} differs from most others by more than 2 s"
           runbook: docs/operations/alerts.md
+      # A caller that is refused for its share harms only itself. FTQueueCallersRefused tells of that.
       - alert: FTQueueCallsFail
-        expr: sum by (reason) (rate(ftqueue_calls_total{code=~"UNAVAILABLE|RESOURCE_EXHAUSTED|DEADLINE_EXCEEDED"}[5m])) > 0.1
+        expr: |
+          sum by (reason) (
+            rate(ftqueue_calls_total{code=~"UNAVAILABLE|RESOURCE_EXHAUSTED|DEADLINE_EXCEEDED"}[5m])
+            or label_replace(-rate(ftqueue_resource_refused_total[5m]), "reason", "OVERLOADED", "", "")) > 0.1
         for: 5m
         labels:
           severity: critical

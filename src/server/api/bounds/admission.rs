@@ -69,7 +69,7 @@ fn places(request: &Request<Body>, origin: &Origin) -> Result<(Place, Option<Pla
         && let Err(crowded) = origin.seat.claim(&account)
         && urgency(request).is_none()
     {
-        origin.seat.note_refusal();
+        origin.seat.note_refusal(&account.name);
         return Err(crowded);
     }
     if STREAMS.contains(&path) {

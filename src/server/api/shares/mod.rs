@@ -43,6 +43,8 @@ struct Inner {
     seats: Mutex<Seats>,
     /// Of connections, and of waits. The state has them; this copy is up to a second old.
     quotas: Mutex<HashMap<Arc<str>, [Option<usize>; 2]>>,
+    /// For each resource, how many calls were refused since the log said so, and the caller of the last one.
+    unlogged: Mutex<HashMap<&'static str, (u64, Arc<str>)>>,
     /// Counts seconds, so that no call reads a clock.
     seconds: AtomicU64,
 }
@@ -80,6 +82,7 @@ impl Shares {
             accounts: Mutex::default(),
             seats: Mutex::new(Seats::new(capacity.connections, guests)),
             quotas: Mutex::default(),
+            unlogged: Mutex::default(),
             seconds: AtomicU64::new(0),
         }))
     }
@@ -96,6 +99,12 @@ impl Shares {
 
     fn quota(&self, caller: &str, resource: Resource) -> Option<usize> {
         lock(&self.0.quotas).get(caller)?[usize::from(resource == Resource::Waits)]
+    }
+
+    fn note_refused(&self, resource: &'static str, caller: &Arc<str>) {
+        let mut unlogged = lock(&self.0.unlogged);
+        let count = unlogged.get(resource).map_or(0, |(count, _)| *count);
+        unlogged.insert(resource, (count + 1, Arc::clone(caller)));
     }
 
     fn now(&self) -> u64 {

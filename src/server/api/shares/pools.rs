@@ -88,10 +88,6 @@ impl Total {
         Self { used: AtomicUsize::new(0), limit, refused: AtomicU64::new(0) }
     }
 
-    pub(super) fn refused(&self) -> u64 {
-        self.refused.load(Relaxed)
-    }
-
     /// Without its holders.
     pub(super) fn report(&self, pool: Pool) -> proto::Resource {
         proto::Resource {
@@ -99,7 +95,7 @@ impl Total {
             of_callers: true,
             used: self.used.load(Relaxed) as u64,
             limit: self.limit as u64,
-            refused: self.refused(),
+            refused: self.refused.load(Relaxed),
             holders: Vec::new(),
         }
     }
@@ -159,6 +155,7 @@ impl Account {
     /// Counts a call that was refused for lack of a place. Not each [`Crowded`] ends so.
     pub(in crate::server::api) fn note_refusal(&self, pool: Pool) {
         self.shares.0.totals[pool as usize].refused.fetch_add(1, Relaxed);
+        self.shares.note_refused(pool.names().0, &self.name);
     }
 }
 

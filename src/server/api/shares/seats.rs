@@ -174,7 +174,8 @@ impl Seat {
     }
 
     /// Counts a call that was refused for lack of a seat.
-    pub(in crate::server::api) fn note_refusal(&self) {
+    pub(in crate::server::api) fn note_refusal(&self, caller: &Arc<str>) {
+        self.shares.note_refused(Resource::Connections.name(), caller);
         lock(&self.shares.0.seats).refused += 1;
     }
 
@@ -224,10 +225,6 @@ impl Seats {
     pub(super) fn new(limit: usize, most_guests: usize) -> Self {
         let (entries, rooms) = Default::default();
         Self { entries, rooms, limit, most_guests, last_id: 0, refused: 0 }
-    }
-
-    pub(super) fn refused(&self) -> u64 {
-        self.refused
     }
 
     pub(super) fn all(&self) -> Vec<Arc<Seat>> {
@@ -326,7 +323,10 @@ impl Seats {
     }
 
     fn evict(&mut self, id: u64) {
-        self.refused += u64::from(self.take(id).is_some());
+        if let Some(Entry { seat, .. }) = self.take(id) {
+            self.refused += 1;
+            seat.shares.note_refused(Resource::Connections.name(), &seat.account().name);
+        }
     }
 
     /// Calls do not update the stamps. That happens here, for each connection that looks like the idlest.

@@ -83,29 +83,16 @@ impl Shares {
         is_done
     }
 
-    /// `warned` has, for each resource, the refusals until its last warning and the second of that.
-    fn warn(&self, warned: &mut HashMap<String, (u64, u64)>) {
-        let of_pools: u64 = self.0.totals.iter().map(super::Total::refused).sum();
-        let refused = lock(&self.0.seats).refused() + of_pools;
-        if warned.values().map(|(refused, _)| refused).sum::<u64>() == refused {
-            return;
-        }
-        for resource in self.report(1, None) {
-            let (before, second) = warned.get(&resource.name).copied().unwrap_or_default();
-            if resource.refused == before || before > 0 && self.now() < second + WARN_EVERY {
-                continue;
-            }
-            let largest = resource.holders.into_iter().next().unwrap_or_default();
-            warn!(
-                resource = resource.name,
-                used = resource.used,
-                limit = resource.limit,
-                refused = resource.refused - before,
-                largest_holder = largest.holder,
-                held = largest.held,
-                "callers were refused for their share or their quota: see 'ftqueue usage'"
-            );
-            warned.insert(resource.name, (resource.refused, self.now()));
+    /// `warned` has the second of each resource's last warning.
+    fn warn(&self, warned: &mut HashMap<&'static str, u64>) {
+        let now = self.now();
+        let is_due = |resource: &&'static str, _: &mut (u64, Arc<str>)| {
+            warned.get(resource).is_none_or(|it| now >= it + WARN_EVERY)
+        };
+        let due: Vec<_> = lock(&self.0.unlogged).extract_if(is_due).collect();
+        for (resource, (refused, caller)) in due {
+            warn!(resource, refused, last_refused = %caller, "callers were refused for their share or their quota: see 'ftqueue usage'");
+            warned.insert(resource, now);
         }
     }
 }

@@ -1,7 +1,9 @@
 //! Which calls share a line of the timeline, and which lines are kept.
 
-use std::collections::VecDeque;
+use std::cmp::Reverse;
+use std::collections::{HashMap, VecDeque};
 
+use crate::model::operation::prefix_of;
 use crate::net::proto::QueueAction;
 
 /// Calls of one command follow each other within so many milliseconds, also if a replica fails in between.
@@ -52,7 +54,7 @@ impl Lines {
             (new.first_position, new.count) = (action.first_position, new.count + action.count);
         } else {
             self.make_room(MOST_OF_NAME, |it| it.rank == rank && it.action.queue == new.queue);
-            self.make_room(MOST, |it| it.rank == rank);
+            self.make_room_in_rank(rank);
         }
         self.all.push_back(Line { action: new, rank });
         self.has_changed = true;
@@ -77,6 +79,21 @@ impl Lines {
     fn make_room(&mut self, most: usize, counts: impl Fn(&Line) -> bool) {
         let mut places = self.all.iter().enumerate().rev().filter(|(_, it)| counts(it));
         if let Some((oldest, _)) = places.nth(most - 1) {
+            self.all.remove(oldest);
+        }
+    }
+
+    /// The prefix with the most lines loses its oldest, so no team's actions push out those of another.
+    fn make_room_in_rank(&mut self, rank: Rank) {
+        let of_rank = || self.all.iter().enumerate().filter(|(_, it)| it.rank == rank);
+        if of_rank().nth(MOST - 1).is_none() {
+            return;
+        }
+        let mut by_prefix = HashMap::new();
+        for (at, line) in of_rank() {
+            by_prefix.entry(prefix_of(&line.action.queue)).or_insert((0, Reverse(at))).0 += 1;
+        }
+        if let Some((_, Reverse(oldest))) = by_prefix.into_values().max() {
             self.all.remove(oldest);
         }
     }

@@ -58,7 +58,7 @@ fn a_command_is_one_line_wherever_a_crash_cuts_it() {
 }
 
 #[test]
-fn floods_push_out_no_loss_of_another_queue() {
+fn floods_push_out_no_line_of_another_prefix() {
     let folder = TempDir::new().unwrap();
     let timeline = open(&folder, false);
     call(&timeline, 1, "al", "deleted", ("q", 1));
@@ -71,7 +71,10 @@ fn floods_push_out_no_loss_of_another_queue() {
     let timeline = open(&folder, false);
     assert_eq!(told(&timeline, 0).len(), 1 + 1_000 + 100);
     let lines = timeline.list(0, |queue| queue == "q");
-    assert!(matches!(&lines[..], [Line { rank: Rank::Loss, action }] if action.loss), "{lines:?}");
+    assert!(
+        matches!(&lines[..], [_set, Line { rank: Rank::Loss, action }] if action.loss),
+        "{lines:?}"
+    );
 }
 
 #[test]

@@ -14,7 +14,7 @@ const PUSH: u64 = 8;
 const SMALL_QUEUE: u64 = 3;
 const NEXT_STAGE: u64 = 2;
 /// A prefix with a large queue counts as holding at least this part of the limit. So several such leave room for small queues.
-const LEAST_OF_LARGE: u64 = 4;
+const LEAST_OF_LARGE: u64 = 8;
 
 impl Admission<'_> {
     fn has_shares(&self) -> bool {

@@ -72,6 +72,8 @@ fn a_prefix_that_fills_a_large_queue_and_many_small_ones_leaves_room_for_others(
         assert!(send(&mut queues, "hog.urgent", 10).is_ok(), "its small queues go on");
         (0..40).for_each(|number| fill(&mut queues, &format!("hog.{number}")));
         assert_eq!(send(&mut queues, "shop.mail", 10).is_ok(), others_go_on);
+        fill(&mut queues, "shop.mail");
+        assert_eq!(held(&queues, "shop") >= 20, others_go_on, "beyond the size of a small queue");
     }
 }
 
