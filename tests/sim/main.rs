@@ -20,6 +20,7 @@ mod paths;
 mod planted;
 mod probes;
 mod random;
+mod shares;
 mod sqs;
 mod storage;
 mod story;
