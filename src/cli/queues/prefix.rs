@@ -196,7 +196,8 @@ async fn apply(
 ) -> io::Result<Exit> {
     let [command, done] = action.words();
     if found.is_empty() {
-        return nothing_found(caller, &format!("there is no queue {}", prefix.in_words()));
+        let hint = if prefix.is_whole { "; add * for all names that begin so" } else { "" };
+        return nothing_found(caller, &format!("there is no queue {}{hint}", prefix.in_words()));
     }
     let (mut found, mut calls) = (found.into_iter(), JoinSet::new());
     let (mut count, mut held, mut failure) = (0_usize, 0_u64, None::<CallError>);
@@ -259,7 +260,8 @@ mod tests {
             ("f.ab", "f.ab", ""),
             ("f-*", "f-a f-b.a", ""),
             ("f*", "f f.a f.ab f:a f-a f-b.a f2.a", "ftqueue.results.f.a ftqueue.results.f2.a"),
-            ("ftqueue", "ftqueue.releases.f", ""),
+            ("ftqueue.rel", "ftqueue.releases.f", ""),
+            ("ftqueue", "", ""),
             ("ftqueue.results.f2", "ftqueue.results.f2.a", ""),
         ] {
             let prefix = Prefix::parse(text).unwrap();

@@ -12,6 +12,10 @@ const LITTLE: u64 = 10;
 /// A prefix is named if it holds at least this percentage of what all hold.
 const LARGE_PERCENT: u64 = 10;
 
+/// About what a queue with a job or settings takes by itself, in bytes, and from how many on that is worth saying.
+const QUEUE_BYTES: u64 = 1_800;
+const MANY_QUEUES: u64 = 1_000;
+
 pub(super) const LOOK: &str =
     "See 'ftqueue queues': start more workers for ready jobs, and retry or purge dead ones.";
 const DRAINS: &str = "Flows hold most of that. They drain by themselves if workers run their children, and parents take turns \
@@ -19,7 +23,8 @@ const DRAINS: &str = "Flows hold most of that. They drain by themselves if worke
 
 /// Whole sentences.
 pub(crate) fn memory_advice(usage: &Usage) -> String {
-    let queues = of_queues(usage.memory_holder.as_ref(), largest(usage, "memory"));
+    let queues = of_many_queues(usage)
+        .unwrap_or_else(|| of_queues(usage.memory_holder.as_ref(), largest(usage, "memory")));
     if usage.disks_lower_limit {
         return format!(
             "{queues} Or give the replicas more disk space: it limits the queues, not --memory."
@@ -38,7 +43,8 @@ pub(crate) fn disk_advice(usage: &Usage) -> String {
     };
     let (total, taken) = (ByteSize(little.total_bytes), ByteSize(taken));
     let others = format!(
-        "Bodies are only {total} of the {taken} in use: free space outside the data directory, or enlarge the disk."
+        "Bodies are only {total} of the {taken} in use. If jobs were just removed, wait some seconds for their space. \
+         Otherwise free space outside the data directory, or enlarge the disk or its --disk-quota."
     );
     if little.queue_bytes == 0 && little.prefix_bytes == 0 {
         others
@@ -59,6 +65,19 @@ pub(super) fn who_goes_on(usage: &Usage) -> &'static str {
         return "Small queues go on while the reserve lasts.";
     }
     "The prefix that holds the most is refused first. Other prefixes and small queues go on while the reserve lasts."
+}
+
+/// None unless the queues of one prefix take half of the memory by themselves, without their jobs.
+fn of_many_queues(usage: &Usage) -> Option<String> {
+    let (resource, prefix) = largest(usage, "queues")?;
+    (prefix.held.saturating_mul(2 * QUEUE_BYTES) >= usage.items_memory_bytes && prefix.held >= MANY_QUEUES).then(|| {
+        format!(
+            "{} has {} queues, and each takes memory however few jobs it has. Delete those that are left over, and give short-lived ones \
+             --max-idle. 'ftqueue quota' can limit their number.",
+            holder_name(resource, prefix),
+            prefix.held
+        )
+    })
 }
 
 /// A replica of an older release reports no holder.

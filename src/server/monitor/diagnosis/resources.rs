@@ -120,7 +120,9 @@ fn refusal(resource: &str) -> Option<&'static str> {
         "memory" | "disk" => Some("its new jobs are refused, but its workers go on"),
         "queues" => Some("its new queues are refused"),
         "schedules" => Some("its new schedules are refused"),
-        "connections" => Some("a new connection closes an idle one of its own, or is refused"),
+        "connections" => Some(
+            "a new connection closes one of its own that has been idle for 10 s, or is refused",
+        ),
         "waits" => Some("its receives that find no job are refused instead of waiting"),
         _ => None,
     }
@@ -135,7 +137,9 @@ fn cure(resource: &str) -> Option<&'static str> {
         "subscriptions" => {
             Some("Find unused subscriptions with 'ftqueue subscriptions', and delete them.")
         }
-        "connections" => Some("Look for a program that makes new clients and does not close them."),
+        "connections" => Some(
+            "Look for idle workers, or a program that makes new clients and does not close them.",
+        ),
         "calls" => Some(
             "Look for a program that makes too many calls at once, or does not read its responses.",
         ),

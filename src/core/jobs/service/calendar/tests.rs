@@ -367,6 +367,17 @@ fn small_queues_and_other_prefixes_can_use_some_of_the_reserve() {
     alone.tell(Event::Space(Space { size: 6_400, free: plenty, ..Space::default() }));
     let is_small = |more| alone.replica.service().is_small_on_disk((None, "new"), more);
     assert_eq!([100, 101].map(is_small), [true, false]);
+
+    // The space of deleted jobs is not free at once.
+    let (space, delete) = (
+        Space { size, free: short, ..Space::default() },
+        JobOp::Delete { queue: "backlog".into() },
+    );
+    alone.tell(Event::Space(space));
+    let call = alone.begin(delete);
+    alone.end(call);
+    alone.tell(Event::Space(space));
+    assert!(alone.replica.service().has_share_of_disk((None, "shop.new"), 600));
 }
 
 #[test]

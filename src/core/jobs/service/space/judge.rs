@@ -47,6 +47,7 @@ impl Service {
         let needed =
             self.reserve() + if self.space_usage.is_short { self.reserve() / 4 } else { 0 };
         let is_short = space.free < needed && !planted!(self, NoReserve);
+        self.space_usage.most_payload = if is_short { self.payload_on_disk() } else { 0 };
         if std::mem::replace(&mut self.space_usage.is_short, is_short) == is_short {
             return;
         }

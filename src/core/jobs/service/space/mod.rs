@@ -26,6 +26,8 @@ pub(crate) struct SpaceUsage {
     /// What storage told last.
     space: Option<Space>,
     is_short: bool,
+    /// The most payload that all queues have had since the disk became short, in bytes.
+    most_payload: u64,
     /// Why it leaves the view to the others, if it does: [`Reason::StorageFull`] or [`Reason::MemoryFull`].
     aside: Option<Reason>,
     /// Whether it catches up all the same, because that frees its disk.

@@ -58,18 +58,22 @@ impl Service {
             && self.refusal_for_disks(cluster, now, true).is_none()
     }
 
+    /// The payload of all queues, in bytes. Removed jobs count while the disk stays short: their space comes seconds later, and a purge
+    /// of the largest prefix must not make the next one the largest meanwhile.
+    pub(super) fn payload_on_disk(&self) -> u64 {
+        self.state.queues.payload().max(self.space_usage.most_payload)
+    }
+
     /// The most payload that a small queue has, in bytes.
     fn small_payload(&self) -> u64 {
         let size = self.space_usage.space.map_or(u64::MAX, |space| space.size);
-        (self.state.queues.payload() / SMALL_OF_PAYLOAD)
-            .min(self.log_reserve(size) / SMALL_OF_RESERVE)
+        (self.payload_on_disk() / SMALL_OF_PAYLOAD).min(self.log_reserve(size) / SMALL_OF_RESERVE)
     }
 
     /// Whether the disk has as much of a reserve left as a prefix must leave that holds so many bytes.
     fn leaves(&self, reserve: u64, [most, less]: [u64; 2], held: u64) -> bool {
         let Some(Space { size, free, .. }) = self.space_usage.space else { return true };
-        let part =
-            held.saturating_mul(less).checked_div(self.state.queues.payload()).unwrap_or(less);
+        let part = held.saturating_mul(less).checked_div(self.payload_on_disk()).unwrap_or(less);
         most.checked_sub(part.min(less)).is_some_and(|thousandths| {
             free.saturating_add(self.log_reserve(size) / 1_000 * thousandths) >= reserve
         })

@@ -218,6 +218,28 @@ fn pushes_are_not_said_to_be_refused_while_all_prefixes_can_use_the_reserve() {
 }
 
 #[test]
+fn a_queue_for_each_request_is_not_taken_for_a_backlog() {
+    for (held, are_blamed) in [(6_000, true), (2_000, false)] {
+        let holders = vec![Holding { holder: "etl".into(), held, ..Holding::default() }];
+        let resources = vec![crate::net::proto::Resource {
+            name: "queues".into(),
+            holders,
+            ..Default::default()
+        }];
+        let advice = super::super::memory_advice(&Usage {
+            items_memory_bytes: 16 << 20,
+            resources,
+            ..Usage::default()
+        });
+        assert_eq!(
+            advice.starts_with(&format!("Prefix etl has {held} queues")),
+            are_blamed,
+            "{advice}"
+        );
+    }
+}
+
+#[test]
 fn queues_are_not_blamed_for_other_files() {
     let finding = said_of(&Holder { total_bytes: 5, ..Holder::default() }).remove(3);
     assert!(finding.contains("Bodies are only 5 B of the 101 B in use"), "{finding}");
