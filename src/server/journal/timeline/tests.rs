@@ -117,7 +117,7 @@ fn temporary_queues_push_out_no_change_and_nothing_but_losses_the_deletion_after
     add(3, "deleted", "q", false);
     (4..4_100).for_each(|at| add(at, "set", &at.to_string(), true));
     assert_eq!(kinds(), ["deleted", "purged", "set"]);
-    (5_000..6_000).for_each(|at| add(at, "set", &at.to_string(), false));
+    (5_000..6_000).for_each(|at| add(at, "set", &format!("q.{at}"), false));
     assert_eq!(kinds(), ["deleted", "purged"]);
     let deleted = |round| timeline.deleted(0, Position { round, entry: 9, index: 0 });
     assert!(deleted(2).is_empty());
