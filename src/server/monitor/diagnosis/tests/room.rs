@@ -221,11 +221,7 @@ fn pushes_are_not_said_to_be_refused_while_all_prefixes_can_use_the_reserve() {
 fn a_queue_for_each_request_is_not_taken_for_a_backlog() {
     for (held, are_blamed) in [(6_000, true), (2_000, false)] {
         let holders = vec![Holding { holder: "etl".into(), held, ..Holding::default() }];
-        let resources = vec![crate::net::proto::Resource {
-            name: "queues".into(),
-            holders,
-            ..Default::default()
-        }];
+        let resources = vec![Resource { name: "queues".into(), holders, ..Default::default() }];
         let advice = super::super::memory_advice(&Usage {
             items_memory_bytes: 16 << 20,
             resources,
