@@ -73,7 +73,7 @@ fn limit(all: &[Reported<'_>]) -> Option<Finding> {
     )
 }
 
-/// Only a warning, also at 100%: the quota does what an admin asked for, and nobody else is refused.
+/// Only a warning, also at 100%: the quota does what an admin asked for.
 fn quota(all: &[Reported<'_>]) -> Option<Finding> {
     let mut near = Vec::<(u64, &StatusResponse, &Resource, &Holding)>::new();
     for &(status, resource) in all {
@@ -94,7 +94,7 @@ fn quota(all: &[Reported<'_>]) -> Option<Finding> {
     let others: BTreeSet<_> = others.map(|it| holder_name(resource, it)).collect();
     Some(
         Finding::new(Severity::Warning, "quota", headline, format!("It holds {held} of {most}."))
-            .and(refusal(name).map(|what| format!("At 100%, {what}. Nobody else is refused.")))
+            .and(refusal(name).map(|what| format!("At 100%, {what}.")))
             .and((is_in_bytes(name) && percent > 100).then(|| {
                 let prefix = argument(&holding.holder);
                 format!("No quota refuses the follow-ups of its jobs. If it keeps growing, stop its workers with 'ftqueue pause --prefix {prefix}'.")
@@ -117,7 +117,10 @@ fn in_words(resource: &str) -> &str {
 /// What a quota refuses. None for a resource that has no quotas.
 fn refusal(resource: &str) -> Option<&'static str> {
     match resource {
-        "memory" | "disk" => Some("its new jobs are refused, but its workers go on"),
+        "memory" | "disk" => Some(
+            "its new jobs are refused and its schedules wait, but its workers go on. Topics to which it subscribes are refused too, \
+             unless those subscriptions are lossy",
+        ),
         "queues" => Some("its new queues are refused"),
         "schedules" => Some("its new schedules are refused"),
         "connections" => Some(
