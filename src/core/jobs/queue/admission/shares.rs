@@ -15,6 +15,8 @@ const SMALL_QUEUE: u64 = 3;
 const NEXT_STAGE: u64 = 2;
 /// A prefix with a large queue counts as holding at least this part of the limit. So several such leave room for small queues.
 const LEAST_OF_LARGE: u64 = 8;
+/// Turns follow only this part of what is left beyond the end of a lone prefix. Longer ones would crowd out the senders of larger prefixes.
+const TURNS_BEYOND: u64 = 4;
 
 impl Admission<'_> {
     fn has_shares(&self) -> bool {
@@ -58,15 +60,18 @@ impl Admission<'_> {
     /// How many bytes are left for the flows of a large queue after so many more. None if those do not fit.
     pub(super) fn left_for_flows(&self, more: u64, queue: QueueId, stage: Stage) -> Option<u64> {
         let (lean, all) = (self.contents.size.lean, self.memory() / FOR_ITEMS);
+        let of_lone = (self.limit() + all / LAST * stage as u64 / PUSH).checked_sub(lean + more);
         if !self.has_shares() {
-            return (self.limit() + all / LAST * stage as u64 / PUSH).checked_sub(lean + more);
+            return of_lone;
         }
         let prefix = self.prefix_of(queue);
         let of_share =
             self.end_for_large(more, prefix, PUSH - stage as u64).checked_sub(lean + more);
         // Prefixes that hold less can push beyond that end. This one must still drain, so its flows always get a part of what is free.
         let of_free = all.saturating_sub(lean) * stage as u64 / PUSH;
-        of_share.max(of_free.checked_sub(self.contents.holdings.of(prefix).flows + more))
+        let beyond =
+            of_share.max(of_free.checked_sub(self.contents.holdings.of(prefix).flows + more));
+        of_lone.max(beyond.map(|left| left / TURNS_BEYOND))
     }
 
     /// Whether a prefix can have `more` of something that is counted, while all together have `total`.
