@@ -476,7 +476,7 @@ type Usage struct {
 	DisksLowerLimit bool `wire:"21"`
 	// What can run short. Each has its three largest holders, and up to ten others that hold 80 % of their quotas or more.
 	// ListResources gives more.
-	Resources []Resource `wire:"22"`
+	Resources *[]Resource `wire:"22"`
 }
 
 // Which queue holds the most of the memory, or of the disk.

@@ -23,6 +23,8 @@ _SCALARS = {
 _KNOWN = {"Duration": "*time.Duration", "Timestamp": "time.Time"}
 # Go has one scope for all messages, and the plain names of these enums are taken.
 _ENUM_PREFIXES = {"ftqueue.v1.SignalWait.State": "Wait", "ftqueue.v1.ChangeFlowRequest.Action": "Flow"}
+# Released programs can compare these fields' structs with ==, which a slice would forbid.
+_BEHIND_POINTERS = {"ftqueue.v1.Usage.resources"}
 
 
 def package(calls: list[Any], commented: bytes) -> str:
@@ -121,5 +123,5 @@ def _type(field: Any) -> str:
     named = message or field.enum_type
     kind = _ENUM_PREFIXES.get(named.full_name, "") + _name(named.name) if named else _SCALARS[field.type]
     if field.is_repeated:
-        return f"[]{kind}"
+        return f"*[]{kind}" if field.full_name in _BEHIND_POINTERS else f"[]{kind}"
     return f"*{kind}" if field.has_presence and not api.option(field, "always_set") else kind

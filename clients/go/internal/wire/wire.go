@@ -195,7 +195,9 @@ func readEntry[V any](content []byte, values *map[string]V) error {
 func (f field) readByKind(content []byte, value reflect.Value) error {
 	switch number, size := binary.Uvarint(content); {
 	case value.Kind() == reflect.Pointer:
-		value.Set(reflect.New(value.Type().Elem()))
+		if value.IsNil() {
+			value.Set(reflect.New(value.Type().Elem()))
+		}
 		return f.read(content, value.Elem())
 	case value.Kind() == reflect.Struct:
 		return Unmarshal(content, value.Addr().Interface())

@@ -19,6 +19,10 @@ func fill(random *rand.Rand, value reflect.Value) {
 	case value.Kind() == reflect.Pointer:
 		value.Set(reflect.New(value.Type().Elem()))
 		fill(random, value.Elem())
+		// Protobuf cannot tell an empty list from none.
+		if list := value.Elem(); list.Kind() == reflect.Slice && list.Len() == 0 {
+			value.SetZero()
+		}
 	case value.Kind() == reflect.Struct:
 		for i := range value.NumField() {
 			fill(random, value.Field(i))
@@ -66,5 +70,15 @@ func TestPackedNumbersAndUnknownFields(t *testing.T) {
 	err := Unmarshal([]byte("\x78\x81\x01"+"\x7912345678"+"\x7a\x01x"+"\x7d1234"+"\x0a\x03\x01\xac\x02"), &got)
 	if err != nil || !reflect.DeepEqual(got, api.PushResponse{IDs: []uint64{1, 300}}) {
 		t.Fatal(got, err)
+	}
+}
+
+func TestAListBehindAPointerKeepsAllItsEntries(t *testing.T) {
+	var sent, read struct {
+		Names *[]string `wire:"1"`
+	}
+	sent.Names = &[]string{"a", "b"}
+	if err := Unmarshal(Marshal(&sent), &read); err != nil || !reflect.DeepEqual(sent, read) {
+		t.Fatal(read.Names, err)
 	}
 }
