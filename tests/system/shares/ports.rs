@@ -94,14 +94,13 @@ async fn stalled_calls() {
 async fn health_watches() {
     for seed in seeds() {
         let mut stage = Stage::start(seed).await;
-        let hogs = stage.hogs().await;
-        // A watch has no credentials. It counts for the last caller on its connection, or else for the address.
-        let mut culprit = stage.hog_address.to_string();
+        // A watch has no credentials. So it counts for the address, also on the connection of a known caller.
+        stage.hog_address = super::stage::ELSEWHERE;
+        let (hogs, culprit) = (stage.hogs().await, stage.hog_address.to_string());
         if stage.random.per_mille(500) {
             for hog in &hogs {
                 hog.push("hog.jobs", 1, SHORT).await.unwrap();
             }
-            culprit = "hog".to_owned();
         }
         let mut watches = Vec::new();
         let refusal = loop {
