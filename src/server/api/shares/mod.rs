@@ -1,4 +1,4 @@
-//! How callers share a replica's ports. Whoever holds the most of something is refused first.
+//! How callers share a replica's ports. The largest holder is refused first.
 //!
 //! ```text
 //! pools     what each caller holds of calls, streams and bytes
