@@ -81,6 +81,15 @@ func (c Client) Release(ctx context.Context, request ReleaseRequest) (*ReleaseRe
 	return invoke[ReleaseResponse](ctx, c, call)
 }
 
+// Adds the tracebacks of failed attempts to the job history. Call it after Release, and let no job wait for it. It is best
+// effort: the replicas drop what exceeds their limits. It needs the permission `work`.
+//
+// Errors: NOT_FOUND (reason QUEUE_NOT_FOUND), and those of every call.
+func (c Client) AddTracebacks(ctx context.Context, request AddTracebacksRequest) (*AddTracebacksResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/AddTracebacks", Request: &request, Repeatable: true}
+	return invoke[AddTracebacksResponse](ctx, c, call)
+}
+
 // Stores a running job's checkpoint and progress, and starts its children, all or nothing. With `wait`, it also ends the
 // lease: the job is delivered again once enough children have ended.
 //
@@ -638,6 +647,13 @@ type NewItem struct {
 	// stored. One that runs can finish, but gets no further attempt. A published item replaces only those of its topic. It
 	// needs a key.
 	Replace bool `wire:"10"`
+	// Up to 100 bytes, such as the job's task or topic. Jobs of two different scopes neither skip nor replace each other. A job
+	// without a scope shares its key with all of them, as does a key that it has left behind. It needs a key. Until all replicas
+	// run 0.6.0, it is dropped.
+	KeyScope string `wire:"11"`
+	// It is removed this long after its push, unless a worker has it then: 1 s to 366 days. Not together with ttl. The queue's
+	// Policy.max_age holds too. Until all replicas run 0.6.0, only that one does.
+	MaxAge *time.Duration `wire:"12"`
 }
 
 // Names a request that changes something, so that retries count once. Requests with the same name are executed once, at
@@ -849,6 +865,10 @@ type Item struct {
 	Parent *JobID `wire:"30"`
 	// Only in a failure handler's job: the death that it is for. See SetQueueRequest.on_failure.
 	Failure *Failure `wire:"31"`
+	// The scope of its key, if it has one.
+	KeyScope string `wire:"32"`
+	// When NewItem.max_age removes it; not set if never.
+	RemoveTime time.Time `wire:"33"`
 }
 
 // The state of an item.
@@ -1069,8 +1089,9 @@ type ReleaseRequest struct {
 	Leases []uint64 `wire:"1"`
 	// What went wrong. It is kept as the items' last_error, its first 1,000 bytes.
 	Error string `wire:"2"`
-	// When the next attempt may begin: up to 366 days from now, rounded up to seconds. If not set, as the queue's Policy
-	// says; for untried items at once. Until all replicas run 0.5.0, the limit is 12 h.
+	// When the next attempt may begin: up to 366 days from now. If not set, as the queue's Policy says; for untried items at
+	// once. It is exact to 100 ms while the replicas' clocks agree. Otherwise, and until all replicas run 0.6.0, it is rounded
+	// up to seconds. Until all replicas run 0.5.0, the limit is 12 h.
 	Delay *time.Duration `wire:"3"`
 	// The job was not begun: this does not count as an attempt, and the items get their old place in the queue.
 	Untried bool `wire:"4"`
@@ -1094,6 +1115,31 @@ type ReleaseResponse struct {
 	Lost []uint64 `wire:"1"`
 	// The call's place in the order of all calls, from 1.
 	Sequence uint64 `wire:"2"`
+}
+
+// The request of AddTracebacks.
+type AddTracebacksRequest struct {
+	// The name of the jobs' queue.
+	Queue string `wire:"1"`
+	// 1 to 100, with up to 64 KiB of text and 1,000 leases in all.
+	Tracebacks []Traceback `wire:"2"`
+}
+
+// Where some attempts have failed.
+type Traceback struct {
+	// The leases of these attempts: at least one.
+	Leases []uint64 `wire:"1"`
+	// Up to 16,000 bytes. Leave it out if a call for this queue has had it within the last 10 minutes.
+	Text string `wire:"2"`
+	// Only without text: the first 8 bytes of the SHA-256 of that text.
+	Digest []byte `wire:"3"`
+}
+
+// The response of AddTracebacks.
+type AddTracebacksResponse struct {
+	// The call's place in the order of all calls, from 1. It is 0 if the replica has dropped the call: send its texts again with
+	// later failures.
+	Sequence uint64 `wire:"1"`
 }
 
 // The request of Save.
@@ -1191,6 +1237,8 @@ type SendSignalRequest struct {
 	Text string `wire:"6"`
 	// An idempotency key, as in PushRequest: a signal with the same one, job, name and value counts once.
 	OneTimeName string `wire:"7"`
+	// With key: jobs of other scopes are left out. See NewItem.key_scope.
+	KeyScope string `wire:"8"`
 }
 
 // The response of SendSignal.
@@ -1217,6 +1265,8 @@ type ChangeFlowRequest struct {
 	Action FlowAction `wire:"4"`
 	// The next_page_token of the call before; empty for the first call.
 	PageToken string `wire:"5"`
+	// With key: jobs of other scopes are left out. See NewItem.key_scope.
+	KeyScope string `wire:"6"`
 }
 
 // What is done to the flow.
@@ -1284,6 +1334,14 @@ type SetQueueRequest struct {
 	// Each death of such a task's job adds one job to the queue. That has the dead job's body and headers, no options,
 	// Item.failure, and the task's name with ".on_failure" as its header `task`.
 	OnFailure map[string]bool `wire:"10"`
+	// The settings of this request become overrides. Each holds until it is cleared: a call without this flag then changes only
+	// the value that returns afterwards. Annotations, on_failure and task_attempts cannot be overrides.
+	AsOverride bool `wire:"11"`
+	// Ends the overrides with these names, before anything else: see Overrides.settings. "*" ends all.
+	ClearOverrides []string `wire:"12"`
+	// The max attempts of tasks: up to 1,000,000, or 0 to remove one. The others stay. A queue can have 200, for names of up to
+	// 89 bytes. For its task's jobs, it replaces the queue's default of 20. A max_attempts that was set still caps it.
+	TaskAttempts map[string]uint32 `wire:"13"`
 }
 
 // A queue's limits, retry delays, and how long it keeps things. In a request, a field that is not set stays as it is.
@@ -1335,14 +1393,18 @@ type Policy struct {
 	// Whether only a caller with `read` on this queue can start children in it, and so get their results. A response has it only
 	// if it is true.
 	PrivateResults *bool `wire:"17"`
+	// Whether the job history keeps the first 200 bytes of each finished job's body. A response has it only if it is true.
+	KeepArguments *bool `wire:"18"`
 }
 
-// A limit on hand-outs, such as 500 a day. They are spread evenly, and no span of the period's length has more.
+// A limit on hand-outs, such as 500 a day. No span of the period's length has more.
 type Rate struct {
 	// The most hand-outs; 0 for no limit.
 	Count uint32 `wire:"1"`
 	// Whole seconds, from 1 s to 366 days.
 	Period *time.Duration `wire:"2"`
+	// How many deliveries can follow each other at once, after enough idle time: up to count. With 0 they are spread evenly.
+	Burst uint32 `wire:"3"`
 }
 
 // The answer of SetQueue.
@@ -1388,6 +1450,27 @@ type Queue struct {
 	WaitingForSignals uint64 `wire:"15"`
 	// Only in GetQueue and SetQueue: the tasks that have a failure handler.
 	OnFailure []string `wire:"16"`
+	// Its overrides; not set if it has none. The fields above have the values that hold.
+	Overrides *Overrides `wire:"17"`
+	// Only in GetQueue and SetQueue: see SetQueueRequest.task_attempts.
+	TaskAttempts map[string]uint32 `wire:"18"`
+	// Whether max_attempts is only the default, so that task_attempts can exceed it.
+	DefaultAttempts bool `wire:"19"`
+}
+
+// The settings of a queue that are overridden, and the values that return when they are cleared.
+type Overrides struct {
+	// Their names, in alphabetical order: `paused`, `lease_duration`, `max_attempts`, or a field of Policy. `rate` also stands
+	// for max_per_hour.
+	Settings []string `wire:"1"`
+	// What Queue.paused would be without overrides.
+	Paused bool `wire:"2"`
+	// Likewise Queue.lease_duration.
+	LeaseDuration *time.Duration `wire:"3"`
+	// Likewise Queue.max_attempts.
+	MaxAttempts uint32 `wire:"4"`
+	// Likewise Queue.policy.
+	Policy *Policy `wire:"5"`
 }
 
 // The request of GetQueue.
@@ -1470,6 +1553,8 @@ type GetItemRequest struct {
 	Key *string `wire:"3"`
 	// Whether bodies that are UTF-8 come in the field text, instead of body.
 	AsText bool `wire:"4"`
+	// With key: jobs of other scopes are left out. See NewItem.key_scope.
+	KeyScope string `wire:"5"`
 }
 
 // The answer of GetItem.

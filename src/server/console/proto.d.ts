@@ -1,12 +1,12 @@
 // Generated from proto/ by clients/python/tools/generate.py. Do not edit.
 
 declare namespace Queues {
-  interface Responses { Push: PushResponse; Publish: PublishResponse; Commit: CommitResponse; Receive: ReceiveResponse; Ack: AckResponse; Renew: RenewResponse; CheckLeases: CheckLeasesResponse; Release: ReleaseResponse; Save: SaveResponse; ListResults: ListResultsResponse; SendSignal: SendSignalResponse; ChangeFlow: ChangeFlowResponse; SetQueue: SetQueueResponse; GetQueue: GetQueueResponse; DeleteQueue: DeleteQueueResponse; ListQueues: ListQueuesResponse; ListItems: ListItemsResponse; GetItem: GetItemResponse; FindItems: FindItemsResponse; ChangeItems: ChangeItemsResponse; GetKey: GetKeyResponse; FreeKey: FreeKeyResponse; RemoveItems: RemoveItemsResponse; RetryItems: RetryItemsResponse; MoveItems: MoveItemsResponse; MoveItemsById: MoveItemsByIdResponse; SetSchedule: SetScheduleResponse; DeleteSchedule: DeleteScheduleResponse; ListSchedules: ListSchedulesResponse; Subscribe: SubscribeResponse; Unsubscribe: UnsubscribeResponse; ListSubscriptions: ListSubscriptionsResponse }
+  interface Responses { Push: PushResponse; Publish: PublishResponse; Commit: CommitResponse; Receive: ReceiveResponse; Ack: AckResponse; Renew: RenewResponse; CheckLeases: CheckLeasesResponse; Release: ReleaseResponse; AddTracebacks: AddTracebacksResponse; Save: SaveResponse; ListResults: ListResultsResponse; SendSignal: SendSignalResponse; ChangeFlow: ChangeFlowResponse; SetQueue: SetQueueResponse; GetQueue: GetQueueResponse; DeleteQueue: DeleteQueueResponse; ListQueues: ListQueuesResponse; ListItems: ListItemsResponse; GetItem: GetItemResponse; FindItems: FindItemsResponse; ChangeItems: ChangeItemsResponse; GetKey: GetKeyResponse; FreeKey: FreeKeyResponse; RemoveItems: RemoveItemsResponse; RetryItems: RetryItemsResponse; MoveItems: MoveItemsResponse; MoveItemsById: MoveItemsByIdResponse; SetSchedule: SetScheduleResponse; DeleteSchedule: DeleteScheduleResponse; ListSchedules: ListSchedulesResponse; Subscribe: SubscribeResponse; Unsubscribe: UnsubscribeResponse; ListSubscriptions: ListSubscriptionsResponse }
   interface PushResponse { ids: [string, ...string[]]; sequence?: string; duplicate?: boolean }
   interface PublishResponse { stored?: number; sequence?: string; duplicate?: boolean; dropped?: number }
   interface CommitResponse { skipped?: number; duplicate?: boolean; sequence?: string; ids?: string[]; stored?: number; dropped?: number }
   interface ReceiveResponse { items?: Item[]; sequence?: string; lost?: string[]; acksDone?: boolean }
-  interface Item { id: string; lease?: string; queue?: string; body?: string; text?: string; headers?: Record<string, string>; attempts?: number; lastError?: string; timeLeft?: string; pushTime?: string; state: string; bodyLost?: boolean; group?: string; dueTime?: string; priority?: number; key?: string; replace?: boolean; expireTime?: string; worker?: string; waitsFor?: string; topic?: string; firstTime?: string; source?: Source; moveTime?: string; suspect?: boolean; maxAttempts?: number; task?: string; saved?: Saved; child?: boolean; parent?: JobId; failure?: Failure }
+  interface Item { id: string; lease?: string; queue?: string; body?: string; text?: string; headers?: Record<string, string>; attempts?: number; lastError?: string; timeLeft?: string; pushTime?: string; state: string; bodyLost?: boolean; group?: string; dueTime?: string; priority?: number; key?: string; replace?: boolean; expireTime?: string; worker?: string; waitsFor?: string; topic?: string; firstTime?: string; source?: Source; moveTime?: string; suspect?: boolean; maxAttempts?: number; task?: string; saved?: Saved; child?: boolean; parent?: JobId; failure?: Failure; keyScope?: string; removeTime?: string }
   interface Source { queue: string; id: string; attempts?: number }
   interface Saved { version?: string; checkpoint?: string; progress?: Progress; children?: Children; wait?: string; signals?: Signal[]; waitFor?: SignalWait }
   interface Progress { done?: string; total?: string }
@@ -19,15 +19,17 @@ declare namespace Queues {
   interface RenewResponse { lost?: string[]; sequence?: string }
   interface CheckLeasesResponse { cancelled?: string[]; lost?: string[] }
   interface ReleaseResponse { lost?: string[]; sequence?: string }
+  interface AddTracebacksResponse { sequence?: string }
   interface SaveResponse { children?: Children; sequence?: string; duplicate?: boolean; waits?: boolean }
   interface ListResultsResponse { results?: ChildResult[]; more?: boolean; children?: Children; sequence?: string; firstFailure?: Failure }
   interface ChildResult { number: string; body?: string; bodyLost?: boolean }
   interface SendSignalResponse { id: string; endedWait?: boolean; sequence?: string; duplicate?: boolean }
   interface ChangeFlowResponse { jobs?: string; descendants?: string; unreached?: string; gone?: string; nextPageToken?: string; sequence?: string }
   interface SetQueueResponse { queue: Queue; sequence?: string }
-  interface Queue { name: string; queueId?: string; paused?: boolean; leaseDuration?: string; maxAttempts?: number; ready?: string; leased?: string; delayed?: string; dead?: string; policy?: Policy; bytes?: string; annotations?: Record<string, string>; children?: string; waitingParents?: string; waitingForSignals?: string; onFailure?: string[] }
-  interface Policy { maxItems?: string; maxBytes?: string; maxLeased?: number; maxPerHour?: number; maxLeasedPerGroup?: number; retryDelay?: string; maxRetryDelay?: string; retryJitter?: boolean; keepKeys?: string; keepDead?: string; rate?: Rate; maxAge?: string; maxIdle?: string; keyWindow?: string; deadQueue?: string; ratePerGroup?: Rate; exemptWakes?: boolean; privateResults?: boolean }
-  interface Rate { count: number; period: string }
+  interface Queue { name: string; queueId?: string; paused?: boolean; leaseDuration?: string; maxAttempts?: number; ready?: string; leased?: string; delayed?: string; dead?: string; policy?: Policy; bytes?: string; annotations?: Record<string, string>; children?: string; waitingParents?: string; waitingForSignals?: string; onFailure?: string[]; overrides?: Overrides; taskAttempts?: Record<string, number>; defaultAttempts?: boolean }
+  interface Policy { maxItems?: string; maxBytes?: string; maxLeased?: number; maxPerHour?: number; maxLeasedPerGroup?: number; retryDelay?: string; maxRetryDelay?: string; retryJitter?: boolean; keepKeys?: string; keepDead?: string; rate?: Rate; maxAge?: string; maxIdle?: string; keyWindow?: string; deadQueue?: string; ratePerGroup?: Rate; exemptWakes?: boolean; privateResults?: boolean; keepArguments?: boolean }
+  interface Rate { count: number; period: string; burst?: number }
+  interface Overrides { settings?: string[]; paused?: boolean; leaseDuration?: string; maxAttempts?: number; policy?: Policy }
   interface GetQueueResponse { queue: Queue; sequence?: string }
   interface DeleteQueueResponse { sequence?: string }
   interface ListQueuesResponse { queues?: Queue[]; nextPageToken?: string; sequence?: string }
@@ -44,7 +46,7 @@ declare namespace Queues {
   interface MoveItemsByIdResponse { moved?: number; sequence?: string }
   interface SetScheduleResponse { schedule?: Schedule; sequence?: string }
   interface Schedule { queue?: string; name: string; cron: string; timeZone?: string; item?: NewItem; nextTime?: string; lastTime?: string; skipped?: string; lastSkippedTime?: string }
-  interface NewItem { body?: string; text?: string; headers?: Record<string, string>; group?: string; delay?: string; dueTime?: string; priority?: number; key?: string; ttl?: string; replace?: boolean }
+  interface NewItem { body?: string; text?: string; headers?: Record<string, string>; group?: string; delay?: string; dueTime?: string; priority?: number; key?: string; ttl?: string; replace?: boolean; keyScope?: string; maxAge?: string }
   interface DeleteScheduleResponse { sequence?: string }
   interface ListSchedulesResponse { schedules?: Schedule[]; nextPageToken?: string; sequence?: string }
   interface SubscribeResponse { created?: boolean; sequence?: string; warning?: string }
@@ -85,7 +87,7 @@ declare namespace Monitor {
   interface SearchQueuesResponse { hits: SearchHit[]; next_page_token: string; partial: boolean; history_time_ms: number; serving: boolean }
   interface SearchHit { queue: string; field: string; stored: number; id: number; state: string; time_ms: number }
   interface ListEventsResponse { events: JobEvent[]; next_page_token: string; end_position: string; start_time_ms: number; gaps: JournalGap[]; enabled: boolean; has_bodies: boolean; serving: boolean; time_ms: number }
-  interface JobEvent { position: string; sequence: number; time_ms: number; late: boolean; kind: string; queue: string; id: number; state: string; group: string; key: string; attempt: number; lease: number; worker: string; error: string; headers: Record<string, string>; body_start?: string; to_queue: string; to_id: number; task: string; waited_ms?: number; ran_ms?: number; sender: string }
+  interface JobEvent { position: string; sequence: number; time_ms: number; late: boolean; kind: string; queue: string; id: number; state: string; group: string; key: string; attempt: number; lease: number; worker: string; error: string; headers: Record<string, string>; body_start?: string; to_queue: string; to_id: number; task: string; waited_ms?: number; ran_ms?: number; sender: string; traceback: string }
   interface JournalGap { start_position: string; end_position: string; start_time_ms: number; end_time_ms: number }
   interface ListResourcesResponse { replica: number; resources: Resource[] }
   interface Resource { name: string; of_callers: boolean; used: number; limit: number; refused: number; holders: Holding[] }

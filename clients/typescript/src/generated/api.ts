@@ -11,6 +11,7 @@ export interface Calls {
   Renew: [RenewRequest, RenewResponse];
   CheckLeases: [CheckLeasesRequest, CheckLeasesResponse];
   Release: [ReleaseRequest, ReleaseResponse];
+  AddTracebacks: [AddTracebacksRequest, AddTracebacksResponse];
   Save: [SaveRequest, SaveResponse];
   ListResults: [ListResultsRequest, ListResultsResponse];
   SendSignal: [SendSignalRequest, SendSignalResponse];
@@ -59,6 +60,8 @@ export interface NewItemInput {
   key?: string;
   ttl?: Duration;
   replace?: boolean;
+  keyScope?: string;
+  maxAge?: Duration;
 }
 
 export interface RequestNameInput {
@@ -135,6 +138,17 @@ export interface ReleaseRequest {
   notBegun?: boolean;
 }
 
+export interface AddTracebacksRequest {
+  queue?: string;
+  tracebacks?: TracebackInput[];
+}
+
+export interface TracebackInput {
+  leases?: (bigint | number)[];
+  text?: string;
+  digest?: Uint8Array;
+}
+
 export interface SaveRequest {
   lease?: bigint | number;
   version?: bigint | number;
@@ -181,6 +195,7 @@ export interface SendSignalRequest {
   body?: Uint8Array;
   text?: string;
   oneTimeName?: string;
+  keyScope?: string;
 }
 
 export interface ChangeFlowRequest {
@@ -189,6 +204,7 @@ export interface ChangeFlowRequest {
   key?: string;
   action?: "ACTION_CANCEL" | "ACTION_RETRY" | "ACTION_RESTART";
   pageToken?: string;
+  keyScope?: string;
 }
 
 export interface SetQueueRequest {
@@ -202,6 +218,9 @@ export interface SetQueueRequest {
   annotations?: Record<string, string>;
   removeAnnotations?: string[];
   onFailure?: Record<string, boolean>;
+  asOverride?: boolean;
+  clearOverrides?: string[];
+  taskAttempts?: Record<string, number>;
 }
 
 export interface PolicyInput {
@@ -223,11 +242,13 @@ export interface PolicyInput {
   ratePerGroup?: RateInput;
   exemptWakes?: boolean;
   privateResults?: boolean;
+  keepArguments?: boolean;
 }
 
 export interface RateInput {
   count?: number;
   period?: Duration;
+  burst?: number;
 }
 
 export interface GetQueueRequest {
@@ -257,6 +278,7 @@ export interface GetItemRequest {
   id?: bigint | number;
   key?: string;
   asText?: boolean;
+  keyScope?: string;
 }
 
 export interface FindItemsRequest {
@@ -589,6 +611,8 @@ export interface Item {
   child: boolean;
   parent?: JobId;
   failure?: Failure;
+  keyScope?: string;
+  removeTime?: Date;
 }
 
 export interface Source {
@@ -671,6 +695,10 @@ export interface ReleaseResponse {
   sequence: bigint;
 }
 
+export interface AddTracebacksResponse {
+  sequence: bigint;
+}
+
 export interface SaveResponse {
   children?: Children;
   sequence: bigint;
@@ -730,6 +758,9 @@ export interface Queue {
   waitingParents: bigint;
   waitingForSignals?: bigint;
   onFailure?: string[];
+  overrides?: Overrides;
+  taskAttempts?: Record<string, number>;
+  defaultAttempts?: boolean;
 }
 
 export interface Policy {
@@ -751,11 +782,21 @@ export interface Policy {
   ratePerGroup?: Rate;
   exemptWakes?: boolean;
   privateResults?: boolean;
+  keepArguments?: boolean;
 }
 
 export interface Rate {
   count: number;
   period: number;
+  burst?: number;
+}
+
+export interface Overrides {
+  settings: string[];
+  paused: boolean;
+  leaseDuration?: number;
+  maxAttempts: number;
+  policy?: Policy;
 }
 
 export interface GetQueueResponse {
@@ -866,6 +907,8 @@ export interface NewItem {
   key: string;
   ttl?: number;
   replace: boolean;
+  keyScope?: string;
+  maxAge?: number;
 }
 
 export interface DeleteScheduleResponse {

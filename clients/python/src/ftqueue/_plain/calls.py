@@ -24,6 +24,7 @@ CALLS = {
     'Renew': Call('0.2.0', 'REPEAT_SAFE', [], {}),
     'CheckLeases': Call('0.4.0', 'REPEAT_SAFE', [], {}),
     'Release': Call('0.2.0', 'REPEAT_SAFE', [('ids', None, 'REPEAT_UNSAFE')], {}),
+    'AddTracebacks': Call('0.6.0', 'REPEAT_SAFE', [], {}),
     'Save': Call('0.5.0', 'REPEAT_SAFE', [], {}),
     'ListResults': Call('0.5.0', 'REPEAT_SAFE', [], {}),
     'SendSignal': Call('0.6.0', 'REPEAT_UNSAFE', [('one_time_name', None, 'REPEAT_SAFE')], {}),

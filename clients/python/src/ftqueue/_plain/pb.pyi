@@ -499,7 +499,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 
 class NewItem(_message.Message):
-    __slots__ = ("body", "text", "headers", "group", "delay", "due_time", "priority", "key", "ttl", "replace")
+    __slots__ = ("body", "text", "headers", "group", "delay", "due_time", "priority", "key", "ttl", "replace", "key_scope", "max_age")
     class HeadersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -517,6 +517,8 @@ class NewItem(_message.Message):
     KEY_FIELD_NUMBER: _ClassVar[int]
     TTL_FIELD_NUMBER: _ClassVar[int]
     REPLACE_FIELD_NUMBER: _ClassVar[int]
+    KEY_SCOPE_FIELD_NUMBER: _ClassVar[int]
+    MAX_AGE_FIELD_NUMBER: _ClassVar[int]
     body: bytes
     text: str
     headers: _containers.ScalarMap[str, str]
@@ -527,10 +529,12 @@ class NewItem(_message.Message):
     key: str
     ttl: _duration_pb2.Duration
     replace: bool
-    def __init__(self, body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., group: _Optional[str] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., replace: _Optional[bool] = ...) -> None: ...
+    key_scope: str
+    max_age: _duration_pb2.Duration
+    def __init__(self, body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., group: _Optional[str] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., replace: _Optional[bool] = ..., key_scope: _Optional[str] = ..., max_age: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class Item(_message.Message):
-    __slots__ = ("id", "lease", "queue", "body", "text", "headers", "attempts", "last_error", "time_left", "push_time", "state", "body_lost", "group", "due_time", "priority", "key", "replace", "expire_time", "worker", "waits_for", "topic", "first_time", "source", "move_time", "suspect", "max_attempts", "task", "saved", "child", "parent", "failure")
+    __slots__ = ("id", "lease", "queue", "body", "text", "headers", "attempts", "last_error", "time_left", "push_time", "state", "body_lost", "group", "due_time", "priority", "key", "replace", "expire_time", "worker", "waits_for", "topic", "first_time", "source", "move_time", "suspect", "max_attempts", "task", "saved", "child", "parent", "failure", "key_scope", "remove_time")
     class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATE_UNSPECIFIED: _ClassVar[Item.State]
@@ -581,6 +585,8 @@ class Item(_message.Message):
     CHILD_FIELD_NUMBER: _ClassVar[int]
     PARENT_FIELD_NUMBER: _ClassVar[int]
     FAILURE_FIELD_NUMBER: _ClassVar[int]
+    KEY_SCOPE_FIELD_NUMBER: _ClassVar[int]
+    REMOVE_TIME_FIELD_NUMBER: _ClassVar[int]
     id: int
     lease: int
     queue: str
@@ -612,7 +618,9 @@ class Item(_message.Message):
     child: bool
     parent: JobId
     failure: Failure
-    def __init__(self, id: _Optional[int] = ..., lease: _Optional[int] = ..., queue: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., attempts: _Optional[int] = ..., last_error: _Optional[str] = ..., time_left: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., push_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., state: _Optional[_Union[Item.State, str]] = ..., body_lost: _Optional[bool] = ..., group: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., replace: _Optional[bool] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., worker: _Optional[str] = ..., waits_for: _Optional[int] = ..., topic: _Optional[str] = ..., first_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[_Union[Source, _Mapping]] = ..., move_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., suspect: _Optional[bool] = ..., max_attempts: _Optional[int] = ..., task: _Optional[str] = ..., saved: _Optional[_Union[Saved, _Mapping]] = ..., child: _Optional[bool] = ..., parent: _Optional[_Union[JobId, _Mapping]] = ..., failure: _Optional[_Union[Failure, _Mapping]] = ...) -> None: ...
+    key_scope: str
+    remove_time: _timestamp_pb2.Timestamp
+    def __init__(self, id: _Optional[int] = ..., lease: _Optional[int] = ..., queue: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., attempts: _Optional[int] = ..., last_error: _Optional[str] = ..., time_left: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., push_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., state: _Optional[_Union[Item.State, str]] = ..., body_lost: _Optional[bool] = ..., group: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., replace: _Optional[bool] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., worker: _Optional[str] = ..., waits_for: _Optional[int] = ..., topic: _Optional[str] = ..., first_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[_Union[Source, _Mapping]] = ..., move_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., suspect: _Optional[bool] = ..., max_attempts: _Optional[int] = ..., task: _Optional[str] = ..., saved: _Optional[_Union[Saved, _Mapping]] = ..., child: _Optional[bool] = ..., parent: _Optional[_Union[JobId, _Mapping]] = ..., failure: _Optional[_Union[Failure, _Mapping]] = ..., key_scope: _Optional[str] = ..., remove_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class Failure(_message.Message):
     __slots__ = ("queue", "id", "task", "cause", "error", "attempts", "key")
@@ -944,6 +952,30 @@ class ReleaseResponse(_message.Message):
     sequence: int
     def __init__(self, lost: _Optional[_Iterable[int]] = ..., sequence: _Optional[int] = ...) -> None: ...
 
+class AddTracebacksRequest(_message.Message):
+    __slots__ = ("queue", "tracebacks")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    TRACEBACKS_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    tracebacks: _containers.RepeatedCompositeFieldContainer[Traceback]
+    def __init__(self, queue: _Optional[str] = ..., tracebacks: _Optional[_Iterable[_Union[Traceback, _Mapping]]] = ...) -> None: ...
+
+class Traceback(_message.Message):
+    __slots__ = ("leases", "text", "digest")
+    LEASES_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    DIGEST_FIELD_NUMBER: _ClassVar[int]
+    leases: _containers.RepeatedScalarFieldContainer[int]
+    text: str
+    digest: bytes
+    def __init__(self, leases: _Optional[_Iterable[int]] = ..., text: _Optional[str] = ..., digest: _Optional[bytes] = ...) -> None: ...
+
+class AddTracebacksResponse(_message.Message):
+    __slots__ = ("sequence",)
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    sequence: int
+    def __init__(self, sequence: _Optional[int] = ...) -> None: ...
+
 class SaveRequest(_message.Message):
     __slots__ = ("lease", "version", "checkpoint", "progress", "children", "drop_results_through", "wait", "allow_siblings", "finished_step", "wait_for", "read_signal")
     LEASE_FIELD_NUMBER: _ClassVar[int]
@@ -1009,7 +1041,7 @@ class ListResultsResponse(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[ChildResult, _Mapping]]] = ..., more: _Optional[bool] = ..., children: _Optional[_Union[Children, _Mapping]] = ..., sequence: _Optional[int] = ..., first_failure: _Optional[_Union[Failure, _Mapping]] = ...) -> None: ...
 
 class SendSignalRequest(_message.Message):
-    __slots__ = ("queue", "id", "key", "name", "body", "text", "one_time_name")
+    __slots__ = ("queue", "id", "key", "name", "body", "text", "one_time_name", "key_scope")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
@@ -1017,6 +1049,7 @@ class SendSignalRequest(_message.Message):
     BODY_FIELD_NUMBER: _ClassVar[int]
     TEXT_FIELD_NUMBER: _ClassVar[int]
     ONE_TIME_NAME_FIELD_NUMBER: _ClassVar[int]
+    KEY_SCOPE_FIELD_NUMBER: _ClassVar[int]
     queue: str
     id: int
     key: str
@@ -1024,7 +1057,8 @@ class SendSignalRequest(_message.Message):
     body: bytes
     text: str
     one_time_name: str
-    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., name: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., one_time_name: _Optional[str] = ...) -> None: ...
+    key_scope: str
+    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., name: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., one_time_name: _Optional[str] = ..., key_scope: _Optional[str] = ...) -> None: ...
 
 class SendSignalResponse(_message.Message):
     __slots__ = ("id", "ended_wait", "sequence", "duplicate")
@@ -1039,7 +1073,7 @@ class SendSignalResponse(_message.Message):
     def __init__(self, id: _Optional[int] = ..., ended_wait: _Optional[bool] = ..., sequence: _Optional[int] = ..., duplicate: _Optional[bool] = ...) -> None: ...
 
 class ChangeFlowRequest(_message.Message):
-    __slots__ = ("queue", "id", "key", "action", "page_token")
+    __slots__ = ("queue", "id", "key", "action", "page_token", "key_scope")
     class Action(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         ACTION_UNSPECIFIED: _ClassVar[ChangeFlowRequest.Action]
@@ -1055,12 +1089,14 @@ class ChangeFlowRequest(_message.Message):
     KEY_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    KEY_SCOPE_FIELD_NUMBER: _ClassVar[int]
     queue: str
     id: int
     key: str
     action: ChangeFlowRequest.Action
     page_token: str
-    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., action: _Optional[_Union[ChangeFlowRequest.Action, str]] = ..., page_token: _Optional[str] = ...) -> None: ...
+    key_scope: str
+    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., action: _Optional[_Union[ChangeFlowRequest.Action, str]] = ..., page_token: _Optional[str] = ..., key_scope: _Optional[str] = ...) -> None: ...
 
 class ChangeFlowResponse(_message.Message):
     __slots__ = ("jobs", "descendants", "unreached", "gone", "next_page_token", "sequence")
@@ -1089,7 +1125,7 @@ class ChildResult(_message.Message):
     def __init__(self, number: _Optional[int] = ..., body: _Optional[bytes] = ..., body_lost: _Optional[bool] = ...) -> None: ...
 
 class SetQueueRequest(_message.Message):
-    __slots__ = ("queue", "paused", "lease_duration", "max_attempts", "policy", "must_exist", "must_be_new", "annotations", "remove_annotations", "on_failure")
+    __slots__ = ("queue", "paused", "lease_duration", "max_attempts", "policy", "must_exist", "must_be_new", "annotations", "remove_annotations", "on_failure", "as_override", "clear_overrides", "task_attempts")
     class AnnotationsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -1104,6 +1140,13 @@ class SetQueueRequest(_message.Message):
         key: str
         value: bool
         def __init__(self, key: _Optional[str] = ..., value: _Optional[bool] = ...) -> None: ...
+    class TaskAttemptsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: int
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[int] = ...) -> None: ...
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     PAUSED_FIELD_NUMBER: _ClassVar[int]
     LEASE_DURATION_FIELD_NUMBER: _ClassVar[int]
@@ -1114,6 +1157,9 @@ class SetQueueRequest(_message.Message):
     ANNOTATIONS_FIELD_NUMBER: _ClassVar[int]
     REMOVE_ANNOTATIONS_FIELD_NUMBER: _ClassVar[int]
     ON_FAILURE_FIELD_NUMBER: _ClassVar[int]
+    AS_OVERRIDE_FIELD_NUMBER: _ClassVar[int]
+    CLEAR_OVERRIDES_FIELD_NUMBER: _ClassVar[int]
+    TASK_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     queue: str
     paused: bool
     lease_duration: _duration_pb2.Duration
@@ -1124,10 +1170,13 @@ class SetQueueRequest(_message.Message):
     annotations: _containers.ScalarMap[str, str]
     remove_annotations: _containers.RepeatedScalarFieldContainer[str]
     on_failure: _containers.ScalarMap[str, bool]
-    def __init__(self, queue: _Optional[str] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., must_exist: _Optional[bool] = ..., must_be_new: _Optional[bool] = ..., annotations: _Optional[_Mapping[str, str]] = ..., remove_annotations: _Optional[_Iterable[str]] = ..., on_failure: _Optional[_Mapping[str, bool]] = ...) -> None: ...
+    as_override: bool
+    clear_overrides: _containers.RepeatedScalarFieldContainer[str]
+    task_attempts: _containers.ScalarMap[str, int]
+    def __init__(self, queue: _Optional[str] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., must_exist: _Optional[bool] = ..., must_be_new: _Optional[bool] = ..., annotations: _Optional[_Mapping[str, str]] = ..., remove_annotations: _Optional[_Iterable[str]] = ..., on_failure: _Optional[_Mapping[str, bool]] = ..., as_override: _Optional[bool] = ..., clear_overrides: _Optional[_Iterable[str]] = ..., task_attempts: _Optional[_Mapping[str, int]] = ...) -> None: ...
 
 class Policy(_message.Message):
-    __slots__ = ("max_items", "max_bytes", "max_leased", "max_per_hour", "max_leased_per_group", "retry_delay", "max_retry_delay", "retry_jitter", "keep_keys", "keep_dead", "rate", "max_age", "max_idle", "key_window", "dead_queue", "rate_per_group", "exempt_wakes", "private_results")
+    __slots__ = ("max_items", "max_bytes", "max_leased", "max_per_hour", "max_leased_per_group", "retry_delay", "max_retry_delay", "retry_jitter", "keep_keys", "keep_dead", "rate", "max_age", "max_idle", "key_window", "dead_queue", "rate_per_group", "exempt_wakes", "private_results", "keep_arguments")
     MAX_ITEMS_FIELD_NUMBER: _ClassVar[int]
     MAX_BYTES_FIELD_NUMBER: _ClassVar[int]
     MAX_LEASED_FIELD_NUMBER: _ClassVar[int]
@@ -1146,6 +1195,7 @@ class Policy(_message.Message):
     RATE_PER_GROUP_FIELD_NUMBER: _ClassVar[int]
     EXEMPT_WAKES_FIELD_NUMBER: _ClassVar[int]
     PRIVATE_RESULTS_FIELD_NUMBER: _ClassVar[int]
+    KEEP_ARGUMENTS_FIELD_NUMBER: _ClassVar[int]
     max_items: int
     max_bytes: int
     max_leased: int
@@ -1164,15 +1214,18 @@ class Policy(_message.Message):
     rate_per_group: Rate
     exempt_wakes: bool
     private_results: bool
-    def __init__(self, max_items: _Optional[int] = ..., max_bytes: _Optional[int] = ..., max_leased: _Optional[int] = ..., max_per_hour: _Optional[int] = ..., max_leased_per_group: _Optional[int] = ..., retry_delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_retry_delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., retry_jitter: _Optional[bool] = ..., keep_keys: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., keep_dead: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., rate: _Optional[_Union[Rate, _Mapping]] = ..., max_age: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_idle: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., key_window: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., dead_queue: _Optional[str] = ..., rate_per_group: _Optional[_Union[Rate, _Mapping]] = ..., exempt_wakes: _Optional[bool] = ..., private_results: _Optional[bool] = ...) -> None: ...
+    keep_arguments: bool
+    def __init__(self, max_items: _Optional[int] = ..., max_bytes: _Optional[int] = ..., max_leased: _Optional[int] = ..., max_per_hour: _Optional[int] = ..., max_leased_per_group: _Optional[int] = ..., retry_delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_retry_delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., retry_jitter: _Optional[bool] = ..., keep_keys: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., keep_dead: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., rate: _Optional[_Union[Rate, _Mapping]] = ..., max_age: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_idle: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., key_window: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., dead_queue: _Optional[str] = ..., rate_per_group: _Optional[_Union[Rate, _Mapping]] = ..., exempt_wakes: _Optional[bool] = ..., private_results: _Optional[bool] = ..., keep_arguments: _Optional[bool] = ...) -> None: ...
 
 class Rate(_message.Message):
-    __slots__ = ("count", "period")
+    __slots__ = ("count", "period", "burst")
     COUNT_FIELD_NUMBER: _ClassVar[int]
     PERIOD_FIELD_NUMBER: _ClassVar[int]
+    BURST_FIELD_NUMBER: _ClassVar[int]
     count: int
     period: _duration_pb2.Duration
-    def __init__(self, count: _Optional[int] = ..., period: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    burst: int
+    def __init__(self, count: _Optional[int] = ..., period: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., burst: _Optional[int] = ...) -> None: ...
 
 class SetQueueResponse(_message.Message):
     __slots__ = ("queue", "sequence")
@@ -1183,7 +1236,7 @@ class SetQueueResponse(_message.Message):
     def __init__(self, queue: _Optional[_Union[Queue, _Mapping]] = ..., sequence: _Optional[int] = ...) -> None: ...
 
 class Queue(_message.Message):
-    __slots__ = ("name", "queue_id", "paused", "lease_duration", "max_attempts", "ready", "leased", "delayed", "dead", "policy", "bytes", "annotations", "children", "waiting_parents", "waiting_for_signals", "on_failure")
+    __slots__ = ("name", "queue_id", "paused", "lease_duration", "max_attempts", "ready", "leased", "delayed", "dead", "policy", "bytes", "annotations", "children", "waiting_parents", "waiting_for_signals", "on_failure", "overrides", "task_attempts", "default_attempts")
     class AnnotationsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -1191,6 +1244,13 @@ class Queue(_message.Message):
         key: str
         value: str
         def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    class TaskAttemptsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: int
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[int] = ...) -> None: ...
     NAME_FIELD_NUMBER: _ClassVar[int]
     QUEUE_ID_FIELD_NUMBER: _ClassVar[int]
     PAUSED_FIELD_NUMBER: _ClassVar[int]
@@ -1207,6 +1267,9 @@ class Queue(_message.Message):
     WAITING_PARENTS_FIELD_NUMBER: _ClassVar[int]
     WAITING_FOR_SIGNALS_FIELD_NUMBER: _ClassVar[int]
     ON_FAILURE_FIELD_NUMBER: _ClassVar[int]
+    OVERRIDES_FIELD_NUMBER: _ClassVar[int]
+    TASK_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    DEFAULT_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     name: str
     queue_id: int
     paused: bool
@@ -1223,7 +1286,24 @@ class Queue(_message.Message):
     waiting_parents: int
     waiting_for_signals: int
     on_failure: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, name: _Optional[str] = ..., queue_id: _Optional[int] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., ready: _Optional[int] = ..., leased: _Optional[int] = ..., delayed: _Optional[int] = ..., dead: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., bytes: _Optional[int] = ..., annotations: _Optional[_Mapping[str, str]] = ..., children: _Optional[int] = ..., waiting_parents: _Optional[int] = ..., waiting_for_signals: _Optional[int] = ..., on_failure: _Optional[_Iterable[str]] = ...) -> None: ...
+    overrides: Overrides
+    task_attempts: _containers.ScalarMap[str, int]
+    default_attempts: bool
+    def __init__(self, name: _Optional[str] = ..., queue_id: _Optional[int] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., ready: _Optional[int] = ..., leased: _Optional[int] = ..., delayed: _Optional[int] = ..., dead: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., bytes: _Optional[int] = ..., annotations: _Optional[_Mapping[str, str]] = ..., children: _Optional[int] = ..., waiting_parents: _Optional[int] = ..., waiting_for_signals: _Optional[int] = ..., on_failure: _Optional[_Iterable[str]] = ..., overrides: _Optional[_Union[Overrides, _Mapping]] = ..., task_attempts: _Optional[_Mapping[str, int]] = ..., default_attempts: _Optional[bool] = ...) -> None: ...
+
+class Overrides(_message.Message):
+    __slots__ = ("settings", "paused", "lease_duration", "max_attempts", "policy")
+    SETTINGS_FIELD_NUMBER: _ClassVar[int]
+    PAUSED_FIELD_NUMBER: _ClassVar[int]
+    LEASE_DURATION_FIELD_NUMBER: _ClassVar[int]
+    MAX_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    POLICY_FIELD_NUMBER: _ClassVar[int]
+    settings: _containers.RepeatedScalarFieldContainer[str]
+    paused: bool
+    lease_duration: _duration_pb2.Duration
+    max_attempts: int
+    policy: Policy
+    def __init__(self, settings: _Optional[_Iterable[str]] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ...) -> None: ...
 
 class GetQueueRequest(_message.Message):
     __slots__ = ("queue",)
@@ -1296,16 +1376,18 @@ class ListItemsResponse(_message.Message):
     def __init__(self, items: _Optional[_Iterable[_Union[Item, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., sequence: _Optional[int] = ...) -> None: ...
 
 class GetItemRequest(_message.Message):
-    __slots__ = ("queue", "id", "key", "as_text")
+    __slots__ = ("queue", "id", "key", "as_text", "key_scope")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     AS_TEXT_FIELD_NUMBER: _ClassVar[int]
+    KEY_SCOPE_FIELD_NUMBER: _ClassVar[int]
     queue: str
     id: int
     key: str
     as_text: bool
-    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., as_text: _Optional[bool] = ...) -> None: ...
+    key_scope: str
+    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., as_text: _Optional[bool] = ..., key_scope: _Optional[str] = ...) -> None: ...
 
 class GetItemResponse(_message.Message):
     __slots__ = ("item", "sequence")
