@@ -7,9 +7,9 @@ import { CallError, is, isOutage, lacksPlace } from "./errors.js";
 import type { Link } from "./link.js";
 import { Merger } from "./merge.js";
 import { type Name, Names, newName } from "./names.js";
-import { OlderReplicas } from "./older.js";
+import { explained, OlderReplicas } from "./older.js";
 import { Replicas } from "./replicas.js";
-import { type ClientOptions, type Settings, settingsOf } from "./settings.js";
+import { type ClientOptions, type Settings, settingsOf, warnOfPlainToken } from "./settings.js";
 
 // A shorter try would usually fail, and only add load.
 const SHORTEST_TRY = 250;
@@ -42,6 +42,7 @@ export class Client implements Caller {
 
   constructor(options: ClientOptions = {}) {
     this.#replicas = new Replicas(settingsOf(options));
+    warnOfPlainToken(this.settings);
   }
 
   /** @internal */
@@ -60,7 +61,7 @@ export class Client implements Caller {
     // Without a name, a signal could not be tried again.
     if (method === "SendSignal" && !fields.oneTimeName) fields = { ...fields, oneTimeName: newName().client };
     const send = call.named && !fields.request ? this.#named : this.#tries;
-    return (await this.#older.call(fields, (known) => send.call(this, call, known, timeout, options.signal))) as Calls[M][1];
+    return (await send.call(this, call, fields, timeout, options.signal)) as Calls[M][1];
   }
 
   close(): void {
@@ -100,7 +101,8 @@ export class Client implements Caller {
     const replicas = this.#replicas;
     const override = call.overrides.find(([field, value]) => (value ? request[field] === value : isSet(request[field])));
     const isRepeatable = (override?.[2] ?? call.repeat) !== "REPEAT_UNSAFE";
-    const message = encode(call.input, request) as Fields;
+    const { leftOut } = this.#older;
+    let message = encode(call.input, request, leftOut) as Fields;
     let wait = call === CALLS.Receive ? millis((request.wait as Duration) ?? 0) : 0;
     let best: CallError | undefined;
     let maybeExecuted = false;
@@ -122,6 +124,11 @@ export class Client implements Caller {
           if (link && spent > SHORTEST_TRY) replicas.leave(link);
           throw error;
         }
+        // It keeps the request's name, because a newer replica may have executed an earlier try.
+        if (this.#older.learns(call.input, error, leftOut)) {
+          message = encode(call.input, request, leftOut) as Fields;
+          continue;
+        }
         maybeExecuted ||= error.outcome === "unknown";
         // Another replica may be newer, and a new link reads the credentials again.
         const isRefusal = is(error, "UNIMPLEMENTED", "UNAUTHENTICATED");
@@ -142,7 +149,7 @@ export class Client implements Caller {
           // An invalid request was invalid at every try. But proxies can differ in their limits.
           const isInvalid = is(best, "INVALID_ARGUMENT") && !is(best, "REQUEST_TOO_LARGE");
           if (maybeExecuted && best.outcome === "not_executed" && !isInvalid) best.outcome = "unknown";
-          throw best;
+          throw explained(best);
         }
         if (wait) [wait, message.wait] = [0, "0s"];
         if (pause) await sleep(pause, signal);

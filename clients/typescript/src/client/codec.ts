@@ -7,9 +7,10 @@ export type Fields = Record<string, unknown>;
 
 const FIELDS = new Map(Object.entries(MESSAGES).map(([name, fields]) => [name, Object.entries(fields)]));
 
-export function encode(kind: string, value: unknown): unknown {
+/** `leftOut` has fields as `Message.field`. */
+export function encode(kind: string, value: unknown, leftOut?: readonly string[]): unknown {
   if (value === undefined || value === null) return undefined;
-  if (Array.isArray(value)) return value.map((each) => encode(kind, each));
+  if (Array.isArray(value)) return value.map((each) => encode(kind, each, leftOut));
   if (kind === "bigint") return String(value);
   if (kind === "bytes") return Buffer.from(value as Uint8Array).toString("base64");
   if (kind === "Duration") return `${(millis(value as Duration) / 1000).toFixed(3)}s`;
@@ -21,7 +22,7 @@ export function encode(kind: string, value: unknown): unknown {
   const message: Fields = {};
   for (const [name, inner] of Object.entries(value)) {
     if (!fields[name]) throw new TypeError(`${kind} has no field '${name}'`);
-    message[name] = encode(fields[name][0], inner);
+    if (!leftOut?.length || !leftOut.includes(`${kind}.${name}`)) message[name] = encode(fields[name][0], inner, leftOut);
   }
   return message;
 }

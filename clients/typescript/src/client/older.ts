@@ -1,32 +1,52 @@
 // In JSON, a replica refuses a field that it does not know. So this client must leave out what protobuf would drop.
 
+import { MESSAGES } from "../generated/tables.js";
 import { MINUTE } from "../time.js";
-import type { Fields } from "./codec.js";
 import { CallError, is } from "./errors.js";
 
 /** The fields with IF_UNKNOWN_HARMLESS that release 0.5.0 lacks. */
-const HARMLESS = ["finishedStep", "notBegun", "readSignal"];
+const HARMLESS = [
+  "GetItemRequest.keyScope",
+  "NewItem.keyScope",
+  "NewItem.maxAge",
+  "ReleaseRequest.notBegun",
+  "SaveRequest.finishedStep",
+  "SaveRequest.readSignal",
+  "SetQueueRequest.clearOverrides",
+];
 
 export class OlderReplicas {
   /** Until when each field is left out. The replicas can be upgraded at any time. */
   readonly #unknown = new Map<string, number>();
 
-  /** Repeats the call without a harmless field that is refused. Any other such field gives `UNIMPLEMENTED`. */
-  async call<T>(request: Fields, send: (request: Fields) => Promise<T>): Promise<T> {
-    for (const [field, until] of this.#unknown) {
-      if (performance.now() > until) this.#unknown.delete(field);
-      else if (request[field] !== undefined) request = { ...request, [field]: undefined };
-    }
-    try {
-      return await send(request);
-    } catch (error) {
-      const [, field] = (is(error, "INVALID_ARGUMENT") && /cannot be read: (\S+) is unknown:/.exec(String(error))) || [];
-      if (!field) throw error;
-      if (!HARMLESS.includes(field) || request[field] === undefined) {
-        throw new CallError(`a replica is too old for ${field}: finish the upgrade`, "UNIMPLEMENTED", "REPLICA_TOO_OLD");
-      }
-      this.#unknown.set(field, performance.now() + MINUTE);
-      return this.call(request, send);
-    }
+  /** The fields to leave out of a new call, as `Message.field`. */
+  get leftOut(): string[] {
+    for (const [field, until] of this.#unknown) if (performance.now() > until) this.#unknown.delete(field);
+    return [...this.#unknown.keys()];
   }
+
+  /** Whether the error refuses a harmless field of this kind of request. It then adds that to `leftOut`, for the next try. */
+  learns(kind: string, error: unknown, leftOut: string[]): boolean {
+    const names =
+      unknownPath(error)
+        ?.replace(/\[\d+\]/g, "")
+        .split(".") ?? [];
+    const owner = names.slice(0, -1).reduce((outer, name) => MESSAGES[outer]?.[name]?.[0] ?? "", kind);
+    const field = `${owner}.${names.at(-1)}`;
+    if (!HARMLESS.includes(field) || leftOut.includes(field)) return false;
+    this.#unknown.set(field, performance.now() + MINUTE);
+    leftOut.push(field);
+    return true;
+  }
+}
+
+/** The refusal of any other unknown field becomes `UNIMPLEMENTED`. */
+export function explained(error: CallError): CallError {
+  const path = unknownPath(error);
+  return path ? new CallError(`a replica is too old for ${path}: finish the upgrade`, "UNIMPLEMENTED", "REPLICA_TOO_OLD") : error;
+}
+
+/** Such as `pushes[0].items[1].maxAge`. */
+function unknownPath(error: unknown): string | undefined {
+  return is(error, "INVALID_ARGUMENT") ? /cannot be read: (\S+) is unknown:/.exec(String(error))?.[1] : undefined;
 }

@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
+import { isMainThread } from "node:worker_threads";
 import { type Duration, millis } from "../time.js";
 
 /** Files are read again for each connection. An empty text overrides a variable. */
@@ -54,6 +55,17 @@ export function settingsOf(options: ClientOptions): Settings {
   if (!settings.tlsCa && (settings.tlsName || settings.tlsCert)) throw new TypeError("tlsName and tlsCert need tlsCa");
   if (!settings.tlsCert !== !settings.tlsKey) throw new TypeError("tlsCert and tlsKey need each other");
   return settings;
+}
+
+let hasWarned = false;
+
+/** It is no refusal, because a service mesh can encrypt. */
+export function warnOfPlainToken({ endpoints, tlsCa, token, tokenFile }: Settings): void {
+  const remote = endpoints.find((endpoint) => !/^(localhost|127(\.\d+){3}|\[::1\]):/i.test(endpoint));
+  if (hasWarned || !isMainThread || tlsCa || !remote || !(token || tokenFile)) return;
+  hasWarned = true;
+  const message = `the token travels to ${remote} unencrypted: set tlsCa or FTQUEUE_TLS_CA, unless the network encrypts`;
+  process.emitWarning(message, { code: "FTQUEUE_PLAIN_TOKEN" });
 }
 
 /** In plain JavaScript, a misspelt option would be ignored. */
