@@ -1,29 +1,33 @@
 import { type Caller, Client } from "./client/client.js";
 import { chosenName } from "./client/names.js";
 import type { ClientOptions } from "./client/settings.js";
-import type { Item, PolicyInput, ScheduleInput } from "./generated/api.js";
-import { declareHandlers, ON_FAILURE } from "./tasks/failure.js";
-import { newEvent, type Outgoing, type SendOptions } from "./tasks/items.js";
-import type { Declaration, Hook, Logger } from "./tasks/registry.js";
-import { keepResults } from "./tasks/results.js";
+import type { Item, ScheduleInput } from "./generated/api.js";
+import { declarationsOf, declareTasks } from "./tasks/declared.js";
+import { type Drift, driftOf } from "./tasks/drift.js";
+import { ON_FAILURE } from "./tasks/failure.js";
+import { newEvent, type Outgoing, type SendOptions, withCure } from "./tasks/items.js";
+import type { Hook, Logger } from "./tasks/registry.js";
+import type { QueueSettings } from "./tasks/settings.js";
 import { type AnyTask, type Handler, Task, type TaskOptions } from "./tasks/task.js";
-import { type Duration, millis } from "./time.js";
+import { isInJob } from "./worker/marks.js";
+import { Register } from "./worker/register.js";
 import { Worker, type WorkOptions } from "./worker/worker.js";
 
 export interface AppOptions extends ClientOptions {
+  /**
+   * Lets workers undo the schedules, subscriptions and settings that other releases with this name have declared.
+   * No other app of the cluster can have it. Without a name, workers only add and overwrite.
+   */
+  name?: string;
+  /**
+   * Chooses the defaults of that release. With "0.6", each task and each topic has its own deduplication keys, a task's
+   * `maxAttempts` can exceed the queue's default, and schedules and subscriptions need `name`. A live application can turn it on.
+   */
+  defaults?: "0.6";
   /** The queue of tasks that name none. Default: `default`. */
   queue?: string;
   /** Where workers log. Default: `console`. */
   logger?: Logger;
-}
-
-/** A setting that is left out stays as it is. `Policy` in queues.proto explains the inherited ones. */
-export interface QueueSettings extends PolicyInput {
-  /** How soon another worker takes over from a dead one: 1 s to 12 h; 60 s in a new queue. */
-  lease?: Duration;
-  /** After how many failed attempts a job is dead; 0 for never; 20 in a new queue. */
-  maxAttempts?: number;
-  paused?: boolean;
 }
 
 /** The tasks of an application, for its senders and its workers. */
@@ -35,11 +39,22 @@ export class App {
   readonly hooks: Hook[] = [];
   /** @internal */
   readonly schedules: ScheduleInput[] = [];
+  /** @internal */
+  readonly settings = new Map<string, QueueSettings>();
+  /** @internal */
+  readonly name: string;
+  /** @internal */
+  readonly isCurrent: boolean;
   readonly #tasks = new Map<string, AnyTask>();
-  readonly #settings = new Map<string, QueueSettings>();
+  /** The tasks for whose results a job has waited. */
+  readonly #awaited = new Set<string>();
   readonly #queue: string;
 
-  constructor({ queue = "default", logger = console, ...options }: AppOptions = {}) {
+  constructor({ name = "", defaults, queue = "default", logger = console, ...options }: AppOptions = {}) {
+    if (defaults !== undefined && defaults !== "0.6")
+      throw new RangeError(`defaults can only be the text "0.6", not ${defaults}`);
+    this.name = name;
+    this.isCurrent = defaults !== undefined;
     this.client = new Client(options);
     this.logger = logger;
     this.#queue = queue;
@@ -53,6 +68,7 @@ export class App {
     if (third) throw new TypeError("the options of a task come after its handler");
     if (!name || this.#tasks.has(name)) throw new TypeError(`a task needs a name of its own, not '${name}'`);
     const task = new Task<A, R>(this, name, second.queue ?? this.#queue, second);
+    if (second.topics?.length) this.demandName(`the subscription of '${name}'`);
     for (const other of this.#tasks.values()) {
       if (other.queue === task.queue && (task.covers(other) || other.covers(task))) {
         throw new TypeError(`a topic can match both '${name}' and '${other.name}': give each task its own queue`);
@@ -64,7 +80,7 @@ export class App {
 
   /** Declares the settings of a queue. */
   queue(name: string, settings: QueueSettings): void {
-    this.#settings.set(name, { ...this.#settings.get(name), ...settings });
+    this.settings.set(name, { ...this.settings.get(name), ...settings });
   }
 
   /** Adds a hook. The first one is outermost. */
@@ -76,44 +92,21 @@ export class App {
   /** Sends an event to each queue that subscribes to the topic. Returns how many have stored it. */
   async publish<A extends object>(topic: string, args: A, options: Omit<SendOptions<A>, "queue"> = {}): Promise<number> {
     const { idempotencyKey, timeout, signal, ...rest } = options;
-    const items = [this.hooked(newEvent(topic, args, rest), idempotencyKey).item];
-    return (await this.client.call("Publish", { topic, items, request: chosenName(idempotencyKey) }, { timeout, signal })).stored;
+    const items = [this.hooked(newEvent(topic, args, rest, this.isCurrent), idempotencyKey).item];
+    const request = { topic, items, request: chosenName(idempotencyKey) };
+    return (await this.client.call("Publish", request, { timeout, signal }).catch(withCure(items))).stored;
   }
 
-  /** Stores the declared settings, schedules, subscriptions and failure handlers, as a starting worker does. It also turns off handlers that are gone. */
+  /** Stores what the app declares, as a starting worker does. It also turns off failure handlers that are gone, but undoes no more. */
   async declare(): Promise<void> {
-    for (const { store } of this.declarations()) await store();
-    await declareHandlers(this);
+    if (this.name) await new Register(this).rememberAll();
+    for (const { store } of declarationsOf(this)) await store();
+    await declareTasks(this, this.handled());
   }
 
-  /** @internal */
-  declarations(): Declaration[] {
-    const all: Declaration[] = [];
-    const add = (queue: string, what: string, store: Declaration["store"], isLimit = false) =>
-      all.push({ queue, what: `${what} of ${queue}`, store, isLimit });
-    for (const [queue, { lease, maxAttempts, paused, ...policy }] of this.#settings) {
-      const limits = [
-        paused,
-        maxAttempts === 1,
-        policy.maxLeased,
-        policy.maxPerHour,
-        policy.rate?.count,
-        policy.ratePerGroup?.count,
-      ];
-      const store = () => this.client.call("SetQueue", { queue, leaseDuration: lease, maxAttempts, paused, policy });
-      add(queue, "the settings", store, limits.some(Boolean));
-    }
-    for (const { queue, options } of this.#tasks.values()) {
-      const { topics = [], lossy, keepResult } = options;
-      for (const pattern of topics)
-        add(queue, `the subscription ${pattern}`, () =>
-          this.client.call("Subscribe", { subscription: { queue, pattern, lossy } }),
-        );
-      if (keepResult) add(queue, "the results queue", () => keepResults(this.client, queue, millis(keepResult)));
-    }
-    for (const schedule of this.schedules)
-      add(schedule.queue ?? "", `the schedule ${schedule.name}`, () => this.client.call("SetSchedule", { schedule }));
-    return all;
+  /** How the app's queues differ from what it declares. It changes nothing, and needs the permission `read`. Throws `CallError`. */
+  drift(): Promise<Drift[]> {
+    return driftOf(this);
   }
 
   /** Runs jobs until SIGTERM or SIGINT. It outlasts outages, but throws `CallError` if the cluster refuses the worker. */
@@ -122,8 +115,28 @@ export class App {
   }
 
   /** @internal */
+  tasks(): AnyTask[] {
+    return [...this.#tasks.values()];
+  }
+
+  /** @internal */
   handled(): AnyTask[] {
-    return [...this.#tasks.values()].filter((task) => task.handler);
+    return this.tasks().filter((task) => task.handler);
+  }
+
+  /** @internal */
+  demandName(what: string): void {
+    if (!this.isCurrent || this.name) return;
+    throw new TypeError(
+      `${what} would outlive its code: name the app, as in new App({ name: "shop" }), so that deploys remove it`,
+    );
+  }
+
+  /** @internal */
+  noteWait(task: string): void {
+    if (!isInJob() || this.#awaited.has(task)) return;
+    this.#awaited.add(task);
+    this.logger.warn(`a job waits for a result of '${task}', and workers deadlock if all slots wait: use job.spawn and job.join`);
   }
 
   /** @internal */

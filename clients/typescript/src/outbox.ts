@@ -4,7 +4,7 @@ import { types } from "node:util";
 import type { App } from "./app.js";
 import { sha256 } from "./client/names.js";
 import { checkOptions } from "./client/settings.js";
-import { type JobOptions, MAX_BYTES, newEvent, type Outgoing } from "./tasks/items.js";
+import { type JobOptions, MAX_BYTES, newEvent, type Outgoing, TOO_LARGE } from "./tasks/items.js";
 import type { Task } from "./tasks/task.js";
 import { LONGEST_DELAY, millis } from "./time.js";
 
@@ -74,7 +74,7 @@ export class Outbox {
     args: A,
     { idempotencyKey, ...options }: Omit<OutboxSendOptions<A>, "queue"> = {},
   ): Promise<void> {
-    await this.#write(transaction, [newEvent(topic, args, options)], idempotencyKey);
+    await this.#write(transaction, [newEvent(topic, args, options, this.#app.isCurrent)], idempotencyKey);
   }
 
   async #write(transaction: Transaction, jobs: Outgoing[], once?: string): Promise<void> {
@@ -122,7 +122,8 @@ function mistake({ queue = "", topic, item }: Outgoing): string | undefined {
   const ahead = dueTime ? +dueTime - Date.now() : millis(delay ?? 0);
   if (name < 1 || name > 100) return "the name of a queue or a topic must have 1 to 100 bytes";
   if (topic?.includes("*")) return "a topic cannot have *";
-  if (body.length > MAX_BYTES || size > MAX_BYTES + 4096) return "its arguments can have 1 MiB, and 4 KiB more with its headers";
+  if (body.length > MAX_BYTES || size > MAX_BYTES + 4096)
+    return `its arguments can have 1 MiB, and 4 KiB more with its headers: ${TOO_LARGE}`;
   if (Object.keys(headers).length > 16) return "it can have 16 headers, including the header task";
   if (!Number.isInteger(priority) || Math.abs(priority) > 9) return "its priority must be an integer from -9 to 9";
   if (dueTime && delay !== undefined) return "it cannot have both delay and dueTime";
@@ -139,7 +140,7 @@ function countedFromNow(item: Item): Item {
 }
 
 /** A `NewItem`, as the table has it. The client's calls are JSON, so nothing else here needs protobuf. */
-function protobuf({ body, headers, group, delay, dueTime, priority = 0, key, ttl, replace }: Item): Uint8Array {
+function protobuf({ body, headers, group, delay, dueTime, priority = 0, key, ttl, replace, keyScope }: Item): Uint8Array {
   return joined([
     field(1, body),
     // A header that is undefined is left out, as in JSON.
@@ -153,6 +154,7 @@ function protobuf({ body, headers, group, delay, dueTime, priority = 0, key, ttl
     field(7, key),
     field(8, ttl ? time(millis(ttl)) : undefined),
     field(10, Number(replace ?? false)),
+    field(11, keyScope),
   ]);
 }
 

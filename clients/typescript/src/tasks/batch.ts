@@ -13,6 +13,7 @@ interface Jobs {
   delay?: number;
   ttl?: number;
   keys?: string[];
+  key_scope?: string;
   groups?: string[];
 }
 
@@ -39,6 +40,7 @@ export function asBatch(last: Outgoing, parts: Outgoing[], allowFailures: boolea
       delay,
       ttl,
       keys: column("key"),
+      key_scope: run.find(({ item }) => item.keyScope)?.item.keyScope,
       groups: column("group"),
     };
   });
@@ -60,11 +62,12 @@ export function partsOf(body: Uint8Array, allows: (queue?: string, task?: string
   }
   // The children can be of a language in which 1.0 is not 1.
   const verbatim = readVerbatim(body) as { jobs: Jobs[] };
-  return jobs.flatMap(({ queue, headers, priority, keys, groups, ...times }, at) => {
+  return jobs.flatMap(({ queue, headers, priority, keys, key_scope, groups, ...times }, at) => {
     const [delay, ttl] = [times.delay, times.ttl].map((seconds) => (seconds ? seconds * 1000 : undefined));
     return (verbatim.jobs[at]?.bodies ?? []).map((args, index) => () => {
       const [key, group] = [keys?.[index], groups?.[index]];
-      return { queue, item: { body: bytes(JSON.stringify(args)), headers: { ...headers }, priority, delay, ttl, key, group } };
+      const options = { priority, delay, ttl, key, keyScope: key ? key_scope : undefined, group };
+      return { queue, item: { body: bytes(JSON.stringify(args)), headers: { ...headers }, ...options } };
     });
   });
 }

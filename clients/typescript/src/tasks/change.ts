@@ -3,7 +3,7 @@
 import type { Caller } from "../client/client.js";
 import { CallError, is } from "../client/errors.js";
 import type { ChangeFlowRequest } from "../generated/api.js";
-import { chunks } from "./items.js";
+import { chunks, sharesKey } from "./items.js";
 import type { Target } from "./results.js";
 import { cancelFlow, pages, retryFlow } from "./tree.js";
 
@@ -37,10 +37,12 @@ export async function cancelOnly(client: Caller, target: Target): Promise<number
   return changed;
 }
 
-async function idsOf(client: Caller, { queue, id, key }: Target): Promise<bigint[]> {
+async function idsOf(client: Caller, { queue, id, key, keyScope }: Target): Promise<bigint[]> {
   if (id !== undefined) return [id];
   const ids: bigint[] = [];
-  const find = (pageToken: string) => client.call("FindItems", { queue, filter: { key }, idsOnly: true, pageToken });
-  for await (const page of pages(find)) ids.push(...page.ids);
+  const find = (pageToken: string) => client.call("FindItems", { queue, filter: { key }, idsOnly: !keyScope, pageToken });
+  for await (const page of pages(find)) {
+    ids.push(...(keyScope ? page.items.flatMap((item) => (sharesKey(keyScope, item.keyScope) ? item.id : [])) : page.ids));
+  }
   return ids;
 }

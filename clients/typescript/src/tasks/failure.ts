@@ -1,10 +1,8 @@
 // Failure handlers. The cluster makes one job of the task NAME.on_failure for each death.
 
-import { ignore } from "../client/errors.js";
 import { Reject } from "./endings.js";
 import { argumentsOf, BATCH } from "./items.js";
 import type { Job } from "./job.js";
-import type { Registry } from "./registry.js";
 import type { TaskOptions } from "./task.js";
 import { revived } from "./values.js";
 
@@ -42,24 +40,4 @@ export function runHandler<A>(handler: FailureHandler<A>, { parse, revive }: Tas
     args = undefined;
   }
   return handler({ ...failure, cause: CAUSES[failure.cause ?? "CAUSE_FAILED"] ?? "failed" }, args as A | undefined, job);
-}
-
-/** Turns the handlers of these tasks on and off, in their queues and in `others`. Throws the first `CallError`. */
-export async function declareHandlers(app: Registry, others: readonly string[] = [], tasks = app.handled()): Promise<void> {
-  const errors: unknown[] = [];
-  for (const queue of new Set([...tasks.map((task) => task.queue), ...others])) {
-    const own = tasks.filter((task) => task.queue === queue || others.includes(queue));
-    await declareIn(app, queue, new Map(own.map((task) => [task.name, Boolean(task.failureTask)]))).catch((it) =>
-      errors.push(it),
-    );
-  }
-  if (errors.length) throw errors[0];
-}
-
-async function declareIn({ client }: Registry, queue: string, wanted: Map<string, boolean>): Promise<void> {
-  // An app without handlers needs no permission, and a declared handler needs none again.
-  const before = await client.call("GetQueue", { queue }).catch(ignore("NOT_FOUND", "PERMISSION_DENIED"));
-  const listed = before?.queue.onFailure ?? [];
-  const changes = [...wanted].filter(([name, isOn]) => isOn !== listed.includes(name));
-  if (changes.length) await client.call("SetQueue", { queue, onFailure: Object.fromEntries(changes) });
 }

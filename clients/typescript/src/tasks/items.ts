@@ -1,6 +1,7 @@
 // Jobs on their way to the cluster, and its limits.
 
 import type { CallOptions } from "../client/client.js";
+import { type CallError, is } from "../client/errors.js";
 import { MAX_BYTES, MAX_JOBS } from "../client/merge.js";
 import { sha256 } from "../client/names.js";
 import { checkOptions } from "../client/settings.js";
@@ -16,6 +17,7 @@ export const MAX_SAVED = 64 << 10;
 export const LABEL = "ftqueue-child";
 export const BATCH = "ftqueue-batch";
 export const TYPED = "ftqueue-typed";
+export const TOO_LARGE = "put large data into object storage, and send its name";
 const EVENT_OPTIONS = ["delay", "dueTime", "ttl", "priority", "key", "replace", "group", "headers"];
 export const JOB_OPTIONS = ["queue", ...EVENT_OPTIONS];
 
@@ -30,7 +32,7 @@ export interface JobOptions<A> {
   ttl?: Duration;
   /** -9 to 9. Higher ones run first. */
   priority?: number;
-  /** A deduplication key: the send is skipped while a job of the queue waits with this key. */
+  /** A deduplication key: the send is skipped while a job waits with this key. With `defaults`, only one of its task counts. */
   key?: string | ((args: A) => string);
   /** Debounce: it replaces the job that waits with its key, if that one has `replace` too. */
   replace?: boolean;
@@ -73,9 +75,25 @@ export function argumentsOf({ body, headers, topic }: Pick<Item, "body" | "heade
   return fields && unpack(headers[BATCH] && !topic ? { ...(fields.arguments as Fields) } : fields, headers[TYPED]);
 }
 
-export function newEvent<A>(topic: string, args: A, options: JobOptions<A>): Outgoing {
+export function newEvent<A>(topic: string, args: A, options: JobOptions<A>, isScoped: boolean): Outgoing {
   checkOptions(options, EVENT_OPTIONS);
-  return { topic, item: newItem(args, options) };
+  const item = newItem(args, options);
+  if (isScoped && item.key) item.keyScope = topic;
+  return { topic, item };
+}
+
+/** For `catch`: adds the cure to the refusal of a job that is too large. */
+export function withCure(items: readonly NewItemInput[]): (error: unknown) => never {
+  return (error) => {
+    const isLarge = items.some(({ body }) => Number(body?.length) > MAX_BYTES);
+    if (isLarge && is(error, "INVALID_ARGUMENT")) (error as CallError).message += `; arguments can have 1 MiB: ${TOO_LARGE}`;
+    throw error;
+  };
+}
+
+/** Whether two jobs with these scopes share a key. */
+export function sharesKey(one?: string, other?: string): boolean {
+  return !one || !other || one === other;
 }
 
 /** The first bytes of a text, without half a character. */
@@ -106,7 +124,7 @@ export class Parcel {
 
   /** Returns false if the job does not fit. The first one always does, and the cluster judges it. */
   add({ item, queue, topic, siblings }: Outgoing): boolean {
-    const size = item.body.length + Buffer.byteLength(JSON.stringify([item.headers, item.key, item.group, topic]));
+    const size = item.body.length + Buffer.byteLength(JSON.stringify([item.headers, item.key, item.keyScope, item.group, topic]));
     const batch = this.batches.find((it) => it.queue === queue && it.topic === topic && it.siblings === siblings);
     if (this.count && (this.count === MAX_JOBS || size > this.room || (!batch && this.batches.length === MAX_QUEUES)))
       return false;

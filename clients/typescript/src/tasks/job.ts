@@ -10,6 +10,7 @@ import type { AnyTask, Task } from "./task.js";
 
 /** What a `Job` needs of the worker's attempt. */
 interface Run {
+  readonly app: { readonly isCurrent: boolean };
   readonly item: Item;
   readonly task?: AnyTask;
   readonly label?: string;
@@ -51,7 +52,7 @@ export class Job {
 
   /** Publishes an event as a follow-up. */
   publish<A extends object>(topic: string, args: A, options: Omit<JobOptions<A>, "queue"> = {}): void {
-    this.#run.follow(() => newEvent(topic, args, options));
+    this.#run.follow(() => newEvent(topic, args, options, this.#run.app.isCurrent));
   }
 
   /** A follow-up that this job's parent waits for too. The parent must allow `siblings`. */

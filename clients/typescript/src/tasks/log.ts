@@ -157,7 +157,10 @@ export class Log {
     if (this.#ending) throw this.#ending;
     this.#saved.log[this.#cursor] = { ...entry };
     const checkpoint = this.#written();
-    if (checkpoint.length > MAX_SAVED) this.mistake(`with ${title(entry)}, the checkpoint has over 64 KiB`);
+    if (checkpoint.length > MAX_SAVED)
+      this.mistake(
+        `with ${title(entry)}, the checkpoint has over 64 KiB: make a step for each chunk and save ids, or use job.spawn`,
+      );
     return checkpoint;
   }
 
@@ -228,7 +231,8 @@ export class Log {
     if (this.failedStep && title(this.failedStep) !== what) {
       this.mistake(`${what} follows a failure of ${title(this.failedStep)}: catch that error inside the step, or use onFailure`);
     }
-    if (NAMED.includes(wanted.call) && this.#names.has(wanted.name)) this.mistake(`the name '${wanted.name}' is used twice`);
+    if (NAMED.includes(wanted.call) && this.#names.has(wanted.name))
+      this.mistake(`the name '${wanted.name}' is used twice: give each call its own, such as one with the loop's index`);
     if (title(entry) !== what)
       this.mismatch(`code changed: the function calls ${what} where an earlier run called ${title(entry)}`);
     return entry;

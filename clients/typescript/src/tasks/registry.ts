@@ -2,6 +2,7 @@ import type { Caller } from "../client/client.js";
 import type { Item, ScheduleInput } from "../generated/api.js";
 import type { Outgoing } from "./items.js";
 import type { Job } from "./job.js";
+import type { QueueSettings } from "./settings.js";
 import type { AnyTask } from "./task.js";
 
 /** `console`, pino and winston all fit. */
@@ -22,25 +23,23 @@ export interface Hook {
   aroundJob?(job: Job, next: () => Promise<void>): Promise<unknown>;
 }
 
-/** Something that an app stores in the cluster. */
-export interface Declaration {
-  readonly queue: string;
-  /** Its name, with its queue. */
-  readonly what: string;
-  /** Whether jobs could run too fast or too often without it. */
-  readonly isLimit?: boolean;
-  store(): Promise<unknown>;
-}
-
 /** What tasks and workers need of their `App`, which imports them. */
 export interface Registry {
   readonly client: Caller;
   readonly logger: Logger;
+  /** Empty if it has none. */
+  readonly name: string;
+  /** Whether it has the defaults of 0.6. */
+  readonly isCurrent: boolean;
   readonly hooks: readonly Hook[];
+  readonly settings: ReadonlyMap<string, QueueSettings>;
   readonly schedules: ScheduleInput[];
-  /** All of `declare` but the failure handlers. */
-  declarations(): Declaration[];
+  tasks(): AnyTask[];
   handled(): AnyTask[];
   taskOf(item: Item): AnyTask | undefined;
   hooked(outgoing: Outgoing, idempotencyKey?: string): Outgoing;
+  /** Throws if the app needs a name to declare this. */
+  demandName(what: string): void;
+  /** Warns if a job's function waits for a result of this task. */
+  noteWait(task: string): void;
 }

@@ -5,7 +5,7 @@ import { ignore, is, isOutage } from "../client/errors.js";
 import type { Children, Item, ItemFilterInput } from "../generated/api.js";
 import { clamp, type Duration, LONGEST_DELAY, sleep } from "../time.js";
 import { readCheckpoint, skippedAt } from "./checkpoint.js";
-import { type Outgoing, shortened, TYPED } from "./items.js";
+import { type Outgoing, sharesKey, shortened, TYPED } from "./items.js";
 import { bytes, readObject, write } from "./json.js";
 import { unwrap, wrap } from "./values.js";
 
@@ -21,14 +21,15 @@ export interface Target {
   queue: string;
   id?: bigint;
   key?: string;
+  keyScope?: string;
 }
 
-export function targetOf(queue: string, job: JobRef): Target {
+export function targetOf(queue: string, job: JobRef, keyScope?: string): Target {
   if (job === null) throw new TypeError("the send was skipped because of its key, so name the job by { key }");
   if (typeof job !== "object") return { queue, id: BigInt(job) };
   // An empty key would be no filter.
   if (!job.key) throw new TypeError("the key cannot be empty");
-  return { queue, key: shortened(job.key) };
+  return { queue, key: shortened(job.key), keyScope };
 }
 
 export interface ResultOptions {
@@ -88,18 +89,20 @@ function passed({ done, skipped, dead, removed }: Status["children"], checkpoint
   return done + skipped + allowed;
 }
 
-function resultsOf(queue: string): string {
+export function resultsOf(queue: string): string {
   return shortened(`ftqueue.results.${queue}`);
 }
 
-export function resultItems(job: Item, task: string, result: unknown): Outgoing[] {
+export function resultItems(job: Item, task: string, result: unknown, keptFor: number): Outgoing[] {
   const { value, typed } = wrap(result);
   const items: Outgoing["item"][] = [
     { body: write({ value }), headers: { task, ...(typed && { [TYPED]: typed }) }, key: `id/${job.id}` },
   ];
-  if (job.key) items.push({ body: bytes(`${job.id}`), headers: {}, key: shortened(`key/${job.key}`), replace: true });
+  const link = { key: shortened(`key/${job.key}`), keyScope: job.keyScope || undefined, replace: true };
+  if (job.key) items.push({ body: bytes(`${job.id}`), headers: {}, ...link });
+  const maxAge = clamp(keptFor, 1000, LONGEST_DELAY);
   // Ready items would look like a backlog.
-  return items.map((item) => ({ queue: resultsOf(job.queue), item: { ...item, delay: LONGEST_DELAY } }));
+  return items.map((item) => ({ queue: resultsOf(job.queue), item: { ...item, delay: LONGEST_DELAY, maxAge } }));
 }
 
 /** Makes sure that the results of a queue expire, but no sooner than this. */
@@ -113,13 +116,20 @@ export async function keepResults(client: Caller, source: string, maxAge: number
   }
 }
 
+interface Lookup {
+  signal?: AbortSignal;
+  areKept: boolean;
+  /** The task's `keepResult` in milliseconds; 0 if this process does not know it. */
+  keptFor: number;
+  keyScope?: string;
+}
+
 /** Finds out what became of the jobs of one queue. */
 export class Results {
   constructor(
     private readonly client: Caller,
     private readonly queue: string,
-    private readonly signal?: AbortSignal,
-    private readonly areKept = true,
+    private readonly lookup: Lookup,
   ) {}
 
   async wait(job: JobRef, timeout: number): Promise<unknown> {
@@ -138,7 +148,7 @@ export class Results {
       } catch (error) {
         if (!isOutage(error) || waited() >= timeout) throw error;
       }
-      await sleep(Math.min(clamp(waited() / 5, 10, 1000), timeout - waited()), this.signal);
+      await sleep(Math.min(clamp(waited() / 5, 10, 1000), timeout - waited()), this.lookup.signal);
     }
   }
 
@@ -165,28 +175,34 @@ export class Results {
       const id = BigInt(job);
       return (await this.#get(this.queue, { id })) ?? (await this.#kept(`id/${id}`)) ?? this.#deadLetter({ sourceIds: [id] });
     }
-    const key = shortened(job.key);
-    const stored = await this.#get(this.queue, { key });
+    const [key, { keyScope }] = [shortened(job.key), this.lookup];
+    const stored = await this.#get(this.queue, { key, keyScope });
     if (stored && stored.id >= least && stored.state !== "STATE_DEAD") return stored;
-    const letter = await this.#deadLetter({ key });
+    const letter = await this.#deadLetter({ key }, keyScope);
     const dead = letter && letter.id > (stored?.id ?? 0) ? letter : stored;
-    const link = new TextDecoder().decode((await this.#kept(`key/${key}`))?.body);
+    const link = new TextDecoder().decode((await this.#kept(`key/${key}`, keyScope))?.body);
     const done = /^\d{1,20}$/.test(link) ? BigInt(link) : 0n;
     if (dead && dead.id >= least && dead.id >= done) return dead;
-    return done >= least ? this.#kept(`id/${done}`) : undefined;
+    const result = done >= least ? await this.#kept(`id/${done}`) : undefined;
+    // The link that an older worker writes has no scope, so it can be another task's.
+    return sharesKey(keyScope, shortened(result?.headers.task ?? "")) ? result : undefined;
   }
 
-  async #kept(key: string): Promise<Item | undefined> {
-    return this.areKept ? this.#get(resultsOf(this.queue), { key: shortened(key) }) : undefined;
+  async #kept(key: string, keyScope?: string): Promise<Item | undefined> {
+    const { areKept, keptFor } = this.lookup;
+    const entry = areKept ? await this.#get(resultsOf(this.queue), { key: shortened(key), keyScope }) : undefined;
+    // An older worker or cluster keeps it for the longest time of its queue.
+    const isOver = keptFor && !entry?.removeTime && Date.now() > Number(entry?.pushTime) + Math.max(keptFor, 1000);
+    return isOver ? undefined : entry;
   }
 
-  async #get(queue: string, by: { id?: bigint; key?: string }): Promise<Item | undefined> {
-    return (await this.client.call("GetItem", { queue, ...by }, { signal: this.signal }).catch(ignore("NOT_FOUND")))?.item;
+  async #get(queue: string, by: Omit<Target, "queue">): Promise<Item | undefined> {
+    return (await this.client.call("GetItem", { queue, ...by }, { signal: this.lookup.signal }).catch(ignore("NOT_FOUND")))?.item;
   }
 
-  async #deadLetter(wanted: ItemFilterInput): Promise<Item | undefined> {
+  async #deadLetter(wanted: ItemFilterInput, keyScope?: string): Promise<Item | undefined> {
     const filter = { ...wanted, sourceQueue: this.queue };
-    const options = { signal: this.signal };
+    const options = { signal: this.lookup.signal };
     const unreadable = ignore("NOT_FOUND", "PERMISSION_DENIED");
     let last: Item | undefined;
     for (let queue = this.queue, depth = 0; depth < DEPTH && !last; depth++) {
@@ -195,7 +211,7 @@ export class Results {
       let pageToken = "";
       do {
         const page = await this.client.call("FindItems", { queue, filter, pageToken }, options).catch(unreadable);
-        last = page?.items.at(-1) ?? last;
+        last = page?.items.findLast((item) => sharesKey(keyScope, item.keyScope)) ?? last;
         pageToken = page?.nextPageToken ?? "";
       } while (pageToken);
     }

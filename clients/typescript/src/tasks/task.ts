@@ -8,7 +8,7 @@ import { asBatch } from "./batch.js";
 import { cancelOnly, changeFlow } from "./change.js";
 import type { JoinOptions } from "./children.js";
 import { type FailureHandler, ON_FAILURE, runHandler } from "./failure.js";
-import { JOB_OPTIONS, type JobOptions, newItem, type Outgoing, Parcel, type SendOptions } from "./items.js";
+import { JOB_OPTIONS, type JobOptions, newItem, type Outgoing, Parcel, type SendOptions, shortened, withCure } from "./items.js";
 import type { Job } from "./job.js";
 import type { Registry } from "./registry.js";
 import { type JobRef, type ResultOptions, Results, type Status, targetOf } from "./results.js";
@@ -24,7 +24,7 @@ export type AnyTask = Task<any, any>;
 
 /** The inherited options are defaults for the task's jobs. */
 export interface TaskOptions<A> extends JobOptions<A> {
-  /** A job is dead after this many attempts. The queue's limit holds too. */
+  /** A job is dead after this many attempts. A limit that was set on the queue holds too; without `defaults`, so does its default of 20. */
   maxAttempts?: number;
   /** After this time, `job.signal` aborts and the attempt has failed. Default: none. */
   timeLimit?: Duration;
@@ -131,7 +131,7 @@ export class Task<A extends object, R = void> {
     };
   }
 
-  /** Declares that the cluster sends this job at the times of `cron`, in UTC or `timeZone`. `name` defaults to the task's. */
+  /** Declares that the cluster sends this job at the times of `cron`, in UTC or `timeZone`, or `@every 10s`. `name` defaults to the task's. */
   schedule(
     cron: string,
     args: A,
@@ -139,6 +139,7 @@ export class Task<A extends object, R = void> {
   ): void {
     const { name = this.name, timeZone, ...rest } = options;
     const { queue, item } = this.outgoing(args, rest);
+    this.#app.demandName(`the schedule '${name}'`);
     if (this.#app.schedules.some((other) => other.queue === queue && other.name === name)) {
       throw new TypeError(`the queue '${queue}' has a schedule '${name}' already: give this one another name`);
     }
@@ -147,13 +148,14 @@ export class Task<A extends object, R = void> {
 
   /** Waits for a job's kept result. Throws `JobFailed`, `NoResult`, `CallError`, or an error with the name `TimeoutError`. */
   async result(job: JobRef, { queue = this.queue, timeout = "60s", signal }: ResultOptions = {}): Promise<R> {
-    const result = await new Results(this.#app.client, queue, signal).wait(job, millis(timeout));
+    if (millis(timeout)) this.#app.noteWait(this.name);
+    const result = await this.#results(queue, signal, true).wait(job, millis(timeout));
     return revived(result, this.options.revive, "result") as R;
   }
 
   /** A job's state and progress. Throws `CallError`. */
   async status(job: JobRef, { queue = this.queue, signal }: Omit<ResultOptions, "timeout"> = {}): Promise<Status> {
-    return new Results(this.#app.client, queue, signal, Boolean(this.options.keepResult)).status(job);
+    return this.#results(queue, signal, Boolean(this.options.keepResult)).status(job);
   }
 
   /**
@@ -164,7 +166,7 @@ export class Task<A extends object, R = void> {
     job: bigint | string | null | { key: string },
     { queue = this.queue, children = true }: { queue?: string; children?: boolean } = {},
   ): Promise<number> {
-    const target = targetOf(queue, job);
+    const target = targetOf(queue, job, this.#scope);
     return children ? changeFlow(this.#app.client, target, "ACTION_CANCEL") : cancelOnly(this.#app.client, target);
   }
 
@@ -176,7 +178,7 @@ export class Task<A extends object, R = void> {
     job: bigint | string | null | { key: string },
     { queue = this.queue, fromStart = false }: { queue?: string; fromStart?: boolean } = {},
   ): Promise<number> {
-    return changeFlow(this.#app.client, targetOf(queue, job), fromStart ? "ACTION_RESTART" : "ACTION_RETRY");
+    return changeFlow(this.#app.client, targetOf(queue, job, this.#scope), fromStart ? "ACTION_RESTART" : "ACTION_RETRY");
   }
 
   /**
@@ -195,7 +197,7 @@ export class Task<A extends object, R = void> {
     const typed = asSignal(signal);
     const oneTimeName = Buffer.byteLength(idempotencyKey) > 64 ? sha256(idempotencyKey) : idempotencyKey;
     const fields = { name: typed.name, body: bodyOf(typed, value), oneTimeName };
-    return (await this.#app.client.call("SendSignal", { ...targetOf(queue, job), ...fields }, limits)).endedWait;
+    return (await this.#app.client.call("SendSignal", { ...targetOf(queue, job, this.#scope), ...fields }, limits)).endedWait;
   }
 
   /** @internal */
@@ -206,6 +208,7 @@ export class Task<A extends object, R = void> {
     const defaults = options.dueTime ? { ...this.options, delay: undefined } : this.options;
     const item = newItem(args, { ...defaults, ...given, headers: { ...defaults.headers, ...options.headers } }, stored);
     item.headers.task = this.name;
+    if (item.key && this.#app.isCurrent) item.keyScope = shortened(this.name);
     return { queue: options.queue ?? this.queue, item, unstripped: stored === args ? undefined : args };
   }
 
@@ -219,6 +222,16 @@ export class Task<A extends object, R = void> {
     return (other.options.topics ?? []).some((pattern) => this.handles(pattern.replace(/\*$/, "")));
   }
 
+  /** For lookups by key. The jobs of events have the scopes of their topics, so their task must look in all. */
+  get #scope(): string | undefined {
+    return this.#app.isCurrent && !this.options.topics?.length ? shortened(this.name) : undefined;
+  }
+
+  #results(queue: string, signal: AbortSignal | undefined, areKept: boolean): Results {
+    const keptFor = millis(this.options.keepResult ?? 0);
+    return new Results(this.#app.client, queue, { signal, areKept, keptFor, keyScope: this.#scope });
+  }
+
   async #push(options: SendOptions<A>, encode: (options: JobOptions<A>) => Outgoing[]): Promise<(bigint | null)[]> {
     const { idempotencyKey, timeout, signal, ...rest } = options;
     const parcels: Parcel[] = [];
@@ -229,11 +242,8 @@ export class Task<A extends object, R = void> {
     const ids: (bigint | null)[] = [];
     try {
       for (const [part, { queue, items }] of parcels.flatMap((parcel) => parcel.batches).entries()) {
-        const pushed = await this.#app.client.call(
-          "Push",
-          { queue, items, request: chosenName(idempotencyKey, part) },
-          { timeout, signal },
-        );
+        const request = { queue, items, request: chosenName(idempotencyKey, part) };
+        const pushed = await this.#app.client.call("Push", request, { timeout, signal }).catch(withCure(items));
         ids.push(...pushed.ids.map((id) => id || null));
       }
     } catch (error) {

@@ -1,6 +1,8 @@
-// Finds the mistakes in a schedule's times that a cluster finds. docs/reference/jobs.md has the rules.
+// Reads a schedule's times, and finds the mistakes that a cluster finds. docs/reference/jobs.md has the rules.
 
-const MACRO = /^@(hourly|daily|midnight|weekly|monthly|yearly|annually)$/i;
+import type { Timetable } from "../tasks/cron.js";
+import { LONGEST_DELAY } from "../time.js";
+
 const MONTHS = "JAN FEB MAR APR MAY JUN JUL AUG SEP OCT NOV DEC".split(" ");
 const LONGEST_MONTHS = [31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
 
@@ -21,26 +23,47 @@ const FIELDS: Field[] = [
   WEEKDAY,
 ];
 
-/** What is wrong with a cron that has no time zone before it, if anything. */
-export function cronMistake(cron: string): string | undefined {
-  if (cron.length > 200) return "is longer than 200 bytes";
-  if (MACRO.test(cron.trim())) return;
-  const texts = cron.trim().toUpperCase().split(/\s+/);
+/** What is wrong with it, if anything. */
+export function cronMistake({ fields: texts, interval }: Timetable): string | undefined {
+  if (interval !== undefined) {
+    return interval && interval <= LONGEST_DELAY ? undefined : "needs an interval of 1 s to 366 days, such as @every 1h30m";
+  }
+  if (texts.join(" ").length > 200) return "is longer than 200 bytes";
   if (texts.length !== FIELDS.length) return "needs 5 fields: minute, hour, day of month, month and day of week";
   const values = FIELDS.map((field, at) => `${texts[at]}`.split(",").map((entry) => valuesOf(field, entry)));
   const wrong = FIELDS.find((_, at) => values[at]?.some((entry) => !entry.length));
   if (wrong) return `has an invalid ${wrong.name}: use ${wrong.least} to ${wrong.most}, *, a list, a rising range or a step`;
   const [, , days = [], months = []] = values.map((entries) => entries.flat());
   // With a day of week, a day needs to match only one of the two fields.
-  const needsDay = /^[*?]/.test(`${texts[4]}`);
+  const needsDay = texts[4]?.startsWith("*");
   if (needsDay && months.every((month) => Math.min(...days) > Number(LONGEST_MONTHS[month - 1]))) {
     return "never occurs: none of its months has such a day";
   }
 }
 
+/** The different values of one of the valid fields. */
+export function numbersOf(texts: string[], at: number): number[] {
+  return [...new Set(`${texts[at]}`.split(",").flatMap((entry) => valuesOf(FIELDS[at] as Field, entry)))];
+}
+
+/** Whether valid fields name this day of UTC. */
+export function namesDay(texts: string[], date: Date): boolean {
+  const [, , days = "", , weekdays = ""] = texts;
+  const day = date.getUTCDate();
+  const left = new Date(Date.UTC(date.getUTCFullYear(), date.getUTCMonth() + 1, 0)).getUTCDate() - day;
+  const byDay = days.split(",").some((entry) => (entry === "L" ? !left : valuesOf(DAY, entry).includes(day)));
+  const byWeekday = weekdays.split(",").some((entry) => {
+    const [nth] = /L$|(?<=#)\d$/.exec(entry) ?? [];
+    const isInWeek = !nth || (nth === "L" ? left < 7 : Math.ceil(day / 7) === Number(nth));
+    return isInWeek && valuesOf(WEEKDAY, entry).some((it) => it % 7 === date.getUTCDay());
+  });
+  const needsBoth = days.startsWith("*") || weekdays.startsWith("*");
+  return numbersOf(texts, 3).includes(date.getUTCMonth() + 1) && (needsBoth ? byDay && byWeekday : byDay || byWeekday);
+}
+
 /** None if the entry is invalid. */
 function valuesOf(field: Field, entry: string): number[] {
-  if ((entry === "?" && (field === DAY || field === WEEKDAY)) || (entry === "L" && field === DAY)) entry = "*";
+  if (entry === "L" && field === DAY) entry = "*";
   if (field === WEEKDAY) entry = entry.replace(/^(\w+)(#[1-5L]|L)$/, "$1");
   const [isValid, from, to, every] = /^(?:\*|(\w+)(?:-(\w+))?)?(?:\/(\d+))?$/.exec(entry || "*") ?? [];
   let first = from ? number(field, from) : field.least;

@@ -16,7 +16,7 @@ const MOST_REFUSALS = 6;
  * Gives an app empty queues in memory, for unit tests. The real worker runs their jobs.
  *
  * It has every option of a job and every setting of a queue, and refuses the values that a cluster refuses. Its clock moves
- * only with `advance`. Its leases never end, its schedules never fire, and it checks no permissions.
+ * only with `advance`. Its leases never end, and it checks no permissions.
  */
 export class Fake {
   readonly #replica = new Replica();
@@ -73,9 +73,15 @@ export class Fake {
     stop.signal.throwIfAborted();
   }
 
-  /** Moves the clock of the queues, for delays, retries, sleeps, rates and all that expires. */
+  /**
+   * Moves the clock of the queues, for delays, retries, sleeps, rates and all that expires.
+   * If the app has `defaults`, each schedule fires at each of its times on the way, up to the last 1,000.
+   */
   advance(time: Duration): void {
-    this.#replica.store.advance(millis(time));
+    const { isCurrent, schedules } = this.#app;
+    // `run` declares them again, and throws if one is refused.
+    for (const schedule of isCurrent ? schedules : []) this.#replica.call("SetSchedule", { schedule }).catch(() => {});
+    this.#replica.advance(millis(time), isCurrent);
   }
 
   /** Gives the app its client back. */

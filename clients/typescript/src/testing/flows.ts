@@ -2,6 +2,7 @@
 
 import { CallError } from "../client/errors.js";
 import type * as api from "../generated/api.js";
+import { sharesKey } from "../tasks/items.js";
 import { LONGEST_DELAY } from "../time.js";
 import { checkName, demand } from "./checks.js";
 import type { Stored } from "./queue.js";
@@ -105,9 +106,11 @@ function descendants(store: Store, root: Stored): Stored[] {
 }
 
 /** The jobs with this id or key, the oldest first. Throws if there is none. */
-export function named(store: Store, { queue, id, key }: api.GetItemRequest): Stored[] {
+export function named(store: Store, { queue, id, key, keyScope }: api.GetItemRequest): Stored[] {
   demand(id || key, "id", "or key must be set");
-  const jobs = [...store.existing(queue).jobs].filter(({ item }) => (key ? item.key === key : item.id === id));
+  const jobs = [...store.existing(queue).jobs].filter(({ item }) =>
+    key ? item.key === key && sharesKey(keyScope, item.keyScope) : item.id === id,
+  );
   if (!jobs.length) throw new CallError("the queue has no such job", "NOT_FOUND", "ITEM_NOT_FOUND", "executed");
   return jobs;
 }

@@ -1,9 +1,10 @@
 import { decode } from "../client/codec.js";
 import { CallError } from "../client/errors.js";
 import type * as api from "../generated/api.js";
+import { sharesKey } from "../tasks/items.js";
 import { matches } from "../tasks/task.js";
 import { checkBatch } from "./checks.js";
-import type { Stored } from "./queue.js";
+import type { Queue, Stored } from "./queue.js";
 import { count, isDead, type Store, waitsForSignal } from "./store.js";
 
 /** What becomes of one job in one queue. */
@@ -54,7 +55,17 @@ export class Pushes {
     return { ids, skipped: ids.filter((id) => !id).length, stored: copies.filter((it) => !it.isSkipped).length, dropped };
   }
 
-  #newJob({ delay, ttl, text, ...fields }: api.NewItemInput, topic: string, parent?: Stored): Stored {
+  /** Pushes a schedule's job, unless its key is taken or its queue is full. */
+  fire({ queue = "", item = {} }: api.ScheduleInput): void {
+    const plan: Plan = { queue, job: this.#newJob(item, "") };
+    plan.job.item.dueTime = new Date(this.store.now);
+    if (item.key) this.#askKey(plan, []);
+    const isFlow = (it: Stored) => !isDead(it) && hasSaved(it);
+    const hasFlow = item.key && withKey(this.store.queues.get(queue), plan.job.item).some(isFlow);
+    if (!hasFlow && !this.#overflows(queue, [plan], [])) this.#add(plan);
+  }
+
+  #newJob({ delay, ttl, maxAge, text, ...fields }: api.NewItemInput, topic: string, parent?: Stored): Stored {
     const { now, date } = this.store;
     const item = { ...(decode("Item", {}) as api.Item), ...fields, topic, child: Boolean(parent), pushTime: new Date(now) };
     const due = now + (fields.dueTime ? +fields.dueTime - date : Number(delay ?? 0));
@@ -62,6 +73,7 @@ export class Pushes {
     item.state = "STATE_READY";
     if (text) item.body = new TextEncoder().encode(text);
     if (delay) item.dueTime = new Date(due);
+    if (maxAge) item.removeTime = new Date(now + Number(maxAge));
     if (ttl) item.expireTime = new Date(Number(item.dueTime ?? now) + Number(ttl));
     return { item, pushed: now, due: Math.max(due, now), expiry, place: [0, 0], parent, results: [] };
   }
@@ -77,24 +89,37 @@ export class Pushes {
   #askKey(plan: Plan, before: Plan[]): void {
     const { item } = plan.job;
     const queue = this.store.queues.get(plan.queue);
-    const earlier = before.filter((it) => !it.isSkipped && it.job.item.key === item.key);
-    const same = [...(queue?.jobs ?? [])].filter((it) => it.item.key === item.key && !isDead(it));
+    const earlier = before.filter((it) => !it.isSkipped && hasKeyOf(item, it.job.item));
+    const same = withKey(queue, item).filter((it) => !isDead(it));
+    const kept = (queue?.kept.get(item.key) ?? []).filter(
+      (it) => it.until > this.store.now && sharesKey(item.keyScope, it.keyScope),
+    );
+    // The newest data of a debounced job must run.
+    const holds = (other: { replace: boolean }) => !(item.replace && other.replace);
     // A job that has saved holds its key as a running one does.
-    const waiting = same.filter((it) => it.item.state === "STATE_READY" && !it.children && !it.item.saved?.checkpoint.length);
+    const waiting = same.filter((it) => it.item.state === "STATE_READY" && !hasSaved(it));
     if (item.replace && [...waiting, ...earlier.map(({ job }) => job)].some((it) => it.item.replace)) {
       plan.replaced = waiting.filter((it) => replaces(item, it.item));
       for (const other of earlier) other.isSkipped = replaces(item, other.job.item);
-    } else if (earlier.length || (queue?.kept.get(item.key) ?? 0) > this.store.now) {
+    } else if (earlier.length || kept.some(holds)) {
       plan.isSkipped = true;
     } else if (queue && !queue.policy.keyWindow) {
-      plan.isSkipped = (queue.policy.keepKeys ? same : waiting).length > 0 || (!item.replace && same.some(waitsForSignal));
+      plan.isSkipped =
+        (queue.policy.keepKeys ? same : waiting).some((it) => holds(it.item)) || (!item.replace && same.some(waitsForSignal));
     }
+    if (!item.replace || !queue) return;
+    // A retry of these would run old data after new.
+    const letters = withKey(this.store.queues.get(queue.policy.deadQueue), item).filter(
+      (it) => it.item.source?.queue === queue.name && it.item.state !== "STATE_LEASED",
+    );
+    const dead = [...withKey(queue, item).filter(isDead), ...letters].filter((it) => replaces(item, it.item) && !hasSaved(it));
+    plan.replaced = [...(plan.replaced ?? []), ...dead];
   }
 
   #overflows(queue: string, plans: Plan[], acks: Stored[]): boolean {
     const stored = plans.filter((plan) => !plan.isSkipped);
     const come = stored.map(({ job }) => job);
-    const go = new Set([...stored.flatMap(({ replaced = [] }) => replaced), ...acks.filter(({ item }) => item.queue === queue)]);
+    const go = new Set([...stored.flatMap(({ replaced = [] }) => replaced), ...acks].filter(({ item }) => item.queue === queue));
     return Boolean(this.store.queues.get(queue)?.exceeds(come, [...go]));
   }
 
@@ -108,12 +133,24 @@ export class Pushes {
     const queue = store.queue(name);
     for (const old of replaced) store.remove(old);
     for (const old of item.replace ? store.leased.values() : []) {
-      old.isOutdated ||= old.item.queue === name && old.item.key === item.key && !old.children && replaces(item, old.item);
+      old.isOutdated ||= old.item.queue === name && hasKeyOf(item, old.item) && !old.children && replaces(item, old.item);
     }
     store.add(queue, job);
-    if (item.key && queue.policy.keyWindow) queue.kept.set(item.key, store.now + queue.policy.keyWindow);
+    if (queue.policy.keyWindow) queue.keep(item, store.now + queue.policy.keyWindow);
     if (!name.startsWith("ftqueue.")) this.sent.push(item);
   }
+}
+
+function hasKeyOf(item: api.Item, other: api.Item): boolean {
+  return item.key === other.key && sharesKey(item.keyScope, other.keyScope);
+}
+
+function withKey(queue: Queue | undefined, item: api.Item): Stored[] {
+  return [...(queue?.jobs ?? [])].filter((it) => hasKeyOf(item, it.item));
+}
+
+function hasSaved({ children, item }: Stored): boolean {
+  return Boolean(children || item.saved?.checkpoint.length);
 }
 
 function replaces(item: api.Item, old: api.Item): boolean {

@@ -4,7 +4,8 @@ import { decode, encode } from "../client/codec.js";
 import { CallError, is } from "../client/errors.js";
 import type * as api from "../generated/api.js";
 import { CALLS } from "../generated/tables.js";
-import { checkName, checkRanges, checkSchedule, checkSettings, checkSubscription, demand } from "./checks.js";
+import { checkName, checkRanges, checkSchedule, checkSettings, checkSubscription, checkTracebacks, demand } from "./checks.js";
+import { firings } from "./firings.js";
 import { changeFlow, checkSave, childrenOf, named, save, signal } from "./flows.js";
 import { Pushes } from "./pushes.js";
 import { bytesOf, type Queue, type Stored } from "./queue.js";
@@ -49,6 +50,20 @@ export class Replica implements Caller {
 
   close(): void {}
 
+  /** Moves the clock. With `fires`, it stops at each firing of a schedule. */
+  advance(time: number, fires: boolean): void {
+    const { store } = this;
+    const end = store.now + time;
+    const schedules = fires ? [...store.queues.values()].flatMap((queue) => [...queue.schedules.values()]) : [];
+    const due = schedules.flatMap((schedule) => firings(schedule, store.now, end).map((at) => ({ schedule, at })));
+    for (const { schedule, at } of due.sort((one, other) => one.at - other.at)) {
+      store.advance(at - store.now);
+      // An idle queue can be gone.
+      if (store.queues.has(`${schedule.queue}`)) this.pushes.fire(schedule);
+    }
+    store.advance(end - store.now);
+  }
+
   readonly #methods: Methods = {
     Push: ({ queue, items, mustExist }) => ({ ids: this.#commit({ pushes: [{ queue, items }], mustExist }).ids }),
     Publish: ({ topic, items }) => {
@@ -77,6 +92,11 @@ export class Replica implements Caller {
     Release: (request) => {
       checkRanges(request);
       return { lost: this.#each(request, (job) => this.store.release(job, request)) };
+    },
+    AddTracebacks: (request) => {
+      checkTracebacks(request);
+      this.store.existing(request.queue);
+      return { sequence: 1 };
     },
     CheckLeases: ({ leases = [] }) => ({
       cancelled: leases.filter((lease) => this.store.cancelled.has(lease)),
@@ -129,7 +149,7 @@ export class Replica implements Caller {
     GetQueue: ({ queue }) => ({ queue: this.#counted(this.store.existing(queue)) }),
     ListQueues: ({ prefix = "" }) => ({
       queues: byName(this.store.queues).flatMap((queue) =>
-        queue.name.startsWith(prefix) ? { ...this.#counted(queue), onFailure: [] } : [],
+        queue.name.startsWith(prefix) ? { ...this.#counted(queue), onFailure: [], taskAttempts: {} } : [],
       ),
     }),
     Subscribe: ({ subscription = {} }) => {
@@ -139,6 +159,18 @@ export class Replica implements Caller {
       const created = !subscriptions.has(pattern);
       subscriptions.set(pattern, lossy);
       return { created };
+    },
+    Unsubscribe: ({ queue, pattern = "" }) => ({
+      removed: Boolean(this.store.queues.get(`${queue}`)?.subscriptions.delete(pattern)),
+    }),
+    ListSubscriptions: ({ queue, topic }) => {
+      if (!queue || topic) throw unsupported("list of the subscriptions of a topic, or of all queues");
+      const all = Array.from(this.store.existing(queue).subscriptions, ([pattern, lossy]) => ({ queue, pattern, lossy }));
+      return { subscriptions: byName(new Map(all.map((it) => [it.pattern, it]))) };
+    },
+    DeleteSchedule: ({ queue, name = "" }) => {
+      this.store.queues.get(`${queue}`)?.schedules.delete(name);
+      return {};
     },
     SetSchedule: ({ schedule = {} }) => {
       checkSchedule(schedule);
@@ -176,12 +208,12 @@ export class Replica implements Caller {
     return named(this.store, request).at(-1) as Stored;
   }
 
-  #counted({ name, settings, policy, jobs, onFailure }: Queue): object {
+  #counted({ name, settings, jobs }: Queue): object {
     const states = Map.groupBy(jobs, (job) => this.store.state(job).replace("STATE_", "").toLowerCase());
     const counts = Object.fromEntries(Array.from(states, ([state, all]) => [state, all.length]));
     const kinds = [(job: Stored) => job.parent, waitsForChildren, waitsForSignal];
     const [children, waitingParents, waitingForSignals] = kinds.map((it) => [...jobs].filter(it).length);
-    return { name, ...settings, policy, ...counts, bytes: bytesOf(jobs), children, waitingParents, waitingForSignals, onFailure };
+    return { name, ...settings.show(), ...counts, bytes: bytesOf(jobs), children, waitingParents, waitingForSignals };
   }
 }
 

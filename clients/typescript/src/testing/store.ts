@@ -3,7 +3,8 @@ import { CallError } from "../client/errors.js";
 import type * as api from "../generated/api.js";
 import { ON_FAILURE } from "../tasks/failure.js";
 import { cut } from "../tasks/items.js";
-import { Queue, type Stored, wholeSeconds } from "./queue.js";
+import { wholeSeconds } from "./pace.js";
+import { Queue, type Stored } from "./queue.js";
 
 /** Jobs in memory: their states, their order, and what time does to them. Leases never end, as if workers renewed them. */
 export class Store {
@@ -76,7 +77,8 @@ export class Store {
       for (const job of queue.jobs) {
         this.#expire(job);
         const isStale = isDead(job) && isOver(Math.max(Number(job.died), queue.keepsDeadSince), keepDead);
-        if (isIdle || isStale || isOver(job.pushed, maxAge)) this.remove(job);
+        const isOld = job.item.state !== "STATE_LEASED" && Number(job.item.removeTime) <= this.now;
+        if (isIdle || isStale || isOld || isOver(job.pushed, maxAge)) this.remove(job);
       }
       if (!isIdle) continue;
       this.queues.delete(queue.name);
@@ -95,7 +97,7 @@ export class Store {
     job.hasRun = true;
     Object.assign(item, { state: "STATE_LEASED", lease: ++this.lastLease, attempts: item.attempts + 1 });
     this.leased.set(item.lease, job);
-    const { maxAttempts, leaseDuration } = queue.settings;
+    const [maxAttempts, { leaseDuration }] = [queue.settings.attemptsOf(item), queue.settings.present];
     const shown = this.show(job);
     const saved = shown.saved && this.#byRealClock(shown.saved);
     return { ...shown, saved, maxAttempts, timeLeft: wholeSeconds(lease ?? leaseDuration) };
@@ -110,7 +112,7 @@ export class Store {
 
   ack(job: Stored): void {
     const queue = this.#endLease(job);
-    if (job.item.key && !queue.policy.keyWindow) queue.kept.set(job.item.key, this.now + queue.policy.keepKeys);
+    if (queue.policy.keepKeys && !queue.policy.keyWindow) queue.keep(job.item, this.now + queue.policy.keepKeys);
     this.remove(job, "done");
   }
 
@@ -121,9 +123,9 @@ export class Store {
     if (untried) item.attempts--;
     if (untried && notBegun && !snooze) job.refund?.();
     else job.isWoken = false;
-    if (job.isOutdated) {
+    if (job.isOutdated || Number(item.removeTime) <= this.now) {
       this.remove(job);
-    } else if (dead || (!untried && item.attempts >= (settings.maxAttempts || Infinity))) {
+    } else if (dead || (!untried && item.attempts >= (settings.attemptsOf(item) || Infinity))) {
       this.kill(job, "CAUSE_FAILED");
       this.#moveDead(job, this.queues.get(policy.deadQueue));
     } else {
@@ -157,7 +159,7 @@ export class Store {
     count(job, "dead", 1n);
     const { queue: name, body, headers } = job.item;
     const queue = this.existing(name);
-    if (!isHandled || job.item.failure || !queue.onFailure.includes(headers.task ?? "")) return;
+    if (!isHandled || job.item.failure || !queue.settings.onFailure.includes(headers.task ?? "")) return;
     const fields = { body, headers: { ...headers, task: headers.task + ON_FAILURE }, failure: failureOf(job) };
     const item = { ...(decode("Item", {}) as api.Item), ...fields, state: "STATE_READY" as const, pushTime: new Date(this.now) };
     this.add(queue, { item, pushed: this.now, due: this.now, expiry: Infinity, place: [0, 0], results: [] });
@@ -186,7 +188,7 @@ export class Store {
   #next(queue: Queue): Stored | undefined {
     const { maxLeased, maxLeasedPerGroup } = queue.policy;
     const running = [...this.leased.values()].filter(({ item }) => item.queue === queue.name);
-    if (queue.settings.paused || running.length >= (maxLeased || Infinity)) return;
+    if (queue.settings.present.paused || running.length >= (maxLeased || Infinity)) return;
     const leases = Map.groupBy(running, ({ item }) => item.group);
     let best: { job: Stored; rank: number[] } | undefined;
     for (const [group, jobs] of Map.groupBy(queue.jobs, ({ item }) => item.group)) {

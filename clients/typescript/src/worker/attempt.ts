@@ -2,7 +2,7 @@ import type { Item } from "../generated/api.js";
 import { partsOf } from "../tasks/batch.js";
 import { Misfit, Reject, storable, Wait } from "../tasks/endings.js";
 import { Flow } from "../tasks/flow.js";
-import { argumentsOf, BATCH, LABEL, MAX_SAVED, type Outgoing, oneLine, Parcel } from "../tasks/items.js";
+import { argumentsOf, BATCH, LABEL, MAX_BYTES, MAX_SAVED, type Outgoing, oneLine, Parcel, TOO_LARGE } from "../tasks/items.js";
 import { Job } from "../tasks/job.js";
 import { readObject, write } from "../tasks/json.js";
 import type { Registry } from "../tasks/registry.js";
@@ -51,7 +51,7 @@ export class Attempt {
   #onStop?: () => void;
 
   constructor(
-    private readonly app: Registry,
+    readonly app: Registry,
     readonly item: Item,
     private readonly draining: AbortSignal,
   ) {
@@ -153,9 +153,9 @@ export class Attempt {
   async #withHooks(): Promise<void> {
     const { task, item } = this;
     if (!task?.handler) {
-      throw new Misfit(
-        `this worker has no task ${item.topic ? "for the topic " : ""}'${item.topic || (item.headers.task ?? "")}'`,
-      );
+      const what = item.topic ? `for the topic '${item.topic}'` : `'${item.headers.task ?? ""}'`;
+      const cure = item.topic ? "or unsubscribe" : "and keep a renamed task's old name until its jobs are done";
+      throw new Misfit(`this worker has no task ${what}: start a worker that has it, ${cure}`);
     }
     const job = new Job(this);
     let inner: Promise<void> | undefined;
@@ -210,15 +210,16 @@ export class Attempt {
   }
 
   #keep({ name, options }: AnyTask, value: unknown): void {
-    if (options.keepResult) for (const kept of resultItems(this.item, name, value)) this.#add(kept);
+    if (options.keepResult) for (const kept of resultItems(this.item, name, value, millis(options.keepResult))) this.#add(kept);
     if (this.label === undefined) return;
     this.result = write({ child: this.label, ...wrap(value), siblings: this.#siblings || undefined });
-    if (this.result.length > MAX_SAVED) throw new RangeError("a child's result can have 64 KiB");
+    if (this.result.length > MAX_SAVED) throw new RangeError(`a child's result can have 64 KiB: ${TOO_LARGE}`);
   }
 
   #add(outgoing: Outgoing): void {
+    if (outgoing.item.body.length > MAX_BYTES) throw new Reject(`a follow-up or a result can have 1 MiB: ${TOO_LARGE}`);
     if (!this.followUps.add(outgoing))
-      throw new Reject("a job can have 100 follow-ups with 1 MiB in all, to 8 queues and topics");
+      throw new Reject("a job can have 100 follow-ups with 1 MiB in all, to 8 queues and topics: for more, use job.spawn");
     if (outgoing.siblings) this.#siblings++;
   }
 }

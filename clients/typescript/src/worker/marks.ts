@@ -59,6 +59,11 @@ function activate(mark?: Mark): void {
   if (active) active[ACTIVE] = 1;
 }
 
+/** Whether the caller is the function of a job that runs, as far as `runAs` can tell. */
+export function isInJob(): boolean {
+  return active?.[STATE] === RUNNING || active?.[STATE] === ONCE;
+}
+
 /** Sets `ACTIVE` while the function runs, and whenever it goes on after an `await`. */
 export function runAs<T>(mark: Mark | undefined, run: () => T): T {
   const outer = active;

@@ -71,6 +71,17 @@ export function describe(thrown: unknown): string {
   return place ? `${text}; at ${cut(place.replace(/^ +at /, "").slice(-ROOM_FOR_PLACE), ROOM_FOR_PLACE)}` : text;
 }
 
+/** The whole stack of the error and of each cause. Their other properties stay out, because those can hold secrets. */
+export function traceback(thrown: unknown): string {
+  const whole = (error: unknown) => {
+    const { stack, message } = Object(error);
+    if (typeof stack !== "string") return summary(error);
+    // A stack has the message that the error began with.
+    return stack.includes(message) ? stack : `${summary(error)}\n${stack}`;
+  };
+  return causes(thrown).map(whole).join("\nCaused by: ");
+}
+
 function summary(error: unknown): string {
   if (error instanceof Stop || error instanceof Misfit || error instanceof Reject) return error.message;
   return error instanceof Error || types.isNativeError(error) ? `${error.name}: ${error.message}` : inspect(error);

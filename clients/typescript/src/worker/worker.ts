@@ -2,25 +2,24 @@ import { setMaxListeners } from "node:events";
 import { hostname } from "node:os";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Client } from "../client/client.js";
-import { ignore, is, isOutage, lacksPlace } from "../client/errors.js";
+import { is, isOutage, lacksPlace } from "../client/errors.js";
 import { checkOptions } from "../client/settings.js";
 import type { Item } from "../generated/api.js";
 import { causes, Reject, Wait } from "../tasks/endings.js";
-import { declareHandlers } from "../tasks/failure.js";
 import { chunks, MAX_JOBS, MAX_QUEUES, oneLine } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
-import type { AnyTask } from "../tasks/task.js";
-import { after, type Duration, MINUTE, millis, onAbort, sleep, within } from "../time.js";
+import { after, type Duration, MINUTE, millis, onAbort, within } from "../time.js";
 import { Attempt, GRACE, Stop } from "./attempt.js";
 import { blocksOf, isSuspect } from "./blame.js";
+import { Declarer } from "./declarer.js";
 import { Keeper } from "./keeper.js";
 import { Leftovers } from "./leftovers.js";
 import { DONE, NOT_BEGUN, now, ONCE, RUNNING } from "./marks.js";
-import { Missing } from "./missing.js";
-import { isFault, judge, STILL_RUNS } from "./outcome.js";
+import { isFault, judge, STILL_RUNS, traceback } from "./outcome.js";
 import { Pace } from "./pace.js";
 import { Settler } from "./settler.js";
 import { onSignals } from "./signals.js";
+import { Tracebacks } from "./tracebacks.js";
 
 // A stopping worker lets its Receive end, because a response that crosses a cancel would cost its jobs an attempt.
 const WAIT = 2000;
@@ -31,7 +30,6 @@ const POLL = 500;
 const CLEARING = 30_000;
 // The delay of a job that this worker leaves to another.
 const PASS_ON = 5000;
-const DECLARE_EVERY = 30_000;
 // Once receives have had places to wait for this long, a refusal is news again.
 const WARN_AFTER = 5 * MINUTE;
 // A worker carries this many hung functions for each slot but one. One job counts for no more, so its retries cannot end a worker.
@@ -50,7 +48,7 @@ export interface WorkOptions {
   name?: string;
   /** While all its jobs fail, the worker pauses for up to this long before each. Default: no pause. */
   maxBackoff?: Duration;
-  /** Whether it first calls `app.declare()`. Default: true. */
+  /** Whether it stores what the app declares, and with the app's `name` undoes older releases. Default: true. */
   declare?: boolean;
   /** Returns once no job runs and none is ready. */
   untilEmpty?: boolean;
@@ -90,7 +88,8 @@ export class Worker {
   readonly #maxBlock: number;
   readonly #pace: Pace;
   readonly #settler: Settler;
-  readonly #missing: Missing;
+  readonly #declarer: Declarer;
+  readonly #tracebacks: Tracebacks;
   /** The fake has no leases to keep. */
   readonly #keeper?: Keeper;
   /** By lease, from the delivery until the ending is stored. */
@@ -107,8 +106,6 @@ export class Worker {
   #isForced = false;
   /** When a Receive last found no place to wait. */
   #crowded = -Infinity;
-  /** Why the failure handlers are not declared, if they are not. */
-  #undeclared = "";
   #failure?: unknown;
 
   constructor(
@@ -130,7 +127,8 @@ export class Worker {
     setMaxListeners(0, this.#ended.signal);
     this.#pace = new Pace(millis(options.maxBackoff ?? 0), app.logger);
     this.#settler = new Settler(app, this.#draining.signal, this.#ended.signal, () => this.#wake());
-    this.#missing = new Missing(app.logger);
+    this.#declarer = new Declarer(app, [...this.#queues], options.declare ?? true, this.#settler);
+    this.#tracebacks = new Tracebacks(app);
     if (!(app.client instanceof Client)) return;
     const onCrash = (error: Error) => {
       this.#failure ??= error;
@@ -161,8 +159,10 @@ export class Worker {
       .finally(() => this.#drain());
     await new Promise<void>((resolve) => onAbort(this.#draining.signal, resolve));
     await within(WAIT + LAST_CALL, work);
+    const leaving = within(LAST_CALL, this.#declarer.leave());
     await this.#until(() => !this.#held.size || this.#isForced);
     await this.#until(() => !this.#held.size, GRACE + LAST_CALL);
+    await Promise.all([leaving, this.#tracebacks.close()]);
 
     this.#ended.abort(new Error("the worker has ended"));
     for (const forget of listeners) forget();
@@ -228,47 +228,6 @@ export class Worker {
     while (!holds() && performance.now() < end) await within(end - performance.now(), this.#changed.promise);
   }
 
-  async #begin(): Promise<void> {
-    if (this.options.declare ?? true) {
-      for (const declaration of this.app.declarations()) await this.#missing.store(declaration);
-      await this.#declareHandlers();
-    }
-    for (const { name, queue, options } of this.app.handled().filter((task) => this.#queues.includes(task.queue))) {
-      const store = () => this.#settler.keepResults(queue, millis(options.keepResult ?? 0));
-      if (options.keepResult) await this.#missing.store({ queue, what: `the results queue of ${queue}`, store });
-      if (!options.maxAttempts) continue;
-      const most = (await this.app.client.call("GetQueue", { queue }).catch(ignore("NOT_FOUND")))?.queue.maxAttempts ?? 20;
-      if (most && most < options.maxAttempts)
-        this.app.logger.warn(`task ${name} gets only ${most} attempts: raise those of ${queue}`);
-    }
-    if (this.#keeper)
-      this.app.logger.info(`worker ${this.#name} runs up to ${this.#concurrency} jobs of ${this.#queues.join(", ")}`);
-  }
-
-  /** Jobs must run even if this fails. It turns no handler off, because this worker can be of an older deploy. */
-  async #declareHandlers(tasks = this.app.handled().filter((task) => task.failureTask)): Promise<void> {
-    if (!tasks.length) return;
-    try {
-      await declareHandlers(this.app, this.#queues, tasks);
-      if (this.#undeclared) this.app.logger.info("now in force: the failure handlers");
-      this.#undeclared = "";
-    } catch (error) {
-      if (isOutage(error) && !is(error, "UPGRADE_UNDER_WAY")) throw error;
-      const line = oneLine(`cannot declare the failure handlers, so jobs can die without them; trying again: ${error}`);
-      if (line !== this.#undeclared) this.app.logger.error(line);
-      this.#undeclared = line;
-    }
-    // A queue can be deleted, or another release declared.
-    this.#declareLater(tasks);
-  }
-
-  #declareLater(tasks: AnyTask[]): void {
-    if (this.#isDraining) return;
-    sleep(DECLARE_EVERY, this.#draining.signal)
-      .then(() => this.#declareHandlers(tasks))
-      .catch(() => this.#declareLater(tasks));
-  }
-
   async #work(): Promise<void> {
     const { acks, blocked } = this.#settler;
     this.#keeper?.watch(this.#maxBlock, this.options.signal ? undefined : this.#shutdownTimeout);
@@ -278,9 +237,11 @@ export class Worker {
       this.#keeper?.tell({ cannotBegin: isOutage(error) });
       throw error;
     };
-    await this.#settler.persist(() => this.#begin().catch(noteOutage), this.#draining.signal);
+    await this.#settler.persist(() => this.#declarer.begin().catch(noteOutage), this.#draining.signal);
     this.#keeper?.tell({ cannotBegin: false });
-    this.#missing.keep(this.#draining.signal, () => this.#wake()).catch(() => {});
+    if (this.#keeper)
+      this.app.logger.info(`worker ${this.#name} runs up to ${this.#concurrency} jobs of ${this.#queues.join(", ")}`);
+    this.#declarer.keep(this.#draining.signal, () => this.#wake());
     // The turn lets all jobs that end together share the next Receive.
     for (let suspect: Attempt | undefined; !this.#isDraining; await nextTurn()) {
       if (this.#isStuck) {
@@ -290,7 +251,7 @@ export class Worker {
       // A job that waits for space lends its slot to other queues: this can be the full one's only worker.
       const stalled = new Set(Array.from(blocked, ({ item }) => item.queue));
       const spare = this.#spare;
-      const { held } = this.#missing;
+      const { held } = this.#declarer;
       const open = this.#queues.filter((it) => !held.includes(it));
       const [queues, free] = spare > 0 ? [open, spare] : [open.filter((it) => !stalled.has(it)), spare + blocked.size];
       if (free <= 0 || !queues.length || this.#pace.rest) {
@@ -429,6 +390,8 @@ export class Worker {
       // Otherwise this worker's last Receive would get the job again.
       if (this.#isDraining) await within(WAIT, this.#receiving);
       if (release) await this.#settler.release([attempt], release);
+      // The stack of a stop is only that of a timer.
+      if (release && !release.untried && !(error instanceof Stop)) this.#tracebacks.add(attempt.item, traceback(error));
     } finally {
       this.#forget(attempt);
     }

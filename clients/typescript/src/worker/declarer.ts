@@ -1,0 +1,124 @@
+// What a worker stores when it starts, and keeps stored.
+
+import { ignore, is, isOutage } from "../client/errors.js";
+import { DEFAULT_ATTEMPTS, declarationsOf, declareTasks, ownAttempts } from "../tasks/declared.js";
+import { oneLine } from "../tasks/items.js";
+import type { Registry } from "../tasks/registry.js";
+import type { AnyTask } from "../tasks/task.js";
+import { millis, sleep } from "../time.js";
+import { Missing } from "./missing.js";
+import { Release } from "./release.js";
+import type { Settler } from "./settler.js";
+
+const DECLARE_EVERY = 30_000;
+// During an upgrade, the client repeats a refused call until its timeout.
+const PROBE = 2000;
+
+export class Declarer {
+  readonly #missing: Missing;
+  readonly #tasks: AnyTask[];
+  readonly #release?: Release;
+  #rounds?: Promise<void>;
+  /** Why the failure handlers or max attempts are not declared, if they are not. */
+  #undeclared = "";
+
+  constructor(
+    private readonly app: Registry,
+    private readonly queues: readonly string[],
+    private readonly declares: boolean,
+    private readonly settler: Settler,
+  ) {
+    this.#missing = new Missing(app.logger);
+    this.#tasks = declares ? app.handled().filter((task) => task.failureTask || ownAttempts(app, task)) : [];
+    if (declares && app.name) this.#release = new Release(app, queues, this.#missing);
+  }
+
+  /** The queues whose jobs must wait for their limits. */
+  get held(): string[] {
+    return this.#missing.held;
+  }
+
+  /** After an outage, call it again. */
+  async begin(): Promise<void> {
+    await this.#release?.begin();
+    for (const declaration of this.declares ? declarationsOf(this.app) : []) {
+      if (!this.#release || declaration.kind === "results") await this.#missing.store(declaration);
+    }
+    await this.#declareTasks();
+    for (const task of this.app.handled().filter(({ queue }) => this.queues.includes(queue))) {
+      const { queue, options } = task;
+      const store = () => this.settler.keepResults(queue, millis(options.keepResult ?? 0));
+      if (options.keepResult) await this.#missing.store({ queue, kind: "results", what: `the results queue of ${queue}`, store });
+      await this.#warnIfCapped(task);
+    }
+    if (this.app.isCurrent) await this.#warnIfOlder();
+  }
+
+  /** Goes on in the background until the signal aborts. `onChange` is told when `held` can have changed. */
+  keep(signal: AbortSignal, onChange: () => void): void {
+    const retry = () => {
+      this.#missing.keep(signal, onChange).catch(() => {});
+      onChange();
+    };
+    retry();
+    this.#rounds = this.#release?.keep(signal, retry);
+    if (this.#tasks.length) this.#keepTasks(signal).catch(() => {});
+  }
+
+  /** Call it once that signal has aborted. */
+  async leave(): Promise<void> {
+    // A note that arrived later would count as a running worker.
+    await this.#rounds;
+    await this.#release?.leave();
+  }
+
+  /** A queue can be deleted, or another release declared. */
+  async #keepTasks(signal: AbortSignal): Promise<never> {
+    for (;;) {
+      await sleep(DECLARE_EVERY, signal);
+      await this.#declareTasks().catch(() => {});
+    }
+  }
+
+  /** Jobs must run even if this fails. */
+  async #declareTasks(): Promise<void> {
+    if (!this.#tasks.length) return;
+    const { app } = this;
+    const kinds = this.#tasks.flatMap((it) => [
+      it.failureTask && "failure handlers",
+      ownAttempts(app, it) && "max attempts of tasks",
+    ]);
+    const what = `the ${[...new Set(kinds)].filter(Boolean).join(" and ")}`;
+    try {
+      await declareTasks(app, this.#tasks, this.queues);
+      if (this.#undeclared) app.logger.info(`now in force: ${what}`);
+      this.#undeclared = "";
+    } catch (error) {
+      if (isOutage(error) && !is(error, "UPGRADE_UNDER_WAY")) throw error;
+      const line = oneLine(`cannot declare ${what}, so jobs can die without them; trying again: ${error}`);
+      if (line !== this.#undeclared) app.logger.error(line);
+      this.#undeclared = line;
+    }
+  }
+
+  async #warnIfCapped({ name, queue, options: { maxAttempts } }: AnyTask): Promise<void> {
+    if (!maxAttempts) return;
+    const stored = (await this.app.client.call("GetQueue", { queue }).catch(ignore("NOT_FOUND")))?.queue;
+    const isDefault = stored?.defaultAttempts ?? true;
+    const most = (isDefault && Number(stored?.taskAttempts?.[name])) || (stored?.maxAttempts ?? DEFAULT_ATTEMPTS);
+    if (!most || most >= maxAttempts) return;
+    const cure = `raise maxAttempts of ${queue}${isDefault && !this.app.isCurrent ? ', or give the app defaults: "0.6"' : ""}`;
+    this.app.logger.warn(`task ${name} gets only ${most} attempts of its ${maxAttempts}: ${cure}`);
+  }
+
+  /** No response tells the cluster's release. This call needs 0.6.0, and changes nothing, because no job has its lease. */
+  async #warnIfOlder(): Promise<void> {
+    const request = { lease: 2n ** 63n, version: 1, waitFor: { timeout: 0 } };
+    await this.app.client.call("Save", request, { timeout: PROBE }).catch((error) => {
+      if (is(error, "UNIMPLEMENTED", "UPGRADE_UNDER_WAY"))
+        this.app.logger.warn(
+          "the cluster is not yet at 0.6.0, so the tasks of a queue still share their keys: finish the upgrade",
+        );
+    });
+  }
+}

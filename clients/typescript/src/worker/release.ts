@@ -1,0 +1,194 @@
+// Rolling deploys and rollbacks: each queue has the declarations of the newest release that has a running worker.
+//
+// A release is what a worker declares, and the queues that it works on. It claims both kinds of queue. Releases are ranked by when
+// the cluster first saw them. All workers apply this rule to the same notes, so they need no lock, and the next round corrects any
+// mistake in a race. See docs/reference/python-deploys.md.
+
+import { randomInt } from "node:crypto";
+import { encode } from "../client/codec.js";
+import { CallError, ignore, is, isOutage } from "../client/errors.js";
+import { sha256 } from "../client/names.js";
+import { type Declaration, declarationsOf, storeSchedule, subscriptionsOf } from "../tasks/declared.js";
+import { oneLine } from "../tasks/items.js";
+import type { Registry } from "../tasks/registry.js";
+import { declaredValues } from "../tasks/settings.js";
+import { MINUTE, sleep } from "../time.js";
+import type { Missing } from "./missing.js";
+import { keyOf, type Note, type Notes, newNote, Register } from "./register.js";
+
+const ROUND = 10_000;
+// After this silence a worker counts as gone.
+const SILENCE = MINUTE;
+// Further workers share notes, so that a round costs the same with any number of workers.
+const WORKER_NOTES = 64;
+const REMEMBERED = 100;
+
+/** One worker's part in this. */
+export class Release {
+  readonly #register: Register;
+  readonly #declarations: Declaration[];
+  readonly #claims: string[];
+  readonly #id: string;
+  /** The queues to store in the next round, whatever their notes say. */
+  readonly #pending: Set<string>;
+  #worker = "";
+  /** The cluster's time at the last round, and the notes of that round. */
+  #last?: number;
+  #seen = new Set<bigint>();
+  #isAlone = false;
+  /** Why the last round has failed, if it has. */
+  #reason = "";
+
+  constructor(
+    private readonly app: Registry,
+    worksOn: readonly string[],
+    private readonly missing: Missing,
+  ) {
+    this.#register = new Register(app);
+    this.#declarations = declarationsOf(app).filter(({ kind }) => kind !== "results");
+    this.#claims = [...new Set([...worksOn, ...this.#declarations.map(({ queue }) => queue)])].sort();
+    this.#pending = new Set(this.#claims);
+    const parts = [
+      ...this.#claims,
+      ...Array.from(app.settings, ([queue, settings]) => [queue, declaredValues(settings)]),
+      ...subscriptionsOf(app),
+      ...app.schedules.map((schedule) => encode("Schedule", schedule)),
+    ];
+    this.#id = sha256(`${parts.map((part) => JSON.stringify(part)).sort()}`).slice(0, 16);
+  }
+
+  /** The first round. If the cluster takes no notes, it only stores the declarations. */
+  async begin(): Promise<void> {
+    try {
+      await this.#apply(await this.#announce());
+    } catch (error) {
+      const isFinal = is(error, "PERMISSION_DENIED", "UNIMPLEMENTED");
+      if (!isFinal && !is(error, "CLOCKS_DIFFER") && (!is(error, "RESOURCE_EXHAUSTED") || isOutage(error))) throw error;
+      [this.#isAlone, this.#reason] = [isFinal, (error as CallError).reason];
+      for (const declaration of this.#declarations) await this.missing.store(declaration);
+      const cure = is(error, "PERMISSION_DENIED") ? "; give the worker push, work, read and manage on it" : "";
+      const line = `a deploy can leave old schedules and settings behind: cannot use ${this.#register.queue}: ${error}${cure}`;
+      this.app.logger[this.#declarations.length ? "warn" : "info"](oneLine(line));
+    }
+  }
+
+  /** Does further rounds until the signal aborts. */
+  async keep(signal: AbortSignal, onRound: () => void): Promise<void> {
+    while (!this.#isAlone) {
+      await sleep(ROUND, signal).catch(() => {});
+      if (signal.aborted) return;
+      try {
+        await this.#apply(await this.#announce());
+        if (this.#reason) this.app.logger.info("schedules and settings are kept up to date again");
+        this.#reason = "";
+      } catch (error) {
+        const reason = error instanceof CallError ? error.reason : `${error}`;
+        const line = oneLine(`cannot keep schedules and settings up to date: ${error}; trying again`);
+        if (reason !== this.#reason) this.app.logger.warn(line);
+        this.#reason = reason;
+      }
+      onRound();
+    }
+  }
+
+  /** Lets an older release take over without waiting for this worker's silence. Call it after the last round. */
+  async leave(): Promise<void> {
+    if (this.#worker) await this.#register.removeKey(keyOf("worker", this.#worker)).catch(() => {});
+  }
+
+  async #announce(): Promise<Notes> {
+    const [register, release] = [this.#register, this.#id];
+    if (!this.#worker) {
+      const taken = new Set((await register.read()).worker.map(({ key }) => key));
+      // A worker must write no note that it could not remove.
+      await register.removeKey("none");
+      const all = Array.from({ length: WORKER_NOTES }, (_, number) => `${release}/${number}`);
+      const free = all.filter((name) => !taken.has(keyOf("worker", name)));
+      this.#worker = `${free.length ? free[randomInt(free.length)] : all[randomInt(all.length)]}`;
+    }
+    await register.write([
+      newNote("release", release, { release, queues: this.#claims }),
+      newNote("worker", this.#worker, { release }, true),
+    ]);
+    return register.read();
+  }
+
+  async #apply(notes: Notes): Promise<void> {
+    const running = await this.#running(notes.worker);
+    const claims = new Map(notes.release.map(({ release, queues }) => [release, queues]));
+    // Later releases overwrite earlier ones.
+    const newest = new Map([...claims].flatMap(([it, queues]) => (running.has(it) ? queues.map((queue) => [queue, it]) : [])));
+    const byQueue = Map.groupBy(notes.stored, ({ queue }) => queue);
+    for (const queue of new Set([...this.#claims, ...byQueue.keys()])) {
+      const stored = byQueue.get(queue) ?? [];
+      const isOwn = newest.get(queue) === this.#id;
+      const isStored = stored.length && stored.every(({ release }) => release === this.#id) && !this.#pending.has(queue);
+      // A release that shares no queue with this one may be of another app with the same name.
+      const isKin = ({ release }: Note) => claims.get(release)?.some((it) => this.#claims.includes(it));
+      if (!isOwn) this.missing.forget(queue);
+      if (newest.has(queue) ? isOwn && !isStored : stored.every(isKin)) {
+        this.#pending.add(queue);
+        const undone = await this.#store(queue, stored, notes.setting);
+        // A worker of another release may be storing at this moment. So its notes stay for one more round.
+        await this.#register.remove(undone.filter(({ id }) => running.size === 1 || this.#seen.has(id)));
+      } else if (this.#pending.has(queue)) {
+        this.app.logger.info(oneLine(`${queue} keeps the settings and schedules of a newer release that runs`));
+      }
+      this.#pending.delete(queue);
+    }
+    this.#seen = new Set([...notes.stored, ...notes.setting].map(({ id }) => id));
+    const needed = new Set([...running, ...notes.stored.map(({ release }) => release)]);
+    await this.#register.remove(notes.release.filter(({ release }) => !needed.has(release)).slice(0, -REMEMBERED));
+  }
+
+  async #running(workers: Note[]): Promise<Set<string>> {
+    const now = Math.max(0, ...workers.map(({ time }) => time));
+    // Counted from this worker's last round, so that an outage of the cluster makes no worker look silent.
+    const since = this.#last || now;
+    this.#last = now;
+    const isSilent = ({ time }: Note) => time < since - SILENCE;
+    await this.#register.remove(workers.filter(isSilent));
+    return new Set([this.#id, ...workers.filter((note) => !isSilent(note)).map(({ release }) => release)]);
+  }
+
+  /** Makes the queue as this release declares it, which can be not at all. Returns the notes that it has undone. */
+  async #store(queue: string, stored: Note[], earlier: Note[]): Promise<Note[]> {
+    const [{ app }, register, release] = [this, this.#register, this.#id];
+    const schedules = app.schedules.flatMap((it) => (it.queue === queue ? `${it.name}` : []));
+    const patterns = subscriptionsOf(app).flatMap((it) => (it.queue === queue ? `${it.pattern}` : []));
+    const [settings, noted] = [register.settingsOf(queue), earlier.filter((note) => note.queue === queue)];
+    if (this.#claims.includes(queue)) {
+      // The notes come first, so that whatever is stored can be undone after a crash.
+      await register.write([newNote("stored", `${release}/${queue}`, { queue, release, schedules, patterns }, true)]);
+      const fresh = settings.filter((name) => !noted.some(({ setting }) => setting === name));
+      for (const each of this.#declarations.filter((it) => it.queue === queue)) {
+        const store = () => register.remember(queue, each.kind === "settings" ? fresh : []).then(each.store);
+        await this.missing.store({ ...each, store });
+      }
+    }
+
+    const others = stored.filter((note) => note.release !== release);
+    const outdated = noted.filter(({ setting }) => !settings.includes(setting));
+    const tell = (what: string) =>
+      app.logger.info(oneLine(`deleted the ${what} of ${queue}: the app ${app.name} no longer has it`));
+    const deleted = new Set(others.flatMap((note) => note.schedules).filter((it) => !schedules.includes(it)));
+    try {
+      for (const name of deleted) {
+        await app.client.call("DeleteSchedule", { queue, name }).catch(ignore("NOT_FOUND"));
+        tell(`schedule ${name}`);
+      }
+      // A deleted one can have made a new one take a spare key.
+      const keyed = app.schedules.filter((it) => it.queue === queue && it.item?.key && deleted.size);
+      for (const schedule of keyed) await storeSchedule(app, schedule).catch(ignore("RESOURCE_EXHAUSTED"));
+      for (const pattern of new Set(others.flatMap((note) => note.patterns).filter((it) => !patterns.includes(it)))) {
+        await app.client.call("Unsubscribe", { queue, pattern }).catch(ignore("NOT_FOUND"));
+        tell(`subscription ${pattern}`);
+      }
+      for (const note of outdated) await register.restore(note);
+    } catch (error) {
+      if (!is(error, "PERMISSION_DENIED", "INVALID_ARGUMENT")) throw error;
+      app.logger.warn(oneLine(`${queue} can keep old schedules and settings: ${error}`));
+    }
+    return [...others, ...outdated];
+  }
+}
