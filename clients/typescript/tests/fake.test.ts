@@ -88,3 +88,49 @@ test("a job that hangs fails, and the next one runs", async () => {
   assert.match((await hang.status(ids[0])).error ?? "", /time limit/);
   assert.equal((await next.status(ids[1])).state, "gone");
 });
+
+for (const [cron, from, span, expected] of [
+  ["@every 1h30m", "01-01T00:10", "3h", "01-01T01:30 01-01T03:00"],
+  ["0 0 L * *", "01-15T00:00", "50d", "01-31T00:00 02-28T00:00"],
+  ["0 9 13 * FRI#1", "01-01T00:00", "40d", "01-04T09:00 01-13T09:00 02-01T09:00"],
+  ["TZ=Europe/Berlin 30 2 * * *", "03-30T00:00", "3d", "03-30T01:30 03-31T01:00 04-01T00:30"],
+  ["TZ=Europe/Berlin 30 2 * * *", "10-27T00:00", "2d", "10-27T00:30 10-28T01:30"],
+  ["TZ=Europe/Berlin 30 * * * *", "10-27T00:00", "2h", "10-27T00:30 10-27T01:30"],
+] as const) {
+  test(`the fake's clock fires ${cron} after ${from}`, async ({ mock }) => {
+    mock.method(Date, "now", () => Date.parse(`2030-${from}Z`));
+    const { app } = newApp({ defaults: "0.6" });
+    const [fake, times] = [new Fake(app), [] as unknown[]];
+    app.task("task", (_, job) => times.push(job.item.dueTime?.toISOString().slice(5, 16))).schedule(cron, {});
+    fake.advance(span);
+    await fake.run();
+    assert.equal(times.join(" "), expected);
+  });
+}
+
+test("a key skips the fake's firings, they have a bound, and without the switch there are none", async () => {
+  for (const defaults of ["0.6", undefined] as const) {
+    const { app } = newApp({ defaults });
+    const [fake, tasks] = [new Fake(app), [app.task("keyed", () => {}, { key: "7" }), app.task("plain", () => {})]];
+    for (const task of tasks) task.schedule("@every 1s", {});
+    await app.declare();
+    fake.advance("30d");
+    assert.deepEqual(
+      tasks.map((task) => fake.sent(task).length),
+      defaults ? [1, 1000] : [0, 0],
+    );
+  }
+});
+
+test("a burst is saved up, and the rate's count still holds", async () => {
+  const { app, queue, fake } = faked();
+  let runs = 0;
+  app.queue(queue, { rate: { count: 6, period: "1m", burst: 3 } });
+  await app.task("task", () => runs++).sendMany(Array.from({ length: 20 }, () => ({})));
+  const totals = [];
+  for (const pause of ["0s", "10s", "40s", "1h"] as const) {
+    fake.advance(pause);
+    totals.push(await fake.run().then(() => runs));
+  }
+  assert.deepEqual(totals, [3, 4, 6, 9]);
+});

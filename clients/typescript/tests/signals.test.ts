@@ -1,14 +1,10 @@
 // Signals, failure handlers and changes of whole flows. Most run on a replica and on the fake.
 
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { createServer } from "node:http2";
-import type { AddressInfo } from "node:net";
-import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { type App, type Failure, type Job, Reject, Signal, type Task, WaitTimeout } from "ftqueue";
 import { Fake } from "ftqueue/testing";
-import { bothWays, newApp, startCluster, until } from "./support.ts";
+import { bothWays, newApp, olderReplica, startCluster, until } from "./support.ts";
 
 const { options, endpoints } = await startCluster(1);
 const onBoth = bothWays(options);
@@ -243,27 +239,8 @@ onBoth("a cancelled flow shows no progress, fires one handler, and can start aga
   assert.deepEqual([steps, children.live, children.dead + children.removed], [2, 2, 0]);
 });
 
-/** Passes calls on, but refuses what release 0.5.0 does not know, in its words. */
-async function olderReplica(): Promise<string> {
-  const headers = { "content-type": "application/json" };
-  const server = createServer(async (request, response) => {
-    const body = await text(request);
-    const [, field] = /"(finishedStep|notBegun|waitFor|onFailure|privateResults)"/.exec(body) ?? [];
-    const message = `the request cannot be read: ${field} is unknown: the body must be an object with fields among …`;
-    const refuse = (status: number, code: string, reason: string) =>
-      response.writeHead(status, headers).end(JSON.stringify({ code, reason, message }));
-    if (field) return refuse(400, "invalid_argument", "REQUEST_MALFORMED");
-    if (request.url.endsWith("ChangeFlow")) return refuse(404, "unimplemented", "METHOD_UNKNOWN");
-    const url = `http://${endpoints[0]}${request.url}`;
-    const real: { status: number; text(): Promise<string> } = Object(await fetch(url, { method: "POST", headers, body }));
-    response.writeHead(real.status, headers).end(await real.text());
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
-}
-
 test("a replica of release 0.5.0 runs steps, cancels and retries, and ignores nothing silently", async () => {
-  const { app, queue, log } = newApp({ ...options, endpoints: await olderReplica() });
+  const { app, queue, log } = newApp({ ...options, endpoints: await olderReplica(endpoints) });
   const child = app.task("child", { queue: "nobody" });
   const flow = async (_: object, job: Job) => {
     await job.step("step", () => {});

@@ -4,12 +4,14 @@ import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
-import { createServer } from "node:net";
+import http2 from "node:http2";
+import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { App, Client, type ClientOptions } from "ftqueue";
+import { App, type AppOptions, Client, type ClientOptions } from "ftqueue";
 import { Fake } from "ftqueue/testing";
 
 export const BINARY = process.env.FTQUEUE_BINARY ?? "ftqueue";
@@ -35,15 +37,19 @@ export function owned<T extends ChildProcess>(child: T): T {
 
 let apps = 0;
 
-/** An app with a queue of its own, and its log. */
-export function newApp(options: ClientOptions = {}) {
-  const [queue, log] = [`queue-${++apps}`, [] as string[]];
+/** An app with a queue of its own, and its log. With `defaults`, it has a name of its own too. */
+export function newApp(options: AppOptions = {}) {
+  const [queue, log] = [options.queue ?? `queue-${++apps}`, [] as string[]];
   const note = (line: string) => log.push(line);
-  return { app: new App({ ...options, queue, logger: { info: note, warn: note, error: note } }), queue, log };
+  return {
+    app: new App({ name: options.defaults && queue, ...options, queue, logger: { info: note, warn: note, error: note } }),
+    queue,
+    log,
+  };
 }
 
 /** Returns a `test` that runs on these replicas and on the fake. */
-export function bothWays(options: ClientOptions) {
+export function bothWays(options: AppOptions) {
   return (name: string, check: (app: App, run: () => Promise<void>, log: string[]) => Promise<void>): void => {
     test(name, () => {
       const { app, log } = newApp(options);
@@ -55,6 +61,34 @@ export function bothWays(options: ClientOptions) {
       return check(app, () => fake.run({ throwErrors: false }), log);
     });
   };
+}
+
+/** Where a request has the first field that release 0.5.0 does not know. */
+function firstNewField(value: unknown, path = ""): string | undefined {
+  const isNew = /(^|\.)(finishedStep|notBegun|waitFor|onFailure|privateResults|keyScope|taskAttempts|burst)$|\]\.maxAge$/;
+  if (isNew.test(path)) return path;
+  const pathOf = (key: string) => (Array.isArray(value) ? `${path}[${key}]` : `${path}${path && "."}${key}`);
+  const inner = typeof value === "object" ? Object.entries(value ?? {}) : [];
+  return inner.map(([key, each]) => firstNewField(each, pathOf(key))).find(Boolean);
+}
+
+/** Passes calls on, but refuses what release 0.5.0 does not know, in its words. */
+export async function olderReplica(endpoints: string[]): Promise<string> {
+  const headers = { "content-type": "application/json" };
+  const server = http2.createServer(async (request, response) => {
+    const body = await text(request);
+    const field = firstNewField(JSON.parse(body));
+    const message = `the request cannot be read: ${field} is unknown: the body must be an object with fields among …`;
+    const refuse = (status: number, code: string, reason: string) =>
+      response.writeHead(status, headers).end(JSON.stringify({ code, reason, message }));
+    if (field) return refuse(400, "invalid_argument", "REQUEST_MALFORMED");
+    if (/ChangeFlow|AddTracebacks/.test(request.url)) return refuse(404, "unimplemented", "METHOD_UNKNOWN");
+    const url = `http://${endpoints[0]}${request.url}`;
+    const real: { status: number; text(): Promise<string> } = Object(await fetch(url, { method: "POST", headers, body }));
+    response.writeHead(real.status, headers).end(await real.text());
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
 type Protocol = "tcp" | "udp";

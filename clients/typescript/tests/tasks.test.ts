@@ -71,7 +71,11 @@ onBoth("jobs that this code cannot run cost no attempt, unless their body is wro
   const jobs = await Promise.all(ids.map((id) => app.client.call("GetItem", { queue: task.queue, id })));
   assert.deepEqual(
     jobs.map(({ item }) => `${item.attempts} ${item.lastError.split(";")[0]}`),
-    ["0 the arguments do not fit", "0 this worker has no task 'other'", "1 the body is not a JSON object"],
+    [
+      "0 the arguments do not fit",
+      "0 this worker has no task 'other': start a worker that has it, and keep a renamed task's old name until its jobs are done",
+      "1 the body is not a JSON object",
+    ],
   );
 });
 

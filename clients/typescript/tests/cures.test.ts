@@ -1,0 +1,64 @@
+// Each refusal of a limit or a mistake says what to do instead.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { App, type Job, Outbox } from "ftqueue";
+import { bothWays, newApp, startCluster } from "./support.ts";
+
+const { options } = await startCluster(1);
+const onBoth = bothWays(options);
+const large = { text: "x".repeat(1 << 20) };
+
+onBoth("a sender's mistakes have their cures", async (app) => {
+  const task = app.task<object>("task", { topics: ["order.*"], key: "7" });
+  for (const args of [large, { ...large, more: large, most: large }]) {
+    await assert.rejects(task.send(args), { code: "INVALID_ARGUMENT", message: /into object storage, and send its name/ });
+  }
+  await assert.rejects(app.publish("order.paid", large), /object storage/);
+  await assert.rejects(new Outbox(app).send(assert.fail, task, large), /object storage/);
+  const batch = app.task<{ results: unknown[] }>("batch", { batch: true }).after(task, [large]);
+  await assert.rejects(batch.send({}), /for more, call job.spawn/);
+  await task.send({});
+  await assert.rejects(task.result(await task.send({})), /skipped because of its key, so ask by \{ key \}/);
+  assert.throws(() => app.task("other", { topics: ["order.paid"] }), /give each task its own queue/);
+});
+
+onBoth("a job's mistakes have their cures", async (app, run) => {
+  const other = app.task<object>("other");
+  const child = app.task("child", () => "x".repeat(70_000));
+  const mistakes: [RegExp, (job: Job) => unknown][] = [
+    [/100 follow-ups.*for more, use job.spawn/, (job) => Array.from({ length: 101 }, () => job.followUp(other, {}))],
+    [/can have 1 MiB: put large data into object storage/, (job) => job.followUp(other, large)],
+    [/can have 1 MiB: put large data into object storage/, () => large],
+    [/64 KiB: put large data into object storage/, (job) => job.spawn("one", child, [{}])],
+    [/64 KiB: make a step for each chunk/, (job) => job.step("long", () => "x".repeat(70_000))],
+    [/used twice: give each call its own/, (job) => job.step("a", () => 1).then(() => job.step("a", () => 2))],
+  ];
+  const task = app.task("task", ({ n }: { n: number }, job) => mistakes[n]?.[1](job), { keepResult: "1h" });
+  const [ids, unknown] = [await task.sendMany(mistakes.map((_, n) => ({ n }))), await other.send({})];
+  await run();
+  for (const [at, [message]] of mistakes.entries()) assert.match((await task.status(ids[at] ?? null)).error, message);
+  assert.match((await other.status(unknown)).error, /start a worker that has it, and keep a renamed task's old name/);
+});
+
+test("a wait for a result warns once, and only inside a job", async () => {
+  const { app, log } = newApp(options);
+  const [inner, outside] = [app.task("inner", () => 1, { keepResult: "1h" }), app.task("outside", () => 1, { keepResult: "1h" })];
+  await app.task("outer", async () => inner.result(await inner.send({}))).sendMany([{}, {}]);
+  await Promise.all([app.run({ untilEmpty: true }), outside.send({}).then((id) => outside.result(id))]);
+  assert.deepEqual(log.slice(1), [
+    "a job waits for a result of 'inner', and workers deadlock if all slots wait: use job.spawn and job.join",
+  ]);
+});
+
+test("a token without TLS warns, unless it stays on this machine", async ({ mock }) => {
+  const warn = mock.method(process, "emitWarning", () => {});
+  const calls = () => warn.mock.calls.map((call) => call.arguments[0]);
+  // An app connects only at its first call.
+  new App({ endpoints: "localhost:1,127.0.0.2:1,[::1]:1", token: "ftq_a" });
+  new App({ endpoints: "queue.invalid:1", token: "ftq_a", tlsCa: "ca.pem" });
+  new App({ endpoints: "queue.invalid:1" });
+  assert.deepEqual(calls(), []);
+  new App({ endpoints: "queue.invalid:1", token: "ftq_a" });
+  assert.match(calls().join(), /to queue.invalid:1 unencrypted: set tlsCa/);
+});

@@ -1,0 +1,194 @@
+// The defaults of 0.6, and what else that release brings to tasks. released.test.ts has old and new code side by side.
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { App, Outbox, Reject, Retry } from "ftqueue";
+import { Fake } from "ftqueue/testing";
+import { bothWays, newApp, olderReplica, startCluster, until } from "./support.ts";
+
+const cluster = await startCluster(1);
+const options = { ...cluster.options, defaults: "0.6" } as const;
+const onBoth = bothWays(options);
+const [KEPT, SEVEN, NOW] = [{ keepResult: "1h", key: "7" }, { key: "7" }, { timeout: 0 }] as const;
+
+test("the switch takes a known value, and needs a name for schedules and subscriptions", () => {
+  assert.throws(() => new App({ defaults: "0.7" as "0.6" }), /can only be the text "0.6"/);
+  const app = new App({ defaults: "0.6" });
+  assert.throws(() => app.task("report").schedule("@daily", {}), /schedule 'report' .* name the app/);
+  assert.throws(() => app.task("book", { topics: ["paid"] }), /subscription of 'book' .* name the app/);
+});
+
+onBoth("each task has its own keys, also for results, signals, cancels and retries", async (app, run) => {
+  const [one, other] = ["one", "other"].map((name) =>
+    app.task(name, async (_, job) => `${name} ${await job.waitFor("go")}`, KEPT),
+  );
+  assert(one && other);
+  assert.deepEqual([await one.send({}), await other.send({}), await one.send({})].map(Boolean), [true, true, false]);
+  for (const children of [true, false]) {
+    assert.equal(await one.cancel(SEVEN, { children }), 1);
+    assert.deepEqual([(await one.status(SEVEN)).state, (await other.status(SEVEN)).state], ["dead", "ready"]);
+    assert.equal(await one.retry(SEVEN), 1);
+  }
+  await one.signal(SEVEN, "go", 1);
+  await other.signal(SEVEN, "go", 2);
+  await run();
+  assert.deepEqual([await one.result(SEVEN, NOW), await other.result(SEVEN, NOW)], ["one 1", "other 2"]);
+});
+
+onBoth("a key finds only the dead letter of its task", async (app, run) => {
+  const [one, other] = ["one", "other"].map((name) => app.task(name, () => Promise.reject(new Reject(name)), KEPT));
+  assert(one && other);
+  app.queue(one.queue, { deadQueue: `${one.queue}.dead` });
+  app.queue(`${one.queue}.dead`, {});
+  await one.send({});
+  await other.send({});
+  await run();
+  assert.deepEqual([(await one.status(SEVEN)).error.slice(0, 3), (await other.status(SEVEN)).state], ["one", "dead"]);
+});
+
+onBoth("follow-ups, children, batches, schedules and events have scopes", async (app, run) => {
+  const queue = `${app.task("none").queue}.idle`;
+  const idle = (name: string) => app.task<object>(name, { queue, key: "7" });
+  const [next, child, part, timed] = [idle("next"), idle("child"), idle("part"), idle("timed")];
+  const handler = app.task("handler", { queue, topics: [`${queue}.*`] });
+  await app.task("first", (_, job) => [job.followUp(next, {}), job.publish(`${queue}.paid`, {}, SEVEN)]).send({});
+  await app.task("parent", (_, job) => job.spawn("one", child, [{}])).send({});
+  const last = app.task("last", (_: { results: unknown[] }) => {}, { batch: true, batchQueues: [queue] });
+  await last.after(part, [{}]).send({});
+  timed.schedule("@yearly", {});
+  await run();
+  assert.equal(await app.publish(`${queue}.shipped`, {}, SEVEN), 1);
+  const { items } = await app.client.call("ListItems", { queue });
+  assert.deepEqual(items.map((it) => it.keyScope).sort(), ["child", "next", "part", `${queue}.paid`, `${queue}.shipped`]);
+  assert.equal((await app.client.call("ListSchedules", { queue })).schedules[0]?.item?.keyScope, "timed");
+  assert.equal((await handler.status(SEVEN)).state, "ready");
+});
+
+test("a row of the outbox has its scope only with the switch", async () => {
+  for (const defaults of [undefined, "0.6"] as const) {
+    const app = new App({ defaults });
+    const rows: string[][] = [];
+    const query = async (_: string, [json = ""]: string[]) => rows.push(...JSON.parse(json));
+    await new Outbox(app).send(query, app.task("mail"), {}, SEVEN);
+    await new Outbox(app).publish(query, "paid", {}, SEVEN);
+    const ends = rows.map(([, item = ""]) => atob(item).split("\x3a\x017").at(-1));
+    assert.deepEqual(ends, defaults ? ["\x5a\x04mail", "\x5a\x04paid"] : ["", ""]);
+  }
+});
+
+onBoth("a task gets its 25 attempts, unless somebody has set a limit", async (app, run, log) => {
+  let runs = 0;
+  const task = app.task("task", () => Promise.reject(new Retry(`${++runs}`, { delay: 0 })), { maxAttempts: 25 });
+  const runOut = async (id: bigint | null) =>
+    until("it is dead", () => run().then(async () => (await task.status(id)).state === "dead"));
+  await runOut(await task.send({}));
+  assert.deepEqual([runs, log.filter((line) => line.includes("gets only"))], [25, []]);
+  await app.client.call("SetQueue", { queue: task.queue, maxAttempts: 2 });
+  await runOut(await task.send({}));
+  assert.equal(runs, 27);
+  assert(log.includes(`task task gets only 2 attempts of its 25: raise maxAttempts of ${task.queue}`));
+});
+
+test("without the switch, the warning of too few attempts names it", async () => {
+  const { app, log } = newApp();
+  app.task("task", () => {}, { maxAttempts: 25 });
+  await new Fake(app).run();
+  assert.match(log.join(), /only 20 attempts of its 25: .* give the app defaults: "0.6"/);
+});
+
+test("a result stays for its own task's time", async () => {
+  const { app, queue } = newApp(cluster.options);
+  const [brief, long] = [app.task("brief", () => 1, { keepResult: "1s" }), app.task("long", () => 2, { keepResult: "30d" })];
+  const ids = [await brief.send({}, SEVEN), await long.send({})] as const;
+  await app.run({ untilEmpty: true });
+  const left = async () => (await app.client.call("GetQueue", { queue: `ftqueue.results.${queue}` })).queue.delayed;
+  await until("both entries of the brief one are gone", async () => (await left()) === 1n);
+  await assert.rejects(brief.result(ids[0]), { name: "NoResult" });
+  assert.equal(await long.result(ids[1]), 2);
+});
+
+test("on a replica of 0.5.0, the worker warns once and works, and keys stay shared", async ({ mock }) => {
+  const { app, log } = newApp({ ...options, endpoints: await olderReplica(cluster.endpoints) });
+  const child = app.task("child", () => 1, KEPT);
+  const parent = app.task("parent", (_, job) => job.fold("sum", child, [{}], 1, (sum, n) => sum + n), { ...KEPT, key: "8" });
+  await app.task("fails", () => assert.fail("no"), { maxAttempts: 1 }).send({});
+  parent.schedule("@yearly", {});
+  // So many at once share their requests.
+  const ids = await Promise.all(Array.from({ length: 200 }, () => parent.send({})));
+  assert.deepEqual([ids.filter(Boolean).length, await child.send({}, { key: "8" })], [1, null]);
+  await app.run({ untilEmpty: true });
+  assert.equal(await parent.result({ key: "8" }, NOW), 2);
+  assert.equal(log.filter((line) => /not yet at 0.6.0.*finish the upgrade/.test(line)).length, 1);
+  assert.doesNotMatch(log.join(), /too old/);
+  const later = Date.now() + 3_600_001;
+  mock.method(Date, "now", () => later);
+  await assert.rejects(parent.result({ key: "8" }, NOW), { name: "NoResult" });
+});
+
+onBoth("on a current cluster, the worker does not warn of its release", async (app, run, log) => {
+  app.task("task", () => {});
+  await run();
+  assert.doesNotMatch(log.join(), /0\.6\.0/);
+});
+
+test("the client knows each harmless field that 0.5.0 lacks", () => {
+  const read = (path: string) => readFileSync(new URL(path, import.meta.url), "utf8");
+  const isNew = /(\w+) = \d+ \[\s+\(since\) = "0\.6\.0",\s+\(if_unknown\) = IF_UNKNOWN_HARMLESS/g;
+  const messages = read("../../../proto/ftqueue/v1/queues.proto").matchAll(/^message (\w+) \{(.*?)^\}/gms);
+  const fields = [...messages].flatMap(([, name, body = ""]) =>
+    Array.from(body.matchAll(isNew), ([, field = ""]) => `${name}.${field.replace(/_(.)/g, (_, it) => it.toUpperCase())}`),
+  );
+  assert.deepEqual(read("../src/client/older.ts").match(/(?<=^ {2}")[\w.]+/gm), fields.sort());
+});
+
+onBoth("a declaration leaves an override alone, and says so", async (app, run, log) => {
+  const { queue } = app.task("task", () => {});
+  app.queue(queue, { rate: { count: 500, period: "1d", burst: 50 }, lease: "30s" });
+  await app.client.call("SetQueue", { queue, asOverride: true, policy: { maxPerHour: 5 } });
+  await run();
+  const [present, declared] = ["is overridden with 5/3600s", "500/86400s with a burst of 50"];
+  const lines = log.filter((line) => line.includes("overridden"));
+  assert.deepEqual(lines, [`rate of ${queue} ${present}: the app's ${declared} returns when that is cleared`]);
+  assert.deepEqual(await app.drift(), [
+    { queue, kind: "overridden", message: `${queue}: rate ${present}, but the code has ${declared}` },
+  ]);
+  await app.client.call("SetQueue", { queue, clearOverrides: ["*"] });
+  assert.deepEqual(await app.drift(), []);
+});
+
+onBoth("drift names each difference, and changes nothing", async (app) => {
+  const task = app.task("task", () => {}, { ...KEPT, topics: ["drift.*"], onFailure: () => {}, maxAttempts: 25 });
+  const { queue } = task;
+  app.queue(queue, { retryDelay: 1500, maxItems: 9, maxPerHour: 7, exemptWakes: false });
+  task.schedule("CRON_TZ=asia/tokyo 5/20 3 ? jan *", { at: new Date(0) }, { ttl: 1500 });
+  task.schedule("@every 9000m", {}, { name: "rare", timeZone: "Europe/Berlin" });
+  const drift = async () => (await app.drift()).map(({ message }) => message.replace(`${queue}: `, ""));
+  assert.equal((await drift()).length, 7);
+  await assert.rejects(app.client.call("GetQueue", { queue }), { code: "NOT_FOUND" });
+  await app.declare();
+  assert.deepEqual(await drift(), []);
+  await app.client.call("SetQueue", { queue, policy: { maxItems: 3 }, onFailure: { task: false } });
+  for (const name of ["rare", "old"]) await app.client.call("SetSchedule", { schedule: { queue, name, cron: "@yearly" } });
+  await app.client.call("Subscribe", { subscription: { queue, pattern: "drift.*", lossy: true } });
+  assert.deepEqual(await drift(), [
+    "maxItems is 3, but the code has 9",
+    "the failure handler of 'task' is missing",
+    "the schedule 'rare' differs in cron, timeZone, arguments, headers, key, keyScope",
+    "the schedule 'old' is undeclared",
+    "the subscription 'drift.*' differs in lossy",
+  ]);
+});
+
+test("a renamed cron task fires, although an old job holds its key", async () => {
+  const { app, queue, log } = newApp(cluster.options);
+  await app.client.call("Push", { queue, items: [{ key: "7", headers: { task: "old" }, delay: "1h" }] });
+  const task = app.task("new", SEVEN);
+  task.schedule("@every 1s", {});
+  await app.declare();
+  await until("it fires", async () => (await app.client.call("GetQueue", { queue })).queue.ready);
+  assert.match(log.join(), /has the key new:7 for now: the task old holds 7/);
+  await app.client.call("RemoveItems", { queue, key: "7" });
+  await app.declare();
+  assert.equal((await app.client.call("ListSchedules", { queue })).schedules[0]?.item?.key, "7");
+});
