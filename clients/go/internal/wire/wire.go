@@ -81,6 +81,8 @@ func (f field) write(data []byte, value reflect.Value) []byte {
 		return writeMap(f, data, *v)
 	case *map[string]bool:
 		return writeMap(f, data, *v)
+	case *map[string]uint32:
+		return writeMap(f, data, *v)
 	}
 	switch {
 	case value.Kind() == reflect.Pointer:
@@ -175,6 +177,8 @@ func (f field) read(content []byte, value reflect.Value) (err error) {
 	case *map[string]string:
 		return readEntry(content, v)
 	case *map[string]bool:
+		return readEntry(content, v)
+	case *map[string]uint32:
 		return readEntry(content, v)
 	default:
 		return f.readByKind(content, value)

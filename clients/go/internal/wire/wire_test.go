@@ -34,6 +34,8 @@ func fill(random *rand.Rand, value reflect.Value) {
 		}
 	case value.Type() == reflect.TypeFor[map[string]bool]():
 		value.Set(reflect.ValueOf(map[string]bool{"on": true, "off": false}))
+	case value.Type() == reflect.TypeFor[map[string]uint32]():
+		value.Set(reflect.ValueOf(map[string]uint32{"some": random.Uint32(), "none": 0}))
 	case value.Kind() == reflect.Map:
 		value.Set(reflect.ValueOf(map[string]string{"": "é", "key": ""}))
 	default:
