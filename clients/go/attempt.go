@@ -24,7 +24,7 @@ func (w *Worker) newJob(item api.Item) (context.Context, *Job) {
 	job.Task = cmp.Or(job.handler.defaults.Task, shortened(item.Headers[taskHeader]))
 	job.saver.version, job.saver.children = value(item.Saved).Version, value(value(item.Saved).Children)
 	job.saver.size = len(value(item.Saved).Checkpoint)
-	ctx, stop := context.WithCancelCause(w.working)
+	ctx, stop := context.WithCancelCause(context.WithValue(w.working, jobKey{}, job))
 	job.stop = stop
 	w.keeper.hold(job)
 	return ctx, job
@@ -52,9 +52,9 @@ func (h *handler) isSpent(attempt uint32) bool { return h.maxAttempts > 0 && att
 
 var unknownTask = handler{run: func(_ context.Context, job *Job) (any, error) {
 	if job.Topic != "" {
-		return nil, job.misfit(fmt.Errorf("this worker has no task for the topic %q", job.Topic))
+		return nil, job.misfit(fmt.Errorf("this worker has no task for the topic %q: deploy one that has, or unsubscribe the queue", job.Topic))
 	}
-	return nil, job.misfit(fmt.Errorf("this worker has no task %q", job.Task))
+	return nil, job.misfit(fmt.Errorf("this worker has no task %q: deploy one that handles it, and keep an old name until its jobs are done", job.Task))
 }}
 
 // start takes a slot, runs the job, and reports how it ended.

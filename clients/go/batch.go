@@ -61,6 +61,7 @@ type batchShared struct {
 	Priority int32             `json:"priority,omitzero"`
 	Delay    float64           `json:"delay,omitzero"`
 	TTL      float64           `json:"ttl,omitzero"`
+	KeyScope string            `json:"key_scope,omitzero"`
 }
 
 func (b newBatch) MarshalJSON() ([]byte, error) {
@@ -84,7 +85,7 @@ func (b newBatch) MarshalJSON() ([]byte, error) {
 		if child.Topic != "" || child.Replace || !child.DueTime.IsZero() {
 			return nil, errors.New("a job of a batch cannot be an event, or have Replace or DueTime")
 		}
-		shared := batchShared{child.Queue, child.Headers, child.Priority, value(child.Delay).Seconds(), value(child.TTL).Seconds()}
+		shared := batchShared{child.Queue, child.Headers, child.Priority, value(child.Delay).Seconds(), value(child.TTL).Seconds(), child.KeyScope}
 		if len(body.Jobs) == 0 || !reflect.DeepEqual(body.Jobs[len(body.Jobs)-1].batchShared, shared) {
 			body.Jobs = append(body.Jobs, batchPart{batchShared: shared})
 		}
@@ -111,8 +112,8 @@ func (b batchBody) children(yield func(NewJob) bool) {
 			if part.TTL > 0 {
 				child.TTL = new(time.Duration(part.TTL * float64(time.Second)))
 			}
-			if i < len(part.Keys) {
-				child.Key = part.Keys[i]
+			if i < len(part.Keys) && part.Keys[i] != "" {
+				child.Key, child.KeyScope = part.Keys[i], shortened(part.KeyScope)
 			}
 			if i < len(part.Groups) {
 				child.Group = part.Groups[i]

@@ -8,6 +8,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"log/slog"
 	"maps"
 	"regexp"
 	"slices"
@@ -26,9 +27,16 @@ type Client struct {
 // NewClient checks the settings and their files. It connects at the first call.
 func NewClient(config Config) (*Client, error) {
 	c := &Client{API: api.Client{Caller: config.Caller}, config: config, close: func() {}}
+	if config.Defaults != "" && config.Defaults != "0.6" {
+		return nil, fmt.Errorf(`ftqueue: this library has no Defaults %q: use "0.6"`, config.Defaults)
+	}
 	if config.Caller == nil {
 		if err := c.config.complete(); err != nil {
 			return nil, fmt.Errorf("ftqueue: %w", err)
+		}
+		// It is no error, because a mesh or a tunnel can encrypt.
+		if endpoint := c.config.exposesToken(); endpoint != "" {
+			slog.Warn("ftqueue: the token travels unencrypted: set TLSCA or FTQUEUE_TLS_CA", "endpoint", endpoint)
 		}
 		session := newSession(&c.config)
 		c.API.Caller, c.close = session, session.close
@@ -112,15 +120,23 @@ func (c *Client) Publish(ctx context.Context, topic string, args any, options ..
 	return err
 }
 
-// Schedule creates or replaces the schedule with this name in the job's queue. Every deploy can repeat the call.
-// The cluster then sends the job at each time of cron, such as "@daily" or "CRON_TZ=Europe/Berlin 30 2 * * MON-FRI".
+// Schedule creates or replaces the schedule with this name in the job's queue. It stays until it is deleted.
+// For a schedule that belongs to the code, use [Worker.Schedule].
+//
+// The cluster sends the job at each time of cron, such as "@daily" or "CRON_TZ=Europe/Berlin 30 2 * * MON-FRI".
+// An interval such as "@every 10s" or "@every 1h30m" needs FTQueue 0.6.0. It fires at its multiples since 1970: 1 s to 366 days.
 func (c *Client) Schedule(ctx context.Context, name, cron string, job NewJob) error {
-	if err := job.encode(); err != nil {
-		return err
+	schedule, err := c.newSchedule(name, cron, job)
+	if err == nil {
+		_, err = c.API.SetSchedule(ctx, api.SetScheduleRequest{Schedule: &schedule})
 	}
-	schedule := api.Schedule{Queue: job.Queue, Name: name, Cron: cron, Item: &job.NewItem}
-	_, err := c.API.SetSchedule(ctx, api.SetScheduleRequest{Schedule: &schedule})
 	return err
+}
+
+func (c *Client) newSchedule(name, cron string, job NewJob) (api.Schedule, error) {
+	c.scope(&job)
+	err := job.encode()
+	return api.Schedule{Queue: job.Queue, Name: name, Cron: cron, Item: &job.NewItem}, err
 }
 
 func (c *Client) prepare(ctx context.Context, job *NewJob) error {
@@ -130,5 +146,6 @@ func (c *Client) prepare(ctx context.Context, job *NewJob) error {
 			return err
 		}
 	}
+	c.scope(job)
 	return job.encode()
 }

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"regexp"
 	"slices"
@@ -18,6 +19,15 @@ import (
 
 // Config has the settings of a [Client]. Files are read again for each connection.
 type Config struct {
+	// App names the application. Its workers then remove the schedules, subscriptions and settings that a deploy drops.
+	// Programs that declare different things for one queue need different names.
+	App string
+	// Defaults chooses the best defaults of a release: set it to "0.6". That is safe in a live application. If empty, all stays as in 0.5.0.
+	//
+	//   - Each task and each topic has its own deduplication keys.
+	//   - [MaxAttempts] can exceed the queue's default of 20.
+	//   - A worker with schedules or topics needs App.
+	Defaults string
 	// Endpoints has HOST:PORT of each replica, or one name for all. Default: FTQUEUE_ENDPOINTS, or those of `ftqueue cluster`.
 	Endpoints []string
 	// Timeout limits all tries of a call together. Default: 10 s.
@@ -43,6 +53,17 @@ var (
 	endpointPattern = regexp.MustCompile(`^(\[[\w:.%]+\]|[\w.-]+):[1-9]\d{0,4}$`)
 	tokenPattern    = regexp.MustCompile(`^ftq_[!-~]+$`)
 )
+
+// exposesToken returns an endpoint on another machine that would get the token unencrypted, if there is one.
+func (c *Config) exposesToken() string {
+	for _, endpoint := range c.Endpoints {
+		host, _, _ := net.SplitHostPort(endpoint)
+		if c.TLSCA == "" && c.Token+c.TokenFile != "" && !strings.EqualFold(host, "localhost") && !net.ParseIP(host).IsLoopback() {
+			return endpoint
+		}
+	}
+	return ""
+}
 
 // complete fills in the defaults, and checks the result.
 func (c *Config) complete() error {

@@ -13,13 +13,17 @@ type JobRef struct {
 	Queue string
 	ID    uint64
 	Key   string
+	// Scope is the task or topic that has the Key. It counts only with [Config.Defaults]. If empty, any can have it.
+	Scope string
 }
 
 // ByID names a job in the task's queue.
 func (t Task[A]) ByID(id uint64) JobRef { return JobRef{Queue: t.spec.defaults.Queue, ID: id} }
 
 // ByKey names a job in the task's queue by its deduplication key.
-func (t Task[A]) ByKey(key string) JobRef { return JobRef{Queue: t.spec.defaults.Queue, Key: key} }
+func (t Task[A]) ByKey(key string) JobRef {
+	return JobRef{Queue: t.spec.defaults.Queue, Key: key, Scope: t.spec.keyScope()}
+}
 
 func (r JobRef) target() (id *uint64, key *string, err error) {
 	switch {
@@ -35,7 +39,8 @@ func (r JobRef) target() (id *uint64, key *string, err error) {
 // It reports whether there was a job to cancel.
 func (c *Client) Cancel(ctx context.Context, job JobRef) (cancelled bool, err error) {
 	_, key, err := job.target()
-	search := api.FindItemsRequest{Queue: job.Queue, IDsOnly: true, Filter: &api.ItemFilter{
+	scope := c.scopeOf(job)
+	search := api.FindItemsRequest{Queue: job.Queue, IDsOnly: scope == "", Filter: &api.ItemFilter{
 		Key: value(key), States: []api.State{api.StateReady, api.StateDelayed, api.StateLeased},
 	}}
 	for more := true; more && err == nil; more = search.PageToken != "" {
@@ -43,9 +48,15 @@ func (c *Client) Cancel(ctx context.Context, job JobRef) (cancelled bool, err er
 		if key != nil {
 			page, err = c.API.FindItems(ctx, search)
 		}
-		if search.PageToken = value(page).NextPageToken; len(value(page).IDs) > 0 {
+		ids := value(page).IDs
+		for _, item := range value(page).Items {
+			if inScope(item, scope) {
+				ids = append(ids, item.ID)
+			}
+		}
+		if search.PageToken = value(page).NextPageToken; len(ids) > 0 {
 			var response *api.ChangeItemsResponse
-			response, err = c.API.ChangeItems(ctx, api.ChangeItemsRequest{Queue: job.Queue, Action: api.ActionCancel, IDs: page.IDs})
+			response, err = c.API.ChangeItems(ctx, api.ChangeItemsRequest{Queue: job.Queue, Action: api.ActionCancel, IDs: ids})
 			cancelled = cancelled || value(response).Changed > 0
 		}
 	}
@@ -81,7 +92,7 @@ func (c *Client) RestartFlow(ctx context.Context, job JobRef) (FlowChange, error
 }
 
 func (c *Client) changeFlow(ctx context.Context, job JobRef, action api.FlowAction) (sum FlowChange, err error) {
-	request := api.ChangeFlowRequest{Queue: job.Queue, Action: action}
+	request := api.ChangeFlowRequest{Queue: job.Queue, Action: action, KeyScope: c.scopeOf(job)}
 	request.ID, request.Key, err = job.target()
 	for more := true; more && err == nil; more = request.PageToken != "" {
 		var response *api.ChangeFlowResponse

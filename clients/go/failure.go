@@ -6,9 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
-	"time"
 
 	"ftqueue/api"
 )
@@ -57,69 +54,4 @@ func argsOfDead[A any](job *Job) (none A, err error) {
 		return none, err
 	}
 	return body.Arguments, nil
-}
-
-// declareHandlers returns once the worker's first jobs would get their handlers, or the cluster has refused that.
-// The function that it returns does the rest, beside the jobs.
-func (w *Worker) declareHandlers(queues []string) (rest func()) {
-	// By queue. A worker turns none off, because it can be of an older deploy.
-	wanted := map[string][]string{}
-	for name, h := range w.handlers {
-		if h.isOnFailure && !w.config.NoDeclare {
-			for _, queue := range append(slices.Clip(queues), h.defaults.Queue) {
-				wanted[queue] = append(wanted[queue], strings.TrimSuffix(name, handlerSuffix))
-			}
-		}
-	}
-	// By queue, the last failure. The log has each only once.
-	failures := map[string]string{}
-	try := func() {
-		for queue, tasks := range wanted {
-			err := w.setHandlers(queue, tasks)
-			switch last := failures[queue]; {
-			case w.accepting.Err() != nil:
-			case err == nil && last != "":
-				delete(failures, queue)
-				w.config.Logger.Info("now in force", "declaration", "the failure handlers of "+queue)
-			case err != nil && last != err.Error():
-				failures[queue] = err.Error()
-				w.config.Logger.Error("cannot declare failure handlers (on_failure); trying again later", "queue", queue, "error", err)
-			}
-			// Each further queue would take a whole timeout too.
-			if errors.Is(err, ErrUnavailable) {
-				return
-			}
-		}
-	}
-	try()
-	return func() {
-		// It goes on checking: a queue can be deleted, or another release declared.
-		for pause := time.Second; len(wanted) > 0 && sleep(w.accepting, pause); pause = min(2*pause+time.Second, 30*time.Second) {
-			try()
-		}
-	}
-}
-
-// setHandlers changes only what differs, so a worker that has nothing to change needs no permission for that.
-func (w *Worker) setHandlers(queue string, tasks []string) error {
-	changes := func(listed []string) map[string]bool {
-		rest := map[string]bool{}
-		for _, task := range tasks {
-			if !slices.Contains(listed, task) {
-				rest[task] = true
-			}
-		}
-		return rest
-	}
-	// A queue that is missing, or cannot be read, lists none.
-	present, _ := call(w.accepting, w, w.client.API.GetQueue, api.GetQueueRequest{Queue: queue})
-	request := api.SetQueueRequest{Queue: queue, OnFailure: changes(value(present).Queue.OnFailure)}
-	if len(request.OnFailure) == 0 || w.accepting.Err() != nil {
-		return nil
-	}
-	response, err := w.client.API.SetQueue(w.accepting, request)
-	if err == nil && len(changes(response.Queue.OnFailure)) > 0 {
-		return errors.New("the replica is older than 0.6.0: finish the upgrade")
-	}
-	return err
 }

@@ -139,7 +139,7 @@ func (j *Job) logged(ctx context.Context, call, name string, body func(*entry) e
 	case f.failedStep != "" && f.failedStep != this:
 		return j.mistake("%s follows %s, which failed: handle that error inside the step. %s", this, f.failedStep, useOnFailure)
 	case isNamed(call) && slices.ContainsFunc(f.Log[:f.cursor], func(e entry) bool { return e.Name == name && isNamed(e.Call) }):
-		return j.mistake("the name %q is used twice", name)
+		return j.mistake("the name %q is used twice: give each step and spawn its own, such as one with the index of its loop", name)
 	case e.Call != call || e.Name != name:
 		return j.mismatch(ctx, "code changed: this run has %s where an earlier one had %s %q", this, e.Call, e.Name)
 	}
@@ -189,7 +189,7 @@ func (j *Job) record(ctx context.Context, e *entry, request api.SaveRequest, chi
 	}
 	encoded := j.flow.with(*e)
 	if len(encoded) > maxSaved {
-		return j.mistake("with %s %q, the checkpoint has %d bytes, but can have only 64 KiB", e.Call, e.Name, len(encoded))
+		return j.mistake("with %s %q, the checkpoint has %d bytes, but can have only 64 KiB: make fewer steps, let them return ids, or use Spawn", e.Call, e.Name, len(encoded))
 	}
 	if request.FinishedStep {
 		j.flow.since = time.Now()

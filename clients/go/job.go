@@ -117,6 +117,8 @@ func (j *Job) decide(err error) error {
 	return j.verdict
 }
 
+const storeElsewhere = "put large data into a database or object storage, and pass its name"
+
 // returned prepares the results that are stored with the ack.
 func (j *Job) returned(result any) error {
 	if j.label() == "" && j.handler.keepResult == 0 {
@@ -128,10 +130,13 @@ func (j *Job) returned(result any) error {
 	}
 	if j.label() != "" {
 		if j.result, _ = marshal(childResult{j.label(), encoded, j.siblings}); len(j.result) > maxSaved {
-			return Reject(fmt.Errorf("its result has %d bytes, but a child can return only 64 KiB", len(j.result)))
+			return Reject(fmt.Errorf("its result has %d bytes, but a child can return only 64 KiB: "+storeElsewhere, len(j.result)))
 		}
 	}
 	if j.handler.keepResult > 0 {
+		if len(encoded)+len(`{"value":}`) > maxBytes {
+			return Reject(fmt.Errorf("its result has %d bytes, but can have only 1 MiB: "+storeElsewhere, len(encoded)))
+		}
 		j.keep(encoded)
 	}
 	return j.decide(nil)

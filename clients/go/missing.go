@@ -1,74 +1,112 @@
 package ftqueue
 
 import (
+	"context"
 	"errors"
-	"fmt"
+	"maps"
 	"slices"
 	"time"
-
-	"ftqueue/api"
 )
 
-// A declaration is something that a worker stores before its first job.
-type declaration struct {
-	what  string
-	store func() error
+// missing has the declarations for which the cluster has no room, by name. A worker works without them, and tries them again.
+// One goroutine uses it at a time.
+type missing struct {
+	worker  *Worker
+	refused map[string]*refusedDeclaration
 }
 
-// declare stores what the tasks need. It returns the worker's queues, and the declarations for which the cluster has no room.
-func (w *Worker) declare() (queues []string, missing []declaration, _ error) {
-	queues = slices.Clone(w.config.Queues)
-	// By the cluster's reason.
-	refused := map[string][]string{}
-	for _, h := range w.handlers {
-		if queue := h.defaults.Queue; !slices.Contains(queues, queue) {
-			if len(w.config.Queues) > 0 {
-				continue
-			}
-			queues = append(queues, queue)
-		}
-		for _, one := range w.declarationsOf(h) {
-			switch err := w.persist(w.accepting, one.store); {
-			case err != nil && !errors.Is(err, ErrFull):
-				return nil, nil, err
-			case err != nil && !slices.Contains(refused[err.Error()], one.what):
-				missing, refused[err.Error()] = append(missing, one), append(refused[err.Error()], one.what)
-			}
-		}
-	}
-	for why, names := range refused {
-		w.config.Logger.Warn("not in force: the worker works without these, and tries again", "declarations", names, "error", why)
-	}
-	return queues, missing, nil
+type refusedDeclaration struct {
+	declaration
+	why    error
+	isTold bool
 }
 
-func (w *Worker) declarationsOf(h *handler) []declaration {
-	ctx, queue := w.accepting, h.defaults.Queue
-	all := []declaration{{"the results queue of " + queue, func() error { return w.bounds.check(ctx, w.client, queue, h.keepResult) }}}
-	if w.config.NoDeclare {
-		return all
+// declare stores what the worker needs before its first job. The function that it returns goes on with that until the worker stops.
+func (w *Worker) declare() (keep func(), err error) {
+	m := &missing{w, map[string]*refusedDeclaration{}}
+	w.update(func() { clear(w.withheld) })
+	all := w.resultsQueues()
+	keep = m.keep
+	switch {
+	case w.config.NoDeclare:
+	case w.client.config.App != "":
+		r := newRelease(w, m)
+		keep, err = r.keep, w.persist(w.accepting, r.begin)
+	default:
+		all = append(all, w.allDeclarations()...)
 	}
-	for _, pattern := range h.topics {
-		all = append(all, declaration{fmt.Sprintf("the subscription %s of %s", pattern, queue), func() error {
-			subscribed, err := w.client.API.Subscribe(ctx, api.SubscribeRequest{Subscription: &api.Subscription{Queue: queue, Pattern: pattern}})
-			if err == nil && subscribed.Warning != "" {
-				w.config.Logger.Warn("doubtful topic pattern", "task", h.defaults.Task, "warning", subscribed.Warning)
-			}
-			return err
-		}})
+	if err == nil {
+		err = w.persist(w.accepting, func() error { return m.store(w.accepting, all...) })
+	}
+	m.tell()
+	return keep, err
+}
+
+func (w *Worker) allDeclarations() (all []declaration) {
+	for _, queue := range w.claims() {
+		all = append(all, w.declarationsOf(queue, nil)...)
 	}
 	return all
 }
 
-// keepDeclaring tries until all are stored, or the worker stops.
-func (w *Worker) keepDeclaring(missing []declaration) {
-	for pause := time.Second; len(missing) > 0 && sleep(w.accepting, pause); pause = min(2*pause, 30*time.Second) {
-		missing = slices.DeleteFunc(missing, func(one declaration) bool {
-			err := one.store()
-			if err == nil {
+// store returns any error but [ErrFull].
+func (m *missing) store(ctx context.Context, all ...declaration) error {
+	w := m.worker
+	for _, one := range all {
+		err, isTold := one.store(ctx), value(m.refused[one.what]).isTold
+		switch {
+		case errors.Is(err, ErrFull):
+			m.refused[one.what] = &refusedDeclaration{one, err, isTold}
+		case err != nil:
+			return err
+		default:
+			if delete(m.refused, one.what); isTold {
 				w.config.Logger.Info("now in force", "declaration", one.what)
 			}
-			return err == nil
-		})
+		}
+		if one.isLimit {
+			w.update(func() { w.withheld[one.queue] = err != nil })
+		}
 	}
+	return nil
+}
+
+// tell warns of new refusals, once for each reason.
+func (m *missing) tell() {
+	log, names := m.worker.config.Logger, map[string][]string{}
+	for _, what := range slices.Sorted(maps.Keys(m.refused)) {
+		if one := m.refused[what]; !one.isTold {
+			one.isTold, names[one.why.Error()] = true, append(names[one.why.Error()], what)
+			if one.isLimit {
+				log.Warn("the worker takes no jobs of this queue without its limits", "queue", one.queue)
+			}
+		}
+	}
+	for why, some := range names {
+		log.Warn("not in force: the worker works without these, and tries again", "declarations", some, "error", why)
+	}
+}
+
+func (m *missing) retry(ctx context.Context) {
+	// One refusal stands for the rest of its kind, so that a thousand schedules do not cost a thousand calls.
+	still := map[[2]string]bool{}
+	for _, one := range slices.Collect(maps.Values(m.refused)) {
+		if kind := [2]string{one.queue, reason(one.why)}; !still[kind] {
+			_ = m.store(ctx, one.declaration)
+			still[kind] = m.refused[one.what] != nil
+		}
+	}
+}
+
+// keep tries until all are stored, or the worker stops.
+func (m *missing) keep() {
+	ctx := m.worker.accepting
+	for pause := time.Second; len(m.refused) > 0 && sleep(ctx, pause); pause = min(2*pause, 30*time.Second) {
+		m.retry(ctx)
+	}
+}
+
+// forget leaves a queue to a newer release, with its jobs if its limits were refused.
+func (m *missing) forget(queue string) {
+	maps.DeleteFunc(m.refused, func(_ string, one *refusedDeclaration) bool { return one.queue == queue })
 }

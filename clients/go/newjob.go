@@ -66,6 +66,9 @@ func (j *NewJob) encode() (err error) {
 	if j.Body[0] != '{' {
 		return invalid("the arguments of %s must be a struct or a map, not %T", cmp.Or(j.Task, j.Topic), j.Args)
 	}
+	if len(j.Body) > maxBytes {
+		return invalid("the arguments of %s have %d bytes, but can have up to 1 MiB: %s", cmp.Or(j.Task, j.Topic), len(j.Body), storeElsewhere)
+	}
 	Headers(nil)(j)
 	// A job can pass its headers on, but these describe only that job.
 	maps.DeleteFunc(j.Headers, func(name, _ string) bool {
@@ -118,7 +121,8 @@ func Priority(priority int32) Option { return func(j *NewJob) { j.Priority = pri
 // Group names a group, such as a customer. Groups take turns, and by default each runs one job at a time, in order.
 func Group(group string) Option { return func(j *NewJob) { j.Group = group } }
 
-// Key skips the job if one with this deduplication key waits in the queue. All tasks of a queue share its keys.
+// Key skips the job if one with this deduplication key waits in the queue.
+// With [Config.Defaults], each task and each topic has its own keys. Otherwise all tasks of a queue share them.
 func Key(key string) Option { return func(j *NewJob) { j.Key = key } }
 
 // Replace debounces: the job replaces a waiting one that has the same [Key] and this option.

@@ -112,7 +112,7 @@ func (j *NewJob) countFromNow() {
 
 // mistake says why the cluster would refuse an encoded job. The relay would learn that only after the commit.
 func (j *NewJob) mistake() string {
-	name, size, texts := cmp.Or(j.Topic, j.Queue), len(j.Body), []string{j.Topic, j.Queue, j.Key, j.Group}
+	name, size, texts := cmp.Or(j.Topic, j.Queue), len(j.Body), []string{j.Topic, j.Queue, j.Key, j.KeyScope, j.Group}
 	for header, text := range j.Headers {
 		size, texts = size+len(header)+len(text), append(texts, header, text)
 	}
@@ -123,7 +123,7 @@ func (j *NewJob) mistake() string {
 		return "a topic cannot have *"
 	case strings.ToValidUTF8(all, "") != all:
 		return "its names and headers must be UTF-8"
-	case len(j.Body) > maxBytes || size > maxBytes+4<<10:
+	case size > maxBytes+4<<10:
 		return "its arguments can have up to 1 MiB, and 4 KiB more with its headers"
 	case j.Text != "":
 		return "it cannot have a Text beside its arguments"

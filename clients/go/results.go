@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strconv"
 	"sync"
@@ -51,7 +52,7 @@ func (s Status) Fraction() float64 {
 // Status reads the state and the progress of a job in the task's queue.
 func (t Task[A]) Status(ctx context.Context, client *Client, id uint64) (Status, error) {
 	if id == 0 {
-		return Status{}, invalid("no job has the id 0: its send was skipped")
+		return Status{}, invalid("no job has the id 0: its send was skipped, so use StatusByKey")
 	}
 	f := finder{ctx: ctx, client: client, spec: t.spec}
 	return f.status(f.byID(id))
@@ -119,8 +120,11 @@ func (t ResultTask[A, R]) ResultByKey(ctx context.Context, client *Client, key s
 }
 
 func (t ResultTask[A, R]) wait(ctx context.Context, client *Client, id uint64, key string) (none R, _ error) {
-	if t.spec.keepResult == 0 || (id == 0 && key == "") {
-		return none, invalid("a result of %s needs the option KeepResult, and an id other than 0 or a key", t.Name())
+	if t.spec.keepResult == 0 {
+		return none, invalid("a result of %s needs the option KeepResult", t.Name())
+	}
+	if id == 0 && key == "" {
+		return none, invalid("no job has the id 0 or an empty key: if its send was skipped, use ResultByKey with that send's key")
 	}
 	for began := time.Now(); ; {
 		f := finder{ctx: ctx, client: client, spec: t.spec}
@@ -144,12 +148,25 @@ func (t ResultTask[A, R]) wait(ctx context.Context, client *Client, id uint64, k
 		default:
 			// Otherwise it would never end for a key that is sent again and again.
 			id = item.ID
+			warnOfWaitInJob(ctx)
 		}
 		if !sleep(ctx, min(max(time.Since(began)/5, 10*time.Millisecond), time.Second)) {
 			if ctx.Err() == context.Canceled {
 				return none, ctx.Err()
 			}
 			return none, errors.Join(ctx.Err(), f.err)
+		}
+	}
+}
+
+// jobKey finds the running job in its context.
+type jobKey struct{}
+
+// warnOfWaitInJob is no refusal, because it works while other slots are free.
+func warnOfWaitInJob(ctx context.Context) {
+	if job, ok := ctx.Value(jobKey{}).(*Job); ok {
+		if _, isTold := job.worker.waiters.LoadOrStore(job.handler, true); !isTold {
+			job.log(slog.LevelWarn, "waits for a result in its slot. If all slots do, the workers deadlock: use FanOut, or Spawn and Join")
 		}
 	}
 }
@@ -176,8 +193,13 @@ func (f *finder) get(request api.GetItemRequest) *api.Item {
 	return nil
 }
 
-func (f *finder) kept(kind string, name any) *api.Item {
-	return f.get(api.GetItemRequest{Queue: resultsOf(f.defaults.Queue), Key: new(resultKey(kind, name))})
+func (f *finder) kept(kind string, name any, scope string) *api.Item {
+	item := f.get(api.GetItemRequest{Queue: resultsOf(f.defaults.Queue), Key: new(resultKey(kind, name)), KeyScope: scope})
+	// The cluster can be late in removing it. Its delay shows the cluster's time, so this machine's clock does not matter.
+	if it := value(item); !it.RemoveTime.IsZero() && it.TimeLeft != nil && !it.DueTime.Add(-*it.TimeLeft).Before(it.RemoveTime) {
+		return nil
+	}
+	return item
 }
 
 // byID asks for the job first. In another order, its ack or its death could fall between two calls.
@@ -187,35 +209,36 @@ func (f *finder) byID(id uint64) *api.Item {
 	}
 	item := f.get(api.GetItemRequest{Queue: f.defaults.Queue, ID: &id})
 	if item == nil && f.keepResult > 0 {
-		item = f.kept("id", id)
+		item = f.kept("id", id, "")
 	}
 	if item == nil {
-		item = f.letter(api.ItemFilter{SourceIDs: []uint64{id}})
+		item = f.letter(api.ItemFilter{SourceIDs: []uint64{id}}, "")
 	}
 	return item
 }
 
 // byKey ignores ids below least, because those jobs had other arguments.
 func (f *finder) byKey(key string, least uint64) (newest *api.Item) {
-	if job := f.get(api.GetItemRequest{Queue: f.defaults.Queue, Key: &key}); job != nil && job.ID >= least {
+	scope := f.client.scopeOf(JobRef{Key: key, Scope: f.keyScope()})
+	if job := f.get(api.GetItemRequest{Queue: f.defaults.Queue, Key: &key, KeyScope: scope}); job != nil && job.ID >= least {
 		if newest, least = job, job.ID+1; job.State != api.StateDead {
 			return job
 		}
 	}
-	if letter := f.letter(api.ItemFilter{Key: key}); letter != nil && letter.ID >= least {
+	if letter := f.letter(api.ItemFilter{Key: key}, scope); letter != nil && letter.ID >= least {
 		newest, least = letter, letter.ID+1
 	}
 	if f.keepResult == 0 {
 		return newest
 	}
-	if done, err := strconv.ParseUint(string(value(f.kept("key", key)).Body), 10, 64); err == nil && done >= least {
-		return f.kept("id", done)
+	if done, err := strconv.ParseUint(string(value(f.kept("key", key, scope)).Body), 10, 64); err == nil && done >= least {
+		return f.kept("id", done, "")
 	}
 	return newest
 }
 
 // letter searches up to four dead-letter queues in a row, and returns the job as a dead one of its own queue.
-func (f *finder) letter(filter api.ItemFilter) (found *api.Item) {
+func (f *finder) letter(filter api.ItemFilter, scope string) (found *api.Item) {
 	filter.SourceQueue = &f.defaults.Queue
 	request := api.FindItemsRequest{Queue: f.defaults.Queue, Filter: &filter}
 	for depth := 0; depth < 4 && found == nil && f.err == nil && request.Queue != ""; depth++ {
@@ -224,7 +247,7 @@ func (f *finder) letter(filter api.ItemFilter) (found *api.Item) {
 		for more := request.Queue != ""; more; more = request.PageToken != "" {
 			var page *api.FindItemsResponse
 			page, err = f.client.API.FindItems(f.ctx, request)
-			for _, item := range value(page).Items {
+			for _, item := range where(value(page).Items, func(item api.Item) bool { return inScope(item, scope) }) {
 				item.Queue, item.ID, item.Attempts, item.State = f.defaults.Queue, value(item.Source).ID, value(item.Source).Attempts, api.StateDead
 				found = &item
 			}
@@ -244,12 +267,12 @@ func resultKey(kind string, name any) string { return shortened(fmt.Sprintf("%s/
 // keep adds the job's result to its follow-ups. The delay keeps alerts from taking results for a backlog.
 func (j *Job) keep(encoded []byte) {
 	add := func(item api.NewItem) {
-		item.Delay = new(longestDelay)
+		item.Delay, item.MaxAge = new(longestDelay), new(max(j.handler.keepResult, time.Second))
 		j.add(NewJob{Queue: resultsOf(j.Queue), NewItem: item}, false)
 	}
 	add(api.NewItem{Key: resultKey("id", j.ID), Body: fmt.Appendf(nil, `{"value":%s}`, encoded), Headers: map[string]string{taskHeader: j.Task}})
 	if j.Key != "" {
-		add(api.NewItem{Key: resultKey("key", j.Key), Body: fmt.Append(nil, j.ID), Replace: true})
+		add(api.NewItem{Key: resultKey("key", j.Key), KeyScope: j.KeyScope, Body: fmt.Append(nil, j.ID), Replace: true})
 	}
 }
 

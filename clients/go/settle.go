@@ -42,6 +42,9 @@ func (w *Worker) settle(ctx context.Context, job *Job, err error) {
 		release := job.judge(err)
 		w.awaitLastReceive()
 		w.release(release)
+		if !release.Untried {
+			w.tracebacks.add(job.Queue, job.Lease, tracebackOf(err, job.handler.place))
+		}
 	}
 }
 

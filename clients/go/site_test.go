@@ -10,7 +10,9 @@ import (
 	"os"
 	"reflect"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ftqueue"
@@ -29,7 +31,25 @@ type site struct {
 	client *ftqueue.Client
 	worker *ftqueue.Worker
 	queue  string
-	log    bytes.Buffer
+	log    logBuffer
+}
+
+// A logBuffer can be read while its worker runs.
+type logBuffer struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (b *logBuffer) Write(line []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(line)
+}
+
+func (b *logBuffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.String()
 }
 
 func newSite(t *testing.T, client *ftqueue.Client) *site {
@@ -82,6 +102,39 @@ func onBoth(t *testing.T, test func(*site)) {
 	t.Parallel()
 	t.Run("fake", func(t *testing.T) { test(newSite(t, ftqueuetest.New(t).Client)) })
 	t.Run("cluster", func(t *testing.T) { test(onCluster(t)) })
+}
+
+// with returns another program of the same site, whose client has these settings.
+func (s *site) with(config ftqueue.Config) *site {
+	config.Caller = s.client.API.Caller
+	other := &site{T: s.T, ctx: s.ctx, client: must(ftqueue.NewClient(config)), queue: s.queue}
+	other.configure(ftqueue.WorkerConfig{})
+	return other
+}
+
+// inBubble runs a test on a fake, in a time that passes at once.
+func inBubble(t *testing.T, test func(*site, *proxy)) {
+	synctest.Test(t, func(t *testing.T) {
+		fake := &proxy{ftqueuetest.New(t), func(any) error { return nil }}
+		s := &site{T: t, ctx: t.Context(), client: must(ftqueue.NewClient(ftqueue.Config{Caller: fake})), queue: "q"}
+		s.configure(ftqueue.WorkerConfig{})
+		test(s, fake)
+	})
+}
+
+// start is for a bubble. It returns once the worker is idle.
+func (s *site) start() (stop func()) {
+	ctx, cancel := context.WithCancel(s.ctx)
+	var running sync.WaitGroup
+	running.Go(func() { s.is(s.worker.Run(ctx), nil) })
+	synctest.Wait()
+	stop = func() { cancel(); running.Wait() }
+	s.Cleanup(stop)
+	return stop
+}
+
+func (s *site) settings() api.Queue {
+	return must(s.client.API.GetQueue(s.ctx, api.GetQueueRequest{Queue: s.queue})).Queue
 }
 
 func (s *site) configure(config ftqueue.WorkerConfig) {

@@ -40,12 +40,13 @@ func TimeLimit(limit time.Duration) TaskOption {
 	return taskOption(func(s *spec) { s.timeLimit = limit })
 }
 
-// MaxAttempts makes a job dead after this many attempts. The queue's limit applies too, which is 20 by default.
+// MaxAttempts makes a job dead after this many attempts. A limit that somebody has set on the queue applies too.
+// Without [Config.Defaults], so does the queue's default of 20.
 func MaxAttempts(attempts uint32) TaskOption {
 	return taskOption(func(s *spec) { s.maxAttempts = attempts })
 }
 
-// KeepResult stores each return value for at least this time, up to 366 days. See [ResultTask.Result].
+// KeepResult stores each return value for this time: 1 s to 366 days. See [ResultTask.Result].
 func KeepResult(duration time.Duration) TaskOption {
 	return taskOption(func(s *spec) { s.keepResult = duration })
 }
@@ -164,10 +165,12 @@ func (t Task[A]) handle(worker *Worker, original any, function func(context.Cont
 }
 
 func (w *Worker) register(h *handler) {
+	if w.handlers[h.defaults.Task] != nil {
+		panic(fmt.Sprintf("ftqueue: the worker has a task %q already: give this one another name", h.defaults.Task))
+	}
 	for name, other := range w.handlers {
-		if name == h.defaults.Task || (other.defaults.Queue == h.defaults.Queue &&
-			(slices.ContainsFunc(h.topics, other.matches) || slices.ContainsFunc(other.topics, h.matches))) {
-			panic(fmt.Sprintf("ftqueue: the tasks %q and %q would get the same jobs", name, h.defaults.Task))
+		if other.defaults.Queue == h.defaults.Queue && (slices.ContainsFunc(h.topics, other.matches) || slices.ContainsFunc(other.topics, h.matches)) {
+			panic(fmt.Sprintf("ftqueue: the tasks %q and %q handle the same events, but a queue gets each once: give one of them another Queue", name, h.defaults.Task))
 		}
 	}
 	w.handlers[h.defaults.Task] = h

@@ -35,7 +35,7 @@ type WorkerConfig struct {
 	Logger *slog.Logger
 	// Middleware wraps each attempt. The first one is outermost.
 	Middleware []Middleware
-	// NoDeclare leaves the subscriptions and failure handlers of its tasks to an operator.
+	// NoDeclare leaves its settings, schedules, subscriptions and failure handlers to an operator, or to [Worker.Declare].
 	NoDeclare bool
 	// ShutdownTimeout is how long jobs have to finish in a graceful shutdown. Then the worker stops them, as [Worker.Abort] does.
 	// Default: no limit.
@@ -52,9 +52,15 @@ type Worker struct {
 	client   *Client
 	config   WorkerConfig
 	handlers map[string]*handler
-	keeper   keeper
-	acks     acks
-	bounds   bounds
+	// What it declares, by queue.
+	settings   map[string]settings
+	schedules  map[string][]api.Schedule
+	tracebacks tracebacks
+	// The tasks that were warned of because they wait for a result.
+	waiters sync.Map
+	keeper  keeper
+	acks    acks
+	bounds  bounds
 	// The cancel function of working, while the worker runs.
 	abort  atomic.Pointer[context.CancelCauseFunc]
 	warned atomic.Int64
@@ -75,6 +81,8 @@ type Worker struct {
 	suspect *Job
 	// By queue, how many held jobs wait for space for their follow-ups.
 	blocked map[string]int
+	// The queues whose declared limits are not in force.
+	withheld map[string]bool
 	// The different jobs that have failed in a row, and until when the worker pauses for that.
 	failing []api.JobID
 	rest    time.Time
@@ -90,8 +98,10 @@ func NewWorker(client *Client, config WorkerConfig) *Worker {
 	config.Concurrency, config.Logger = cmp.Or(config.Concurrency, 8), cmp.Or(config.Logger, slog.Default())
 	return &Worker{
 		client: client, config: config, handlers: map[string]*handler{}, blocked: map[string]int{}, changed: make(chan struct{}, 1),
-		keeper: keeper{leases: map[uint64]*lease{}, latest: map[api.JobID]*Job{}},
-		acks:   acks{added: make(chan struct{}, 1)}, bounds: bounds{checked: map[string]bound{}},
+		settings: map[string]settings{}, schedules: map[string][]api.Schedule{}, withheld: map[string]bool{},
+		tracebacks: tracebacks{queues: map[string]*queueTracebacks{}, added: make(chan struct{}, 1)},
+		keeper:     keeper{leases: map[uint64]*lease{}, latest: map[api.JobID]*Job{}},
+		acks:       acks{added: make(chan struct{}, 1)}, bounds: bounds{checked: map[string]bound{}},
 	}
 }
 
@@ -140,6 +150,9 @@ func (w *Worker) run(ctx context.Context, untilEmpty bool) error {
 	if len(w.handlers) == 0 || w.config.Concurrency < 1 {
 		return errors.New("ftqueue: a worker needs a task, and a Concurrency of at least 1")
 	}
+	if err := w.checkName(); err != nil && !w.config.NoDeclare {
+		return err
+	}
 	values := context.WithoutCancel(ctx)
 	working, abort := context.WithCancelCause(values)
 	defer abort(nil)
@@ -169,10 +182,13 @@ func (w *Worker) run(ctx context.Context, untilEmpty bool) error {
 	helpers.Go(w.renewLeases)
 	helpers.Go(w.watchCancels)
 	helpers.Go(w.sendAcks)
-	queues, missing, err := w.declare()
-	if err == nil {
-		helpers.Go(func() { w.keepDeclaring(missing) })
-		helpers.Go(w.declareHandlers(slices.Clone(queues)))
+	flushTracebacks := w.sendTracebacks()
+	keepDeclaring, err := w.declare()
+	helpers.Go(keepDeclaring)
+	if queues := w.served(); err == nil {
+		helpers.Go(w.declareTaskRules())
+		w.warnOfCaps()
+		helpers.Go(w.warnOfOlderCluster)
 		w.config.Logger.Info("worker started", "name", w.config.Name, "queues", slices.Clone(queues), "concurrency", w.config.Concurrency)
 		err = w.receiveAll(queues, untilEmpty)
 	}
@@ -182,6 +198,7 @@ func (w *Worker) run(ctx context.Context, untilEmpty bool) error {
 	drain()
 	endReceives()
 	w.await(values, forever, func() bool { return w.held == 0 })
+	flushTracebacks()
 	endReports()
 	helpers.Wait()
 	return err

@@ -84,6 +84,7 @@ func TestAJobOfAnotherReleaseCostsNoAttempt(t *testing.T) {
 		}
 		s.drain()
 		s.isDead(list, "not a JSON object")
+		s.has(s.job(misfits["no task"]).LastError, "keep an old name until its jobs are done")
 		for text, id := range misfits {
 			s.equal([]any{text, s.job(id).Attempts, strings.Contains(s.job(id).LastError, text)}, []any{text, uint32(0), true})
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ftqueue/api"
+	"ftqueue/internal/cron"
 	"ftqueue/internal/wire"
 )
 
@@ -34,6 +35,10 @@ func (f *Fake) Call(ctx context.Context, call api.Call, response any) error {
 	name := value(value(call.Name))
 	if push, ok := request.(*api.PushRequest); ok {
 		name.Client = cmp.Or(name.Client, push.OneTimeName)
+		sent = withoutScopes(push, &push.Items)
+	}
+	if publish, ok := request.(*api.PublishRequest); ok {
+		sent = withoutScopes(publish, &publish.Items)
 	}
 
 	if signal, ok := request.(*api.SendSignalRequest); ok && signal.OneTimeName != "" {
@@ -56,6 +61,17 @@ func (f *Fake) Call(ctx context.Context, call api.Call, response any) error {
 		return refusal("invalid_argument", "REQUEST_REUSED", "this idempotency key was used for another request")
 	}
 	return wire.Unmarshal(bytes.Clone(first.response), response)
+}
+
+// withoutScopes encodes what a repeat must have too. Code with scopes can repeat a send of code without them.
+func withoutScopes(request any, items *[]api.NewItem) []byte {
+	original := *items
+	defer func() { *items = original }()
+	*items = slices.Clone(original)
+	for i := range *items {
+		(*items)[i].KeyScope = ""
+	}
+	return wire.Marshal(request)
 }
 
 var errLost = refusal("aborted", "LEASE_LOST", "the lease no longer counts")
@@ -146,12 +162,39 @@ func (f *Fake) execute(path string, request any) (any, error) {
 		if err := checkSchedule(s); err != nil {
 			return nil, err
 		}
+		times, zone := cron.Plain(s.Cron)
+		s.Cron, s.TimeZone = times, cmp.Or(zone, s.TimeZone)
 		f.queue(s.Queue).schedules[s.Name] = s
 		return &api.SetScheduleResponse{Schedule: &s}, nil
+	case *api.DeleteScheduleRequest:
+		delete(value(f.queues[r.Queue]).schedules, r.Name)
+		return new(api.DeleteScheduleResponse), f.mustExist(r.Queue)
+	case *api.UnsubscribeRequest:
+		patterns := value(f.queues[r.Queue]).subscriptions
+		_, existed := patterns[r.Pattern]
+		delete(patterns, r.Pattern)
+		return &api.UnsubscribeResponse{Removed: existed}, nil
+	case *api.ListSubscriptionsRequest:
+		return f.listSubscriptions(r), nil
+	case *api.AddTracebacksRequest:
+		// The fake has no job history.
+		return &api.AddTracebacksResponse{Sequence: 1}, f.mustExist(r.Queue)
 	case *api.ListSchedulesRequest:
 		return &api.ListSchedulesResponse{Schedules: byName(value(f.queues[r.Queue]).schedules)}, f.mustExist(r.Queue)
 	}
 	return nil, unsupported("the call " + path)
+}
+
+func (f *Fake) listSubscriptions(r *api.ListSubscriptionsRequest) *api.ListSubscriptionsResponse {
+	response := new(api.ListSubscriptionsResponse)
+	for _, q := range byName(f.queues) {
+		for _, pattern := range slices.Sorted(maps.Keys(q.subscriptions)) {
+			if is(r.Queue, q.Name) && (r.Topic == "" || matches(pattern, r.Topic)) {
+				response.Subscriptions = append(response.Subscriptions, api.Subscription{Queue: q.Name, Pattern: pattern, Lossy: q.subscriptions[pattern]})
+			}
+		}
+	}
+	return response
 }
 
 func byLease(ids []uint64) error {

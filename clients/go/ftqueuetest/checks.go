@@ -10,6 +10,7 @@ import (
 
 	"ftqueue"
 	"ftqueue/api"
+	"ftqueue/internal/cron"
 )
 
 const (
@@ -67,6 +68,10 @@ func checkItem(n api.NewItem, now time.Time, most int) error {
 		inRange("priority", &n.Priority, -9, 9),
 		inRange("delay", n.Delay, 0, year),
 		inRange("ttl", n.TTL, 1, year),
+		inRange("max_age", n.MaxAge, time.Second, year),
+		demand(n.MaxAge == nil || n.TTL == nil, "max_age", "is set as well as ttl"),
+		demand(len(n.KeyScope) <= 100, "key_scope", "is longer than 100 bytes"),
+		demand(n.Key != "" || n.KeyScope == "", "key_scope", "is set, but key is not"),
 		demand(n.Key != "" || !n.Replace, "replace", "is set, but key is not"),
 		demand(n.DueTime.IsZero() || n.Delay == nil, "due_time", "is set as well as delay"),
 		demand(n.DueTime.IsZero() || isNear, "due_time", "is before 1970, or more than 366 days ahead"),
@@ -97,9 +102,19 @@ func checkSettings(r *api.SetQueueRequest) error {
 	}
 	isGiven := func(key string) bool { _, has := r.Annotations[key]; return has }
 	isNoTask := func(name string) bool { return name == "" || len(name) > 89 }
+	isNoSetting := func(name string) bool {
+		return name != "*" && !settingFields(&api.SetQueueRequest{Policy: new(api.Policy)})[name].IsValid()
+	}
 	return cmp.Or(
 		checkName("queue", r.Queue),
 		demand(!slices.ContainsFunc(slices.Collect(maps.Keys(r.OnFailure)), isNoTask), "on_failure", "can have names of 1 to 89 bytes"),
+		demand(!slices.ContainsFunc(slices.Collect(maps.Keys(r.TaskAttempts)), isNoTask), "task_attempts", "can have names of 1 to 89 bytes"),
+		inRange("task_attempts", new(slices.Max(slices.AppendSeq([]uint32{0}, maps.Values(r.TaskAttempts)))), 0, 1_000_000),
+		demand(!r.AsOverride || len(r.Annotations)+len(r.RemoveAnnotations)+len(r.OnFailure)+len(r.TaskAttempts) == 0,
+			"as_override", "is set, but annotations, on_failure and task_attempts cannot be overrides"),
+		demand(!slices.ContainsFunc(r.ClearOverrides, isNoSetting), "clear_overrides", "has a name that no setting has"),
+		inRange("policy.rate.burst", new(value(p.Rate).Burst), 0, value(p.Rate).Count),
+		inRange("policy.rate_per_group.burst", new(value(p.RatePerGroup).Burst), 0, value(p.RatePerGroup).Count),
 		inRange("lease_duration", r.LeaseDuration, 1, halfDay),
 		inRange("max_attempts", r.MaxAttempts, 0, 1_000_000),
 		inRange("policy.max_items", p.MaxItems, 0, 1<<48-1),
@@ -152,15 +167,15 @@ func checkSubscription(s api.Subscription) error {
 }
 
 func checkSchedule(s api.Schedule) error {
-	item, prefix := value(s.Item), zonePrefix.FindStringSubmatch(s.Cron)
-	mistake := cronMistake(zonePrefix.ReplaceAllString(s.Cron, ""))
-	agrees := prefix == nil || (isZone(prefix[1]) && (s.TimeZone == "" || strings.EqualFold(s.TimeZone, prefix[1])))
+	times, zone := cron.Plain(s.Cron)
+	item, mistake := value(s.Item), cronMistake(times)
+	agrees := zone == "" || (zoneOf(zone) != nil && (s.TimeZone == "" || strings.EqualFold(s.TimeZone, zone)))
 	return cmp.Or(
 		checkName("schedule.queue", s.Queue),
 		checkName("schedule.name", s.Name),
 		demand(mistake == "", "schedule.cron", mistake),
 		demand(agrees, "schedule.cron", "has an unknown time zone, or another than time_zone"),
-		demand(isZone(s.TimeZone), "schedule.time_zone", "is not a known time zone"),
+		demand(zoneOf(s.TimeZone) != nil, "schedule.time_zone", "is not a known time zone"),
 		demand(item.Delay == nil, "schedule.item.delay", "is set, but the schedule gives the time"),
 		demand(item.DueTime.IsZero(), "schedule.item.due_time", "is set, but the schedule gives the time"),
 		checkItem(item, time.Time{}, 32<<10),

@@ -17,7 +17,7 @@ import (
 )
 
 // A Fake has every option of a job and every setting of a queue, and refuses the values that a cluster refuses.
-// Its clock moves only with [Fake.Advance]. Its leases never end, its schedules never fire, and it checks no permissions.
+// Its clock moves only with [Fake.Advance]. Its leases never end, and it checks no permissions. Its schedules fire only with Defaults: see [NewWith].
 // Calls that it lacks fail with [ftqueue.ErrUnsupported].
 type Fake struct {
 	// Client calls the fake. For one with other settings, use the fake as Config.Caller.
@@ -37,16 +37,25 @@ type Fake struct {
 	// usedIDs is the highest id of a deleted queue. New queues begin above it, so no id is used twice.
 	usedIDs uint64
 	// onFull gets each refusal of a worker's report because a queue is full.
-	onFull func(err error, leases []uint64)
+	onFull         func(err error, leases []uint64)
+	firesSchedules bool
 }
 
 // New returns an empty fake.
-func New(t testing.TB) *Fake {
+func New(t testing.TB) *Fake { return NewWith(t, ftqueue.Config{}) }
+
+// NewWith returns an empty fake whose Client has the application's App, Defaults and OnSend. The test fails if they are invalid.
+// With Defaults, [Fake.Advance] fires the schedules that are stored: run the worker once before, so that it declares its own.
+func NewWith(t testing.TB, config ftqueue.Config) *Fake {
 	f := &Fake{
 		t: t, now: time.Now(), queues: map[string]*queue{}, leased: map[uint64]*job{}, cancelled: map[uint64]bool{},
 		named: map[api.RequestName]exchange{}, onFull: func(error, []uint64) {},
 	}
-	f.Client, _ = ftqueue.NewClient(ftqueue.Config{Caller: f})
+	var err error
+	config.Caller, f.firesSchedules = f, config.Defaults != ""
+	if f.Client, err = ftqueue.NewClient(config); err != nil {
+		t.Fatal(err)
+	}
 	return f
 }
 
@@ -96,10 +105,20 @@ func (f *Fake) noteFull(err error, leases ...uint64) error {
 }
 
 // Advance moves the clock, for delays, retries, rates, sleeps, timeouts of waits and all that expires.
+// A schedule that fires sends a job for each of its times meanwhile, up to the first 1,000.
 func (f *Fake) Advance(duration time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.now, f.advanced = f.now.Add(duration), f.advanced+duration
+	end := f.now.Add(duration)
+	for _, one := range f.firingsUntil(end) {
+		f.moveTo(one.time)
+		f.fire(one)
+	}
+	f.moveTo(end)
+}
+
+func (f *Fake) moveTo(now time.Time) {
+	f.now, f.advanced = now, f.advanced+now.Sub(f.now)
 	f.sweep()
 }
 

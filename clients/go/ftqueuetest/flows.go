@@ -77,19 +77,19 @@ func (f *Fake) endWait(j *job) bool {
 }
 
 // withRef returns the jobs that a request names, the oldest first.
-func (f *Fake) withRef(queue string, id *uint64, key *string) ([]*job, error) {
+func (f *Fake) withRef(queue string, id *uint64, key *string, scope string) ([]*job, error) {
 	if err := demand(id != nil || value(key) != "", "id", "or key must be set"); err != nil {
 		return nil, err
 	}
-	if _, err := f.get(&api.GetItemRequest{Queue: queue, ID: id, Key: key}); err != nil {
+	if _, err := f.get(&api.GetItemRequest{Queue: queue, ID: id, Key: key, KeyScope: scope}); err != nil {
 		return nil, err
 	}
-	return filter(f.queues[queue].jobs, func(j *job) bool { return j.ID == value(id) || (key != nil && j.Key == *key) }), nil
+	return filter(f.queues[queue].jobs, func(j *job) bool { return j.ID == value(id) || (key != nil && j.hasKey(*key, scope)) }), nil
 }
 
 func (f *Fake) signal(r *api.SendSignalRequest) (*api.SendSignalResponse, error) {
 	signal := api.Signal{Name: r.Name, Body: slices.Concat(r.Body, []byte(r.Text)), SendTime: f.now}
-	named, err := f.withRef(r.Queue, r.ID, r.Key)
+	named, err := f.withRef(r.Queue, r.ID, r.Key, r.KeyScope)
 	if err := cmp.Or(checkSignal(r), err); err != nil {
 		return nil, err
 	}
@@ -145,7 +145,7 @@ func (f *Fake) descendants(j *job) (all []*job) {
 }
 
 func (f *Fake) changeFlow(r *api.ChangeFlowRequest) (*api.ChangeFlowResponse, error) {
-	named, err := f.withRef(r.Queue, r.ID, r.Key)
+	named, err := f.withRef(r.Queue, r.ID, r.Key, r.KeyScope)
 	if err := cmp.Or(inRange("action", &r.Action, api.FlowActionCancel, api.FlowActionRestart), err); err != nil {
 		return nil, err
 	}

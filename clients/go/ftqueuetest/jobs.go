@@ -36,6 +36,8 @@ func (j *job) family() *api.Children { return &cmp.Or(j.parent, new(job)).childr
 
 func (j *job) hasChildren() bool { return j.children != api.Children{} }
 
+func (j *job) hasSaved() bool { return j.hasChildren() || len(value(j.Saved).Checkpoint) > 0 }
+
 func (j *job) waits() bool {
 	return j.State == api.StateReady && j.Saved != nil && j.Saved.Wait != nil && j.children.Live > *j.Saved.Wait
 }
@@ -108,6 +110,10 @@ func (f *Fake) expire(j *job) {
 	}
 }
 
+func (f *Fake) isTooOld(j *job) bool {
+	return !j.RemoveTime.IsZero() && !j.RemoveTime.After(f.now) && j.State != api.StateLeased
+}
+
 // sweep applies the clock and the settings, after a change of either.
 func (f *Fake) sweep() {
 	isOver := func(since time.Time, limit *time.Duration) bool { return *limit > 0 && f.now.Sub(since) >= *limit }
@@ -119,7 +125,7 @@ func (f *Fake) sweep() {
 			// In production the workers have declared their handlers long ago, but a test runs its worker last.
 			f.handleDeath(j)
 			isStale := j.State == api.StateDead && isOver(later(j.died, q.keepsDeadSince), q.Policy.KeepDead)
-			if isIdle || isStale || isOver(j.PushTime, q.Policy.MaxAge) {
+			if isIdle || isStale || f.isTooOld(j) || isOver(j.PushTime, q.Policy.MaxAge) {
 				f.remove(j, &j.family().Removed)
 			}
 		}
@@ -170,7 +176,7 @@ func (f *Fake) deliver(q *queue, j *job, lease *time.Duration) api.Item {
 	j.State, j.Lease, j.Attempts, j.hasRun, j.hasFailed = api.StateLeased, f.lastLease, j.Attempts+1, true, false
 	f.leased[j.Lease] = j
 	item := f.view(j)
-	item.MaxAttempts, item.TimeLeft = new(q.MaxAttempts), wholeSeconds(*cmp.Or(lease, q.LeaseDuration))
+	item.MaxAttempts, item.TimeLeft = new(q.maxAttempts(j)), wholeSeconds(*cmp.Or(lease, q.LeaseDuration))
 	if item.Saved != nil {
 		f.toRealClock(item.Saved)
 	}
@@ -206,7 +212,7 @@ func (f *Fake) ack(j *job) {
 	q := f.queues[j.Queue]
 	q.used = f.now
 	if j.Key != "" && *q.Policy.KeyWindow == 0 {
-		q.kept[j.Key] = f.now.Add(*q.Policy.KeepKeys)
+		q.keep(j, f.now.Add(*q.Policy.KeepKeys))
 	}
 	f.remove(j, &j.family().Done)
 }
@@ -245,9 +251,9 @@ func (f *Fake) release(j *job, r *api.ReleaseRequest) {
 		j.wakes = false
 	}
 	switch {
-	case j.isOutdated:
+	case j.isOutdated || f.isTooOld(j):
 		f.remove(j, &j.family().Removed)
-	case r.Dead || (!r.Untried && q.MaxAttempts > 0 && j.Attempts >= q.MaxAttempts):
+	case r.Dead || (!r.Untried && q.maxAttempts(j) > 0 && j.Attempts >= q.maxAttempts(j)):
 		f.die(j, api.CauseFailed, f.now, true)
 		f.moveDead(j, f.queues[*q.Policy.DeadQueue])
 	default:

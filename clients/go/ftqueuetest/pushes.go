@@ -74,7 +74,7 @@ func (f *Fake) push(batches []api.Batch, acks []*job, parent *job) (*api.CommitR
 func (f *Fake) newJob(batch api.Batch, n api.NewItem) *job {
 	j := &job{due: f.now, Item: api.Item{
 		Queue: batch.Queue, Topic: batch.Topic, Body: slices.Concat(n.Body, []byte(n.Text)), Headers: n.Headers,
-		Task: n.Headers["task"], Group: n.Group, Key: n.Key, Replace: n.Replace, Priority: n.Priority,
+		Task: n.Headers["task"], Group: n.Group, Key: n.Key, KeyScope: n.KeyScope, Replace: n.Replace, Priority: n.Priority,
 		PushTime: f.now, DueTime: n.DueTime, State: api.StateReady,
 	}}
 	if n.Delay != nil {
@@ -85,6 +85,9 @@ func (f *Fake) newJob(batch api.Batch, n api.NewItem) *job {
 	}
 	if n.TTL != nil {
 		j.expiry, j.ExpireTime = j.due.Add(*n.TTL), cmp.Or(j.DueTime, f.now).Add(*n.TTL)
+	}
+	if n.MaxAge != nil {
+		j.RemoveTime = f.now.Add(*n.MaxAge)
 	}
 	j.due = later(j.due, f.now)
 	return j
@@ -97,7 +100,7 @@ func (f *Fake) copies(event *job) (plans []*plan) {
 	for _, name := range slices.Sorted(maps.Keys(f.queues)) {
 		var lossy []bool
 		for pattern, isLossy := range f.queues[name].subscriptions {
-			if prefix, wild := strings.CutSuffix(pattern, "*"); event.Topic == prefix || (wild && strings.HasPrefix(event.Topic, prefix)) {
+			if matches(pattern, event.Topic) {
 				lossy = append(lossy, isLossy)
 			}
 		}
@@ -110,29 +113,53 @@ func (f *Fake) copies(event *job) (plans []*plan) {
 	return plans
 }
 
+func matches(pattern, topic string) bool {
+	prefix, wild := strings.CutSuffix(pattern, "*")
+	return topic == prefix || (wild && strings.HasPrefix(topic, prefix))
+}
+
+// A keptKey stays taken without its job.
+type keptKey struct {
+	scope   string
+	until   time.Time
+	replace bool
+}
+
+func (q *queue) keep(j *job, until time.Time) {
+	q.kept[j.Key] = append(filter(q.kept[j.Key], func(k keptKey) bool { return k.scope != j.KeyScope }), keptKey{j.KeyScope, until, j.Replace})
+}
+
+func overlap(scope, other string) bool { return scope == "" || other == "" || scope == other }
+
+func (j *job) hasKey(key, scope string) bool { return j.Key == key && overlap(j.KeyScope, scope) }
+
 func (f *Fake) askKey(p *plan, before []*plan) {
 	q := cmp.Or(f.queues[p.Queue], newQueue(p.Queue, f.now))
-	earlier := filter(before, func(o *plan) bool { return !o.isSkipped && o.Key == p.Key })
-	same := filter(q.jobs, func(o *job) bool { return o.Key == p.Key && o.State != api.StateDead })
+	earlier := filter(before, func(o *plan) bool { return !o.isSkipped && o.hasKey(p.Key, p.KeyScope) })
+	same := filter(q.jobs, func(o *job) bool { return o.hasKey(p.Key, p.KeyScope) && o.State != api.StateDead })
 	// A job that has saved holds its key as a running one does.
-	waiting := filter(same, func(o *job) bool {
-		return o.State == api.StateReady && !o.hasChildren() && len(value(o.Saved).Checkpoint) == 0
+	waiting := filter(same, func(o *job) bool { return o.State == api.StateReady && !o.hasSaved() })
+	// Debouncing must not drop the newest data.
+	yields := func(replace bool) bool { return p.Replace && replace }
+	isKept := slices.ContainsFunc(q.kept[p.Key], func(k keptKey) bool {
+		return overlap(k.scope, p.KeyScope) && k.until.After(f.now) && !yields(k.replace)
 	})
+	isHeld := *q.Policy.KeepKeys > 0 && slices.ContainsFunc(same, func(o *job) bool { return !yields(o.Replace) })
 	switch {
 	case p.Replace && (slices.ContainsFunc(waiting, func(o *job) bool { return o.Replace }) || (earlier != nil && earlier[0].Replace)):
 		p.replaced = filter(waiting, p.replaces)
 		for _, o := range earlier {
 			o.isSkipped = p.replaces(o.job)
 		}
-	case earlier != nil || q.kept[p.Key].After(f.now):
+	case earlier != nil || isKept:
 		p.isSkipped = true
 	case *q.Policy.KeyWindow == 0:
-		p.isSkipped = waiting != nil || (*q.Policy.KeepKeys > 0 && same != nil) || (!p.Replace && slices.ContainsFunc(same, (*job).waitsForSignal))
+		p.isSkipped = waiting != nil || isHeld || (!p.Replace && slices.ContainsFunc(same, (*job).waitsForSignal))
 	}
 }
 
 func (j *job) replaces(old *job) bool {
-	return j.Replace && old.Replace && old.Queue == j.Queue && old.Key == j.Key && (j.Topic == "" || j.Topic == old.Topic)
+	return j.Replace && old.Replace && old.Queue == j.Queue && old.hasKey(j.Key, j.KeyScope) && (j.Topic == "" || j.Topic == old.Topic)
 }
 
 // overflows takes the plans of one queue.
@@ -159,11 +186,26 @@ func (f *Fake) carryOut(p *plan) {
 		old.isOutdated = old.isOutdated || (p.replaces(old) && !old.hasChildren())
 	}
 	q := f.queue(p.Queue)
+	if p.Replace {
+		f.removeOutdated(q, p.job)
+	}
 	f.add(q, p.job)
 	if p.Key != "" && *q.Policy.KeyWindow > 0 {
-		q.kept[p.Key] = f.now.Add(*q.Policy.KeyWindow)
+		q.keep(p.job, f.now.Add(*q.Policy.KeyWindow))
 	}
 	f.sent = append(f.sent, p.Item)
+}
+
+// removeOutdated removes the dead jobs and dead letters that the job would have replaced, so no retry runs old data after new.
+func (f *Fake) removeOutdated(q *queue, newer *job) {
+	dead := filter(q.jobs, func(o *job) bool { return o.State == api.StateDead })
+	letters := filter(value(f.queues[*q.Policy.DeadQueue]).jobs, func(o *job) bool { return value(o.Source).Queue == q.Name && o.State != api.StateLeased })
+	for _, old := range append(dead, letters...) {
+		asWaiting := *old
+		if asWaiting.Queue = q.Name; newer.replaces(&asWaiting) && !old.hasSaved() {
+			f.remove(old, &old.family().Removed)
+		}
+	}
 }
 
 // filter returns nil if nothing matches.

@@ -101,7 +101,7 @@ func (f *Fake) get(r *api.GetItemRequest) (*job, error) {
 		return nil, err
 	}
 	for _, j := range slices.Backward(f.queues[r.Queue].jobs) {
-		if (r.ID != nil && j.ID == *r.ID) || (r.Key != nil && j.Key == *r.Key) {
+		if (r.ID != nil && j.ID == *r.ID) || (r.Key != nil && j.hasKey(*r.Key, r.KeyScope)) {
 			return j, nil
 		}
 	}

@@ -1,0 +1,238 @@
+package ftqueue_test
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"ftqueue"
+	"ftqueue/api"
+	"ftqueue/internal/wire"
+)
+
+// switched is the program after its deploy with the switch.
+func (s *site) switched() *site { return s.with(ftqueue.Config{App: s.queue, Defaults: "0.6"}) }
+
+func (s *site) set(request api.SetQueueRequest) {
+	request.Queue = s.queue
+	must(s.client.API.SetQueue(s.ctx, request))
+}
+
+func double(_ context.Context, _ *ftqueue.Job, n int) (int, error) { return 2 * n, nil }
+
+func awaitAmount(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+	return amount.Wait(ctx, job, time.Hour)
+}
+
+var seven = ftqueue.Key("7")
+
+func TestDefaultsRefuseAnUnknownValueAndDeclarationsWithoutAName(t *testing.T) {
+	s, _ := onFake(t)
+	s.has(failure(ftqueue.NewClient(ftqueue.Config{Defaults: "0.7"})).Error(), `use "0.6"`)
+	scheduled, subscribed, plain := s.with(ftqueue.Config{Defaults: "0.6"}), s.with(ftqueue.Config{Defaults: "0.6"}), s.with(ftqueue.Config{Defaults: "0.6"})
+	scheduled.worker.Schedule("daily", "@daily", scheduled.task("square", square).With(number{}))
+	subscribed.task("square", square, ftqueue.Topics("news"))
+	for _, err := range []error{scheduled.worker.RunUntilEmpty(s.ctx), scheduled.worker.Declare(s.ctx), subscribed.worker.RunUntilEmpty(s.ctx)} {
+		s.has(err.Error(), "so that a deploy removes old ones: set Config.App")
+	}
+	plain.task("square", square)
+	plain.drain()
+}
+
+func TestDefaultsGiveEachTaskItsOwnKeysAndLookups(t *testing.T) {
+	onBoth(t, func(old *site) {
+		s := old.switched()
+		squares, doubles := s.task("square", square, keep), s.task("double", double, keep)
+		s.equal([]bool{s.send(squares, 3, seven) > 0, s.send(doubles, 4, seven) > 0, s.send(squares, 5, seven) > 0}, []bool{true, true, false})
+		s.drain()
+		s.equal([]int{must(squares.ResultByKey(s.ctx, s.client, "7")), must(doubles.ResultByKey(s.ctx, s.client, "7"))}, []int{9, 8})
+
+		first, second := s.task("first", awaitAmount, keep), s.task("second", awaitAmount, keep)
+		s.send(first, 0, seven)
+		s.send(second, 0, seven)
+		s.drain()
+		states := func() string {
+			return must(first.StatusByKey(s.ctx, s.client, "7")).State + " " + must(second.StatusByKey(s.ctx, s.client, "7")).State
+		}
+		must(s.client.Cancel(s.ctx, first.ByKey("7")))
+		s.equal(states(), "dead waiting")
+		must(s.client.RetryFlow(s.ctx, first.ByKey("7")))
+		must(amount.Send(s.ctx, s.client, first.ByKey("7"), 11))
+		must(s.client.CancelFlow(s.ctx, second.ByKey("7")))
+		s.drain()
+		s.equal([]any{states(), must(first.ResultByKey(s.ctx, s.client, "7"))}, []any{"done dead", 11})
+	})
+}
+
+func TestDefaultsFindTheDeadLetterOfTheRightTask(t *testing.T) {
+	onBoth(t, func(old *site) {
+		s, letters := old.switched(), old.queue+".dead"
+		must(s.client.API.SetQueue(s.ctx, api.SetQueueRequest{Queue: letters}))
+		s.set(api.SetQueueRequest{Policy: &api.Policy{DeadQueue: &letters}})
+		squares, doubles := s.task("square", square, keep), s.task("double", double, keep)
+		s.send(doubles, 4, seven)
+		s.send(squares, -1, seven)
+		s.drain()
+		s.equal([]any{must(doubles.ResultByKey(s.ctx, s.client, "7")), must(squares.StatusByKey(s.ctx, s.client, "7")).State}, []any{8, "dead"})
+	})
+}
+
+type rowsOfOutbox struct{ rows [][4]string }
+
+func (o *rowsOfOutbox) Exec(_ context.Context, _ string, args ...any) (int, error) {
+	return 0, json.Unmarshal([]byte(args[0].(string)), &o.rows)
+}
+
+func TestDefaultsScopeEventsFollowUpsChildrenSchedulesAndOutboxRows(t *testing.T) {
+	onBoth(t, func(old *site) {
+		s, later := old.switched(), ftqueue.Delay(time.Hour)
+		job := func(task string) ftqueue.NewJob {
+			return ftqueue.NewTask[number](task, ftqueue.Queue(s.queue)).With(number{}, seven, later)
+		}
+		events := s.task("events", square, ftqueue.Topics(s.queue+".*"))
+		s.send(s.task("then", func(ctx context.Context, running *ftqueue.Job, _ int) (int, error) {
+			running.Then(ctx, job("follow-up"), ftqueue.Event(s.queue+".a", nil, seven, later), ftqueue.Event(s.queue+".b", nil, seven, later))
+			return 0, nil
+		}), 0)
+		s.send(s.task("parent", func(ctx context.Context, running *ftqueue.Job, _ int) (int, error) {
+			return 0, ftqueue.Spawn(ctx, running, "all", func(yield func(ftqueue.NewJob) bool) { yield(job("child")) })
+		}), 0)
+		s.drain()
+		// The sender's switch counts, also if a worker without it starts the children.
+		type sum struct{ Results []int }
+		last := ftqueue.NewTask[sum]("last", ftqueue.Queue(s.queue))
+		last.Handle(old.worker, func(context.Context, *ftqueue.Job, sum) error { return nil })
+		must(s.client.Send(s.ctx, last.After(func(yield func(ftqueue.NewJob) bool) { yield(job("member")) }, sum{})))
+		old.drain()
+		scopes := map[string]bool{}
+		for _, item := range must(s.client.API.FindItems(s.ctx, api.FindItemsRequest{Queue: s.queue, Filter: &api.ItemFilter{Key: "7"}})).Items {
+			scopes[item.KeyScope] = true
+		}
+		s.equal(scopes, map[string]bool{"follow-up": true, s.queue + ".a": true, s.queue + ".b": true, "child": true, "member": true})
+		s.equal(must(events.StatusByKey(s.ctx, s.client, "7")).State, "delayed")
+
+		s.is(s.client.Schedule(s.ctx, "yearly", "@yearly", events.With(number{}, seven)), nil)
+		s.equal(s.schedules()[0].Item.KeyScope, "events")
+		var table rowsOfOutbox
+		var row api.NewItem
+		s.is(ftqueue.PgxOutbox(s.client, &table).Send(s.ctx, job("row")), nil)
+		s.is(wire.Unmarshal(must(base64.StdEncoding.DecodeString(table.rows[0][1])), &row), nil)
+		s.equal([]string{row.Key, row.KeyScope}, []string{"7", "row"})
+	})
+}
+
+func TestDefaultsCanBeTurnedOnAndOffInALiveApplication(t *testing.T) {
+	for _, isRollback := range []bool{false, true} {
+		t.Run(map[bool]string{false: "on", true: "off"}[isRollback], func(t *testing.T) {
+			onBoth(t, func(before *site) {
+				after := before.switched()
+				if isRollback {
+					before, after = after, before
+				}
+				before.set(api.SetQueueRequest{Policy: &api.Policy{KeepKeys: new(time.Hour)}})
+				var squares, order task
+				for _, s := range []*site{before, after} {
+					squares, order = s.task("square", square, keep), s.task("order", awaitAmount, keep)
+				}
+				before.send(squares, 3, ftqueue.Key("done"))
+				before.send(order, 0, ftqueue.Key("flow"))
+				before.drain()
+				before.send(squares, 4, ftqueue.Key("waits"))
+				debounced := before.send(squares, 5, ftqueue.Key("debounced"), ftqueue.Replace())
+				once := []ftqueue.Option{ftqueue.Key("once"), ftqueue.IdempotencyKey(before.queue)}
+				id := before.send(squares, 1, once...)
+
+				s := after
+				s.equal([]uint64{s.send(squares, 0, ftqueue.Key("done")), s.send(squares, 0, ftqueue.Key("waits")), s.send(order, 0, ftqueue.Key("flow"))}, []uint64{0, 0, 0})
+				s.equal(s.send(squares, 1, once...), id)
+				s.send(squares, 6, ftqueue.Key("debounced"), ftqueue.Replace())
+				s.equal(must(squares.Status(s.ctx, s.client, debounced)).State, "gone")
+				must(amount.Send(s.ctx, s.client, order.ByKey("flow"), 11))
+				s.drain()
+				for _, reader := range []*site{before, after} {
+					result := func(of task, key string) int { return must(of.ResultByKey(s.ctx, reader.client, key)) }
+					s.equal([]int{result(squares, "done"), result(squares, "waits"), result(squares, "debounced"), result(order, "flow")}, []int{9, 16, 36, 11})
+				}
+			})
+		})
+	}
+}
+
+func TestDefaultsOfTheSenderScopeAResultOfAnyWorker(t *testing.T) {
+	onBoth(t, func(old *site) {
+		s := old.switched()
+		squares, doubles := old.task("square", square, keep), old.task("double", double, keep)
+		s.send(squares, 3, seven)
+		s.send(doubles, 4, seven)
+		old.drain()
+		s.equal([]int{must(squares.ResultByKey(s.ctx, s.client, "7")), must(doubles.ResultByKey(s.ctx, s.client, "7"))}, []int{9, 8})
+	})
+}
+
+func TestDefaultsLetATaskExceedTwentyAttemptsButNotALimitThatWasSet(t *testing.T) {
+	onBoth(t, func(old *site) {
+		attempts := func(s *site) int32 {
+			var count atomic.Int32
+			s.send(s.task("stubborn", func(context.Context, *ftqueue.Job, int) (int, error) {
+				count.Add(1)
+				return 0, ftqueue.Retry(0, errors.New("busy"))
+			}, ftqueue.MaxAttempts(25)), 0)
+			s.drain()
+			return count.Load()
+		}
+		free, capped := old.switched(), old.switched()
+		old.equal([]int32{attempts(old), attempts(free)}, []int32{20, 25})
+		old.equal(strings.Contains(free.log.String(), "cap those"), false)
+		old.set(api.SetQueueRequest{MaxAttempts: new(uint32(3))})
+		old.equal(attempts(capped), int32(3))
+		old.has(capped.log.String(), "cap those of a task: raise them")
+	})
+}
+
+// dropping is a cluster during its upgrade.
+type dropping struct{ api.Caller }
+
+func (d dropping) Call(ctx context.Context, call api.Call, response any) error {
+	if _, ok := call.Request.(*api.AddTracebacksRequest); ok {
+		return nil
+	}
+	return d.Caller.Call(ctx, call, response)
+}
+
+func TestDefaultsWarnOnceOfAnOlderClusterAndWork(t *testing.T) {
+	for cluster, warnings := range map[string]int{"current": 0, "older": 1, "upgrading": 1} {
+		inBubble(t, func(old *site, fake *proxy) {
+			fake.intercept(func(request any) error {
+				if _, ok := request.(*api.AddTracebacksRequest); ok && cluster == "older" {
+					return &ftqueue.Error{Code: "unimplemented"}
+				}
+				return nil
+			})
+			if cluster == "upgrading" {
+				old.client.API.Caller = dropping{fake}
+			}
+			s := old.switched()
+			s.send(s.task("square", square), 2)
+			s.start()
+			time.Sleep(10 * time.Second)
+			s.equal([]int{strings.Count(s.log.String(), "not yet at 0.6.0"), len(fake.Jobs(s.queue))}, []int{warnings, 0})
+		})
+	}
+}
+
+func TestEachResultStaysForItsOwnTasksTime(t *testing.T) {
+	s, fake := onFake(t)
+	brief, long := s.task("brief", square, ftqueue.KeepResult(2*time.Second)), s.task("long", square, ftqueue.KeepResult(720*time.Hour))
+	first, second := s.send(brief, 2, seven), s.send(long, 3)
+	s.drain()
+	fake.Advance(time.Second)
+	s.equal(must(brief.Result(s.ctx, s.client, first)), 4)
+	fake.Advance(time.Second)
+	s.is(failure(brief.Result(s.ctx, s.client, first)), ftqueue.ErrNoResult)
+	s.equal([]int{must(long.Result(s.ctx, s.client, second)), len(fake.Jobs("ftqueue.results." + s.queue))}, []int{9, 1})
+}

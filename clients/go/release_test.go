@@ -1,0 +1,239 @@
+package ftqueue_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"ftqueue"
+	"ftqueue/api"
+)
+
+func (s *site) schedules() []api.Schedule {
+	return must(s.client.API.ListSchedules(s.ctx, api.ListSchedulesRequest{Queue: s.queue})).Schedules
+}
+
+// release has a schedule and a topic with this name, and these settings.
+func (s *site) release(name string, policy api.Policy) *site {
+	r := s.switched()
+	r.worker.Schedule(name, "CRON_TZ=Europe/Berlin @yearly", r.task("square", square, ftqueue.Topics(s.queue+"."+name)).With(number{}))
+	r.worker.SetQueue(api.SetQueueRequest{Queue: s.queue, Policy: &policy})
+	return r
+}
+
+// declares checks the queue's schedules, its topics, its concurrency limit and its rate.
+func (s *site) declares(want string) {
+	s.Helper()
+	var names []string
+	for _, schedule := range s.schedules() {
+		names = append(names, schedule.Name)
+	}
+	for _, subscription := range must(s.client.API.ListSubscriptions(s.ctx, api.ListSubscriptionsRequest{Queue: s.queue})).Subscriptions {
+		names = append(names, strings.TrimPrefix(subscription.Pattern, s.queue))
+	}
+	policy := s.settings().Policy
+	s.equal(fmt.Sprint(names, *policy.MaxLeased, *policy.MaxPerHour), want)
+}
+
+var (
+	limited = api.Policy{MaxLeased: new(uint32(4))}
+	paced   = api.Policy{Rate: &api.Rate{Count: 2, Period: new(time.Second)}}
+)
+
+func TestADeployRemovesWhatOnlyOlderReleasesDeclared(t *testing.T) {
+	onBoth(t, func(s *site) {
+		s.set(api.SetQueueRequest{Policy: &api.Policy{MaxLeased: new(uint32(9)), MaxPerHour: new(uint32(5))}})
+		s.is(s.client.Schedule(s.ctx, "manual", "@yearly", s.task("square", square).With(number{})), nil)
+		s.release("one", limited).drain()
+		s.declares("[manual one .one] 4 5")
+		s.release("two", paced).drain()
+		s.declares("[manual two .two] 9 7200")
+		s.release("one", limited).drain()
+		s.declares("[manual one .one] 4 5")
+	})
+}
+
+func TestARollingDeployAnOldWorkerThatRestartsAndARollback(t *testing.T) {
+	inBubble(t, func(s *site, _ *proxy) {
+		stopOld := s.release("one", limited).start()
+		stopNew := s.release("two", paced).start()
+		s.declares("[two .two] 0 7200")
+		stopOld()
+		stopOld = s.release("one", limited).start()
+		s.declares("[two .two] 0 7200")
+		time.Sleep(21 * time.Second)
+		s.declares("[two .two] 0 7200")
+		stopNew()
+		time.Sleep(11 * time.Second)
+		s.declares("[one .one] 4 0")
+		stopOld()
+		s.declares("[one .one] 4 0")
+	})
+}
+
+func TestAnOlderReleaseTakesOverFromAKilledWorker(t *testing.T) {
+	inBubble(t, func(s *site, fake *proxy) {
+		var isKilled atomic.Bool
+		fake.intercept(func(request any) error {
+			if r, ok := request.(*api.RemoveItemsRequest); ok && r.Key != "" && isKilled.Load() {
+				return &ftqueue.Error{Code: "unavailable"}
+			}
+			return nil
+		})
+		s.release("one", limited).start()
+		stop := s.release("two", paced).start()
+		isKilled.Store(true)
+		stop()
+		for _, want := range []string{"[two .two] 0 7200", "[one .one] 4 0"} {
+			fake.Advance(40 * time.Second)
+			time.Sleep(21 * time.Second)
+			s.declares(want)
+		}
+	})
+}
+
+func TestAReleaseUndoesAQueueThatItDroppedButNotThatOfAStranger(t *testing.T) {
+	s, _ := onFake(t)
+	s.release("one", limited).drain()
+	elsewhere := func() *site {
+		r := s.switched()
+		r.task("square", square, ftqueue.Queue("elsewhere"))
+		return r
+	}
+	elsewhere().drain()
+	s.declares("[one .one] 4 0")
+	both := s.release("one", limited)
+	both.task("other", square, ftqueue.Queue("elsewhere"))
+	both.drain()
+	elsewhere().drain()
+	s.declares("[] 0 0")
+}
+
+func TestWithoutPermissionsForItsNotesAWorkerDeclaresAndUndoesNothing(t *testing.T) {
+	for _, denied := range []string{"*api.ListItemsRequest", "*api.RemoveItemsRequest", "*api.PushRequest"} {
+		inBubble(t, func(s *site, fake *proxy) {
+			fake.intercept(func(request any) error {
+				if fmt.Sprintf("%T", request) == denied {
+					return &ftqueue.Error{Code: "permission_denied"}
+				}
+				return nil
+			})
+			s.release("one", limited).drain()
+			two := s.release("two", paced)
+			two.drain()
+			s.declares("[one two .one .two] 4 7200")
+			s.has(two.log.String(), "needs push, work, read and manage")
+			s.equal(len(fake.Jobs("ftqueue.releases."+s.queue)), 0)
+		})
+	}
+}
+
+func TestNotesOfOtherLibrariesCountAndDamagedOnesDoNot(t *testing.T) {
+	s, fake := onFake(t)
+	s.release("one", limited).drain()
+	s.set(api.SetQueueRequest{Policy: &api.Policy{KeepDead: new(time.Hour), MaxPerHour: new(uint32(1))}})
+	for key, body := range map[string]string{
+		"setting/keep_dead/": `"setting": "keep_dead", "value": 60.0`, "setting/rate/": `"setting": "rate", "value": [2, 1.0]`,
+		"setting/a/": `"setting": "unknown", "value": 1`, "setting/b/": `"setting": "max_items", "value": "many"`, "stored/c/": `"schedules": 1`,
+	} {
+		item := api.NewItem{Key: key + s.queue, Text: fmt.Sprintf(`{"queue": %q, %s}`, s.queue, body), Delay: new(time.Hour)}
+		must(s.client.API.Push(s.ctx, api.PushRequest{Queue: "ftqueue.releases." + s.queue, Items: []api.NewItem{item}}))
+	}
+	fake.Advance(400 * 24 * time.Hour)
+	s.release("two", api.Policy{}).drain()
+	s.declares("[two .two] 0 7200")
+	s.equal(*s.settings().Policy.KeepDead, time.Minute)
+	for _, note := range fake.Jobs("ftqueue.releases." + s.queue) {
+		s.equal(note.State, api.StateDelayed)
+	}
+}
+
+func TestAnOverrideHoldsAgainstAWorkerAndIsNotTakenForTheValueBefore(t *testing.T) {
+	onBoth(t, func(s *site) {
+		s.set(api.SetQueueRequest{AsOverride: true, Policy: &api.Policy{MaxLeased: new(uint32(1))}})
+		one := s.release("one", limited)
+		one.drain()
+		s.declares("[one .one] 1 0")
+		s.equal([]int{strings.Count(one.log.String(), "max_leased is overridden with 1"), strings.Count(one.log.String(), "WARN")}, []int{1, 0})
+		s.equal(len(must(one.worker.Drift(s.ctx))), 1)
+		s.release("two", api.Policy{}).drain()
+		s.set(api.SetQueueRequest{ClearOverrides: []string{"*"}})
+		s.declares("[two .two] 0 0")
+	})
+}
+
+func TestAWorkerTakesNoJobsOfAQueueWhoseLimitFoundNoRoom(t *testing.T) {
+	inBubble(t, func(s *site, fake *proxy) {
+		var hasRoom atomic.Bool
+		fake.intercept(func(request any) error {
+			if _, ok := request.(*api.SetQueueRequest); ok && !hasRoom.Load() {
+				return itemsFull
+			}
+			return nil
+		})
+		r := s.release("one", limited)
+		s.send(s.task("square", square), 2)
+		r.start()
+		time.Sleep(time.Second)
+		s.equal(len(fake.Jobs(s.queue)), 1)
+		hasRoom.Store(true)
+		time.Sleep(11 * time.Second)
+		s.equal(len(fake.Jobs(s.queue)), 0)
+		s.has(r.log.String(), "not in force")
+		s.has(r.log.String(), "now in force")
+	})
+}
+
+func TestDriftNamesEachDifferenceAndChangesNothing(t *testing.T) {
+	onBoth(t, func(s *site) {
+		one := s.release("one", limited)
+		for i, cron := range []string{"0/5 0 1 jan ?", "@every 8784h"} {
+			one.worker.Schedule(fmt.Sprint("spelt-", i), cron, ftqueue.NewTask[number]("square", ftqueue.Queue(s.queue)).With(number{i}, seven))
+		}
+		s.has(must(one.worker.Drift(s.ctx))[0], "does not exist")
+		s.is(failure(s.client.API.GetQueue(s.ctx, api.GetQueueRequest{Queue: s.queue})), ftqueue.ErrNotFound)
+		s.is(one.worker.Declare(s.ctx), nil)
+		s.equal(must(one.worker.Drift(s.ctx)), []string(nil))
+
+		two := s.release("two", paced)
+		other := two.task("other", square, ftqueue.MaxAttempts(25))
+		other.OnFailure(two.worker, func(context.Context, *ftqueue.Job, ftqueue.Failure[number]) error { return nil })
+		two.worker.Schedule("spelt-0", "@yearly", other.With(number{}))
+		two.worker.Schedule("spelt-1", "@every 8784h", other.With(number{}))
+		drift := strings.NewReplacer(`queue "`+s.queue+`": `, "", s.queue, "").Replace(strings.Join(must(two.worker.Drift(s.ctx)), "\n"))
+		s.equal(drift, `rate is [0,3600], but the code declares [2,1]
+the schedule "two" is missing
+the schedule "spelt-0" is "0-59/5 0 1 jan * in UTC", but the code declares "0 0 1 1 * in UTC"
+the schedule "spelt-1" sends another job than the code declares
+the schedule "one" was declared by other code
+no task declares the subscription ".one"
+the subscription ".two" is missing
+the failure handler of "other" is off
+the 25 attempts of "other" are missing`)
+		s.declares("[one spelt-0 spelt-1 .one] 4 0")
+		s.is(two.worker.Declare(s.ctx), nil)
+		s.declares("[spelt-0 spelt-1 two .one .two] 4 7200")
+	})
+}
+
+func TestARenamedCronTaskFiresAlthoughAnOldJobHoldsItsKey(t *testing.T) {
+	onBoth(t, func(old *site) {
+		before := old.task("before", square, seven)
+		old.worker.Schedule("before", "@yearly", before.With(number{}))
+		old.drain()
+		id := old.send(before, 0)
+		// It sends what the schedule would.
+		fires := func() bool {
+			s := old.with(ftqueue.Config{App: old.queue})
+			s.worker.Schedule("after", "@yearly", s.task("after", square, seven).With(number{}))
+			s.is(s.worker.Declare(s.ctx), nil)
+			return must(s.client.API.Push(s.ctx, api.PushRequest{Queue: s.queue, Items: []api.NewItem{*s.schedules()[0].Item}})).IDs[0] > 0
+		}
+		old.equal(fires(), true)
+		must(old.client.Cancel(old.ctx, before.ByID(id)))
+		old.equal([]any{fires(), old.schedules()[0].Item.Key}, []any{true, "7"})
+	})
+}
