@@ -42,6 +42,7 @@ from fake_steps import (
 READY, DELAYED, DEAD = "STATE_READY", "STATE_DELAYED", "STATE_DEAD"
 LONGEST, TOO_LONG, AN_HOUR = f"{YEAR}s", f"{YEAR + 1}s", f"{HOUR}s"
 A, B, KEY, REPLACE = {"group": "a"}, {"group": "b"}, {"key": "k"}, {"key": "k", "replace": True}
+X, Y = {"key": "k", "key_scope": "x"}, {"key": "k", "key_scope": "y"}
 TASK = {"headers": {"task": "t"}}
 FULL, MISSING = Refused("QUEUE_AT_LIMIT"), Refused("QUEUE_NOT_FOUND")
 BAD_RATES = [{"count": 1}, *({"count": 1, "period": it} for it in ("0s", "1.500s", TOO_LONG))]
@@ -62,6 +63,8 @@ CRON_ENTRIES = {
 GOOD_CRONS = ["@daily", "@Weekly ", " 0  0 * * * ", "0 0 30 2 MON", "0 0 29,30 2 *", "0 0 L 2 *", "TZ=UTC @daily"]
 BAD_CRONS = ["", "@often", "every hour", "* * * *", "0 * * * * *", "0 0 30 2 *", "0 0 31 4,6 */2", "0 0 30 2 ?"]
 BAD_CRONS += ["1," * 100 + "1 * * * *", "TZ=Nowhere @daily"]
+GOOD_CRONS += ["@every 8784h", "@EVERY  4000h30m10s", "TZ=Asia/Tokyo @every 300000m"]
+BAD_CRONS += [f"@every {it}" for it in ("", "0s", "10", "1d", "500ms", "1.5s", "1s1m", "-1s", "8785h")]
 for entries, fields in CRON_ENTRIES.items():
     for place, letter in enumerate("mhdMw"):
         crons = ["* " * place + entry + " *" * (4 - place) for entry in entries.split()]
@@ -144,6 +147,71 @@ CASES: dict[str, list[Step]] = {
         push({"key": "j"}, {"key": "j", "replace": True}, ids=[4, 0]),
         *bad_options("replace", True),
     ],
+    "NewItem.replace: it removes dead jobs and dead letters": [
+        settings(OTHER),
+        push(REPLACE, {"key": "j"}),
+        change("CANCEL", 1, 2, changed=2),
+        push(REPLACE, {"key": "j", "replace": True}, ids=[3, 4]),
+        find(2, 3, 4),
+        policy(dead_queue=OTHER),
+        receive(3, most=1),
+        fail(1, dead=True),
+        find(1, queue=OTHER),
+        push(REPLACE, ids=[5]),
+        find(queue=OTHER),
+    ],
+    **{
+        f"NewItem.replace: {setting} drops no newer data": [
+            policy(**{setting: AN_HOUR}),
+            push(REPLACE, {"key": "j"}),
+            receive(1, 2),
+            push(REPLACE, {"key": "j", "replace": True}, ids=[3, 0]),
+            ack(1),
+            ack(2),
+            receive(3),
+            ack(3),
+            push(KEY, {"key": "j", "replace": True}, ids=[0, 0]),
+            push(REPLACE, ids=[4]),
+        ]
+        for setting in ("keep_keys", "key_window")
+    },
+    "NewItem.key_scope: jobs of two scopes do not meet": [
+        push(X, Y, X, KEY, ids=[1, 2, 0, 0]),
+        push(Y, ids=[0]),
+        Call("GetItem", {"queue": Q, **X}, {"item": {"id": 1, **X}}),
+        Call("GetItem", {"queue": Q, "key": "k", "key_scope": "z"}, Refused("ITEM_NOT_FOUND")),
+        expect(signal("a", **X), {"id": 1}),
+        change_flow("CANCEL", 1, 0, **Y),
+        find(2, states=[DEAD]),
+        push(X | REPLACE, Y | REPLACE, queue=OTHER, ids=[1, 2]),
+        push(X | REPLACE, queue=OTHER, ids=[3]),
+        find(2, 3, queue=OTHER),
+        *bad_options("key_scope", "x"),
+        expect(push({"key": "k", "key_scope": "x" * 101}), invalid("key_scope")),
+    ],
+    "NewItem.key_scope: a job or a kept key without one meets all": [
+        policy(keep_keys=AN_HOUR),
+        policy(OTHER, keep_keys=AN_HOUR),
+        push(KEY, X, ids=[1, 0]),
+        Call("GetItem", {"queue": Q, **X}, {"item": {"id": 1}}),
+        receive(1),
+        ack(1),
+        push(X, ids=[0]),
+        push(X, queue=OTHER),
+        receive(1, queue=OTHER),
+        ack(2),
+        push(X, KEY, Y, queue=OTHER, ids=[0, 0, 2]),
+    ],
+    "NewItem.key_scope: a repeat need not have the same": [
+        Call("Push", {"queue": Q, "items": [it], "one_time_name": Q}, {"ids": [1]}) for it in (KEY, X)
+    ],
+    "NewItem.max_age": [
+        push({"max_age": AN_HOUR, "delay": LONGEST}, {"max_age": "1s", "delay": LONGEST}),
+        After(1, gone(2)),
+        job(1, state=DELAYED),
+        *bad_options("max_age", "0s", TOO_LONG),
+        expect(push({"max_age": AN_HOUR, "ttl": AN_HOUR}), invalid("max_age")),
+    ],
     "PushRequest.must_exist": [
         Call("Push", {"queue": Q, "items": [{}], "must_exist": True}, MISSING),
         push({}),
@@ -189,6 +257,35 @@ CASES: dict[str, list[Step]] = {
         fail(3),
         job(1, state=DEAD),
         *bad_settings("max_attempts", 1_000_001),
+    ],
+    "SetQueueRequest.task_attempts": [
+        expect(settings(task_attempts={"t": 25, "u": 30}), {"queue": {"default_attempts": True}}),
+        expect(settings(task_attempts={"u": 0}), {"queue": {"task_attempts": {"t": 25, "u": None}}}),
+        push(TASK, {}),
+        receive({"max_attempts": 25}, {"max_attempts": 20}),
+        expect(settings(max_attempts=20), {"queue": {"default_attempts": False}}),
+        push(TASK),
+        receive({"max_attempts": 20}),
+        *bad_settings("task_attempts", {"t" * 90: 21}, {"t": 1_000_001}),
+    ],
+    "SetQueueRequest.as_override": [
+        policy(max_leased=4),
+        settings(as_override=True, paused=True, policy={"max_leased": 1, "max_per_hour": 7}),
+        settings(paused=False, max_attempts=3, policy={"max_leased": 8}),
+        shows(paused=True, max_attempts=3, policy={"max_leased": 1, "max_per_hour": 7}),
+        shows(overrides={"settings": ["max_leased", "paused", "rate"], "paused": False, "policy": {"max_leased": 8}}),
+        push({}),
+        receive(),
+        expect(settings(as_override=True, annotations={"a": "b"}), invalid("as_override")),
+    ],
+    "SetQueueRequest.clear_overrides": [
+        settings(as_override=True, lease_duration="5s", policy={"max_leased": 1}),
+        settings(lease_duration="9s"),
+        settings(clear_overrides=["lease_duration"]),
+        shows(lease_duration="9s", policy={"max_leased": 1}, overrides={"settings": ["max_leased"]}),
+        settings(clear_overrides=["*"]),
+        shows(policy={"max_leased": 0}, overrides=None),
+        *bad_settings("clear_overrides", ["nothing"]),
     ],
     "SetQueueRequest.must_exist": [expect(settings(must_exist=True), MISSING), settings(), settings(must_exist=True)],
     "SetQueueRequest.must_be_new": [
@@ -266,6 +363,19 @@ CASES: dict[str, list[Step]] = {
         push({}, {}, {}),
         receive(1, 2),
         After(1, receive(3)),
+    ],
+    "Policy.rate: a burst goes at once": [
+        policy(rate={"count": 5, "period": AN_HOUR, "burst": 3}),
+        push({}, {}, {}, {}),
+        receive(1, 2, 3),
+        receive(),
+        expect(policy(rate={"count": 2, "period": AN_HOUR, "burst": 3}), invalid("burst")),
+    ],
+    "Policy.rate_per_group: each group has its burst": [
+        policy(rate_per_group={"count": 5, "period": AN_HOUR, "burst": 2}, max_leased_per_group=0),
+        push(A, A, A, B),
+        receive(1, 4, 2),
+        receive(),
     ],
     "Policy.rate_per_group: it holds one group back": [
         policy(rate_per_group={"count": 1, "period": AN_HOUR}),
@@ -510,6 +620,25 @@ CASES: dict[str, list[Step]] = {
     "Policy.private_results": [
         policy(private_results=True),
         expect(policy(private_results=False), {"queue": {"policy": {"private_results": None}}}),
+    ],
+    "Policy.keep_arguments": [
+        policy(keep_arguments=True),
+        expect(policy(keep_arguments=False), {"queue": {"policy": {"keep_arguments": None}}}),
+    ],
+    "delete schedules and subscriptions": [
+        schedule(),
+        subscribe(),
+        Call("ListSubscriptions", {"queue": Q}, {"subscriptions": [{"pattern": TOPIC}]}),
+        *(Call("Unsubscribe", {"queue": Q, "pattern": TOPIC}, {"removed": it}) for it in (True, False)),
+        publish({}, stored=0),
+        Call("DeleteSchedule", {"queue": Q, "name": "s"}),
+        Call("ListSchedules", {"queue": Q}, {"schedules": []}),
+    ],
+    "a traceback is taken": [
+        push({}),
+        receive(1),
+        fail(1),
+        Call("AddTracebacks", {"queue": Q, "tracebacks": [{"leases": [1], "text": "here"}]}),
     ],
     "a delivery that never began spends no rate": [
         policy(max_per_hour=1, rate_per_group={"count": 1, "period": AN_HOUR}),
