@@ -16,7 +16,7 @@ const KEYS_AT_ONCE = 1000;
 const FOR_GOOD = "This cannot be undone.";
 
 /** @param {() => Promise<Content>} act */
-function atOnce(act) {
+export function atOnce(act) {
   void act().catch(failure).then(announce);
 }
 
@@ -48,7 +48,9 @@ async function repeat(task, agreed, step) {
  */
 export function pause(queue, paused) {
   atOnce(async () => {
-    await call("SetQueue", { queue, paused });
+    const now = (await call("SetQueue", { queue, paused })).queue;
+    // An override would hide the change.
+    if (!!now.paused !== paused) await call("SetQueue", { queue, clearOverrides: ["paused"] });
     return [paused ? "Paused " : "Resumed ", line(queue), "."];
   });
 }

@@ -1,8 +1,8 @@
 // Requests to the replica that served the page.
 
 import { queryString } from "./route.js";
+import { token } from "./token.js";
 
-const TOKEN = "ftqueue-token";
 const READ_MS = 8000;
 // Longer than the replica's own deadline, so that its answer comes first.
 const CALL_MS = 15_000;
@@ -19,21 +19,6 @@ export class Failure extends Error {
     this.status = status;
     this.reason = reason;
   }
-}
-
-/** The token of this tab. It is no cookie, so the browser never sends it for another site. */
-export function token() {
-  try {
-    return sessionStorage.getItem(TOKEN) ?? "";
-  } catch {
-    // The browser blocks storage. A cluster without callers needs none.
-    return "";
-  }
-}
-
-/** @param {string} text empty to forget the token */
-export function setToken(text) {
-  sessionStorage.setItem(TOKEN, text);
 }
 
 /**

@@ -1,6 +1,6 @@
 // The page starts here. It opens the view that the address names, and polls while the tab is visible.
 
-import { Failure, read, setToken, token } from "./api.js";
+import { Failure, read } from "./api.js";
 import { part, patch } from "./dom.js";
 import { ALL_FIELDS } from "./filter.js";
 import { clusterName, footer, header, problemNote, restoreTheme, tokenForm } from "./frame.js";
@@ -9,8 +9,10 @@ import { openOverview } from "./overview.js";
 import { verdict } from "./parts.js";
 import { openQueue } from "./queue.js";
 import { currentRoute } from "./route.js";
+import { openSchedules } from "./schedules.js";
 import { openSearch } from "./search-all.js";
 import { openTasks } from "./tasks.js";
+import { setToken, shareToken, token } from "./token.js";
 import { openUsage } from "./usage.js";
 import { openWorkers } from "./workers.js";
 
@@ -45,11 +47,12 @@ let leafed = false;
 function chooseView() {
   const redraw = () => asked || draw(false);
   if (route.view === "tasks") return openTasks(route);
+  if (route.view === "schedules") return openSchedules(route, redraw);
   if (route.view === "workers") return openWorkers(route);
   if (route.view === "usage") return openUsage();
   if (route.view === "queues" && route.name) return itemOf(route) ? openJob(route, redraw) : openQueue(route, redraw);
   if (route.view === "search") return openSearch(route, redraw);
-  if (route.view === "" || route.view === "queues") return openOverview(route);
+  if (route.view === "" || route.view === "queues") return openOverview(route, redraw);
   const unknown = verdict({ level: "note", headline: "There is no such page", advice: "Check the link, or go to the overview." });
   return { limit: "1", poll: async () => () => unknown };
 }
@@ -125,10 +128,19 @@ function settle() {
 /** @param {string} text the token; empty to sign out */
 function signIn(text) {
   setToken(text);
-  // Nothing that the last caller saw stays.
+  changeCaller();
+}
+
+/** Nothing that the last caller saw stays. */
+function changeCaller() {
   moved = true;
+  shown = undefined;
   open();
 }
+
+part("unloaded").remove();
+restoreTheme();
+await shareToken(() => shown !== undefined, changeCaller);
 
 addEventListener("hashchange", open);
 addEventListener("acted", open);
@@ -143,6 +155,4 @@ addEventListener("keydown", (event) => {
   event.preventDefault();
   search.focus();
 });
-part("unloaded").remove();
-restoreTheme();
 open();

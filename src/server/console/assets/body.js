@@ -54,6 +54,24 @@ function dump(bytes) {
   return rows.join("\n");
 }
 
+/**
+ * What `use` makes of a body that is a JSON object. Nothing if it is none, or is nested too deeply.
+ * @template Value
+ * @param {string} base64
+ * @param {(whole: Record<string, unknown>) => Value} use
+ */
+export function jsonOf(base64, use) {
+  const { rawJSON } = /** @type {{ rawJSON?: (text: string) => unknown }} */ (JSON);
+  /** An integer of 64 bits keeps its digits, if the browser can do that. @type {(key: string, value: unknown, context?: { source?: string }) => unknown} */
+  const exact = (_, value, { source } = {}) =>
+    rawJSON && source && typeof value === "number" && String(value) !== source ? rawJSON(source) : value;
+  try {
+    return use(JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(decode(base64)), exact));
+  } catch {
+    return undefined;
+  }
+}
+
 /** One line for a table. @param {string} base64 */
 export function preview(base64) {
   if (!base64) return h("span.soft", {}, "empty");
@@ -65,9 +83,11 @@ export function preview(base64) {
  * As much of a body as a person reads, and a button that saves all of it.
  * @param {string} base64
  * @param {string} file the name to save it under
+ * @param {string} [nicer] what is shown in its place, unless that is long
  */
-export function bodySection(base64, file, title = "Body") {
-  const { bytes, cut, text } = beginning(base64, TEXT_SHOWN);
+export function bodySection(base64, file, title = "Body", nicer = undefined) {
+  const { bytes, cut, text: plain } = beginning(base64, TEXT_SHOWN);
+  const text = nicer !== undefined && !cut && nicer.length <= 4 * TEXT_SHOWN ? nicer : plain;
   const length = lengthOf(base64);
   const shown = text === undefined ? BINARY_SHOWN : TEXT_SHOWN;
   const about = `${size(length)}${text === undefined ? ", binary" : ""}`;
@@ -78,10 +98,18 @@ export function bodySection(base64, file, title = "Body") {
       "div.bar",
       {},
       h("h2", {}, `${title} `, h("span.note", {}, about, (cut || length > shown) && `; the first ${size(shown)} are shown`)),
-      length > 0 && h("button", { type: "button", onclick: () => save(base64, file) }, "Download"),
+      length > 0 && download(base64, file),
     ),
     length > 0 && (text === undefined ? h("pre.dump", { tabindex: 0 }, dump(bytes.subarray(0, shown))) : block(text)),
   );
+}
+
+/**
+ * @param {string} base64
+ * @param {string} file
+ */
+export function download(base64, file) {
+  return h("button", { type: "button", onclick: () => save(base64, file) }, "Download");
 }
 
 /**

@@ -5,7 +5,7 @@ import { announce, ask, meanwhile } from "./dialog.js";
 import { h } from "./dom.js";
 import { filterFacts, itemFilter } from "./filter.js";
 import { count, counted } from "./format.js";
-import { button, facts } from "./parts.js";
+import { facts } from "./parts.js";
 import { childrenOf, isHeld } from "./progress.js";
 import { line } from "./text.js";
 
@@ -29,6 +29,15 @@ import { line } from "./text.js";
  * @property {State[]} states
  * @property {boolean} letters whether some are dead letters
  * @property {boolean} timed whether some wait for a time, and not for their children
+ */
+
+/**
+ * Jobs that change in the same way, and how far that has come.
+ * @typedef {object} Part
+ * @property {{ queue: string, action?: string }} request of ChangeItems, without ids
+ * @property {string[]} ids
+ * @property {number} seen
+ * @property {number} changed
  */
 
 /** The most ids that ChangeItems takes. */
@@ -89,7 +98,7 @@ export const CHANGES = {
  * @param {ReturnType<typeof itemFilter>} filter
  * @param {Progress} progress
  */
-async function collect(queue, filter, progress) {
+export async function collect(queue, filter, progress) {
   /** @type {string[]} */
   const ids = [];
   let nextLease;
@@ -102,6 +111,7 @@ async function collect(queue, filter, progress) {
   /** @type {Set<string>} */
   const waiting = new Set();
   let parents = 0;
+  if (ids.length === 0) return { ids, nextLease, waiting, parents };
   for await (const { items = [] } of pages("FindItems", { queue, filter: { ...filter, hasChildren: true }, pageSize: STEP })) {
     for (const { id } of items.filter(isHeld)) waiting.add(id);
     parents += items.filter((item) => childrenOf(item).stored > 0).length;
@@ -111,88 +121,85 @@ async function collect(queue, filter, progress) {
 }
 
 /**
- * Changes items step by step. After a failure, a second call of the result goes on with the step that failed.
- * @param {Change} change
- * @param {{ queue: string }} request of ChangeItems, without ids
- * @param {string[]} ids
- * @returns {(progress: Progress) => Promise<string>}
+ * Changes jobs step by step. After a failure, a second call with the same parts goes on with the step that failed.
+ * @param {string} done
+ * @param {Part[]} parts
+ * @param {Progress} progress
  */
-function steps({ action, done }, request, ids) {
-  let [seen, changed] = [0, 0];
-  /** @param {string[]} ids */
-  const step = async (ids) =>
-    action
-      ? (await call("ChangeItems", { ...request, ids })).changed
-      : (await call("MoveItemsById", { queue: request.queue, ids })).moved;
-  return async (progress) => {
-    try {
-      while (seen < ids.length && !progress.stopped()) {
-        progress.report([h("progress", { value: seen, max: ids.length }), `${done} ${count(changed)} of ${count(ids.length)}…`]);
-        changed += (await step(ids.slice(seen, seen + STEP))) ?? 0;
-        seen += STEP;
+export async function steps(done, parts, progress) {
+  const sum = (/** @type {(part: Part) => number} */ of) => parts.reduce((all, part) => all + of(part), 0);
+  const [all, seen, changed] = [sum(({ ids }) => ids.length), () => sum((it) => it.seen), () => sum((it) => it.changed)];
+  try {
+    for (const part of parts) {
+      const { request } = part;
+      while (part.seen < part.ids.length && !progress.stopped()) {
+        progress.report([h("progress", { value: seen(), max: all }), `${done} ${count(changed())} of ${count(all)}…`]);
+        const ids = part.ids.slice(part.seen, part.seen + STEP);
+        const amount = request.action
+          ? (await call("ChangeItems", { ...request, ids })).changed
+          : (await call("MoveItemsById", { queue: request.queue, ids })).moved;
+        part.changed += amount ?? 0;
+        part.seen += ids.length;
       }
-    } catch (error) {
-      throw changed > 0 && error instanceof Error
-        ? new Error(`${done} ${counted(changed, "job")}, then: ${error.message}`)
-        : error;
     }
-    if (changed === ids.length) return `${done} ${counted(changed, "job")}.`;
-    const also = action ? "" : ", their source is gone, or their group holds them back";
-    const why = seen < ids.length ? "You stopped it." : `The others had changed since they were counted${also}.`;
-    return `${done} ${count(changed)} of ${counted(ids.length, "job")}. ${why}`;
-  };
+  } catch (error) {
+    throw changed() > 0 && error instanceof Error
+      ? new Error(`${done} ${counted(changed(), "job")}, then: ${error.message}`)
+      : error;
+  }
+  if (changed() === all) return `${done} ${counted(all, "job")}.`;
+  const also = parts.every(({ request }) => request.action) ? "" : ", their source is gone, or their group holds them back";
+  const why = seen() < all ? "You stopped it." : `The others had changed since they were counted${also}.`;
+  return `${done} ${count(changed())} of ${counted(all, "job")}. ${why}`;
+}
+
+/** @param {number} parents */
+export function parentNote(parents) {
+  const children = "Children change only if they are among these jobs. A parent's page has the buttons for its whole flow.";
+  return parents > 0 && h("p", {}, `This includes ${counted(parents, "parent")}. ${children}`);
 }
 
 /**
- * @param {Change} change
+ * @param {Change} change but no retry: see retry.js
  * @param {string} queue
  * @param {Filter} filter
  */
 export async function changeAll(change, queue, filter) {
-  const source = filter.source ?? (change === CHANGES.sendBack ? "" : undefined);
-  const wanted = itemFilter({ ...filter, source }, change.states);
+  const wanted = itemFilter(filter, change.states);
   const found = await meanwhile("Counting the jobs", (progress) => collect(queue, wanted, progress));
   if (!found) return;
   if (change === CHANGES.runNow) found.ids = found.ids.filter((id) => !found.waiting.has(id));
   const state = filter.state ?? (change.states.length === 1 ? change.states[0] : undefined);
-  const noun = source !== undefined ? "dead letter" : state ? `${state} job` : "job";
+  const noun = filter.source !== undefined ? "dead letter" : state ? `${state} job` : "job";
   if (found.ids.length === 0) return announce(`There are no such ${noun}s to ${change.verb.toLowerCase()}.`);
 
-  // An item that has run since the count is not retried twice. It can also have another error now.
+  // An item that has run since the count is not run twice. It can also have another error now.
   const unlessRun = !change.destroys || filter.error !== undefined || filter.pattern !== undefined;
   const request = { queue, action: change.action, states: wanted.states, beforeLease: unlessRun ? found.nextLease : undefined };
-  const revives = change === CHANGES.retry && !filter.failed && filter.pattern === undefined;
   const question = {
     title: [`${change.verb} ${counted(found.ids.length, noun)} of `, line(queue), change === CHANGES.runNow ? " now?" : "?"],
     content: [
       facts(filterFacts(filter)),
-      h("p", {}, change.effect, revives && " That includes any that were cancelled or have expired."),
+      h("p", {}, change.effect),
       change === CHANGES.runNow
         ? found.waiting.size > 0 && h("p", {}, `This leaves out ${counted(found.waiting.size, "waiting parent")}.`)
-        : found.parents > 0 &&
-          h(
-            "p",
-            {},
-            `This includes ${counted(found.parents, "parent")}. Children change only if they are among these jobs. `,
-            "A parent's page has the buttons for its whole flow.",
-          ),
+        : parentNote(found.parents),
     ],
     destroys: change.destroys,
   };
   const words = change === CHANGES.cancel ? { verb: "Cancel them", decline: "Keep them" } : { verb: change.verb };
-  ask({ ...question, ...words }, steps(change, request, found.ids));
+  const parts = [{ request, ids: found.ids, seen: 0, changed: 0 }];
+  ask({ ...question, ...words }, (progress) => steps(change.done, parts, progress));
 }
 
 /**
- * A button for each change that can apply to the items of a filter.
- * @param {string} queue
- * @param {Filter} filter
+ * The changes that can apply to the items of a filter.
  * @param {Matches} matches
  */
-export function changeButtons(queue, filter, { states: present, letters, timed }) {
+export function changesFor({ states: present, letters, timed }) {
   /** @param {Change} change */
   const applies = ({ states }) => states.length === 0 || states.some((state) => present.includes(state));
-  return Object.values(CHANGES)
-    .filter((change) => applies(change) && (letters || change !== CHANGES.sendBack) && (timed || change !== CHANGES.runNow))
-    .map((change) => button(change.label, () => changeAll(change, queue, filter)));
+  return Object.values(CHANGES).filter(
+    (change) => applies(change) && (letters || change !== CHANGES.sendBack) && (timed || change !== CHANGES.runNow),
+  );
 }

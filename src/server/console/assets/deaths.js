@@ -5,39 +5,44 @@ import { h } from "./dom.js";
 import { patternText } from "./filter.js";
 import { count } from "./format.js";
 import { button, itemLink, note, queueLink, section, table } from "./parts.js";
+import { letterPlaces, retryAll } from "./retry.js";
 import { link } from "./route.js";
 
 /** @param {QueueFacts} known */
 export function deathSections(known) {
-  return [known.errors.length > 0 && deadItems(known), known.dead_letters?.filter((place) => place.count > 0).map(deadLetters)];
+  const { name, may } = known.queue;
+  const places = [...(may.manage ? [{ queue: name }] : []), ...letterPlaces(known)];
+  const retry = button("Retry failed…", () => retryAll(name, places, {}));
+  const letters = known.dead_letters?.filter((place) => place.count > 0) ?? [];
+  return [known.errors.length > 0 && deadItems(known, retry), letters.map((place, index) => deadLetters(place, index, retry))];
 }
 
-/** @param {QueueFacts} known */
-function deadItems({ queue, errors, dead_examined: examined }) {
+/**
+ * @param {QueueFacts} known
+ * @param {import("./dom.js").Content} retry
+ */
+function deadItems({ queue, errors, dead_examined: examined }, retry) {
   const grouped = errors.reduce((sum, group) => sum + group.count, 0);
   const about = grouped < queue.dead && note(`the most common errors of the first ${count(examined)}`);
-  const buttons = [
-    button("Retry failed…", () => changeAll(CHANGES.retry, queue.name, { failed: true })),
-    button("Retry all…", () => changeAll(CHANGES.retry, queue.name, {})),
-  ];
   return section(
     "errors",
     ["Dead jobs by error ", about],
-    queue.may.manage && h("div.buttons", {}, buttons),
-    errorTable(queue.name, errors, { state: "dead" }, queue.may.manage && CHANGES.retry),
+    queue.may.manage && retry,
+    errorTable(queue.name, errors, { state: "dead" }, queue.may.manage),
   );
 }
 
 /**
  * @param {Monitor.DeadLetters} place
  * @param {number} index
+ * @param {import("./dom.js").Content} retry
  */
-function deadLetters({ queue, source_queue: source, errors, may_retry: mayRetry }, index) {
+function deadLetters({ queue, source_queue: source, errors, may_retry: mayRetry }, index, retry) {
   return section(
     `letters-${index}`,
     ["Dead letters", source && [" in ", queueLink(queue)], " by error"],
-    mayRetry && button("Retry all…", () => changeAll(CHANGES.sendBack, queue, { source })),
-    errorTable(queue, errors, { state: "ready", source }, mayRetry && CHANGES.sendBack),
+    mayRetry && retry,
+    errorTable(queue, errors, { state: "ready", source }, mayRetry),
   );
 }
 
@@ -45,7 +50,7 @@ function deadLetters({ queue, source_queue: source, errors, may_retry: mayRetry 
  * @param {string} queue that has the items
  * @param {ErrorGroup[]} errors
  * @param {{ state: State, source?: string }} filter that finds them there
- * @param {import("./bulk.js").Change | false} retry false without the rights
+ * @param {boolean} retry whether the caller has the permissions
  */
 function errorTable(queue, errors, filter, retry) {
   /** @param {ErrorGroup} group */
@@ -54,7 +59,7 @@ function errorTable(queue, errors, filter, retry) {
     h(
       "div.buttons",
       {},
-      button("Retry…", () => changeAll(retry, queue, { ...filter, pattern })),
+      button("Retry…", () => retryAll(queue, [{ queue, source: filter.source }], { ...filter, pattern })),
       button("Remove…", () => changeAll(CHANGES.remove, queue, { ...filter, pattern })),
     );
   return table(errors, (group) => group.pattern, [

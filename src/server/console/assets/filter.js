@@ -5,7 +5,7 @@ import { h } from "./dom.js";
 import { moment } from "./format.js";
 import { entered } from "./parts.js";
 import { link } from "./route.js";
-import { line } from "./text.js";
+import { line, longName } from "./text.js";
 
 /** @typedef {import("./route.js").Route} Route */
 /** @typedef {keyof typeof FIELDS} Field */
@@ -21,7 +21,7 @@ import { line } from "./text.js";
  * @property {string} [error] a part of the last error
  * @property {string} [pattern] of an error group. Here the empty text matches only items without an error
  * @property {string} [source] only dead letters from this queue. Here the empty text matches those from any
- * @property {boolean} [failed] leaves out those that were cancelled or have expired
+ * @property {"failed" | "cancelled" | "expired"} [cause] of its death
  * @property {Queues.JobId} [parent] only the children of this job
  * @property {boolean} [flows] only jobs that have started children
  * @property {[string, string]} [header]
@@ -115,7 +115,7 @@ export function filterOf(route, now) {
  * @param {State[]} states that count if the filter names none
  */
 export function itemFilter(filter, states = []) {
-  const { state, task, body, group, key, error, pattern, source, failed, header, since, before } = filter;
+  const { state, task, body, group, key, error, pattern, source, cause, header, since, before } = filter;
   const [sinceTime, beforeTime] = [since, before].map((time) => time && new Date(time).toISOString());
   const headers = header && Object.fromEntries([header]);
   return {
@@ -127,7 +127,7 @@ export function itemFilter(filter, states = []) {
     error,
     errorPattern: pattern,
     sourceQueue: source,
-    cause: failed ? "CAUSE_FAILED" : undefined,
+    cause: cause && `CAUSE_${cause.toUpperCase()}`,
     parent: filter.parent,
     hasChildren: filter.flows,
     headers,
@@ -142,7 +142,7 @@ export function itemFilter(filter, states = []) {
  * @param {string | undefined} task
  */
 export function taskLink(queue, task) {
-  return task && h("a", { href: link("queues", queue, { task }) }, line(task, 100));
+  return task && h("a", { href: link("queues", queue, { task }) }, longName(task));
 }
 
 /** An error group's pattern. @param {string} pattern */
@@ -155,7 +155,7 @@ export function patternText(pattern) {
  * @param {Filter} filter
  * @returns {[string, import("./dom.js").Content][]}
  */
-export function filterFacts({ task, body, group, key, error, pattern, source, failed, parent, flows, header, since, before }) {
+export function filterFacts({ task, body, group, key, error, pattern, source, parent, flows, header, since, before }) {
   /** @param {number | undefined} time */
   const when = (time) => time !== undefined && moment(time, Date.now());
   return [
@@ -166,7 +166,6 @@ export function filterFacts({ task, body, group, key, error, pattern, source, fa
     ["Body contains", body && line(body)],
     ["Error", pattern !== undefined && patternText(pattern)],
     ["Died in", source && line(source)],
-    ["Cause", failed && "a failed attempt"],
     ["Parent", parent && [`job ${parent.id} of `, line(parent.queue)]],
     ["Kind", flows && "jobs that have started children"],
     ["Header", header && line(header.join("="))],

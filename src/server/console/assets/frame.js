@@ -1,12 +1,13 @@
 // What is around every view: the header, the footer, and what is shown if the replica refuses or does not answer.
 
-import { Failure, token } from "./api.js";
+import { Failure } from "./api.js";
 import { ask, failure } from "./dialog.js";
 import { h } from "./dom.js";
 import { clock, zonedClock } from "./format.js";
 import { command, entered, verdict } from "./parts.js";
 import { link } from "./route.js";
 import { line } from "./text.js";
+import { token } from "./token.js";
 
 /** @typedef {import("./route.js").Route} Route */
 
@@ -37,6 +38,7 @@ export function header(route, status, signIn) {
       h("span", {}, h("b", {}, "FTQueue"), name && [" · ", line(name)]),
       h("a", { href: link(""), "aria-current": route.view === "" && "page" }, "Overview"),
       h("a", { href: link("tasks"), "aria-current": route.view === "tasks" && "page" }, "Tasks"),
+      h("a", { href: link("schedules"), "aria-current": route.view === "schedules" && "page" }, "Schedules"),
       h("a", { href: link("workers"), "aria-current": route.view === "workers" && "page" }, "Workers"),
       h("a", { href: link("usage"), "aria-current": route.view === "usage" && "page" }, "Usage"),
       h("a", { href: link("search"), "aria-current": route.view === "search" && "page" }, "Search"),
@@ -61,6 +63,7 @@ export function footer(route, status) {
   /** @type {Record<string, string[]>} */
   const commands = {
     tasks: ["tasks"],
+    schedules: ["schedule", "list"],
     workers: ["workers"],
     usage: ["usage"],
     search: ["search", route.name || "TEXT"],
@@ -124,7 +127,7 @@ export function tokenForm(refused, signIn) {
       advice: [
         "Paste the content of a token file, such as ",
         h("code", {}, "admin.token"),
-        ". You will see the queues that its caller has permissions on. Only this tab keeps the token.",
+        ". You will see the queues that its caller has permissions on. Only open tabs of this console keep the token.",
       ],
     }),
     h("form.token", { onsubmit: submit }, tokenField(), h("p", {}, h("button.primary", {}, "Sign in"))),

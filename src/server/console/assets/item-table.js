@@ -3,12 +3,16 @@
 import { cancelItem, runNow } from "./actions.js";
 import { call, STATES, stateOf } from "./api.js";
 import { preview } from "./body.js";
-import { changeButtons } from "./bulk.js";
+import { CHANGES, changeAll, changesFor } from "./bulk.js";
 import { h } from "./dom.js";
-import { ALL_FIELDS, changed, filterForm, isFiltered, itemFilter, patternText, stateIn, taskLink } from "./filter.js";
+import { ALL_FIELDS, changed, filterForm, isFiltered, itemFilter, patternText, stateIn } from "./filter.js";
+import { finishedLink, showsFinished } from "./finished.js";
 import { count, relative, seconds, span } from "./format.js";
+import { jobColumn, namesColumn } from "./job-columns.js";
 import { button, empty, entered, figure, itemLink, none, reload, table } from "./parts.js";
 import { isHeld, progress, signalText, signalWait, waitsForChildren, waitText } from "./progress.js";
+import { pace } from "./queue-findings.js";
+import { letterPlaces, retryAll } from "./retry.js";
 import { link } from "./route.js";
 import { line } from "./text.js";
 
@@ -59,23 +63,77 @@ export function itemSearch(queue) {
 }
 
 /**
+ * The tabs of a queue's jobs, and what the chosen one has.
  * @param {QueueRow} queue
  * @param {import("./route.js").Route} route
- * @param {import("./loaded.js").Loaded<ItemPage>} items
+ * @param {import("./dom.js").Content} content
  */
-export function itemSection(queue, route, items) {
-  const state = stateIn(route);
-  const filtered = isFiltered(route);
-  const all = STATES.reduce((sum, one) => sum + queue[one], 0);
+export function jobSection(queue, route, content) {
+  const finished = showsFinished(route);
   const tabs = [undefined, ...STATES].map((one) =>
     h(
       "a",
-      { href: changed(route, { state: one }), "aria-current": one === state && "true" },
+      { href: changed(route, { state: one }), "aria-current": !finished && one === stateIn(route) && "true" },
       one ?? "Jobs",
       // These counts know nothing of a filter.
-      !filtered && [" ", h("b", {}, count(one ? queue[one] : all))],
+      !isFiltered(route) && [" ", h("b", {}, count(one ? queue[one] : stored(queue)))],
     ),
   );
+  const last = h("a", { href: finishedLink(route), "aria-current": finished && "true" }, "finished");
+  return h(
+    "section",
+    { key: "items", id: "items" },
+    h("div.bar", {}, h("nav.tabs", { "aria-label": "Jobs by state" }, tabs, last), itemSearch(queue.name)),
+    content,
+  );
+}
+
+/** @param {QueueRow} queue */
+function stored(queue) {
+  return STATES.reduce((sum, one) => sum + queue[one], 0);
+}
+
+/**
+ * @param {QueueFacts} known
+ * @param {Filter} filter
+ * @param {import("./bulk.js").Matches} matches
+ */
+function changeButtons(known, filter, matches) {
+  const queue = known.queue.name;
+  /** @param {import("./bulk.js").Change} change */
+  function act(change) {
+    if (change === CHANGES.sendBack) return retryAll(queue, [{ queue, source: "" }], filter);
+    if (change !== CHANGES.retry) return changeAll(change, queue, filter);
+    // Jobs that have died here can lie in the dead-letter queue.
+    const elsewhere = letterPlaces(known).filter((place) => place.queue !== queue && filter.source === undefined);
+    return retryAll(queue, [{ queue }, ...elsewhere], filter);
+  }
+  return changesFor(matches).map((change) => button(change.label, () => act(change)));
+}
+
+/**
+ * A queue whose workers keep up is empty most of the time, which must not look as if nothing happened.
+ * @param {QueueRow} queue
+ * @param {import("./route.js").Route} route
+ */
+function noJobs(queue, route) {
+  const [state, filtered] = [stateIn(route), isFiltered(route)];
+  if (filtered || state === "dead" || state === "delayed") return empty(`No ${state ?? ""} jobs${filtered ? " match" : ""}.`);
+  const busy = queue.out_per_second > 0 && `In the last minute, ${pace(queue.out_per_second)} finished. `;
+  const finished = h("a", { href: finishedLink(route) }, "See the finished jobs");
+  return empty(state ? `No job is ${state} right now. ` : "No job waits or runs right now. ", busy, finished, ".");
+}
+
+/**
+ * The tab of the jobs that are in the queue.
+ * @param {QueueFacts} known
+ * @param {import("./route.js").Route} route
+ * @param {import("./loaded.js").Loaded<ItemPage>} items
+ */
+export function storedTab(known, route, items) {
+  const { queue } = known;
+  const state = stateIn(route);
+  const filtered = isFiltered(route);
   /** What the items that match can be, as far as a page tells. @type {(rows: Item[], next: string) => import("./bulk.js").Matches} */
   const matches = (rows, next) => {
     const isAll = !next && !route.query.has("page");
@@ -108,9 +166,9 @@ export function itemSection(queue, route, items) {
           filter.source && [", which died in ", line(filter.source)],
           filtered && [". ", h("a", { href: link("queues", queue.name, { state }) }, "Clear the filter")],
         ),
-        queue.may.manage && rows.length > 0 && h("div.buttons", {}, changeButtons(queue.name, filter, matches(rows, page))),
+        queue.may.manage && rows.length > 0 && h("div.buttons", {}, changeButtons(known, filter, matches(rows, page))),
       ),
-    rows.length > 0 ? itemTable(queue, rows, time) : empty(`No ${state ?? ""} jobs${filtered ? " match" : ""}.`),
+    rows.length > 0 ? itemTable(queue, rows, time) : noJobs(queue, route),
     h(
       "p.pages",
       { key: "pages" },
@@ -120,13 +178,7 @@ export function itemSection(queue, route, items) {
     ),
   ];
 
-  return h(
-    "section",
-    { key: "items", id: "items" },
-    h("div.bar", {}, h("nav.tabs", { "aria-label": "Jobs by state" }, tabs), itemSearch(queue.name)),
-    (all > 0 || filtered) && filterForm(route, ALL_FIELDS),
-    items.show(draw),
-  );
+  return [(stored(queue) > 0 || filtered) && filterForm(route, ALL_FIELDS), items.show(draw)];
 }
 
 /**
@@ -157,39 +209,22 @@ export function itemTable({ name: queue, may }, items, now) {
     stateOf(item) === "delayed"
       ? !isHeld(item) && button("Run now", () => runNow(queue, item.id))
       : stateOf(item) === "leased" && button("Cancel…", () => cancelItem(queue, item));
-  /**
-   * A column that is left out if no item has a value for it.
-   * @type {(title: string, style: string, field: "key" | "group" | "worker" | "lastError") => import("./parts.js").Column<Item> | false}
-   */
-  const optional = (title, style, field) =>
-    items.some((item) => item[field]) && {
-      title,
-      style,
-      cell: (item) => (item[field] ? line(item[field], field === "lastError" ? 120 : 20) : none()),
-    };
-  return table(items, (item) => item.id, [
+  const rows = items.map((item) => ({
+    item,
+    ...item,
+    body: item.bodyLost ? h("span.critical", {}, "lost") : preview(item.body ?? ""),
+  }));
+  return table(rows, (row) => row.id, [
     { title: "id", style: "tight", cell: (item) => itemLink(queue, item.id) },
-    { title: "state", style: "tight", cell: (item) => stateText(queue, item) },
-    items.some(progress) && { title: "progress", style: "tight", cell: (item) => progress(item) || none() },
+    { title: "state", style: "status", cell: ({ item }) => stateText(queue, item) },
+    items.some(progress) && { title: "progress", style: "tight", cell: ({ item }) => progress(item) || none() },
     items.some((item) => item.parent) && {
       title: "parent",
       style: "tight medium",
       cell: ({ parent }) => (parent ? [line(parent.queue, 20), " ", itemLink(parent.queue, parent.id)] : none()),
     },
-    items.some((item) => item.task) && {
-      title: "task",
-      style: "fills tail",
-      cell: (item) => taskLink(queue, item.task) || none(),
-    },
-    {
-      title: "body",
-      style: "fills",
-      cell: (item) => h("span.mono", {}, item.bodyLost ? h("span.critical", {}, "lost") : preview(item.body ?? "")),
-    },
-    optional("key", "tight wide", "key"),
-    optional("group", "tight medium", "group"),
-    optional("worker", "tight wide", "worker"),
-    optional("last error", "fills medium", "lastError"),
+    jobColumn(rows, "body", (task) => link("queues", queue, { task })),
+    namesColumn(rows),
     { title: "attempts", style: "number medium", cell: (item) => figure(item.attempts ?? 0) },
     {
       title: "pushed",
@@ -197,6 +232,6 @@ export function itemTable({ name: queue, may }, items, now) {
       cell: (item) => (item.pushTime ? relative(Math.min(Date.parse(item.pushTime), now), now) : none()),
     },
     may.manage &&
-      items.some(action) && { title: "action", style: "number medium", cell: (item) => h("div.buttons", {}, action(item)) },
+      items.some(action) && { title: "action", style: "number medium", cell: ({ item }) => h("div.buttons", {}, action(item)) },
   ]);
 }

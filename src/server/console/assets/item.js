@@ -1,7 +1,7 @@
 // One job: the item if it is still in its queue, and its story.
 
 import { cancelItem, removeItem, retryItem, retryLetter, runNow } from "./actions.js";
-import { getItem, stateOf } from "./api.js";
+import { getItem, hasReason, stateOf } from "./api.js";
 import { bodySection } from "./body.js";
 import { h } from "./dom.js";
 import { taskLink } from "./filter.js";
@@ -10,18 +10,22 @@ import { cancelFlow, retryFlow } from "./flow-actions.js";
 import { count, counted, moment, relative, seconds, span } from "./format.js";
 import { itemSearch } from "./item-table.js";
 import { reach } from "./journal.js";
+import { jobLinks } from "./links.js";
 import { button, empty, facts, itemLink, note, queueLink, reload, section, verdict } from "./parts.js";
 import { childrenOf, isHeld, reportedProgress } from "./progress.js";
+import { loadResults, resultSection } from "./results.js";
 import { link } from "./route.js";
+import { loadSettings } from "./settings.js";
 import { sendSignal, signalFinding, signalSection } from "./signals.js";
-import { eventTime, isTooOld, loadStory, storySection, wasStored, whither } from "./story.js";
+import { checkpointSection } from "./steps.js";
+import { eventTime, isTooOld, loadStory, storySection, tracebackSection, wasStored, whither } from "./story.js";
 import { block, line } from "./text.js";
 
 /** @typedef {import("./dom.js").Content} Content */
 /** @typedef {import("./parts.js").Finding} Finding */
 /** @typedef {import("./journal.js").Search} Search */
 /** @typedef {import("./flow.js").Flow} Flow */
-/** @typedef {{ id: string, item: Item | undefined, story: Search, flow: Flow }} Job */
+/** @typedef {Awaited<ReturnType<typeof loadJob>>} Job */
 
 /** How a job has left its queue, by the kind of its last event. */
 const ENDS = new Map([
@@ -39,13 +43,48 @@ export function isId(text) {
  * @param {string} queue
  * @param {string} id
  * @param {() => void} redraw
- * @returns {Promise<Job>}
  */
 export async function loadJob(queue, id, redraw) {
   // In this order, the story has the end of an item that is gone.
   const item = await getItem(queue, { id });
-  const [story, flow] = await Promise.all([loadStory(queue, id), loadFlow(queue, item, redraw)]);
-  return { id, item, story, flow };
+  // A dead letter has failed in its source, so its tracebacks and its logs are there.
+  const source = item?.source;
+  const [story, flow, earlier, settings] = await Promise.all([
+    loadStory(queue, id),
+    loadFlow(queue, item, redraw),
+    source && loadStory(source.queue, source.id),
+    loadSettings(source?.queue ?? queue).catch((error) => {
+      if (!hasReason(error, "RIGHT_MISSING", "QUEUE_NOT_FOUND")) throw error;
+      return undefined;
+    }),
+  ]);
+  // A job history that is off or has gaps lacks the end of a job whose result is still there.
+  const last = story.events.find(wasStored);
+  const results = await loadResults(queue, !item && (!last || last.state || last.kind === "done") ? [id] : []);
+  return { id, item, story, flow, events: [...story.events, ...(earlier?.events ?? [])], settings, results };
+}
+
+/**
+ * @param {string} queue
+ * @param {Job} job
+ * @param {number} now
+ */
+function linksOf(queue, { id, item, events, settings }, now) {
+  const [last, first] = [events.find(wasStored), events.findLast(wasStored)];
+  const { task, key, group } = item ?? last ?? {};
+  const { traceparent } = item?.headers ?? first?.headers ?? {};
+  const from = item?.pushTime ? Date.parse(item.pushTime) : (first?.time_ms ?? now);
+  const to = item || !last || last.state ? now : last.time_ms;
+  return jobLinks(settings, {
+    queue: item?.source?.queue ?? queue,
+    id: item?.source?.id ?? id,
+    task,
+    key,
+    group,
+    traceparent,
+    from,
+    to,
+  });
 }
 
 /**
@@ -69,25 +108,34 @@ export function noSuchJob(queue, text, search) {
  * @param {number} now when it was loaded
  * @param {Content} [first] what stands before the story
  */
-export function jobView(queue, { id, item, story, flow }, now, first) {
-  const middle = [first, storySection(queue.name, story, now)];
-  if (item) return itemView(queue, item, flow, middle, now);
+export function jobView(queue, job, now, first) {
+  const { id, item, story, flow, results } = job;
+  const middle = [first, storySection(queue.name, story, now), tracebackSection(job.events)];
+  const links = linksOf(queue.name, job, now);
+  if (item) return itemView(queue, item, flow, middle, links, now);
   const last = story.events.find(wasStored);
-  if (!last) return [noSuchJob(queue, id, story), first];
+  const result = (last?.kind === "done" || results.found.size > 0) && resultSection(id, results);
+  if (!last && !result) return [noSuchJob(queue, id, story), first];
+  if (!last || (last.state && result)) {
+    const advice = "Its result is kept, but the job history of this replica lacks its end.";
+    return [verdict({ level: "ok", headline: `Job ${id} is done`, advice }, links), result, middle];
+  }
   const pushed = story.events.find(({ kind }) => kind === "pushed");
+  const body = pushed?.body_start || last.body_start;
   const advice = last.state
     ? "The job history of this replica lacks its end."
     : `It left the queue ${last.late ? "" : "at "}${eventTime(last, now)}, ${last.late ? "over " : ""}${relative(last.time_ms, now)}.`;
   const end = isTooOld(last) ? "was removed because of its age" : (ENDS.get(last.kind) ?? "has left the queue");
   const headline = [`Job ${id} `, last.kind === "moved" ? ["was ", whither(last)] : end];
   return [
-    verdict({ level: last.kind === "done" ? "ok" : "note", headline, advice }, h("div.buttons", {}, reload(now))),
+    verdict({ level: last.kind === "done" ? "ok" : "note", headline, advice }, links, h("div.buttons", {}, reload(now))),
+    result,
     middle,
-    pushed?.body_start && section("body", ["Body ", note("up to 200 bytes")], undefined, block(pushed.body_start)),
+    body && section("body", ["Body ", note("up to 200 bytes")], undefined, block(body)),
     h(
       "div.columns",
       {},
-      (last.key || last.group) && section("details", "Details", undefined, facts(names(queue.name, last))),
+      (last.task || last.key || last.group) && section("details", "Details", undefined, facts(names(queue.name, last))),
       pushed?.body_start !== undefined && headerSection(pushed.headers),
     ),
   ];
@@ -207,26 +255,32 @@ function actions(queue, item, { tree }) {
  * @param {Item} item
  * @param {Flow} flow
  * @param {Content} story
+ * @param {Content} links
  * @param {number} now when it was loaded
  */
-function itemView(queue, item, flow, story, now) {
+function itemView(queue, item, flow, story, links, now) {
   /** @param {string | undefined} time */
   const when = (time) => time && [moment(Date.parse(time), now), h("span.soft", {}, `, ${relative(Date.parse(time), now)}`)];
   const signal = queue.may.signal && stateOf(item) !== "dead" && button("Send a signal…", () => sendSignal(queue.name, item));
   const buttons = h("div.buttons", {}, signal, queue.may.manage && actions(queue.name, item, flow), reload(now));
   return [
-    verdict(signalFinding(item, now) ?? flowFinding(item, flow) ?? finding(queue.name, item), ancestry(item, flow), buttons),
+    verdict(
+      signalFinding(item, now) ?? flowFinding(item, flow) ?? finding(queue.name, item),
+      ancestry(item, flow),
+      links,
+      buttons,
+    ),
     signalSection(item, now),
     item.failure && failureSection(item.failure),
     item.lastError && section("error", "Last error", undefined, block(item.lastError)),
     item.saved?.progress &&
       section("progress", ["Progress ", note("as the job last reported it")], undefined, reportedProgress(item)),
+    checkpointSection(item),
     flowSection(queue.name, item, flow),
     story,
     item.bodyLost
       ? section("body", "Body", undefined, empty("Body and headers are lost: they are damaged at all replicas."))
       : bodySection(item.body ?? "", `item-${item.id}.bin`),
-    item.saved?.checkpoint && bodySection(item.saved.checkpoint, `checkpoint-${item.id}.bin`, "Checkpoint"),
     h(
       "div.columns",
       {},
@@ -244,12 +298,14 @@ function itemView(queue, item, flow, story, now) {
           ["Died in", item.source && origin(item.source)],
           ["Topic", item.topic && line(item.topic)],
           ...names(queue.name, item),
+          ["Scope of the key", item.keyScope && line(item.keyScope)],
           ["Priority", item.priority ? String(item.priority) : undefined],
           ["Pushed", when(item.pushTime)],
           ["First delivered", when(item.firstTime)],
           ["Moved", when(item.moveTime)],
           ["Due", when(item.dueTime)],
           ["Expires", when(item.expireTime)],
+          ["Is removed", when(item.removeTime)],
         ]),
       ),
       headerSection(item.headers ?? {}),

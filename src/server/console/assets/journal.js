@@ -34,7 +34,7 @@ export async function searchJournal(query, most, keeps, isFirst = () => false) {
     let seen = 0;
     // A page can be empty though more follow.
     do {
-      search.page = await read("events.json", { ...query, page_size: "1000", page_token: search.next });
+      search.page = await read("events.json", { page_size: "1000", ...query, page_token: search.next });
       search.next = search.page.next_page_token;
       seen += search.page.events.length;
       for (const event of search.page.events.filter(keeps)) {

@@ -53,6 +53,11 @@ export class Loaded {
     await Promise.race([done, new Promise((resolve) => setTimeout(resolve, PATIENCE_MS))]);
   }
 
+  /** Nothing while it loads, or if that has failed. */
+  get value() {
+    return this.#outcome && "value" in this.#outcome ? this.#outcome.value : undefined;
+  }
+
   /**
    * The value as `draw` shows it, or why there is none.
    * @param {(value: Value, time: number) => Content} draw

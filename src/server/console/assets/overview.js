@@ -5,21 +5,29 @@ import { historyChart } from "./chart.js";
 import { clusterFindings } from "./cluster-findings.js";
 import { h } from "./dom.js";
 import { counted, span } from "./format.js";
-import { also, command, verdict } from "./parts.js";
-import { flow, gravestFirst, queueFindings } from "./queue-findings.js";
+import { Loaded } from "./loaded.js";
+import { loadOverrides, overrideSection } from "./overrides.js";
+import { also, command, gravestFirst, verdict } from "./parts.js";
+import { flow, queueFindings } from "./queue-findings.js";
 import { isFolded, isInternal, queueSection } from "./queue-table.js";
 import { replicaSection, roomSection } from "./replicas.js";
 import { link } from "./route.js";
 import { line } from "./text.js";
-import { lossFindings, readTimeline, timelineSection } from "./timeline.js";
+import { lastChange, lossFindings, readTimeline, timelineSection } from "./timeline.js";
 
 /** @typedef {import("./parts.js").Finding} Finding */
 
 const QUEUES = "50";
 const FURTHER_FINDINGS = 3;
 
-/** @param {import("./route.js").Route} route @returns {import("./app.js").View} */
-export function openOverview(route) {
+/**
+ * @param {import("./route.js").Route} route
+ * @param {() => void} redraw
+ * @returns {import("./app.js").View}
+ */
+export function openOverview(route, redraw) {
+  /** @type {Loaded<Awaited<ReturnType<typeof loadOverrides>>>} */
+  const overrides = new Loaded(redraw);
   const prefix = route.query.get("prefix") ?? "";
   const limit = route.query.get("limit") ?? QUEUES;
   return {
@@ -34,13 +42,17 @@ export function openOverview(route) {
         prefix || limit !== QUEUES ? read("status.json", { prefix, limit }) : status,
         first.queue && status.queues.some(({ name }) => name === first.queue) ? factsOf(first.queue) : undefined,
       ]);
+      await overrides.ensure(status, () => loadOverrides(prefix, listed.queues), lastChange(timeline));
+      /** @param {string} name */
+      const mayManage = (name) => listed.queues.find((queue) => queue.name === name)?.may.manage ?? true;
       const kind = first.chart ?? "rates";
       return () => [
         top(status, first, further),
         troubled
           ? historyChart(kind, [" in ", line(troubled.queue.name)], troubled, troubled.queue)
           : status.totals.queues > 0 && historyChart(kind, undefined, status, status.totals),
-        queueSection(listed, route, losses),
+        queueSection(listed, route, losses, overrides.value?.queues ?? []),
+        overrides.value && overrideSection(overrides.value.queues, mayManage, overrides.value),
         h("div.columns", {}, replicaSection(status), roomSection(status)),
         timelineSection(timeline, events, status.time_ms, ""),
       ];

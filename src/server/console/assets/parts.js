@@ -3,7 +3,7 @@
 import { h } from "./dom.js";
 import { clock, count, moment } from "./format.js";
 import { link } from "./route.js";
-import { line, shellWord } from "./text.js";
+import { line, longName, shellWord } from "./text.js";
 
 /** @typedef {import("./dom.js").Content} Content */
 /** @typedef {import("./dom.js").Description} Description */
@@ -17,7 +17,18 @@ import { line, shellWord } from "./text.js";
  * @property {Content} [detail] what must not be lost if another finding has the top
  * @property {"ready" | "rates" | "latency"} [chart] the chart that bears it out
  * @property {string} [queue] the queue that it is about
+ * @property {number} [harm] ranks it among those of its level. One without it is about the whole cluster, and comes first
  */
+
+/**
+ * @template {Finding} Kind
+ * @param {Kind[]} findings
+ */
+export function gravestFirst(findings) {
+  const levels = ["critical", "warning", "note", "ok"];
+  const harm = (/** @type {Finding} */ finding) => finding.harm ?? Number.MAX_SAFE_INTEGER;
+  return findings.toSorted((one, other) => levels.indexOf(one.level) - levels.indexOf(other.level) || harm(other) - harm(one));
+}
 
 /**
  * The top of a view.
@@ -67,7 +78,7 @@ export function empty(...content) {
  * @typedef {object} Column
  * @property {Content} title
  * @property {(row: Row) => Content} cell
- * @property {string} [style] classes of the column. Phones leave out `medium`, and tablets also `wide`
+ * @property {string} [style] classes of the column. Those of `names` wrap only if they are long. Phones leave out `medium`, and tablets also `wide`
  * @property {(row: Row) => string | false} [tone] the class of one cell
  * @property {"ascending" | "descending" | false} [sorted]
  */
@@ -83,7 +94,10 @@ export function table(rows, key, columns) {
   const titles = shown.map(({ title, style, sorted }) => h("th", { scope: "col", class: style, "aria-sort": sorted }, title));
   /** @param {Row} row */
   const cells = (row) =>
-    shown.map(({ cell, style, tone }) => h("td", { class: [style, tone?.(row)].filter(Boolean).join(" ") }, cell(row)));
+    shown.map(({ cell, style, tone }) => {
+      const content = style?.includes("names") ? h("div", {}, cell(row)) : cell(row);
+      return h("td", { class: [style, tone?.(row)].filter(Boolean).join(" ") }, content);
+    });
   const body = rows.map((row) => h("tr", { key: key(row) }, cells(row)));
   return h("div.scrolls", {}, h("table", {}, h("thead", {}, h("tr", {}, titles)), h("tbody", {}, body)));
 }
@@ -119,7 +133,7 @@ export function command(...words) {
 
 /** @param {string} name */
 export function queueLink(name) {
-  return h("a", { href: link("queues", name) }, line(name));
+  return h("a", { href: link("queues", name) }, longName(name));
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import { h } from "./dom.js";
 import { counted, rate, span } from "./format.js";
-import { command, itemLink } from "./parts.js";
+import { command, gravestFirst, itemLink } from "./parts.js";
 import { link } from "./route.js";
 import { line } from "./text.js";
 
@@ -25,7 +25,7 @@ function waiting(queue) {
 }
 
 /** Such as "310 items a second". @param {number} perSecond */
-function pace(perSecond) {
+export function pace(perSecond) {
   const [amount, unit] = perSecond >= 1 ? [rate(perSecond), "second"] : [rate(60 * perSecond), "minute"];
   return `${amount} job${amount === "1" ? "" : "s"} a ${unit}`;
 }
@@ -207,16 +207,10 @@ export function queueFindings(queue) {
       chart: "rates",
     },
   ];
-  return gravestFirst(found.filter((finding) => !!finding).map((finding) => ({ ...finding, queue: queue.name })));
-}
-
-/**
- * @template {Finding} Kind
- * @param {Kind[]} findings
- */
-export function gravestFirst(findings) {
-  const levels = ["critical", "warning", "note", "ok"];
-  return findings.toSorted((one, other) => levels.indexOf(one.level) - levels.indexOf(other.level));
+  // All findings of a queue have the same harm, the number of jobs that suffer. So they keep their order, causes first.
+  const comeBack = failed >= FAILING || queue.stall ? queue.delayed + 60 * queue.failed_per_second : 0;
+  const about = { queue: queue.name, harm: queue.ready + comeBack };
+  return gravestFirst(found.filter((finding) => !!finding).map((finding) => ({ ...finding, ...about })));
 }
 
 /** What to say of a queue without findings. @param {QueueRow} queue @returns {Finding} */

@@ -3,11 +3,11 @@
 import { sparkline } from "./chart.js";
 import { h } from "./dom.js";
 import { count, counted, rate, span } from "./format.js";
-import { button, empty, figure, none, note, section, table } from "./parts.js";
-import { gravestFirst, queueFindings } from "./queue-findings.js";
+import { button, empty, figure, gravestFirst, none, note, section, table } from "./parts.js";
+import { queueFindings } from "./queue-findings.js";
 import { link } from "./route.js";
 import { send } from "./send.js";
-import { line } from "./text.js";
+import { line, longName } from "./text.js";
 
 /** @typedef {import("./parts.js").Column<QueueRow>} Column */
 /** @typedef {State | "oldest_ms" | "in_per_second" | "out_per_second" | "workers"} Measure */
@@ -41,8 +41,9 @@ export function isFolded({ name, at_limit }) {
  * @param {Status} status
  * @param {import("./route.js").Route} route
  * @param {import("./queue-findings.js").QueueFinding[]} losses
+ * @param {Settings[]} overridden
  */
-export function queueSection(status, route, losses) {
+export function queueSection(status, route, losses, overridden) {
   const query = Object.fromEntries(route.query);
   const { totals } = status;
   const queues = status.queues.filter((queue) => query.prefix?.startsWith("ftqueue") || !isFolded(queue));
@@ -75,7 +76,9 @@ export function queueSection(status, route, losses) {
     "queues",
     ["Queues ", about],
     controls,
-    queues.length > 0 ? queueTable({ ...status, queues }, query, losses) : status.queues.length === 0 && empty(nothing),
+    queues.length > 0
+      ? queueTable({ ...status, queues }, query, losses, overridden)
+      : status.queues.length === 0 && empty(nothing),
     queues.length < status.queues.length &&
       h("p.pages", { key: "internal" }, h("a", { href: link("", "", { ...query, prefix: "ftqueue." }) }, "Show internal queues")),
     status.more_queues &&
@@ -92,8 +95,9 @@ export function queueSection(status, route, losses) {
  * @param {Status} status
  * @param {Record<string, string>} query
  * @param {import("./queue-findings.js").QueueFinding[]} losses
+ * @param {Settings[]} overridden
  */
-function queueTable(status, query, losses) {
+function queueTable(status, query, losses, overridden) {
   /** @param {QueueRow} queue */
   const tagged = (queue) =>
     gravestFirst([...queueFindings(queue), ...losses.filter((loss) => loss.queue === queue.name)]).find(({ tag }) => tag);
@@ -129,8 +133,9 @@ function queueTable(status, query, losses) {
   const name = (queue) => {
     const tag = findings.get(queue)?.tag;
     return [
-      h("a.name", { href: link("queues", queue.name) }, line(queue.name)),
+      h("a.name", { href: link("queues", queue.name) }, longName(queue.name)),
       tag && [" ", h("span.tag", { class: tone(queue) || "soft" }, tag)],
+      overridden.some(({ name }) => name === queue.name) && [" ", h("span.tag.accent", {}, "override")],
     ];
   };
   /** @param {number} value */

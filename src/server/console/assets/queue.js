@@ -8,17 +8,21 @@ import { deathSections } from "./deaths.js";
 import { deletedView } from "./deleted.js";
 import { h } from "./dom.js";
 import { filterOf, stateIn } from "./filter.js";
+import { finishedTab, loadFinished, showsFinished } from "./finished.js";
 import { bytes, count, rate, span } from "./format.js";
-import { itemSearch, itemSection, loadItems } from "./item-table.js";
+import { itemSearch, jobSection, loadItems, storedTab } from "./item-table.js";
 import { Loaded } from "./loaded.js";
-import { also, button, empty, facts, section, verdict } from "./parts.js";
-import { gravestFirst, queueFindings, queueIsWell } from "./queue-findings.js";
+import { overrideSection } from "./overrides.js";
+import { also, button, empty, facts, gravestFirst, section, verdict } from "./parts.js";
+import { queueFindings, queueIsWell } from "./queue-findings.js";
 import { link } from "./route.js";
+import { loadSchedules, scheduleSection } from "./schedules.js";
 import { send } from "./send.js";
-import { loadSchedules, loadSettings, scheduleSection, settingSection } from "./settings.js";
+import { editHistory, editLimits } from "./setting-dialogs.js";
+import { loadSettings, settingSection } from "./settings.js";
 import { loadSubscriptions, subscribe, subscriptionSection } from "./subscriptions.js";
 import { line } from "./text.js";
-import { lossFindings, NO_TIMELINE, readTimeline, timelineSection } from "./timeline.js";
+import { lastChange, lossFindings, NO_TIMELINE, readTimeline, timelineSection } from "./timeline.js";
 
 /**
  * The facts of a queue, or the view that says why there are none.
@@ -52,6 +56,8 @@ export function openQueue(route, redraw) {
   const state = stateIn(route);
   /** @type {Loaded<import("./item-table.js").ItemPage>} */
   const items = new Loaded(redraw);
+  /** @type {Loaded<import("./finished.js").Finished>} */
+  const finished = new Loaded(redraw);
   /** @type {Loaded<Settings>} */
   const settings = new Loaded(redraw);
   /** @type {Loaded<Answers["ListSchedules"]>} */
@@ -66,11 +72,14 @@ export function openQueue(route, redraw) {
       const known = await readQueue(route.name, () => deletedView(route.name, status, past));
       if (typeof known === "function") return known;
       const { queue } = known;
-      const [timeline] = await Promise.all([
-        queue.may.read ? readTimeline(queue.name) : NO_TIMELINE,
-        settings.ensure(status, () => loadSettings(queue.name)),
+      const timeline = queue.may.read ? await readTimeline(queue.name) : NO_TIMELINE;
+      const page = route.query.get("page") ?? "";
+      await Promise.all([
+        settings.ensure(status, () => loadSettings(queue.name), lastChange(timeline)),
         queue.may.read &&
-          items.ensure(status, async () => loadItems(queue.name, filterOf(route, status.time_ms), route.query.get("page") ?? "")),
+          (showsFinished(route)
+            ? finished.ensure(status, () => loadFinished(route, status.time_ms))
+            : items.ensure(status, async () => loadItems(queue.name, filterOf(route, status.time_ms), page))),
         queue.may.read && schedules.ensure(status, () => loadSchedules(queue.name)),
         queue.may.read && subscriptions.ensure(status, () => loadSubscriptions(queue.name)),
       ]);
@@ -81,6 +90,7 @@ export function openQueue(route, redraw) {
       return () => [
         h("p.crumbs", {}, h("a", { href: link("") }, "Queues"), " / ", line(queue.name)),
         verdict(first, also(further.map(({ headline, detail }) => [headline, detail && [". ", detail]])), actions(queue, state)),
+        settings.value && overrideSection([settings.value], () => queue.may.manage),
         h(
           "div.columns",
           { key: "charts" },
@@ -89,7 +99,11 @@ export function openQueue(route, redraw) {
         figures(queue),
         deathSections(known),
         queue.may.read
-          ? itemSection(queue, route, items)
+          ? jobSection(
+              queue,
+              route,
+              showsFinished(route) ? finishedTab(queue, route, finished, settings.value) : storedTab(known, route, items),
+            )
           : section(
               "items",
               "Jobs",
@@ -101,7 +115,17 @@ export function openQueue(route, redraw) {
         h(
           "div.columns",
           {},
-          settingSection(queue.name, settings),
+          settingSection(
+            queue.name,
+            settings,
+            queue.may.manage &&
+              h(
+                "div.buttons",
+                {},
+                button("Change limits…", () => editLimits(queue.name)),
+                button("History and links…", () => editHistory(queue.name)),
+              ),
+          ),
           timelineSection(timeline, known.events, known.time_ms, queue.name),
         ),
       ];

@@ -22,7 +22,7 @@ export function queryString(values) {
 }
 
 /**
- * @param {"" | "queues" | "search" | "tasks" | "usage" | "workers"} view
+ * @param {"" | "queues" | "schedules" | "search" | "tasks" | "usage" | "workers"} view
  * @param {string} name of a queue, a task or a worker
  * @param {Record<string, string | undefined | null>} query
  */

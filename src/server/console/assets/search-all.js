@@ -105,7 +105,7 @@ function hitSection(hits, text, now) {
   /** @param {Monitor.SearchHit} hit */
   const target = ({ queue, field, id }) => link("queues", queue, field === "message_id" ? { id: String(id) } : { find: text });
   const rows = table(hits, keyOf, [
-    { title: "queue", style: "wraps", cell: (hit) => h("a.name", { href: target(hit) }, line(hit.queue)) },
+    { title: "queue", style: "names", cell: (hit) => h("a.name", { href: target(hit) }, line(hit.queue)) },
     { title: "found as", cell: ({ field }) => field.replace("_", " ") },
     { title: "stored jobs", style: "number", cell: ({ stored }) => figure(stored) },
     { title: "newest", style: "number medium", cell: ({ queue, id }) => (id ? itemLink(queue, String(id)) : none()) },

@@ -11,7 +11,7 @@ import { reach, searchJournal } from "./journal.js";
 import { button, empty, figure, itemLink, none, note, reload, section, table, verdict } from "./parts.js";
 import { link } from "./route.js";
 import { eventTime, outcome, wasStored } from "./story.js";
-import { line } from "./text.js";
+import { line, longName } from "./text.js";
 
 /** @typedef {import("./route.js").Route} Route */
 /** @typedef {import("./journal.js").Search} Search */
@@ -144,7 +144,7 @@ function finishedSection(route, finished, now) {
     events.some((event) => event[field]) && {
       title: field,
       style,
-      cell: (event) => (event[field] ? line(event[field], 40) : none()),
+      cell: (event) => (event[field] ? longName(event[field]) : none()),
     };
   /** A skipped push has no id of its own. @param {JobEvent} event */
   const skipped = ({ id }) => [
@@ -154,10 +154,10 @@ function finishedSection(route, finished, now) {
   const rows = table(events, (event) => event.position, [
     { title: "id", style: "tight", cell: (event) => (wasStored(event) ? itemLink(route.name, String(event.id)) : none()) },
     { title: "end", cell: (event) => (event.kind === "skipped" ? skipped(event) : outcome(event)) },
-    optional("task", "wraps medium"),
-    optional("key", "wraps"),
-    optional("group", "tight wide"),
-    optional("worker", "tight medium"),
+    optional("task", "names medium"),
+    optional("key", "names"),
+    optional("group", "names short wide"),
+    optional("worker", "names short medium"),
     { title: "attempts", style: "number medium", cell: (event) => figure(event.attempt) },
     { title: "time", style: "number", cell: (event) => eventTime(event, now) },
   ]);

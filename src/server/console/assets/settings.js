@@ -1,13 +1,21 @@
-// A queue's settings, annotations and schedules.
+// A queue's settings and annotations.
 
 import { call, hasReason } from "./api.js";
-import { preview } from "./body.js";
 import { h } from "./dom.js";
-import { bytes, count, counted, exactSpan, moment, relative, seconds } from "./format.js";
-import { command, facts, none, queueLink, section, table } from "./parts.js";
-import { line } from "./text.js";
+import { bytes, count, exactSpan, seconds } from "./format.js";
+import { command, facts, queueLink, section } from "./parts.js";
+import { line, longName } from "./text.js";
 
-const SCHEDULES = 100;
+/** @typedef {import("./dom.js").Content} Content */
+/** The settings that hold, or those beneath the overrides. @typedef {Pick<Settings, "paused" | "leaseDuration" | "maxAttempts" | "policy">} Values */
+
+/**
+ * @typedef {object} Setting
+ * @property {string} label
+ * @property {(values: Values & Queues.Policy) => Content} show nothing if it is off
+ * @property {string} [off] what stands for that. Without it, the list leaves the setting out while it is off
+ */
+
 /** How much of an annotation is shown, in characters. */
 const ANNOTATION = 2000;
 
@@ -26,50 +34,95 @@ export async function loadSettings(name) {
   return settings;
 }
 
-/** @param {string} queue */
-export function loadSchedules(queue) {
-  return call("ListSchedules", { queue, pageSize: SCHEDULES });
+/** A response can have a rate for an hour only as `maxPerHour`. @param {Queues.Policy} policy @returns {Queues.Rate | undefined} */
+export function rateOf({ rate, maxPerHour = 0 }) {
+  const period = [1, 60].find((unit) => maxPerHour % (3600 / unit) === 0) ?? 3600;
+  return rate ?? (maxPerHour > 0 ? { count: (maxPerHour * period) / 3600, period: `${period}s` } : undefined);
 }
 
-/** Such as "10 a second". @param {number} perHour */
-function rateLimit(perHour) {
-  if (perHour % 3600 === 0) return `${count(perHour / 3600)} a second`;
-  return perHour % 60 === 0 ? `${count(perHour / 60)} a minute` : `${count(perHour)} an hour`;
-}
-
-/** Such as "500 a day" or "1 in 10 s". @param {{ count: number, period: string }} rate */
-function periodLimit(rate) {
+/** Such as "500 a day" or "1 in 10 s". @param {Queues.Rate | undefined} rate */
+function rateText(rate) {
+  if (!rate) return undefined;
   const period = seconds(rate.period);
   const unit = { 1: "a second", 60: "a minute", 3600: "an hour", 86400: "a day" }[period];
-  return `${count(rate.count)} ${unit ?? `in ${exactSpan(period)}`}`;
+  return `${count(rate.count)} ${unit ?? `in ${exactSpan(period)}`}${rate.burst ? `, in bursts of up to ${count(rate.burst)}` : ""}`;
+}
+
+/** @param {number | string | undefined} amount */
+const limit = (amount, format = count) => Number(amount ?? 0) > 0 && format(amount);
+/** @param {string | undefined} duration */
+const time = (duration) => seconds(duration) > 0 && exactSpan(seconds(duration));
+const NO_LIMIT = "no limit";
+
+/** By the names that overrides have. @type {Map<string, Setting>} */
+const SETTINGS = new Map([
+  ["paused", { label: "Paused", show: (it) => it.paused && "yes" }],
+  ["lease_duration", { label: "Lease", show: (it) => time(it.leaseDuration) }],
+  ["max_attempts", { label: "Max attempts", show: (it) => limit(it.maxAttempts), off: NO_LIMIT }],
+  ["retry_delay", { label: "First retry delay", show: (it) => time(it.retryDelay) }],
+  ["max_retry_delay", { label: "Max retry delay", show: (it) => time(it.maxRetryDelay) }],
+  ["retry_jitter", { label: "Retry jitter", show: (it) => it.retryJitter && "on" }],
+  ["max_items", { label: "Max jobs", show: (it) => limit(it.maxItems), off: NO_LIMIT }],
+  ["max_bytes", { label: "Max bytes", show: (it) => limit(it.maxBytes, bytes), off: NO_LIMIT }],
+  ["max_leased", { label: "Concurrency limit", show: (it) => limit(it.maxLeased), off: NO_LIMIT }],
+  ["max_leased_per_group", { label: "Concurrency per group", show: (it) => limit(it.maxLeasedPerGroup), off: NO_LIMIT }],
+  ["rate", { label: "Rate limit", show: (it) => rateText(rateOf(it)), off: NO_LIMIT }],
+  ["rate_per_group", { label: "Rate limit per group", show: (it) => rateText(it.ratePerGroup), off: NO_LIMIT }],
+  ["exempt_wakes", { label: "Wakes", show: (it) => it.exemptWakes && "exempt from the rate limit per group" }],
+  ["keep_keys", { label: "Keys are kept", show: (it) => time(it.keepKeys) }],
+  ["key_window", { label: "Key window", show: (it) => time(it.keyWindow) && `${time(it.keyWindow)} from the push` }],
+  ["dead_queue", { label: "Dead-letter queue", show: (it) => it.deadQueue && queueLink(it.deadQueue), off: "none" }],
+  ["private_results", { label: "Results", show: (it) => it.privateResults && "private" }],
+  ["keep_arguments", { label: "Keep arguments", show: (it) => it.keepArguments && "their first 200 bytes", off: "off" }],
+  ["keep_dead", { label: "Dead jobs are kept", show: (it) => time(it.keepDead), off: "until they are removed" }],
+  ["max_age", { label: "Any job is removed after", show: (it) => time(it.maxAge), off: NO_LIMIT }],
+  ["max_idle", { label: "Deleted if idle for", show: (it) => time(it.maxIdle), off: NO_LIMIT }],
+]);
+
+/** @param {string} name of a setting, also of a later release */
+export function labelOf(name) {
+  return SETTINGS.get(name)?.label ?? name;
+}
+
+/**
+ * @param {string} name of a setting
+ * @param {Values} values
+ * @returns {Content}
+ */
+export function settingText(name, values) {
+  const setting = SETTINGS.get(name);
+  if (!setting) return "unknown";
+  return setting.show({ ...values, ...values.policy }) || h("span.soft", {}, setting.off ?? (name === "paused" ? "no" : "off"));
 }
 
 /** @param {Settings} settings */
-function settingList({ leaseDuration, maxAttempts, policy = {}, onFailure = [] }) {
-  /** @type {(amount: number | string | undefined, format: (amount: number) => string, off?: string) => import("./dom.js").Content} */
-  const unlessZero = (amount, format, off = "no limit") =>
-    Number(amount ?? 0) > 0 ? format(Number(amount)) : h("span.soft", {}, off);
-  const [first, last] = [policy.retryDelay, policy.maxRetryDelay].map((delay) => exactSpan(seconds(delay)));
+function taskAttempts({ taskAttempts = {}, maxAttempts = 0, defaultAttempts }) {
+  const cap = defaultAttempts || maxAttempts === 0 ? Number.POSITIVE_INFINITY : maxAttempts;
+  const rows = Object.entries(taskAttempts)
+    .toSorted(([one], [other]) => one.localeCompare(other))
+    .map(([task, most]) =>
+      h("div.entry", {}, longName(task), `: ${count(most)}`, most > cap && h("span.warning", {}, `, capped at ${count(cap)}`)),
+    );
+  return rows.length > 0 && rows;
+}
+
+/** @param {Settings} settings */
+function settingList(settings) {
+  const { overrides, onFailure = [] } = settings;
+  /** @type {(entry: [string, Setting]) => [Content, Content][]} */
+  const rows = ([name, { label, show, off }]) => {
+    const isOverride = overrides?.settings?.includes(name);
+    if (!isOverride && !off && !show({ ...settings, ...settings.policy })) return [];
+    const tag = isOverride && [" ", h("span.tag.warning", {}, "override")];
+    if (name !== "max_attempts") return [[label, [settingText(name, settings), tag]]];
+    return [
+      [label, [settingText(name, settings), settings.defaultAttempts && h("span.soft", {}, ", the default"), tag]],
+      ["Max attempts of tasks", taskAttempts(settings)],
+    ];
+  };
   return facts([
-    ["Lease", exactSpan(seconds(leaseDuration))],
-    ["Attempts", unlessZero(maxAttempts, count)],
-    ["Retry delay", policy.retryDelay && `${first}, doubled up to ${last}${policy.retryJitter ? ", with jitter" : ""}`],
-    ["Max jobs", unlessZero(policy.maxItems, count)],
-    ["Max bytes", unlessZero(policy.maxBytes, bytes)],
-    ["Concurrency limit", unlessZero(policy.maxLeased, count)],
-    ["Concurrency per group", unlessZero(policy.maxLeasedPerGroup, count)],
-    ["Rate limit", policy.rate ? periodLimit(policy.rate) : unlessZero(policy.maxPerHour, rateLimit)],
-    ["Rate limit per group", policy.ratePerGroup ? periodLimit(policy.ratePerGroup) : h("span.soft", {}, "no limit")],
-    ["Wakes", policy.exemptWakes && "exempt from the rate limit per group"],
-    seconds(policy.keyWindow) > 0
-      ? ["Key window", `${exactSpan(seconds(policy.keyWindow))} from the push`]
-      : ["Keys are kept", unlessZero(seconds(policy.keepKeys), exactSpan, "while the job waits")],
-    ["Dead-letter queue", policy.deadQueue ? queueLink(policy.deadQueue) : h("span.soft", {}, "none")],
+    ...[...SETTINGS].flatMap(rows),
     ["Failure handlers", onFailure.length > 0 && line(onFailure.join(", "), ANNOTATION)],
-    ["Results", policy.privateResults && "private"],
-    ["Dead jobs are kept", unlessZero(seconds(policy.keepDead), exactSpan, "until they are removed")],
-    ["Any job is removed after", unlessZero(seconds(policy.maxAge), exactSpan)],
-    ["Deleted if idle for", unlessZero(seconds(policy.maxIdle), exactSpan)],
   ]);
 }
 
@@ -83,58 +136,14 @@ function annotationList({ annotations = {} }) {
 /**
  * @param {string} queue
  * @param {import("./loaded.js").Loaded<Settings>} settings
+ * @param {Content} buttons
  */
-export function settingSection(queue, settings) {
+export function settingSection(queue, settings, buttons) {
   return section(
     "settings",
     "Settings",
-    undefined,
+    buttons,
     settings.show((value) => [settingList(value), annotationList(value)]),
-    h("p.pages", {}, h("span", {}, "Change them with ", command("set", queue), ".")),
+    h("p.pages", {}, h("span", {}, command("set", queue), " changes any of them.")),
   );
-}
-
-/**
- * @param {string} queue
- * @param {import("./loaded.js").Loaded<Answers["ListSchedules"]>} loaded
- */
-export function scheduleSection(queue, loaded) {
-  const content = loaded.show(({ schedules, nextPageToken }, now) => {
-    /** @param {string | undefined} time */
-    const when = (time) => (time ? h("span", { title: moment(Date.parse(time), now) }, relative(Date.parse(time), now)) : none());
-    /** @param {Schedule} schedule */
-    const skips = ({ name, skipped, lastSkippedTime }) =>
-      lastSkippedTime &&
-      h(
-        "p.pages",
-        { key: `skips ${name}` },
-        h(
-          "span",
-          {},
-          line(name),
-          ` skipped ${counted(Number(skipped), "firing")} because its key was taken, the last one `,
-          when(lastSkippedTime),
-          ".",
-        ),
-      );
-    return (
-      schedules && [
-        table(schedules, (schedule) => schedule.name, [
-          { title: "name", style: "wraps", cell: (schedule) => line(schedule.name) },
-          {
-            title: "cron",
-            style: "wraps",
-            cell: (schedule) => [h("code", {}, line(schedule.cron)), " ", h("span.soft", {}, line(schedule.timeZone || "UTC"))],
-          },
-          { title: "body", style: "fills medium", cell: (schedule) => h("span.mono", {}, preview(schedule.item?.body ?? "")) },
-          { title: "last", style: "number medium", cell: (schedule) => when(schedule.lastTime) },
-          { title: "next", style: "number", cell: (schedule) => when(schedule.nextTime) },
-        ]),
-        schedules.map(skips),
-        nextPageToken &&
-          h("p.pages", {}, h("span", {}, "There are more. See all with ", command("schedule", "list", queue), ".")),
-      ]
-    );
-  });
-  return content && section("schedules", "Schedules", undefined, content);
 }

@@ -1,11 +1,12 @@
 // What happened to one job: its push, each attempt, and its end.
 
+import { Failure } from "./api.js";
 import { h } from "./dom.js";
 import { count, counted, duration, moment } from "./format.js";
 import { reach, searchJournal } from "./journal.js";
 import { empty, itemLink, none, note, queueLink, section, table } from "./parts.js";
 import { link } from "./route.js";
-import { line } from "./text.js";
+import { block, line } from "./text.js";
 
 /** @typedef {import("./journal.js").Search} Search */
 /**
@@ -14,6 +15,7 @@ import { line } from "./text.js";
  */
 
 const MOST_EVENTS = 1000;
+const TRACEBACKS = 20;
 const ENDS_AN_ATTEMPT = ["done", "failed", "released", "dead", "expired", "cancelled", "removed", "saved"];
 
 const WORDS = new Map([
@@ -37,13 +39,35 @@ const TONES = new Map([
  * @param {string} queue
  * @param {string} id
  */
-export function loadStory(queue, id) {
-  return searchJournal(
-    { queue, id },
-    MOST_EVENTS,
-    () => true,
-    ({ kind }) => kind === "pushed",
-  );
+export async function loadStory(queue, id) {
+  /** @param {string} with_tracebacks */
+  const search = (with_tracebacks) =>
+    searchJournal(
+      { queue, id, with_tracebacks },
+      MOST_EVENTS,
+      () => true,
+      ({ kind }) => kind === "pushed",
+    );
+  const story = await search("true");
+  // A proxy can choose a replica of 0.5.0.
+  return story.error instanceof Failure && story.error.status === 400 ? search("") : story;
+}
+
+/** The tracebacks of a job's failed attempts, the newest first. Equal ones are shown once. @param {JobEvent[]} events newest first */
+export function tracebackSection(events) {
+  /** @type {Map<string, JobEvent[]>} */
+  const alike = new Map();
+  for (const event of events.filter(({ traceback }) => traceback)) {
+    alike.set(event.traceback, [event, ...(alike.get(event.traceback) ?? [])]);
+  }
+  const blocks = [...alike].slice(0, TRACEBACKS).map(([text, failures], place) => {
+    const attempts = failures.map(({ attempt }) => count(attempt));
+    const which = attempts.length > 5 ? `${attempts.slice(0, 2).join(", ")}, …, ${attempts.at(-1)}` : attempts.join(", ");
+    const title = [`Attempt${attempts.length > 1 ? "s" : ""} ${which}: `, line(failures.at(-1)?.error ?? "", 120)];
+    return h("details", { key: failures[0]?.position, open: place === 0 }, h("summary", {}, title), block(text));
+  });
+  const about = alike.size > TRACEBACKS && note(`the last ${TRACEBACKS} of ${count(alike.size)}`);
+  return blocks.length > 0 && section("tracebacks", [blocks.length > 1 ? "Tracebacks " : "Traceback ", about], undefined, blocks);
 }
 
 /** Whether an event is about an item that was stored. @param {JobEvent} event */

@@ -12,6 +12,7 @@ import { line } from "./text.js";
 export const OTHER = "(other)";
 /** Stands for the empty name, also in links. */
 const NO_TASK = "(no task)";
+const FEW_ATTEMPTS = 10;
 
 /** @param {TaskRow} row */
 export function taskName(row) {
@@ -49,6 +50,12 @@ export function isFailing(row) {
   return changeOf(row, "failing") !== undefined || (row.figures.failed >= 3 && failedShare(row.figures) > 10);
 }
 
+/** The share of failures, less for few attempts: 3 of 3 say less than 650 of 1,000. @param {TaskRow} row */
+export function failureHarm(row) {
+  const { done, failed } = changeOf(row, "failing")?.after ?? row.figures;
+  return isFailing(row) ? failed / (done + failed + FEW_ATTEMPTS) : 0;
+}
+
 /**
  * @param {TaskRow} row
  * @param {import("./dom.js").Content} name
@@ -66,6 +73,7 @@ export function taskFindings(row, name, now) {
     const when = failing ? ` ${since(failing.time_ms)}, up from ${rate(failedShare(failing.before))} %` : "";
     findings.push({
       level: "critical",
+      harm: failureHarm(row),
       headline: [name, failing ? " fails more often" : " has many failures"],
       advice: [
         `${rate(failedShare(figures))} % of its attempts have failed${when}.`,
@@ -76,7 +84,8 @@ export function taskFindings(row, name, now) {
   if (slower) {
     const [was, is] = [slower.before, slower.after].map((figures) => took(figures.run_median_ms));
     const advice = `Its median attempt takes ${is} ${since(slower.time_ms)}, up from ${was}.`;
-    findings.push({ level: "warning", headline: [name, " has become slower"], advice });
+    const harm = (slower.after.run_median_ms ?? 0) / Math.max(slower.before.run_median_ms ?? 0, 1);
+    findings.push({ level: "warning", harm, headline: [name, " has become slower"], advice });
   }
   return findings;
 }

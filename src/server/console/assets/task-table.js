@@ -1,12 +1,12 @@
-// The tasks as a table. The replica puts those in trouble first; any other order is the user's.
+// The tasks as a table. Those that fail most come first, and then the replica's order; any other order is the user's.
 
 import { sparkline } from "./chart.js";
 import { h } from "./dom.js";
 import { count } from "./format.js";
 import { figure, none, queueLink, table } from "./parts.js";
 import { link } from "./route.js";
-import { changeOf, isFailing, OTHER, taskLink, taskName, took } from "./task-findings.js";
-import { line } from "./text.js";
+import { changeOf, failureHarm, isFailing, OTHER, taskLink, taskName, took } from "./task-findings.js";
+import { line, longName } from "./text.js";
 
 /** @typedef {import("./parts.js").Column<TaskRow>} Column */
 
@@ -15,7 +15,7 @@ import { line } from "./text.js";
  * @param {Record<string, string>} query
  */
 export function taskTable(list, query) {
-  const rows = [...list.tasks];
+  const rows = list.tasks.toSorted((one, other) => failureHarm(other) - failureHarm(one));
   /** @param {TaskRow} row */
   const slow = (row) => changeOf(row, "slower") !== undefined && "warning";
   /** @param {TaskRow} row */
@@ -37,7 +37,7 @@ export function taskTable(list, query) {
   };
   /** @param {TaskRow} row */
   const name = (row) => [
-    h("a.name", { href: taskLink(row, query) }, line(taskName(row))),
+    h("a.name", { href: taskLink(row, query) }, longName(taskName(row))),
     failing(row) && [" ", h("span.tag.critical", {}, "failing")],
     slow(row) && [" ", h("span.tag.warning", {}, "slower")],
     row.changes.map(
@@ -63,7 +63,7 @@ export function taskTable(list, query) {
     { title: "task", style: "wraps rest", cell: name },
     rows.some((row) => row.queue !== rows[0]?.queue) && {
       title: "queue",
-      style: "wraps medium",
+      style: "names short medium",
       cell: (row) => (row.queue ? queueLink(row.queue) : OTHER),
     },
     column("waiting", "waiting", list.enabled ? "medium" : "", (row) => row.ready + row.delayed, figure),

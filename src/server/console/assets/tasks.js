@@ -5,12 +5,12 @@ import { notServing } from "./cluster-findings.js";
 import { h } from "./dom.js";
 import { filterOf } from "./filter.js";
 import { count, moment } from "./format.js";
-import { also, facts, note, queueLink, section, verdict } from "./parts.js";
+import { also, facts, gravestFirst, note, queueLink, section, verdict } from "./parts.js";
 import { link } from "./route.js";
 import { chartsOfAll, chartsOfOne } from "./task-charts.js";
 import { caveats, noChange, OTHER, taskFindings, taskLink, taskName, took } from "./task-findings.js";
 import { taskTable } from "./task-table.js";
-import { block, line } from "./text.js";
+import { block, line, longName } from "./text.js";
 
 /** @typedef {import("./route.js").Route} Route */
 
@@ -52,8 +52,8 @@ function draw(route, status, all) {
   const list = { ...all, tasks: rows };
   const only = rows.length === 1 ? rows[0] : undefined;
   /** @param {TaskRow} row */
-  const name = (row) => (only ? line(taskName(row)) : h("a", { href: taskLink(row, query) }, line(taskName(row))));
-  const findings = rows.flatMap((row) => taskFindings(row, name(row), list.time_ms));
+  const name = (row) => (only ? longName(taskName(row)) : h("a", { href: taskLink(row, query) }, longName(taskName(row))));
+  const findings = gravestFirst(rows.flatMap((row) => taskFindings(row, name(row), list.time_ms)));
   const [first = noChange(list, rows), ...further] = status.serving ? findings : [notServing(status), ...findings];
   const lines = further.slice(0, FURTHER_FINDINGS).map(({ headline, advice }) => [headline, ". ", advice]);
   if (further.length > lines.length) lines.push([`${count(further.length - lines.length)} more, marked below`]);

@@ -45,6 +45,18 @@ export function line(text, most = 200) {
   return h("bdi", {}, marked(shown, hiddenIn(shown)), characters.length > most && "…");
 }
 
+/** A name. If it is too long for its line, it breaks after a separator. @param {string} text */
+export function longName(text) {
+  const whole = line(text);
+  /** @param {string} piece */
+  const breakable = (piece) => piece.split(/(?<=[._:/-])(?=[\p{L}\p{N}])/u).map((part, place) => [place > 0 && h("wbr"), part]);
+  return h(
+    "bdi",
+    {},
+    whole.children.map((piece) => (typeof piece === "string" ? breakable(piece) : piece)),
+  );
+}
+
 /** Text with its line breaks. @param {string} text */
 export function block(text) {
   return h("pre", {}, marked(text, IN_A_BLOCK));

@@ -77,7 +77,13 @@ export function removal(action, now) {
     detail: advice,
     chart: "ready",
     queue,
+    harm: count,
   };
+}
+
+/** Changes when somebody changes a setting, so that a view knows when to load settings again. @param {Timeline} timeline */
+export function lastChange({ actions }) {
+  return actions.find(({ kind }) => kind === "set")?.last_position ?? "";
 }
 
 /**

@@ -4,8 +4,7 @@ import { read } from "./api.js";
 import { notServing, shortages } from "./cluster-findings.js";
 import { h } from "./dom.js";
 import { bytes, count } from "./format.js";
-import { also, command, none, note, section, table, verdict } from "./parts.js";
-import { gravestFirst } from "./queue-findings.js";
+import { also, command, gravestFirst, none, note, section, table, verdict } from "./parts.js";
 import { link } from "./route.js";
 import { line } from "./text.js";
 

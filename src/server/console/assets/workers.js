@@ -125,7 +125,7 @@ function workerTable(workers, whole) {
   return table(workers, (worker) => worker.name, [
     {
       title: "name",
-      style: "wraps",
+      style: "names",
       cell: ({ name }) =>
         name ? h("a.name", { href: link("workers", name) }, line(name)) : h("span.soft", {}, workerName(name)),
     },
