@@ -36,15 +36,15 @@ onBoth("each task has its own keys, also for results, signals, cancels and retri
   assert.deepEqual([await one.result(SEVEN, NOW), await other.result(SEVEN, NOW)], ["one 1", "other 2"]);
 });
 
-onBoth("a key finds only the dead letter of its task", async (app, run) => {
+onBoth("the dead-letter queue is created, and a key finds only the dead letter of its task", async (app, run) => {
   const [one, other] = ["one", "other"].map((name) => app.task(name, () => Promise.reject(new Reject(name)), KEPT));
   assert(one && other);
   app.queue(one.queue, { deadQueue: `${one.queue}.dead` });
-  app.queue(`${one.queue}.dead`, {});
   await one.send({});
   await other.send({});
   await run();
   assert.deepEqual([(await one.status(SEVEN)).error.slice(0, 3), (await other.status(SEVEN)).state], ["one", "dead"]);
+  assert.equal((await app.client.call("GetQueue", { queue: `${one.queue}.dead` })).queue.ready, 2n);
 });
 
 onBoth("follow-ups, children, batches, schedules and events have scopes", async (app, run) => {

@@ -17,8 +17,11 @@ interface Jobs {
   groups?: string[];
 }
 
-/** The parts are of one task, and differ only in body, key, group and the notes of their types. */
-export function asBatch(last: Outgoing, parts: Outgoing[], allowFailures: boolean): Outgoing {
+/**
+ * The parts are of one task, and differ only in body, key, group and the notes of their types.
+ * `hasScope` is false with an idempotency key, because a repeat by code without `defaults` must have the same body.
+ */
+export function asBatch(last: Outgoing, parts: Outgoing[], allowFailures: boolean, hasScope: boolean): Outgoing {
   const runs: [Outgoing, ...Outgoing[]][] = [];
   for (const part of parts) {
     const run = runs.at(-1);
@@ -40,7 +43,7 @@ export function asBatch(last: Outgoing, parts: Outgoing[], allowFailures: boolea
       delay,
       ttl,
       keys: column("key"),
-      key_scope: run.find(({ item }) => item.keyScope)?.item.keyScope,
+      key_scope: run.find(({ item }) => hasScope && item.keyScope)?.item.keyScope,
       groups: column("group"),
     };
   });

@@ -47,8 +47,12 @@ export function declarationsOf(app: Registry): Declaration[] {
   return all;
 }
 
-async function storeSettings({ client, logger }: Registry, name: string, settings: QueueSettings): Promise<void> {
+async function storeSettings(app: Registry, name: string, settings: QueueSettings): Promise<void> {
+  const [{ client, logger }, { deadQueue }] = [app, settings];
   const { queue } = await client.call("SetQueue", requestOf(name, settings));
+  // Jobs stay dead while their dead-letter queue is missing.
+  if (app.isCurrent && deadQueue && !app.settings.has(deadQueue))
+    await client.call("SetQueue", { queue: deadQueue }).catch(ignore("PERMISSION_DENIED", "RESOURCE_EXHAUSTED"));
   for (const [setting, value] of Object.entries(declaredValues(settings))) {
     if (!isOverridden(queue, setting)) continue;
     const [present, declared] = [storedValues(queue)[setting], value].map((it) => shown(setting, it));

@@ -124,7 +124,7 @@ export class Task<A extends object, R = void> {
     return {
       send: async (args, options = {}) => {
         const batch = (rest: JobOptions<A>) => [
-          asBatch(this.outgoing({ ...args, results: [] } as A, rest), parts, allowFailures),
+          asBatch(this.outgoing({ ...args, results: [] } as A, rest), parts, allowFailures, !options.idempotencyKey),
         ];
         return (await this.#push(options, batch))[0] ?? null;
       },

@@ -26,12 +26,14 @@ export class Replica implements Caller {
     const execute = this.#methods[method] as ((request: unknown) => object) | undefined;
     if (!execute) throw unsupported(`call ${method}`);
     const request = copy<api.PushRequest>(CALLS[method].input, given);
+    // A repeat can come from code that does not know these fields.
+    const compared = encode(CALLS[method].input, request, ["NewItem.keyScope", "NewItem.maxAge"]);
     // With the same one-time name, another request is another call.
-    const once = request.oneTimeName && JSON.stringify(encode(CALLS[method].input, request));
+    const once = request.oneTimeName && JSON.stringify(compared);
     const name = request.request ? `${request.request.number} ${request.request.client}` : once;
     try {
-      const [first, response] = (name && this.#responses.get(name)) || [request, execute(request)];
-      if (!isDeepStrictEqual(first, request)) {
+      const [first, response] = (name && this.#responses.get(name)) || [compared, execute(request)];
+      if (!isDeepStrictEqual(first, compared)) {
         throw new CallError(
           "this idempotency key was used for another request",
           "INVALID_ARGUMENT",
@@ -39,7 +41,7 @@ export class Replica implements Caller {
           "executed",
         );
       }
-      if (name) this.#responses.set(name, [request, response]);
+      if (name) this.#responses.set(name, [compared, response]);
       return copy(CALLS[method].output, response);
     } catch (error) {
       const lease = (request as api.SaveRequest).lease ?? (request as api.CommitRequest).acks?.[0];
