@@ -17,9 +17,7 @@ PROXY = "proxy.test"
 def chromium():
     rules = f"--host-resolver-rules=MAP {REBOUND} 127.0.0.1, MAP *{PROXY} 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(
-            executable_path=shutil.which("chromium"), args=[rules, "--no-proxy-server"]
-        )
+        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=[rules, "--no-proxy-server"])
         with contextlib.closing(browser):
             yield browser
 
@@ -46,9 +44,5 @@ def sign_in(page, token):
 def two_polls(page):
     """Returns when a whole poll has begun and was drawn."""
     for _ in range(2):
-        with page.expect_response(
-            lambda response: (
-                "status.json" in response.url and "prefix" not in response.url
-            )
-        ):
+        with page.expect_response(lambda response: "status.json" in response.url and "prefix" not in response.url):
             pass

@@ -26,21 +26,14 @@ until = functools.partial(wait_for, seconds=TIMEOUT)
 
 
 def item(body, **options):
-    return {
-        "body": base64.b64encode(
-            body.encode() if isinstance(body, str) else body
-        ).decode(),
-        **options,
-    }
+    return {"body": base64.b64encode(body.encode() if isinstance(body, str) else body).decode(), **options}
 
 
 def make_callers(binary, folder, rights):
     """Gives a file of callers with these rights, and their tokens by name."""
     tokens, sections = {}, []
     for name, right in rights.items():
-        made = subprocess.run(
-            [binary, "token", name], capture_output=True, text=True, check=True
-        )
+        made = subprocess.run([binary, "token", name], capture_output=True, text=True, check=True)
         tokens[name] = made.stdout.strip()
         sections.append(f"{made.stderr}\n{right}\n")
     callers = folder / "callers.toml"
@@ -49,16 +42,7 @@ def make_callers(binary, folder, rights):
 
 
 class HttpReplicas(Replicas):
-    def __init__(
-        self,
-        binary,
-        folder,
-        replicas=3,
-        flags=(),
-        token=None,
-        ca=None,
-        history_step="1s",
-    ):
+    def __init__(self, binary, folder, replicas=3, flags=(), token=None, ca=None, history_step="1s"):
         super().__init__(binary, folder, replicas)
         self.flags, self.token, self.http = flags, token, {}
         # Otherwise the page would warn of this machine's disk if that is nearly full.
@@ -85,15 +69,8 @@ class HttpReplicas(Replicas):
 
     def all_serve(self):
         with contextlib.suppress(OSError):
-            views = [
-                self.request("/status.json", replica=replica)
-                for replica in self.running()
-            ]
-            return all(
-                view["serving"]
-                and all(one["state"] == "serving" for one in view["replicas"])
-                for view in views
-            )
+            views = [self.request("/status.json", replica=replica) for replica in self.running()]
+            return all(view["serving"] and all(one["state"] == "serving" for one in view["replicas"]) for view in views)
 
     def url(self, fragment="", replica=0):
         return f"{'https' if self.tls else 'http'}://{self.http[replica]}/{fragment}"
@@ -102,14 +79,8 @@ class HttpReplicas(Replicas):
         headers = {"Content-Type": "application/json", "Connect-Timeout-Ms": "50000"}
         if self.token:
             headers["Authorization"] = f"Bearer {self.token}"
-        connect = (
-            functools.partial(http.client.HTTPSConnection, context=self.tls)
-            if self.tls
-            else http.client.HTTPConnection
-        )
-        with contextlib.closing(
-            connect(self.http[replica], timeout=TIMEOUT)
-        ) as connection:
+        connect = functools.partial(http.client.HTTPSConnection, context=self.tls) if self.tls else http.client.HTTPConnection
+        with contextlib.closing(connect(self.http[replica], timeout=TIMEOUT)) as connection:
             if message is None:
                 connection.request("GET", path, headers=headers)
             else:
@@ -126,21 +97,10 @@ class HttpReplicas(Replicas):
     def push(self, queue, *bodies, **options):
         items = [item(body, **options) for body in bodies]
         batches = [items[at : at + 100] for at in range(0, len(items), 100)]
-        return [
-            id
-            for batch in batches
-            for id in self.call("Push", queue=queue, items=batch)["ids"]
-        ]
+        return [id for batch in batches for id in self.call("Push", queue=queue, items=batch)["ids"]]
 
     def receive(self, queue, most=1, worker="", wait="0s"):
-        answer = self.call(
-            "Receive",
-            queues=[queue],
-            maxItems=most,
-            worker=worker,
-            wait=wait,
-            leaseDuration="600s",
-        )
+        answer = self.call("Receive", queues=[queue], maxItems=most, worker=worker, wait=wait, leaseDuration="600s")
         return [item["lease"] for item in answer.get("items", [])]
 
     def bury(self, queue, count, error):
@@ -153,11 +113,7 @@ class HttpReplicas(Replicas):
     def counts(self, queue):
         """The counts that are not zero, by a call that the page does not use for them."""
         found = self.call("ListQueues", prefix=queue)["queues"][0]
-        return {
-            state: int(found[state])
-            for state in ("ready", "leased", "delayed", "dead")
-            if state in found
-        }
+        return {state: int(found[state]) for state in ("ready", "leased", "delayed", "dead") if state in found}
 
     def keep(self, step, pause=0.1):
         """Repeats a step in the background, until the cluster ends."""

@@ -13,18 +13,13 @@ def pytest_addoption(parser):
 
 
 def pytest_configure(config):
-    config.addinivalue_line(
-        "markers",
-        "provokes(*texts): errors in the browser's console that the test causes",
-    )
+    config.addinivalue_line("markers", "provokes(*texts): errors in the browser's console that the test causes")
     expect.set_options(timeout=TIMEOUT * 1000)
 
 
 def pytest_unconfigure(config):
     stats = config.pluginmanager.get_plugin("terminalreporter").stats
-    print(
-        f"{len(stats.get('passed', []))} passed, {len(stats.get('failed', []) + stats.get('error', []))} failed"
-    )
+    print(f"{len(stats.get('passed', []))} passed, {len(stats.get('failed', []) + stats.get('error', []))} failed")
 
 
 @pytest.fixture(scope="session")
@@ -36,9 +31,7 @@ def browser():
 @pytest.fixture
 def start(pytestconfig, tmp_path):
     with contextlib.ExitStack() as stack:
-        yield lambda **options: stack.enter_context(
-            HttpReplicas(pytestconfig.option.binary, tmp_path, **options)
-        )
+        yield lambda **options: stack.enter_context(HttpReplicas(pytestconfig.option.binary, tmp_path, **options))
 
 
 @pytest.fixture
@@ -58,32 +51,20 @@ def page(browser, start, request):
 
     It depends on `start`, so that it closes before the replicas end.
     """
-    provoked = [
-        text for marker in request.node.iter_markers("provokes") for text in marker.args
-    ]
+    provoked = [text for marker in request.node.iter_markers("provokes") for text in marker.args]
     errors = []
 
     def on_console(message):
-        if message.type in ("error", "warning") and not any(
-            text in message.text for text in provoked
-        ):
+        if message.type in ("error", "warning") and not any(text in message.text for text in provoked):
             errors.append(f"{message.text} {message.location['url']}")
 
     # The browser does not know the CA that a test makes.
-    with browser.new_context(
-        viewport=DESKTOP, timezone_id="UTC", ignore_https_errors=True
-    ) as context:
+    with browser.new_context(viewport=DESKTOP, timezone_id="UTC", ignore_https_errors=True) as context:
         context.set_default_timeout(TIMEOUT * 1000)
         page = context.new_page()
         page.on("console", on_console)
         page.on("pageerror", lambda error: errors.append(error.stack))
-        page.on(
-            "dialog",
-            lambda dialog: (
-                errors.append(f"a script opened {dialog.type}"),
-                dialog.dismiss(),
-            ),
-        )
+        page.on("dialog", lambda dialog: (errors.append(f"a script opened {dialog.type}"), dialog.dismiss()))
         yield page
     assert errors == []
 
@@ -93,21 +74,11 @@ def look(page, pytestconfig):
     """Takes screenshots in light, in dark and on a phone, and checks that the page is no wider than either screen."""
 
     def look(name):
-        for suffix, scheme, size in [
-            ("phone", "light", PHONE),
-            ("dark", "dark", DESKTOP),
-            ("light", "light", DESKTOP),
-        ]:
+        for suffix, scheme, size in [("phone", "light", PHONE), ("dark", "dark", DESKTOP), ("light", "light", DESKTOP)]:
             page.set_viewport_size(size)
             page.emulate_media(color_scheme=scheme)
             # Playwright would hide the caret by an inline style.
-            page.screenshot(
-                path=pytestconfig.option.screenshots / f"{name}-{suffix}.png",
-                full_page=True,
-                caret="initial",
-            )
-            assert (
-                page.evaluate("document.documentElement.scrollWidth") <= size["width"]
-            ), suffix
+            page.screenshot(path=pytestconfig.option.screenshots / f"{name}-{suffix}.png", full_page=True, caret="initial")
+            assert page.evaluate("document.documentElement.scrollWidth") <= size["width"], suffix
 
     return look

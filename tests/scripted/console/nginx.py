@@ -31,14 +31,8 @@ def nginx(folder, server):
     """Serves these directives of a server block, and gives its port."""
     port = free_base_port() + 1
     config = folder / "nginx.conf"
-    config.write_text(
-        CONFIG.format(
-            port=port, tls="ssl" if "ssl_certificate" in server else "", server=server
-        )
-    )
-    process = subprocess.Popen(
-        ["nginx", "-p", folder, "-c", config, "-e", "stderr"], stdin=subprocess.DEVNULL
-    )
+    config.write_text(CONFIG.format(port=port, tls="ssl" if "ssl_certificate" in server else "", server=server))
+    process = subprocess.Popen(["nginx", "-p", folder, "-c", config, "-e", "stderr"], stdin=subprocess.DEVNULL)
 
     def listens():
         assert process.poll() is None, "nginx has ended"

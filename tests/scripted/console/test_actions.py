@@ -70,12 +70,7 @@ def test_pause_and_purge(alone, page, look):
 
 def test_retry_and_remove_by_error(alone, page):
     alone.push("mail", *["x"] * 400)
-    for count, error in [
-        (130, "timeout"),
-        (150, "bad address"),
-        (100, "timeout"),
-        (20, "other"),
-    ]:
+    for count, error in [(130, "timeout"), (150, "bad address"), (100, "timeout"), (20, "other")]:
         alone.bury("mail", count, error)
     page.goto(alone.url("#/queues/mail"))
     press(cells(page, "errors", "timeout"), "Retry…")
@@ -88,9 +83,7 @@ def test_retry_and_remove_by_error(alone, page):
     # Somebody else is faster with one of them. It is no longer dead, and must stay.
     alone.call("RetryItems", queue="mail", ids=["131"])
     press(page.locator("dialog"), "Remove")
-    expect(page.locator("#notice")).to_have_text(
-        "Removed 149 of 150 jobs. The others had changed since they were counted."
-    )
+    expect(page.locator("#notice")).to_have_text("Removed 149 of 150 jobs. The others had changed since they were counted.")
     assert alone.counts("mail") == {"ready": 231, "dead": 20}
 
     expect(page.locator("#errors tbody tr")).to_have_count(1)
@@ -149,30 +142,21 @@ def test_a_bulk_action_shows_its_progress_and_can_be_stopped(alone, page, look):
     look("progress")
     press(page, "Stop")
     let_a_step_pass()
-    expect(page.locator("#notice")).to_have_text(
-        "Removed 2,000 of 2,500 jobs. You stopped it."
-    )
+    expect(page.locator("#notice")).to_have_text("Removed 2,000 of 2,500 jobs. You stopped it.")
     assert alone.counts("mail") == {"ready": 500}
 
 
 def test_a_send_replaces_a_waiting_item_or_names_the_holder_of_its_key(alone, page):
     alone.push("mail", "old", key="digest", replace=True)
     page.goto(alone.url("#/queues/mail"))
-    for replaces, notice in [
-        (False, "Not sent: job 1 of mail holds its key."),
-        (True, "Sent job 2 to mail."),
-    ]:
+    for replaces, notice in [(False, "Not sent: job 1 of mail holds its key."), (True, "Sent job 2 to mail.")]:
         press(page, "Send a job")
         page.get_by_text("Headers and options").click()
-        page.locator("dialog").get_by_label("Deduplication key", exact=True).fill(
-            "digest"
-        )
+        page.locator("dialog").get_by_label("Deduplication key", exact=True).fill("digest")
         page.get_by_label("Replace a waiting job").set_checked(replaces)
         press(page, "Send")
         expect(page.locator("#notice")).to_have_text(notice)
-    assert [item["id"] for item in alone.call("ListItems", queue="mail")["items"]] == [
-        "2"
-    ]
+    assert [item["id"] for item in alone.call("ListItems", queue="mail")["items"]] == ["2"]
 
 
 @pytest.mark.provokes("status of 404")
@@ -190,9 +174,7 @@ def test_find_retry_and_remove_one_item(alone, page):
     assert alone.counts("mail") == {"ready": 2}
     press(page, "Remove")
     expect(page.locator("h1")).to_have_text("Job 1 was removed")
-    assert [item["id"] for item in alone.call("ListItems", queue="mail")["items"]] == [
-        "2"
-    ]
+    assert [item["id"] for item in alone.call("ListItems", queue="mail")["items"]] == ["2"]
 
 
 @pytest.mark.provokes("status of 404")

@@ -14,13 +14,7 @@ def spawn(cluster, queue, children, task="render", **options):
     """The next job of a queue starts so many children in each queue, and waits for them."""
     (lease,) = cluster.receive(queue, worker="splitter-1")
     batches = [
-        {
-            "queue": name,
-            "items": [
-                item(f'{{"page": {n}}}', headers={"task": task})
-                for n in range(at, min(at + 100, count))
-            ],
-        }
+        {"queue": name, "items": [item(f'{{"page": {n}}}', headers={"task": task}) for n in range(at, min(at + 100, count))]}
         for name, count in children.items()
         for at in range(0, count, 100)
     ]
@@ -38,10 +32,7 @@ def book(cluster, pages="pages"):
 
 
 def kinds(cluster, queue):
-    return {
-        event["kind"]
-        for event in cluster.request(f"/events.json?queue={queue}")["events"]
-    }
+    return {event["kind"] for event in cluster.request(f"/events.json?queue={queue}")["events"]}
 
 
 def agree(page, button, verb):
@@ -53,37 +44,21 @@ def test_a_job_shows_its_progress_and_its_story_folds_its_saves(alone, page, loo
     alone.push("imports", "users.csv", "plain")
     (lease,) = alone.receive("imports", worker="importer-1")
     checkpoint = base64.b64encode(HTML.encode()).decode()
-    alone.call(
-        "Save", lease=lease, version=1, progress={"done": 70}, checkpoint=checkpoint
-    )
+    alone.call("Save", lease=lease, version=1, progress={"done": 70}, checkpoint=checkpoint)
     page.goto(alone.url("#/queues/imports"))
     expect(page.locator("#items td:nth-child(3)")).to_have_text(["70 so far", "–"])
 
-    alone.call(
-        "Save",
-        lease=lease,
-        version=2,
-        progress={"done": 1500, "total": 6000},
-        checkpoint=checkpoint,
-    )
+    alone.call("Save", lease=lease, version=2, progress={"done": 1500, "total": 6000}, checkpoint=checkpoint)
     cells(page, "items", "users.csv").get_by_role("link").click()
     expect(page.locator("#progress .progress")).to_have_text("1,500 of 6,000")
     expect(page.locator("#progress line.accent")).to_have_attribute("x2", "25%")
     expect(page.locator("#checkpoint pre")).to_have_text(HTML)
     expect(page.locator("#flow")).to_have_count(0)
 
-    alone.call(
-        "Save",
-        lease=lease,
-        version=3,
-        children=[{"queue": "rows", "items": [item("x")]}],
-        wait=0,
-    )
+    alone.call("Save", lease=lease, version=3, children=[{"queue": "rows", "items": [item("x")]}], wait=0)
     alone.call("Ack", leases=alone.receive("rows"))
     press(page, "Reload")
-    saved = (
-        "attempt 1: saved, to wait for children, a signal or a time (2 earlier saves)"
-    )
+    saved = "attempt 1: saved, to wait for children, a signal or a time (2 earlier saves)"
     story = ["pushed", saved, "woken: its wait has ended"]
     expect(page.locator("#story td:nth-child(2)")).to_have_text(story)
     look("job-progress")
@@ -108,32 +83,20 @@ def test_a_flow_of_ten_thousand_says_what_it_waits_for(alone, page, look):
     look("flows")
     page.get_by_role("link", name="1 waiting").click()
     expect(page.locator("#items td:nth-child(2)")).to_have_text([waits])
-    expect(page.locator(".matches button")).to_have_text(
-        ["Cancel these…", "Remove these…"]
-    )
+    expect(page.locator(".matches button")).to_have_text(["Cancel these…", "Remove these…"])
     press(page, "Cancel these…")
     expect(page.locator("dialog")).to_contain_text("This includes 1 parent.")
     press(page, "Keep them")
 
-    until(
-        "the replica misses a worker",
-        lambda: alone.request("/queue.json?name=covers")["queue"]["hindrance"],
-    )
+    until("the replica misses a worker", lambda: alone.request("/queue.json?name=covers")["queue"]["hindrance"])
     searches = []
-    page.on(
-        "request",
-        lambda request: request.url.endswith("FindItems") and searches.append(request),
-    )
+    page.on("request", lambda request: request.url.endswith("FindItems") and searches.append(request))
     page.locator("#items .name").click()
     expect(page.locator("h1")).to_have_text(f"Job 1 {waits}")
     expect(page.locator(".verdict")).to_contain_text("waits in pages, which is paused")
-    expect(page.locator(".tree ul .job > span")).to_have_text(
-        ["dead", "dead", "leased", *["ready"] * 5]
-    )
+    expect(page.locator(".tree ul .job > span")).to_have_text(["dead", "dead", "leased", *["ready"] * 5])
     assert len(searches) < 40
-    expect(page.locator(".verdict")).to_contain_text(
-        "waits in covers, which has no worker"
-    )
+    expect(page.locator(".verdict")).to_contain_text("waits in covers, which has no worker")
     expect(page.get_by_role("button", name="Run now")).to_have_count(0)
     look("flow")
 
@@ -143,9 +106,7 @@ def test_a_flow_of_ten_thousand_says_what_it_waits_for(alone, page, look):
     expect(page.locator("#items tbody tr")).to_have_count(2)
     look("children")
     page.locator("#items td .name").first.click()
-    expect(page.locator("#parent")).to_have_text(
-        "It is a child of job 1 of books (export)."
-    )
+    expect(page.locator("#parent")).to_have_text("It is a child of job 1 of books (export).")
     page.locator("#parent .name").click()
     agree(page, "Cancel the flow…", "Cancel it")
     expect(page.locator("#notice")).to_have_text("Cancelled 8,999 jobs.")
@@ -165,15 +126,11 @@ def test_a_failure_deep_in_a_flow_is_shown_and_retried_from_below(alone, page, l
     expect(jobs).to_have_count(6)
     press(page, "Children of job 2")
     expect(jobs).to_have_count(9)
-    expect(page.locator(".verdict button")).to_have_text(
-        ["Cancel the flow…", "Cancel only this job…", "Remove…", "Reload"]
-    )
+    expect(page.locator(".verdict button")).to_have_text(["Cancel the flow…", "Cancel only this job…", "Remove…", "Reload"])
     alone.bury(HTML, 1, HTML)
     alone.call("SetQueue", queue=HTML, paused=True)
     press(page, "Reload")
-    expect(page.locator(".verdict")).to_contain_text(
-        f"waits in {HTML}, which is paused"
-    )
+    expect(page.locator(".verdict")).to_contain_text(f"waits in {HTML}, which is paused")
     expect(jobs).to_have_count(9)
     expect(page.get_by_role("button", name="Retry the flow…")).to_be_visible()
     look("nested")
@@ -185,17 +142,11 @@ def test_a_failure_deep_in_a_flow_is_shown_and_retried_from_below(alone, page, l
     alone.bury("books", 1, "1 of its children failed")
     press(page, "Reload")
     expect(page.locator("h1")).to_have_text("Job 1 is dead; 1 of 2 children is dead")
-    expect(jobs.locator(".cause")).to_have_text(
-        ["1 of its children failed"] * 2 + [HTML]
-    )
-    expect(page.locator(".verdict button")).to_have_text(
-        ["Retry the flow…", "Retry only this job", "Remove…", "Reload"]
-    )
+    expect(jobs.locator(".cause")).to_have_text(["1 of its children failed"] * 2 + [HTML])
+    expect(page.locator(".verdict button")).to_have_text(["Retry the flow…", "Retry only this job", "Remove…", "Reload"])
     look("failed-flow")
     jobs.last.locator(".name").click()
-    expect(page.locator("#parent")).to_contain_text(
-        "a child of job 1 of books (export). Job 1 of books is dead"
-    )
+    expect(page.locator("#parent")).to_contain_text("a child of job 1 of books (export). Job 1 of books is dead")
     look("child")
     page.locator("#parent .name").last.click()
 
@@ -211,144 +162,91 @@ def test_cancelling_wakes_no_parent_and_catches_a_late_sibling(alone, page):
 
     def add_sibling(route):
         if running:
-            alone.call(
-                "Commit",
-                acks=[running.pop()],
-                pushes=[{"queue": "notes", "items": [item("x")], "siblings": True}],
-            )
+            alone.call("Commit", acks=[running.pop()], pushes=[{"queue": "notes", "items": [item("x")], "siblings": True}])
         route.continue_()
 
     page.route("**/ChangeFlow", add_sibling)
     page.goto(alone.url("#/queues/books?id=1"))
     agree(page, "Cancel the flow…", "Cancel it")
     expect(page.locator("#notice")).to_have_text("Cancelled 9 jobs.")
-    assert [
-        alone.counts(queue) for queue in ("books", "chapters", "pages", "notes")
-    ] == [{"dead": n} for n in (1, 2, 5, 1)]
+    assert [alone.counts(queue) for queue in ("books", "chapters", "pages", "notes")] == [{"dead": n} for n in (1, 2, 5, 1)]
     assert "woken" not in kinds(alone, "books") | kinds(alone, "chapters")
 
     alone.call("RemoveItems", queue="chapters", ids=[1])
     press(page, "Reload")
-    expect(page.locator(".verdict")).to_contain_text(
-        "1 removed child cannot be retried"
-    )
+    expect(page.locator(".verdict")).to_contain_text("1 removed child cannot be retried")
     page.goto(alone.url("#/queues/notes?id=1"))
-    expect(page.locator("#parent")).to_have_text(
-        "It is a child of job 1 of chapters, which is gone."
-    )
+    expect(page.locator("#parent")).to_have_text("It is a child of job 1 of chapters, which is gone.")
 
 
 @pytest.mark.provokes("status of 401", "status of 403")
-def test_a_flow_says_what_the_caller_cannot_see_or_change(
-    start, page, look, tmp_path, pytestconfig
-):
+def test_a_flow_says_what_the_caller_cannot_see_or_change(start, page, look, tmp_path, pytestconfig):
     editor = 'read = ["books", "pages", "proofs"]\nmanage = ["books", "pages"]\npush = ["outbox"]'
-    callers, tokens = make_callers(
-        pytestconfig.option.binary, tmp_path, {"ops": "admin = true", "editor": editor}
-    )
+    callers, tokens = make_callers(pytestconfig.option.binary, tmp_path, {"ops": "admin = true", "editor": editor})
     alone = start(replicas=1, flags=["--callers", callers], token=tokens["ops"])
     alone.push("salaries", "x")
     spawn(alone, "salaries", {"books": 1})
     spawn(alone, "books", {"outbox": 1, "pages": 2, "proofs": 1, "salaries": 2})
     page.goto(alone.url("#/queues/books?id=1"))
     sign_in(page, tokens["editor"])
-    expect(page.locator(".remark")).to_contain_text(
-        "Not shown: 3 children in queues that you cannot read"
-    )
+    expect(page.locator(".remark")).to_contain_text("Not shown: 3 children in queues that you cannot read")
     expect(page.locator("#parent")).to_contain_text("that you cannot read")
     assert "salaries" not in page.content()
 
     agree(page, "Cancel the flow…", "Cancel it")
-    expect(page.locator("dialog .error")).to_contain_text(
-        "Cancelled 3 jobs, but not 4 children."
-    )
+    expect(page.locator("dialog .error")).to_contain_text("Cancelled 3 jobs, but not 4 children.")
     expect(page.locator("h1")).to_contain_text("Job 1 was cancelled")
     look("limited-flow")
     page.keyboard.press("Escape")
     # The cancel woke the root of the flow, which comes before the children in its queue.
     alone.bury("salaries", 2, "no")
     agree(page, "Retry the flow…", "Retry")
-    expect(page.locator("dialog .error")).to_contain_text(
-        "Retried 3 jobs, but not 1 child."
-    )
-    assert (alone.counts("books"), alone.counts("pages")) == (
-        {"delayed": 1},
-        {"ready": 2},
-    )
+    expect(page.locator("dialog .error")).to_contain_text("Retried 3 jobs, but not 1 child.")
+    assert (alone.counts("books"), alone.counts("pages")) == ({"delayed": 1}, {"ready": 2})
 
 
 @pytest.mark.provokes("status of 401")
-def test_a_job_shows_its_wait_and_gets_a_signal(
-    start, page, look, tmp_path, pytestconfig
-):
-    rights = {
-        "ops": "admin = true",
-        "ann": 'read = ["orders"]\nsignal = ["orders"]',
-        "bob": 'read = ["*"]\nmanage = ["*"]',
-    }
+def test_a_job_shows_its_wait_and_gets_a_signal(start, page, look, tmp_path, pytestconfig):
+    rights = {"ops": "admin = true", "ann": 'read = ["orders"]\nsignal = ["orders"]', "bob": 'read = ["*"]\nmanage = ["*"]'}
     callers, tokens = make_callers(pytestconfig.option.binary, tmp_path, rights)
     alone = start(replicas=1, flags=["--callers", callers], token=tokens["ops"])
     alone.push("orders", "waits", "sleeps")
     for lease, name in zip(alone.receive("orders", 2), [HTML, ""], strict=True):
-        alone.call(
-            "Save", lease=lease, version=1, waitFor={"name": name, "timeout": "86400s"}
-        )
+        alone.call("Save", lease=lease, version=1, waitFor={"name": name, "timeout": "86400s"})
     alone.call("SendSignal", queue="orders", id=1, name="<b>note</b>", text=HTML)
 
     page.goto(alone.url("#/queues/orders"))
     sign_in(page, tokens["bob"])
-    expect(page.locator("#items td:nth-child(2)")).to_have_text(
-        [f"waits for the signal {HTML}", "sleeps"]
-    )
+    expect(page.locator("#items td:nth-child(2)")).to_have_text([f"waits for the signal {HTML}", "sleeps"])
     expect(page.locator(".verdict")).to_have_attribute("data-level", "ok")
     page.locator("#items .name").first.click()
     expect(page.locator("h1")).to_have_text(f"Job 1 waits for the signal {HTML}")
-    expect(page.locator(".verdict button")).to_have_text(
-        ["Cancel…", "Remove…", "Reload"]
-    )
+    expect(page.locator(".verdict button")).to_have_text(["Cancel…", "Remove…", "Reload"])
 
     page.evaluate("sessionStorage.clear()")
     page.reload()
     sign_in(page, tokens["ann"])
-    expect(page.locator("#signals td:not(:last-child)")).to_have_text(
-        ["<b>note</b>", HTML, "ops"]
-    )
+    expect(page.locator("#signals td:not(:last-child)")).to_have_text(["<b>note</b>", HTML, "ops"])
     look("signal")
     press(page, "Send a signal…")
     page.get_by_label("Value").fill("true")
     look("send-signal")
     press(page.locator("dialog"), "Send")
-    expect(page.locator("#notice")).to_have_text(
-        "The signal has ended the wait of job 1."
-    )
+    expect(page.locator("#notice")).to_have_text("The signal has ended the wait of job 1.")
     expect(page.locator("h1")).to_have_text("Job 1 is ready")
     last = alone.call("GetItem", queue="orders", id=1)["item"]["saved"]["signals"][-1]
-    assert (last["name"], base64.b64decode(last["body"]), last["sender"]) == (
-        HTML,
-        b"true",
-        "ann",
-    )
+    assert (last["name"], base64.b64decode(last["body"]), last["sender"]) == (HTML, b"true", "ann")
 
 
 def test_a_stalled_job_and_a_failure_handler_are_explained(alone, page, look):
     alone.call("SetQueue", queue="orders", onFailure={"ship": True})
     alone.push("orders", "stalls", "dies", headers={"task": "ship"})
     error = "waits for a worker with other code: step 'pay' is new"
-    alone.call(
-        "Release",
-        leases=alone.receive("orders"),
-        untried=True,
-        delay="3600s",
-        error=error,
-    )
+    alone.call("Release", leases=alone.receive("orders"), untried=True, delay="3600s", error=error)
     page.goto(alone.url("#/queues/orders"))
-    expect(page.locator("h1")).to_have_text(
-        "Jobs of orders wait for a worker with other code"
-    )
+    expect(page.locator("h1")).to_have_text("Jobs of orders wait for a worker with other code")
     look("stall")
     alone.bury("orders", 1, HTML)
     page.goto(alone.url("#/queues/orders?id=3"))
-    expect(page.locator("#failure dd")).to_have_text(
-        ["job 2 of orders", "ship", "failed", "1"]
-    )
+    expect(page.locator("#failure dd")).to_have_text(["job 2 of orders", "ship", "failed", "1"])
     expect(page.locator("#failure pre")).to_have_text(HTML)

@@ -10,24 +10,14 @@ from playwright.sync_api import expect
 def test_a_dead_item_is_followed_to_its_dead_queue_and_back(alone, page, look):
     annotations = {"<i>owner": "<img src=x>\u202e", "long": "x" * 3000, "k" * 300: ""}
     alone.call("SetQueue", queue="<b>failed")
-    alone.call(
-        "SetQueue",
-        queue="mail",
-        policy={"deadQueue": "<b>failed", "keyWindow": "7200s"},
-        annotations=annotations,
-    )
+    alone.call("SetQueue", queue="mail", policy={"deadQueue": "<b>failed", "keyWindow": "7200s"}, annotations=annotations)
     alone.call("Push", queue="mail", items=[item("7", key="k")])
     [leased] = alone.call("Receive", queues=["mail"], leaseDuration="3600s")["items"]
     alone.call("Release", leases=[leased["lease"]], dead=True, error="no route")
-    until(
-        "the job history has the move",
-        lambda: alone.request("/events.json?queue=mail&kind=moved")["events"],
-    )
+    until("the job history has the move", lambda: alone.request("/events.json?queue=mail&kind=moved")["events"])
 
     page.goto(alone.url("#/queues/mail"))
-    expect(page.locator("#settings")).to_contain_text(
-        "Key window2 h from the pushDead-letter queue<b>failed"
-    )
+    expect(page.locator("#settings")).to_contain_text("Key window2 h from the pushDead-letter queue<b>failed")
     expect(page.locator("#annotations")).to_contain_text("<i>owner<img src=x>\\u{202e}")
     expect(page.locator("#settings :is(img, i, b)")).to_have_count(0)
     look("annotations")
@@ -37,9 +27,7 @@ def test_a_dead_item_is_followed_to_its_dead_queue_and_back(alone, page, look):
     expect(page.locator("#key")).to_contain_text("because job 1 was pushed with it")
     look("moved")
     page.locator("#story").get_by_role("link", name="1", exact=True).click()
-    expect(page.locator("#details")).to_contain_text(
-        "Died inmail as job 1, after 1 attempt"
-    )
+    expect(page.locator("#details")).to_contain_text("Died inmail as job 1, after 1 attempt")
 
     press(page, "Retry")
     expect(page.get_by_text("Retried job 1.")).to_be_visible()
@@ -49,21 +37,14 @@ def test_a_dead_item_is_followed_to_its_dead_queue_and_back(alone, page, look):
 
 def test_dead_jobs_are_grouped_and_retried_wherever_they_lie(alone, page, look):
     alone.call("SetQueue", queue="failed")
-    for queue, error in [
-        ("other", "HTTP 503"),
-        ("mail", "HTTP 503"),
-        ("mail", "no route"),
-    ]:
+    for queue, error in [("other", "HTTP 503"), ("mail", "HTTP 503"), ("mail", "no route")]:
         alone.call("SetQueue", queue=queue, policy={"deadQueue": "failed"})
         alone.call("Push", queue=queue, items=[item("7")])
         [leased] = alone.call("Receive", queues=[queue], leaseDuration="3600s")["items"]
         alone.call("Release", leases=[leased["lease"]], dead=True, error=error)
 
     def ready():
-        return [
-            int(alone.call("GetQueue", queue=name)["queue"].get("ready", 0))
-            for name in ("mail", "other")
-        ]
+        return [int(alone.call("GetQueue", queue=name)["queue"].get("ready", 0)) for name in ("mail", "other")]
 
     page.goto(alone.url("#/queues/mail"))
     expect(page.locator("#letters-0 tbody tr")).to_have_count(2)
@@ -80,9 +61,7 @@ def test_dead_jobs_are_grouped_and_retried_wherever_they_lie(alone, page, look):
 
 
 @pytest.mark.parametrize("button", ["Retry failed…", "Retry these…"])
-def test_a_retry_reaches_what_failed_wherever_it_lies_and_revives_only_by_choice(
-    alone, page, look, button
-):
+def test_a_retry_reaches_what_failed_wherever_it_lies_and_revives_only_by_choice(alone, page, look, button):
     alone.push("mail", "dead here")
     alone.bury("mail", 1, "no route")
     alone.call("SetQueue", queue="failed")
@@ -90,28 +69,18 @@ def test_a_retry_reaches_what_failed_wherever_it_lies_and_revives_only_by_choice
         alone.call("SetQueue", queue=queue, policy={"deadQueue": "failed"})
         alone.push(queue, "dead letter", "dead letter")
         alone.bury(queue, 2, "HTTP 503")
-    alone.call(
-        "ChangeItems",
-        queue="mail",
-        action="ACTION_CANCEL",
-        ids=alone.push("mail", *["cancelled"] * 4),
-    )
+    alone.call("ChangeItems", queue="mail", action="ACTION_CANCEL", ids=alone.push("mail", *["cancelled"] * 4))
     alone.push("mail", "expired", ttl="0.001s")
     until("it has expired", lambda: alone.counts("mail") == {"dead": 6})
 
     page.goto(alone.url("#/queues/mail?state=dead"))
     page.get_by_role("button", name=button).first.click()
     expect(page.locator("dialog h2")).to_have_text("Retry 3 failed jobs of mail?")
-    expect(page.locator("dialog label")).to_have_text(
-        ["Also revive 4 cancelled jobs", "Also revive 1 expired job"]
-    )
+    expect(page.locator("dialog label")).to_have_text(["Also revive 4 cancelled jobs", "Also revive 1 expired job"])
     look("retry")
     press(page, "Retry")
     expect(page.locator("#notice")).to_have_text("Retried 3 jobs.")
-    assert (alone.counts("mail"), alone.counts("failed")) == (
-        {"ready": 3, "dead": 5},
-        {"ready": 2},
-    )
+    assert (alone.counts("mail"), alone.counts("failed")) == ({"ready": 3, "dead": 5}, {"ready": 2})
 
     page.get_by_role("button", name=button).first.click()
     press(page, "Retry")
@@ -123,10 +92,7 @@ def test_a_retry_reaches_what_failed_wherever_it_lies_and_revives_only_by_choice
 
 
 def test_a_purge_frees_the_keys_of_a_window(alone, page):
-    for queue, setting, expected in [
-        ("window", "keyWindow", ["2"]),
-        ("kept", "keepKeys", ["0"]),
-    ]:
+    for queue, setting, expected in [("window", "keyWindow", ["2"]), ("kept", "keepKeys", ["0"])]:
         alone.call("SetQueue", queue=queue, policy={setting: "7200s"})
         alone.call("Push", queue=queue, items=[item("7", key="k")])
         [leased] = alone.call("Receive", queues=[queue], leaseDuration="3600s")["items"]
@@ -136,7 +102,4 @@ def test_a_purge_frees_the_keys_of_a_window(alone, page):
         press(page, "Purge…")
         press(page, "Purge")
         expect(page.get_by_role("dialog")).to_have_count(0)
-        assert (
-            alone.call("Push", queue=queue, items=[item("7", key="k")])["ids"]
-            == expected
-        )
+        assert alone.call("Push", queue=queue, items=[item("7", key="k")])["ids"] == expected

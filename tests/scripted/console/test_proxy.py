@@ -10,11 +10,7 @@ from browser import PROXY, REBOUND, cells, press
 from nginx import nginx
 from playwright.sync_api import expect
 
-DOCUMENTED = re.search(
-    r"```nginx\n(location .*?)```",
-    (Path(__file__).parents[3] / "docs/operations/proxies.md").read_text(),
-    re.DOTALL,
-)[1]
+DOCUMENTED = re.search(r"```nginx\n(location .*?)```", (Path(__file__).parents[3] / "docs/operations/proxies.md").read_text(), re.DOTALL)[1]
 PLAIN = "location /queues/ { proxy_pass http://127.0.0.1:7081/; }"
 REMOVE = """async (url) => {
     const body = JSON.stringify({ queue: "mail", state: "STATE_READY" });
@@ -37,9 +33,7 @@ def replica(start):
 def proxy(replica, page, tmp_path):
     """Starts nginx with these directives, and gives its port."""
     with contextlib.ExitStack() as stack:
-        yield lambda server: stack.enter_context(
-            nginx(tmp_path, server.replace("127.0.0.1:7081", replica.http[0]))
-        )
+        yield lambda server: stack.enter_context(nginx(tmp_path, server.replace("127.0.0.1:7081", replica.http[0])))
         # An open page would go on polling.
         page.goto("about:blank")
 
@@ -65,14 +59,8 @@ def test_the_default_host_works_on_this_machine(page, proxy, prefix):
 
 def test_the_default_host_works_over_https(page, proxy, tmp_path, pytestconfig):
     certs, name = tmp_path / "certs", f"secure.{PROXY}"
-    subprocess.run(
-        [pytestconfig.option.binary, "certs", certs, "--names", name],
-        capture_output=True,
-        check=True,
-    )
-    port = proxy(
-        f"ssl_certificate {certs}/replica.pem; ssl_certificate_key {certs}/replica.key; {PLAIN}"
-    )
+    subprocess.run([pytestconfig.option.binary, "certs", certs, "--names", name], capture_output=True, check=True)
+    port = proxy(f"ssl_certificate {certs}/replica.pem; ssl_certificate_key {certs}/replica.key; {PLAIN}")
     works(page, f"https://{name}:{port}/queues/")
 
 
@@ -104,22 +92,13 @@ def test_a_prefix_without_its_slash_is_explained(page, proxy):
 
 
 @pytest.mark.parametrize("server", [PLAIN, DOCUMENTED], ids=["default", "documented"])
-@pytest.mark.provokes(
-    "Failed to load resource", "CORS policy", "Cross-Origin-Opener-Policy"
-)
+@pytest.mark.provokes("Failed to load resource", "CORS policy", "Cross-Origin-Opener-Policy")
 def test_another_site_cannot_act_through_the_proxy(page, proxy, replica, server):
-    port = proxy(
-        server + ' location / { default_type text/html; return 200 "another site"; }'
-    )
+    port = proxy(server + ' location / { default_type text/html; return 200 "another site"; }')
     page.goto(f"http://{REBOUND}:{port}/")
     assert page.evaluate(REMOVE, "/queues/") == [403] * 4
     if server == DOCUMENTED:
-        assert (
-            page.evaluate(
-                "fetch('/queues/status.json').then((answer) => answer.status)"
-            )
-            == 403
-        )
+        assert page.evaluate("fetch('/queues/status.json').then((answer) => answer.status)") == 403
     for host in (PROXY, "127.0.0.1"):
         assert page.evaluate(REMOVE, f"http://{host}:{port}/queues/") == [0] * 4
     assert replica.counts("mail") == {"ready": 1}

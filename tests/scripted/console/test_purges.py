@@ -12,29 +12,19 @@ def test_somebody_purged_the_wrong_queue(cluster, page, look):
     cluster.push("<b>mail", "a", "b", group="customer-42")
     cluster.call("SetQueue", queue="invoices", maxAttempts=5)
     purge = {"queue": "invoices", "state": "STATE_READY"}
-    while cluster.request("/ftqueue.v1.Queues/RemoveItems", purge, replica=2).get(
-        "removed"
-    ):
+    while cluster.request("/ftqueue.v1.Queues/RemoveItems", purge, replica=2).get("removed"):
         pass
     cluster.kill(2)
-    until(
-        "replica 2 is missed",
-        lambda: cluster.request("/status.json")["replicas"][2]["state"] == "down",
-    )
+    until("replica 2 is missed", lambda: cluster.request("/status.json")["replicas"][2]["state"] == "down")
 
     page.goto(cluster.url(replica=1))
-    expect(page.locator("#events li", has_text="purged")).to_contain_text(
-        ["invoices: 2,100 jobs purged by 127.0.0.1"]
-    )
+    expect(page.locator("#events li", has_text="purged")).to_contain_text(["invoices: 2,100 jobs purged by 127.0.0.1"])
     expect(cells(page, "queues", "invoices").first).to_have_text("invoices purged")
     look("purged-overview")
     page.locator(".verdict").get_by_role("link", name="invoices was purged").click()
     expect(page.locator("h1")).to_have_text("invoices was purged: 2,100 jobs removed")
     expect(page.locator(".verdict")).to_have_attribute("data-level", "warning")
-    way_back = [
-        "ftqueue export invoices --backup FILE --purged > jobs.jsonl",
-        "ftqueue import invoices jobs.jsonl",
-    ]
+    way_back = ["ftqueue export invoices --backup FILE --purged > jobs.jsonl", "ftqueue import invoices jobs.jsonl"]
     expect(page.locator(".verdict code")).to_have_text(way_back)
     look("purged")
 
@@ -51,9 +41,7 @@ def test_somebody_purged_the_wrong_queue(cluster, page, look):
 
 
 @pytest.mark.provokes("status of 404")
-def test_one_search_covers_all_queues_and_internal_ones_are_folded_away(
-    alone, page, look
-):
+def test_one_search_covers_all_queues_and_internal_ones_are_folded_away(alone, page, look):
     alone.push("invoices", "a", key="customer-42")
     alone.call("Ack", leases=alone.receive("invoices"))
     alone.push("webhooks", "a", "b", group="customer-42")

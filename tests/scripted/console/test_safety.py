@@ -17,25 +17,11 @@ HTML = "<img src=x onerror=alert()>\"'</td><script>alert()</script>&amp;/?#%"
 
 @pytest.mark.provokes("status of 401", "status of 403")
 def test_a_limited_token_over_https(start, page, look, tmp_path, pytestconfig):
-    rights = {
-        "ops": "admin = true",
-        "billing": 'read = ["invoices"]\npush = ["receipts"]',
-    }
+    rights = {"ops": "admin = true", "billing": 'read = ["invoices"]\npush = ["receipts"]'}
     callers, tokens = make_callers(pytestconfig.option.binary, tmp_path, rights)
     certs = tmp_path / "certs"
-    subprocess.run(
-        [pytestconfig.option.binary, "certs", certs, "--names", "127.0.0.1"],
-        capture_output=True,
-        check=True,
-    )
-    flags = [
-        "--callers",
-        callers,
-        "--tls-cert",
-        certs / "replica.pem",
-        "--tls-key",
-        certs / "replica.key",
-    ]
+    subprocess.run([pytestconfig.option.binary, "certs", certs, "--names", "127.0.0.1"], capture_output=True, check=True)
+    flags = ["--callers", callers, "--tls-cert", certs / "replica.pem", "--tls-key", certs / "replica.key"]
     cluster = start(flags=flags, token=tokens["ops"], ca=certs / "ca.pem")
     for queue in ("invoices", "receipts", "salaries"):
         cluster.push(queue, *[f"body of {queue}"] * 3)
@@ -87,9 +73,7 @@ def test_a_limited_token_over_https(start, page, look, tmp_path, pytestconfig):
     expect(page.locator("h1")).to_have_text("You have no permission on salaries")
 
     assert page.context.cookies() == []
-    assert tokens["billing"] not in page.url + page.evaluate(
-        "JSON.stringify(localStorage)"
-    )
+    assert tokens["billing"] not in page.url + page.evaluate("JSON.stringify(localStorage)")
     press(page, "Sign out")
     expect(page.locator("h1")).to_have_text("This cluster needs a token")
     assert tokens["billing"] not in page.evaluate("JSON.stringify(sessionStorage)")
@@ -97,9 +81,7 @@ def test_a_limited_token_over_https(start, page, look, tmp_path, pytestconfig):
 
 @pytest.mark.provokes("status of 401")
 def test_a_new_tab_gets_the_token_from_an_open_one(start, page, tmp_path, pytestconfig):
-    callers, tokens = make_callers(
-        pytestconfig.option.binary, tmp_path, {"ops": "admin = true"}
-    )
+    callers, tokens = make_callers(pytestconfig.option.binary, tmp_path, {"ops": "admin = true"})
     alone = start(replicas=1, flags=["--callers", callers], token=tokens["ops"])
     alone.push("mail", "x")
     page.goto(alone.url())
@@ -113,20 +95,9 @@ def test_a_new_tab_gets_the_token_from_an_open_one(start, page, tmp_path, pytest
 
     # Behind a proxy, another path can lead to another cluster.
     other, sent = page.context.new_page(), []
-    other.route(
-        "**/other/", lambda route: route.fulfill(response=route.fetch(url=alone.url()))
-    )
-    other.route(
-        "**/other/assets/*",
-        lambda route: route.fallback(url=route.request.url.replace("/other/", "/")),
-    )
-    other.route(
-        "**/other/status.json*",
-        lambda route: (
-            sent.append(route.request.headers),
-            route.fulfill(status=401, json={}),
-        ),
-    )
+    other.route("**/other/", lambda route: route.fulfill(response=route.fetch(url=alone.url())))
+    other.route("**/other/assets/*", lambda route: route.fallback(url=route.request.url.replace("/other/", "/")))
+    other.route("**/other/status.json*", lambda route: (sent.append(route.request.headers), route.fulfill(status=401, json={})))
     other.goto(alone.url("other/"))
     expect(other.locator("h1")).to_have_text("This cluster needs a token")
     two_polls(tab)
@@ -140,20 +111,10 @@ def test_a_new_tab_gets_the_token_from_an_open_one(start, page, tmp_path, pytest
 @pytest.mark.provokes("status of 404")
 def test_html_in_every_text(cluster, page, look):
     cluster.push(HTML, HTML, key=HTML, group=HTML, headers={HTML: HTML})
-    cluster.call(
-        "Release", leases=cluster.receive(HTML, worker=HTML), error=HTML, dead=True
-    )
+    cluster.call("Release", leases=cluster.receive(HTML, worker=HTML), error=HTML, dead=True)
     cluster.push(HTML, HTML)
     cluster.receive(HTML, worker=HTML)
-    cluster.call(
-        "SetSchedule",
-        schedule={
-            "queue": HTML,
-            "name": HTML,
-            "cron": "0 0 29 2 *",
-            "item": item(HTML),
-        },
-    )
+    cluster.call("SetSchedule", schedule={"queue": HTML, "name": HTML, "cron": "0 0 29 2 *", "item": item(HTML)})
     cluster.call("SetQueue", queue=HTML, paused=True)
 
     def shows_text(name, *places):
@@ -169,15 +130,7 @@ def test_html_in_every_text(cluster, page, look):
     search(page, HTML)
     shows_text("html-search", "h1", "#live td.fills")
     page.locator("#live .name").click()
-    shows_text(
-        "html-item",
-        "#error pre",
-        "#body pre",
-        "#headers dt",
-        "#headers dd",
-        "#details",
-        "#story tbody",
-    )
+    shows_text("html-item", "#error pre", "#body pre", "#headers dt", "#headers dd", "#details", "#story tbody")
     press(page, "Remove…")
     expect(page.locator("dialog h2")).to_have_text(f"Remove job 1 of {HTML}?")
     press(page, "Remove")
@@ -199,9 +152,7 @@ def test_hidden_characters_and_odd_bodies(alone, page, look):
     alone.push(name, "€" * 349_525)
     alone.push(name, "")
     page.goto(alone.url())
-    expect(page.locator("#queues .name")).to_have_text(
-        r"␣pay\u{202e}gpj.exe\u{1b}[31m\n"
-    )
+    expect(page.locator("#queues .name")).to_have_text(r"␣pay\u{202e}gpj.exe\u{1b}[31m\n")
     assert "\u202e" not in page.content()
     page.locator("#queues .name").click()
     expect(page.locator("#items td.fills").first).to_have_text(r"a\0b\u{200b}\r\n\tc ❤️")
@@ -235,9 +186,7 @@ def other_site():
         server.shutdown()
 
 
-@pytest.mark.provokes(
-    "Failed to load resource", "CORS policy", "frame-ancestors", "X-Frame-Options"
-)
+@pytest.mark.provokes("Failed to load resource", "CORS policy", "frame-ancestors", "X-Frame-Options")
 def test_another_site_can_neither_act_nor_read(alone, page, other_site):
     alone.push("mail", "secret")
     remove = alone.url("ftqueue.v1.Queues/RemoveItems")
@@ -253,9 +202,7 @@ def test_another_site_can_neither_act_nor_read(alone, page, other_site):
         return Promise.all(tries.map((one) => one.then((answer) => answer.status, () => 0)));
     }"""
     page.goto(other_site)
-    assert (
-        page.evaluate(attempts, [remove, alone.url("status.json"), message]) == [0] * 5
-    )
+    assert page.evaluate(attempts, [remove, alone.url("status.json"), message]) == [0] * 5
 
     frame = """url => new Promise((onload) =>
         document.body.append(Object.assign(document.createElement("iframe"), { src: url, onload: () => onload() })))"""
@@ -274,23 +221,16 @@ def test_another_site_can_neither_act_nor_read(alone, page, other_site):
 
     # With a rebound name, the other site has the same origin as the replica.
     rebound = alone.url().replace("127.0.0.1", REBOUND)
-    page.route(
-        rebound,
-        lambda route: route.fulfill(content_type="text/html", body="another site"),
-    )
+    page.route(rebound, lambda route: route.fulfill(content_type="text/html", body="another site"))
     page.goto(rebound)
-    statuses = page.evaluate(
-        attempts, ["/ftqueue.v1.Queues/RemoveItems", "/status.json", message]
-    )
+    statuses = page.evaluate(attempts, ["/ftqueue.v1.Queues/RemoveItems", "/status.json", message])
     assert all(status == 0 or status >= 400 for status in statuses), statuses
     assert alone.counts("mail") == {"ready": 1}
 
     # The same attempt works from the page itself, so it was the origin that failed above.
     page.goto(alone.url())
     expect(cells(page, "queues", "mail").first).to_be_visible()
-    assert (
-        page.evaluate(attempts, [remove, alone.url("status.json"), message])[0] == 200
-    )
+    assert page.evaluate(attempts, [remove, alone.url("status.json"), message])[0] == 200
     assert alone.counts("mail") == {}
 
 

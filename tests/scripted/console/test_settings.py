@@ -12,9 +12,7 @@ def change(page, override=True, **texts):
     press(page, "Save")
 
 
-def test_an_override_outlasts_a_starting_worker_and_one_click_clears_it(
-    alone, page, look
-):
+def test_an_override_outlasts_a_starting_worker_and_one_click_clears_it(alone, page, look):
     alone.call("SetQueue", queue="mail", policy={"maxLeased": 20})
     page.goto(alone.url("#/queues/mail"))
     press(page, "Change limits…")
@@ -23,20 +21,14 @@ def test_an_override_outlasts_a_starting_worker_and_one_click_clears_it(
     press(page, "Cancel")
     change(page, **{"Concurrency limit": "2", "Lease": "5m"})
     rows = page.locator("#overrides td")
-    expect(rows).to_have_text(
-        ["Lease", "5 min", "1 min", "Clear", "Concurrency limit", "2", "20", "Clear"]
-    )
+    expect(rows).to_have_text(["Lease", "5 min", "1 min", "Clear", "Concurrency limit", "2", "20", "Clear"])
     expect(page.locator("#settings")).to_contain_text("Concurrency limit2 override")
 
     # The open view follows.
     alone.call("SetQueue", queue="mail", policy={"maxLeased": 30})
-    expect(cells(page, "overrides", "Concurrency")).to_have_text(
-        ["Concurrency limit", "2", "30", "Clear"]
-    )
+    expect(cells(page, "overrides", "Concurrency")).to_have_text(["Concurrency limit", "2", "30", "Clear"])
     change(page, override=False, **{"Concurrency limit": "40"})
-    expect(page.locator("#notice")).to_contain_text(
-        "An override still holds for: Concurrency limit."
-    )
+    expect(page.locator("#notice")).to_contain_text("An override still holds for: Concurrency limit.")
     look("overrides")
     press(cells(page, "overrides", "Lease"), "Clear")
     expect(rows).to_have_text(["Concurrency limit", "2", "40", "Clear"])
@@ -48,11 +40,7 @@ def test_an_override_outlasts_a_starting_worker_and_one_click_clears_it(
     press(page, "Clear")
     expect(page.locator("#overrides")).to_have_count(0)
     queue = alone.call("GetQueue", queue="mail")["queue"]
-    assert (
-        queue["policy"]["maxLeased"],
-        queue["leaseDuration"],
-        queue.get("overrides"),
-    ) == (40, "60s", None)
+    assert (queue["policy"]["maxLeased"], queue["leaseDuration"], queue.get("overrides")) == (40, "60s", None)
 
 
 def test_resume_ends_a_pause_that_is_an_override(alone, page):
@@ -66,21 +54,12 @@ def test_resume_ends_a_pause_that_is_an_override(alone, page):
 
 
 def test_a_burst_is_edited_and_the_attempts_of_tasks_are_shown(alone, page):
-    alone.call(
-        "SetQueue",
-        queue="mail",
-        policy={"rate": {"count": 500, "period": "86400s"}},
-        taskAttempts={"shop.sync": 25},
-    )
+    alone.call("SetQueue", queue="mail", policy={"rate": {"count": 500, "period": "86400s"}}, taskAttempts={"shop.sync": 25})
     page.goto(alone.url("#/queues/mail"))
     settings = page.locator("#settings")
-    expect(settings).to_contain_text(
-        "Max attempts20, the defaultMax attempts of tasksshop.sync: 25First"
-    )
+    expect(settings).to_contain_text("Max attempts20, the defaultMax attempts of tasksshop.sync: 25First")
     change(page, override=False, Burst="many")
-    expect(page.locator("dialog .error")).to_have_text(
-        "Rate limit: write a whole number, not many"
-    )
+    expect(page.locator("dialog .error")).to_have_text("Rate limit: write a whole number, not many")
     press(page, "Cancel")
     change(page, override=False, Burst="50")
     expect(settings).to_contain_text("Rate limit500 a day, in bursts of up to 50")

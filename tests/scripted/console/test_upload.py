@@ -14,35 +14,20 @@ EXAMPLE = Path(__file__).parents[3] / "examples/upload"
 
 
 def choose(page, lines):
-    file = {
-        "name": "numbers.txt",
-        "mimeType": "text/plain",
-        "buffer": "\n".join(map(str, lines)).encode(),
-    }
+    file = {"name": "numbers.txt", "mimeType": "text/plain", "buffer": "\n".join(map(str, lines)).encode()}
     page.locator("input").set_input_files(file)
 
 
 @pytest.mark.provokes("status of 404", "status of 413", "status of 422", "net::ERR_")
-def test_an_upload_shows_its_progress_and_then_its_sum_or_its_failure(
-    alone, page, look
-):
+def test_an_upload_shows_its_progress_and_then_its_sum_or_its_failure(alone, page, look):
     with contextlib.ExitStack() as stack:
 
         def run(*words):
             environment = alone.environment | {"PYTHONPATH": str(EXAMPLE)}
-            return stack.enter_context(
-                Program([sys.executable, "-m", *words], **environment)
-            )
+            return stack.enter_context(Program([sys.executable, "-m", *words], **environment))
 
         def serve():
-            service = run(
-                "uvicorn",
-                "upload:web",
-                "--host",
-                "127.0.0.1",
-                "--port",
-                address.split(":")[1],
-            )
+            service = run("uvicorn", "upload:web", "--host", "127.0.0.1", "--port", address.split(":")[1])
             until("the service listens", lambda: takes_connections(address))
             return service
 
@@ -77,10 +62,6 @@ def test_an_upload_shows_its_progress_and_then_its_sum_or_its_failure(
         assert alone.counts("uploads") == alone.counts("parts") == {}
 
         choose(page, [1, 2, "<b>three</b>", 4])
-        expect(status).to_have_text(
-            "The upload failed: line 3 is not a whole number: <b>three</b>"
-        )
+        expect(status).to_have_text("The upload failed: line 3 is not a whole number: <b>three</b>")
         look("upload-failed")
-        assert alone.counts("ftqueue.results.uploads") == {"delayed": 1}, (
-            "only the first upload has a result"
-        )
+        assert alone.counts("ftqueue.results.uploads") == {"delayed": 1}, "only the first upload has a result"

@@ -82,10 +82,7 @@ def test_the_keyboard_finds_a_queue_among_many_and_links_lead_back(alone, page):
     page.go_back()
     expect(page.get_by_label("Name begins with")).to_have_value("tenant-59")
 
-    for fragment, headline in [
-        ("#/queues/nothing", "There is no queue nothing"),
-        ("#/queues/%zz", "There is no such page"),
-    ]:
+    for fragment, headline in [("#/queues/nothing", "There is no queue nothing"), ("#/queues/%zz", "There is no such page")]:
         page.goto(alone.url(fragment))
         expect(page.locator("h1")).to_have_text(headline)
 
@@ -94,21 +91,12 @@ def test_a_finding_on_a_quota_leads_to_the_usage(alone, page, look):
     for queue in ("billing.a", "billing.b", "shop.a"):
         alone.call("SetQueue", queue=queue)
     alone.push("shop.a", *["x"] * 1000)
-    alone.request(
-        "/ftqueue.v1.FTQueueAdmin/SetQuota",
-        {"resource": "queues", "holder": "billing", "limit": "2"},
-    )
+    alone.request("/ftqueue.v1.FTQueueAdmin/SetQuota", {"resource": "queues", "holder": "billing", "limit": "2"})
     page.goto(alone.url())
     page.get_by_role("link", name="who holds what").click()
-    expect(page.get_by_role("link", name="Usage", exact=True)).to_have_attribute(
-        "aria-current", "page"
-    )
-    expect(page.locator("h1")).to_have_text(
-        "Prefix billing uses 100% of its quota of queues"
-    )
-    expect(page.locator("#prefixes td:first-child")).to_have_text(
-        ["shop", "billing", "all", "limit"]
-    )
+    expect(page.get_by_role("link", name="Usage", exact=True)).to_have_attribute("aria-current", "page")
+    expect(page.locator("h1")).to_have_text("Prefix billing uses 100% of its quota of queues")
+    expect(page.locator("#prefixes td:first-child")).to_have_text(["shop", "billing", "all", "limit"])
     expect(page.locator("#prefixes td.warning")).to_have_text(["2 of 2 (100 %)"])
     expect(cells(page, "prefixes", "shop").nth(3)).to_have_text("1,000")
     expect(page.locator("#callers td:first-child").first).to_have_text("127.0.0.1")
