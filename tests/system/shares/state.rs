@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use ftqueue::testing::proto::{Batch, CommitRequest};
+use ftqueue::testing::proto::{Batch, CommitRequest, DeleteQueueRequest};
 use tokio::task::JoinSet;
 
 use super::stage::{SHORT, Stage, schedule, seeds, subscription};
 use crate::secure::line::{reason, scrape, tls};
 use crate::support::connection::{Connection, push_of};
+use crate::support::tool::until;
 
 /// The reasons with which a full memory refuses a job, and a new queue.
 const NO_MEMORY: &[&str] = &["ITEMS_FULL", "QUEUES_FULL"];
@@ -178,6 +179,27 @@ async fn the_disk() {
         stage.others_go_on(SHORT).await;
         stage.admin_finds("disk", "hog");
     }
+}
+
+/// Otherwise the others could use that space only after they had been refused for it.
+#[tokio::test]
+async fn the_space_of_a_deleted_queue_returns_before_a_small_disk_is_short() {
+    const QUOTA: u64 = 256 << 20;
+    let stage = Stage::start_with(1, &[("FTQUEUE_DISK_QUOTA", "256MiB")]).await;
+    let hog = stage.connect("hog").await;
+    let used = || {
+        let free = stage.site.status(&stage.cluster, "/usage/disk_free_bytes");
+        QUOTA - free[0].as_u64().unwrap()
+    };
+    // That is more than an eighth of the disk, and less than a segment of the log.
+    for _ in 0..48 {
+        while let Err(refusal) = hog.push("hog.large", 1, 1 << 20).await {
+            assert_eq!(reason(&refusal), "OVERLOADED", "{refusal}");
+        }
+    }
+    until("the jobs are on the disk", || used() > 48 << 20).await;
+    hog.queues().delete_queue(DeleteQueueRequest { queue: "hog.large".to_owned() }).await.unwrap();
+    until("their space is free again", || used() < 16 << 20).await;
 }
 
 #[tokio::test]

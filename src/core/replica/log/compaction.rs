@@ -76,7 +76,8 @@ impl Replica {
         now: Instant,
         effects: &mut Vec<Effect>,
     ) {
-        let Some(stored) = self.service.headroom().stored else { return };
+        let headroom = self.service.headroom();
+        let Some(stored) = headroom.stored else { return };
         let (state, most) =
             (self.service.state().memory(), ServiceState::largest_in(self.config.memory));
         self.snapshots.was_too_large |= state > most;
@@ -87,7 +88,7 @@ impl Replica {
         let is_worth = self.disk_is_short()
             || last.copy_failed
             || fits_again
-            || garbage >= self.config.log_bytes.max(state);
+            || garbage >= headroom.for_log.max(state);
         let serves = last.served_at.is_some_and(|at| now.since(at) < self.config.view_timeout);
         let interval = if serves { INTERVAL_WHILE_SERVING } else { INTERVAL };
         let with = (self.log.delivered_through(), stored);

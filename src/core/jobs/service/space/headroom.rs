@@ -18,6 +18,8 @@ pub(crate) struct Headroom {
     pub(crate) for_file: u64,
     /// The bytes in body files that a sweep would look at. None until storage has told.
     pub(crate) stored: Option<u64>,
+    /// How many bytes the log can take between two snapshots. It is less on a small disk.
+    pub(crate) for_log: u64,
 }
 
 impl Headroom {
@@ -32,6 +34,7 @@ impl Headroom {
             is_short: space_usage.is_short,
             for_file: for_file.unwrap_or(u64::MAX),
             stored: space_usage.space.map(|space| space.stored),
+            for_log: service.log_reserve(space_usage.space.map_or(u64::MAX, |space| space.size)),
         }
     }
 }
