@@ -1342,6 +1342,9 @@ type SetQueueRequest struct {
 	// The max attempts of tasks: up to 1,000,000, or 0 to remove one. The others stay. A queue can have 200, for names of up to
 	// 89 bytes. For its task's jobs, it replaces the queue's default of 20. A max_attempts that was set still caps it.
 	TaskAttempts map[string]uint32 `wire:"13"`
+	// Makes max_attempts the default again, as if nobody had set it: see Queue.default_attempts. Give max_attempts as 20 too, for
+	// replicas of an older release, or leave it out.
+	DefaultAttempts bool `wire:"14"`
 }
 
 // A queue's limits, retry delays, and how long it keeps things. In a request, a field that is not set stays as it is.
@@ -1849,7 +1852,8 @@ type Schedule struct {
 	// Its name in that queue: 1 to 100 bytes.
 	Name string `wire:"2"`
 	// Minute, hour, day of month, month and day of week, such as "30 2 * * MON-FRI": up to 200 bytes. Other spellings, such
-	// as "@daily" or a leading "CRON_TZ=", are rewritten: answers have five fields and time_zone. docs/reference/jobs.md has the rules.
+	// as "@daily" or a leading "CRON_TZ=", are rewritten: responses have five fields and time_zone. An interval, such as
+	// "@every 10s", stays one. It needs all replicas to run 0.6.0. docs/reference/jobs.md has the rules.
 	Cron string `wire:"3"`
 	// A name of the IANA database, such as "Europe/Berlin"; UTC if empty.
 	TimeZone string `wire:"4"`

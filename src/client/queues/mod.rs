@@ -244,7 +244,8 @@ impl Client {
     }
 
     async fn get(&self, queue: &str, by: By) -> Result<Answered<Job>, CallError> {
-        let request = GetItemRequest { queue: queue.to_owned(), by: Some(by), as_text: false };
+        let request =
+            GetItemRequest { queue: queue.to_owned(), by: Some(by), ..Default::default() };
         self.call(request).await.typed(|answer| answer.item.map(Job::from))
     }
 

@@ -64,7 +64,7 @@ impl QueueUpdate {
     /// [`Self::max_per_hour`], and needs replicas of release 0.4.0 or later.
     #[must_use]
     pub fn rate(self, count: u32, period: Duration) -> Self {
-        let rate = proto::Rate { count, period: Some(duration(period)) };
+        let rate = proto::Rate { count, period: Some(duration(period)), burst: 0 };
         self.policy(|policy| (policy.max_per_hour, policy.rate) = (None, Some(rate)))
     }
 
@@ -72,7 +72,7 @@ impl QueueUpdate {
     /// starts each group's count again. It needs replicas of release 0.5.0 or later.
     #[must_use]
     pub fn rate_per_group(self, count: u32, period: Duration) -> Self {
-        let rate = proto::Rate { count, period: Some(duration(period)) };
+        let rate = proto::Rate { count, period: Some(duration(period)), burst: 0 };
         self.policy(|policy| policy.rate_per_group = Some(rate))
     }
 

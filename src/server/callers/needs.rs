@@ -124,6 +124,9 @@ pub(crate) fn needs(command: &Command) -> Needs<'_> {
                 };
                 (call, Right::Work, name(queue))
             }
+            JobOp::AddTracebacks { queue, tracebacks: _ } => {
+                ("AddTracebacks", Right::Work, name(queue))
+            }
             // A move shows bodies to those who work on its target. So it needs what a receive and a push would need.
             JobOp::Set {
                 queue,

@@ -188,6 +188,7 @@ impl Search {
             to_queue: text(event.target.1),
             to_id: event.target.0,
             sender: text(event.sender),
+            traceback: String::new(),
         }
     }
 }

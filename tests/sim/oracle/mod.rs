@@ -119,6 +119,7 @@ impl Run {
             ttl: self.maybe(ttl, &[1, 200, 900]),
             replace: self.maybe(key, &[true]).filter(|_| self.unbroken.level() >= Level::RATES),
             topic: topic.map(Arc::from),
+            ..ItemOptions::default()
         };
         let mut headers = Vec::from_iter(self.maybe(200, &[("kind", "x")]));
         let mut body = self.random.pick(&["1", "22", "4444", "x"]).to_owned();

@@ -166,6 +166,7 @@ async fn a_page_of_a_restart_that_comes_again_spares_the_new_run() {
         by: Some(By::Id(1)),
         action: Action::Restart.into(),
         page_token: format!("4.2.{top}.1.{top}.1.0.0"),
+        ..Default::default()
     };
     let mut service = QueuesClient::new(cluster.replicas[0].channel().await);
     ok(&cluster, &words("cancel top 1 --with-children"));

@@ -92,6 +92,10 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
         "Queues/RetryItems" => row!("manage", Name, RetryItemsRequest { queue }),
         "Queues/Commit" => row!("push", Name, CommitRequest { pushes }),
         // The permissions on targets and on parents are tested in `flows`.
+        "Queues/AddTracebacks" => {
+            let tracebacks = vec![Traceback { leases, text: key, ..Traceback::default() }];
+            row!("work", Name, AddTracebacksRequest { queue, tracebacks })
+        }
         "Queues/Save" => {
             let version = 1;
             row!("work", Lease, SaveRequest { lease, version })

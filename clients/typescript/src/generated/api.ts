@@ -221,6 +221,7 @@ export interface SetQueueRequest {
   asOverride?: boolean;
   clearOverrides?: string[];
   taskAttempts?: Record<string, number>;
+  defaultAttempts?: boolean;
 }
 
 export interface PolicyInput {

@@ -30,6 +30,7 @@ impl Asked {
             | JobOp::GetQueue { .. }
             | JobOp::ListSchedules { .. }
             | JobOp::ListSubscriptions { .. }
+            | JobOp::AddTracebacks { .. }
             | JobOp::SetQuota { .. } => other(Vec::new()),
             JobOp::SetSchedule { queue, .. }
             | JobOp::DeleteSchedule { queue, .. }

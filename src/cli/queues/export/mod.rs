@@ -158,7 +158,7 @@ async fn from_cluster(
 async fn add_checkpoints(caller: &Caller, page: &mut [proto::Item]) -> Result<(), CallError> {
     for item in page.iter_mut().filter(|item| item.saved.is_some()) {
         let by = Some(proto::get_item_request::By::Id(item.id));
-        let request = proto::GetItemRequest { queue: item.queue.clone(), by, as_text: false };
+        let request = proto::GetItemRequest { queue: item.queue.clone(), by, ..Default::default() };
         match caller.client.read(request).await {
             // It has ended since it was listed.
             Err(error) if error.reason() == "ITEM_NOT_FOUND" => {}

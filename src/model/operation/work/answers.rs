@@ -34,7 +34,7 @@ pub enum JobReply {
     Queues(Vec<QueueSummary>, Option<Name>),
     /// List items: a page, and after which id the next one begins, if more may follow. Get item: that item.
     Items(Vec<Item>, Option<u64>),
-    /// Remove, retry, change, move, free keys and unsubscribe: how many. Subscribe: 1 if it is new.
+    /// Remove, retry, change, move, free keys and unsubscribe: how many. Subscribe: 1 if it is new. Add tracebacks: 0.
     Changed(u32),
     /// Get key.
     Key(KeyStatus),

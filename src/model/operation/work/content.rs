@@ -79,7 +79,7 @@ impl Content {
         body: &[u8],
     ) -> Self {
         headers.sort_unstable();
-        let texts = [&options.group, &options.key, &options.topic]
+        let texts = [&options.group, &options.key, &options.topic, &options.key_scope]
             .into_iter()
             .flatten()
             .map(|text| text.len());

@@ -9,7 +9,7 @@ use super::limits::{
 use super::{
     Batch, By, Content, ForParents, ItemAction, JobOp, MAX_CONTENT, Publication, ReceiveExtras,
     Released, Report, Save, Schedule, Selection, SettingChanges, Signal, State, StateSet,
-    TextChanges, TopicPattern, Which, Whose, is_topic, time,
+    TextChanges, TopicPattern, Traceback, Which, Whose, is_topic, time,
 };
 use crate::model::codec::{Malformed, Reader, Writer, varint_len};
 use crate::model::operation::Resource;
@@ -56,6 +56,7 @@ const SIGNAL: u8 = 81;
 const UNTRUSTED_MOVE: u8 = 82;
 /// The next tag is that of a sender.
 const SET_QUOTA: u8 = 83;
+const ADD_TRACEBACKS: u8 = 85;
 
 /// Replaces a state's byte, to select items by key.
 const BY_KEY: u8 = 5;
@@ -74,7 +75,7 @@ const ACTIONS: [ItemAction; 6] = {
 
 /// Whether an operation with this tag is one of these.
 pub(crate) fn is_work(tag: u8) -> bool {
-    matches!(tag, PUSH..=FREE_KEY | PUBLISH..=MOVE | RECEIVE_WITH_LATER_EXTRAS..=FREE_OLDEST_KEYS | SAVE..=SET_QUOTA)
+    matches!(tag, PUSH..=FREE_KEY | PUBLISH..=MOVE | RECEIVE_WITH_LATER_EXTRAS..=FREE_OLDEST_KEYS | SAVE..=SET_QUOTA | ADD_TRACEBACKS)
 }
 
 impl JobOp {
@@ -120,6 +121,7 @@ impl JobOp {
             Self::Unsubscribe { .. } => UNSUBSCRIBE,
             Self::ListSubscriptions { .. } => LIST_SUBSCRIPTIONS,
             Self::SetQuota { .. } => SET_QUOTA,
+            Self::AddTracebacks { .. } => ADD_TRACEBACKS,
         }
     }
 
@@ -302,6 +304,10 @@ impl JobOp {
                 text(queue, writer);
                 pattern.encode(writer);
             }
+            Self::AddTracebacks { queue, tracebacks } => {
+                text(queue, writer);
+                Traceback::encode_all(tracebacks, writer);
+            }
             Self::SetQuota { holder, resource, limit } => {
                 text(holder, writer);
                 writer.u8(*resource as u8);
@@ -415,6 +421,10 @@ impl JobOp {
                 Self::Unsubscribe { queue: name(reader)?, pattern: TopicPattern::decode(reader)? }
             }
             LIST_SUBSCRIPTIONS => list_subscriptions(reader)?,
+            ADD_TRACEBACKS => Self::AddTracebacks {
+                queue: name(reader)?,
+                tracebacks: Traceback::decode_all(reader)?,
+            },
             SET_QUOTA => {
                 let (holder, resource) = (name(reader)?, Resource::decode(reader.u8()?)?);
                 let limit = Some(reader.varint()?).filter(|limit| *limit <= MAX_LIMIT);

@@ -42,6 +42,14 @@ pub const MAX_ANNOTATION_KEY: usize = 1_000;
 pub const MAX_ANNOTATION_BYTES: usize = 64 << 10;
 /// The longest error that is kept of a failed attempt, in bytes.
 pub const MAX_ERROR: usize = 1_000;
+/// The longest traceback, in bytes.
+pub const MAX_TRACEBACK: usize = 16_000;
+/// The most tracebacks of one call.
+pub const MAX_TRACEBACKS: usize = 100;
+/// The most bytes of their texts.
+pub const MAX_TRACEBACK_BYTES: usize = 64 << 10;
+/// The most leases that they name.
+pub const MAX_TRACEBACK_LEASES: usize = 1_000;
 /// How long a lease may be, in seconds.
 pub const LEASE: std::ops::RangeInclusive<u32> = 1..=12 * 3_600;
 /// The longest retry delay of a queue, in seconds. Release 0.4.0 lets no worker ask for a longer one either.

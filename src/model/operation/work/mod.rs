@@ -17,6 +17,7 @@ mod tables;
 pub(crate) mod task;
 mod texts;
 mod topics;
+mod traceback;
 mod untagged;
 
 use std::sync::Arc;
@@ -40,6 +41,7 @@ pub use self::task::OTHER_TASKS;
 pub use self::texts::{TextChanges, Texts};
 pub(crate) use self::topics::is_topic;
 pub use self::topics::{Copies, Publication, Subscription, TopicPattern};
+pub use self::traceback::Traceback;
 use super::options::Options as _;
 use super::{QueueId, Resource};
 use crate::model::types::Level;
@@ -294,6 +296,13 @@ pub enum JobOp {
         /// 1 to [`limits::MAX_TOUCHED`].
         most: u32,
     },
+    /// Give tracebacks to the job history. It changes nothing of the queues.
+    AddTracebacks {
+        /// The queue's name.
+        queue: Box<str>,
+        /// 1 to [`limits::MAX_TRACEBACKS`].
+        tracebacks: Vec<Traceback>,
+    },
     /// Set or remove a quota.
     SetQuota {
         /// A prefix or a caller, as the resource says.
@@ -361,11 +370,13 @@ impl JobOp {
         match self {
             Self::Push { .. } => of_items.fold(Level::WORK, Level::max),
             Self::Commit { .. } => of_items.fold(Level::WIDE, Level::max),
+            Self::SetSchedule { schedule, .. } if schedule.is_interval() => Level::SIGNALS,
             Self::SetSchedule { schedule, .. } => schedule.item.level().max(Level::WIDE),
             Self::Save(save) if save.finished_step || save.uses_signals() => Level::SIGNALS,
             Self::Set { texts, .. } if !texts.on_failure.is_empty() => Level::SIGNALS,
             Self::Signal { .. }
             | Self::SetQuota { .. }
+            | Self::AddTracebacks { .. }
             | Self::Move { is_trusted: false, .. }
             | Self::Change { action: ItemAction::CancelQuietly | ItemAction::Restart, .. } => {
                 Level::SIGNALS

@@ -47,6 +47,11 @@ pub struct Occurrence {
 }
 
 impl Schedule {
+    /// Whether its cron is an interval, such as `@every 10s`. No other stored cron begins like that.
+    pub(crate) fn is_interval(&self) -> bool {
+        self.cron.starts_with('@')
+    }
+
     /// The time for which it last pushed its item, in milliseconds since 1970; 0 for never.
     pub fn last_pushed(&self) -> u64 {
         if self.skips.last == self.last { self.skips.last_pushed } else { self.last }

@@ -64,6 +64,14 @@ options! {
         private_results: bool = false, 21, SIGNALS, 0..=1, "policy.private_results" "is neither true nor false";
         /// Whether the caller that named the dead queue could have saved checkpoints there.
         trusts_dead_queue: bool = true, 22, SIGNALS, 0..=1, "policy.dead_queue" "is neither true nor false";
+        /// Whether the job history keeps the start of each finished job's body. Only the recorder reads it.
+        keep_arguments: bool = false, 23, SIGNALS, 0..=1, "policy.keep_arguments" "is neither true nor false";
+        /// How many of `max_per_period` can follow each other at once; 0 to spread them evenly.
+        burst: u32 = 0, 24, SIGNALS, 0..=u32::MAX, "policy.rate.burst" "is too great";
+        /// The same for `max_per_group`.
+        group_burst: u32 = 0, 25, SIGNALS, 0..=u32::MAX, "policy.rate_per_group.burst" "is too great";
+        /// Whether a caller has set `max_attempts` to its default, so that it caps the attempts of tasks. It follows from that call.
+        caps_attempts: bool = false, 26, SIGNALS, 0..=1, "max_attempts" "is neither true nor false";
     }
 }
 
@@ -88,6 +96,10 @@ options! {
         replace: bool, 7, RATES, 1..=1, "replace" "is not true";
         /// The topic to which it was published.
         topic: Arc<str>, 8, RATES, 1..=MAX_NAME, "topic" "is longer than 100 bytes";
+        /// It shares its key only with items of this scope, or of none.
+        key_scope: Arc<str>, 9, SIGNALS, 1..=MAX_NAME, "key_scope" "is longer than 100 bytes";
+        /// How long after its push it is removed, in milliseconds.
+        max_age: u64, 10, SIGNALS, 1_000..=MAX_AHEAD, "max_age" "is out of its range: 1 s to 366 days";
     }
 }
 

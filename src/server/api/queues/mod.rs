@@ -16,6 +16,7 @@ mod settings;
 mod signals;
 pub(super) mod times;
 mod topics;
+mod tracebacks;
 mod whole_flows;
 
 use std::sync::Arc;
@@ -37,13 +38,14 @@ use crate::model::operation::work::{Copies, JobOp, JobReply, Report};
 use crate::model::operation::{Command, Executed, Name, Rejection, Reply};
 use crate::net::proto::queues_server::Queues;
 use crate::net::proto::{
-    AckRequest, AckResponse, ChangeFlowRequest, ChangeFlowResponse, ChangeItemsRequest,
-    ChangeItemsResponse, CheckLeasesRequest, CheckLeasesResponse, CommitRequest, CommitResponse,
-    DeleteQueueRequest, DeleteQueueResponse, DeleteScheduleRequest, DeleteScheduleResponse,
-    FindItemsRequest, FindItemsResponse, FreeKeyRequest, FreeKeyResponse, GetItemRequest,
-    GetItemResponse, GetKeyRequest, GetKeyResponse, GetQueueRequest, GetQueueResponse,
-    ListItemsRequest, ListItemsResponse, ListQueuesRequest, ListQueuesResponse, ListResultsRequest,
-    ListResultsResponse, ListSchedulesRequest, ListSchedulesResponse, ListSubscriptionsRequest,
+    AckRequest, AckResponse, AddTracebacksRequest, AddTracebacksResponse, ChangeFlowRequest,
+    ChangeFlowResponse, ChangeItemsRequest, ChangeItemsResponse, CheckLeasesRequest,
+    CheckLeasesResponse, CommitRequest, CommitResponse, DeleteQueueRequest, DeleteQueueResponse,
+    DeleteScheduleRequest, DeleteScheduleResponse, FindItemsRequest, FindItemsResponse,
+    FreeKeyRequest, FreeKeyResponse, GetItemRequest, GetItemResponse, GetKeyRequest,
+    GetKeyResponse, GetQueueRequest, GetQueueResponse, ListItemsRequest, ListItemsResponse,
+    ListQueuesRequest, ListQueuesResponse, ListResultsRequest, ListResultsResponse,
+    ListSchedulesRequest, ListSchedulesResponse, ListSubscriptionsRequest,
     ListSubscriptionsResponse, MoveItemsByIdRequest, MoveItemsByIdResponse, MoveItemsRequest,
     MoveItemsResponse, PublishRequest, PublishResponse, PushRequest, PushResponse, Queue,
     ReceiveRequest, ReceiveResponse, ReleaseRequest, ReleaseResponse, RemoveItemsRequest,
@@ -57,12 +59,13 @@ use crate::net::proto::{
 pub(super) struct QueuesService {
     executor: Executor,
     answers: LongAnswers,
+    tracebacks: tracebacks::Allowance,
 }
 
 impl QueuesService {
     /// A service that has its operations executed by `executor`.
     pub(super) fn new(executor: Executor, capacity: &Capacity) -> Self {
-        Self { executor, answers: LongAnswers::new(capacity) }
+        Self { executor, answers: LongAnswers::new(capacity), tracebacks: Default::default() }
     }
 
     async fn execute(&self, call: Call, check: Check, work: JobOp) -> Result<Answered, Status> {
@@ -203,6 +206,13 @@ impl Queues for QueuesService {
         let answered = self.execute(call, check, work).await?;
         let lost = answered.lost();
         Ok(Response::new(ReleaseResponse { lost, sequence: answered.sequence }))
+    }
+
+    async fn add_tracebacks(
+        &self,
+        request: Request<AddTracebacksRequest>,
+    ) -> Result<Response<AddTracebacksResponse>, Status> {
+        self.order_tracebacks(Call::of(&request), request.into_inner()).await.map(Response::new)
     }
 
     async fn set_queue(
@@ -438,7 +448,7 @@ impl Queues for QueuesService {
         let mut call = Call::of(&request);
         let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
         let mut check = Check::default();
-        let GetItemRequest { queue, by, as_text } = request.into_inner();
+        let GetItemRequest { queue, by, as_text, key_scope: _ } = request.into_inner();
         let work = JobOp::GetItem { queue: check.name("queue", queue), by: check.by(by) };
         call.timeout = reservation.for_items(1).await?;
         let answered = self.execute(call, check, work).await?;

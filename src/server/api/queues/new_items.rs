@@ -203,6 +203,8 @@ fn options(item: &proto::NewItem, now: u64, topic: Option<&Arc<str>>) -> ItemOpt
         key,
         ttl,
         replace,
+        key_scope: _,
+        max_age: _,
         body: _,
         text: _,
         headers: _,
@@ -219,6 +221,8 @@ fn options(item: &proto::NewItem, now: u64, topic: Option<&Arc<str>>) -> ItemOpt
         ttl: ttl.map(length),
         replace: replace.then_some(true),
         topic: topic.cloned(),
+        key_scope: None,
+        max_age: None,
     }
 }
 

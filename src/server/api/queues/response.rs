@@ -88,6 +88,8 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
         child: parent.is_some(),
         parent: None,
         failure: failure.map(|it| super::flows::failure(*it)),
+        key_scope: text(options.key_scope),
+        remove_time: None,
     }
 }
 
@@ -119,6 +121,8 @@ pub(super) fn schedule(queue: &str, schedule: &Schedule, as_text: bool) -> proto
             key: text(options.key),
             ttl: options.ttl.map(Duration::from_millis).map(duration),
             replace: options.replace.is_some(),
+            key_scope: text(options.key_scope),
+            max_age: options.max_age.map(Duration::from_millis).map(duration),
         }),
         next_time: Some(timestamp(crate::core::jobs::cron::next_time(schedule))),
         last_time: time(schedule.last_pushed()),

@@ -32,6 +32,10 @@ impl Check {
             annotations,
             remove_annotations,
             on_failure,
+            as_override: _,
+            clear_overrides: _,
+            task_attempts: _,
+            default_attempts: _,
         } = request;
         let (queue, policy) = (self.name("queue", queue), policy.unwrap_or_default());
         let (max_per_period, rate_period) = self.rate(&policy);
@@ -61,6 +65,10 @@ impl Check {
             key_window: seconds(policy.key_window),
             exempt_wakes: policy.exempt_wakes,
             private_results: policy.private_results,
+            keep_arguments: policy.keep_arguments,
+            burst: None,
+            group_burst: None,
+            caps_attempts: None,
             trusts_dead_queue: policy
                 .dead_queue
                 .as_deref()
@@ -200,6 +208,9 @@ pub(in crate::server::api) fn queue(queue: &QueueSummary) -> proto::Queue {
         waiting_for_signals: queue.waiting_for_signals,
         annotations: HashMap::new(),
         on_failure: Vec::new(),
+        overrides: None,
+        task_attempts: HashMap::new(),
+        default_attempts: false,
         policy: Some(proto::Policy {
             max_items: Some(settings.max_items),
             max_bytes: Some(settings.max_bytes),
@@ -208,10 +219,12 @@ pub(in crate::server::api) fn queue(queue: &QueueSummary) -> proto::Queue {
             rate: (settings.rate_period != HOUR).then(|| proto::Rate {
                 count: settings.max_per_period,
                 period: seconds(settings.rate_period),
+                burst: settings.burst,
             }),
             rate_per_group: (settings.max_per_group > 0).then(|| proto::Rate {
                 count: settings.max_per_group,
                 period: seconds(settings.group_period),
+                burst: settings.group_burst,
             }),
             max_leased_per_group: Some(settings.max_leased_per_group),
             retry_delay: seconds(settings.retry_delay),
@@ -224,6 +237,7 @@ pub(in crate::server::api) fn queue(queue: &QueueSummary) -> proto::Queue {
             key_window: seconds(settings.key_window),
             exempt_wakes: settings.exempt_wakes.then_some(true),
             private_results: settings.private_results.then_some(true),
+            keep_arguments: settings.keep_arguments.then_some(true),
             dead_queue: Some(dead_queue.unwrap_or_default().to_owned()),
         }),
     }

@@ -20,7 +20,8 @@ impl QueuesService {
         mut call: Call,
         request: SendSignalRequest,
     ) -> Result<SendSignalResponse, Status> {
-        let SendSignalRequest { queue, by, name, body, text, one_time_name } = request;
+        let SendSignalRequest { queue, by, name, body, text, one_time_name, key_scope: _ } =
+            request;
         let mut check = Check::default();
         if let Some(name) = check.one_time_name(one_time_name, false) {
             call.name_once(&name);

@@ -83,7 +83,7 @@ impl QueuesService {
         request: ChangeFlowRequest,
     ) -> Result<ChangeFlowResponse, Status> {
         let (begun, action, mut check) = (Instant::now(), request.action(), Check::default());
-        let ChangeFlowRequest { queue, by, action: _, page_token } = request;
+        let ChangeFlowRequest { queue, by, action: _, page_token, key_scope: _ } = request;
         let by = by.map(|by| match by {
             change_flow_request::By::Id(id) => get_item_request::By::Id(id),
             change_flow_request::By::Key(key) => get_item_request::By::Key(key),

@@ -257,6 +257,7 @@ fn plain_list(bytes: &[u8], stamp: Stamp) -> impl Iterator<Item = (QueueId, JobE
             to_queue: text(event.target.1),
             to_id: event.target.0,
             sender: text(event.sender),
+            traceback: String::new(),
         };
         (subject.queue.id, plain)
     })

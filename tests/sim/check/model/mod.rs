@@ -127,6 +127,7 @@ impl Model {
             JobOp::ListSubscriptions { queue, topic, after, most } => {
                 self.list_subscriptions(queue.as_deref(), topic.as_deref(), after.as_ref(), *most)?
             }
+            JobOp::AddTracebacks { queue, .. } => self.line(queue).map(|_| JobReply::Changed(0))?,
             JobOp::SetQuota { .. } => unreachable!("the model knows no limit of the cluster"),
             JobOp::Receive { queues, most, lease, extras } => {
                 self.receive(queues, *most, *lease, extras)
@@ -577,5 +578,5 @@ fn changed(settings: Settings, changes: &SettingChanges) -> Settings {
     }
     changed!(paused lease max_attempts max_items max_bytes max_leased max_per_period max_leased_per_group retry_delay
         max_retry_delay retry_jitter keep_keys keep_dead rate_period max_age max_idle key_window max_per_group group_period
-        exempt_wakes private_results trusts_dead_queue)
+        exempt_wakes private_results trusts_dead_queue keep_arguments burst group_burst caps_attempts)
 }

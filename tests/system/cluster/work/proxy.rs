@@ -199,6 +199,7 @@ service! {
         list_results ListResultsRequest ListResultsResponse,
         send_signal SendSignalRequest SendSignalResponse,
         change_flow ChangeFlowRequest ChangeFlowResponse,
+        add_tracebacks AddTracebacksRequest AddTracebacksResponse,
         free_key FreeKeyRequest FreeKeyResponse,
         publish PublishRequest PublishResponse,
         subscribe SubscribeRequest SubscribeResponse,

@@ -84,7 +84,7 @@ async fn a_rate_has_any_period() {
 
     let mut client = QueuesClient::new(cluster.replicas[0].channel().await);
     let mut set = async |max_per_hour, count, period: Option<Duration>| {
-        let rate = Some(Rate { count, period: period.map(|it| it.try_into().unwrap()) });
+        let rate = Some(Rate { count, period: period.map(|it| it.try_into().unwrap()), burst: 0 });
         let policy = Some(Policy { max_per_hour, rate, ..Default::default() });
         let request = SetQueueRequest { queue: "q".into(), policy, ..Default::default() };
         let answer = client.set_queue(request).await.map_err(|it| it.message().to_owned())?;

@@ -1125,7 +1125,7 @@ class ChildResult(_message.Message):
     def __init__(self, number: _Optional[int] = ..., body: _Optional[bytes] = ..., body_lost: _Optional[bool] = ...) -> None: ...
 
 class SetQueueRequest(_message.Message):
-    __slots__ = ("queue", "paused", "lease_duration", "max_attempts", "policy", "must_exist", "must_be_new", "annotations", "remove_annotations", "on_failure", "as_override", "clear_overrides", "task_attempts")
+    __slots__ = ("queue", "paused", "lease_duration", "max_attempts", "policy", "must_exist", "must_be_new", "annotations", "remove_annotations", "on_failure", "as_override", "clear_overrides", "task_attempts", "default_attempts")
     class AnnotationsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -1160,6 +1160,7 @@ class SetQueueRequest(_message.Message):
     AS_OVERRIDE_FIELD_NUMBER: _ClassVar[int]
     CLEAR_OVERRIDES_FIELD_NUMBER: _ClassVar[int]
     TASK_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    DEFAULT_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     queue: str
     paused: bool
     lease_duration: _duration_pb2.Duration
@@ -1173,7 +1174,8 @@ class SetQueueRequest(_message.Message):
     as_override: bool
     clear_overrides: _containers.RepeatedScalarFieldContainer[str]
     task_attempts: _containers.ScalarMap[str, int]
-    def __init__(self, queue: _Optional[str] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., must_exist: _Optional[bool] = ..., must_be_new: _Optional[bool] = ..., annotations: _Optional[_Mapping[str, str]] = ..., remove_annotations: _Optional[_Iterable[str]] = ..., on_failure: _Optional[_Mapping[str, bool]] = ..., as_override: _Optional[bool] = ..., clear_overrides: _Optional[_Iterable[str]] = ..., task_attempts: _Optional[_Mapping[str, int]] = ...) -> None: ...
+    default_attempts: bool
+    def __init__(self, queue: _Optional[str] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., must_exist: _Optional[bool] = ..., must_be_new: _Optional[bool] = ..., annotations: _Optional[_Mapping[str, str]] = ..., remove_annotations: _Optional[_Iterable[str]] = ..., on_failure: _Optional[_Mapping[str, bool]] = ..., as_override: _Optional[bool] = ..., clear_overrides: _Optional[_Iterable[str]] = ..., task_attempts: _Optional[_Mapping[str, int]] = ..., default_attempts: _Optional[bool] = ...) -> None: ...
 
 class Policy(_message.Message):
     __slots__ = ("max_items", "max_bytes", "max_leased", "max_per_hour", "max_leased_per_group", "retry_delay", "max_retry_delay", "retry_jitter", "keep_keys", "keep_dead", "rate", "max_age", "max_idle", "key_window", "dead_queue", "rate_per_group", "exempt_wakes", "private_results", "keep_arguments")

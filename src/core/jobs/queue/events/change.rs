@@ -43,14 +43,9 @@ impl Declared {
         all.map(|(name, value)| (name.to_owned(), value)).collect()
     }
 
-    /// The same for its annotations and failure handlers.
+    /// The same for all else that callers declare, such as annotations.
     pub(crate) fn texts(&self) -> BTreeMap<String, String> {
-        let Some(texts) = self.own_texts() else { return BTreeMap::new() };
-        let annotations =
-            texts.annotations.iter().map(|(key, it)| (format!("annotation {key}"), it.to_string()));
-        let handlers =
-            texts.on_failure.iter().map(|it| (format!("failure handler {it}"), "true".to_owned()));
-        annotations.chain(handlers).collect()
+        self.queue.as_ref().map(QueueSummary::declared_texts).unwrap_or_default()
     }
 
     fn own_texts(&self) -> Option<&Texts> {
@@ -62,7 +57,7 @@ impl Declared {
 pub(in crate::core::jobs::queue) fn values(
     settings: &Settings,
     texts: &Texts,
-) -> [(&'static str, String); 20] {
+) -> [(&'static str, String); 21] {
     let Settings {
         paused: _,
         lease,
@@ -86,22 +81,27 @@ pub(in crate::core::jobs::queue) fn values(
         exempt_wakes,
         private_results,
         trusts_dead_queue: _,
+        keep_arguments,
+        burst,
+        group_burst,
+        caps_attempts,
     } = *settings;
     let time =
         |seconds: u32| humantime::format_duration(Duration::from_secs(seconds.into())).to_string();
-    let rate = |count: u32, period| match count {
-        0 => "0".to_owned(),
-        count => format!("{count}/{}", time(period)),
+    let rate = |count: u32, period, burst: u32| match (count, burst) {
+        (0, _) => "0".to_owned(),
+        (_, 0) => format!("{count}/{}", time(period)),
+        _ => format!("{count}/{} with a burst of {burst}", time(period)),
     };
     [
         ("lease", time(lease)),
-        ("max-attempts", max_attempts.to_string()),
+        ("max-attempts", format!("{max_attempts}{}", if caps_attempts { " (set)" } else { "" })),
         ("max-items", max_items.to_string()),
         ("max-bytes", max_bytes.to_string()),
         ("max-leased", max_leased.to_string()),
         ("max-leased-per-group", max_leased_per_group.to_string()),
-        ("rate", rate(max_per_period, rate_period)),
-        ("rate-per-group", rate(max_per_group, group_period)),
+        ("rate", rate(max_per_period, rate_period, burst)),
+        ("rate-per-group", rate(max_per_group, group_period, group_burst)),
         ("retry-delay", time(retry_delay)),
         ("max-retry-delay", time(max_retry_delay)),
         ("retry-jitter", retry_jitter.to_string()),
@@ -113,6 +113,7 @@ pub(in crate::core::jobs::queue) fn values(
         ("dead-queue", texts.dead_queue.as_deref().unwrap_or("none").to_owned()),
         ("exempt-wakes", exempt_wakes.to_string()),
         ("private-results", private_results.to_string()),
+        ("keep-arguments", keep_arguments.to_string()),
         ("failure handlers", texts.on_failure.len().to_string()),
     ]
 }

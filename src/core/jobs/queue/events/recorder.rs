@@ -20,7 +20,7 @@ use crate::model::operation::work::job_event::{
     EventKind, JobEvent, Position, QueueTag, Subject, encode_sender,
 };
 use crate::model::operation::work::limits::MAX_HEADER_BYTES;
-use crate::model::operation::work::{Content, State};
+use crate::model::operation::work::{Content, State, Traceback};
 use crate::model::operation::{Name, QueueId, Sender};
 
 /// How much of a body is noted, in bytes.
@@ -109,7 +109,7 @@ impl Recorder {
     /// A push was skipped because of its key.
     pub(in crate::core::jobs::queue) fn skipped(&mut self, queue: &StoredQueue, pushed: &Content) {
         let Some((details, _)) = self.next.and_then(|_| Details::of(pushed)) else { return };
-        let holder = details.key.as_ref().and_then(|key| queue.key_status(key, 0).holder);
+        let holder = queue.holder_against(pushed);
         let event = JobEvent::new(EventKind::Skipped, holder.unwrap_or(0), None);
         self.write_push(&queue.name, named(event, pushed.task(), Some(&details)), pushed);
     }
@@ -132,6 +132,14 @@ impl Recorder {
             let event = named_by(JobEvent::new(EventKind::Done, id, None), queue, record);
             self.write(&queue.name, &with_attempt(event, record));
         }
+    }
+
+    /// A worker has sent tracebacks for this queue.
+    pub(in crate::core::jobs::queue) fn tracebacks(
+        &mut self,
+        _queue: QueueId,
+        _tracebacks: &[Traceback],
+    ) {
     }
 
     /// An item is about to leave without an ack. Notes nothing if the queue does not have it.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::StoredQueue;
 use super::item_record::{ItemState, end_of};
 use super::keys::Keys;
-use crate::model::operation::work::KeyStatus;
+use crate::model::operation::work::{Content, KeyStatus};
 
 /// Among how many running jobs with one key a push looks for one that waits for a signal. A move can bring millions together.
 const MOST_WAITERS: usize = 16;
@@ -65,6 +65,11 @@ impl StoredQueue {
         };
         let left = |(tick, _)| Duration::from_secs(end_of(tick, seconds).saturating_sub(clock + 1));
         KeyStatus { holder, kept_for: kept.map(left) }
+    }
+
+    /// The id of the item that has made a push be skipped.
+    pub(in crate::core::jobs::queue) fn holder_against(&self, pushed: &Content) -> Option<u64> {
+        self.key_status(&pushed.options().key?, 0).holder
     }
 
     /// An item is pushed with this key, which the queue's window keeps.

@@ -205,6 +205,12 @@ impl Queues {
             JobOp::ListSubscriptions { queue, topic, after, most } => {
                 self.list_subscriptions((queue.as_deref(), topic.as_deref()), after.as_ref(), *most)
             }
+            JobOp::AddTracebacks { queue, tracebacks } => {
+                let id = self.find(queue).ok_or(Rejection::NameNotFound)?;
+                self.recorder.aim(self.sequence, id);
+                self.recorder.tracebacks(id, tracebacks);
+                Ok(JobReply::Changed(0))
+            }
             JobOp::SetQuota { holder, resource, limit } => {
                 let before = self.quotas.set(holder, *resource, *limit);
                 before.map(JobReply::Quota).ok_or(Rejection::QuotasFull)

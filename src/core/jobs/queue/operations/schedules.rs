@@ -78,7 +78,10 @@ impl Queues {
             let items = [Content::with_options(now, &options, item.headers(), item.body())];
             let overlaps = options.key.as_ref().is_some_and(|key| self.has_flow_with(id, key));
             match (!overlaps).then(|| self.store(&[], std::iter::once((&*queue, &items[..])))) {
-                Some(Err(_)) => return self.schedules.put(id, schedule, now + TRY_AGAIN),
+                Some(Err(_)) => {
+                    let latest = if schedule.is_interval() { next.time } else { u64::MAX };
+                    return self.schedules.put(id, schedule, latest.min(now + TRY_AGAIN));
+                }
                 Some(Ok(JobReply::Pushed { .. })) => self.note(id, |events| events.fired += 1),
                 _ if self.level >= Level::RATES => {
                     let (count, last_pushed) = (schedule.skips.count + 1, schedule.last_pushed());

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::core::jobs::queue::Growth;
 use crate::core::jobs::service::{Cluster, Service};
 use crate::core::messages::event::{CallId, Reason, Refusal};
-use crate::model::operation::work::{Content, ItemAction, JobOp, Released, Report};
+use crate::model::operation::work::{Content, ItemAction, JobOp, Released, Report, Traceback};
 use crate::model::operation::{Command, IntegerOp, Operation};
 use crate::model::types::{Instant, Level};
 
@@ -192,6 +192,7 @@ fn without_details_of_0_6(operation: &mut Operation) {
         JobOp::Set { changes, texts, .. } => {
             changes.exempt_wakes.take_if(|is_on| !*is_on);
             changes.private_results.take_if(|is_on| !*is_on);
+            changes.keep_arguments.take_if(|is_on| !*is_on);
             changes.trusts_dead_queue = None;
             texts.on_failure.retain(|_, is_on| *is_on);
         }
@@ -232,7 +233,7 @@ fn drains(work: &JobOp) -> bool {
 fn may_be_long(operation: &Operation) -> bool {
     let Command::Job(work) = &operation.command else { return false };
     match &**work {
-        JobOp::SetSchedule { .. } => true,
+        JobOp::SetSchedule { .. } | JobOp::AddTracebacks { .. } => true,
         JobOp::Set { texts, .. } => texts.bytes() > SHORT_TEXTS,
         _ => work.contents().next().is_some(),
     }
@@ -241,6 +242,9 @@ fn may_be_long(operation: &Operation) -> bool {
 /// The length of a push. None for other operations.
 pub(super) fn push_bytes(operation: &Operation) -> Option<usize> {
     let Command::Job(work) = &operation.command else { return None };
-    let contents = || work.contents().map(Content::len).sum();
+    let contents = || match &**work {
+        JobOp::AddTracebacks { tracebacks, .. } => tracebacks.iter().map(Traceback::text_len).sum(),
+        _ => work.contents().map(Content::len).sum(),
+    };
     may_be_long(operation).then(|| operation.known_len().unwrap_or_else(contents))
 }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::model::codec::Writer;
+use crate::model::operation::work::Traceback;
 use crate::model::operation::{Command, Condition, Resource, Sender, Terms, decode_operations};
 use crate::test_tools::Random;
 
@@ -23,7 +24,12 @@ fn random_work(random: &mut Random) -> JobOp {
     };
     let item = Content::with_options(9, &options, vec![("k", "v")], b"b");
     let some = |random: &mut Random| ["*", "t", "t*", "é*"][random.index(4)];
-    match random.below(36) {
+    match random.below(37) {
+        36 => {
+            let entry = |text| Traceback { leases: vec![after, 1], digest: [7; 8], text };
+            let tracebacks = vec![entry(Some("é".into())), entry(None)];
+            JobOp::AddTracebacks { queue: name(random), tracebacks }
+        }
         35 => {
             let resource =
                 [Resource::Memory, Resource::Schedules, Resource::Waits][random.index(3)];
