@@ -65,7 +65,8 @@ export function bothWays(options: AppOptions) {
 
 /** Where a request has the first field that release 0.5.0 does not know. */
 function firstNewField(value: unknown, path = ""): string | undefined {
-  const isNew = /(^|\.)(finishedStep|notBegun|waitFor|onFailure|privateResults|keyScope|taskAttempts|burst)$|\]\.maxAge$/;
+  const isNew =
+    /(^|\.)(finishedStep|notBegun|waitFor|onFailure|privateResults|keyScope|taskAttempts|defaultAttempts|burst)$|\]\.maxAge$/;
   if (isNew.test(path)) return path;
   const pathOf = (key: string) => (Array.isArray(value) ? `${path}[${key}]` : `${path}${path && "."}${key}`);
   const inner = typeof value === "object" ? Object.entries(value ?? {}) : [];

@@ -13,6 +13,7 @@ const HARMLESS = [
   "SaveRequest.finishedStep",
   "SaveRequest.readSignal",
   "SetQueueRequest.clearOverrides",
+  "SetQueueRequest.defaultAttempts",
 ];
 
 export class OlderReplicas {

@@ -4,6 +4,7 @@ import { CallError } from "../client/errors.js";
 import type * as api from "../generated/api.js";
 import { MESSAGES } from "../generated/tables.js";
 import { timetableOf } from "../tasks/cron.js";
+import { DEFAULT_ATTEMPTS } from "../tasks/declared.js";
 import { MAX_BYTES, MAX_JOBS } from "../tasks/items.js";
 import { snakeCase } from "../tasks/settings.js";
 import { DAY, HOUR, LONGEST_DELAY } from "../time.js";
@@ -108,6 +109,8 @@ export function checkSettings(request: api.SetQueueRequest): void {
     "clearOverrides",
     "has an unknown name",
   );
+  const isDefault = (request.maxAttempts ?? DEFAULT_ATTEMPTS) === DEFAULT_ATTEMPTS;
+  demand(!request.defaultAttempts || isDefault, "defaultAttempts", "is set as well as another max_attempts");
   demand(policy.deadQueue !== queue, "policy.deadQueue", "is the queue itself");
   demand(!(request.mustExist && request.mustBeNew), "mustBeNew", "is set as well as must_exist");
   for (const [field, keys] of Object.entries({ annotations: Object.keys(annotations), removeAnnotations })) {

@@ -112,7 +112,7 @@ export class Pushes {
     const letters = withKey(this.store.queues.get(queue.policy.deadQueue), item).filter(
       (it) => it.item.source?.queue === queue.name && it.item.state !== "STATE_LEASED",
     );
-    const dead = [...withKey(queue, item).filter(isDead), ...letters].filter((it) => replaces(item, it.item) && !hasSaved(it));
+    const dead = [...withKey(queue, item).filter(isDead), ...letters].filter((it) => replaces(item, it.item) && !it.children);
     plan.replaced = [...(plan.replaced ?? []), ...dead];
   }
 

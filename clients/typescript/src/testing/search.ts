@@ -53,7 +53,8 @@ export function act(store: Store, job: Stored, action: api.ChangeItemsRequest["a
   } else if (action === "ACTION_CANCEL") {
     if (isDead(job)) return false;
     job.item.lastError = "cancelled";
-    store.kill(job, "CAUSE_CANCELLED", store.now, isHandled);
+    store.kill(job, "CAUSE_CANCELLED", store.now, isHandled && !job.isOutdated);
+    if (job.isOutdated) store.remove(job);
   } else if (isDead(job)) {
     store.restart(job);
   } else {

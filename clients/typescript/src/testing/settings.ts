@@ -46,6 +46,7 @@ export class Settings {
       const rounded = field === "leaseDuration" || isDuration(field) ? wholeSeconds(value) : value;
       (request.asOverride ? this.#overrides : this.#plain).set(nameOf(snakeCase(field)), { [field]: rounded });
     }
+    if (request.defaultAttempts) this.#plain.delete("max_attempts");
     this.present = valuesOf(new Map([...this.#plain, ...this.#overrides]));
   }
 

@@ -101,7 +101,7 @@ export class Attempt {
 
   toString(): string {
     const { headers, id, queue, attempts } = this.item;
-    return `task ${this.task?.name ?? headers.task ?? "(none)"}: item ${id} of ${queue}, attempt ${attempts}`;
+    return `task ${this.task?.name ?? headers.task ?? "(none)"}: job ${id} of ${queue}, attempt ${attempts}`;
   }
 
   warn(text: string): void {

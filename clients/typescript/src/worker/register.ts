@@ -8,6 +8,7 @@
 
 import { ignore } from "../client/errors.js";
 import type { Item, NewItemInput } from "../generated/api.js";
+import { DEFAULT_ATTEMPTS } from "../tasks/declared.js";
 import { chunks, MAX_JOBS, oneLine, shortened } from "../tasks/items.js";
 import { readObject } from "../tasks/json.js";
 import type { Registry } from "../tasks/registry.js";
@@ -127,7 +128,9 @@ export class Register {
     const rate = Array.isArray(value) ? { count, period: period * 1000, burst: burst || undefined } : undefined;
     try {
       const request = requestOf(queue, { [name]: rate ?? (isDuration(name) ? Number(value) * 1000 : value) });
-      await this.app.client.call("SetQueue", { ...request, mustExist: true });
+      // A limit of 20 that was set would cap the attempts of tasks for good.
+      const defaultAttempts = request.maxAttempts === DEFAULT_ATTEMPTS || undefined;
+      await this.app.client.call("SetQueue", { ...request, defaultAttempts, mustExist: true });
       this.app.logger.info(oneLine(`${name} of ${queue} is ${JSON.stringify(value)} again: the app no longer declares it`));
     } catch (error) {
       if (!(error instanceof TypeError || error instanceof RangeError)) ignore("NOT_FOUND", "INVALID_ARGUMENT")(error);

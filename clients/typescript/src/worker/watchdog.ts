@@ -83,7 +83,7 @@ export class Watchdog {
     const marks = newMarks(items.length);
     for (const [n, item] of items.entries()) {
       const { lease, topic, headers, id, queue, attempts } = item;
-      const title = `task ${topic ? `for ${topic}` : (headers.task ?? "(none)")}: item ${id} of ${queue}, attempt ${attempts}`;
+      const title = `task ${topic ? `for ${topic}` : (headers.task ?? "(none)")}: job ${id} of ${queue}, attempt ${attempts}`;
       this.#jobs.set(lease, { lease, title, isSuspect: isSuspect(item), blocks: blocksOf(item), mark: marks[n] as Mark });
     }
     return marks;
