@@ -56,7 +56,7 @@ impl Sqs {
             4..6 => {
                 let conditions = [None, Some(Condition::Exists), Some(Condition::IsNew)];
                 let condition = self.random.pick(&conditions);
-                return Some((self.set(name), Terms { condition, one_time_name: None }));
+                return Some((self.set(name), Terms { condition, ..Terms::default() }));
             }
             6..11 => {
                 let from = self.random.pick(&[DEAD, DEAD, name]);
@@ -92,6 +92,7 @@ impl Sqs {
         let terms = Terms {
             condition: self.random.per_mille(500).then_some(Condition::Exists),
             one_time_name: self.random.per_mille(800).then(|| [self.random.next(), 0]),
+            timing: None,
         };
         if terms.one_time_name.is_some() {
             self.last_push = Some((work.clone(), terms));
@@ -107,7 +108,7 @@ impl Sqs {
         if let JobOp::Receive { extras, .. } = work {
             (extras.runs, extras.time) = (self.random.per_mille(700), time);
             let condition = self.random.per_mille(500).then_some(Condition::Exists);
-            return Terms { condition, one_time_name: None };
+            return Terms { condition, ..Terms::default() };
         }
         if self.has_level
             && let Some(by_id) = self.by_id(work)

@@ -107,7 +107,7 @@ pub enum InternalOp {
 pub struct SlotBatch {
     /// Their queue.
     pub queue: QueueId,
-    /// Whether it is the slot for the fraction of the rate.
+    /// Whether it is the slot for the fraction of the rate. With a burst, whether they are short ones.
     pub is_fraction: bool,
     /// The tick that frees them at the latest.
     pub until: u64,

@@ -31,7 +31,7 @@ pub(crate) use self::name::{integer, is_internal};
 pub(crate) use self::sender::Sender;
 pub(crate) use self::share::{RESULTS, is_prefix, most_for_all, with_reserve};
 pub use self::share::{Resource, prefix_of};
-pub use self::terms::{Condition, Terms};
+pub use self::terms::{Condition, Terms, Timing};
 use self::work::{JobOp, JobReply};
 use crate::model::codec::{Malformed, Reader, Writer, varint_len, zigzag_len};
 use crate::model::types::Level;
@@ -213,7 +213,7 @@ pub enum Rejection {
     NameNotFound,
     /// A queue has the name, but the call requires a new one.
     NameTaken,
-    /// A queue's annotations or failure handlers would exceed their limits.
+    /// A queue's annotations, failure handlers or max attempts of tasks would exceed their limits.
     AnnotationsFull,
     /// The queues would exceed their memory limit.
     BytesFull {
@@ -383,6 +383,11 @@ impl Operation {
         self
     }
 
+    /// A timing must suit the command.
+    pub(crate) fn set_timing(&mut self, timing: Option<Timing>) {
+        self.change_rare(|rare| rare.terms.timing = timing);
+    }
+
     /// Who asked for it.
     pub(crate) fn actor(&self) -> Option<&Actor> {
         self.rare.as_ref()?.actor.as_deref()
@@ -446,7 +451,7 @@ impl Operation {
             Command::Internal(internal) => internal.level(),
             Command::Configure(_) | Command::InForce(_) => Level::WIDE,
         };
-        if self.has_caller_of_0_6() {
+        if self.has_caller_of_0_6() || self.terms().timing.is_some() {
             return level.max(Level::SIGNALS);
         }
         if self.actor().is_some() { level.max(Level::SNOOZE) } else { level }

@@ -1,11 +1,12 @@
 //! What a call of `Queues` can require besides its own work. Each term is a tag of its own, before the operation's.
 
-use super::work::JobOp;
-use crate::model::codec::{Malformed, Reader, Writer};
+use super::work::{JobOp, Released, time};
+use crate::model::codec::{Malformed, Reader, Writer, varint_len};
 
 const EXISTS: u8 = 72;
 const IS_NEW: u8 = 73;
 const ONE_TIME_NAME: u8 = 74;
+const TIMING: u8 = 86;
 
 /// The terms of a call. The default has none, and takes no bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -14,6 +15,24 @@ pub struct Terms {
     pub condition: Option<Condition>,
     /// The hash of a one-time name. Only a push or a signal without a request name can have one.
     pub one_time_name: Option<[u64; 2]>,
+    /// Only a release with a delay can have one.
+    pub timing: Option<Timing>,
+}
+
+/// The calendar ends the delay of a release, and not a tick.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Timing {
+    /// From when the delay counts, in milliseconds since 1970. The replica that is called sets it.
+    pub time: u64,
+    /// By how much the delay was rounded up to whole seconds: less than 1,000 milliseconds.
+    pub surplus: u64,
+}
+
+impl Timing {
+    /// When a delay of so many seconds ends, in milliseconds since 1970.
+    pub(crate) fn end(self, seconds: u32) -> u64 {
+        self.time + (u64::from(seconds) * 1_000).saturating_sub(self.surplus)
+    }
 }
 
 /// What a call requires of a queue.
@@ -39,6 +58,7 @@ impl Terms {
             Some(Condition::IsNew) => matches!(work, JobOp::Set { .. }),
         };
         suits_condition
+            && (self.timing.is_none() || work.released().is_some_and(Released::has_delay))
             && (self.one_time_name.is_none()
                 || matches!(work, JobOp::Push { .. } | JobOp::Signal { .. }) && !is_named)
     }
@@ -47,6 +67,7 @@ impl Terms {
     pub(super) fn encoded_len(&self) -> usize {
         usize::from(self.condition.is_some())
             + self.one_time_name.map_or(0, |it| 1 + size_of_val(&it))
+            + self.timing.map_or(0, |it| 1 + varint_len(it.time) + varint_len(it.surplus))
     }
 
     pub(super) fn encode(&self, writer: &mut Writer<'_>) {
@@ -58,6 +79,10 @@ impl Terms {
         if let Some(words) = self.one_time_name {
             writer.u8(ONE_TIME_NAME);
             words.into_iter().for_each(|word| writer.u64(word));
+        }
+        if let Some(Timing { time, surplus }) = self.timing {
+            writer.u8(TIMING);
+            [time, surplus].into_iter().for_each(|number| writer.varint(number));
         }
     }
 
@@ -71,6 +96,10 @@ impl Terms {
         }
         if tag == ONE_TIME_NAME {
             terms.one_time_name = Some([reader.u64()?, reader.u64()?]);
+            tag = reader.u8()?;
+        }
+        if tag == TIMING {
+            terms.timing = Some(Timing { time: time(reader)?, surplus: reader.count(999)? as u64 });
             tag = reader.u8()?;
         }
         Ok((terms, tag))

@@ -131,7 +131,15 @@ pub(crate) fn needs(command: &Command) -> Needs<'_> {
             JobOp::Set {
                 queue,
                 changes: _,
-                texts: TextChanges { dead_queue, annotations: _, on_failure },
+                texts:
+                    TextChanges {
+                        dead_queue,
+                        annotations: _,
+                        on_failure,
+                        task_attempts: _,
+                        as_override: _,
+                        clear: _,
+                    },
             } => {
                 // Like a schedule, a handler puts jobs into its queue.
                 also[2] = on_failure.values().any(|is_on| *is_on).then(|| (Push, name(queue)));

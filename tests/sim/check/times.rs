@@ -31,6 +31,11 @@ pub(super) fn check_times(operation: &Operation, delivered: u64, options: &Optio
             }
         }
         Command::Job(work) => {
+            let timing = operation.terms().timing;
+            assert!(
+                timing.is_none_or(|it| it.time <= latest + 51),
+                "{timing:?} is from the future"
+            );
             for item in work.items() {
                 let options = item.options();
                 let counts = options.due_time.is_none() && options.delay.or(options.ttl).is_some();

@@ -2,6 +2,7 @@
 
 mod flows;
 mod group_rate;
+mod rules;
 pub(crate) mod signals;
 mod sqs;
 
@@ -110,7 +111,7 @@ impl Run {
     fn item(&mut self, can_wait: bool, topic: Option<&str>) -> Content {
         let [group, waits, priority, key, ttl] = self.options;
         let (waits, now) = (if can_wait { waits / 2 } else { 0 }, self.now);
-        let options = ItemOptions {
+        let mut options = ItemOptions {
             group: self.maybe(group, &["a", "b", "c", "d"]).map(Arc::from),
             delay: self.maybe(waits, &[1, 50, 300]),
             due_time: self.maybe(waits, &[0, now - 100, now + 100]),
@@ -121,6 +122,9 @@ impl Run {
             topic: topic.map(Arc::from),
             ..ItemOptions::default()
         };
+        if self.has_signals() {
+            self.vary_options(&mut options);
+        }
         let mut headers = Vec::from_iter(self.maybe(200, &[("kind", "x")]));
         let mut body = self.random.pick(&["1", "22", "4444", "x"]).to_owned();
         if can_wait && self.has_topics() && self.random.per_mille(400) {
@@ -218,6 +222,7 @@ impl Run {
             (self.random.below(self.leases.len() as u64 + 5), self.maybe(700, &[1, 2]));
         let work = match self.random.below(110) {
             _ if self.has_signals() && self.random.per_mille(self.signals) => self.about_signals(),
+            _ if self.has_signals() && self.random.per_mille(60) => self.about_rules(queue),
             _ if self.has_flows() && self.random.per_mille(self.flows) => self.about_flows(),
             _ if self.has_topics() && self.random.per_mille(self.topics) => self.about_topics(),
             _ if self.has_sqs() && self.random.per_mille(self.sqs) => self.about_sqs(),
@@ -268,7 +273,7 @@ impl Run {
             65 => JobOp::ListQueues { prefix: "".into(), after: None, most: 9 },
             66..68 => JobOp::GetItem {
                 queue,
-                by: if lease.is_some() { By::Key(key) } else { By::Id(id) },
+                by: if lease.is_some() { self.by_key(key) } else { By::Id(id) },
             },
             68 => JobOp::Remove { queue, which: Which::State(self.random.pick(&STATES)) },
             69 => JobOp::Remove {
@@ -518,6 +523,7 @@ impl Run {
         let queues = || QUEUES.map(Box::<str>::from).to_vec();
         for queue in queues() {
             if self.has_signals() {
+                self.end_rules(&queue);
                 self.end_signals(&queue);
             }
             let (paused, max_idle) = (Some(false), self.has_topics().then_some(0));

@@ -89,7 +89,7 @@ impl Run {
     /// It is sent first under a one-time name, and often twice.
     fn signal(&mut self, queue: Box<str>) -> JobOp {
         let by = match self.maybe(250, &["k", "l", "m"]) {
-            Some(key) => By::Key(key.into()),
+            Some(key) => self.by_key(key.into()),
             None => By::Id(self.saved_ids(&queue)[0]),
         };
         let (name, value) =

@@ -33,7 +33,7 @@ impl Run {
 
     /// Executes a command, in some runs with terms. An earlier push with a one-time name may be sent again first.
     pub(super) fn execute_with_any_terms(&mut self, command: Command) {
-        let mut terms = Terms::default();
+        let mut terms = Terms { timing: self.timing(&command), ..Terms::default() };
         if self.has_sqs()
             && let Command::Job(work) = &command
         {

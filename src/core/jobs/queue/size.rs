@@ -6,6 +6,7 @@ use std::ops::{Add, AddAssign, Sub, SubAssign};
 use std::sync::Arc;
 
 use crate::core::jobs::packed::memory_for;
+use crate::core::jobs::queue::items::scopes::{Key, Scope};
 use crate::model::codec::{varint_len, zigzag_len};
 use crate::model::operation::Name;
 use crate::model::operation::work::{
@@ -20,6 +21,8 @@ const INTEGER: u64 = 16;
 const KEY: usize = 9;
 const EXPIRY: usize = 13;
 const IN_GROUP: usize = 3;
+/// The hash of a scope. Likewise.
+const SCOPE: usize = 9;
 /// A group besides its name; a kept key besides twice its text; the notes of an item besides their texts. Likewise.
 const GROUP: usize = 46;
 const KEPT_KEY: usize = 22;
@@ -62,6 +65,11 @@ const IN_USE: u64 = 1_240;
 const INDEXES: u64 = 1_500;
 /// The index of the groups that hold slots, with its first page.
 const GROUP_RATE: u64 = 400;
+/// The slots of a queue's burst, or the first node of the tree for those of its groups.
+const BURST: u64 = 800;
+/// A group in that tree with the longest name, and each batch of its slots.
+const GROUP_BURST: u64 = 250;
+const BATCH: u64 = 24;
 /// A further run of items in a line.
 const RUN: u64 = 300;
 /// The name of a task in one queue, with its counts and the slack of their list.
@@ -73,6 +81,9 @@ const SUBSCRIPTION: u64 = 320;
 /// A queue's texts with the first node of their tree, and each annotation besides its key and value.
 const TEXTS: u64 = 480;
 const ANNOTATION: u64 = 80;
+/// The first node of the tree of the tasks' attempts; the values beneath overrides.
+const ATTEMPTS: u64 = 300;
+const OVERRIDES: u64 = 300;
 
 /// What releases 0.2.0 and 0.3.0 counted, for a state that took more memory than today's.
 mod released {
@@ -130,6 +141,8 @@ impl Size {
     pub(super) const IN_USE: Self = Self { lean: IN_USE, ..Self::ZERO };
     /// A queue pays this for `rate_per_group`, besides [`Self::of_slots`].
     pub(super) const GROUP_RATE: Self = Self { lean: GROUP_RATE, ..Self::ZERO };
+    /// A queue pays this for the burst of each of its two rates.
+    pub(super) const BURST: Self = Self { lean: BURST, ..Self::ZERO };
     /// What a removal from the middle of a run adds.
     pub(super) const CUT: Self = Self { lean: RUN, ..Self::ZERO };
     /// A queue before its name is known.
@@ -254,6 +267,19 @@ impl Size {
         Self { memory, lean: memory_for(packed), ..Self::ZERO }
     }
 
+    /// What a scope adds to an item with this key: a second entry in the index.
+    pub(super) fn of_scope(key: &str) -> Self {
+        Self { lean: memory_for(KEY + key.len() + 2 * SCOPE), ..Self::ZERO }
+    }
+
+    /// Of a group's burst that holds so many batches of slots.
+    pub(super) fn of_group_burst(batches: usize) -> Self {
+        Self {
+            lean: if batches > 0 { GROUP_BURST + BATCH * batches as u64 } else { 0 },
+            ..Self::ZERO
+        }
+    }
+
     /// Of so many names of tasks.
     pub(super) fn of_tasks(count: usize) -> Self {
         Self { lean: TASK * count as u64, ..Self::ZERO }
@@ -314,8 +340,9 @@ impl Size {
     }
 
     /// A window keeps the id of the key's item too.
-    pub(super) fn of_kept_key(key: &str, has_id: bool) -> Self {
-        let packed = KEPT_KEY + 2 * key.len() + usize::from(has_id) * KEPT_ID;
+    pub(super) fn of_kept_key(Key { name: key, scope }: &Key, has_id: bool) -> Self {
+        let length = key.len() + usize::from(*scope != Scope::NONE) * SCOPE;
+        let packed = KEPT_KEY + 2 * length + usize::from(has_id) * KEPT_ID;
         Self {
             memory: released::KEPT_KEY + allocated(key.len()),
             lean: memory_for(packed),
@@ -325,9 +352,21 @@ impl Size {
 
     pub(super) fn of_texts(texts: &Texts) -> Self {
         let each = texts.annotations.iter().map(|(key, value)| allocated(key.len() + value.len()));
-        let each = each.chain(texts.on_failure.iter().map(|task| allocated(task.len())));
-        let name = texts.dead_queue.as_ref().map(|name| allocated(name.len()));
-        let all = each.map(|bytes| ANNOTATION + bytes).chain(name).reduce(u64::add);
+        let tasks = texts.on_failure.iter().chain(texts.task_attempts.keys());
+        let each = each.chain(tasks.map(|task| allocated(task.len())));
+        let name = |name: Option<&str>| name.map(|name| allocated(name.len()));
+        let others = [
+            name(texts.dead_queue.as_deref()),
+            (!texts.task_attempts.is_empty()).then_some(ATTEMPTS),
+            texts
+                .overrides
+                .as_ref()
+                .map(|it| OVERRIDES + name(it.dead_queue.as_deref()).unwrap_or(0)),
+        ];
+        let all = each
+            .map(|bytes| ANNOTATION + bytes)
+            .chain(others.into_iter().flatten())
+            .reduce(u64::add);
         let memory = all.map_or(0, |all| TEXTS + all);
         Self { prepaid: memory, memory, lean: memory, ..Self::ZERO }
     }

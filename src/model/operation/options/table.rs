@@ -42,6 +42,11 @@ macro_rules! options {
                 Self { $($name: changes.$name.unwrap_or(self.$name),)* }
             }
 
+            /// All values.
+            pub(crate) fn values(&self) -> $changes {
+                $changes { $($name: Some(self.$name),)* }
+            }
+
             /// The values that differ from their defaults.
             pub(crate) fn changes(&self) -> $changes {
                 let default = Self::default();

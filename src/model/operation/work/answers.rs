@@ -133,12 +133,14 @@ pub struct Item {
     pub last_error: Option<Arc<str>>,
     /// Whether its last two attempts both ended with their leases.
     pub suspect: bool,
-    /// Its queue's limit on attempts, or 0 for none. Only a receive tells it.
+    /// Its limit on attempts, or 0 for none. Only a receive tells it.
     pub max_attempts: Option<u32>,
     /// Its state.
     pub state: State,
     /// How long its lease or the delay of its retry lasts at least.
     pub time_left: Duration,
+    /// When that delay ends instead, in milliseconds since 1970, if the calendar ends it.
+    pub delay_end: Option<u64>,
     /// When it expires, in milliseconds since 1970.
     pub expires: Option<u64>,
     /// The name of the worker that got it last.

@@ -322,6 +322,14 @@ impl Content {
         Self::own(&bytes)
     }
 
+    /// The same without the options that release 0.5.0 does not know. None if it has neither.
+    pub(crate) fn without_options_of_0_6(&self) -> Option<Self> {
+        self.read_options(ItemOptions::skip_tagged).filter(|level| *level >= Level::SIGNALS)?;
+        let (push_time, headers, body) = self.parts();
+        let options = ItemOptions { key_scope: None, max_age: None, ..self.options() };
+        Some(Self::with_options(push_time, &options, headers, body))
+    }
+
     /// How many bytes its body and headers had when it was pushed, with the lengths of the headers.
     pub fn payload_len(&self) -> usize {
         self.lengths().1

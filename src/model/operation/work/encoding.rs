@@ -215,11 +215,7 @@ impl JobOp {
                     texts.encode(writer);
                     writer.bool(changes.needs_tags());
                 }
-                if changes.needs_tags() {
-                    changes.encode_tagged(writer);
-                } else {
-                    changes.encode_untagged(writer);
-                }
+                changes.encode(writer);
             }
             Self::Delete { queue } | Self::GetQueue { queue } | Self::FreeOldestKeys { queue } => {
                 text(queue, writer)
@@ -437,15 +433,29 @@ impl JobOp {
 }
 
 fn write_by(by: &By, writer: &mut Writer<'_>) {
-    writer.bool(matches!(by, By::Key(_)));
     match by {
-        By::Id(id) => writer.varint(*id),
-        By::Key(key) => text(key, writer),
+        By::Id(id) => {
+            writer.u8(0);
+            writer.varint(*id);
+        }
+        By::Key(key) => {
+            writer.u8(1);
+            text(key, writer);
+        }
+        By::ScopedKey { key, scope } => {
+            writer.u8(2);
+            [key, scope].into_iter().for_each(|it| text(it, writer));
+        }
     }
 }
 
 fn by(reader: &mut Reader<'_>) -> Result<By, Malformed> {
-    if reader.bool()? { name(reader).map(By::Key) } else { reader.varint().map(By::Id) }
+    match reader.u8()? {
+        0 => reader.varint().map(By::Id),
+        1 => name(reader).map(By::Key),
+        2 => Ok(By::ScopedKey { key: name(reader)?, scope: name(reader)? }),
+        _ => Err(Malformed("a way to find an item is unknown")),
+    }
 }
 
 fn write_batch(queue: &str, items: &[Content], writer: &mut Writer<'_>) {
@@ -554,10 +564,7 @@ fn set(tag: u8, reader: &mut Reader<'_>) -> Result<JobOp, Malformed> {
         SET_WITH_TEXTS => (TextChanges::decode(reader)?, reader.bool()?),
         _ => (TextChanges::default(), tag == SET_TAGGED),
     };
-    let changes = match has_tags {
-        true => SettingChanges::decode_tagged(reader)?,
-        false => SettingChanges::decode_untagged(reader)?,
-    };
+    let changes = SettingChanges::decode(has_tags, reader)?;
     Ok(JobOp::Set { queue, changes, texts })
 }
 
@@ -707,7 +714,7 @@ fn read_optional(reader: &mut Reader<'_>, range: Range) -> Result<Option<u32>, M
     number.map(|number| within(number, range)).transpose()
 }
 
-fn number(reader: &mut Reader<'_>, range: Range) -> Result<u32, Malformed> {
+pub(super) fn number(reader: &mut Reader<'_>, range: Range) -> Result<u32, Malformed> {
     within(reader.varint()?, range)
 }
 

@@ -87,6 +87,8 @@ pub const HOUR: u32 = 3_600;
 pub const DEFAULT_LEASE: u32 = 60;
 /// A queue's default limit on an item's attempts.
 pub const DEFAULT_ATTEMPTS: u32 = 20;
+/// The highest such limit.
+pub const MAX_ATTEMPTS: u32 = 1_000_000;
 /// The default for the longest retry delay, in seconds. The first delay is 1 s; each is twice the one before.
 pub const LONGEST_DEFAULT_DELAY: u32 = 600;
 /// What the name of a FIFO queue of SQS ends in.

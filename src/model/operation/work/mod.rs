@@ -9,6 +9,7 @@ pub(crate) mod filter;
 mod flow;
 pub(crate) mod job_event;
 pub mod limits;
+mod overrides;
 mod past;
 mod schedule;
 mod signal;
@@ -31,6 +32,7 @@ pub use self::filter::Cause;
 pub use self::flow::{
     Children, Flow, ForParents, Home, Link, Progress, ResultPage, Save, Saved, Whose,
 };
+pub use self::overrides::{Overrides, SettingSet};
 pub use self::past::{Past, Source};
 pub(super) use self::schedule::time;
 pub use self::schedule::{Occurrence, Schedule, Skips};
@@ -361,6 +363,24 @@ pub enum By {
     Id(u64),
     /// It is the newest one with this key.
     Key(Box<str>),
+    /// The same among the items of one scope, and those of none.
+    ScopedKey {
+        /// The key.
+        key: Box<str>,
+        /// The scope.
+        scope: Box<str>,
+    },
+}
+
+impl By {
+    /// Its key and its scope, if it has them.
+    pub fn key(&self) -> Option<(&str, Option<&str>)> {
+        match self {
+            Self::Id(_) => None,
+            Self::Key(key) => Some((key, None)),
+            Self::ScopedKey { key, scope } => Some((key, Some(scope))),
+        }
+    }
 }
 
 impl JobOp {
@@ -373,15 +393,19 @@ impl JobOp {
             Self::SetSchedule { schedule, .. } if schedule.is_interval() => Level::SIGNALS,
             Self::SetSchedule { schedule, .. } => schedule.item.level().max(Level::WIDE),
             Self::Save(save) if save.finished_step || save.uses_signals() => Level::SIGNALS,
-            Self::Set { texts, .. } if !texts.on_failure.is_empty() => Level::SIGNALS,
+            Self::Set { texts, .. } if texts.has_those_of_0_6() => Level::SIGNALS,
             Self::Signal { .. }
+            | Self::GetItem { by: By::ScopedKey { .. }, .. }
             | Self::SetQuota { .. }
             | Self::AddTracebacks { .. }
             | Self::Move { is_trusted: false, .. }
             | Self::Change { action: ItemAction::CancelQuietly | ItemAction::Restart, .. } => {
                 Level::SIGNALS
             }
-            Self::Finish { .. } | Self::Save(_) | Self::ListResults { .. } => Level::SNOOZE,
+            Self::Finish { .. } | Self::Save(_) | Self::ListResults { .. } => {
+                of_items.fold(Level::SNOOZE, Level::max)
+            }
+            Self::Publish { .. } => of_items.fold(Level::RATES, Level::max),
             Self::Release { as_what, .. } => as_what.level(),
             Self::ById { report: Report::Release(as_what, _), .. } => {
                 as_what.level().max(Level::RATES)
@@ -393,7 +417,6 @@ impl JobOp {
             | Self::ById { .. }
             | Self::GetQueue { .. }
             | Self::Move { .. }
-            | Self::Publish { .. }
             | Self::Subscribe { .. }
             | Self::Unsubscribe { .. }
             | Self::ListSubscriptions { .. } => Level::RATES,
@@ -456,6 +479,30 @@ impl JobOp {
         self.batches().flat_map(|(_, items)| items).chain(published)
     }
 
+    /// Changes each of its [`Self::items`].
+    pub(crate) fn change_items(&mut self, mut change: impl FnMut(&mut Content)) {
+        let (pushes, publications) = match self {
+            Self::Push { items, .. } => return items.iter_mut().for_each(change),
+            Self::Commit { pushes, .. } | Self::Save(Save { children: pushes, .. }) => {
+                (pushes, &mut [][..])
+            }
+            Self::Publish { pushes, publications, .. }
+            | Self::Finish { pushes, publications, .. } => (pushes, &mut publications[..]),
+            _ => return,
+        };
+        pushes.iter_mut().flat_map(|it| &mut it.items).for_each(&mut change);
+        publications.iter_mut().flat_map(|it| &mut it.items).for_each(change);
+    }
+
+    /// What becomes of its items, if it is a release.
+    pub(crate) fn released(&self) -> Option<Released> {
+        match self {
+            Self::Release { as_what, .. }
+            | Self::ById { report: Report::Release(as_what, _), .. } => Some(*as_what),
+            _ => None,
+        }
+    }
+
     /// All that it can store: its items, its checkpoint and its results.
     pub fn contents(&self) -> impl Iterator<Item = &Content> {
         let (checkpoint, results) = match self {
@@ -504,6 +551,18 @@ impl Released {
     /// Whether the attempt counts, as a failed one.
     pub(crate) fn is_failure(self) -> bool {
         matches!(self, Self::Failed(_) | Self::Dead)
+    }
+
+    /// Whether they can have to wait.
+    pub(crate) fn has_delay(self) -> bool {
+        !matches!(
+            self,
+            Self::Failed(Some(0))
+                | Self::Untried(0)
+                | Self::NotBegun(0)
+                | Self::Snoozed(0)
+                | Self::Dead
+        )
     }
 
     fn level(self) -> Level {

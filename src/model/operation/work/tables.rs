@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use super::limits::{
     DEFAULT_ATTEMPTS, DEFAULT_LEASE, HOUR, LATEST, LEASE, LONGEST_DEFAULT_DELAY, MAX_AHEAD,
-    MAX_DELAY, MAX_KEEP, MAX_LIMIT, MAX_NAME,
+    MAX_ATTEMPTS, MAX_DELAY, MAX_KEEP, MAX_LIMIT, MAX_NAME,
 };
 use crate::model::operation::options::options;
+use crate::model::types::Level;
 
 options! {
     /// A queue's settings.
@@ -21,7 +22,7 @@ options! {
         /// The lease of a receive that names none, in seconds.
         lease: u32 = DEFAULT_LEASE, 2, WORK, LEASE, "lease_duration" "is out of its range: 1 s to 12 h";
         /// After how many failed attempts an item is dead; 0 for never.
-        max_attempts: u32 = DEFAULT_ATTEMPTS, 3, WORK, 0..=1_000_000,
+        max_attempts: u32 = DEFAULT_ATTEMPTS, 3, WORK, 0..=MAX_ATTEMPTS,
             "max_attempts" "is more than 1000000; 0 stands for no limit";
         /// The most items, in all states; 0 for no limit.
         max_items: u64 = 0, 4, WIDE, 0..=MAX_LIMIT, "policy.max_items" "is 2^48 or more; 0 stands for no limit";
@@ -70,7 +71,7 @@ options! {
         burst: u32 = 0, 24, SIGNALS, 0..=u32::MAX, "policy.rate.burst" "is too great";
         /// The same for `max_per_group`.
         group_burst: u32 = 0, 25, SIGNALS, 0..=u32::MAX, "policy.rate_per_group.burst" "is too great";
-        /// Whether a caller has set `max_attempts` to its default, so that it caps the attempts of tasks. It follows from that call.
+        /// Whether a caller has set `max_attempts` to its default, so that it caps the attempts of tasks. Unless a change gives it, it follows from `max_attempts`.
         caps_attempts: bool = false, 26, SIGNALS, 0..=1, "max_attempts" "is neither true nor false";
     }
 }
@@ -114,13 +115,37 @@ impl Settings {
         self.max_per_period > 0 || self.max_per_group > 0
     }
 
+    /// Whether `max_attempts` is only the default, which a task's own can exceed.
+    pub(crate) fn has_default_attempts(&self) -> bool {
+        self.max_attempts == DEFAULT_ATTEMPTS && !self.caps_attempts
+    }
+
     /// Whether an ack keeps its item's key.
     pub(crate) fn keeps_acked_keys(&self) -> bool {
         self.keep_keys > 0 && self.key_window == 0
     }
 }
 
+impl SettingChanges {
+    /// The same with what they imply: a rate's count resets the other parts of that rate.
+    pub(crate) fn completed(&self, level: Level) -> Self {
+        let caps_attempts = self.max_attempts.filter(|_| level >= Level::SIGNALS);
+        Self {
+            rate_period: self.rate_period.or_else(|| self.max_per_period.and(Some(HOUR))),
+            burst: self.burst.or_else(|| self.max_per_period.and(Some(0))),
+            group_burst: self.group_burst.or_else(|| self.max_per_group.and(Some(0))),
+            caps_attempts: self.caps_attempts.or_else(|| Some(caps_attempts? == DEFAULT_ATTEMPTS)),
+            ..*self
+        }
+    }
+}
+
 impl ItemOptions {
+    /// When `max_age` removes an item with this push time. It has no effect beside a time to live.
+    pub fn removal(&self, push_time: u64) -> Option<u64> {
+        Some(push_time.saturating_add(self.max_age.filter(|_| self.ttl.is_none())?))
+    }
+
     /// When an item with this push time is due, if it waits for a time. All are milliseconds since 1970.
     pub fn due(&self, push_time: u64) -> Option<u64> {
         self.due_time.or_else(|| Some(push_time.saturating_add(self.delay?)))

@@ -1,17 +1,22 @@
-//! The settings of a queue that are texts: its dead queue, its annotations and its failure handlers.
+//! The settings of a queue that are texts: its dead queue, its annotations, and what it has for each task. Its overrides
+//! are here too, because few queues have any.
 //!
 //! ```text
-//! changes     flags | dead queue, if any | how many annotations | annotations, keys rising | handlers, if any
+//! texts       changes | overrides, if those have the flag `as_override`
+//! changes     flags | dead queue? | how many annotations | annotations, keys rising | handlers? | attempts? | cleared?
 //! handlers    how many | task and whether it has one, for each; names rising
+//! attempts    how many | task and its max attempts, for each; names rising
 //! annotation  key | has a value | the value, if so
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::encoding::{flags, read_text, text, write_flags};
+use super::encoding::{flags, number, read_text, text, write_flags};
 use super::limits::{
-    MAX_ANNOTATION_BYTES, MAX_ANNOTATION_KEY, MAX_ANNOTATIONS, MAX_HANDLED, MAX_NAME, MAX_TASKS,
+    MAX_ANNOTATION_BYTES, MAX_ANNOTATION_KEY, MAX_ANNOTATIONS, MAX_ATTEMPTS, MAX_HANDLED, MAX_NAME,
+    MAX_TASKS,
 };
+use super::{Overrides, SettingSet};
 use crate::model::codec::{Malformed, Reader, Writer};
 
 /// A queue's texts.
@@ -23,6 +28,10 @@ pub struct Texts {
     pub annotations: BTreeMap<Box<str>, Box<str>>,
     /// The tasks that have a failure handler.
     pub on_failure: BTreeSet<Box<str>>,
+    /// The tasks that have max attempts of their own, and those.
+    pub task_attempts: BTreeMap<Box<str>, u32>,
+    /// None if no setting is overridden.
+    pub overrides: Option<Box<Overrides>>,
 }
 
 /// Changes to [`Texts`]. The default changes nothing.
@@ -34,10 +43,16 @@ pub struct TextChanges {
     pub annotations: BTreeMap<Box<str>, Option<Box<str>>>,
     /// At most [`MAX_TASKS`] tasks, and whether each has a handler from now on.
     pub on_failure: BTreeMap<Box<str>, bool>,
+    /// At most [`MAX_TASKS`] tasks, and their max attempts from now on; 0 for none of their own.
+    pub task_attempts: BTreeMap<Box<str>, u32>,
+    /// Whether the call's settings and its dead queue become overrides.
+    pub as_override: bool,
+    /// The overrides that end before all else.
+    pub clear: SettingSet,
 }
 
 impl Texts {
-    /// The same after these changes. None if the annotations or the handlers would exceed their limits.
+    /// The same after these changes. Overrides stay as they are. None if any would exceed its limit.
     pub fn with(&self, changes: &TextChanges) -> Option<Self> {
         let mut texts = self.clone();
         if let Some(name) = &changes.dead_queue {
@@ -55,28 +70,52 @@ impl Texts {
                 false => texts.on_failure.remove(task),
             };
         }
+        texts.task_attempts.extend(changes.task_attempts.clone());
+        texts.task_attempts.retain(|_, most| *most > 0);
         let bytes: usize = texts.annotations.iter().map(|(key, it)| key.len() + it.len()).sum();
         (texts.annotations.len() <= MAX_ANNOTATIONS
             && bytes <= MAX_ANNOTATION_BYTES
-            && texts.on_failure.len() <= MAX_TASKS)
+            && texts.on_failure.len().max(texts.task_attempts.len()) <= MAX_TASKS)
             .then_some(texts)
     }
 
-    /// The changes that make these out of none.
-    pub(crate) fn changes(&self) -> TextChanges {
+    /// Their bytes, in snapshots and digests.
+    pub(crate) fn encode(&self, writer: &mut Writer<'_>) {
         let annotations = self.annotations.iter().map(|(key, it)| (key.clone(), Some(it.clone())));
-        TextChanges {
+        let changes = TextChanges {
             dead_queue: self.dead_queue.clone(),
             annotations: annotations.collect(),
             on_failure: self.on_failure.iter().map(|task| (task.clone(), true)).collect(),
-        }
+            task_attempts: self.task_attempts.clone(),
+            as_override: self.overrides.is_some(),
+            clear: SettingSet::default(),
+        };
+        changes.encode(writer);
+        self.overrides.iter().for_each(|overrides| overrides.encode(writer));
+    }
+
+    /// Reads what [`Self::encode`] wrote of texts that are not the default.
+    pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let changes = TextChanges::decode(reader)?;
+        let texts = Self::default().with(&changes).filter(|_| changes.clear.is_empty());
+        let texts = texts.ok_or(Malformed("a queue's texts are impossible"))?;
+        let overrides = changes.as_override.then(|| Overrides::decode(reader)).transpose()?;
+        Ok(Self { overrides: overrides.map(Box::new), ..texts })
     }
 }
 
 impl TextChanges {
     /// Whether they change nothing.
     pub fn is_empty(&self) -> bool {
-        self.dead_queue.is_none() && self.annotations.is_empty() && self.on_failure.is_empty()
+        self.dead_queue.is_none() && self.annotations.is_empty() && !self.has_those_of_0_6()
+    }
+
+    /// Whether they have any that release 0.5.0 does not know.
+    pub(super) fn has_those_of_0_6(&self) -> bool {
+        !self.on_failure.is_empty()
+            || !self.task_attempts.is_empty()
+            || self.as_override
+            || !self.clear.is_empty()
     }
 
     /// The bytes of the keys and values of the annotations.
@@ -85,27 +124,29 @@ impl TextChanges {
     }
 
     pub(crate) fn encode(&self, writer: &mut Writer<'_>) {
-        write_flags([self.dead_queue.is_some(), !self.on_failure.is_empty()], writer);
+        let [has_handlers, has_attempts, clears] =
+            [self.on_failure.is_empty(), self.task_attempts.is_empty(), self.clear.is_empty()]
+                .map(|is_empty| !is_empty);
+        let has_dead_queue = self.dead_queue.is_some();
+        write_flags([has_dead_queue, has_handlers, has_attempts, self.as_override, clears], writer);
         self.dead_queue.iter().for_each(|name| text(name, writer));
         writer.count(self.annotations.len());
         for (key, value) in &self.annotations {
             text(key, writer);
             write_optional(value.as_deref(), writer);
         }
-        if let Some(last) = self.on_failure.len().checked_sub(1) {
-            writer.count(last);
-        }
-        for (task, is_on) in &self.on_failure {
-            text(task, writer);
-            writer.bool(*is_on);
+        write_tasks(&self.on_failure, writer, |is_on, writer| writer.bool(is_on));
+        write_tasks(&self.task_attempts, writer, |most, writer| writer.varint(most.into()));
+        if clears {
+            self.clear.encode(writer);
         }
     }
 
     /// Reads what [`Self::encode`] wrote of changes that are not empty.
     pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let [has_dead_queue, has_handlers] = flags(reader)?;
+        let [has_dead_queue, has_handlers, has_attempts, as_override, clears] = flags(reader)?;
         let dead_queue = has_dead_queue.then(|| read_text(reader, MAX_NAME)).transpose()?;
-        let mut changes = Self { dead_queue, ..Self::default() };
+        let mut changes = Self { dead_queue, as_override, ..Self::default() };
         for _ in 0..reader.count(2 * MAX_ANNOTATIONS)? {
             let key = read_text(reader, MAX_ANNOTATION_KEY)?;
             if *key <= *changes.annotations.last_key_value().map_or("", |(last, _)| last) {
@@ -113,15 +154,47 @@ impl TextChanges {
             }
             changes.annotations.insert(key, read_optional(reader, MAX_ANNOTATION_BYTES)?);
         }
-        for _ in 0..if has_handlers { reader.count(MAX_TASKS - 1)? + 1 } else { 0 } {
-            let task = read_text(reader, MAX_HANDLED)?;
-            if *task <= *changes.on_failure.last_key_value().map_or("", |(last, _)| last) {
-                return Err(Malformed("a handler's task is empty, or out of order"));
-            }
-            changes.on_failure.insert(task, reader.bool()?);
+        if has_handlers {
+            changes.on_failure = read_tasks(reader, Reader::bool)?;
+        }
+        if has_attempts {
+            changes.task_attempts = read_tasks(reader, |reader| number(reader, 0..=MAX_ATTEMPTS))?;
+        }
+        if clears {
+            changes.clear = SettingSet::decode(reader)?;
         }
         if changes.is_empty() { Err(Malformed("no text is changed")) } else { Ok(changes) }
     }
+}
+
+/// Appends nothing if there are none.
+fn write_tasks<T: Copy>(
+    tasks: &BTreeMap<Box<str>, T>,
+    writer: &mut Writer<'_>,
+    write: fn(T, &mut Writer<'_>),
+) {
+    if let Some(last) = tasks.len().checked_sub(1) {
+        writer.count(last);
+    }
+    for (task, value) in tasks {
+        text(task, writer);
+        write(*value, writer);
+    }
+}
+
+fn read_tasks<'a, T>(
+    reader: &mut Reader<'a>,
+    read: impl Fn(&mut Reader<'a>) -> Result<T, Malformed>,
+) -> Result<BTreeMap<Box<str>, T>, Malformed> {
+    let mut tasks = BTreeMap::<Box<str>, T>::new();
+    for _ in 0..=reader.count(MAX_TASKS - 1)? {
+        let task = read_text(reader, MAX_HANDLED)?;
+        if *task <= *tasks.last_key_value().map_or("", |(last, _)| last) {
+            return Err(Malformed("a task's name is empty, or out of order"));
+        }
+        tasks.insert(task, read(reader)?);
+    }
+    Ok(tasks)
 }
 
 fn write_optional(given: Option<&str>, writer: &mut Writer<'_>) {

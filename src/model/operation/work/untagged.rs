@@ -12,15 +12,25 @@ fn rows() -> impl Iterator<Item = &'static Row> {
 }
 
 impl SettingChanges {
+    /// Appends them with tags only if they need those.
+    pub(super) fn encode(&self, writer: &mut Writer<'_>) {
+        if self.needs_tags() { self.encode_tagged(writer) } else { self.encode_untagged(writer) }
+    }
+
+    /// Reads what [`Self::encode`] wrote.
+    pub(super) fn decode(has_tags: bool, reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+        if has_tags { Self::decode_tagged(reader) } else { Self::decode_untagged(reader) }
+    }
+
     /// Appends a varint for each: 0 if it is absent, or one more than its value.
-    pub(super) fn encode_untagged(&self, writer: &mut Writer<'_>) {
+    fn encode_untagged(&self, writer: &mut Writer<'_>) {
         for row in rows() {
             writer.varint(self.get(row.tag).and_then(u64::of).map_or(0, |number| number + 1));
         }
     }
 
     /// Reads what [`Self::encode_untagged`] wrote.
-    pub(super) fn decode_untagged(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+    fn decode_untagged(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
         let mut changes = Self::default();
         for row in rows() {
             if let Some(number) = reader.varint()?.checked_sub(1) {

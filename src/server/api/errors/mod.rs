@@ -12,10 +12,10 @@ use super::access::denial::Denial;
 use super::request::Violation;
 use super::shares::Crowded;
 use crate::model::operation::work::limits::{
-    MAX_ANNOTATION_BYTES, MAX_ANNOTATIONS, MAX_COPIES, MAX_QUOTAS, MAX_SCHEDULES, MAX_SIGNAL_BYTES,
-    MAX_SIGNALS, MAX_SUBSCRIPTIONS, MAX_TASKS,
+    MAX_ANNOTATION_BYTES, MAX_ANNOTATIONS, MAX_BODY, MAX_COPIES, MAX_QUOTAS, MAX_SCHEDULES,
+    MAX_SIGNAL_BYTES, MAX_SIGNALS, MAX_SUBSCRIPTIONS, MAX_TASKS,
 };
-use crate::model::operation::{Objection, Rejection, RequestName, prefix_of};
+use crate::model::operation::{Name, Objection, Rejection, RequestName, prefix_of};
 use crate::net::proto::Holder;
 use crate::server::callers::Right;
 use crate::server::runtime::{Refusal, Unavailable};
@@ -23,6 +23,8 @@ use crate::server::runtime::{Refusal, Unavailable};
 /// The domain of all reasons.
 pub(super) const DOMAIN: &str = "ftqueue.v1";
 
+/// What to do with a body that is too long.
+pub(super) const LONG_BODY: &str = "put a long body into object storage, and send its name";
 const WHO_HOLDS: &str = "'ftqueue usage' shows which prefix holds the most";
 
 /// Why a request could not be read.
@@ -104,13 +106,18 @@ struct Row {
 
 impl From<Failure> for Status {
     fn from(failure: Failure) -> Self {
-        failure.about(None)
+        failure.about(None, None)
     }
 }
 
 impl Failure {
     /// Its status. `subject` says which of the call's queues, topics or leases it is about: a key of the metadata, and its value.
-    pub(super) fn about(self, subject: Option<(&'static str, String)>) -> Status {
+    /// `full` is the queue that has refused a publication.
+    pub(super) fn about(
+        self,
+        subject: Option<(&'static str, String)>,
+        full: Option<Name>,
+    ) -> Status {
         let fields = match &self {
             Self::Invalid(violations) => violations.iter().map(field).collect(),
             _ => Vec::new(),
@@ -125,8 +132,11 @@ impl Failure {
                 metadata.push(("prefix", prefix.to_owned()));
             }
             if what == "topic" {
+                let queue = full.map_or("a queue".to_owned(), |name| {
+                    format!("the queue {}", crate::model::text::shown_apart(&name.to_string()))
+                });
                 message = format!(
-                    "a queue that subscribes is full, so no queue got the items; {message}"
+                    "{queue} that subscribes is full, so no queue got the jobs; with a lossy subscription, it would drop its copies instead; {message}"
                 );
             }
             message = format!("{message} ({what} {})", crate::model::text::shown_apart(&name));
@@ -147,7 +157,10 @@ fn row(failure: Failure) -> Row {
         Failure::Unread(Unread::TooLarge { limit }) => Row {
             code: Code::InvalidArgument,
             reason: "REQUEST_TOO_LARGE",
-            message: format!("the request has more than {limit} bytes"),
+            message: match limit {
+                ..MAX_BODY => format!("the request has more than {limit} bytes"),
+                _ => format!("the request has more than {limit} bytes: send fewer jobs at once, or {LONG_BODY}"),
+            },
             metadata: vec![outcome(false), ("limit", limit.to_string())],
         },
         Failure::Unread(Unread::Malformed { said }) => Row {
@@ -357,7 +370,7 @@ fn rejected(rejection: Rejection, sequence: u64, duplicate: bool) -> Row {
             metadata.push(("limit", MAX_ANNOTATIONS.to_string()));
             metadata.push(("limit_bytes", MAX_ANNOTATION_BYTES.to_string()));
             let message = format!(
-                "the queue would have more than {MAX_ANNOTATIONS} annotations, or more than {MAX_ANNOTATION_BYTES} bytes of them, or more than {MAX_TASKS} failure handlers: remove some"
+                "the queue would have more than {MAX_ANNOTATIONS} annotations, or more than {MAX_ANNOTATION_BYTES} bytes of them, or more than {MAX_TASKS} failure handlers or tasks with max attempts: remove some"
             );
             (Code::ResourceExhausted, "ANNOTATIONS_FULL", message)
         }
@@ -378,7 +391,7 @@ fn rejected(rejection: Rejection, sequence: u64, duplicate: bool) -> Row {
                 if of_bytes { ("limit_bytes", "max_bytes") } else { ("limit", "max_items") };
             metadata.push((key, limit.to_string()));
             let message = format!(
-                "the queue would exceed its {setting} of {limit}: add workers, remove items, or raise the limit"
+                "the queue would exceed its {setting} of {limit}, and dead jobs count too: add workers, purge jobs, set keep_dead, or raise the limit"
             );
             (Code::ResourceExhausted, "QUEUE_AT_LIMIT", message)
         }
@@ -471,6 +484,12 @@ fn rejected(rejection: Rejection, sequence: u64, duplicate: bool) -> Row {
             let message = format!("{known}; the operation may have been executed before");
             (Code::FailedPrecondition, "REQUEST_FORGOTTEN", message)
         }
+    };
+    let message = match duplicate && code == Code::ResourceExhausted {
+        true => format!(
+            "{message}; this repeats the first response to the idempotency key, so try again with a new key"
+        ),
+        false => message,
     };
     Row { code, reason, message, metadata }
 }

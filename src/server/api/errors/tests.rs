@@ -50,12 +50,12 @@ fn every_failure() -> Vec<Expected> {
         (
             rejected(Rejection::QueueAtLimit { batch: 0, of_bytes: false, limit: 5 }),
             (Code::ResourceExhausted, "QUEUE_AT_LIMIT", "limit=5 sequence=12"),
-            "the queue would exceed its max_items of 5: add workers, remove items, or raise the limit",
+            "the queue would exceed its max_items of 5, and dead jobs count too: add workers, purge jobs, set keep_dead, or raise the limit",
         ),
         (
             rejected(Rejection::QueueAtLimit { batch: 0, of_bytes: true, limit: 5 }),
             (Code::ResourceExhausted, "QUEUE_AT_LIMIT", "limit_bytes=5 sequence=12"),
-            "the queue would exceed its max_bytes of 5: add workers, remove items, or raise the limit",
+            "the queue would exceed its max_bytes of 5, and dead jobs count too: add workers, purge jobs, set keep_dead, or raise the limit",
         ),
         (
             rejected(Rejection::LeaseLost { place: 0 }),
@@ -113,7 +113,7 @@ fn every_failure() -> Vec<Expected> {
                 "ANNOTATIONS_FULL",
                 "limit=200 limit_bytes=65536 sequence=12",
             ),
-            "the queue would have more than 200 annotations, or more than 65536 bytes of them, or more than 200 failure handlers: remove some",
+            "the queue would have more than 200 annotations, or more than 65536 bytes of them, or more than 200 failure handlers or tasks with max attempts: remove some",
         ),
         (
             rejected(Rejection::FlowsFull { batch: 0 }),
@@ -531,4 +531,22 @@ fn an_invalid_request_names_its_fields() {
     let names: Vec<_> = fields.iter().map(|field| field.field.as_str()).collect();
     assert_eq!(names, ["queue_id", "request.client", "request.number"]);
     assert!(fields.iter().all(|field| !field.description.is_empty()));
+}
+
+#[test]
+fn a_refusal_says_what_to_do() {
+    let rejection = Rejection::QueueAtLimit { batch: 0, of_bytes: false, limit: 5 };
+    let full = |duplicate| Failure::Rejected { rejection, sequence: 12, duplicate };
+    let topic = || Some(("topic", "news".to_owned()));
+    for (status, cure) in [
+        (full(false).into(), "dead jobs count too: add workers, purge jobs, set keep_dead"),
+        (full(true).into(), "try again with a new key"),
+        (full(false).about(topic(), None), "with a lossy subscription"),
+        (full(false).about(topic(), Some("small".into())), "the queue small that subscribes"),
+        (Failure::Unread(Unread::TooLarge { limit: MAX_BODY + 9 }).into(), "object storage"),
+    ] {
+        let status: Status = status;
+        assert!(status.message().contains(cure), "{status}");
+    }
+    assert!(!Status::from(full(false)).message().contains("new key"));
 }

@@ -173,6 +173,7 @@ mod tests {
                 max_attempts: None,
                 state: State::Leased,
                 time_left: Duration::ZERO,
+                delay_end: None,
                 expires: None,
                 worker: None,
                 past: None,

@@ -34,6 +34,7 @@ use super::bounds::capacity::Capacity;
 use super::bounds::long_answers::LongAnswers;
 use super::errors::Failure;
 use super::executor::{Call, Executor};
+use crate::core::jobs::queue::Queues as State;
 use crate::model::operation::work::{Copies, JobOp, JobReply, Report};
 use crate::model::operation::{Command, Executed, Name, Rejection, Reply};
 use crate::net::proto::queues_server::Queues;
@@ -54,6 +55,7 @@ use crate::net::proto::{
     SetQueueResponse, SetScheduleRequest, SetScheduleResponse, SubscribeRequest, SubscribeResponse,
     UnsubscribeRequest, UnsubscribeResponse,
 };
+use crate::server::callers::Right;
 
 /// The service of one replica.
 pub(super) struct QueuesService {
@@ -70,7 +72,7 @@ impl QueuesService {
 
     async fn execute(&self, call: Call, check: Check, work: JobOp) -> Result<Answered, Status> {
         check.finish().map_err(Failure::Invalid)?;
-        let work = Arc::new(work);
+        let (work, viewer) = (Arc::new(work), call.viewer());
         let executed = self.executor.execute(call, Command::Job(Arc::clone(&work))).await?;
         let Executed { sequence, duplicate, result } = executed;
         match result {
@@ -78,7 +80,17 @@ impl QueuesService {
             Ok(reply) => panic!("a call of Queues was answered {reply:?}"),
             Err(rejection) => {
                 let subject = subject(&work, rejection);
-                Err(Failure::Rejected { rejection, sequence, duplicate }.about(subject))
+                let full = match (&subject, rejection) {
+                    (Some(("topic", topic)), Rejection::QueueAtLimit { of_bytes, limit, .. }) => {
+                        let topic = topic.clone();
+                        let read = move |it: &State| it.full_subscriber(&topic, of_bytes, limit);
+                        Box::pin(self.executor.replica().read(read)).await.ok().flatten()
+                    }
+                    _ => None,
+                };
+                // A publisher needs no permission on the queues, and must not learn their names without one.
+                let full = full.filter(|name| viewer.has(Right::Any, name));
+                Err(Failure::Rejected { rejection, sequence, duplicate }.about(subject, full))
             }
         }
     }
@@ -196,11 +208,12 @@ impl Queues for QueuesService {
         &self,
         request: Request<ReleaseRequest>,
     ) -> Result<Response<ReleaseResponse>, Status> {
-        let call = Call::of(&request);
+        let mut call = Call::of(&request);
         let mut check = Check::default();
         let ReleaseRequest { leases, error, delay, untried, dead, queue, ids, snooze, not_begun } =
             request.into_inner();
         let as_what = check.released(delay, untried, dead, [snooze, not_begun]);
+        call.terms.timing = request::timing(delay, as_what);
         let report = Report::Release(as_what, request::cut(error));
         let work = check.report(leases, (queue, ids), report);
         let answered = self.execute(call, check, work).await?;
@@ -448,8 +461,9 @@ impl Queues for QueuesService {
         let mut call = Call::of(&request);
         let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
         let mut check = Check::default();
-        let GetItemRequest { queue, by, as_text, key_scope: _ } = request.into_inner();
-        let work = JobOp::GetItem { queue: check.name("queue", queue), by: check.by(by) };
+        let GetItemRequest { queue, by, as_text, key_scope } = request.into_inner();
+        let work =
+            JobOp::GetItem { queue: check.name("queue", queue), by: check.by(by, key_scope) };
         call.timeout = reservation.for_items(1).await?;
         let answered = self.execute(call, check, work).await?;
         let Answered { done: JobReply::Items(mut items, _), sequence, duplicate, .. } = answered

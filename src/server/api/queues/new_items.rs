@@ -12,6 +12,7 @@ use crate::model::operation::work::{
     Batch, Content, ForParents, ItemOptions, JobOp, Occurrence, Publication, Schedule,
 };
 use crate::net::proto;
+use crate::server::api::errors::LONG_BODY;
 
 impl Check {
     /// The items of a push or a batch, which begin to exist now. `field` is where they are in the request.
@@ -168,7 +169,8 @@ impl Check {
         if !item.body.is_empty() && !item.text.is_empty() {
             self.wrong(field("text"), "is set as well as body: give one of them");
         } else if body.len() > MAX_BODY {
-            let allowed = format!("has {} bytes, but may have up to {MAX_BODY}", body.len());
+            let allowed =
+                format!("has {} bytes, but may have up to {MAX_BODY}: {LONG_BODY}", body.len());
             self.wrong(field(body_field), allowed);
         } else if headers.len() > MAX_HEADERS {
             let allowed =
@@ -185,6 +187,10 @@ impl Check {
                 field("replace"),
                 "is set, but key is not: only an item with the same key is replaced",
             );
+        } else if !item.key_scope.is_empty() && item.key.is_empty() {
+            self.wrong(field("key_scope"), "is set, but key is not: give both, or neither");
+        } else if item.max_age.is_some() && item.ttl.is_some() {
+            self.wrong(field("max_age"), "is set as well as ttl: give one of them");
         } else if self.in_range(&options, field) {
             let headers = headers.iter().map(|(key, value)| (key.as_str(), value.as_str()));
             return Some(Content::with_options(now, &options, headers.collect(), body));
@@ -203,8 +209,8 @@ fn options(item: &proto::NewItem, now: u64, topic: Option<&Arc<str>>) -> ItemOpt
         key,
         ttl,
         replace,
-        key_scope: _,
-        max_age: _,
+        key_scope,
+        max_age,
         body: _,
         text: _,
         headers: _,
@@ -221,8 +227,8 @@ fn options(item: &proto::NewItem, now: u64, topic: Option<&Arc<str>>) -> ItemOpt
         ttl: ttl.map(length),
         replace: replace.then_some(true),
         topic: topic.cloned(),
-        key_scope: None,
-        max_age: None,
+        key_scope: text(key_scope),
+        max_age: max_age.map(length),
     }
 }
 

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use tonic::Request;
 
-use crate::model::operation::RequestName;
 use crate::model::operation::options::Options;
 use crate::model::operation::work::limits::{
     LEASE, MAX_ERROR, MAX_IDS, MAX_ITEMS, MAX_NAME, MAX_NAMES, MAX_RELEASE_DELAY, MAX_TOUCHED,
 };
 use crate::model::operation::work::{By, JobOp, ReceiveExtras, Released, Report, State, Which};
+use crate::model::operation::{RequestName, Timing};
 use crate::net::proto;
 use crate::server::api::deadline::{self, Arrived};
 use crate::server::api::request::{self, Violation};
@@ -216,9 +216,12 @@ impl Check {
     }
 
     /// Which item is looked up.
-    pub(super) fn by(&mut self, by: Option<proto::get_item_request::By>) -> By {
+    pub(super) fn by(&mut self, by: Option<proto::get_item_request::By>, scope: String) -> By {
         match by {
             Some(proto::get_item_request::By::Id(id)) => By::Id(id),
+            Some(proto::get_item_request::By::Key(key)) if !scope.is_empty() => {
+                By::ScopedKey { key: self.name("key", key), scope: self.name("key_scope", scope) }
+            }
             Some(proto::get_item_request::By::Key(key)) => By::Key(self.name("key", key)),
             None => {
                 self.wrong("id", "is not set, and neither is key: give one of them");
@@ -302,6 +305,13 @@ pub(super) fn wait_of<T>(request: &Request<T>, wait: Option<Duration>) -> (Durat
     let timeout = timeout.saturating_sub(since);
     let most = timeout * 9 / 10;
     (timeout, wait.map_or(most, |wait| wait.min(most)))
+}
+
+/// What makes a release's delay exact, if that is no whole number of seconds.
+pub(super) fn timing(delay: Option<prost_types::Duration>, as_what: Released) -> Option<Timing> {
+    let delay = delay.and_then(super::times::length).filter(|_| as_what.has_delay())?;
+    let surplus = (1_000 - delay % 1_000) % 1_000;
+    (surplus > 0).then_some(Timing { time: 0, surplus })
 }
 
 /// Truncates a worker's error if it is too long: reporting a failure must not itself fail.

@@ -28,6 +28,7 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
         max_attempts,
         state,
         time_left,
+        delay_end,
         expires,
         worker,
         past,
@@ -37,13 +38,14 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
     let Past { first_time, move_time, source } = past.map(|past| *past).unwrap_or_default();
     let time = |time: u64| (time > 0).then(|| timestamp(time));
     let (options, push_time) = (content.options(), content.push_time());
-    let due = options.due(push_time);
+    let (due, removal) = (options.due(push_time), options.removal(push_time));
     let time_left = match (state, due) {
         (State::Delayed, _) if saved.as_deref().is_some_and(Saved::must_wait) => {
             let end = saved.as_ref().and_then(|it| it.mailbox.as_ref()?.open_wait()?.end);
             end.map(|end| Duration::from_millis(end.saturating_sub(now())))
         }
         // The state machine does not know wall-clock time.
+        _ if let Some(end) = delay_end => Some(Duration::from_millis(end.saturating_sub(now()))),
         (State::Delayed, Some(due)) if lease == 0 => {
             Some(Duration::from_millis(due.saturating_sub(now())))
         }
@@ -89,7 +91,7 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
         parent: None,
         failure: failure.map(|it| super::flows::failure(*it)),
         key_scope: text(options.key_scope),
-        remove_time: None,
+        remove_time: removal.map(timestamp),
     }
 }
 

@@ -6,9 +6,12 @@ use std::time::Duration;
 use super::request::{Check, seconds};
 use super::times::duration;
 use crate::model::operation::work::limits::{
-    HOUR, MAX_ANNOTATION_BYTES, MAX_ANNOTATION_KEY, MAX_ANNOTATIONS, MAX_HANDLED, MAX_TASKS,
+    DEFAULT_ATTEMPTS, HOUR, MAX_ANNOTATION_BYTES, MAX_ANNOTATION_KEY, MAX_ANNOTATIONS,
+    MAX_ATTEMPTS, MAX_HANDLED, MAX_TASKS,
 };
-use crate::model::operation::work::{JobOp, QueueSummary, SettingChanges, State, TextChanges};
+use crate::model::operation::work::{
+    JobOp, QueueSummary, SettingChanges, SettingSet, Settings, State, TextChanges,
+};
 use crate::model::operation::{Condition, Name};
 use crate::net::proto;
 use crate::server::callers::Right;
@@ -32,10 +35,10 @@ impl Check {
             annotations,
             remove_annotations,
             on_failure,
-            as_override: _,
-            clear_overrides: _,
-            task_attempts: _,
-            default_attempts: _,
+            as_override,
+            clear_overrides,
+            task_attempts,
+            default_attempts,
         } = request;
         let (queue, policy) = (self.name("queue", queue), policy.unwrap_or_default());
         let (max_per_period, rate_period) = self.rate(&policy);
@@ -44,7 +47,7 @@ impl Check {
         let changes = SettingChanges {
             paused,
             lease: seconds(lease_duration),
-            max_attempts,
+            max_attempts: max_attempts.or_else(|| default_attempts.then_some(DEFAULT_ATTEMPTS)),
             max_items: policy.max_items,
             max_bytes: policy.max_bytes,
             max_leased: policy.max_leased,
@@ -66,9 +69,9 @@ impl Check {
             exempt_wakes: policy.exempt_wakes,
             private_results: policy.private_results,
             keep_arguments: policy.keep_arguments,
-            burst: None,
-            group_burst: None,
-            caps_attempts: None,
+            burst: self.burst("policy.rate.burst", policy.rate),
+            group_burst: self.burst("policy.rate_per_group.burst", policy.rate_per_group),
+            caps_attempts: default_attempts.then_some(false),
             trusts_dead_queue: policy
                 .dead_queue
                 .as_deref()
@@ -78,8 +81,28 @@ impl Check {
         let texts = TextChanges {
             dead_queue: policy.dead_queue.map(|name| self.dead_queue(name, &queue)),
             annotations: self.annotations(annotations, remove_annotations),
-            on_failure: self.handlers(on_failure),
+            on_failure: self.tasks("on_failure", on_failure),
+            task_attempts: self.tasks("task_attempts", task_attempts),
+            as_override,
+            clear: self.cleared(&clear_overrides),
         };
+        if texts.task_attempts.values().any(|most| *most > MAX_ATTEMPTS) {
+            self.wrong("task_attempts", format!("has a value of more than {MAX_ATTEMPTS}"));
+        }
+        if default_attempts && changes.max_attempts != Some(DEFAULT_ATTEMPTS) {
+            self.wrong(
+                "default_attempts",
+                "is set as well as another max_attempts: give one of them",
+            );
+        }
+        if as_override
+            && texts.annotations.len() + texts.on_failure.len() + texts.task_attempts.len() > 0
+        {
+            self.wrong(
+                "as_override",
+                "is set, but annotations, on_failure and task_attempts cannot be overrides: set them in a call of their own",
+            );
+        }
         if must_exist && must_be_new {
             self.wrong("must_be_new", "is set as well as must_exist: give one of them");
         }
@@ -102,19 +125,36 @@ impl Check {
         self.name(FIELD, name)
     }
 
-    fn handlers(&mut self, tasks: HashMap<String, bool>) -> BTreeMap<Box<str>, bool> {
-        if tasks.len() > MAX_TASKS {
+    /// A burst of 0 is left out, so that a rate can be set during an upgrade. Its count then removes the burst.
+    fn burst(&mut self, field: &str, rate: Option<proto::Rate>) -> Option<u32> {
+        let proto::Rate { count, burst, .. } = rate.filter(|it| it.count > 0 && it.burst > 0)?;
+        if burst > count {
+            self.wrong(field, format!("is {burst}, but may be up to the rate's count of {count}"));
+        }
+        Some(burst)
+    }
+
+    fn cleared(&mut self, names: &[String]) -> SettingSet {
+        let all: Option<Vec<_>> = names.iter().map(|name| SettingSet::named(name)).collect();
+        if all.is_none() {
             self.wrong(
-                "on_failure",
-                format!("has {} tasks, but may have up to {MAX_TASKS}", tasks.len()),
+                "clear_overrides",
+                "has an unknown name: give those of Queue.overrides.settings, or * for all",
             );
+        }
+        all.into_iter().flatten().fold(SettingSet::default(), SettingSet::and)
+    }
+
+    fn tasks<T>(&mut self, field: &str, tasks: HashMap<String, T>) -> BTreeMap<Box<str>, T> {
+        if tasks.len() > MAX_TASKS {
+            self.wrong(field, format!("has {} tasks, but may have up to {MAX_TASKS}", tasks.len()));
         } else if tasks.keys().any(|task| !(1..=MAX_HANDLED).contains(&task.len())) {
             self.wrong(
-                "on_failure",
+                field,
                 format!("has a task whose name is empty, or longer than {MAX_HANDLED} bytes"),
             );
         }
-        tasks.into_iter().map(|(task, is_on)| (task.into(), is_on)).collect()
+        tasks.into_iter().map(|(task, value)| (task.into(), value)).collect()
     }
 
     /// Each key with its new value, or with none if it is removed.
@@ -184,19 +224,31 @@ pub(super) fn whole_queue(summary: &QueueSummary) -> proto::Queue {
     let annotations = annotations.map(|(key, value)| (key.to_string(), value.to_string()));
     let on_failure = summary.texts.iter().flat_map(|texts| &texts.on_failure);
     let on_failure = on_failure.map(|task| task.to_string()).collect();
-    proto::Queue { annotations: annotations.collect(), on_failure, ..queue(summary) }
+    let attempts = summary.texts.iter().flat_map(|texts| &texts.task_attempts);
+    let task_attempts = attempts.map(|(task, most)| (task.to_string(), *most)).collect();
+    proto::Queue { annotations: annotations.collect(), on_failure, task_attempts, ..queue(summary) }
 }
 
 /// A queue as lists have it: without annotations, which can be long.
 pub(in crate::server::api) fn queue(queue: &QueueSummary) -> proto::Queue {
     let settings = &queue.settings;
     let dead_queue = queue.texts.as_ref().and_then(|texts| texts.dead_queue.as_deref());
-    let seconds = |seconds: u32| Some(duration(Duration::from_secs(seconds.into())));
+    let overrides = queue.texts.as_ref().and_then(|texts| {
+        let names = texts.overrides.as_ref()?.settings().names();
+        let (beneath, dead_queue) = texts.beneath(settings);
+        Some(proto::Overrides {
+            settings: names.into_iter().map(str::to_owned).collect(),
+            paused: beneath.paused,
+            lease_duration: length(beneath.lease),
+            max_attempts: beneath.max_attempts,
+            policy: Some(policy(&beneath, dead_queue.as_deref())),
+        })
+    });
     proto::Queue {
         name: queue.name.to_string(),
         queue_id: queue.id,
         paused: settings.paused,
-        lease_duration: seconds(settings.lease),
+        lease_duration: length(settings.lease),
         max_attempts: settings.max_attempts,
         ready: queue.count(State::Ready),
         leased: queue.count(State::Leased),
@@ -208,37 +260,45 @@ pub(in crate::server::api) fn queue(queue: &QueueSummary) -> proto::Queue {
         waiting_for_signals: queue.waiting_for_signals,
         annotations: HashMap::new(),
         on_failure: Vec::new(),
-        overrides: None,
+        overrides,
         task_attempts: HashMap::new(),
-        default_attempts: false,
-        policy: Some(proto::Policy {
-            max_items: Some(settings.max_items),
-            max_bytes: Some(settings.max_bytes),
-            max_leased: Some(settings.max_leased),
-            max_per_hour: Some(per_hour(settings.max_per_period, settings.rate_period)),
-            rate: (settings.rate_period != HOUR).then(|| proto::Rate {
-                count: settings.max_per_period,
-                period: seconds(settings.rate_period),
-                burst: settings.burst,
-            }),
-            rate_per_group: (settings.max_per_group > 0).then(|| proto::Rate {
-                count: settings.max_per_group,
-                period: seconds(settings.group_period),
-                burst: settings.group_burst,
-            }),
-            max_leased_per_group: Some(settings.max_leased_per_group),
-            retry_delay: seconds(settings.retry_delay),
-            max_retry_delay: seconds(settings.max_retry_delay),
-            retry_jitter: Some(settings.retry_jitter),
-            keep_keys: seconds(settings.keep_keys),
-            keep_dead: seconds(settings.keep_dead),
-            max_age: seconds(settings.max_age),
-            max_idle: seconds(settings.max_idle),
-            key_window: seconds(settings.key_window),
-            exempt_wakes: settings.exempt_wakes.then_some(true),
-            private_results: settings.private_results.then_some(true),
-            keep_arguments: settings.keep_arguments.then_some(true),
-            dead_queue: Some(dead_queue.unwrap_or_default().to_owned()),
+        default_attempts: settings.has_default_attempts(),
+        policy: Some(policy(settings, dead_queue)),
+    }
+}
+
+fn length(seconds: u32) -> Option<prost_types::Duration> {
+    Some(duration(Duration::from_secs(seconds.into())))
+}
+
+fn policy(settings: &Settings, dead_queue: Option<&str>) -> proto::Policy {
+    proto::Policy {
+        max_items: Some(settings.max_items),
+        max_bytes: Some(settings.max_bytes),
+        max_leased: Some(settings.max_leased),
+        max_per_hour: Some(per_hour(settings.max_per_period, settings.rate_period)),
+        rate: (settings.rate_period != HOUR || settings.burst > 0).then(|| proto::Rate {
+            count: settings.max_per_period,
+            period: length(settings.rate_period),
+            burst: settings.burst,
         }),
+        rate_per_group: (settings.max_per_group > 0).then(|| proto::Rate {
+            count: settings.max_per_group,
+            period: length(settings.group_period),
+            burst: settings.group_burst,
+        }),
+        max_leased_per_group: Some(settings.max_leased_per_group),
+        retry_delay: length(settings.retry_delay),
+        max_retry_delay: length(settings.max_retry_delay),
+        retry_jitter: Some(settings.retry_jitter),
+        keep_keys: length(settings.keep_keys),
+        keep_dead: length(settings.keep_dead),
+        max_age: length(settings.max_age),
+        max_idle: length(settings.max_idle),
+        key_window: length(settings.key_window),
+        exempt_wakes: settings.exempt_wakes.then_some(true),
+        private_results: settings.private_results.then_some(true),
+        keep_arguments: settings.keep_arguments.then_some(true),
+        dead_queue: Some(dead_queue.unwrap_or_default().to_owned()),
     }
 }

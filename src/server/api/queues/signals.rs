@@ -20,8 +20,7 @@ impl QueuesService {
         mut call: Call,
         request: SendSignalRequest,
     ) -> Result<SendSignalResponse, Status> {
-        let SendSignalRequest { queue, by, name, body, text, one_time_name, key_scope: _ } =
-            request;
+        let SendSignalRequest { queue, by, name, body, text, one_time_name, key_scope } = request;
         let mut check = Check::default();
         if let Some(name) = check.one_time_name(one_time_name, false) {
             call.name_once(&name);
@@ -31,7 +30,7 @@ impl QueuesService {
             send_signal_request::By::Key(key) => get_item_request::By::Key(key),
         });
         let (queue, by, name) =
-            (check.name("queue", queue), check.by(by), check.name("name", name));
+            (check.name("queue", queue), check.by(by, key_scope), check.name("name", name));
         let (field, value) =
             if text.is_empty() { ("body", &body[..]) } else { ("text", text.as_bytes()) };
         if !text.is_empty() && !body.is_empty() {

@@ -83,12 +83,12 @@ impl QueuesService {
         request: ChangeFlowRequest,
     ) -> Result<ChangeFlowResponse, Status> {
         let (begun, action, mut check) = (Instant::now(), request.action(), Check::default());
-        let ChangeFlowRequest { queue, by, action: _, page_token, key_scope: _ } = request;
+        let ChangeFlowRequest { queue, by, action: _, page_token, key_scope } = request;
         let by = by.map(|by| match by {
             change_flow_request::By::Id(id) => get_item_request::By::Id(id),
             change_flow_request::By::Key(key) => get_item_request::By::Key(key),
         });
-        let (queue, by) = (Name::from(&*check.name("queue", queue)), check.by(by));
+        let (queue, by) = (Name::from(&*check.name("queue", queue)), check.by(by, key_scope));
         if action == Action::Unspecified {
             check.wrong("action", "is not set, or unknown");
         }
@@ -216,7 +216,7 @@ impl Changer<'_> {
             (Some(walk), _) => Ok(Some(Cursor { pass, walk, before_lease })),
             (None, Pass::Cancel | Pass::Found) => again(Pass::Recheck),
             (None, Pass::Recheck) if is_restart => again(Pass::Remove),
-            (None, Pass::Recheck) if matches!(self.by, By::Key(_)) => {
+            (None, Pass::Recheck) if self.by.key().is_some() => {
                 self.begin(Some(walk.root.id)).await
             }
             (None, Pass::Recheck) => Ok(None),

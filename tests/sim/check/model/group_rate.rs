@@ -6,7 +6,7 @@ use std::sync::Arc;
 use ftqueue::testing::work::Settings;
 use ftqueue::testing::{Level, RatedGroup, SlotBatch};
 
-use super::rate::Rate;
+use super::rate::{Rate, burst_of};
 
 #[derive(Clone, Default)]
 pub(super) struct GroupRates {
@@ -23,8 +23,10 @@ impl GroupRates {
             settings = Settings {
                 max_per_period: new.max_per_group,
                 rate_period: new.group_period,
+                burst: new.group_burst,
                 ..settings
             };
+            settings.burst = burst_of(&settings);
         }
         if settings != self.settings {
             *self = Self { settings, era: self.era + 1, rates: BTreeMap::new() };
@@ -50,8 +52,9 @@ impl GroupRates {
         }
     }
 
-    pub(super) fn give_back(&mut self, lease: u64) -> bool {
-        self.rates.values_mut().any(|rate| rate.give_back(lease))
+    pub(super) fn give_back(&mut self, group: Option<&Arc<str>>, lease: u64) -> bool {
+        let rate = group.and_then(|name| self.rates.get_mut(name));
+        rate.is_some_and(|rate| rate.give_back(&self.settings, lease))
     }
 
     pub(super) fn tick(&mut self, clock: u64) {

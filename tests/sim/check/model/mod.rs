@@ -6,6 +6,7 @@ mod line;
 mod moves;
 mod rate;
 mod schedules;
+mod settings;
 mod terms;
 mod topics;
 
@@ -13,11 +14,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ftqueue::testing::work::{
     By, Content, Copies, Item, ItemOptions, JobOp, JobReply, NewIds, ReceiveExtras, Released,
-    SettingChanges, Settings, State, Which, limits,
+    Settings, State, Which, limits,
 };
 use ftqueue::testing::{Answer, Condition, IntegerOp, InternalOp, Level, Name, QueueId, Rejection};
 
-use self::line::{Known, Line, bytes_of, changed_texts};
+use self::line::{Known, Line, bytes_of, changed_texts, key_of, meet};
 
 /// A queue's name, items for it, and their place among the batches of their call.
 type Batch<'a> = (&'a str, &'a [Content], u8);
@@ -117,6 +118,7 @@ impl Model {
                 let is_fifo = line.level >= Level::SNOOZE && queue.ends_with(".fifo");
                 if is_fifo && is_new {
                     line.set(Settings { key_window: 300, ..line.settings }, clock);
+                    line.layers.plain.0 = line.settings;
                 }
                 JobReply::Changed(before.is_none().into())
             }
@@ -163,13 +165,18 @@ impl Model {
                 self.hit("keys_freed", freed > 0);
                 JobReply::Changed(freed)
             }
-            JobOp::Set { queue, changes, texts } => {
+            JobOp::Set { queue, changes, texts: text_changes } => {
                 let before = self.line(queue).map(|line| line.texts.clone()).unwrap_or_default();
-                let texts = changed_texts(before, texts)?;
+                let texts = changed_texts(before, text_changes)?;
                 let id = self.make(queue);
                 let line = self.line(queue)?;
                 line.texts = texts;
-                line.set(changed(line.settings, changes), clock);
+                line.layers.set(changes, text_changes, line.level);
+                let settings;
+                (settings, line.texts.dead_queue) = line.layers.held();
+                line.texts.overrides = line.layers.overrides();
+                line.seen.extend(line.texts.overrides.as_ref().map(|_| "overridden"));
+                line.set(settings, clock);
                 JobReply::Settings(Box::new(line.report(id)))
             }
             JobOp::Delete { queue } => {
@@ -196,7 +203,7 @@ impl Model {
                 let line = self.line(queue)?;
                 let id = match by {
                     By::Id(id) => line.items.contains_key(id).then_some(*id),
-                    By::Key(key) => line.with_key(key).pop(),
+                    _ => line.with_key(by.key().unwrap()).pop(),
                 };
                 JobReply::Items(vec![line.show(id.ok_or(Rejection::ItemNotFound)?, clock)], None)
             }
@@ -205,7 +212,7 @@ impl Model {
                 let ids = match which {
                     Which::Ids(ids) => ids.clone(),
                     Which::State(state) => line.ids_in(*state),
-                    Which::Key(key) => line.with_key(key),
+                    Which::Key(key) => line.with_key((key, None)),
                 };
                 JobReply::Changed(ids.into_iter().map(|id| u32::from(line.remove(id))).sum())
             }
@@ -221,9 +228,7 @@ impl Model {
                 JobReply::Changed(changed.count() as u32)
             }
             JobOp::GetKey { queue, key } => JobReply::Key(self.line(queue)?.key_status(key, clock)),
-            JobOp::FreeKey { queue, key } => {
-                JobReply::Changed(self.line(queue)?.free_key(key).into())
-            }
+            JobOp::FreeKey { queue, key } => JobReply::Changed(self.line(queue)?.free_key(key)),
             JobOp::SetSchedule { queue, schedule } => self.set_schedule(queue, schedule),
             JobOp::DeleteSchedule { queue, name } => {
                 self.line(queue).into_iter().for_each(|line| drop(line.schedules.remove(&**name)));
@@ -360,39 +365,44 @@ impl Model {
     /// All or nothing. Gives the ids of each batch's items; 0 for one that is skipped.
     fn store(&mut self, acks: &[u64], batches: &[Batch<'_>]) -> Result<Vec<Vec<u64>>, Rejection> {
         let mut holders = self.holders_to_ack(acks)?;
-        // Each item that is stored, with its batch and its place; and the items that these replace.
-        let (mut stored, mut replaced) = (Vec::<(usize, &Content, usize)>::new(), BTreeSet::new());
+        // Each item that is stored, with its batch and its place; and the item that it replaces.
+        let (mut stored, mut goes) = (Vec::<(usize, &Content, usize)>::new(), BTreeMap::new());
         let all = batches.iter().enumerate().flat_map(|(batch, (_, items, _))| {
             items.iter().enumerate().map(move |(place, it)| (batch, it, place))
         });
         for (batch, item, place) in all {
-            let (name, ItemOptions { key, replace, .. }) = (batches[batch].0, item.options());
-            let Some(key) = key else {
+            let (name, new) = (batches[batch].0, item.options());
+            let Some(key) = key_of(&new) else {
                 stored.push((batch, item, place));
                 continue;
             };
             let line = self.find(name).map(|id| (id, &self.queues[&id]));
             let waiting =
-                replace.and(line).and_then(|(id, line)| Some((id, line.replaceable(&key)?)));
+                new.replace.and(line).and_then(|(id, line)| Some((id, line.replaceable(key)?)));
             let is_rival = |(of, it, _): &(usize, &Content, _)| {
-                batches[*of].0 == name && it.options().key.as_ref() == Some(&key)
+                batches[*of].0 == name && key_of(&it.options()).is_some_and(|its| meet(its, key))
             };
-            let rival = stored.iter().position(is_rival);
-            if waiting.is_none()
-                && line.is_some_and(|(_, line)| line.is_taken(&key, replace.is_some()))
-                || rival
-                    .is_some_and(|at| replace.is_none() || stored[at].1.options().replace.is_none())
+            let both_replace = |it: &ItemOptions| it.replace.and(new.replace).is_some();
+            if line.is_some_and(|(_, line)| line.skips(&new))
+                || stored.iter().any(|it| is_rival(it) && !both_replace(&it.1.options()))
             {
                 continue;
             }
-            let (new, is_old) = (item.options(), self.level < Level::SNOOZE);
+            let is_shared = line.is_some_and(|(_, it)| it.is_taken((key.0, None), false));
+            let is_taken = line.is_some_and(|(_, it)| it.is_taken(key, new.replace.is_some()));
+            let is_old = self.level < Level::SNOOZE;
             stored.retain(|it| !(is_rival(it) && (is_old || it.1.options().topic == new.topic)));
-            let own = |(id, _)| Some((id, *self.queues[&id].versions(&new, false).first()?));
-            let goes = if is_old { waiting } else { waiting.and_then(own) };
-            self.hit("spared_by_publisher", goes != waiting);
-            replaced.extend(goes);
+            let own =
+                |(id, _)| Some((id, *self.queues[&id].versions(&new, Some(false), None).first()?));
+            let its = if is_old { waiting } else { waiting.and_then(own) };
+            self.hit("spared_by_publisher", its != waiting);
+            self.hit("stored_beside_other_scope", is_shared && !is_taken && key.1.is_some());
+            self.hit("stored_despite_kept_key", is_taken && waiting.is_none());
+            goes.extend(its.map(|its| ((batch, place), its)));
             stored.push((batch, item, place));
         }
+        let replaced =
+            BTreeSet::from_iter(stored.iter().filter_map(|it| goes.get(&(it.0, it.2)).copied()));
         holders.extend(&replaced);
         for (name, _, batch) in batches {
             let Some(id) = self.find(name) else { continue };
@@ -415,8 +425,13 @@ impl Model {
         }
         for (batch, item, _) in &stored {
             let runs = self.level >= Level::SNOOZE
-                && self.line(batches[*batch].0)?.outdate(&item.options());
+                && self.line(batches[*batch].0)?.outdate(&item.options(), None);
             self.hit("outdated", runs);
+            let (name, line) = (batches[*batch].0, self.line(batches[*batch].0)?);
+            let dead_queue = line.texts.dead_queue.clone().filter(|_| line.level >= Level::SIGNALS);
+            if let Some(line) = dead_queue.and_then(|it| self.line(&it).ok()) {
+                line.outdate(&item.options(), Some(name));
+            }
         }
         let mut ids: Vec<_> = batches.iter().map(|(_, items, _)| vec![0; items.len()]).collect();
         for (batch, item, place) in stored {
@@ -454,7 +469,9 @@ impl Model {
                 has_run |= of_run.is_some();
                 self.leases += 1;
                 line.hand_out(id, (self.leases, seconds), extras, self.clock);
-                let max_attempts = Some(line.settings.max_attempts);
+                let max_attempts = Some(line.most_attempts(id));
+                let is_own = max_attempts != Some(line.settings.max_attempts);
+                line.seen.extend(is_own.then_some("attempts_of_task"));
                 handed.push(Item { max_attempts, ..line.show(id, self.clock) });
             }
             self.hit("run_handed_out", has_run);
@@ -566,17 +583,4 @@ fn answer_of(batches: &[Vec<u64>], publications: &[Copies]) -> JobReply {
         (0 | 1, 0) => JobReply::Pushed { first: ids.firsts[0] },
         _ => JobReply::Stored(Box::new(ids)),
     }
-}
-
-fn changed(settings: Settings, changes: &SettingChanges) -> Settings {
-    let settings = match changes.max_per_period {
-        Some(_) => Settings { rate_period: 3_600, ..settings },
-        None => settings,
-    };
-    macro_rules! changed {
-        ($($name:ident)*) => { Settings { $($name: changes.$name.unwrap_or(settings.$name)),* } };
-    }
-    changed!(paused lease max_attempts max_items max_bytes max_leased max_per_period max_leased_per_group retry_delay
-        max_retry_delay retry_jitter keep_keys keep_dead rate_period max_age max_idle key_window max_per_group group_period
-        exempt_wakes private_results trusts_dead_queue keep_arguments burst group_burst caps_attempts)
 }

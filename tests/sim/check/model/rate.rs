@@ -1,5 +1,7 @@
 //! The rate of a queue in the model.
 
+use std::collections::BTreeSet;
+
 use ftqueue::testing::work::Settings;
 use ftqueue::testing::{Level, SlotBatch};
 
@@ -11,13 +13,28 @@ pub(super) struct Rate {
     held: Vec<(bool, u64)>,
     /// The lease that took the fraction's slot last, and whether it has given that back.
     holder: Option<(u64, bool)>,
+    /// With a burst: the kind and the tick of the latest slots, and the first lease that took one of those.
+    latest: Option<((bool, u64), u64)>,
+}
+
+/// The burst that has an effect.
+pub(super) fn burst_of(settings: &Settings) -> u32 {
+    let burst = settings.burst.min(settings.max_per_period);
+    if burst > settings.max_per_period.div_ceil(settings.rate_period) { burst } else { 0 }
+}
+
+/// How many deliveries of a period one slot of a burst serves.
+fn rounds(settings: &Settings, is_short: bool) -> u32 {
+    settings.max_per_period / burst_of(settings) + u32::from(is_short)
 }
 
 impl Rate {
     pub(super) fn set(&mut self, old: &Settings, new: &Settings) {
-        if (old.max_per_period, old.rate_period) != (new.max_per_period, new.rate_period) {
-            self.debt = 0;
-            self.held.retain(|(is_fraction, _)| !is_fraction && new.max_per_period > 0);
+        let rate = |it: &Settings| (it.max_per_period, it.rate_period, burst_of(it));
+        if rate(old) != rate(new) {
+            let stay = new.max_per_period > 0 && burst_of(old) + burst_of(new) == 0;
+            (self.debt, self.latest) = (0, None);
+            self.held.retain(|(is_fraction, _)| !is_fraction && stay);
         }
     }
 
@@ -30,6 +47,11 @@ impl Rate {
     fn free_slot(&self, settings: &Settings) -> Option<(bool, u32)> {
         let (count, period) = (settings.max_per_period, settings.rate_period);
         let held = |kind| self.held.iter().filter(|(of, _)| *of == kind).count() as u32;
+        if let burst @ 1.. = burst_of(settings) {
+            let kinds = [(true, count % burst), (false, burst - count % burst)];
+            let (kind, _) = kinds.into_iter().find(|(kind, slots)| held(*kind) < *slots)?;
+            return Some((kind, period.div_ceil(rounds(settings, kind))));
+        }
         if held(false) < count / period {
             return Some((false, 1));
         }
@@ -43,7 +65,17 @@ impl Rate {
         }
         if let Some((kind, seconds)) = self.free_slot(settings).filter(|_| level >= Level::RATES) {
             let mut until = clock + u64::from(seconds) + 1;
-            if kind {
+            if burst_of(settings) > 0 {
+                let ticks =
+                    BTreeSet::from_iter(self.held.iter().filter(|it| it.0 == kind).map(|it| it.1));
+                if ticks.len() >= 2 && !ticks.contains(&until) {
+                    until = until.next_multiple_of(seconds.div_ceil(10).into());
+                }
+                let goes_on =
+                    |(batch, _): &(_, u64)| *batch == (kind, until) && self.held.contains(batch);
+                self.latest =
+                    self.latest.filter(goes_on).or((lease > 0).then_some(((kind, until), lease)));
+            } else if kind {
                 // A slot that came back gets a later tick, unless no replica measures its time.
                 let returned =
                     self.held.iter().position(|it| it.0).map(|at| self.held.remove(at).1);
@@ -55,7 +87,13 @@ impl Rate {
     }
 
     /// Gives whether that frees a slot.
-    pub(super) fn give_back(&mut self, lease: u64) -> bool {
+    pub(super) fn give_back(&mut self, settings: &Settings, lease: u64) -> bool {
+        if burst_of(settings) > 0 {
+            let is_long = |kind| settings.rate_period > 60 * rounds(settings, kind);
+            let its = self.latest.filter(|((kind, _), first)| *first <= lease && is_long(*kind));
+            let at = its.and_then(|(batch, _)| self.held.iter().position(|it| *it == batch));
+            return at.map(|at| self.held.remove(at)).is_some();
+        }
         let holds = self.holder == Some((lease, false)) && self.held.iter().any(|it| it.0);
         self.holder = if holds { Some((lease, true)) } else { self.holder };
         holds

@@ -4,6 +4,7 @@ use ftqueue::testing::Level;
 use ftqueue::testing::work::{Content, ItemOptions, JobReply, Occurrence, Schedule};
 
 use super::Model;
+use super::line::key_of;
 
 impl Model {
     pub(super) fn set_schedule(&mut self, queue: &str, new: &Schedule) -> JobReply {
@@ -29,13 +30,9 @@ impl Model {
         let item =
             Content::with_options(now, &options, schedule.item.headers(), schedule.item.body());
         let line = self.line(&queue).unwrap();
-        let replaces = |key: &str| options.replace.is_some() && line.replaceable(key).is_some();
-        let is_taken = options
-            .key
-            .as_ref()
-            .is_some_and(|key| line.is_taken(key, options.replace.is_some()) && !replaces(key));
+        let is_taken = line.skips(&options);
         let overlaps =
-            at > schedule.last && options.key.as_ref().is_some_and(|key| line.has_flow_with(key));
+            at > schedule.last && key_of(&options).is_some_and(|key| line.has_flow_with(key));
         let is_taken = is_taken || overlaps;
         self.hit("firing_beside_flow", overlaps);
         if at <= schedule.last || overlaps || self.store(&[], &[(&queue, &[item], 0)]).is_ok() {

@@ -22,6 +22,7 @@ impl Model {
         terms: Terms,
         sequence: u64,
     ) -> (Result<JobReply, Rejection>, Option<u64>) {
+        self.queues.values_mut().for_each(|line| line.timing = terms.timing);
         let (name, queue, bodies) = match (terms.one_time_name, work) {
             (Some(name), JobOp::Push { queue, items }) => {
                 (name, queue, Vec::from_iter(items.iter().map(|it| it.body().to_vec())))

@@ -45,12 +45,42 @@ impl Declared {
 
     /// The same for all else that callers declare, such as annotations.
     pub(crate) fn texts(&self) -> BTreeMap<String, String> {
-        self.queue.as_ref().map(QueueSummary::declared_texts).unwrap_or_default()
+        let (Some(queue), Some(texts)) = (&self.queue, self.own_texts()) else {
+            return BTreeMap::new();
+        };
+        let annotations =
+            texts.annotations.iter().map(|(key, it)| (format!("annotation {key}"), it.to_string()));
+        let handlers =
+            texts.on_failure.iter().map(|it| (format!("failure handler {it}"), "true".to_owned()));
+        let attempts = texts
+            .task_attempts
+            .iter()
+            .map(|(task, it)| (format!("max-attempts of {task}"), it.to_string()));
+        let overrides = overridden(queue).into_iter();
+        let overrides = overrides.map(|(name, it)| (format!("{name} beneath its override"), it));
+        annotations.chain(handlers).chain(attempts).chain(overrides).collect()
     }
 
     fn own_texts(&self) -> Option<&Texts> {
         self.queue.as_ref()?.texts.as_deref()
     }
+}
+
+/// The settings that are overridden, by their flags, with the values beneath.
+pub(in crate::core::jobs::queue) fn overridden(
+    queue: &QueueSummary,
+) -> BTreeMap<&'static str, String> {
+    let Some(texts) = queue.texts.as_deref() else { return BTreeMap::new() };
+    let Some(names) = texts.overrides.as_ref().map(|it| it.settings().names()) else {
+        return BTreeMap::new();
+    };
+    let (settings, dead_queue) = texts.beneath(&queue.settings);
+    let all = values(&settings, &Texts { dead_queue, ..Texts::default() }).into_iter();
+    let name_of = |flag: &str| {
+        if flag == "lease" { "lease_duration".to_owned() } else { flag.replace('-', "_") }
+    };
+    let all = all.chain([("paused", settings.paused.to_string())]);
+    all.filter(|(flag, _)| names.contains(&*name_of(flag))).collect()
 }
 
 /// The settings by the flags of `ftqueue set`. It names every field, so that a new one cannot be forgotten.

@@ -1,6 +1,6 @@
 //! What ends next in one queue: by a tick, by cleaning, or by the calendar.
 
-use super::item_record::end_of;
+use super::item_record::{BY_CALENDAR, calendar_time, end_of};
 use super::ready_list::ReadyList;
 use super::work_state::{Wait, WorkState};
 use super::{Now, StoredQueue};
@@ -26,7 +26,9 @@ pub(in crate::core::jobs::queue) enum End {
 /// What the calendar ends.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(in crate::core::jobs::queue) enum Timer {
+    /// A due time, or the delay of a release.
     Due,
+    /// A time to live, or an item's own `max_age`.
     Expiry,
     /// The timeout of a wait for a signal.
     Wait,
@@ -36,9 +38,10 @@ impl WorkState {
     /// What the clock ends next, and at which tick. Cleaning is left out.
     pub(in crate::core::jobs::queue) fn next_end(&self) -> Option<(u64, End)> {
         let (indexes, settings) = (&self.indexes, &self.settings);
+        let delay = indexes.delayed.first().filter(|((until, _), ())| *until < BY_CALENDAR);
         let ends = [
             indexes.leased.first().map(|&(until, id)| (until, End::Lease(id))),
-            indexes.delayed.first().map(|((until, id), ())| (until, End::Delay(id))),
+            delay.map(|((until, id), ())| (until, End::Delay(id))),
             self.debt.next_payment(settings.max_per_period).map(|tick| (tick, End::Debt)),
             self.slots.next_end().map(|tick| (tick, End::Slots)),
             self.next_group_end().map(|(tick, _)| (tick, End::GroupSlots)),
@@ -100,13 +103,24 @@ impl WorkState {
         let wait = self.flows.as_ref().and_then(|flows| flows.timeouts.first());
         let wait = wait.filter(|((time, _), ())| *time < u64::MAX);
         let wait = wait.map(|((time, id), ())| (time, id, Timer::Wait));
-        let Some(of_options) = &self.indexes.of_options else { return wait };
+        let delayed = Some(&self.indexes.delayed).filter(|it| !it.is_empty());
+        let delay = delayed.and_then(|it| it.iter_from(&(BY_CALENDAR, 0)).next());
+        let delay =
+            delay.and_then(|((until, id), ())| Some((calendar_time(until)?, id, Timer::Due)));
+        let other = delay.into_iter().chain(wait).min();
+        let Some(of_options) = &self.indexes.of_options else { return other };
         let due = of_options.due_times.first().map(|((time, id), ())| (time, id, Timer::Due));
         let expiry = of_options.expiries.first().map(|((time, id), ())| (time, id, Timer::Expiry));
-        due.into_iter().chain(expiry).chain(wait).min()
+        due.into_iter().chain(expiry).chain(other).min()
     }
 
-    /// That time has come. Gives the id of the item, if it has expired or woken.
+    /// The id of that item, if its own `max_age` is what ends.
+    pub(in crate::core::jobs::queue) fn next_too_old(&self) -> Option<u64> {
+        let (_, id, _) = self.next_timer().filter(|(.., timer)| *timer == Timer::Expiry)?;
+        self.records.get(id)?.removal().map(|_| id)
+    }
+
+    /// That time has come, and removes no item. Gives the id of the item, if it has expired or woken.
     pub(in crate::core::jobs::queue) fn end_timer(
         &mut self,
         ready: &mut ReadyList,
@@ -117,7 +131,7 @@ impl WorkState {
             return self.time_out(ready, id).then_some((id, EventKind::Woken));
         }
         if timer == Timer::Due {
-            self.join(ready, id, false);
+            self.end_delay(ready, id);
             return None;
         }
         self.change(ready, id, |record| record.details.get_or_insert_default().has_expired = true);

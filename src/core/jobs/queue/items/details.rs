@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::ready_list::Rank;
+use super::scopes::{Key, Scope};
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
 use crate::model::codec::Writer;
@@ -19,11 +20,14 @@ pub(in crate::core::jobs::queue) struct Details {
     pub(in crate::core::jobs::queue) has_options: bool,
     pub(in crate::core::jobs::queue) group: Option<Arc<str>>,
     pub(in crate::core::jobs::queue) key: Option<Arc<str>>,
+    pub(in crate::core::jobs::queue) scope: Scope,
     pub(in crate::core::jobs::queue) rank: Rank,
     /// Whether it replaces, and can be replaced by, another item with its key.
     pub(in crate::core::jobs::queue) replaces: bool,
     /// Whether it was pushed with a time to live.
     pub(in crate::core::jobs::queue) has_ttl: bool,
+    /// Whether it has a `max_age` of its own instead.
+    pub(in crate::core::jobs::queue) has_max_age: bool,
     /// In milliseconds since 1970. A retry of a dead item clears it.
     pub(in crate::core::jobs::queue) expires: Option<u64>,
     /// Whether the calendar has reached that time. The state does not keep the calendar.
@@ -39,6 +43,8 @@ impl Details {
         let (options, push_time) = (content.options(), content.push_time());
         let (due, expires) = (options.due(push_time), options.expiry(push_time));
         let rank = Rank::try_from(-options.priority.unwrap_or(0)).unwrap_or(0);
+        let has_max_age = options.removal(push_time).is_some();
+        let scope = Scope::of(options.key_scope.as_deref().filter(|_| options.key.is_some()));
         let (group, key, has_ttl) = (options.group, options.key, expires.is_some());
         let replaces = options.replace.is_some();
         Some((
@@ -46,9 +52,11 @@ impl Details {
                 has_options: true,
                 group,
                 key,
+                scope,
                 rank,
                 replaces,
                 has_ttl,
+                has_max_age,
                 expires,
                 ..Self::default()
             },
@@ -56,12 +64,19 @@ impl Details {
         ))
     }
 
+    pub(in crate::core::jobs::queue) fn scoped_key(&self) -> Option<Key> {
+        Some(Key { name: self.key.clone()?, scope: self.scope })
+    }
+
     /// What the options add to the size of an item, from its push on.
     pub(in crate::core::jobs::queue) fn options_size(&self) -> Size {
         if !self.has_options {
             return Size::default();
         }
-        Size::of_options(self.group.as_deref(), self.key.as_deref(), self.has_ttl)
+        let (key, has_end) = (self.key.as_deref(), self.has_ttl || self.has_max_age);
+        let scoped = key.filter(|_| self.scope != Scope::NONE);
+        Size::of_options(self.group.as_deref(), key, has_end)
+            + scoped.map(Size::of_scope).unwrap_or_default()
     }
 
     /// Adds what the item's content does not have.

@@ -14,6 +14,7 @@ use super::slots::{Rate, Slots, Taken};
 use super::work_state::WorkState;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
+use crate::model::operation::work::Settings;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::{QueueId, RatedGroup, SlotBatch};
 
@@ -27,7 +28,21 @@ impl WorkState {
 
     /// What the queue counts for more while they do.
     pub(in crate::core::jobs::queue) fn size_of_group_rate(&self) -> Size {
-        Size::GROUP_RATE + self.all_groups().map(Groups::size_of_slots).unwrap_or_default()
+        self.size_of_group_rate_with(&self.settings)
+    }
+
+    /// The same under other settings.
+    pub(in crate::core::jobs::queue) fn size_of_group_rate_with(
+        &self,
+        settings: &Settings,
+    ) -> Size {
+        let (groups, each) = (self.all_groups(), Rate::size_of_group_burst(settings).lean);
+        // The bursts of an earlier era can take more than the groups pay now.
+        let held = self.group_rate.as_ref().map_or(0, |it| it.size_of_bursts);
+        let bursts =
+            Size { lean: held.max(each * groups.map_or(0, Groups::rows)), ..Size::default() };
+        let size = Size::GROUP_RATE + groups.map(Groups::size_of_slots).unwrap_or_default();
+        if each > 0 || held > 0 { size + Size::BURST + bursts } else { size }
     }
 
     /// The setting has changed.
@@ -46,8 +61,12 @@ impl WorkState {
 
     /// The delivery with this lease never began.
     pub(super) fn give_back_slots(&mut self, group: Option<Arc<str>>, lease: u64) {
-        self.slots.give_back(lease);
-        group.and_then(|name| self.change_slots(&name, |slots, _| slots.give_back(lease)));
+        self.slots.give_back(Rate::of_queue(&self.settings), lease);
+        // A burst does not know each of its leases, so it cannot tell that an exempt wake took no slot.
+        let may_be_exempt = self.settings.exempt_wakes && self.settings.group_burst > 0;
+        if let Some(name) = group.filter(|_| !may_be_exempt) {
+            self.change_slots(&name, |slots, rate| slots.give_back(rate, lease));
+        }
     }
 
     /// Adds the slots that groups took since the last time to `all`.
@@ -63,7 +82,7 @@ impl WorkState {
         for (name, [before, after]) in std::mem::take(&mut state.taken) {
             let group = Some(RatedGroup { era: state.era, name });
             all.extend(
-                after.taken_since(before, rate, queue).next().map(|it| Taken { group, ..it }),
+                after.taken_since(&before, rate, queue).next().map(|it| Taken { group, ..it }),
             );
         }
     }
@@ -115,7 +134,9 @@ impl WorkState {
     }
 
     pub(super) fn held_by(&self, name: &Arc<str>) -> Option<Held> {
-        self.all_groups()?.held_by(name)
+        let mut held = self.all_groups()?.held_by(name)?;
+        held.slots.burst = self.group_rate.as_ref()?.bursts.get(name).cloned().unwrap_or_default();
+        Some(held)
     }
 
     /// Replaces what a group holds, and gives what it held before.
@@ -124,14 +145,23 @@ impl WorkState {
         name: &Arc<str>,
         held: Option<Held>,
     ) -> Option<Held> {
-        let before = self.indexes.of_options.get_or_insert_default().groups.hold(name, held);
+        let end = |it: Option<&Held>| Some((it?.era, (it?.slots.next_end()?, name.clone())));
+        let (rate, new_end) = (self.group_rate.get_or_insert_default(), end(held.as_ref()));
+        let burst = held.as_ref().map(|it| it.slots.burst.clone()).unwrap_or_default();
+        rate.size_of_bursts += Size::of_group_burst(burst.batches().len()).lean;
+        let old = match burst.batches() {
+            [] if !rate.bursts.contains_key(name) => None,
+            [] => rate.bursts.remove(name),
+            _ => rate.bursts.insert(Arc::clone(name), burst),
+        };
+        let old = old.unwrap_or_default();
+        rate.size_of_bursts -= Size::of_group_burst(old.batches().len()).lean;
+        let mut before = self.indexes.of_options.get_or_insert_default().groups.hold(name, held);
         self.indexes.tidy();
-        let end = |it: Option<Held>| Some((it?.era, (it?.slots.next_end()?, name.clone())));
-        shift_entry(
-            &mut self.group_rate.get_or_insert_default().ends,
-            [before, held].map(end),
-            &(),
-        );
+        if let Some(before) = &mut before {
+            before.slots.burst = old;
+        }
+        shift_entry(&mut rate.ends, [end(before.as_ref()), new_end], &());
         before
     }
 
@@ -139,7 +169,7 @@ impl WorkState {
         self.group_rate.iter().for_each(|it| digest.add(it.era));
         for (name, Held { era, left, slots }) in self.held_by_groups() {
             digest.add_bytes(name.as_bytes());
-            let numbers = slots.numbers().into_iter().flatten().flatten();
+            let numbers = slots.numbers();
             numbers.chain([era, left.into()]).for_each(|word| digest.add(word));
         }
     }
@@ -153,11 +183,11 @@ impl WorkState {
         let (rate, era) = (Rate::of_group(&self.settings)?, self.group_rate.as_ref()?.era);
         let before =
             self.held_by(name).filter(|it| it.era == era).map(|it| it.slots).unwrap_or_default();
-        let mut slots = before;
+        let mut slots = before.clone();
         change(&mut slots, rate);
         if slots != before {
             let left = u32::try_from(slots.allowance(rate)).unwrap_or(u32::MAX);
-            self.hold(name, slots.next_end().map(|_| Held { era, left, slots }));
+            self.hold(name, slots.next_end().map(|_| Held { era, left, slots: slots.clone() }));
         }
         Some([before, slots])
     }

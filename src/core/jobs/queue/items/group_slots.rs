@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use super::burst::Burst;
 use super::slots::Slots;
 use crate::core::jobs::packed::{Buffer, Pack, Table};
+use crate::core::jobs::tree::Tree;
 
 /// What a queue has once the setting was turned on. It stays, so that no era comes twice.
 #[derive(Clone, Debug, Default)]
@@ -12,12 +14,15 @@ pub(in crate::core::jobs::queue) struct GroupRate {
     pub(in crate::core::jobs::queue) era: u64,
     /// The groups that hold slots: by era, and by the next tick that frees any.
     pub(super) ends: Table<(u64, (u64, Arc<str>))>,
+    /// The slots of bursts, which a group's row leaves out, and what they take in bytes.
+    pub(super) bursts: Tree<Arc<str>, Burst>,
+    pub(super) size_of_bursts: u64,
     /// For each hand-out of the present operation: its group's slots before and after. No part of the state.
     pub(super) taken: Vec<(Arc<str>, [Slots; 2])>,
 }
 
 /// The slots that one group holds: at least one.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(in crate::core::jobs::queue) struct Held {
     pub(in crate::core::jobs::queue) era: u64,
     /// How many more hand-outs the rate of that era allows now.
@@ -27,7 +32,8 @@ pub(in crate::core::jobs::queue) struct Held {
 
 impl Pack for Held {
     fn pack(&self, buffer: &mut Buffer) {
-        (self.era, self.left, self.slots).pack(buffer);
+        (self.era, self.left).pack(buffer);
+        self.slots.pack(buffer);
     }
 
     fn unpack(bytes: &mut &[u8]) -> Self {

@@ -87,7 +87,7 @@ struct Group {
 
 impl Pack for Group {
     fn pack(&self, buffer: &mut Buffer) {
-        let Self { number, items, ready, leases, retries, first, turn, busy, held } = *self;
+        let Self { number, items, ready, leases, retries, first, turn, busy, ref held } = *self;
         (number, (items, ready, leases, retries), first, (turn, busy)).pack(buffer);
         // The end of the value tells whether it is there, so other groups spend no byte on it.
         held.iter().for_each(|held| held.pack(buffer));
@@ -118,7 +118,7 @@ impl Group {
 
     fn allowed_by_rate(&self) -> u32 {
         let is_exempt = self.first.is_some_and(|((_, place), _)| is_begun(place));
-        self.held.map_or(u32::MAX, |held| held.left.max(is_exempt.into()))
+        self.held.as_ref().map_or(u32::MAX, |held| held.left.max(is_exempt.into()))
     }
 
     /// While a snapshot is read, the turn comes before the first item.
@@ -159,6 +159,11 @@ impl Groups {
     /// What they count for more in a queue with `rate_per_group`.
     pub(super) fn size_of_slots(&self) -> Size {
         Size { lean: self.size_of_slots, ..Size::default() }
+    }
+
+    /// How many have items, or hold slots.
+    pub(super) fn rows(&self) -> u64 {
+        self.groups.len()
     }
 
     /// Whether any has items, or holds slots.

@@ -12,7 +12,7 @@ use crate::core::jobs::tree::TreeSet;
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Indexes {
-    /// The items that are leased, and those whose retry is delayed: by the tick at which that ends, and id.
+    /// The items that are leased, and those whose retry is delayed: by their `until`, and id.
     pub(in crate::core::jobs::queue) leased: TreeSet<(u64, u64)>,
     pub(in crate::core::jobs::queue) delayed: Table<(u64, u64)>,
     pub(in crate::core::jobs::queue) dead: Dead,
@@ -41,7 +41,7 @@ pub(in crate::core::jobs::queue) struct OptionIndexes {
 pub(in crate::core::jobs::queue) struct Position {
     state: ItemState,
     place: Place,
-    /// Only while that is still to come.
+    /// Only while that is still to come. Or else when its `max_age` removes it, unless it is leased.
     expires: Option<u64>,
     /// Its last lease.
     lease: u64,
@@ -54,6 +54,8 @@ impl Position {
         let is_over = record.has_expired() || matches!(record.state, ItemState::Dead { .. });
         let expires = record.details.as_ref().and_then(|it| it.expires).filter(|_| !is_over);
         let ItemRecord { state, place, lease, .. } = *record;
+        let is_leased = matches!(state, ItemState::Leased { .. });
+        let expires = if is_leased { expires } else { expires.or_else(|| record.removal()) };
         Self { state, place, expires, lease, has_notes: record.has_notes(), hold: Hold::of(record) }
     }
 
@@ -147,12 +149,11 @@ impl Indexes {
         had_one
     }
 
-    /// Forgets a kept key. False if it is not kept.
-    pub(in crate::core::jobs::queue) fn free_key(&mut self, key: &Arc<str>) -> bool {
-        let was_kept =
-            self.of_options.as_mut().is_some_and(|of_options| of_options.keys.forget(key));
+    /// Forgets a kept key. Gives in how many scopes it was kept.
+    pub(in crate::core::jobs::queue) fn free_key(&mut self, key: &Arc<str>) -> usize {
+        let count = self.of_options.as_mut().map_or(0, |it| it.keys.forget_in_all_scopes(key));
         self.tidy();
-        was_kept
+        count
     }
 
     pub(super) fn tidy(&mut self) {
@@ -178,8 +179,8 @@ impl OptionIndexes {
             let roles = positions.map(|it| it.map(Position::role));
             self.groups.shift(group, (record.rank(), id), roles, is_served);
         }
-        if let Some(key) = record.key() {
-            self.keys.shift(key, id, positions.map(|it| Some(it?.hold)));
+        if let Some(key) = record.scoped_key() {
+            self.keys.shift(&key, id, positions.map(|it| Some(it?.hold)));
         }
         shift_entry(&mut self.due_times, positions.map(|it| Some((it?.due()?, id))), &());
         shift_entry(&mut self.expiries, positions.map(|it| Some((it?.expires?, id))), &());

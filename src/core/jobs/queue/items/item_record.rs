@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::details::Details;
 use super::error::{Error, Streak};
 use super::ready_list::{Place, Rank, begun_place};
+use super::scopes::Key;
 use super::value::Value;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
@@ -43,7 +44,7 @@ pub(in crate::core::jobs::queue) enum ItemState {
     ///
     /// It `is_outdated` if a later version was pushed meanwhile. This attempt is then its last.
     Leased { until: u64, since: u32, is_outdated: bool },
-    /// It joins the line when the clock shows this.
+    /// It joins the line when the clock shows this, or at its [`calendar_time`].
     Delayed { until: u64 },
     /// It joins the line when the calendar shows this.
     NotDue { due: u64 },
@@ -137,6 +138,22 @@ impl ItemRecord {
 
     pub(in crate::core::jobs::queue) fn key(&self) -> Option<&Arc<str>> {
         self.details.as_ref()?.key.as_ref()
+    }
+
+    pub(in crate::core::jobs::queue) fn scoped_key(&self) -> Option<Key> {
+        self.details.as_ref()?.scoped_key()
+    }
+
+    /// Whether it has the option `replace`.
+    pub(in crate::core::jobs::queue) fn replaces(&self) -> bool {
+        self.details.as_ref().is_some_and(|details| details.replaces)
+    }
+
+    /// When its own `max_age` removes it, in milliseconds since 1970.
+    pub(in crate::core::jobs::queue) fn removal(&self) -> Option<u64> {
+        self.details.as_ref().filter(|details| details.has_max_age)?;
+        let Value::Content(content) = &self.value else { return None };
+        content.numeric_options().removal(content.push_time())
     }
 
     pub(in crate::core::jobs::queue) fn rank(&self) -> Rank {
@@ -326,7 +343,12 @@ impl ItemRecord {
 
     /// Its item as callers see it.
     pub(in crate::core::jobs::queue) fn item(&self, queue: Name, id: u64, clock: u64) -> Item {
+        let delay_end = match self.state {
+            ItemState::Delayed { until } => calendar_time(until),
+            _ => None,
+        };
         let until = match self.state {
+            _ if delay_end.is_some() => 0,
             ItemState::Leased { until, .. } | ItemState::Delayed { until } => until,
             ItemState::Ready { .. }
             | ItemState::NotDue { .. }
@@ -346,6 +368,7 @@ impl ItemRecord {
             max_attempts: None,
             state: self.state(),
             time_left: Duration::from_secs(until.saturating_sub(clock + 1).min(u32::MAX.into())),
+            delay_end,
             expires: self.details.as_ref().and_then(|details| details.expires),
             worker: self.worker().cloned(),
             past: self.details.as_ref().and_then(|details| details.past.clone()),
@@ -361,6 +384,15 @@ impl ItemRecord {
 /// When something ends that lasts for so many seconds from now on: the next tick may follow at once, so one more.
 pub(in crate::core::jobs::queue) fn end_of(clock: u64, seconds: u32) -> u64 {
     clock + u64::from(seconds) + 1
+}
+
+/// A delay that the calendar ends has its time plus this, in place of a tick. No clock gets this far, so both kinds share
+/// one state and one index.
+pub(in crate::core::jobs::queue) const BY_CALENDAR: u64 = 1 << 40;
+
+/// When the calendar ends a delay with this `until`, in milliseconds since 1970. None if a tick does.
+pub(in crate::core::jobs::queue) fn calendar_time(until: u64) -> Option<u64> {
+    until.checked_sub(BY_CALENDAR)
 }
 
 /// The low bits of the clock. They fit into a record's padding, and are enough for differences of 136 years.

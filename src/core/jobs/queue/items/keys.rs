@@ -3,13 +3,54 @@
 use std::sync::Arc;
 
 use super::item_record::{ItemRecord, ItemState};
-use crate::core::jobs::packed::Table;
+use super::scopes::{Key, Scope};
+use crate::core::jobs::packed::{Buffer, Pack, Table};
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
+use crate::model::operation::work::limits::MAX_TOUCHED;
+
+/// Of how many scopes a push without one sees the kept key.
+const MOST_SCOPES: usize = 16;
+
+/// A key that is kept.
+#[derive(Clone, Debug)]
+pub(in crate::core::jobs::queue) struct Kept {
+    pub(in crate::core::jobs::queue) key: Key,
+    /// From which tick on.
+    pub(in crate::core::jobs::queue) tick: u64,
+    /// That of the item whose push it was, or 0 after an ack.
+    pub(in crate::core::jobs::queue) id: u64,
+    /// Whether that item had `replace`. False before level 5.
+    pub(in crate::core::jobs::queue) replaces: bool,
+}
+
+/// A [`Hold`] as a byte, and a scope. Without a scope it takes only that byte.
+#[derive(Clone, Debug)]
+struct Class(u8, Scope);
+
+const HOLDS: [Hold; 3] = [Hold::Waits, Hold::Runs, Hold::Dead];
+const HAS_SCOPE: u8 = 4;
+
+impl Pack for Class {
+    fn pack(&self, buffer: &mut Buffer) {
+        match self.1 {
+            Scope::NONE => self.0.pack(buffer),
+            scope => (self.0 | HAS_SCOPE, scope).pack(buffer),
+        }
+    }
+
+    fn unpack(bytes: &mut &[u8]) -> Self {
+        let byte = u8::unpack(bytes);
+        Self(
+            byte & !HAS_SCOPE,
+            if byte & HAS_SCOPE == 0 { Scope::NONE } else { Scope::unpack(bytes) },
+        )
+    }
+}
 
 /// How an item holds its key.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(super) enum Hold {
+pub(in crate::core::jobs::queue) enum Hold {
     /// No worker has begun it. So it will see whatever a skipped push was about.
     Waits,
     /// It has a lease that counts, or its next attempt resumes: it has a checkpoint or children.
@@ -33,83 +74,124 @@ impl Hold {
     }
 }
 
+/// A function that takes a [`Key`] sees the items and the kept keys whose scopes meet that of the key.
 #[derive(Clone, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Keys {
-    /// By key, [`Hold`] and id.
-    items: Table<((Arc<str>, u8), u64)>,
-    /// The tick from which each key is kept, and the inverse. That also has the id of the item whose push it was, or 0
-    /// after an ack.
-    kept: Table<Arc<str>, u64>,
-    kept_by_tick: Table<(u64, Arc<str>), u64>,
+    /// By key, class and id.
+    items: Table<((Arc<str>, Class), u64)>,
+    /// How many items have a scope.
+    scoped: u64,
+    /// The tick from which each key is kept, and the inverse with the rest of [`Kept`].
+    kept: Table<(Arc<str>, Scope), u64>,
+    kept_by_tick: Table<(u64, Key), (u64, bool)>,
     kept_size: Size,
 }
 
 impl Keys {
     /// Whether a new item with this key is skipped, in a queue that `keeps` keys or not.
-    pub(in crate::core::jobs::queue) fn is_taken(&self, key: &Arc<str>, keeps: bool) -> bool {
-        let has = |hold| self.holders(key, hold).next().is_some();
-        has(Hold::Waits) || keeps && (has(Hold::Runs) || self.kept.get(key).is_some())
+    pub(in crate::core::jobs::queue) fn is_taken(&self, key: &Key, keeps: bool) -> bool {
+        self.holder(key, keeps).is_some() || keeps && !self.kept_for(key).is_empty()
     }
 
     /// The id of the newest item that makes [`Self::is_taken`] true. One that waits comes before one that runs.
-    pub(in crate::core::jobs::queue) fn holder(&self, key: &Arc<str>, keeps: bool) -> Option<u64> {
-        self.last(key, Hold::Waits).or_else(|| self.last(key, Hold::Runs).filter(|_| keeps))
+    pub(in crate::core::jobs::queue) fn holder(&self, key: &Key, keeps: bool) -> Option<u64> {
+        self.last(key, Hold::Waits).or_else(|| keeps.then(|| self.last(key, Hold::Runs))?)
     }
 
     /// The id of the newest item with this key.
-    pub(in crate::core::jobs::queue) fn newest(&self, key: &Arc<str>) -> Option<u64> {
-        let holds = [Hold::Waits, Hold::Runs, Hold::Dead].into_iter();
-        holds.filter_map(|hold| self.last(key, hold)).max()
+    pub(in crate::core::jobs::queue) fn newest(&self, key: &Key) -> Option<u64> {
+        HOLDS.into_iter().filter_map(|hold| self.last(key, hold)).max()
     }
 
-    /// The ids of the items that run with this key, or else of those that wait with it. The newest comes first.
+    /// The ids of the items that hold this key in this way. The newest comes first.
     pub(in crate::core::jobs::queue) fn newest_first(
         &self,
-        key: &Arc<str>,
-        runs: bool,
-    ) -> impl Iterator<Item = u64> {
-        let prefix = (Arc::clone(key), if runs { Hold::Runs } else { Hold::Waits } as u8);
-        let below = move |end: &u64| self.items.last_under(&prefix, end).map(|(id, ())| id);
-        std::iter::successors(below(&u64::MAX), below)
+        key: &Key,
+        hold: Hold,
+    ) -> impl Iterator<Item = u64> + use<'_> {
+        let key = key.clone();
+        std::iter::successors(self.last(&key, hold), move |end| self.last_below(&key, hold, *end))
     }
 
-    fn last(&self, key: &Arc<str>, hold: Hold) -> Option<u64> {
-        self.items.last_under(&(Arc::clone(key), hold as u8), &u64::MAX).map(|(id, ())| id)
+    /// The first of those.
+    pub(super) fn last(&self, key: &Key, hold: Hold) -> Option<u64> {
+        self.last_below(key, hold, u64::MAX)
+    }
+
+    fn last_below(&self, key: &Key, hold: Hold, end: u64) -> Option<u64> {
+        let lasts = self.prefixes(key, hold).filter_map(|it| self.items.last_under(&it, &end));
+        lasts.map(|(id, ())| id).max()
     }
 
     /// The ids of all items with this key.
-    pub(in crate::core::jobs::queue) fn ids(&self, key: &Arc<str>) -> impl Iterator<Item = u64> {
-        [Hold::Waits, Hold::Runs, Hold::Dead].into_iter().flat_map(|hold| self.holders(key, hold))
+    pub(in crate::core::jobs::queue) fn ids(&self, key: &Key) -> impl Iterator<Item = u64> {
+        let prefixes = HOLDS.into_iter().flat_map(move |hold| self.prefixes(key, hold));
+        prefixes.flat_map(|it| self.items.under(&it)).map(|(id, ())| id)
     }
 
-    fn holders(&self, key: &Arc<str>, hold: Hold) -> impl Iterator<Item = u64> {
-        self.items.under(&(Arc::clone(key), hold as u8)).map(|(id, ())| id)
+    /// Where those items stand that hold this key in this way.
+    fn prefixes(&self, key: &Key, hold: Hold) -> impl Iterator<Item = (Arc<str>, Class)> {
+        let scoped = if key.scope == Scope::NONE { Scope::ANY } else { key.scope };
+        let scopes = [Scope::NONE, scoped].into_iter().take(1 + usize::from(self.scoped > 0));
+        scopes.map(move |scope| (Arc::clone(&key.name), Class(hold as u8, scope)))
     }
 
     /// An item moves; None is outside the queue.
-    pub(super) fn shift(&mut self, key: &Arc<str>, id: u64, holds: [Option<Hold>; 2]) {
-        if holds[0] != holds[1] {
-            self.items
-                .shift(&holds.map(|it| it.map(|hold| ((Arc::clone(key), hold as u8), id))), &());
+    pub(super) fn shift(&mut self, key: &Key, id: u64, holds @ [before, after]: [Option<Hold>; 2]) {
+        if before == after {
+            return;
+        }
+        let mut shift = |scope| {
+            let entry = |hold| ((Arc::clone(&key.name), Class(hold as u8, scope)), id);
+            self.items.shift(&holds.map(|it| it.map(entry)), &());
+        };
+        shift(key.scope);
+        if key.scope != Scope::NONE {
+            shift(Scope::ANY);
+            self.scoped = self.scoped + u64::from(after.is_some()) - u64::from(before.is_some());
         }
     }
 
-    /// At this tick, the item with this id was pushed with this key. With the id 0, an item with this key was acked.
-    pub(in crate::core::jobs::queue) fn keep(&mut self, key: &Arc<str>, tick: u64, id: u64) {
-        self.forget(key);
-        self.kept_size += Size::of_kept_key(key, id > 0);
-        self.kept.insert(key, &tick);
-        self.kept_by_tick.insert(&(tick, Arc::clone(key)), &id);
+    /// It takes the place of a kept key with the very same scope.
+    pub(in crate::core::jobs::queue) fn keep(&mut self, Kept { key, tick, id, replaces }: Kept) {
+        self.forget(&key);
+        self.kept_size += Size::of_kept_key(&key, id > 0);
+        self.kept.insert(&(Arc::clone(&key.name), key.scope), &tick);
+        self.kept_by_tick.insert(&(tick, key), &(id, replaces));
     }
 
-    /// What [`Self::keep`] was given, the oldest first.
-    pub(in crate::core::jobs::queue) fn kept(
-        &self,
-    ) -> impl Iterator<Item = ((u64, Arc<str>), u64)> {
-        self.kept_by_tick.iter()
+    /// All kept keys, the oldest first.
+    pub(in crate::core::jobs::queue) fn kept(&self) -> impl Iterator<Item = Kept> {
+        self.kept_by_tick.iter().map(|((tick, key), (id, replaces))| Kept {
+            key,
+            tick,
+            id,
+            replaces,
+        })
     }
 
-    /// The first of those ticks.
+    /// Those that a push with this key meets.
+    pub(in crate::core::jobs::queue) fn kept_for(&self, key: &Key) -> Vec<Kept> {
+        let with = |scope| self.kept_as(Key { name: Arc::clone(&key.name), scope });
+        match key.scope {
+            Scope::NONE => self
+                .kept
+                .under(&key.name)
+                .take(MOST_SCOPES)
+                .filter_map(|(it, _)| with(it))
+                .collect(),
+            own => [Scope::NONE, own].into_iter().filter_map(with).collect(),
+        }
+    }
+
+    /// The one with this very scope.
+    fn kept_as(&self, key: Key) -> Option<Kept> {
+        let tick = self.kept.get(&(Arc::clone(&key.name), key.scope))?;
+        let (id, replaces) = self.kept_by_tick.get(&(tick, key.clone()))?;
+        Some(Kept { key, tick, id, replaces })
+    }
+
+    /// The first of their ticks.
     pub(in crate::core::jobs::queue) fn oldest_tick(&self) -> Option<u64> {
         self.kept_by_tick.first_prefix()
     }
@@ -124,26 +206,30 @@ impl Keys {
         self.kept_by_tick.first().is_some_and(|((_, key), _)| self.forget(&key))
     }
 
-    /// Forgets a kept key. False if it is not kept.
-    pub(in crate::core::jobs::queue) fn forget(&mut self, key: &Arc<str>) -> bool {
-        let Some((tick, id)) = self.kept_since(key) else { return false };
-        self.kept_size -= Size::of_kept_key(key, id > 0);
-        self.kept_by_tick.remove(&(tick, Arc::clone(key))) && self.kept.remove(key)
+    /// Forgets a kept key in its first [`MAX_TOUCHED`] scopes. Gives in how many.
+    pub(in crate::core::jobs::queue) fn forget_in_all_scopes(&mut self, name: &Arc<str>) -> usize {
+        let scopes = Vec::from_iter(self.kept.under(name).take(MAX_TOUCHED));
+        let keys = scopes.into_iter().map(|(scope, _)| Key { name: Arc::clone(name), scope });
+        keys.filter(|key| self.forget(key)).count()
     }
 
-    /// The tick and the id with which a key was last kept.
-    pub(in crate::core::jobs::queue) fn kept_since(&self, key: &Arc<str>) -> Option<(u64, u64)> {
-        let tick = self.kept.get(key)?;
-        Some((tick, self.kept_by_tick.get(&(tick, Arc::clone(key)))?))
+    fn forget(&mut self, key: &Key) -> bool {
+        let Some(Kept { key, tick, id, .. }) = self.kept_as(key.clone()) else { return false };
+        self.kept_size -= Size::of_kept_key(&key, id > 0);
+        self.kept.remove(&(Arc::clone(&key.name), key.scope))
+            && self.kept_by_tick.remove(&(tick, key))
     }
 
     /// Adds what the records do not have.
     pub(in crate::core::jobs::queue) fn add_to(&self, digest: &mut Digest) {
-        for ((tick, key), id) in self.kept() {
+        for Kept { key, tick, id, replaces } in self.kept() {
             digest.add(tick);
-            digest.add_bytes(key.as_bytes());
+            digest.add_bytes(key.name.as_bytes());
             if id > 0 {
                 digest.add(id);
+            }
+            if replaces || key.scope != Scope::NONE {
+                [replaces.into(), key.scope.number()].into_iter().for_each(|word| digest.add(word));
             }
         }
     }

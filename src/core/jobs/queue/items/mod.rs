@@ -13,13 +13,15 @@
 //!       item_record   one item: its value, state, lease, attempts, error and details
 //!     indexes         the records by what ends next, with those for options: groups, keys, dead
 //!     flows           its children and waiting jobs, and their results; waits has how those wake
-//!     slots           its rate; group_rate has that of its groups, and rate that of release 0.3.0
+//!     slots           its rate, with burst; group_rate has that of its groups, and rate that of release 0.3.0
 //! ```
 //!
 //! The other files answer one question about a queue each: `order` which item is next, `deadlines` what ends next, `search`
-//! where an item is, `key_holders` who has a key. `actions` has what operators do to one item.
+//! where an item is, `key_holders` who has a key, `attempts` how many an item gets. `actions` has what operators do to one item.
 
 mod actions;
+mod attempts;
+pub(super) mod burst;
 pub(super) mod dead;
 pub(super) mod deadlines;
 pub(super) mod details;
@@ -39,6 +41,7 @@ pub(super) mod rate;
 pub(super) mod ready_list;
 pub(super) mod record_table;
 mod results;
+pub(super) mod scopes;
 pub(super) mod search;
 pub(super) mod slots;
 pub(super) mod tasks;
@@ -55,8 +58,10 @@ use self::flows::Fate;
 use self::groups::{Groups, Role};
 use self::indexes::Position;
 use self::item_record::{ItemRecord, ItemState, end_of, short};
+use self::keys::Kept;
 use self::leases::Leases;
 use self::ready_list::{NO_PLACE, ReadyList};
+use self::slots::Rate;
 use self::tasks::Tasks;
 use self::value::Value;
 use self::work_state::{Payer, WorkState};
@@ -64,9 +69,9 @@ use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
 use crate::model::codec::{Malformed, Writer};
-use crate::model::operation::Name;
 use crate::model::operation::options::Options as _;
 use crate::model::operation::work::{Content, Item, Released, Settings, State, Texts};
+use crate::model::operation::{Name, Timing};
 use crate::model::types::{Level, Stub};
 
 /// A run of at most so many contents is not worth its own memory.
@@ -293,9 +298,9 @@ impl StoredQueue {
 
     /// What comes with the first item of a group, and goes with its last one. Slots that it holds outlast its items.
     pub(in crate::core::jobs::queue) fn size_of_group(&self, name: &Arc<str>) -> Size {
-        let with_slots =
-            self.work().is_some_and(|it| it.rates_groups() && it.held_by(name).is_none());
-        Size::of_group(name) + if with_slots { Size::of_slots(name) } else { Size::default() }
+        let rated = self.work().filter(|it| it.rates_groups() && it.held_by(name).is_none());
+        let slots = rated.map(|it| Size::of_slots(name) + Rate::size_of_group_burst(&it.settings));
+        Size::of_group(name) + slots.unwrap_or_default()
     }
 
     /// Frees any item, result, kept key or group of a deleted queue. False if none is left.
@@ -388,8 +393,8 @@ impl StoredQueue {
     ///
     /// What the hand-out added is left out. Otherwise commits could fill the room that is kept for workers.
     pub(in crate::core::jobs::queue) fn freed_by_ack(&self, record: &ItemRecord) -> Size {
-        let kept = record.key().filter(|_| self.settings().keeps_acked_keys());
-        let kept = kept.map(|key| Size::of_kept_key(key, false)).unwrap_or_default();
+        let kept = record.scoped_key().filter(|_| self.settings().keeps_acked_keys());
+        let kept = kept.map(|key| Size::of_kept_key(&key, false)).unwrap_or_default();
         (self.freed_by_removal(record) + record.prepaid_size()).beyond(kept)
     }
 
@@ -403,14 +408,14 @@ impl StoredQueue {
     pub(in crate::core::jobs::queue) fn ack(
         &mut self,
         (id, lease): (u64, u64),
-        clock: u64,
+        now: Now,
         leases: &mut Leases,
         note: impl FnOnce(&Self, &ItemRecord),
     ) -> Option<ItemRecord> {
         if !self.can_ack(id, lease) {
             return None;
         }
-        self.keep_key(id, clock);
+        self.keep_key(id, now);
         let record = self.remove_record(id, Fate::Done, leases)?;
         // The name of a task leaves with its last job, so the event comes first.
         note(self, &record);
@@ -426,15 +431,18 @@ impl StoredQueue {
         leases: &mut Leases,
     ) -> Option<Value> {
         self.work.iter_mut().for_each(|work| work.serve_unleased(id, now));
-        self.keep_key(id, now.clock);
+        self.keep_key(id, now);
         self.remove_as(id, Fate::Done, leases)
     }
 
-    fn keep_key(&mut self, id: u64, clock: u64) {
+    fn keep_key(&mut self, id: u64, now: Now) {
         if let Some(work) = self.work.as_mut().filter(|work| work.settings.keeps_acked_keys())
-            && let Some(key) = work.records.get(id).and_then(|record| record.key().cloned())
+            && let Some(record) = work.records.get(id)
+            && let Some(key) = record.scoped_key()
         {
-            work.indexes.of_options.get_or_insert_default().keys.keep(&key, clock, 0);
+            let replaces = record.replaces() && now.level >= Level::SIGNALS;
+            let kept = Kept { key, tick: now.clock, id: 0, replaces };
+            work.indexes.of_options.get_or_insert_default().keys.keep(kept);
         }
     }
 
@@ -474,7 +482,7 @@ impl StoredQueue {
     pub(in crate::core::jobs::queue) fn release(
         &mut self,
         (id, lease): (u64, u64),
-        as_what: Released,
+        (as_what, timing): (Released, Option<Timing>),
         (error, room): (&str, u64),
         now: Now,
     ) -> bool {
@@ -486,7 +494,7 @@ impl StoredQueue {
                     record.error = Error::told(error, room.saturating_add(replaced));
                 });
             }
-            work.release(&mut self.ready, id, as_what, now);
+            work.release(&mut self.ready, id, (as_what, timing), now);
         }
         claimed
     }

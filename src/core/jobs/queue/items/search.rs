@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::StoredQueue;
+use super::scopes::Key;
 use crate::model::operation::QueueId;
 use crate::model::operation::work::QueueSummary;
 use crate::model::operation::work::limits::MAX_TOUCHED;
@@ -64,14 +65,15 @@ impl StoredQueue {
     /// The ids of the first items with this key.
     pub(in crate::core::jobs::queue) fn with_key(&self, key: &str) -> Vec<u64> {
         let keys = self.work().and_then(|work| work.indexes.keys());
-        keys.map(|keys| keys.ids(&key.into()).take(MAX_TOUCHED).collect()).unwrap_or_default()
+        keys.map(|keys| keys.ids(&Key::new(key, None)).take(MAX_TOUCHED).collect())
+            .unwrap_or_default()
     }
 
     /// One item as callers see it.
     pub(in crate::core::jobs::queue) fn find(&self, by: &By, clock: u64) -> Option<Item> {
         let id = match by {
             By::Id(id) => *id,
-            By::Key(key) => self.work()?.indexes.keys()?.newest(&(&**key).into())?,
+            _ => self.keys()?.newest(&Key::of(by)?)?,
         };
         self.item(id, clock)
     }
@@ -124,6 +126,7 @@ impl StoredQueue {
                 max_attempts: None,
                 state,
                 time_left: Duration::ZERO,
+                delay_end: None,
                 expires: None,
                 worker: None,
                 past: None,

@@ -7,21 +7,28 @@
 //! sends `Refill`. If it fails to, the ticks free the slot a little later.
 //!
 //! A delivery that never began gives back the slot for the fraction. A whole one is free within a second anyway.
+//!
+//! A rate with a burst has the slots of `burst.rs` instead.
 
 use std::time::Duration;
 
+use super::burst::{Burst, MOST_BATCHES};
 use super::item_record::end_of;
 use crate::core::jobs::packed::{Buffer, Pack};
+use crate::core::jobs::queue::size::Size;
+use crate::model::codec::Malformed;
 use crate::model::operation::work::Settings;
 use crate::model::operation::{QueueId, RatedGroup, SlotBatch};
 
 /// The slots that are held. The default is none.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Slots {
     /// The whole ones by the tick that frees them, even or odd: only the last two ticks hold any.
     even: HeldSlots,
     odd: HeldSlots,
     fraction: HeldSlots,
+    /// If any of these is held, none of the others is.
+    pub(super) burst: Burst,
 }
 
 /// All are 0 if none is held.
@@ -54,22 +61,55 @@ pub(crate) struct Taken {
 pub(in crate::core::jobs::queue) struct Rate {
     count: u32,
     period: u32,
+    /// 0, or more than the share of a second and at most the count.
+    burst: u32,
 }
 
 impl Rate {
+    fn new(count: u32, period: u32, burst: u32) -> Self {
+        // The share of a second can go at once anyway.
+        let burst = Some(burst.min(count)).filter(|it| *it > count.div_ceil(period));
+        Self { count, period, burst: burst.unwrap_or(0) }
+    }
+
     pub(in crate::core::jobs::queue) fn of_queue(settings: &Settings) -> Self {
-        Self { count: settings.max_per_period, period: settings.rate_period }
+        Self::new(settings.max_per_period, settings.rate_period, settings.burst)
     }
 
     /// None if groups have no limit.
     pub(in crate::core::jobs::queue) fn of_group(settings: &Settings) -> Option<Self> {
         (settings.max_per_group > 0)
-            .then_some(Self { count: settings.max_per_group, period: settings.group_period })
+            .then(|| Self::new(settings.max_per_group, settings.group_period, settings.group_burst))
     }
 
     /// How many slots it has of both kinds.
     pub(in crate::core::jobs::queue) fn slots(self) -> u32 {
-        self.count.div_ceil(self.period)
+        self.count.div_ceil(self.period).max(self.burst)
+    }
+
+    pub(in crate::core::jobs::queue) fn has_burst(self) -> bool {
+        self.burst > 0
+    }
+
+    /// How many slots of a kind its burst has, and for how many milliseconds each is held.
+    pub(super) fn slots_of_burst(self, is_short: bool) -> (u32, u64) {
+        let Some(rounds) = self.count.checked_div(self.burst) else { return (0, 0) };
+        let short = self.count % self.burst;
+        let time =
+            (u64::from(self.period) * 1_000).div_ceil(u64::from(rounds) + u64::from(is_short));
+        (if is_short { short } else { self.burst - short }, time)
+    }
+
+    /// What a queue with these settings counts for more, because its rate has a burst.
+    pub(in crate::core::jobs::queue) fn size_of_burst(settings: &Settings) -> Size {
+        let has_burst = settings.burst > 0 && Self::of_queue(settings).has_burst();
+        if has_burst { Size::BURST } else { Size::default() }
+    }
+
+    /// The same for each of its groups.
+    pub(in crate::core::jobs::queue) fn size_of_group_burst(settings: &Settings) -> Size {
+        let burst = Self::of_group(settings).map_or(0, |rate| rate.burst as usize);
+        Size::of_group_burst(burst.min(MOST_BATCHES))
     }
 
     fn whole_slots(self) -> u64 {
@@ -89,6 +129,9 @@ impl Slots {
         if rate.count == 0 {
             return u64::MAX;
         }
+        if rate.has_burst() {
+            return self.burst.allowance(rate);
+        }
         let is_free = self.fraction.count == 0 || self.fraction.holder == RETURNED;
         let has_fraction = is_free && rate.time_of_fraction().is_some();
         self.free_whole(rate) + u64::from(has_fraction)
@@ -105,7 +148,9 @@ impl Slots {
         clock: u64,
         lease: Option<u64>,
     ) {
-        if self.free_whole(rate) > 0 {
+        if rate.has_burst() {
+            self.burst.take(rate, clock, lease);
+        } else if self.free_whole(rate) > 0 {
             let until = end_of(clock, 1);
             let held = self.held(false, until);
             // Those of an earlier tick are overdue.
@@ -122,7 +167,8 @@ impl Slots {
     }
 
     /// The delivery with this lease never began.
-    pub(super) fn give_back(&mut self, lease: u64) {
+    pub(super) fn give_back(&mut self, rate: Rate, lease: u64) {
+        self.burst.give_back(rate, lease);
         if self.fraction.holder == lease + 1 {
             self.fraction.holder = RETURNED;
         }
@@ -130,34 +176,38 @@ impl Slots {
 
     /// Those that were taken since `before`.
     pub(in crate::core::jobs::queue) fn taken_since(
-        self,
-        before: Self,
+        &self,
+        before: &Self,
         rate: Rate,
         queue: QueueId,
     ) -> impl Iterator<Item = Taken> {
-        self.all().into_iter().zip([false, false, true]).filter_map(move |(held, is_fraction)| {
-            let batch = SlotBatch { queue, is_fraction, until: held.until };
-            let count = held.count.checked_sub(before.count_of(batch)).filter(|it| *it > 0)?;
-            let time = rate.time_of_fraction().filter(|_| is_fraction).unwrap_or(1_000);
+        self.batches().filter_map(move |(is_fraction, until, count)| {
+            let batch = SlotBatch { queue, is_fraction, until };
+            let count = count.checked_sub(before.count_of(batch)).filter(|it| *it > 0)?;
+            let time = match rate.has_burst() {
+                true => rate.slots_of_burst(is_fraction).1,
+                false => rate.time_of_fraction().filter(|_| is_fraction).unwrap_or(1_000),
+            };
             Some(Taken { group: None, batch, count, time: Duration::from_millis(time) })
         })
     }
 
     /// The rate changes. The last second still counts, but a slow rate does not hold back its successor.
     pub(in crate::core::jobs::queue) fn change_rate(&mut self, new: Rate) {
-        self.fraction = HeldSlots::default();
-        if new.count == 0 {
+        (self.fraction, self.burst) = Default::default();
+        if new.count == 0 || new.has_burst() {
             *self = Self::default();
         }
     }
 
     /// The next tick that frees any.
     pub(in crate::core::jobs::queue) fn next_end(&self) -> Option<u64> {
-        self.all().into_iter().filter(|held| held.count > 0).map(|held| held.until).min()
+        self.batches().map(|(_, until, _)| until).min()
     }
 
     /// Frees those whose tick has come.
     pub(in crate::core::jobs::queue) fn end(&mut self, tick: u64) {
+        self.burst.end(tick);
         for held in [&mut self.even, &mut self.odd, &mut self.fraction] {
             if held.until <= tick {
                 *held = HeldSlots::default();
@@ -166,6 +216,7 @@ impl Slots {
     }
 
     pub(in crate::core::jobs::queue) fn refill(&mut self, batch: SlotBatch, count: u64) {
+        self.burst.refill(batch.is_fraction, batch.until, count);
         let held = self.held(batch.is_fraction, batch.until);
         if held.until == batch.until {
             *held = match held.count.saturating_sub(count) {
@@ -175,9 +226,17 @@ impl Slots {
         }
     }
 
-    pub(in crate::core::jobs::queue) fn count_of(mut self, batch: SlotBatch) -> u64 {
-        let held = self.held(batch.is_fraction, batch.until);
-        if held.until == batch.until { held.count } else { 0 }
+    pub(in crate::core::jobs::queue) fn count_of(&self, batch: SlotBatch) -> u64 {
+        let mut all = self.batches();
+        all.find(|it| (it.0, it.1) == (batch.is_fraction, batch.until))
+            .map_or(0, |(.., count)| count)
+    }
+
+    /// For those that are held: whether they are the fraction's or short ones, their tick, and how many they are.
+    fn batches(&self) -> impl Iterator<Item = (bool, u64, u64)> {
+        let all = self.all().into_iter().zip([false, false, true]);
+        let even = all.filter(|(it, _)| it.count > 0).map(|(it, kind)| (kind, it.until, it.count));
+        even.chain(self.burst.batches().iter().map(|it| (it.is_short, it.until, it.count.into())))
     }
 
     fn held(&mut self, is_fraction: bool, until: u64) -> &mut HeldSlots {
@@ -192,27 +251,44 @@ impl Slots {
         [self.even, self.odd, self.fraction]
     }
 
-    /// For snapshots and digests. None if no slot is held.
-    pub(in crate::core::jobs::queue) fn numbers(&self) -> Option<[[u64; 2]; 3]> {
-        (*self != Self::default())
-            .then(|| self.all().map(|held| [held.count + held.holder, held.until]))
+    /// For snapshots and digests. There are none if no slot is held. Those of a burst follow six zeros.
+    pub(in crate::core::jobs::queue) fn numbers(&self) -> impl Iterator<Item = u64> {
+        let even = (*self != Self::default()).then(|| self.even_numbers());
+        even.into_iter().flatten().flatten().chain(self.burst.numbers())
     }
 
-    /// The inverse of [`Self::numbers`].
-    pub(in crate::core::jobs::queue) fn restored(numbers: [[u64; 2]; 3]) -> Self {
+    /// The inverse of [`Self::numbers`], if there are any.
+    pub(in crate::core::jobs::queue) fn restored(
+        mut next: impl FnMut() -> Result<u64, Malformed>,
+    ) -> Result<Self, Malformed> {
+        let mut numbers = [[0; 2]; 3];
+        for number in numbers.as_flattened_mut() {
+            *number = next()?;
+        }
+        let burst = if numbers == [[0; 2]; 3] { Burst::restored(next)? } else { Burst::default() };
+        Ok(Self { burst, ..Self::of_even_numbers(numbers) })
+    }
+
+    fn even_numbers(&self) -> [[u64; 2]; 3] {
+        self.all().map(|held| [held.count + held.holder, held.until])
+    }
+
+    fn of_even_numbers(numbers: [[u64; 2]; 3]) -> Self {
         let [even, odd, fraction] =
             numbers.map(|[count, until]| HeldSlots { count, until, holder: 0 });
         let (count, holder) = (fraction.count.min(1), fraction.count.saturating_sub(1));
-        Self { even, odd, fraction: HeldSlots { count, holder, ..fraction } }
+        let fraction = HeldSlots { count, holder, ..fraction };
+        Self { even, odd, fraction, burst: Burst::default() }
     }
 }
 
+/// It leaves out the slots of a burst, for which a row has no space.
 impl Pack for Slots {
     fn pack(&self, buffer: &mut Buffer) {
-        self.all().into_iter().for_each(|held| (held.count + held.holder, held.until).pack(buffer));
+        self.even_numbers().as_flattened().iter().for_each(|number| number.pack(buffer));
     }
 
     fn unpack(bytes: &mut &[u8]) -> Self {
-        Self::restored([(); 3].map(|()| <(u64, u64)>::unpack(bytes).into()))
+        Self::of_even_numbers([(); 3].map(|()| <(u64, u64)>::unpack(bytes).into()))
     }
 }

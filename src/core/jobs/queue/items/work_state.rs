@@ -8,7 +8,7 @@ use super::flows::{Fate, Flows, Standing};
 use super::group_slots::GroupRate;
 use super::groups::Turns;
 use super::indexes::{Indexes, Position};
-use super::item_record::{ItemRecord, ItemState, end_of};
+use super::item_record::{BY_CALENDAR, ItemRecord, ItemState, end_of};
 use super::rate::Debt;
 use super::ready_list::{NO_PLACE, ReadyList, is_begun};
 use super::record_table::RecordTable;
@@ -17,6 +17,7 @@ use super::value::Value;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
 use crate::model::codec::Writer;
+use crate::model::operation::Timing;
 use crate::model::operation::work::task::{TaskHash, TaskMark};
 use crate::model::operation::work::{Released, Settings, Texts};
 use crate::model::types::Level;
@@ -123,6 +124,7 @@ impl WorkState {
         if let Some(of_options) = &self.indexes.of_options {
             size += Size::INDEXES + of_options.keys.kept_size() + of_options.groups.size();
         }
+        size += Rate::size_of_burst(&self.settings);
         if self.rates_groups() {
             size += self.size_of_group_rate();
         }
@@ -283,10 +285,15 @@ impl WorkState {
         &mut self,
         ready: &mut ReadyList,
         id: u64,
-        as_what: Released,
+        (as_what, timing): (Released, Option<Timing>),
         now: Now,
     ) {
         let clock = now.clock;
+        let after = |delay| {
+            Wait::Until(
+                timing.map_or_else(|| end_of(clock, delay), |it| BY_CALENDAR + it.end(delay)),
+            )
+        };
         let Some(record) = self.records.get(id) else { return };
         let (delay, keeps_place) = match as_what {
             Released::Dead => return self.bury(ready, id, clock),
@@ -295,7 +302,7 @@ impl WorkState {
             }
             Released::Failed(delay) => {
                 let delay = delay.unwrap_or_else(|| retry_delay(&self.settings, &record));
-                return self.fail(ready, id, Wait::Until(end_of(clock, delay)), now);
+                return self.fail(ready, id, after(delay), now);
             }
             Released::Untried(delay) | Released::NotBegun(delay) => (delay, true),
             Released::Snoozed(delay) => (delay, record.group().is_some()),
@@ -314,7 +321,7 @@ impl WorkState {
         match delay {
             _ if has_expired => self.bury_expired(ready, id, now),
             0 => self.put_back(ready, id, Wait::Not { claimed: false }, keeps_place),
-            _ => self.put_back(ready, id, Wait::Until(end_of(clock, delay)), keeps_place),
+            _ => self.put_back(ready, id, after(delay), keeps_place),
         }
     }
 
@@ -327,7 +334,7 @@ impl WorkState {
         now: Now,
     ) {
         let Some(record) = self.records.get(id) else { return };
-        let (most, keeps_place) = (self.settings.max_attempts, record.group().is_some());
+        let (most, keeps_place) = (self.most_attempts(ready, id), record.group().is_some());
         if record.has_expired() {
             self.bury_expired(ready, id, now);
         } else if most > 0 && record.attempts >= most {
@@ -420,7 +427,7 @@ impl WorkState {
         if self.settings.max_idle > 0 {
             digest.add(self.used_at);
         }
-        self.slots.numbers().into_iter().flatten().flatten().for_each(|word| digest.add(word));
+        self.slots.numbers().for_each(|word| digest.add(word));
         if let Some(of_options) = &self.indexes.of_options {
             of_options.groups.add_to(digest);
             of_options.keys.add_to(digest);
@@ -429,7 +436,7 @@ impl WorkState {
         self.add_group_rate_to(digest);
         if let Some(texts) = &self.texts {
             let mut bytes = Vec::new();
-            texts.changes().encode(&mut Writer::new(&mut bytes));
+            texts.encode(&mut Writer::new(&mut bytes));
             digest.add_bytes(&bytes);
         }
     }

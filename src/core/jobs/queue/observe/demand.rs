@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::core::jobs::queue::items::StoredQueue;
+use crate::core::jobs::queue::items::slots::Rate;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::Name;
 use crate::model::operation::work::limits::MAX_TOUCHED;
@@ -22,7 +23,9 @@ impl StoredQueue {
         let mut most = leased + ready.min(self.free_leases());
         if settings.max_per_period > 0 {
             let count = settings.max_per_period.into();
-            most = most.min(sustained(count, settings.rate_period, attempt));
+            let bursting = self.work().filter(|_| Rate::of_queue(settings).has_burst());
+            let at_once = bursting.map_or(0, |work| leased + work.allowed_by_rate());
+            most = most.min(sustained(count, settings.rate_period, attempt).max(at_once));
         }
         most.min(self.allowed_by_groups(leased, attempt)).max(leased)
     }
@@ -43,7 +46,9 @@ impl StoredQueue {
         // A group that waits for its rate is using all of it, however few of its jobs run at this moment.
         let [throttled, _] = groups.throttled();
         let each = u32::try_from(of_groups(1)).unwrap_or(u32::MAX);
-        let more = ungrouped + groups.ready_below(each, limit, MAX_TOUCHED) as u64;
+        let burst = Rate::of_group(settings).filter(|it| it.has_burst());
+        let at_once = burst.map_or(0, |it| groups.available(limit, it.slots(), MAX_TOUCHED as u64));
+        let more = ungrouped + at_once.max(groups.ready_below(each, limit, MAX_TOUCHED) as u64);
         leased.max(of_groups(throttled)).saturating_add(more)
     }
 }
@@ -51,7 +56,8 @@ impl StoredQueue {
 impl Queues {
     /// The jobs of a queue that run, and the ready ones that its limits let run beside them. Those of groups are counted up to 1,000.
     ///
-    /// A rate allows as many as begin while one `attempt` lasts. What it allows at this moment does not count: that changes all the time.
+    /// A rate allows as many as begin while one `attempt` lasts. What it allows at this moment changes all the time, so
+    /// that counts only if it has a burst.
     pub(crate) fn demand(&self, name: &Name, attempt: Duration) -> u64 {
         self.named(name).map_or(0, |queue| queue.demand(attempt))
     }

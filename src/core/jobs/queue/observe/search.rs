@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::QueueId;
 use crate::model::operation::work::{By, Item, Source};
@@ -11,7 +12,7 @@ impl Queues {
     pub(crate) fn search_key(&self, id: QueueId, key: &Arc<str>) -> Option<(u64, Option<Item>)> {
         let queue = self.queues.get(&id)?;
         match queue.with_key(key).len() {
-            0 => queue.is_taken(key, false).then_some((0, None)),
+            0 => queue.is_taken(&Key::new(key, None), false).then_some((0, None)),
             count => Some((count as u64, queue.find(&By::Key((&**key).into()), self.clock))),
         }
     }

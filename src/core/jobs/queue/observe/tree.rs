@@ -1,8 +1,7 @@
 //! A job's descendants, at a cost that follows the flow and not its queues. Each function takes a bounded time.
 
-use std::sync::Arc;
-
 use crate::core::jobs::queue::items::item_record::ItemRecord;
+use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::Name;
 use crate::model::operation::work::limits::MAX_TOUCHED;
@@ -113,12 +112,10 @@ impl Queues {
         let (queue, its) = (self.id_of(name)?, self.named(name)?);
         let id = match (by, live_after) {
             (By::Id(id), _) => *id,
-            (By::Key(_), None) => its.find(by, self.clock)?.id,
-            (By::Key(key), Some(after)) => its
-                .live_with(&Arc::from(&**key))
-                .take(MAX_TOUCHED)
-                .filter(|id| *id > after)
-                .min()?,
+            (_, None) => its.find(by, self.clock)?.id,
+            (_, Some(after)) => {
+                its.live_with(&Key::of(by)?).take(MAX_TOUCHED).filter(|id| *id > after).min()?
+            }
         };
         let (root, state) = (Link { queue, id }, its.state_of(id).map(|(state, _)| state));
         (state.is_some() || self.children_after(root, START).next().is_some())

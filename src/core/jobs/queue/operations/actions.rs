@@ -1,16 +1,19 @@
 //! Notes what operators do to queues, for the timeline. No part of the state, and it takes no longer for a long queue.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use crate::core::jobs::queue::events::action::Action;
-use crate::core::jobs::queue::events::change::values;
+use crate::core::jobs::queue::events::change::{overridden, values};
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::job_event::Position;
-use crate::model::operation::work::{ItemAction, JobOp, JobReply, QueueSummary, Texts, Which};
+use crate::model::operation::work::{
+    ItemAction, JobOp, JobReply, QueueSummary, Settings, Texts, Which,
+};
 use crate::model::operation::{Actor, Command, IntegerOp, Operation, QueueId, Reply};
 
-/// How many changed annotations an action names.
+/// How many changed annotations an action names, and how many tasks.
 const ANNOTATIONS: usize = 3;
 
 /// An action before its call is executed, and its queue at that time.
@@ -128,13 +131,35 @@ fn differences(before: Option<&QueueSummary>, after: &QueueSummary) -> String {
     let [old, new] =
         [before, Some(after)].map(|it| it.and_then(|it| it.texts.as_deref()).unwrap_or(&none));
     let settings = before.map(|it| it.settings).unwrap_or_default();
+    let (was_beneath, beneath) = (before.map(overridden).unwrap_or_default(), overridden(after));
+    let named = |settings: &Settings, texts| {
+        [("paused", settings.paused.to_string())].into_iter().chain(values(settings, texts))
+    };
     let mut all = Vec::new();
-    if settings.paused != after.settings.paused {
-        all.push(if settings.paused { "resumed" } else { "paused" }.to_owned());
+    for ((name, from), (_, to)) in named(&settings, old).zip(named(&after.settings, new)) {
+        let (was, is) = (was_beneath.get(name), beneath.get(name));
+        all.extend(match (was, is) {
+            (Some(_), None) => Some(format!("cleared the override of {name}, from {from} to {to}")),
+            (_, Some(_)) if was.is_none() || from != to => {
+                Some(format!("override {name} from {from} to {to}"))
+            }
+            _ if from == to => None,
+            _ if name == "paused" => {
+                Some(if settings.paused { "resumed" } else { "paused" }.to_owned())
+            }
+            _ => Some(format!("{name} from {from} to {to}")),
+        });
+        let changed = was.zip(is).filter(|(was, is)| was != is);
+        all.extend(changed.map(|(was, is)| format!("{name} from {was} to {is} (overridden)")));
     }
-    let pairs = values(&settings, old).into_iter().zip(values(&after.settings, new));
-    let changed = pairs.filter(|(old, new)| old != new);
-    all.extend(changed.map(|((name, old), (_, new))| format!("{name} from {old} to {new}")));
+    let tasks = BTreeSet::from_iter(old.task_attempts.keys().chain(new.task_attempts.keys()));
+    let mut tasks = tasks.into_iter().filter_map(|task| {
+        let [from, to] = [old, new]
+            .map(|it| it.task_attempts.get(task).map_or("none".to_owned(), u32::to_string));
+        (from != to).then(|| format!("max-attempts of {task} from {from} to {to}"))
+    });
+    all.extend(tasks.by_ref().take(ANNOTATIONS));
+    all.extend(tasks.next().map(|_| "max-attempts of more tasks".to_owned()));
     let (old, new) = (&old.annotations, &new.annotations);
     let keys = new.keys().filter(|key| old.get(*key) != new.get(*key));
     let mut keys = keys.chain(old.keys().filter(|key| !new.contains_key(*key)));

@@ -3,7 +3,7 @@
 use crate::core::jobs::queue::items::item_record::ItemState;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::{JobReply, Report};
-use crate::model::operation::{QueueId, Rejection};
+use crate::model::operation::{QueueId, Rejection, Timing};
 
 impl Queues {
     pub(super) fn report_by_id(
@@ -11,16 +11,23 @@ impl Queues {
         name: &str,
         items: &[u64],
         report: &Report,
+        timing: Option<Timing>,
     ) -> Result<JobReply, Rejection> {
         let (id, mut lost) = (self.find(name).ok_or(Rejection::NameNotFound)?, 0);
         for (place, item) in items.iter().enumerate() {
-            lost |= u128::from(!self.report_on(id, *item, report)) << place;
+            lost |= u128::from(!self.report_on(id, *item, report, timing)) << place;
         }
         Ok(JobReply::Lost(lost))
     }
 
     /// False if the item is lost. Nothing has changed then.
-    fn report_on(&mut self, id: QueueId, item: u64, report: &Report) -> bool {
+    fn report_on(
+        &mut self,
+        id: QueueId,
+        item: u64,
+        report: &Report,
+        timing: Option<Timing>,
+    ) -> bool {
         let Some(queue) = self.queues.get(&id) else { return false };
         let Some(record) = queue.record(item).filter(|it| it.attempts > 0) else { return false };
         let (lease, state) = (record.lease, record.state);
@@ -32,7 +39,7 @@ impl Queues {
             (_, ItemState::Dead { .. } | ItemState::NotDue { .. } | ItemState::Waiting)
             | (Report::Renew(_), ItemState::Delayed { .. }) => false,
             (Report::Release(as_what, error), _) => {
-                is_released || self.release(&[lease], *as_what, error) == 0
+                is_released || self.release(&[lease], (*as_what, timing), error) == 0
             }
             _ if must_run => false,
             (Report::Ack, _) if queue.has_live_children(item) => false,

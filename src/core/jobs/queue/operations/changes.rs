@@ -1,24 +1,11 @@
 //! Notes what calls do to settings and schedules, for the audit log. No part of the state.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::core::jobs::queue::events::change::{Change, Declared};
 use crate::core::jobs::queue::state::Queues;
-use crate::model::operation::work::{JobOp, QueueSummary};
+use crate::model::operation::work::JobOp;
 use crate::model::operation::{Command, IntegerOp, Operation};
-
-impl QueueSummary {
-    /// Its annotations and failure handlers, by their names in the audit log.
-    pub(in crate::core::jobs::queue) fn declared_texts(&self) -> BTreeMap<String, String> {
-        let Some(texts) = &self.texts else { return BTreeMap::new() };
-        let annotations =
-            texts.annotations.iter().map(|(key, it)| (format!("annotation {key}"), it.to_string()));
-        let handlers =
-            texts.on_failure.iter().map(|it| (format!("failure handler {it}"), "true".to_owned()));
-        annotations.chain(handlers).collect()
-    }
-}
 
 impl Queues {
     /// What a command can change, as it is now. None unless that is noted.

@@ -5,7 +5,8 @@ use crate::core::jobs::queue::requests::{Asked, Judgement};
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::{By, ForParents, JobOp, JobReply};
 use crate::model::operation::{
-    Command, Condition, Executed, InternalOp, Operation, Rejection, Reply, decode_operations,
+    Command, Condition, Executed, InternalOp, Operation, Rejection, Reply, Timing,
+    decode_operations,
 };
 use crate::model::types::{Level, Member};
 
@@ -83,10 +84,8 @@ impl Queues {
                 items.iter().for_each(|item| digest.add_long(item.body(), Level::WIDE));
             }
             JobOp::Signal { queue, by, signal } => {
-                let (id, key) = match by {
-                    By::Id(id) => (*id, ""),
-                    By::Key(key) => (0, &**key),
-                };
+                let id = if let By::Id(id) = by { *id } else { 0 };
+                let (key, scope) = by.key().unwrap_or_default();
                 // No push begins with this: it would be the length of its queue's name.
                 digest.add(u64::MAX);
                 digest.add(id);
@@ -94,6 +93,7 @@ impl Queues {
                     .into_iter()
                     .for_each(|it| digest.add_bytes(it.as_bytes()));
                 digest.add_bytes(&signal.value);
+                scope.into_iter().for_each(|it| digest.add_bytes(it.as_bytes()));
             }
             _ => return self.execute(operation),
         }
@@ -119,7 +119,7 @@ impl Queues {
                 }
                 self.steps += self.listed_by(work);
                 self.check(operation.terms().condition, work)
-                    .and_then(|()| self.work(work))
+                    .and_then(|()| self.work(work, operation.terms().timing))
                     .map(Reply::Job)
             }
             Command::Internal(_) | Command::Configure(_) | Command::InForce(_) => {
@@ -146,7 +146,7 @@ impl Queues {
         }
     }
 
-    fn work(&mut self, work: &JobOp) -> Result<JobReply, Rejection> {
+    fn work(&mut self, work: &JobOp, timing: Option<Timing>) -> Result<JobReply, Rejection> {
         match work {
             JobOp::Push { .. } | JobOp::Commit { .. } => self.store(work.leases(), work.batches()),
             JobOp::Publish { acks, pushes, publications } => {
@@ -164,9 +164,9 @@ impl Queues {
             JobOp::Ack { leases } => Ok(JobReply::Lost(self.ack(leases))),
             JobOp::Renew { leases, lease } => Ok(JobReply::Lost(self.renew(leases, *lease))),
             JobOp::Release { leases, as_what, error } => {
-                Ok(JobReply::Lost(self.release(leases, *as_what, error)))
+                Ok(JobReply::Lost(self.release(leases, (*as_what, timing), error)))
             }
-            JobOp::ById { queue, ids, report } => self.report_by_id(queue, ids, report),
+            JobOp::ById { queue, ids, report } => self.report_by_id(queue, ids, report, timing),
             JobOp::Set { queue, changes, texts } => self.set(queue, changes, texts),
             JobOp::GetQueue { queue } => self
                 .summary(queue)

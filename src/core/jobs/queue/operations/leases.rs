@@ -7,7 +7,7 @@ use crate::core::planted::{planted, planted_panic};
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::MAX_ANSWER;
 use crate::model::operation::work::{Item, JobReply, ReceiveExtras, Released, State};
-use crate::model::operation::{QueueId, Rejection};
+use crate::model::operation::{QueueId, Rejection, Timing};
 use crate::model::types::Level;
 
 /// The leases of one receive take less than so many bytes. With that much room, they need not be counted one by one.
@@ -29,7 +29,7 @@ impl Queues {
     /// Gives the leases that do not count, by bit. So do [`Self::renew`] and [`Self::release`].
     pub(super) fn ack(&mut self, leases: &[u64]) -> u128 {
         let (mut lost, mut rest) = (0, leases.iter().copied().enumerate().peekable());
-        let (clock, needs_running) = (self.clock, planted!(in self.planted, EndedLeaseIsLost));
+        let (now, needs_running) = (self.now(), planted!(in self.planted, EndedLeaseIsLost));
         while let Some((first, lease)) = rest.next() {
             let (Some((id, item)), steps) = (self.leases.get(lease), self.steps) else {
                 lost |= 1 << first;
@@ -42,8 +42,7 @@ impl Queues {
                     let is_refused =
                         needs_running && !matches!(queue.state_of(item), Some((State::Leased, _)));
                     let note = |queue: &_, record: &_| shared.recorder.done(queue, item, record);
-                    match (!is_refused)
-                        .then(|| queue.ack((item, lease), clock, shared.leases, note))
+                    match (!is_refused).then(|| queue.ack((item, lease), now, shared.leases, note))
                     {
                         Some(Some(record)) => {
                             shared.bodies.leave(record.value.stub());
@@ -132,7 +131,7 @@ impl Queues {
             planted_panic("receive", &queue.name);
             has_rate = queue.settings().has_rate();
             let most_leases = (for_leases < ANY_BATCH).then(|| queue.size().leases + for_leases);
-            let (mut run, max_attempts) = (None, Some(queue.settings().max_attempts));
+            let mut run = None;
             while batch.items.len() < batch.most
                 && queue.allowance() > 0
                 && most_leases.is_none_or(|most| queue.size().leases < most)
@@ -160,6 +159,7 @@ impl Queues {
                 room = left.unwrap_or(room);
                 leases.insert(item.lease, (id, first));
                 recorder.of_item(EventKind::HandedOut, queue, first);
+                let max_attempts = queue.work().map(|it| it.most_attempts(queue.ready(), first));
                 batch.items.push(Item { max_attempts, ..item });
                 if batch.runs && run.is_none() {
                     run = queue.run_begun_by(first);
@@ -188,7 +188,12 @@ impl Queues {
         lost
     }
 
-    pub(super) fn release(&mut self, leases: &[u64], as_what: Released, error: &str) -> u128 {
+    pub(super) fn release(
+        &mut self,
+        leases: &[u64],
+        (as_what, timing): (Released, Option<Timing>),
+        error: &str,
+    ) -> u128 {
         self.each_lease(leases, |state, lease, (id, item)| {
             let (now, room) = (state.now(), state.admission().room_for_notes());
             let has_failed = as_what.is_failure();
@@ -197,7 +202,7 @@ impl Queues {
             let released = state.change(id, |queue, shared| {
                 let kind = if has_failed { EventKind::Failed } else { EventKind::Released };
                 queue.end_attempt((item, kind), shared, |queue| {
-                    queue.release((item, lease), as_what, (error, room), now)
+                    queue.release((item, lease), (as_what, timing), (error, room), now)
                 })
             })?;
             if released && has_failed {
@@ -220,6 +225,6 @@ impl Queues {
     pub(super) fn give_back(&mut self, leases: &[u64]) {
         let as_what =
             if self.level < Level::SIGNALS { Released::Untried } else { Released::NotBegun };
-        self.release(leases, as_what(0), "");
+        self.release(leases, (as_what(0), None), "");
     }
 }

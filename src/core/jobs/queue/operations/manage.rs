@@ -1,14 +1,19 @@
 //! What an operator does to a queue: changes its settings, retries, cancels or removes items, and frees keys.
 
 use crate::core::jobs::queue::items::StoredQueue;
+use crate::core::jobs::queue::items::scopes::Key;
+use crate::core::jobs::queue::items::slots::Rate;
+use crate::core::jobs::queue::items::work_state::WorkState;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::job_event::EventKind;
-use crate::model::operation::work::limits::{HOUR, MAX_TOUCHED};
+use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::work::{
-    Cause, ItemAction, JobReply, Link, Selection, SettingChanges, State, TextChanges, Texts, Which,
+    Cause, ItemAction, JobReply, Link, Selection, SettingChanges, Settings, State, TextChanges,
+    Texts, Which,
 };
 use crate::model::operation::{Name, QueueId, Rejection};
+use crate::model::types::Level;
 
 impl Queues {
     pub(super) fn set(
@@ -18,13 +23,9 @@ impl Queues {
         texts: &TextChanges,
     ) -> Result<JobReply, Rejection> {
         let found = self.named_queue(name).ok();
-        let (texts, more) = changed_texts(found.map(|(_, queue)| queue), texts)?;
-        let more = match found.and_then(|(_, queue)| queue.work()) {
-            _ if changes.max_per_group.unwrap_or(0) == 0 => more,
-            Some(work) if work.rates_groups() => more,
-            Some(work) => more + work.size_of_group_rate(),
-            None => more + Size::GROUP_RATE,
-        };
+        let (queue, changes) = (found.map(|(_, queue)| queue), changes.completed(self.level));
+        let (settings, texts, more) = after_set(queue, &changes, texts)?;
+        let more = more + size_of_rates(queue.and_then(StoredQueue::work), &settings);
         let id = match found {
             // Like the first settings, texts can use the last tenth.
             Some((id, queue)) if queue.is_in_use() => {
@@ -37,10 +38,8 @@ impl Queues {
                 .map(|()| self.make(Name::from(name)))?,
         };
         let clock = self.clock;
-        let rate_period = changes.rate_period.or_else(|| changes.max_per_period.and(Some(HOUR)));
-        let changes = &SettingChanges { rate_period, ..*changes };
         let report = self.change(id, |queue, _| {
-            queue.set(queue.settings().with(changes), texts, clock);
+            queue.set(settings, texts, clock);
             queue.report(id)
         });
         report.map(Box::new).map(JobReply::Settings).ok_or(Rejection::NameNotFound)
@@ -108,6 +107,10 @@ impl Queues {
             |(state, lease)| states.allows(state) && (*before_lease == 0 || lease < *before_lease);
         let chosen: Vec<u64> =
             ids.iter().copied().filter(|item| queue.state_of(*item).is_some_and(holds)).collect();
+        let cancels = matches!(action, ItemAction::Cancel | ItemAction::CancelQuietly);
+        let is_outdated =
+            |item: &u64| cancels && self.level >= Level::SIGNALS && queue.is_outdated(*item);
+        let outdated: Vec<u64> = chosen.iter().copied().filter(is_outdated).collect();
         self.steps += (ids.len() - chosen.len()) as u64;
         Ok(match action {
             ItemAction::Retry => {
@@ -134,6 +137,10 @@ impl Queues {
                     }
                     is_cancelled
                 });
+                // A retry would run their old data after the new.
+                if !outdated.is_empty() {
+                    self.remove_items(id, &outdated, EventKind::Replaced);
+                }
                 for item in chosen {
                     // One that died earlier can be a dead letter, which the ticks pass on.
                     if self
@@ -172,14 +179,16 @@ impl Queues {
 
     pub(super) fn get_key(&self, name: &str, key: &str) -> Result<JobReply, Rejection> {
         let (_, queue) = self.named_queue(name)?;
-        Ok(JobReply::Key(queue.key_status(&key.into(), self.clock)))
+        Ok(JobReply::Key(queue.key_status(&Key::new(key, None), self.clock)))
     }
 
     pub(super) fn free_key(&mut self, name: &str, key: &str) -> Result<JobReply, Rejection> {
         let (id, _) = self.named_queue(name)?;
         let freed = self
             .change(id, |queue, _| queue.with_work(|work, _| work.indexes.free_key(&key.into())));
-        Ok(changed(usize::from(freed.flatten() == Some(true))))
+        let freed = freed.flatten().unwrap_or(0);
+        self.steps += freed.saturating_sub(1) as u64;
+        Ok(changed(freed))
     }
 
     pub(super) fn free_oldest_keys(&mut self, name: &str) -> Result<JobReply, Rejection> {
@@ -195,18 +204,34 @@ impl Queues {
     }
 }
 
-/// The texts that a queue has after changes, if there are any, and by how much they grow.
-fn changed_texts(
+/// What a queue has after changes: its settings, its texts if those can differ, and by how much they grow.
+fn after_set(
     queue: Option<&StoredQueue>,
-    changes: &TextChanges,
-) -> Result<(Option<Texts>, Size), Rejection> {
-    if changes.is_empty() {
-        return Ok((None, Size::default()));
+    changes: &SettingChanges,
+    texts: &TextChanges,
+) -> Result<(Settings, Option<Texts>, Size), Rejection> {
+    let (settings, none) =
+        (queue.map_or(&Settings::DEFAULT, StoredQueue::settings), Texts::default());
+    let before = queue.and_then(StoredQueue::texts).map_or(&none, |it| &**it);
+    if texts.is_empty() && before.overrides.is_none() {
+        return Ok((settings.with(changes), None, Size::default()));
     }
-    let before = queue.and_then(StoredQueue::texts).cloned().unwrap_or_default();
-    let after = before.with(changes).ok_or(Rejection::AnnotationsFull)?;
-    let more = Size::of_texts(&after).beyond(Size::of_texts(&before));
-    Ok((Some(after), more))
+    let (settings, after) =
+        before.after_set(settings, changes, texts).ok_or(Rejection::AnnotationsFull)?;
+    let more = Size::of_texts(&after).beyond(Size::of_texts(before));
+    Ok((settings, Some(after), more))
+}
+
+/// What the rates of these settings take more than the present ones.
+fn size_of_rates(work: Option<&WorkState>, settings: &Settings) -> Size {
+    let none = WorkState::default();
+    let work = work.unwrap_or(&none);
+    let more = Rate::size_of_burst(settings).beyond(Rate::size_of_burst(&work.settings));
+    if settings.max_per_group == 0 {
+        return more;
+    }
+    let paid = if work.rates_groups() { work.size_of_group_rate() } else { Size::default() };
+    more + work.size_of_group_rate_with(settings).beyond(paid)
 }
 
 pub(super) fn changed(count: usize) -> JobReply {

@@ -1,12 +1,13 @@
 //! What the keys of a push decide: each item is stored, is skipped, or replaces one that waits.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use twox_hash::XxHash3_64;
 
 use super::versions::Version;
 use crate::core::jobs::queue::items::details::Details;
+use crate::core::jobs::queue::items::keys::Hold;
+use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::QueueId;
 use crate::model::operation::work::{Content, Link};
@@ -65,9 +66,9 @@ impl NewItem<'_> {
     }
 
     /// Its key, and whether it has the option `replace`.
-    pub(super) fn key(&self) -> Option<(&Arc<str>, bool)> {
+    pub(super) fn key(&self) -> Option<(Key, bool)> {
         let (details, _) = self.options.as_ref()?;
-        Some((details.key.as_ref()?, details.replaces))
+        Some((details.scoped_key()?, details.replaces))
     }
 }
 
@@ -113,19 +114,24 @@ impl Queues {
         let options = Details::of(pushed).map(|(details, due)| (Box::new(details), due));
         let mut item = NewItem { pushed, options, version: None, verdict: Verdict::Stored };
         if let Some((key, true)) = item.key().filter(|_| self.level >= Level::SNOOZE) {
-            item.version = Some(Version { key: Arc::clone(key), topic: pushed.options().topic });
+            item.version = Some(Version { key, topic: pushed.options().topic });
         }
         if let Some((key, replaces)) = item.key()
             && let Some(queue) = queue.and_then(|id| self.queues.get(&id))
-            && queue.is_taken(key, replaces)
+            && queue.is_taken(&key, replaces)
         {
-            let replaced = replaces.then(|| queue.replaceable(key)).flatten();
+            let replaced = replaces.then(|| queue.replaceable(&key)).flatten();
             item.verdict = match (replaced, &item.version) {
+                (None, Some(_))
+                    if self.level >= Level::SIGNALS && queue.is_kept_for_versions(&key) =>
+                {
+                    Verdict::Stored
+                }
                 (None, _) => Verdict::Skipped,
                 (Some(id), None) => Verdict::Replaces(id),
                 // Beside an item that it may not replace, it is stored. A skip would lose the newer data.
                 (Some(_), Some(new)) => queue
-                    .versions_before(new, false)
+                    .versions_before(new, Hold::Waits, None)
                     .next()
                     .map_or(Verdict::Stored, Verdict::Replaces),
             };
@@ -136,30 +142,37 @@ impl Queues {
 
 /// False only if all keys of a call differ. They nearly always do, and sorting their hashes shows that soonest.
 fn may_have_rivals(batches: &[NewBatch<'_>]) -> bool {
-    let keys = batches.iter().flat_map(|batch| &batch.items).filter_map(NewItem::key);
-    let mut hashes: Vec<_> = keys.map(|(key, _)| XxHash3_64::oneshot(key.as_bytes())).collect();
+    let items = batches.iter().flat_map(|batch| &batch.items);
+    let keys = items.filter_map(|item| item.options.as_ref()?.0.key.as_ref());
+    let mut hashes: Vec<_> = keys.map(|key| XxHash3_64::oneshot(key.as_bytes())).collect();
     hashes.sort_unstable();
     !hashes.is_sorted_by(|one, next| one < next)
 }
 
-/// Of the items of one call that have the same queue and key, the first is stored. If that one replaces, the last one that
+/// Of the items of one call that share a key in one queue, the first is stored. If that one replaces, the last one that
 /// replaces is stored instead: one for each topic.
 fn skip_rivals(batches: &mut [NewBatch<'_>]) {
-    let (mut firsts, mut lasts) = (BTreeMap::new(), BTreeMap::new());
+    let mut stored = BTreeMap::<_, Vec<&mut NewItem<'_>>>::new();
     for NewBatch { target, items, .. } in batches {
         for item in items.iter_mut().filter(|item| !item.is_skipped()) {
-            let Some((key, replaces)) = item.key() else { continue };
-            let (place, count) = ((Arc::clone(key), target.name), firsts.len());
-            let first_replaces = *firsts.entry(place.clone()).or_insert(replaces);
-            let is_first = firsts.len() > count;
-            if replaces && first_replaces {
-                let topic = item.version.as_ref().and_then(|it| it.topic.clone());
-                if let Some(earlier) = lasts.insert((place, topic), &mut item.verdict) {
-                    *earlier = Verdict::Skipped;
-                }
-            } else if !is_first {
+            let Some((Key { name, scope }, replaces)) = item.key() else { continue };
+            let earlier = stored.entry((name, target.name)).or_default();
+            // Whether an earlier item has `replace`, if it is a rival.
+            let rival = |it: &NewItem<'_>| {
+                let (details, _) = it.options.as_ref().filter(|_| !it.is_skipped())?;
+                details.scope.meets(scope).then_some(details.replaces)
+            };
+            if earlier.iter().filter_map(|it| rival(it)).any(|its| !(its && replaces)) {
                 item.verdict = Verdict::Skipped;
+                continue;
             }
+            let topic = |it: &NewItem<'_>| it.version.as_ref().and_then(|it| it.topic.clone());
+            for other in
+                earlier.iter_mut().filter(|it| rival(it).is_some() && topic(it) == topic(item))
+            {
+                other.verdict = Verdict::Skipped;
+            }
+            earlier.push(item);
         }
     }
 }

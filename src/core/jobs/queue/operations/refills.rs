@@ -8,7 +8,7 @@ use crate::model::operation::{QueueId, RatedGroup, SlotBatch};
 
 impl StoredQueue {
     fn slots(&self) -> Slots {
-        self.work().map(|work| work.slots).unwrap_or_default()
+        self.work().map(|work| work.slots.clone()).unwrap_or_default()
     }
 }
 
@@ -23,7 +23,7 @@ impl Queues {
         self.change(id, |queue, shared| {
             let before = queue.slots();
             change(queue, shared);
-            taken.extend(queue.slots().taken_since(before, Rate::of_queue(queue.settings()), id));
+            taken.extend(queue.slots().taken_since(&before, Rate::of_queue(queue.settings()), id));
             if queue.settings().max_per_group > 0 {
                 queue.with_work(|work, _| work.drain_taken(id, &mut taken));
             }

@@ -1,7 +1,6 @@
 //! Schedules. Replicas find their times and send them in `Fire`; the state only makes sure that each time fires once.
 
-use std::sync::Arc;
-
+use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
 use crate::core::jobs::queue::tables::schedules::Stored;
@@ -17,6 +16,10 @@ use crate::model::types::Level;
 const TRY_AGAIN: u64 = 60_000;
 /// How many jobs with its key a schedule looks at.
 const MOST_HOLDERS: usize = 16;
+
+fn key_of(options: &ItemOptions) -> Option<Key> {
+    Some(Key::new(options.key.as_deref()?, options.key_scope.as_deref()))
+}
 
 impl Queues {
     pub(super) fn set_schedule(
@@ -76,7 +79,7 @@ impl Queues {
             let item = &schedule.item;
             let options = ItemOptions { due_time: Some(at), ..item.options() };
             let items = [Content::with_options(now, &options, item.headers(), item.body())];
-            let overlaps = options.key.as_ref().is_some_and(|key| self.has_flow_with(id, key));
+            let overlaps = key_of(&options).is_some_and(|key| self.has_flow_with(id, &key));
             match (!overlaps).then(|| self.store(&[], std::iter::once((&*queue, &items[..])))) {
                 Some(Err(_)) => {
                     let latest = if schedule.is_interval() { next.time } else { u64::MAX };
@@ -98,7 +101,7 @@ impl Queues {
     }
 
     /// Whether a flow has begun with this key. It frees its group while it waits, so only this keeps a schedule's flows apart.
-    fn has_flow_with(&self, id: QueueId, key: &Arc<str>) -> bool {
+    fn has_flow_with(&self, id: QueueId, key: &Key) -> bool {
         let Some(queue) = self.queues.get(&id).filter(|_| self.level >= Level::SIGNALS) else {
             return false;
         };
@@ -110,13 +113,14 @@ impl Queues {
     pub(super) fn skip_overlapping_firing(&mut self, job: Link) {
         let firing = || {
             let queue = self.queues.get(&job.queue).filter(|_| self.level >= Level::SIGNALS)?;
-            let key = Arc::clone(queue.record(job.id)?.key()?);
+            let key = queue.record(job.id)?.scoped_key()?;
             let later = queue.live_with(&key).take(MOST_HOLDERS).find(|id| *id > job.id)?;
             let record = queue.record(later).filter(|it| it.lease == 0 && it.flow().is_none())?;
             let time = record.value.content().options().due_time?;
             let mut schedules = self.schedules.of(job.queue, "").map(|it| &it.schedule);
+            let key = record.scoped_key();
             schedules
-                .any(|it| it.last_pushed() == time && it.item.options().key.as_ref() == Some(&key))
+                .any(|it| it.last_pushed() == time && key_of(&it.item.options()) == key)
                 .then_some(later)
         };
         if let Some(id) = firing() {

@@ -1,10 +1,9 @@
 //! A job gets a signal.
 
-use std::sync::Arc;
-
 use crate::core::jobs::queue::admission::flows::Stage;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::item_record::ItemRecord;
+use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::items::value::Value;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
@@ -67,12 +66,15 @@ impl StoredQueue {
                 }
                 _ => Err(Rejection::ItemNotFound),
             },
-            By::Key(key) => match *Vec::from_iter(self.live_with(&Arc::from(&**key)).take(2)) {
-                [id] => Ok(id),
-                [] if self.find(by, 0).is_some() => Err(Rejection::JobDead),
-                [] => Err(Rejection::ItemNotFound),
-                _ => Err(Rejection::KeyAmbiguous),
-            },
+            _ => {
+                match *Vec::from_iter(Key::of(by).iter().flat_map(|it| self.live_with(it)).take(2))
+                {
+                    [id] => Ok(id),
+                    [] if self.find(by, 0).is_some() => Err(Rejection::JobDead),
+                    [] => Err(Rejection::ItemNotFound),
+                    _ => Err(Rejection::KeyAmbiguous),
+                }
+            }
         }
     }
 }

@@ -9,6 +9,7 @@ use crate::core::jobs::queue::admission::quotas::Arrival;
 use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::flows::{Fate, Shift};
+use crate::core::jobs::queue::items::keys::Kept;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::job_event::EventKind;
@@ -215,8 +216,8 @@ impl Queues {
                 if let Some((details, _)) = &item.options {
                     size += details.options_size();
                     size += self.size_of_new_group(new.queue, details.group.as_ref(), some_leave);
-                    let key = details.key.as_ref().filter(|_| has_window);
-                    size += key.map(|key| Size::of_kept_key(key, true)).unwrap_or_default();
+                    let key = has_window.then(|| details.scoped_key()).flatten();
+                    size += key.map(|key| Size::of_kept_key(&key, true)).unwrap_or_default();
                 }
                 load += Load { items: 1, size };
                 all.push(kept);
@@ -307,7 +308,7 @@ impl Queues {
         let id = id.unwrap_or_else(|| self.make(Name::from(new.target.name)));
         self.note(id, |events| events.pushed += load.items);
         let (how, clock) = ((self.least_id, self.admission().saves_runs()), self.clock);
-        let is_prepaid = self.level >= Level::SIGNALS;
+        let is_of_0_6 = self.level >= Level::SIGNALS;
         let first = self.change(id, |queue, shared| {
             let items = new.items.into_iter().filter(|item| !item.is_skipped());
             let ids = items.zip(kept).map(|(mut item, mut kept)| {
@@ -322,13 +323,20 @@ impl Queues {
                 let task = item.pushed.task();
                 queue.tasks_mut().enter((id, state), task, &mut kept, for_tasks);
                 shared.recorder.pushed(&queue.name, (id, state), (item.pushed, task), details);
-                if let Some((key, _)) = item.key().filter(|_| queue.settings().key_window > 0) {
-                    queue.open_window(key, id, clock);
+                if let Some((key, replaces)) =
+                    item.key().filter(|_| queue.settings().key_window > 0)
+                {
+                    queue.open_window(Kept {
+                        key,
+                        tick: clock,
+                        id,
+                        replaces: replaces && is_of_0_6,
+                    });
                 }
                 if let Some(parent) = new.target.parent {
                     let (details, _) = item.options.get_or_insert_default();
                     let flow = details.flow.get_or_insert_default();
-                    (flow.parent, flow.is_prepaid) = (Some(parent), is_prepaid);
+                    (flow.parent, flow.is_prepaid) = (Some(parent), is_of_0_6);
                 }
                 queue.push_content(kept, item.options, how)
             });

@@ -70,4 +70,18 @@ impl Queues {
     pub(crate) fn subscribers(&self, topic: &str) -> impl Iterator<Item = QueueId> {
         self.subscriptions.subscribers(topic).into_keys()
     }
+
+    /// The queue that has refused a publication for this limit on its bytes or items. If several have it, the fullest.
+    pub(crate) fn full_subscriber(&self, topic: &str, of_bytes: bool, limit: u64) -> Option<Name> {
+        let strict = self.subscriptions.subscribers(topic).into_iter().filter(|(_, lossy)| !lossy);
+        let loads = strict.filter_map(|(id, _)| {
+            let queue = self.queues.get(&id)?;
+            let (its, load) = match of_bytes {
+                true => (queue.settings().max_bytes, queue.size().payload),
+                false => (queue.settings().max_items, queue.counts().iter().sum()),
+            };
+            (its == limit).then_some((load, &queue.name))
+        });
+        loads.max().map(|(_, name)| name.clone())
+    }
 }

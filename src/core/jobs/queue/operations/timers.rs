@@ -1,7 +1,7 @@
 //! What ends by itself, on two clocks.
 //!
-//! The replicated clock counts ticks. It ends leases, retry delays, debts, slots, kept keys, dead items and idle queues. The
-//! calendar ends due times, times to live, waits for signals and `max_age`. One operation ends at most [`MAX_TOUCHED`] things.
+//! The replicated clock counts ticks. It ends leases, debts, slots, kept keys, dead items and idle queues. The calendar ends due
+//! times, times to live, waits for signals and `max_age`. Either can end the delay of a release. One operation ends at most [`MAX_TOUCHED`] things.
 //!
 //! The removal of results, kept keys, dead items and idle queues is *cleaning*. One changed setting can make millions of those overdue.
 //! So from [`Level::SNOOZE`] on, cleaning has a budget of its own, and the clock does not wait for it.
@@ -140,6 +140,10 @@ impl Queues {
                 self.remove_oldest(id);
                 continue;
             };
+            if let Some(item) = self.queues.get(&id).and_then(|it| it.work()?.next_too_old()) {
+                self.remove_old(id, item);
+                continue;
+            }
             let ended = self.change(id, |queue, shared| {
                 let (item, event) = queue.with_work(|work, ready| work.end_timer(ready, now))??;
                 shared.recorder.of_item(event, queue, item);
@@ -154,9 +158,13 @@ impl Queues {
 
     fn remove_oldest(&mut self, id: QueueId) {
         if let Some((_, item)) = self.queues.get(&id).and_then(StoredQueue::next_removal) {
-            self.remove_items(id, &[item], EventKind::Expired);
-            self.note(id, |events| events.expired += 1);
+            self.remove_old(id, item);
         }
+    }
+
+    fn remove_old(&mut self, id: QueueId, item: u64) {
+        self.remove_items(id, &[item], EventKind::Expired);
+        self.note(id, |events| events.expired += 1);
     }
 
     /// What the replicated clock shows, in seconds.

@@ -31,7 +31,7 @@ pub(super) fn encode<E>(
         let mut writer = Writer::new(part);
         RatedGroup { era, name }.encode(&mut writer);
         writer.varint(left.into());
-        slots.numbers().into_iter().flatten().flatten().for_each(|number| writer.varint(number));
+        slots.numbers().for_each(|number| writer.varint(number));
     }
     each(part)
 }
@@ -45,11 +45,7 @@ fn decode(work: &mut WorkState, reader: &mut Reader<'_>) -> Result<(), Malformed
     let last_with_limit = present - u64::from(work.settings.max_per_group == 0);
     while !reader.is_empty() {
         let (RatedGroup { era, name }, left) = (RatedGroup::decode(reader)?, small(reader)?);
-        let mut numbers = [[0; 2]; 3];
-        for number in numbers.as_flattened_mut() {
-            *number = counted(reader)?;
-        }
-        let slots = Slots::restored(numbers);
+        let slots = Slots::restored(|| counted(reader))?;
         if era > last_with_limit
             || slots.next_end().is_none()
             || work.hold(&name, Some(Held { era, left, slots })).is_some()

@@ -3,11 +3,13 @@
 use super::queues::counted;
 use super::{Each, KEPT_KEY, QUOTA, SCHEDULE, SUBSCRIPTION, TASK, TEXTS, text, unsigned};
 use crate::core::jobs::queue::items::StoredQueue;
+use crate::core::jobs::queue::items::keys::Kept;
+use crate::core::jobs::queue::items::scopes::{Key, Scope};
 use crate::core::jobs::queue::state::Queues;
 use crate::core::jobs::queue::tables::schedules::Stored;
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::work::limits::{MAX_LIMIT, MAX_NAME, MAX_SUBSCRIPTIONS};
-use crate::model::operation::work::{Schedule, Skips, TextChanges, Texts, TopicPattern};
+use crate::model::operation::work::{Schedule, Skips, Texts, TopicPattern};
 use crate::model::operation::{Name, QueueId, Resource, with_reserve};
 
 pub(super) fn encode_tasks<E>(
@@ -35,18 +37,24 @@ impl Queues {
         if let Some(texts) = queue.texts() {
             part.clear();
             part.push(TEXTS);
-            texts.changes().encode(&mut Writer::new(part));
+            texts.encode(&mut Writer::new(part));
             each(part)?;
         }
         let keys = queue.work().and_then(|work| work.indexes.keys());
-        for ((tick, key), item) in keys.into_iter().flat_map(|keys| keys.kept()) {
+        for Kept { key, tick, id: item, replaces } in keys.into_iter().flat_map(|keys| keys.kept())
+        {
             part.clear();
             let mut writer = Writer::new(part);
             unsigned(KEPT_KEY, tick, &mut writer);
-            writer.count(key.len());
-            writer.bytes(key.as_bytes());
-            if item > 0 {
+            writer.count(key.name.len());
+            writer.bytes(key.name.as_bytes());
+            let has_more = replaces || key.scope != Scope::NONE;
+            if item > 0 || has_more {
                 writer.varint(item);
+            }
+            if has_more {
+                writer.bool(replaces);
+                writer.varint(key.scope.number());
             }
             each(part)?;
         }
@@ -92,8 +100,7 @@ impl Queues {
     }
 
     pub(super) fn take_texts(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
-        let texts = Texts::default().with(&TextChanges::decode(reader)?);
-        let texts = texts.ok_or(Malformed("a queue has too many annotations"))?;
+        let texts = Texts::decode(reader)?;
         self.fill_last(|_, queue, _| {
             let kept = queue.with_work(|work, _| work.set_texts(texts));
             kept.ok_or(Malformed("a queue without settings has texts"))
@@ -101,11 +108,19 @@ impl Queues {
     }
 
     pub(super) fn take_kept_key(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
-        let (tick, key) = (counted(reader)?, text(reader, MAX_NAME)?);
-        let item = if reader.is_empty() { 0 } else { counted(reader)? };
+        let (tick, name) = (counted(reader)?, text(reader, MAX_NAME)?);
+        let id = if reader.is_empty() { 0 } else { counted(reader)? };
+        let (mut replaces, mut scope) = (false, Scope::NONE);
+        if !reader.is_empty() {
+            replaces = reader.bool()?;
+            let read =
+                Scope::restored(reader.varint()?).filter(|it| replaces || *it != Scope::NONE);
+            scope = read.ok_or(Malformed("a kept key's scope is impossible"))?;
+        }
+        let kept = Kept { key: Key { name, scope }, tick, id, replaces };
         self.fill_last(|_, queue, _| {
             let kept = queue.with_work(|work, _| {
-                work.indexes.of_options.get_or_insert_default().keys.keep(&key, tick, item);
+                work.indexes.of_options.get_or_insert_default().keys.keep(kept);
             });
             kept.ok_or(Malformed("a queue without settings keeps a key"))
         })

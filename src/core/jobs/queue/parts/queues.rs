@@ -68,11 +68,10 @@ pub(super) fn encode_queue(queue: &StoredQueue, writer: &mut Writer<'_>) {
     if work.settings.max_idle > 0 {
         writer.varint(work.used_at);
     }
-    let slots = work.slots.numbers();
-    if work.counters() != [0; 5] || slots.is_some() {
+    if work.counters() != [0; 5] || work.slots != Slots::default() {
         work.counters().into_iter().for_each(|number| writer.varint(number));
     }
-    slots.into_iter().flatten().flatten().for_each(|number| writer.varint(number));
+    work.slots.numbers().for_each(|number| writer.varint(number));
 }
 
 pub(super) fn decode_queue(reader: &mut Reader<'_>) -> Result<StoredQueue, Malformed> {
@@ -92,16 +91,16 @@ pub(super) fn decode_queue(reader: &mut Reader<'_>) -> Result<StoredQueue, Malfo
         return Err(Malformed("too many items have joined the line again"));
     }
     let used_at = if settings.max_idle > 0 { counted(reader)? } else { 0 };
-    let (mut counters, mut slots) = ([0; 5], [[0; 2]; 3]);
-    for numbers in [&mut counters[..], slots.as_flattened_mut()] {
-        if !reader.is_empty() {
-            for number in numbers {
-                *number = counted(reader)?;
-            }
+    let mut counters = [0; 5];
+    if !reader.is_empty() {
+        for number in &mut counters {
+            *number = counted(reader)?;
         }
     }
+    let slots =
+        if reader.is_empty() { Slots::default() } else { Slots::restored(|| counted(reader))? };
     let mut work = WorkState::restored(settings, counters);
-    (work.slots, work.used_at) = (Slots::restored(slots), used_at);
+    (work.slots, work.used_at) = (slots, used_at);
     Ok(StoredQueue::restored(name, ReadyList::new(next_id, joined), work))
 }
 

@@ -2,7 +2,7 @@
 
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::limits::Limits;
-use crate::model::operation::work::{JobOp, JobReply, NewIds, Report};
+use crate::model::operation::work::{Content, JobOp, JobReply, NewIds, Report};
 use crate::model::operation::{Answer, Command, IntegerOp, Rejection, Reply, Resource};
 use crate::model::types::Level;
 
@@ -17,6 +17,12 @@ pub(in crate::core::jobs::queue) enum Asked {
     Ack(u64),
 }
 
+/// A scope and a `max_age` do not count: an upgrade of the cluster or of the sender can come between two tries.
+fn add_item(digest: &mut Digest, item: &Content, level: Level) {
+    let without = item.without_options_of_0_6();
+    digest.add_long(without.as_ref().unwrap_or(item).without_time(), level);
+}
+
 impl Asked {
     /// What a command asks for; none for those that have no names.
     pub(in crate::core::jobs::queue) fn of(command: &Command, level: Level) -> Option<Self> {
@@ -27,7 +33,7 @@ impl Asked {
             Command::Job(work) => match &**work {
                 JobOp::Push { queue, items } => {
                     digest.add_bytes(queue.as_bytes());
-                    items.iter().for_each(|item| digest.add_long(item.without_time(), level));
+                    items.iter().for_each(|item| add_item(&mut digest, item, level));
                     return Some(Self::Push(digest.finish()));
                 }
                 JobOp::Commit { acks, pushes }
@@ -43,7 +49,7 @@ impl Asked {
                     {
                         digest.add_bytes(name.as_bytes());
                         digest.add(items.len() as u64);
-                        items.iter().for_each(|it| digest.add_long(it.without_time(), Level::WIDE));
+                        items.iter().for_each(|it| add_item(&mut digest, it, Level::WIDE));
                     }
                     if let JobOp::Finish { for_parents, .. } = &**work {
                         digest.add(!u64::from(for_parents.siblings));

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use crate::core::jobs::cron::{NEVER, Timetable};
 use crate::core::jobs::service::{Cluster, Service};
 use crate::core::messages::event::{Refusal, Unavailable};
-use crate::model::operation::work::{Content, JobOp, Save};
-use crate::model::operation::{Command, Operation};
-use crate::model::types::Instant;
+use crate::model::operation::work::{Content, JobOp, Released, Save};
+use crate::model::operation::{Command, Operation, Timing};
+use crate::model::types::{Instant, Level};
 
 /// A push time that differs from the calendar by more is replaced, in milliseconds. Replacing each would copy every body.
 const MOST_OFF: u64 = 1_000;
@@ -43,7 +43,7 @@ impl Service {
             reason: Unavailable::ClocksDiffer,
             sent: false,
             detail: "delays, timeouts, times to live and schedules need a majority of replicas whose clocks agree within 5 s: \
-                     see 'ftqueue status'"
+                     run NTP on each machine, and see 'ftqueue status'"
                 .to_owned(),
         })?;
         let work = Arc::make_mut(work);
@@ -59,11 +59,27 @@ impl Service {
         Ok(())
     }
 
+    /// Lets the calendar end the delay of a release. If the clocks differ, ticks end it: a refusal would cost the job its lease.
+    pub(in crate::core::jobs::service) fn time_release(
+        &self,
+        cluster: &impl Cluster,
+        now: Instant,
+        operation: &mut Operation,
+    ) {
+        let Command::Job(work) = &operation.command else { return };
+        if work.released().is_some_and(Released::has_delay) {
+            let time = cluster.time_of_call(now).filter(|_| self.state.level() >= Level::SIGNALS);
+            let surplus = operation.terms().timing.map_or(0, |it| it.surplus);
+            operation.set_timing(time.map(|time| Timing { time, surplus }));
+        }
+    }
+
     /// Gives the calendar's time to items that `max_age` can remove, if this replica's own clock is off.
     fn correct_push_times(&self, cluster: &impl Cluster, now: Instant, work: &mut Arc<JobOp>) {
         let queues = &self.state.queues;
         let can_age = !work.publications().is_empty()
-            || work.batches().any(|(name, _)| queues.has_max_age(name));
+            || work.batches().any(|(name, _)| queues.has_max_age(name))
+            || work.items().any(|it| !it.is_plain() && it.numeric_options().max_age.is_some());
         let Some(time) = can_age.then(|| cluster.time_of_call(now)).flatten() else { return };
         let is_off = |item: &Content| item.push_time().abs_diff(time) > MOST_OFF;
         if work.items().any(is_off) {
@@ -73,24 +89,11 @@ impl Service {
 }
 
 fn set_push_times(work: &mut JobOp, time: u64, is_meant: impl Fn(&Content) -> bool) {
-    let set = |items: &mut [Content]| {
-        items
-            .iter_mut()
-            .filter(|item| is_meant(item))
-            .for_each(|item| *item = item.pushed_at(time));
-    };
-    match work {
-        JobOp::Push { items, .. } => set(items),
-        JobOp::Commit { pushes, .. } | JobOp::Save(Save { children: pushes, .. }) => {
-            pushes.iter_mut().for_each(|it| set(&mut it.items))
+    work.change_items(|item| {
+        if is_meant(item) {
+            *item = item.pushed_at(time);
         }
-        JobOp::Publish { pushes, publications, .. }
-        | JobOp::Finish { pushes, publications, .. } => {
-            pushes.iter_mut().for_each(|it| set(&mut it.items));
-            publications.iter_mut().for_each(|it| set(&mut it.items));
-        }
-        _ => {}
-    }
+    });
 }
 
 fn counts_from_push(item: &Content) -> bool {

@@ -448,3 +448,20 @@ fn no_span_has_more_hand_outs_than_the_rate_and_a_backlog_gets_nine_tenths() {
         }
     }
 }
+
+#[test]
+fn retries_come_within_100_ms_of_their_times_although_others_end_just_before() {
+    use crate::model::operation::work::Released;
+    let mut alone = Alone::start();
+    alone.call(push(vec![item(None, None); 2]));
+    let leases = [(); 2].map(|()| alone.call(receive(&[])).0.handed_out()[0].lease);
+    let began = alone.now;
+    for lease in leases {
+        let (leases, as_what) = (vec![lease], Released::Failed(None));
+        alone.call(JobOp::Release { leases, as_what, error: "".into() });
+    }
+    for _ in leases {
+        alone.call(receive(&[]));
+        assert!((1_000..1_080).contains(&(alone.now - began)), "{} ms", alone.now - began);
+    }
+}

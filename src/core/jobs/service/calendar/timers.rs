@@ -12,7 +12,8 @@ use crate::model::operation::{Command, InternalOp, Name, Operation};
 use crate::model::types::{Instant, LocalSeq};
 
 /// The least time between two `Due`s, in milliseconds, unless the first one left work or a receive waits.
-const PACE: u64 = 100;
+/// A retry must come within 100 ms of its time, so this leaves half of that for the order.
+const PACE: u64 = 50;
 /// How many `Due`s leave together while one cannot do all the work. Other calls wait for them, a millisecond each.
 const BURST: usize = 4;
 /// How often held receives are looked at without a `Due`: their expired items can also be removed.

@@ -6,7 +6,9 @@ use std::time::Duration;
 use crate::core::jobs::queue::Growth;
 use crate::core::jobs::service::{Cluster, Service};
 use crate::core::messages::event::{CallId, Reason, Refusal};
-use crate::model::operation::work::{Content, ItemAction, JobOp, Released, Report, Traceback};
+use crate::model::operation::work::{
+    By, Content, ItemAction, JobOp, Released, Report, SettingSet, Traceback,
+};
 use crate::model::operation::{Command, IntegerOp, Operation};
 use crate::model::types::{Instant, Level};
 
@@ -29,6 +31,7 @@ impl Service {
         now: Instant,
         mut call: Call,
     ) -> Result<Call, Refusal> {
+        self.time_release(cluster, now, &mut call.operation);
         self.strip_unknown_caller(cluster, &mut call.operation);
         self.strip_unknown_extras(cluster, &mut call);
         self.strip_unknown_details(cluster, &mut call.operation);
@@ -176,7 +179,20 @@ impl Service {
 
 fn without_details_of_0_6(operation: &mut Operation) {
     let Command::Job(work) = &mut operation.command else { return };
-    match Arc::make_mut(work) {
+    let strip = |item: &mut Content| {
+        if let Some(without) = item.without_options_of_0_6() {
+            *item = without;
+        }
+    };
+    let work = Arc::make_mut(work);
+    work.change_items(strip);
+    match work {
+        JobOp::SetSchedule { schedule, .. } => strip(&mut schedule.item),
+        JobOp::GetItem { by, .. } => {
+            if let By::ScopedKey { key, .. } = by {
+                *by = By::Key(std::mem::take(key));
+            }
+        }
         JobOp::Release { as_what, .. }
         | JobOp::ById { report: Report::Release(as_what, _), .. } => {
             if let Released::NotBegun(delay) = *as_what {
@@ -195,6 +211,9 @@ fn without_details_of_0_6(operation: &mut Operation) {
             changes.keep_arguments.take_if(|is_on| !*is_on);
             changes.trusts_dead_queue = None;
             texts.on_failure.retain(|_, is_on| *is_on);
+            changes.caps_attempts = None;
+            texts.task_attempts.retain(|_, most| *most > 0);
+            texts.clear = SettingSet::default();
         }
         _ => {}
     }

@@ -306,3 +306,46 @@ fn during_an_upgrade_a_save_is_refused() {
     ));
     assert!(admitted(Level::SNOOZE).is_ok());
 }
+
+#[test]
+fn during_an_upgrade_a_job_goes_without_its_scope_and_its_age_but_an_interval_is_refused() {
+    use crate::model::operation::work::{By, Content, ItemOptions, Schedule};
+    let admitted = |level, work: JobOp| {
+        let operation = Operation::new(work, None);
+        let call = Call { id: CallId(1), operation, deadline: Instant(9), wait_until: None };
+        service().admit(&Alone(level), START, call).map(|call| call.operation.command)
+    };
+    let old = ItemOptions { key: Some("k".into()), ..Default::default() };
+    let new = ItemOptions { key_scope: Some("s".into()), max_age: Some(1_000), ..old.clone() };
+    let item = |options| Content::with_options(1, options, vec![("task", "t")], b"job");
+    let push = |options| JobOp::Push { queue: "q".into(), items: vec![item(options)] };
+    let get = |by| JobOp::GetItem { queue: "q".into(), by };
+    let scoped = By::ScopedKey { key: "k".into(), scope: "s".into() };
+    for (asked, meanwhile) in [(push(&new), push(&old)), (get(scoped), get(By::Key("k".into())))] {
+        assert_eq!(admitted(Level::SNOOZE, asked.clone()).ok(), Some(meanwhile.into()));
+        assert_eq!(admitted(Level::SIGNALS, asked.clone()).ok(), Some(asked.into()));
+    }
+
+    let [name, cron, zone] = ["s", "@every 10s", "UTC"].map(Into::into);
+    let (next, skips) = Default::default();
+    let schedule = Schedule { name, cron, zone, item: item(&old), next, last: 0, skips };
+    let set = JobOp::SetSchedule { queue: "q".into(), schedule };
+    let refusal = |level| format!("{:?}", admitted(level, set.clone()).unwrap_err());
+    assert!(refusal(Level::SNOOZE).contains("UpgradeUnderWay"));
+    assert!(refusal(Level::SIGNALS).contains("run NTP"), "this cluster's clocks differ");
+}
+
+#[test]
+fn a_release_goes_by_ticks_while_the_clocks_differ() {
+    use crate::model::operation::Timing;
+    let release =
+        JobOp::Release { leases: vec![1], as_what: Released::Snoozed(1), error: "".into() };
+    let (by_ticks, mut service) = (Operation::new(release, None), service());
+    let raise = InternalOp::Raise { level: Level::SIGNALS };
+    service.state.queues.deliver(service.me, &Operation::new(raise, None));
+    let mut operation = by_ticks.clone();
+    operation.set_timing(Some(Timing { time: 0, surplus: 800 }));
+    let call = Call { id: CallId(1), operation, deadline: Instant(9), wait_until: None };
+    let admitted = service.admit(&Alone(Level::SIGNALS), START, call);
+    assert_eq!(admitted.ok().map(|call| call.operation), Some(by_ticks));
+}

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ftqueue::testing::Level;
 use ftqueue::testing::work::{ItemOptions, KeyStatus, State};
 
 use super::{Known, Line};
@@ -17,35 +18,74 @@ impl Known {
     }
 }
 
+/// A key and its scope.
+pub(crate) type Key<'a> = (&'a str, Option<&'a str>);
+
+/// A key that is kept: the tick of its ack or push, the id of that push, and whether its job had `replace`.
+pub(super) type Kept = (u64, Option<u64>, bool);
+
+pub(crate) fn key_of(options: &ItemOptions) -> Option<Key<'_>> {
+    Some((options.key.as_deref()?, options.key_scope.as_deref()))
+}
+
+/// Whether two jobs share their key.
+pub(crate) fn meet((key, scope): Key<'_>, (other, its): Key<'_>) -> bool {
+    key == other && (scope.is_none() || its.is_none() || scope == its)
+}
+
 impl Line {
-    pub(crate) fn is_taken(&self, key: &str, replaces: bool) -> bool {
+    pub(crate) fn is_taken(&self, key: Key<'_>, replaces: bool) -> bool {
         let KeyStatus { holder, kept_for } = self.status_for(key, 0, replaces);
         holder.is_some() || kept_for.is_some()
     }
 
+    /// Whether a push with these options is skipped.
+    pub(crate) fn skips(&self, new: &ItemOptions) -> bool {
+        let Some(key) = key_of(new).filter(|key| self.is_taken(*key, new.replace.is_some())) else {
+            return false;
+        };
+        let replaces = |id| self.items[&id].content.options().replace.is_some();
+        let is_held = self.newest(key, false).is_some()
+            || self.newest(key, true).is_some_and(|id| !replaces(id));
+        let is_for_versions = self.level >= Level::SIGNALS
+            && (self.settings.key_window > 0 || !is_held)
+            && self.kept(key).iter().all(|(.., replaces)| *replaces);
+        new.replace.is_none() || self.replaceable(key).is_none() && !is_for_versions
+    }
+
     pub(crate) fn key_status(&self, key: &str, clock: u64) -> KeyStatus {
-        self.status_for(key, clock, false)
+        self.status_for((key, None), clock, false)
+    }
+
+    fn kept(&self, key: Key<'_>) -> Vec<Kept> {
+        let all = self.kept_keys.iter();
+        all.filter(|((name, scope), _)| meet((name, scope.as_deref()), key))
+            .map(|(_, it)| *it)
+            .collect()
     }
 
     /// A job that sleeps or waits for a signal holds its key, except against a push that replaces.
-    fn status_for(&self, key: &str, clock: u64, replaces: bool) -> KeyStatus {
+    fn status_for(&self, key: Key<'_>, clock: u64, replaces: bool) -> KeyStatus {
         let running =
             self.with_key(key).into_iter().rev().filter(|id| self.items[id].holds_key(true));
         let waiter = running.take(16).find(|id| !replaces && self.items[id].awaited().is_some());
         let seconds = self.key_seconds();
-        let kept = self.kept_keys.get(key).filter(|_| seconds > 0);
+        let kept = self.kept(key).into_iter().max().filter(|_| seconds > 0);
         let holder = if self.settings.key_window > 0 {
-            kept.and_then(|(_, pushed)| *pushed)
+            kept.and_then(|(_, pushed, _)| pushed)
         } else {
             let running = self.newest(key, true).filter(|_| seconds > 0);
             self.newest(key, false).or(running).or(waiter)
         };
         let left = |since: u64| Duration::from_secs((since + seconds).saturating_sub(clock));
-        KeyStatus { holder, kept_for: kept.map(|(since, _)| left(*since)) }
+        KeyStatus { holder, kept_for: kept.map(|(since, ..)| left(since)) }
     }
 
-    pub(crate) fn free_key(&mut self, key: &str) -> bool {
-        self.kept_keys.remove(key).is_some()
+    /// Gives in how many scopes it was kept.
+    pub(crate) fn free_key(&mut self, key: &str) -> u32 {
+        let before = self.kept_keys.len();
+        self.kept_keys.retain(|(name, _), _| **name != *key);
+        (before - self.kept_keys.len()) as u32
     }
 
     /// Gives how many. A run has fewer than one operation frees.
@@ -54,29 +94,41 @@ impl Line {
     }
 
     /// The item that a push with this key and `replace` removes. Once a window is over, none is in its way.
-    pub(crate) fn replaceable(&self, key: &str) -> Option<u64> {
+    pub(crate) fn replaceable(&self, key: Key<'_>) -> Option<u64> {
         let can_go = |id: &u64| self.items[id].content.options().replace.is_some();
         self.newest(key, false).filter(|id| self.is_taken(key, true) && can_go(id))
     }
 
-    /// The earlier versions of a new item that run, or those that wait, the newest first.
-    pub(crate) fn versions(&self, new: &ItemOptions, runs: bool) -> Vec<u64> {
-        let mut ids =
-            new.replace.and(new.key.as_ref()).map_or(Vec::new(), |key| self.with_key(key));
-        ids.retain(|id| self.items[id].holds_key(runs));
+    /// The earlier versions of a new item that run, those that wait, or else the dead ones, the newest first. With a `source`,
+    /// they are its dead letters.
+    pub(crate) fn versions(
+        &self,
+        new: &ItemOptions,
+        runs: Option<bool>,
+        source: Option<&str>,
+    ) -> Vec<u64> {
+        let mut ids = new.replace.and(key_of(new)).map_or(Vec::new(), |key| self.with_key(key));
+        ids.retain(|id| {
+            runs.map_or(self.items[id].state == State::Dead, |it| self.items[id].holds_key(it))
+        });
         let is_reached = |id: &u64| {
             let old = self.items[id].content.options();
             self.items[id].children().is_none()
                 && old.replace.is_some()
                 && [&None, &old.topic].contains(&&new.topic)
+                && [None, self.items[id].source()].contains(&source)
         };
         ids.into_iter().rev().take(16).filter(is_reached).collect()
     }
 
     /// An item is about to be stored. Gives whether an earlier version goes on running.
-    pub(crate) fn outdate(&mut self, new: &ItemOptions) -> bool {
+    pub(crate) fn outdate(&mut self, new: &ItemOptions, source: Option<&str>) -> bool {
+        let holds = [Some(false), Some(true), None].into_iter();
+        let holds = holds.filter(|it| it.is_some() || self.level >= Level::SIGNALS);
         let mut any_runs = false;
-        for id in [self.versions(new, false), self.versions(new, true)].concat() {
+        for id in Vec::from_iter(holds.flat_map(|runs| self.versions(new, runs, source))) {
+            self.seen.extend(source.map(|_| "letter_replaced"));
+            self.seen.extend((self.items[&id].state == State::Dead).then_some("dead_replaced"));
             if self.items[&id].state == State::Leased {
                 (self.item(id).is_outdated, any_runs) = (true, true);
             } else {
@@ -93,15 +145,21 @@ impl Line {
     /// An item was pushed.
     pub(crate) fn open_window(&mut self, id: u64, clock: u64) {
         if self.settings.key_window > 0 {
-            self.kept_keys.extend(self.items[&id].key.clone().map(|key| (key, (clock, Some(id)))));
+            self.keep(id, clock, Some(id));
         }
     }
 
     /// An item is done.
     pub(super) fn keep_key(&mut self, id: u64, clock: u64) {
         if self.settings.keep_keys > 0 && self.settings.key_window == 0 {
-            self.kept_keys.extend(self.items[&id].key.clone().map(|key| (key, (clock, None))));
+            self.keep(id, clock, None);
         }
+    }
+
+    fn keep(&mut self, id: u64, clock: u64, pushed: Option<u64>) {
+        let ItemOptions { key, key_scope, replace, .. } = self.items[&id].content.options();
+        let replaces = replace.is_some() && self.level >= Level::SIGNALS;
+        self.kept_keys.extend(key.map(|key| ((key, key_scope), (clock, pushed, replaces))));
     }
 
     /// For how long keys are kept.
@@ -113,7 +171,7 @@ impl Line {
     }
 
     /// Among the items with this key that run, or among those that wait.
-    fn newest(&self, key: &str, runs: bool) -> Option<u64> {
+    fn newest(&self, key: Key<'_>, runs: bool) -> Option<u64> {
         self.with_key(key).into_iter().rfind(|id| self.items[id].holds_key(runs))
     }
 }

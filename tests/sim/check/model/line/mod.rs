@@ -15,10 +15,13 @@ use ftqueue::testing::work::{
     Content, Flow, Item, ItemAction, Link, Past, QueueSummary, ReceiveExtras, Released, Schedule,
     Selection, Settings, State, TextChanges, Texts, TopicPattern,
 };
-use ftqueue::testing::{Level, Name, QueueId, Rejection};
+use ftqueue::testing::{Level, Name, QueueId, Rejection, Timing};
 
+use self::keys::{Kept, Key};
+pub(super) use self::keys::{key_of, meet};
 use super::group_rate::GroupRates;
-use super::rate::Rate;
+use super::rate::{Rate, burst_of};
+use super::settings::Layers;
 
 type Group = Option<Arc<str>>;
 
@@ -32,6 +35,7 @@ const PLACES: u64 = 1 << 40;
 enum Timer {
     Due,
     Expiry,
+    Age,
     Wait,
 }
 
@@ -46,6 +50,7 @@ pub(super) struct Known {
     pub(super) bytes: u64,
     group: Group,
     key: Option<Arc<str>>,
+    scope: Option<Arc<str>>,
     priority: i32,
     pub(super) lease: u64,
     seconds: u32,
@@ -57,6 +62,10 @@ pub(super) struct Known {
     pub(super) state: State,
     /// The tick at which its lease or the delay of its retry ends, or at which it died.
     tick: u64,
+    /// When the calendar ends its last delay. No tick does then.
+    ends: Option<u64>,
+    /// When its own `max_age` is over.
+    removal: Option<u64>,
     /// Only while it waits for that.
     due: Option<u64>,
     expires: Option<u64>,
@@ -91,6 +100,9 @@ impl Known {
             bytes,
             group: options.group,
             key: options.key,
+            scope: options.key_scope,
+            ends: None,
+            removal: options.max_age.map(|age| pushed + age),
             priority: options.priority.unwrap_or(0),
             lease: 0,
             seconds: 0,
@@ -141,6 +153,10 @@ impl Known {
         self.state == State::Delayed && self.due.is_none() && !self.awaits_children
     }
 
+    fn delay_end(&self) -> Option<u64> {
+        self.ends.filter(|_| self.awaits_retry())
+    }
+
     /// Whether it keeps its place in its group meanwhile.
     fn holds_up_group(&self) -> bool {
         self.awaits_retry() && self.place > 0
@@ -152,6 +168,9 @@ pub(super) struct Line {
     pub(super) name: Name,
     pub(super) settings: Settings,
     pub(super) texts: Texts,
+    pub(super) layers: Layers,
+    /// That of the present call.
+    pub(super) timing: Option<Timing>,
     /// The items that have died of their attempts or of a release in this step, in order.
     pub(super) just_died: Vec<u64>,
     /// The items that have died in any way, and have not got their handlers yet.
@@ -177,8 +196,8 @@ pub(super) struct Line {
     pub(super) group_rates: GroupRates,
     /// That of the whole state.
     pub(super) level: Level,
-    /// With the ticks of their acks, or with the ticks and ids of their pushes.
-    kept_keys: BTreeMap<Arc<str>, (u64, Option<u64>)>,
+    /// By key and scope.
+    kept_keys: BTreeMap<(Arc<str>, Option<Arc<str>>), Kept>,
     keeps_dead_since: u64,
 }
 
@@ -189,9 +208,12 @@ pub(super) fn bytes_of(content: &Content) -> u64 {
     (content.body().len() + texts.map(with_length).sum::<usize>()) as u64
 }
 
-/// A queue's texts after changes, if they are within the limits.
+/// A queue's texts after changes, without its dead queue and its overrides, if they are within the limits.
 pub(super) fn changed_texts(mut texts: Texts, changes: &TextChanges) -> Result<Texts, Rejection> {
-    texts.dead_queue = changes.dead_queue.clone().or(texts.dead_queue).filter(|it| !it.is_empty());
+    for (task, most) in &changes.task_attempts {
+        texts.task_attempts.remove(task);
+        texts.task_attempts.extend((*most > 0).then(|| (task.clone(), *most)));
+    }
     for (key, value) in &changes.annotations {
         texts.annotations.remove(key);
         texts.annotations.extend(value.clone().map(|value| (key.clone(), value)));
@@ -212,6 +234,8 @@ impl Line {
             name,
             settings,
             texts: Texts::default(),
+            layers: Layers::default(),
+            timing: None,
             just_died: Vec::new(),
             owed: Vec::new(),
             seen: Vec::new(),
@@ -348,6 +372,7 @@ impl Line {
         } else {
             self.group_rates.serve(self.items[&id].group.clone(), (clock, self.level), lease);
         }
+        self.seen.extend((burst_of(&self.settings) > 0).then_some("served_in_burst"));
         self.rate.serve(&self.settings, (clock, self.level), lease);
     }
 
@@ -404,8 +429,10 @@ impl Line {
 
     pub(super) fn release(&mut self, id: u64, as_what: Released, error: &str, clock: u64) {
         let lease = self.items[&id].lease;
+        let may_be_exempt = self.settings.exempt_wakes && self.settings.group_burst > 0;
+        let payer = self.items[&id].group.as_ref().filter(|_| !may_be_exempt);
         if matches!(as_what, Released::NotBegun(_))
-            && self.rate.give_back(lease) | self.group_rates.give_back(lease)
+            && self.rate.give_back(&self.settings, lease) | self.group_rates.give_back(payer, lease)
         {
             self.seen.push("slot_given_back");
         }
@@ -478,6 +505,9 @@ impl Line {
                 if state == State::Dead || item.is_integer && item.lease == 0 {
                     return false;
                 }
+                if item.is_outdated && self.level >= Level::SIGNALS {
+                    return self.remove(id);
+                }
                 (item.error, item.ended) = (Some("cancelled".into()), 0);
                 self.bury(id, clock);
                 self.owed.retain(|it| *it != id || action == ItemAction::Cancel);
@@ -513,7 +543,7 @@ impl Line {
     pub(super) fn remove_kept(&mut self, clock: u64) {
         let (keys, dead, since) =
             (self.key_seconds(), self.settings.keep_dead, self.keeps_dead_since);
-        self.kept_keys.retain(|_, (since, _)| clock <= *since + keys);
+        self.kept_keys.retain(|_, (since, ..)| clock <= *since + keys);
         self.items.retain(|_, it| {
             it.state != State::Dead || dead == 0 || clock <= it.tick.max(since) + u64::from(dead)
         });
@@ -546,6 +576,10 @@ impl Line {
     /// Gives how many times have come.
     pub(super) fn reach(&mut self, now: u64, clock: u64) -> usize {
         let mut timers = Vec::new();
+        for (id, item) in self.items.iter().filter(|(_, item)| item.state != State::Leased) {
+            timers.extend(item.removal.map(|time| (time, *id, Timer::Age)));
+            timers.extend(item.delay_end().map(|time| (time, *id, Timer::Due)));
+        }
         for (id, item) in self.items.iter().filter(|(_, item)| item.state != State::Dead) {
             timers.extend(item.due.map(|time| (time, *id, Timer::Due)));
             timers.extend(
@@ -556,13 +590,20 @@ impl Line {
         timers.sort_unstable();
         timers.retain(|(time, ..)| *time <= now);
         for &(_, id, timer) in &timers {
-            let item = self.item(id);
+            let Some(item) = self.items.get_mut(&id) else { continue };
             item.has_expired |= timer == Timer::Expiry;
             match timer {
-                Timer::Due => self.make_ready(id),
+                Timer::Due if item.state == State::Delayed => {
+                    self.seen.extend(item.delay_end().map(|_| "delay_ended_by_calendar"));
+                    self.make_ready(id);
+                }
+                Timer::Age => {
+                    self.seen.push("removed_by_own_age");
+                    self.remove(id);
+                }
                 Timer::Expiry if item.state != State::Leased => self.take_back(id, 0, clock),
                 Timer::Wait if item.awaited().is_some() => self.time_out(id),
-                Timer::Expiry | Timer::Wait => {}
+                Timer::Due | Timer::Expiry | Timer::Wait => {}
             }
         }
         self.send_handlers();
@@ -573,10 +614,12 @@ impl Line {
         self.items.iter().filter(|(_, item)| item.state == state).map(|(id, _)| *id).collect()
     }
 
-    pub(super) fn with_key(&self, key: &str) -> Vec<u64> {
+    pub(super) fn with_key(&self, key: Key<'_>) -> Vec<u64> {
         self.items
             .iter()
-            .filter(|(_, item)| item.key.as_deref() == Some(key))
+            .filter(|(_, item)| {
+                item.key.as_deref().is_some_and(|its| meet((its, item.scope.as_deref()), key))
+            })
             .map(|(id, _)| *id)
             .collect()
     }
@@ -606,7 +649,7 @@ impl Line {
     /// An item as callers see it.
     pub(super) fn show(&self, id: u64, clock: u64) -> Item {
         let item = &self.items[&id];
-        let has_time = item.state == State::Leased || item.awaits_retry();
+        let has_time = item.state == State::Leased || item.awaits_retry() && item.ends.is_none();
         Item {
             queue: self.name.clone(),
             id,
@@ -622,6 +665,7 @@ impl Line {
             } else {
                 0
             }),
+            delay_end: item.delay_end(),
             expires: item.expires,
             worker: item.worker.clone(),
             past: (item.past != Past::default()).then(|| Box::new(item.past.clone())),
@@ -635,8 +679,16 @@ impl Line {
         (item.seconds, item.tick) = (seconds, clock + u64::from(seconds) + 1);
     }
 
+    /// 0 for no limit.
+    pub(super) fn most_attempts(&self, id: u64) -> u32 {
+        let Settings { max_attempts, caps_attempts, .. } = self.settings;
+        let own = self.texts.task_attempts.iter().find(|(task, _)| self.items[&id].has_task(task));
+        let is_capped = max_attempts > 0 && (max_attempts != 20 || caps_attempts);
+        own.map_or(max_attempts, |(_, own)| if is_capped { max_attempts.min(*own) } else { *own })
+    }
+
     fn fail(&mut self, id: u64, delay: u32, clock: u64) {
-        let most = self.settings.max_attempts;
+        let most = self.most_attempts(id);
         let item = self.item(id);
         if !item.has_expired && most > 0 && item.attempts >= most {
             return self.give_up(id, clock);
@@ -653,7 +705,7 @@ impl Line {
     }
 
     fn take_back(&mut self, id: u64, delay: u32, clock: u64) {
-        let keeps_error = self.level >= Level::RATES;
+        let (keeps_error, timing) = (self.level >= Level::RATES, self.timing);
         let item = self.item(id);
         if item.has_expired {
             item.ended = 0;
@@ -665,7 +717,9 @@ impl Line {
         } else if delay == 0 {
             self.make_ready(id);
         } else {
-            (item.state, item.tick) = (State::Delayed, clock + u64::from(delay) + 1);
+            item.ends = timing.map(|it| it.time + u64::from(delay) * 1_000 - it.surplus);
+            let tick = if item.ends.is_some() { u64::MAX } else { clock + u64::from(delay) + 1 };
+            (item.state, item.tick) = (State::Delayed, tick);
         }
     }
 

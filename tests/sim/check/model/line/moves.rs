@@ -88,6 +88,7 @@ impl Line {
                     due: item.due,
                     expires: item.expires.filter(|_| self.level >= Level::SNOOZE),
                     tick,
+                    ends: item.ends.filter(|_| item.awaits_retry()),
                     ..item.anew()
                 },
             ));

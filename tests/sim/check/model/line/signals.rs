@@ -6,6 +6,7 @@ use ftqueue::testing::work::{
 };
 use ftqueue::testing::{Level, QueueId, Rejection};
 
+use super::keys::{Key, key_of};
 use super::{Known, Line, bytes_of};
 
 fn open_wait(Mailbox { signals, wait, .. }: &Mailbox) -> Option<&SignalWait> {
@@ -90,7 +91,7 @@ impl Line {
             By::Id(id) => Vec::from_iter(
                 self.items.get(id).filter(|it| !it.is_integer || it.lease > 0).map(|_| *id),
             ),
-            By::Key(key) => self.with_key(key),
+            _ => self.with_key(by.key().unwrap()),
         };
         let id = match *Vec::from_iter(all.iter().filter(|id| self.items[id].state != State::Dead))
         {
@@ -178,23 +179,23 @@ impl Line {
     }
 
     /// Whether a flow has begun with this key, so that a schedule skips its firing.
-    pub(crate) fn has_flow_with(&self, key: &str) -> bool {
+    pub(crate) fn has_flow_with(&self, key: Key<'_>) -> bool {
         self.level >= Level::SIGNALS
             && self.live_with(key).iter().any(|id| self.items[id].resumes())
     }
 
     /// A job begins to wait. A later firing of its schedule goes, unless that has begun too.
     pub(super) fn skip_overlapping_firing(&mut self, id: u64) {
-        let key = self.items[&id].key.clone().filter(|_| self.level >= Level::SIGNALS);
-        let Some(later) =
-            key.as_ref().and_then(|key| self.live_with(key).into_iter().find(|it| *it > id))
+        let options = self.items[&id].content.options();
+        let key = key_of(&options).filter(|_| self.level >= Level::SIGNALS);
+        let Some(later) = key.and_then(|key| self.live_with(key).into_iter().find(|it| *it > id))
         else {
             return;
         };
         let item = &self.items[&later];
         let is_firing = self.schedules.values().any(|(_, it)| {
             Some(it.last_pushed()) == item.content.options().due_time
-                && it.item.options().key == key
+                && key_of(&it.item.options()) == key_of(&item.content.options())
         });
         if is_firing && item.lease == 0 && item.flow == Flow::default() {
             self.remove(later);
@@ -203,7 +204,7 @@ impl Line {
     }
 
     /// The first 16 that are not dead: those that run, and then those that wait. The newest come first.
-    fn live_with(&self, key: &str) -> Vec<u64> {
+    fn live_with(&self, key: Key<'_>) -> Vec<u64> {
         let with = |runs| {
             self.with_key(key).into_iter().rev().filter(move |id| self.items[id].holds_key(runs))
         };

@@ -68,6 +68,11 @@ fn random_work(random: &mut Random) -> JobOp {
                 on_failure: (0..random.below(3))
                     .map(|it| (format!("t{it}").into(), it == 0))
                     .collect(),
+                task_attempts: (0..random.below(3))
+                    .map(|it| (format!("t{it}").into(), it as u32))
+                    .collect(),
+                as_override: random.below(2) == 0,
+                clear: SettingSet::named(["*", "rate", ""][random.index(3)]).unwrap_or_default(),
             };
             let changes = SettingChanges { key_window: lease(random), ..Default::default() };
             JobOp::Set { queue: name(random), changes, texts }
@@ -148,7 +153,12 @@ fn random_work(random: &mut Random) -> JobOp {
         }
         15 => JobOp::GetItem {
             queue: name(random),
-            by: [By::Id(after), By::Key("1".into())][random.index(2)].clone(),
+            by: [
+                By::Id(after),
+                By::Key("1".into()),
+                By::ScopedKey { key: "1".into(), scope: "s".into() },
+            ][random.index(3)]
+            .clone(),
         },
         16 => JobOp::Remove { queue: name(random), which: Which::Key("1".into()) },
         17 => {

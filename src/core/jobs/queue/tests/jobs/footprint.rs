@@ -274,8 +274,10 @@ fn what_sqs_needs_takes_no_more_memory_than_it_counts_for() {
             queues.sequence = 1 << 32;
             let mut random = crate::test_tools::Random::new(1);
             for _ in 0..JOBS {
-                let terms =
-                    Terms { one_time_name: Some([random.next(), random.next()]), condition: None };
+                let terms = Terms {
+                    one_time_name: Some([random.next(), random.next()]),
+                    ..Terms::default()
+                };
                 let push = JobOp::Push { queue: "q".into(), items: vec![content("")] };
                 queues.deliver(ORIGIN, &Operation::new(push, None).with_terms(terms));
                 call(
@@ -300,6 +302,86 @@ fn what_sqs_needs_takes_no_more_memory_than_it_counts_for() {
         }
     }
     let all = cases.map(|(what, fill)| (what, measured(fill)));
+    println!("{all:?}");
+    assert!(all.iter().all(|(_, (taken, counted))| taken <= counted));
+}
+
+#[test]
+fn scopes_ages_delays_overrides_and_bursts_take_no_more_memory_than_they_count_for() {
+    const SCOPED: Kind = |n| ItemOptions {
+        key: name(n, 36),
+        key_scope: name(1, 20),
+        max_age: Some(9_000),
+        ..PLAIN(n)
+    };
+    fn each_queue(queues: &mut Queues, changes: SettingChanges, texts: &TextChanges) {
+        (0..100).for_each(|it| set_texts(queues, &format!("q{it}"), changes, texts.clone()));
+    }
+    fn delay_all(queues: &mut Queues, kind: Kind) {
+        push_due(queues, kind, 600);
+        for job in Vec::from_iter((0..JOBS / 100).flat_map(|_| take(queues, "q").unwrap())) {
+            exact::release_at(queues, job.lease, Released::Failed(Some(9)), NOW + job.lease, 0);
+        }
+    }
+    /// Each group gets one job a tick, so it has many batches of slots.
+    fn bursts(queues: &mut Queues, groups: u64) {
+        let (count, period) = (Some(99_999), Some(900));
+        let changes = SettingChanges {
+            max_per_period: count,
+            rate_period: period,
+            burst: Some(50_000),
+            max_per_group: Some(45),
+            group_period: period,
+            group_burst: Some(30),
+            ..Default::default()
+        };
+        configure(queues, "q", changes);
+        for _ in 0..30 {
+            push_with(
+                queues,
+                "q",
+                &Vec::from_iter((0..groups).map(|n| in_group(&name(n, 100).unwrap()))),
+            );
+            let leases = take(queues, "q").unwrap().iter().map(|job| job.lease).collect();
+            call(queues, JobOp::Ack { leases }).unwrap();
+            (0..25).for_each(|_| tick(queues));
+        }
+    }
+    let cases: [Step; 9] = [
+        ("scopes", |queues| push_due(queues, SCOPED, 600)),
+        ("kept scopes", |queues| {
+            configure(queues, "q", SettingChanges { keep_keys: Some(9), ..Default::default() });
+            push_due(queues, SCOPED, 1);
+            for _ in 0..JOBS / 100 {
+                let leases = take(queues, "q").unwrap().iter().map(|item| item.lease).collect();
+                assert_eq!(call(queues, JobOp::Ack { leases }), NONE_LOST);
+            }
+        }),
+        ("exact delays", |queues| delay_all(queues, PLAIN)),
+        ("exact delays in groups", |queues| delay_all(queues, KINDS[5].1)),
+        ("exact delays with scopes", |queues| delay_all(queues, SCOPED)),
+        ("overrides", |queues| {
+            let changes = SettingChanges { paused: Some(true), ..Default::default() };
+            each_queue(queues, changes, &TextChanges { as_override: true, ..Default::default() });
+        }),
+        ("attempts", |queues| {
+            let texts =
+                TextChanges { task_attempts: [("t".into(), 9)].into(), ..Default::default() };
+            each_queue(queues, SettingChanges::default(), &texts);
+        }),
+        ("a burst", |queues| bursts(queues, 1)),
+        ("bursts", |queues| bursts(queues, 100)),
+    ];
+    let raise = InternalOp::Raise { level: crate::model::types::Level::SIGNALS };
+    let all = cases.map(|(what, fill)| {
+        (
+            what,
+            measured(|queues| {
+                internal(queues, raise.clone());
+                fill(queues);
+            }),
+        )
+    });
     println!("{all:?}");
     assert!(all.iter().all(|(_, (taken, counted))| taken <= counted));
 }

@@ -3,11 +3,15 @@
 #![allow(clippy::cast_possible_truncation, reason = "the numbers here are small")]
 
 mod admission;
+mod ages;
+mod attempts;
 mod backlog;
+mod bursts;
 mod by_id;
 mod cleaning;
 mod demand;
 mod encoding;
+mod exact;
 mod flows;
 mod footprint;
 mod group_rate;
@@ -19,6 +23,7 @@ mod memory;
 mod model;
 mod moves;
 mod options;
+mod overrides;
 mod pacing;
 mod pairs;
 mod pressure;
@@ -26,6 +31,7 @@ mod released;
 mod room;
 mod rules;
 mod runs;
+mod scopes;
 mod shares;
 mod signals;
 mod snoozes;

@@ -157,7 +157,7 @@ fn a_send_over_sqs_counts_once_whichever_release_takes_its_tries() {
     let push = |headers| {
         let push = JobOp::Push { queue: "q".into(), items: vec![Content::new(NOW, headers, b"x")] };
         Operation::new(push, None)
-            .with_terms(Terms { one_time_name: Some([7; 2]), condition: None })
+            .with_terms(Terms { one_time_name: Some([7; 2]), ..Terms::default() })
     };
     let (old, new) = (push(vec![]), push(vec![(SQS_TASK, "mail")]));
     assert_eq!([&old, &new].map(|it| queues.apply(it).duplicate), [false, true]);

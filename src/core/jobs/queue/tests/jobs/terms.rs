@@ -18,7 +18,7 @@ fn one(body: &str) -> JobOp {
 fn once(name: u64) -> Terms {
     Terms {
         one_time_name: Some([name.wrapping_mul(0x9e37_79b9_7f4a_7c15), !name]),
-        condition: None,
+        ..Terms::default()
     }
 }
 
@@ -30,7 +30,7 @@ fn named(client: &str, number: u64) -> Option<RequestName> {
 fn a_late_push_does_not_revive_a_queue() {
     let mut queues = lean(1 << 30);
     let [exists, is_new] = [Condition::Exists, Condition::IsNew]
-        .map(|it| Terms { condition: Some(it), one_time_name: None });
+        .map(|it| Terms { condition: Some(it), ..Terms::default() });
     let set =
         || JobOp::Set { queue: "q".into(), changes: Default::default(), texts: Default::default() };
     let receive = JobOp::Receive {

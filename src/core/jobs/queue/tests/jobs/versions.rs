@@ -57,3 +57,49 @@ fn a_publisher_replaces_only_the_items_of_its_topic() {
         assert_eq!(ids_of(&listed(&mut queues, "q")), left);
     }
 }
+
+#[test]
+fn a_new_version_removes_dead_ones_also_from_the_dead_queue() {
+    for (level, stay) in [(Level::SNOOZE, 1), (Level::SIGNALS, 0)] {
+        for lies_in in ["q", "failed"] {
+            let mut queues = at(level);
+            configure(&mut queues, lies_in, SettingChanges::default());
+            for queue in ["q", "other"] {
+                moves::redirect(&mut queues, queue, "failed");
+                push_with(&mut queues, queue, &[version("")]);
+                let lease = receive(&mut queues, queue, 1, None)[0].lease;
+                release(&mut queues, lease, Released::Dead, "broken").unwrap();
+            }
+            push_with(&mut queues, "q", &[version("")]);
+            // The new version is in one, and the letter of the other queue in the other.
+            assert_eq!(listed(&mut queues, lies_in).len(), 1 + stay, "{level:?} {lies_in}");
+        }
+    }
+}
+
+#[test]
+fn a_key_that_a_version_took_skips_no_later_version() {
+    let plain = SettingChanges::default();
+    for changes in [
+        SettingChanges { keep_keys: Some(9), ..plain },
+        SettingChanges { key_window: Some(9), ..plain },
+    ] {
+        for (level, replace, is_stored) in [
+            (Level::SIGNALS, Some(true), true),
+            (Level::SIGNALS, None, false),
+            (Level::SNOOZE, Some(true), false),
+        ] {
+            let mut queues = at(level);
+            configure(&mut queues, "q", changes);
+            push_with(&mut queues, "q", &[ItemOptions { replace, ..version("") }]);
+            let leases = vec![receive(&mut queues, "q", 1, None)[0].lease];
+            let running = again(&queues);
+            call(&mut queues, JobOp::Ack { leases }).unwrap();
+            for mut queues in [running, again(&queues)] {
+                let once = ItemOptions { replace: None, ..version("") };
+                assert_eq!(push_with(&mut queues, "q", &[once]), [0]);
+                assert_eq!(push_with(&mut queues, "q", &[version("")])[0] > 0, is_stored);
+            }
+        }
+    }
+}

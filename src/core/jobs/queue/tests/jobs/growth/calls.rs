@@ -55,6 +55,8 @@ impl Shape {
             keep_dead: some(17, 20),
             max_age: some(18, 40),
             max_idle: some(19, 30),
+            burst: some(40, 400).filter(|_| level >= Level::SIGNALS),
+            group_burst: some(41, 8_000).filter(|_| level >= Level::SIGNALS),
             max_items: Some(if self.has(20) { 500 } else { 0 }),
             ..Default::default()
         }
@@ -127,6 +129,7 @@ impl Driver {
                 let texts = TextChanges {
                     dead_queue: Some(self.queue(true)),
                     annotations,
+                    as_override: shape.has(44) && self.queues.level() >= Level::SIGNALS,
                     ..Default::default()
                 };
                 JobOp::Set { queue: to, changes: shape.settings(self.queues.level()), texts }
@@ -258,8 +261,8 @@ impl Driver {
         let is_named = self.shape.has(25) && self.queues.answers_memory() < SNAPSHOT / 4;
         let mut operation = Operation::new(work.clone(), None);
         if is_named && number.is_multiple_of(2) && matches!(work, JobOp::Push { .. }) {
-            operation =
-                operation.with_terms(Terms { condition: None, one_time_name: Some([number; 2]) });
+            operation = operation
+                .with_terms(Terms { one_time_name: Some([number; 2]), ..Terms::default() });
         } else if is_named && !matches!(work, JobOp::Save(_) | JobOp::ListResults { .. }) {
             operation.request =
                 Some(RequestName { client: format!("{number:64}").into(), number: 1 });
@@ -319,7 +322,7 @@ impl Driver {
 
     fn item(&mut self) -> Content {
         self.counter += 1;
-        let shape = self.shape;
+        let (shape, is_new) = (self.shape, self.queues.level() >= Level::SIGNALS);
         let text = name(
             if shape.has(0) { self.counter % 50 } else { self.counter },
             if shape.has(1) { 100 } else { 16 },
@@ -331,6 +334,9 @@ impl Driver {
             ttl: shape.has(5).then_some(30_000),
             delay: (shape.has(6) && shape.has(7)).then_some(2_000),
             priority: shape.has(7).then_some(1),
+            key_scope: name(self.counter % 3, 100)
+                .filter(|_| is_new && shape.has(2) && shape.has(42)),
+            max_age: (is_new && !shape.has(5) && shape.has(43)).then_some(30_000),
             ..ItemOptions::default()
         };
         let header = if shape.has(8) { "h".repeat(5_000) } else { String::new() };

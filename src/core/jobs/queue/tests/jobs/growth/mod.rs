@@ -170,7 +170,13 @@ fn work_off(queues: &mut Queues) {
     };
     for queue in &left {
         if queues.named(&Name::from(&**queue)).unwrap().is_in_use() {
-            configure(queues, queue, open);
+            let clear = SettingSet::named("*").filter(|_| queues.level() >= Level::SIGNALS);
+            set_texts(
+                queues,
+                queue,
+                open,
+                TextChanges { clear: clear.unwrap_or_default(), ..Default::default() },
+            );
         }
     }
     while queues.queues.values().filter_map(|it| it.work()).any(|it| it.has_earlier_era()) {

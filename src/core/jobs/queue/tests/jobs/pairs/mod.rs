@@ -79,7 +79,10 @@ fn jobs_of_flows_end_like_others_but_never_move_and_no_parent_is_replaced() {
             for (_, role) in ROLES {
                 let mut plain =
                     Setup { stays: true, has_dead_queue: false, ..Setup::of(&[feature]) };
-                plain.job.replace.take_if(|_| *role == Role::Parent);
+                if plain.job.replace.take_if(|_| *role == Role::Parent).is_some() {
+                    // Its key skips no later version.
+                    (plain.queue.keep_keys, plain.queue.key_window) = (None, None);
+                }
                 let pair = format!("{} as {role:?}, {ending}", feature.0);
                 let expected = Story::play(&pair, plain, ROUTES[0], *end);
                 // Topics and schedules start no children.

@@ -19,6 +19,9 @@ pub(super) struct Setup {
     pub queue: SettingChanges,
     pub has_dead_queue: bool,
     pub has_handler: bool,
+    pub task_attempts: u32,
+    /// Whether the settings are overrides, and a worker then declares the defaults.
+    pub overrides: bool,
     /// Whether the queue is paused during the ending.
     pub pauses: bool,
     /// Whether job 1 saves its place when it begins.
@@ -123,6 +126,10 @@ impl Story {
 
     pub(super) fn release(&mut self, as_what: Released) -> &mut Self {
         let by_lease = JobOp::Release { leases: vec![self.lease], as_what, error: "broken".into() };
+        if has(self.route, "Release.delay") && as_what.has_delay() {
+            exact::release_at(&mut self.queues, self.lease, as_what, self.now, 0);
+            return self;
+        }
         self.report(Report::Release(as_what, "broken".into()), by_lease)
     }
 
@@ -167,6 +174,8 @@ impl Story {
     pub(super) fn work(&mut self) -> &mut Self {
         for queue in ["q", "other"] {
             for _ in 0..8 {
+                // A replica holds a receive back until the calendar has ended what is over.
+                self.pass(0);
                 while let Some(item) = self.receive(queue) {
                     self.outcome.push(self.label(&item));
                     self.call(JobOp::Ack { leases: vec![item.lease] });
@@ -187,8 +196,20 @@ impl Story {
         }
         let dead_queue = self.setup.has_dead_queue.then(|| "failed".into());
         let on_failure = [("mail".into(), self.setup.has_handler)].into();
-        let texts = TextChanges { dead_queue, on_failure, ..Default::default() };
+        let task_attempts = [("mail".into(), self.setup.task_attempts)].into();
+        let as_override = self.setup.overrides;
+        let texts = TextChanges {
+            dead_queue,
+            on_failure,
+            task_attempts,
+            as_override,
+            ..Default::default()
+        };
         set_texts(&mut self.queues, "q", self.setup.queue, texts);
+        if as_override {
+            let texts = TextChanges { dead_queue: Some("".into()), ..Default::default() };
+            set_texts(&mut self.queues, "q", Settings::DEFAULT.values(), texts);
+        }
         self.call(subscribe("q", "order.*", has(self.route, "Subscription.lossy")))
     }
 
@@ -275,7 +296,13 @@ impl Story {
     }
 
     fn ticks(&mut self, count: u32) -> &mut Self {
-        (0..count).for_each(|_| tick(&mut self.queues));
+        for _ in 0..count {
+            tick(&mut self.queues);
+            // A tick can follow at once, so ticks end a delay one later. At this pace, the calendar ends it with the same one.
+            if has(self.route, "Release.delay") {
+                self.pass(750);
+            }
+        }
         self
     }
 

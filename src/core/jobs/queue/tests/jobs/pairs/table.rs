@@ -61,11 +61,11 @@ const LAST_ATTEMPT: &str = "late-ack crash fail overtaken stall reject";
 /// Endings, and the outcome that they have instead.
 type Differences = &'static [(&'static str, &'static str)];
 
-/// Old data never runs after new data, unless an operator retries it, or it has started children.
+/// Old data never runs after new data, unless it has started children.
 const LATEST_WINS: Differences = &[
     (AGAIN, "2 3"),
     (MOVED, "2 3"),
-    ("reject revive no-wait wait-signal wait-early wait-sleep", "2 3"),
+    ("reject revive cancel uncancel no-wait wait-signal wait-early wait-sleep", "2 3"),
 ];
 /// The key's job is done once. If it leaves undone, the key is free.
 #[rustfmt::skip]
@@ -103,6 +103,9 @@ pub(super) const FEATURES: &[Feature] = &[
     ("Policy.max_retry_delay",          |it| it.queue.max_retry_delay = Some(1), &[]),
     ("Policy.retry_jitter",             |it| it.queue.retry_jitter = Some(true), &[]),
     ("Policy.private_results",          |it| it.queue.private_results = Some(true), &[]),
+    ("Policy.keep_arguments",           |it| it.queue.keep_arguments = Some(true), &[]),
+    ("NewItem.key_scope",               |it| it.keyed().job.key_scope = Some("mail".into()), &[]),
+    ("SetQueue.as_override SetQueue.clear_overrides", |it| it.overrides = true, &[]),
     ("Policy.max_idle",                 |it| it.queue.max_idle = Some(3), &[]),
 
     ("NewItem.group",                   |it| it.job.group = Some("g".into()), &[(AGAIN, "1 2 3")]),
@@ -116,12 +119,19 @@ pub(super) const FEATURES: &[Feature] = &[
         &[("stall join-stall", "3 1:dead 2:dead"), ("move-stall", "3 2:dead 1@other:dead")]),
     ("Policy.max_age",                  |it| it.queue.max_age = Some(60), &[("stall join-stall", "3"), ("move-stall", "1@other 3")]),
     ("SetQueue.max_attempts",           |it| it.queue.max_attempts = Some(1), &[(LAST_ATTEMPT, "2 3 1:dead")]),
+    ("SetQueue.task_attempts SetQueue.default_attempts", |it| (it.headers, it.task_attempts) = (vec![("task", "mail")], 1),
+        &[(LAST_ATTEMPT, "2 3 1:dead")]),
+    ("NewItem.max_age",                 |it| it.job.max_age = Some(60_000), &[("stall join-stall move-stall", "3")]),
     ("Policy.keep_dead",                |it| it.queue.keep_dead = Some(1), &[("reject cancel join-cancel", "2 3")]),
     ("Policy.dead_queue",               |it| it.has_dead_queue = true, &[("reject", "2 3 1@failed:ready")]),
     ("Policy.keep_keys",                |it| it.keyed().queue.keep_keys = Some(300), DONE_ONCE),
     ("Policy.key_window",               |it| it.keyed().queue.key_window = Some(300), SENT_ONCE),
     ("NewItem.replace",                 |it| it.keyed().job.replace = Some(true), LATEST_WINS),
 
+    // Bursts. The first one names a difference, so that it does not take the place of the even rate among the neutral features.
+    ("Policy.rate",                     |it| (it.queue.max_per_period, it.queue.burst) = (Some(3_600), Some(3)), &[("ack", "2 3")]),
+    ("Policy.rate_per_group",           |it| (it.grouped().queue.max_per_group, it.queue.group_burst) = (Some(3_600), Some(3)),
+        &[(AGAIN, "1 2 3")]),
     // A FIFO queue of SQS, and a redrive policy.
     ("Policy.key_window NewItem.group", |it| it.keyed().grouped().queue.key_window = Some(300), SENT_ONCE),
     ("Policy.dead_queue SetQueue.max_attempts", |it| (it.has_dead_queue, it.queue.max_attempts) = (true, Some(1)),
@@ -129,14 +139,15 @@ pub(super) const FEATURES: &[Feature] = &[
     ("NewItem.replace NewItem.group",   |it| it.debounced().job.group = Some("g".into()), LATEST_WINS),
     ("NewItem.replace SetQueue.max_attempts", |it| it.debounced().queue.max_attempts = Some(1), LATEST_WINS),
     ("NewItem.replace Policy.dead_queue", |it| it.debounced().has_dead_queue = true, LATEST_WINS),
-    // Users may expect the latest to win here too. But kept keys have their released meaning, and the manual warns.
-    ("NewItem.replace Policy.keep_keys", |it| it.debounced().queue.keep_keys = Some(300), DONE_ONCE),
-    ("NewItem.replace Policy.key_window", |it| it.debounced().queue.key_window = Some(300), SENT_ONCE),
+    ("NewItem.replace Policy.keep_keys", |it| it.debounced().queue.keep_keys = Some(300), LATEST_WINS),
+    ("NewItem.replace Policy.key_window", |it| it.debounced().queue.key_window = Some(300), LATEST_WINS),
 ];
 
 /// How jobs come, and how workers call. No route changes an outcome. The last two call as the SQS port does.
 pub(super) const ROUTES: &[&str] = &[
     "Push Release.leases Receive.worker",
+    // The calendar ends its delays.
+    "Push Release.delay",
     "SetSchedule",
     "Publish Subscribe Subscription.lossy",
     "Push Release.ids Receive.keep_first_time",
@@ -159,5 +170,5 @@ pub(super) const APART: &[&str] = &[
     "Save.lease Save.version Commit.request Batch.queue Batch.topic Batch.items",
     // These change no job.
     "SetQueue.must_exist SetQueue.must_be_new SetQueue.annotations SetQueue.remove_annotations",
-    "Receive.wait Receive.as_text Receive.must_exist Commit.must_exist DeleteSchedule Unsubscribe",
+    "Receive.wait Receive.as_text Receive.must_exist Commit.must_exist DeleteSchedule Unsubscribe AddTracebacks",
 ];

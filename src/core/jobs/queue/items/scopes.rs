@@ -1,0 +1,77 @@
+//! The scope of a key. Two items share a key unless they have different scopes.
+
+use std::sync::Arc;
+
+use twox_hash::XxHash3_64;
+
+use crate::core::jobs::packed::{Buffer, Pack};
+use crate::model::operation::work::By;
+
+/// The hash of a key's scope. A table has no space for a second name. Callers gain nothing from a collision, because they can also
+/// push without a scope.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub(in crate::core::jobs::queue) struct Scope(u64);
+
+impl Scope {
+    pub(in crate::core::jobs::queue) const NONE: Self = Self(0);
+    /// In the index, each item that has a scope also stands under this one.
+    pub(super) const ANY: Self = Self(1);
+
+    pub(in crate::core::jobs::queue) fn of(name: Option<&str>) -> Self {
+        name.map_or(Self::NONE, |name| Self(XxHash3_64::oneshot(name.as_bytes()).max(2)))
+    }
+
+    /// Whether two items with these scopes share their key.
+    pub(in crate::core::jobs::queue) fn meets(self, other: Self) -> bool {
+        self == other || self == Self::NONE || other == Self::NONE
+    }
+
+    /// For snapshots.
+    pub(in crate::core::jobs::queue) fn number(self) -> u64 {
+        self.0
+    }
+
+    /// The inverse of [`Self::number`].
+    pub(in crate::core::jobs::queue) fn restored(number: u64) -> Option<Self> {
+        Some(Self(number)).filter(|it| *it != Self::ANY)
+    }
+}
+
+/// A key with its scope.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(in crate::core::jobs::queue) struct Key {
+    pub(in crate::core::jobs::queue) name: Arc<str>,
+    pub(in crate::core::jobs::queue) scope: Scope,
+}
+
+impl Key {
+    pub(in crate::core::jobs::queue) fn new(name: &str, scope: Option<&str>) -> Self {
+        Self { name: name.into(), scope: Scope::of(scope) }
+    }
+
+    /// None for an id.
+    pub(in crate::core::jobs::queue) fn of(by: &By) -> Option<Self> {
+        by.key().map(|(name, scope)| Self::new(name, scope))
+    }
+}
+
+impl Pack for Scope {
+    fn pack(&self, buffer: &mut Buffer) {
+        self.0.pack(buffer);
+    }
+
+    fn unpack(bytes: &mut &[u8]) -> Self {
+        Self(Pack::unpack(bytes))
+    }
+}
+
+impl Pack for Key {
+    fn pack(&self, buffer: &mut Buffer) {
+        self.name.pack(buffer);
+        self.scope.pack(buffer);
+    }
+
+    fn unpack(bytes: &mut &[u8]) -> Self {
+        Self { name: Pack::unpack(bytes), scope: Pack::unpack(bytes) }
+    }
+}

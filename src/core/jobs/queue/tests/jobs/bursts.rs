@@ -1,0 +1,72 @@
+//! Rates with bursts.
+
+use std::time::Duration;
+
+use super::lean::*;
+use super::*;
+use crate::model::types::Level;
+use crate::test_tools::Random;
+
+const DAY: u32 = 86_400;
+
+/// A backlog in one group, under the rate of its queue or else of its group.
+fn rated(is_of_group: bool, [count, period, burst]: [u32; 3]) -> Queues {
+    let mut queues = lean_at(Level::SIGNALS, 1 << 30);
+    let mut changes =
+        SettingChanges { max_leased_per_group: Some(0), lease: Some(43_200), ..Default::default() };
+    let rate = (Some(count), Some(period), Some(burst));
+    match is_of_group {
+        false => (changes.max_per_period, changes.rate_period, changes.burst) = rate,
+        true => (changes.max_per_group, changes.group_period, changes.group_burst) = rate,
+    }
+    configure(&mut queues, "q", changes);
+    (0..6).for_each(|_| drop(push_with(&mut queues, "q", &vec![in_group("g"); 100])));
+    queues
+}
+
+#[test]
+fn a_whole_day_can_go_at_once_and_what_has_not_begun_comes_back() {
+    for is_of_group in [false, true] {
+        let queues = &mut rated(is_of_group, [500, DAY, 500]);
+        assert_eq!(queues.demand(&"q".into(), Duration::from_secs(1)), 500);
+        let jobs = Vec::from_iter((0..9).flat_map(|_| receive(queues, "q", 100, None)));
+        assert_eq!(jobs.len(), 500);
+        *queues = again(queues);
+        release(queues, jobs[7].lease, Released::NotBegun(0), "").unwrap();
+        release(queues, jobs[8].lease, Released::Untried(0), "").unwrap();
+        assert_eq!(receive(queues, "q", 100, None).len(), 1);
+    }
+}
+
+#[test]
+fn no_period_has_more_than_the_count_and_a_backlog_gets_nearly_that() {
+    let mut random = Random::new(1);
+    for rate @ [count, period, burst] in [[50, 400, 50], [50, 400, 15], [7, 300, 4], [60, 500, 31]]
+    {
+        for (is_of_group, is_eager) in [(false, true), (false, false), (true, false)] {
+            let (queues, mut times) = (&mut rated(is_of_group, rate), Vec::new());
+            assert_eq!(queues.available(&"q".into()), u64::from(burst));
+            for second in 0..4 * period {
+                let most = if is_eager { 100 } else { u32::from(random.below(3) == 0) };
+                times.extend(receive(queues, "q", most, None).iter().map(|_| second));
+                tick(queues);
+            }
+            again(queues);
+            // Two deliveries whose ticks differ by n can be little more than n - 1 seconds apart.
+            let is_slow = |it: &[u32]| it[count as usize] - it[0] > period;
+            assert!(times.windows(count as usize + 1).all(is_slow), "{rate:?}: {times:?}");
+            assert!(times.len() as u32 * 10 >= 4 * count * 9, "{rate:?}: only {}", times.len());
+        }
+    }
+}
+
+#[test]
+fn a_refill_frees_the_slots_of_a_burst_after_their_share_of_the_period() {
+    let queues = &mut rated(false, [100, 10, 15]);
+    assert_eq!(receive(queues, "q", 100, None).len(), 15);
+    let taken = Vec::from_iter(queues.drain_taken());
+    let times = Vec::from_iter(taken.iter().map(|it| (it.count, it.time.as_millis())));
+    assert_eq!(times, [(10, 1_429), (5, 1_667)]);
+    internal(queues, InternalOp::Refill { batch: taken[0].batch, count: 10 });
+    assert_eq!(receive(queues, "q", 100, None).len(), 10);
+}
