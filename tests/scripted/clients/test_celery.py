@@ -57,7 +57,7 @@ def test_a_cancelled_task_is_stopped_if_the_pool_can_and_runs_again_after_a_retr
     with ftqueue.Client(site.replicas.endpoints) as client:
         [id] = [item.id for item in client.list_items(site.queue)]
         assert client.change_items(site.queue, "cancel", [id]) == 1
-        wait_for("the log", lambda: f"item {id} of queue '{site.queue}' was cancelled" in worker.said("logged"), 4)
+        wait_for("the log", lambda: f"job {id} of queue '{site.queue}' was cancelled" in worker.said("logged"), 4)
         site.send("note", "next")
         wait_for("the next task", lambda: "next" in worker.said("finished"))
         assert worker.said("finished") == (["slow", "next"] if pool == "threads" else ["next"])
@@ -67,6 +67,7 @@ def test_a_cancelled_task_is_stopped_if_the_pool_can_and_runs_again_after_a_retr
 
 
 def test_a_prefetched_task_that_is_cancelled_does_not_start_until_it_is_retried(site):
+    site.configure(task_reject_on_worker_lost=True)
     worker = site.worker(LOG_FTQUEUE="1")
     site.send("note", "slow", 600)
     site.send("note", "prefetched")
@@ -83,7 +84,7 @@ def test_a_prefetched_task_that_is_cancelled_does_not_start_until_it_is_retried(
     site.wait_until(dead=1)
     wait_for("the retried task", lambda: "prefetched" in worker.said("finished"))
     assert worker.said("started") == ["slow", "last", "prefetched"]
-    assert worker.said("logged") == [f"item {id} of queue '{site.queue}' was cancelled" for id in (prefetched, slow)]
+    assert worker.said("logged") == [f"job {id} of queue '{site.queue}' was cancelled" for id in (prefetched, slow)]
 
 
 def test_a_prefetched_task_that_goes_back_spends_no_rate(site):
@@ -253,6 +254,18 @@ def test_an_option_that_is_not_json_is_left_out(site):
         connection.Producer().publish("hello", routing_key="celery", signal=object(), colour="red")
         properties = connection.default_channel.basic_get("celery").properties
     assert ("signal" in properties, properties["colour"]) == (False, "red")
+
+
+@pytest.mark.parametrize("is_safe", [False, True])
+def test_a_worker_names_the_cure_for_early_acks_and_for_the_arguments_of_rabbitmq(site, is_safe):
+    arguments = {"x-max-priority": 9} | ({} if is_safe else {"x-max-length": 5})
+    site.configure(task_acks_late=is_safe, task_reject_on_worker_lost=True, arguments=arguments)
+    worker = site.worker(LOG_FTQUEUE="1")
+    site.send("note", "first")
+    wait_for("the task", lambda: worker.said("finished"))
+    logged = worker.said("logged")
+    cures = ["ignores RabbitMQ's x-max-length: use `ftqueue set`", "set task_acks_late and task_reject_on_worker_lost"]
+    assert [cure for cure in cures for line in logged if cure in line] == ([] if is_safe else cures)
 
 
 def test_higher_priorities_run_first(site):
@@ -429,7 +442,7 @@ def test_what_cannot_work_is_an_error(site):
     noise = random.randbytes(2**20).hex()
     with pytest.raises(OperationalError, match=r"task note has 1,\d+,\d+ bytes when compressed, and 2,.*not_executed"):
         site.send("note", noise)
-    with pytest.raises(OperationalError, match=r"task note has 1,\d+,\d+ bytes, but the limit is 1,048,576"):
+    with pytest.raises(OperationalError, match=r"task note has 1,\d+,\d+ bytes, but the limit is 1,048,576: store large data elsewhere"):
         site.send("note", noise, compression="zlib")
 
     for misspelt in ("tls_ca_file", "tsl_ca", "TLS-CA", "tokenfile"):

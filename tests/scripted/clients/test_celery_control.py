@@ -227,7 +227,7 @@ def works_without_topics(site, reason):
     site.app.backend.result_consumer.stop()
     with pytest.raises(OperationalError, match=f"remote control, .* need FTQueue 0.4.0.*{reason}"):
         site.app.control.revoke("some-id")
-    [warning] = worker.said("logged")
+    [warning] = [line for line in worker.said("logged") if "task_acks_late" not in line]
     assert reason in warning
     return worker
 

@@ -14,11 +14,11 @@ def say(*words):
     os.write(1, f"{' '.join(map(str, words))}\n".encode())
 
 
-def make_app(broker, broadcast=None, **settings):
-    """`broadcast` has the options of a Broadcast queue, if there is one."""
+def make_app(broker, broadcast=None, arguments=None, **settings):
+    """`broadcast` has the options of a Broadcast queue, if there is one. `arguments` are those of the default queue."""
     app = Celery("celery_tasks", broker=broker)
     topics = Exchange("topics", "topic")
-    app.conf.task_queues = [Queue("celery"), Queue("feeds", topics, routing_key="feed.#")]
+    app.conf.task_queues = [Queue("celery", queue_arguments=arguments), Queue("feeds", topics, routing_key="feed.#")]
     if broadcast is not None:
         app.conf.task_queues.append(Broadcast("all", **broadcast))
     app.conf.update({"task_acks_late": True, "broker_transport_options": {"lease": 3}} | settings)

@@ -1,8 +1,12 @@
 """What the transport must know of Celery, or tell it. A program that uses only kombu imports none of Celery here."""
 
+import logging
 import sys
+from typing import Any
 
 from ._callers import variables_of
+
+log = logging.getLogger("ftqueue")
 
 
 def allow_mingle_and_gossip(driver_type: str) -> None:
@@ -11,6 +15,16 @@ def allow_mingle_and_gossip(driver_type: str) -> None:
         for name in ("Mingle", "Gossip"):
             if step := getattr(steps, name, None):
                 step.compatible_transports.add(driver_type)
+
+
+def warn_of_early_acks(consumer: Any) -> None:
+    """For a worker that has started."""
+    if consumer.connection is None or consumer.connection.transport.driver_type != "ftqueue":
+        return
+    tasks = {name: task for name, task in consumer.app.tasks.items() if not name.startswith("celery.")}
+    if unsafe := sorted(name for name, task in tasks.items() if not (task.acks_late and task.reject_on_worker_lost)):
+        cure = "set task_acks_late and task_reject_on_worker_lost to True, and make them idempotent"
+        log.warning("a crash loses running tasks, such as %s: %s", unsafe[0], cure)
 
 
 def is_for_events(exchange: str) -> bool:

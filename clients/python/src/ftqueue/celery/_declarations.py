@@ -50,6 +50,12 @@ class Declaration:
         settings: QueueSettings = _TEMPORARY | given if self.auto_delete or "max_idle" in given else given
         return settings
 
+    @property
+    def ignored(self) -> list[str]:
+        """The arguments that have no effect. Each queue has priorities, and is replicated."""
+        obeyed = ("x-expires", "x-message-ttl", "x-max-length", "x-max-length-bytes") if self.patterns else ()
+        return sorted(self.arguments.keys() - {*obeyed, "x-max-priority", "x-queue-type"})
+
     def of(self, queue: str) -> tuple[str, QueueSettings, set[str], bool]:
         """The arguments of `Broker.declare`. Only a lasting queue of the application can hold up a sender."""
         return queue, self.settings, set(self.patterns.values()), self.is_internal or "max_idle" in self.settings

@@ -284,7 +284,7 @@ class Leases:
             for lease in leases:
                 if (item := self._held.get(lease)) and lease not in self._cancelled:
                     self._lost.add(lease)
-                    self._tell(f"the lease of item {item.id} of {item.queue} is lost: its task can run twice")
+                    self._tell(f"the lease of job {item.id} of {item.queue} is lost: its task can run twice")
 
     def _report_until_stopped(self) -> None:
         while True:

@@ -9,6 +9,7 @@ from celery import signals
 from celery.concurrency.base import BasePool
 from celery.worker import state
 
+from . import _celery
 from ._leases import Cancelled
 
 log = logging.getLogger("ftqueue")
@@ -18,6 +19,7 @@ _consumers: weakref.WeakSet[Any] = weakref.WeakSet()
 
 def _note_consumer(sender: object, **_: object) -> None:
     _consumers.add(sender)
+    _celery.warn_of_early_acks(sender)
 
 
 def _note_request(request: Any, **_: object) -> None:

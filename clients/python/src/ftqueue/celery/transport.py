@@ -213,6 +213,8 @@ class Channel(virtual.Channel):
     ) -> None:
         if not no_ack and not self._subscriptions and self._options.queue_order not in QUEUE_ORDERS:
             log.warning("queues take turns, because queue_order_strategy is none of %s", ", ".join(QUEUE_ORDERS))
+        if not no_ack and (ignored := self._declared.get(self._name(queue), Declaration()).ignored):
+            log.warning("queue %r ignores RabbitMQ's %s: use `ftqueue set` instead", queue, ", ".join(ignored))
         line = self._open_line()
         if not no_ack:
             line.command("prefetch", self._prefetch)
@@ -283,7 +285,7 @@ class Channel(virtual.Channel):
             self._accepted(delivery.queue)
             return False
         if isinstance(delivery, Cancelled):
-            log.warning("item %d of queue %r was cancelled", delivery.id, delivery.queue)
+            log.warning("job %d of queue %r was cancelled", delivery.id, delivery.queue)
             if _HAS_CELERY:
                 _terminate.cancelled(self, delivery)
             return False
