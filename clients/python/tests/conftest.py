@@ -1,4 +1,5 @@
 import pytest
+from support import emptied
 
 from ftqueue.testing import Cluster
 
@@ -15,6 +16,24 @@ def cluster(request, monkeypatch, transport):
         start = Cluster.start
         monkeypatch.setattr(Cluster, "start", lambda *arguments: start(*arguments, "--no-connect"))
     return request.getfixturevalue("ftqueue_cluster")
+
+
+@pytest.fixture(scope="session")
+def _one_replica():
+    with Cluster(1) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def shared(_one_replica):
+    """A cluster without queues, for tests that leave its replica alone. Its ids do not begin at 1."""
+    with emptied(_one_replica) as cluster:
+        yield cluster
+
+
+@pytest.fixture(params=["ftqueue_fake", "shared"])
+def fake_or_shared(request):
+    return request.getfixturevalue(request.param)
 
 
 @pytest.fixture

@@ -12,6 +12,7 @@ from google.protobuf import any_pb2
 from google.rpc import error_details_pb2, status_pb2
 
 from ftqueue._plain import pb
+from ftqueue.testing import redirect_apps
 
 ROOT = Path(__file__).resolve().parents[3]
 TIMEOUT = 60
@@ -53,6 +54,16 @@ def status_bytes(code, reason, metadata):
     detail = any_pb2.Any()
     detail.Pack(error_details_pb2.ErrorInfo(domain="ftqueue.v1", reason=reason, metadata=metadata))
     return status_pb2.Status(code=code.value[0], message="refused", details=[detail]).SerializeToString()
+
+
+@contextlib.contextmanager
+def emptied(cluster):
+    """For tests that share a cluster: all apps send to it, and its queues are deleted afterwards."""
+    client = cluster.client(timeout=30)
+    with redirect_apps(client):
+        yield cluster
+    for queue in client.list_queues():
+        client.delete_queue(queue.name)
 
 
 class Refusal(Exception):

@@ -59,7 +59,7 @@ def test_a_cancelled_job_stops_and_is_never_settled(cluster, client, caplog, mon
         assert seen.get(timeout=SOON) is True
 
     work_during(app, scenario, lease=LEASE)
-    assert [record.getMessage() for record in caplog.records] == ["item 1 of queue 'default' was cancelled"]
+    assert [record.getMessage() for record in caplog.records] == ["job 1 of queue 'default' was cancelled"]
     assert (settled, counts(client, "default")) == ([], (0, 0, 0, 1))
 
 

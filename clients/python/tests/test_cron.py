@@ -10,6 +10,7 @@ import pytest
 from cronsim import CronSim, CronSimError
 
 import ftqueue
+from ftqueue._fake import calendar
 from ftqueue._tasks.cron import check_cron
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
@@ -49,11 +50,18 @@ def test_the_next_time_of_any_expression(client):
         cron = " ".join([field(pick, 0, 59), field(pick, 0, 23), *days])
         began = datetime.now(UTC)
         try:
-            found = [client.set_schedule("q", str(number), cron).next_time]
+            stored = client.set_schedule("q", str(number), cron)
+            found = [stored.next_time]
         except ftqueue.Error as error:
             assert "never occurs" in str(error), cron
             found = []
         check(cron, began, found)
+        if found:
+            # The fake's times, and `--declare --check`, which must not take the stored spelling for drift.
+            table, expected = check_cron(cron), times(cron, began, 3)
+            ours = calendar.times(table, began.timestamp(), expected[-1].timestamp())
+            assert sorted(ours) == [each.timestamp() for each in expected], cron
+            assert check_cron(stored.cron) == table, cron
 
 
 def test_the_three_times_that_the_command_prints(cluster):
@@ -69,6 +77,8 @@ def test_a_declaration_refuses_the_same_expressions_as_the_cluster(client):
     entries = "* ? 0 1 7 8 13 24 31 60 L 5L mon FRI#L 1#6 feb x 5-1 1-5 SAT-SUN SUN-MON */0 */7 */61 2/3 1W 1,2"
     crons = ["@daily", "@Weekly ", "@often", "every hour", "", "* * * *", "0 * * * * *", "TZ=UTC @daily"]
     crons += ["CRON_TZ=Asia/Tokyo 0 3 * * *", "0 0 30 2 *", "0 0 30 2 MON", "0 0 29,30 2 *", "0 0 31 4,6 */2"]
+    intervals = "10s 1h30m 30m1h 1s1s 90m 0s 1.5s 500ms 10 1d 8784h 8785h -1s"
+    crons += ["@every", "TZ=Asia/Tokyo @every 1s", *(f"@every {each}" for each in intervals.split())]
     crons += ["* " * place + entry + " *" * (4 - place) for entry in entries.split() for place in range(5)]
 
     def accepts(error, call, *arguments):

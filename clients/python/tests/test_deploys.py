@@ -204,6 +204,7 @@ def test_with_few_rights_a_worker_still_declares_and_never_repeats_a_refused_job
     assert "a deploy can leave old schedules and settings behind" in caplog.text
     [item] = client.list_items("default")
     assert (item.state, item.attempts, "RIGHT_MISSING" in item.last_error) == ("dead", 1, True)
+    assert "Give the worker that permission, and then retry the job" in item.last_error
 
 
 def test_what_only_a_new_worker_can_run_waits_for_it(cluster, client, monkeypatch):

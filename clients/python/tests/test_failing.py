@@ -87,7 +87,7 @@ def test_in_a_test_an_exception_is_raised_and_a_retry_is_not(cluster, client):
     with pytest.raises(KeyError, match="card") as raised:
         cluster.run(app)
     assert raised.traceback[-1].name == "pay"
-    assert raised.value.__notes__ == ["in task 'pay', item 1 of queue 'default', attempt 3"]
+    assert raised.value.__notes__ == ["in task 'pay', job 1 of queue 'default', attempt 3"]
     client.remove_items("default", ids=[1])
     client.send("default", "{}", headers={"task": "py"})
     with pytest.raises(Exception, match="no task 'py'"):

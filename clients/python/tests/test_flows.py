@@ -223,7 +223,10 @@ def swallow(call, *arguments):
 
 
 MISTAKES = [
-    ("'a' is used twice", lambda job, echo: (job.step("a", int), swallow(job.spawn, "a", echo, []))),
+    (
+        "'a' is used twice: in a loop, give each step and spawn its own",
+        lambda job, echo: (job.step("a", int), swallow(job.spawn, "a", echo, [])),
+    ),
     ("caught the wait", lambda job, echo: (job.spawn("a", echo, numbers(1)), swallow(job.join))),
     ("caught the wait", lambda job, echo: (job.spawn("a", echo, numbers(1)), swallow(job.join), 1 / 0)),
     ("caught the wait", lambda job, echo: (job.spawn("a", echo, numbers(1)), swallow(job.join), job.step("b", int))),

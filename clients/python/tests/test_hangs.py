@@ -171,7 +171,7 @@ def test_a_kill_that_can_wait_spares_long_neighbours_and_the_probes_name_the_stu
         assert "killing" not in site.log()
         assert site.log().count("not killed yet, although a group waits for it: task 'single'") == bool(group)
         [pid] = site.noted("bad")
-        line = f"task 'wait', item 2 of queue 'default', attempt 1 does not stop in process {pid}"
+        line = f"task 'wait', job 2 of queue 'default', attempt 1 does not stop in process {pid}"
         assert ask(site, "/livez") == (200, f"ok\n{line}")
         # No child counts as able to take a job while it is late by a second.
         until(lambda: ask(site, "/readyz") == (200, f"ok\n{line}"))
@@ -244,6 +244,7 @@ def test_another_child_takes_over_from_one_that_a_job_without_a_time_limit_block
         _, text = until(lambda: (seen := ask(site, "/livez"))[0] == 200 and seen)
         assert re.search(rf"process {blocked} has been blocked .*'block_until_killed'", text)
         line = r"'block_until_killed', .* has blocked the event loop for \d+ s at \S+bad_app.py"
+        line += ".* Make blocking calls in a plain function"
         until(lambda: re.search(line, site.log()))
         site.touch("never")
         site.touch("go")
@@ -290,4 +291,4 @@ def test_the_log_names_jobs_without_a_time_limit_that_wait_in_all_slots(site, pe
     site.send("read_shared", 2, port=peer.getsockname()[1])
     with site.worker(*flags, "--concurrency", "2"):
         line = until(lambda: re.search("jobs without a time_limit have waited in all 2 slots.*", site.log()))[0]
-    assert len(re.findall(r"task 'read_shared', item \d .*? at \S+bad_app.py:\d+", line)) == 2
+    assert len(re.findall(r"task 'read_shared', job \d .*? at \S+bad_app.py:\d+", line)) == 2

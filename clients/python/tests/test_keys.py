@@ -53,8 +53,8 @@ def test_plain_keys_keep_their_meaning_and_warn(ftqueue_fake, caplog):
     assert [mail.send(7), bill.send(7)] == [1, None]
     for topic in ["plain.a", "plain.b"] * 2:
         app.publish(topic, key="in two topics")
-    app.queue("other", keep_keys=60)
-    expected = ["tasks mail and bill", "'plain.a' and 'plain.b'", "preview has replace"]
+    expected = ["tasks mail and bill", "'plain.a' and 'plain.b'"]
+    assert all('give the app defaults="0.6"' in message for message in caplog.messages)
     assert all(part in message for part, message in zip(expected, caplog.messages, strict=True))
 
 

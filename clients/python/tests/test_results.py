@@ -229,6 +229,7 @@ def test_the_rights_of_the_page_are_enough(cluster, client):
     rights = {
         "worker": {"work": ["default"], "push": [RESULTS]},
         "web": {"push": ["default"], "read": ["default", RESULTS]},
+        "sender": {"push": ["default"], "read": ["default"]},
     }
     with (cluster.folder / "certs" / "callers.toml").open("a") as callers:
         for name, lists in rights.items():
@@ -244,11 +245,16 @@ def test_the_rights_of_the_page_are_enough(cluster, client):
     app, echo = echoing()
     with acting("web"):
         id = echo.send(7)
-    with acting("worker"), pytest.raises(ftqueue.Denied, match=RESULTS):
+    with (
+        acting("worker"),
+        pytest.raises(ftqueue.Denied, match=f"workers the permissions push and manage on '{RESULTS}'"),
+    ):
         app.run(until_empty=True)
     echoing(300)[0].declare()
     with acting("worker"):
         app.run(until_empty=True)
+    with acting("sender"), pytest.raises(ftqueue.Denied, match=f"give waiters the permission read on '{RESULTS}'"):
+        echo.result(id)
     client.send("hidden", "x")
     client.set_queue("default", dead_queue="hidden")
     with acting("web"):

@@ -209,7 +209,7 @@ def test_a_crash_names_its_signal_in_the_error_and_in_the_log_of_the_application
     with site.worker():
         error = "its process was killed by signal 11 (SIGSEGV)"
         assert site.settle() == [("dead", 2, error)]
-        line = f"ERROR|task 'crash', item 1 of queue 'default', attempt 2 failed: {error}; no attempt follows"
+        line = f"ERROR|task 'crash', job 1 of queue 'default', attempt 2 failed: {error}; no attempt follows"
         until(lambda: line in site.log())
 
 

@@ -146,6 +146,7 @@ def test_plain_async_and_wrapped_functions_run_in_a_pipeline(app, client):
 
 
 def test_failures_are_recorded(app, client):
+    cure = "If it was renamed or moved, keep its name with @app.task(name='newer')"
     app.queue("default", retry_delay=600)
 
     @app.task
@@ -166,7 +167,7 @@ def test_failures_are_recorded(app, client):
         ("dead", "no such user"),
         ("delayed", "RuntimeError: coroutine raised StopIteration; caused by StopIteration"),
         ("delayed", "SystemExit: 3"),
-        ("delayed", "LookupError: this worker has no task 'newer'"),
+        ("delayed", f"LookupError: this worker has no task 'newer'. {cure}"),
         ("dead", "the body is not a JSON object"),
     ]
 

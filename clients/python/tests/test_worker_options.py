@@ -99,7 +99,7 @@ def test_a_worker_whose_jobs_all_hang_is_not_live(cluster, caplog, monkeypatch):
     def scenario():
         port = int(until(lambda: re.search(r"http://127.0.0.1:(\d+)", caplog.text))[1])
         until(lambda: probe(port, "/livez")[0] == 503)
-        assert "task 'hang', item 1 of queue 'default', attempt 1 does not stop" in probe(port, "/livez")[1]
+        assert "task 'hang', job 1 of queue 'default', attempt 1 does not stop" in probe(port, "/livez")[1]
         free.set()
         until(lambda: probe(port, "/livez")[0] == 200)
 

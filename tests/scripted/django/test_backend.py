@@ -126,6 +126,27 @@ def test_another_language_can_send_a_task_but_no_other_function(client):
     assert [item.headers["task"] for item in waiting(client)] == ["test_backend.not_a_task"]
 
 
+def test_the_job_of_a_changed_task_says_what_to_do(client):
+    note.enqueue(1)
+    [item] = client.receive("default")
+    client.ack([item])
+    client.send("default", item.body, headers={**item.headers, "task": "moved.note"})
+    client.send("default", "{}", headers=item.headers)
+    call_command("ftqueue_worker", until_empty=True)
+    moved, unfit = (each.last_error for each in waiting(client))
+    assert "If it was renamed or moved, leave a task at that path" in moved
+    assert "Give a new parameter a default" in unfit
+
+
+def test_the_new_defaults_scope_keys_and_keep_the_rules_of_django(client, monkeypatch):
+    monkeypatch.setattr("shop.queue.app", ftqueue.App(name="shop", defaults="0.6"))
+    result = note.using(backend="kept").enqueue((1, 2))
+    assert [item.key_scope for item in waiting(client)] == [note.module_path]
+    assert note.using(backend="kept").get_result(result.id).status == "READY"
+    work()
+    assert calls[0][0] == [1, 2]
+
+
 def test_higher_priorities_run_first(client):
     priorities = [-100, -10, -1, 0, 1, 2, 3, 5, 10, 20, 50, 75, 100]
     for priority in priorities:

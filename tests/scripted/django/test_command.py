@@ -6,6 +6,8 @@ import subprocess
 import sys
 
 import pytest
+from django.conf import settings
+from django.core import checks
 from django.core.management import CommandError, call_command, load_command_class
 from support import manage, stop, until
 
@@ -18,8 +20,19 @@ def test_it_has_the_flags_of_the_plain_worker():
 
 
 def test_it_can_only_declare(client):
+    with pytest.raises(CommandError, match="differs from the code"):
+        call_command("ftqueue_worker", "--declare", "--check")
     call_command("ftqueue_worker", "--declare")
+    call_command("ftqueue_worker", "--declare", "--check")
     assert [schedule.name for schedule in client.list_schedules("default")] == ["report"]
+
+
+def test_a_system_check_asks_for_health_checks_of_lasting_connections(monkeypatch):
+    monkeypatch.setitem(settings.DATABASES["default"], "CONN_HEALTH_CHECKS", True)
+    [warning] = checks.run_checks(tags=["ftqueue"])
+    assert "'other'" in warning.msg and "Set CONN_HEALTH_CHECKS" in warning.hint
+    monkeypatch.setitem(settings.DATABASES["other"], "CONN_MAX_AGE", 0)
+    assert not checks.run_checks(tags=["ftqueue"])
 
 
 @pytest.mark.parametrize("flags", [["--concurrency", "0"], ["--declare", "--no-declare"], ["--declare", "--reload"]])

@@ -1,12 +1,14 @@
 """Runs a worker: python -m ftqueue shop:app --concurrency 20"""
 
 import argparse
+import contextlib
 import importlib
 import logging
 import sys
 
-from . import App, Error
+from . import App, Error, Hook, Send, add_hook, remove_hook
 from ._supervisor import command, logs
+from ._tasks.offshoots import current_lease
 
 
 def main() -> None:
@@ -14,8 +16,12 @@ def main() -> None:
     arguments = parser.parse_args()
     if arguments.reload and (arguments.declare or arguments.until_empty):
         parser.error("--reload is for a worker that keeps running")
+    if arguments.check and not arguments.declare:
+        parser.error("--check needs --declare")
     try:
-        if arguments.declare:
+        if arguments.check:
+            sys.exit(int(command.print_drift(_load(parser, arguments.app), print)))
+        elif arguments.declare:
             _load(parser, arguments.app).declare(prune=True)
         else:
             command.work(lambda: _load(parser, arguments.app), vars(arguments), arguments.app.partition(":")[0])
@@ -30,19 +36,35 @@ def _parser() -> argparse.ArgumentParser:
     command.add_flags(parser)
     add("--reload", action="store_true", help="restart when a .py file changes; for development")
     add("--until-empty", action="store_true", help="exit once no job runs and no item is ready")
+    add("--check", action="store_true", help=command.CHECK_HELP)
     add = parser.add_mutually_exclusive_group().add_argument
     add("--no-declare", action="store_true", help="do not store settings and schedules")
     add("--declare", action="store_true", help="only store settings and schedules, and delete outdated schedules")
     return parser
 
 
+class _DuringImport(Hook):
+    def around_send(self, send: Send) -> contextlib.AbstractContextManager[object]:
+        # An `app.run()` at the top level runs jobs during the import.
+        if current_lease() is None:
+            remove_hook(self)
+            message = (
+                'the import sends %r, and each worker process repeats that: put it under `if __name__ == "__main__":`'
+            )
+            logging.getLogger("ftqueue").warning(message, send.task or send.topic)
+        return contextlib.nullcontext()
+
+
 def _load(parser: argparse.ArgumentParser, place: str) -> App:
     module, _, name = place.partition(":")
+    add_hook(hook := _DuringImport())
     try:
         app = getattr(importlib.import_module(module), name or "app", None)
     except (Error, ValueError) as error:
         # Unlike a wrong flag, a mistake in the application needs its traceback.
         raise ImportError(f"cannot import {module}: {error}") from error
+    finally:
+        remove_hook(hook)
     if not isinstance(app, App):
         parser.error(f"{module} has no ftqueue.App named {name or 'app'}")
     # After the import, so that the app's own logging settings win.

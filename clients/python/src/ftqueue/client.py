@@ -35,6 +35,14 @@ class BaseClient:
     def _endpoints(self) -> tuple[str, ...]:
         return tuple(self._session.shared.settings.endpoints)
 
+    @property
+    def _wait_for_room(self) -> float:
+        """Seconds for which `Task.send_many` waits until workers make room for its next job."""
+        return self._session.timeout
+
+    def _note_new_defaults(self) -> None:
+        """An app with `defaults` has declared through this client. Only a fake cluster acts on that."""
+
     def with_timeout(self, timeout: Seconds) -> Self:
         """A view of this client with another timeout. Both share their connection."""
         if not convert.seconds(timeout) > 0:

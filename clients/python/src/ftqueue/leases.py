@@ -135,7 +135,7 @@ class LeaseKeeper:
                         self._on_lost(lease)
                 for lease in message.get("cancelled", ()):
                     if held := self._held.pop(lease, None):
-                        log.warning("item %d of queue %r was cancelled", held.id, held.queue)
+                        log.warning("job %d of queue %r was cancelled", held.id, held.queue)
                         if self._on_cancelled:
                             self._on_cancelled(lease)
         with self._lock, contextlib.suppress(OSError):

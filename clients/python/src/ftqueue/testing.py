@@ -130,6 +130,7 @@ class Cluster:
         deadline = time.monotonic() + _START_TIMEOUT
         for replica in self._processes:
             with Client(self.endpoints[replica], **(self.options | {"timeout": 1})) as client:
+                client._session.shared.connections().replicas.warns_if_alone = False
                 while not _serves(client):
                     # This one may only be waiting for another.
                     for other, process in self._processes.items():

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from datetime import datetime, timedelta
-from typing import Literal, NamedTuple, TypedDict, TypeVar
+from typing import Literal, NamedTuple, Self, TypedDict, TypeVar
 
 Seconds = float | timedelta
 State = Literal["ready", "leased", "delayed", "dead"]
@@ -36,6 +36,8 @@ class ItemOptions(TypedDict, total=False):
     delay: Seconds | None
     due_time: datetime | None
     ttl: Seconds | None
+    key_scope: str
+    max_age: Seconds | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,6 +55,10 @@ class NewItem:
         delay: It is handed out no sooner than this after the push: up to 366 days.
         due_time: The same as a time, which must have a time zone. Not together with `delay`.
         ttl: It is dead if no worker has it this long after it is due.
+        key_scope: Up to 100 bytes. Jobs of two different scopes neither skip nor replace each other. A job without a
+            scope shares its key with all. It has no effect without a key, or until all replicas run 0.6.0.
+        max_age: It is removed this long after its push, unless a worker has it: 1 s to 366 days. Not together with
+            `ttl`. It has no effect until all replicas run 0.6.0.
     """
 
     body: bytes | str
@@ -65,6 +71,8 @@ class NewItem:
     delay: Seconds | None = None
     due_time: datetime | None = None
     ttl: Seconds | None = None
+    key_scope: str = ""
+    max_age: Seconds | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -236,6 +244,7 @@ class Item:
         child: Another job has started it.
         parent: For a listed child, that job, if the caller can read its queue.
         failure: For the job of a failure handler, the death that it is for.
+        remove_time: When its own `max_age` removes it.
     """
 
     id: int
@@ -266,6 +275,8 @@ class Item:
     child: bool = False
     parent: JobId | None = None
     failure: Failure | None = None
+    key_scope: str = ""
+    remove_time: datetime | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -316,13 +327,38 @@ class Key:
     kept_for: float | None
 
 
-class Rate(NamedTuple):
-    """A limit on hand-outs, such as `Rate(500, timedelta(days=1))`. No span of the period's length has more."""
-
+class _Rate(NamedTuple):
     items: int
     """0 for no limit."""
     period: Seconds
     """Whole seconds, from 1 s to 366 days."""
+
+
+class Rate(_Rate):
+    """A limit on deliveries, such as `Rate(500, timedelta(days=1), burst=50)`. No span of the period's length has more.
+
+    As a tuple it is `(items, period)`.
+    """
+
+    burst = 0
+    """How many deliveries can follow each other at once, after enough idle time: up to `items`. 0 spreads them evenly."""
+
+    def __new__(cls, items: int, period: Seconds, burst: int = 0) -> Self:
+        rate = super().__new__(cls, items, period)
+        rate.burst = burst
+        return rate
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, tuple) and (*self, self.burst) == (*other, getattr(other, "burst", 0))
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    def __hash__(self) -> int:
+        return tuple.__hash__(self)
+
+    def __repr__(self) -> str:
+        return f"Rate(items={self.items!r}, period={self.period!r}{f', burst={self.burst}' if self.burst else ''})"
 
 
 class QueueSettings(TypedDict, total=False):
@@ -339,7 +375,7 @@ class QueueSettings(TypedDict, total=False):
     max_per_hour: int
     """The most hand-outs in an hour. They are spread evenly."""
     rate: Rate | tuple[int, Seconds] | None
-    """The same limit for any period. Give only one of the two."""
+    """The same limit for any period, and with a burst. Give only one of the two."""
     rate_per_group: Rate | tuple[int, Seconds] | None
     """The same limit for each group. Jobs without a group are exempt. A count of 0 turns it off."""
     exempt_wakes: bool
@@ -364,6 +400,8 @@ class QueueSettings(TypedDict, total=False):
     """A key is taken for this long after its push, whatever becomes of the item, and no longer: up to 366 days."""
     dead_queue: str
     """An item that dies of its attempts or of a release moves to this queue, if that exists. Empty turns it off."""
+    keep_arguments: bool
+    """The job history keeps the first 200 bytes of each finished job's body."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -381,7 +419,7 @@ class Policy:
     keep_keys: float
     keep_dead: float
     rate: Rate | None = None
-    """Only if its period is not an hour. `max_per_hour` is then rounded up."""
+    """Only if its period is not an hour, or it has a burst. `max_per_hour` is then rounded up."""
     rate_per_group: Rate | None = None
     max_age: float = 0
     max_idle: float = 0
@@ -389,6 +427,22 @@ class Policy:
     dead_queue: str = ""
     exempt_wakes: bool = False
     private_results: bool = False
+    keep_arguments: bool = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Overrides:
+    """The settings of a queue that are overridden. The other fields have the values that return when all are cleared.
+
+    Attributes:
+        settings: Their names in `QueueSettings`. `rate` also stands for `max_per_hour`.
+    """
+
+    settings: Sequence[str]
+    paused: bool
+    lease: float
+    max_attempts: int
+    policy: Policy
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -412,6 +466,10 @@ class Queue:
     """How many of its delayed jobs wait for their children."""
     waiting_for_signals: int = 0
     """How many of its delayed jobs wait for a signal, or sleep."""
+    overrides: Overrides | None = None
+    """None if it has none. The fields above have the values that hold."""
+    default_attempts: bool = False
+    """Whether `max_attempts` is only the default, which a task's own can exceed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -23,6 +23,7 @@ _RANGES = {
     "headers": (0, 16),
     "group": (0, 100),
     "key": (0, 100),
+    "key_scope": (0, 100),
     "priority": (-9, 9),
     "delay": (0, _YEAR),
     "ttl": (0.001, _YEAR),
@@ -71,6 +72,10 @@ def item(new: pb.NewItem, most: int = convert.MAX_BYTES + 4096) -> None:
     require(size <= most, "body", f"and headers have {size} bytes, but can have up to {most}")
     require(not (new.body and new.text), "text", "is set as well as body")
     require(new.key or not new.replace, "replace", "is set, but key is not")
+    require(new.key or not new.key_scope, "key_scope", "is set, but key is not")
+    if new.HasField("max_age"):
+        require(convert._length(new.max_age) >= 1, "max_age", "must be 1 s to 366 days")
+        require(not new.HasField("ttl"), "max_age", "is set as well as ttl")
     if new.HasField("due_time"):
         require(not new.HasField("delay"), "due_time", "is set as well as delay")
         is_near = 0 <= new.due_time.ToSeconds() <= time.time() + _YEAR
@@ -95,9 +100,18 @@ def settings(request: pb.SetQueueRequest) -> None:
         rate = getattr(policy, field)
         is_whole = 1 <= rate.period.seconds <= _YEAR and not rate.period.nanos
         require(is_whole or not rate.count, f"policy.{field}.period", "must be whole seconds, from 1 s to 366 days")
+        require(rate.burst <= rate.count or not rate.count, f"policy.{field}.burst", "exceeds the count")
     if policy.HasField("rate") and policy.HasField("max_per_hour"):
         require(policy.max_per_hour == per_hour(policy.rate), "policy.max_per_hour", "differs from policy.rate")
-    require(all(1 <= len(it.encode()) <= 89 for it in request.on_failure), "on_failure", "needs names of 1 to 89 bytes")
+    for field in ("on_failure", "task_attempts"):
+        require(
+            all(1 <= len(it.encode()) <= 89 for it in getattr(request, field)), field, "needs names of 1 to 89 bytes"
+        )
+    require(all(it <= 1_000_000 for it in request.task_attempts.values()), "task_attempts", "can be up to 1,000,000")
+    others = request.annotations or request.remove_annotations or request.on_failure or request.task_attempts
+    require(not (request.as_override and others), "as_override", "is set with what cannot be an override")
+    known = {"*", "paused", "lease_duration", "max_attempts", *policy.DESCRIPTOR.fields_by_name}
+    require(known.issuperset(request.clear_overrides), "clear_overrides", "names no setting")
     require(policy.dead_queue != request.queue, "policy.dead_queue", "is the queue itself")
     require(not (request.must_exist and request.must_be_new), "must_be_new", "is set as well as must_exist")
     for field in ("annotations", "remove_annotations"):
@@ -105,6 +119,20 @@ def settings(request: pb.SetQueueRequest) -> None:
         fits = len(keys) <= 200 and all(1 <= len(key.encode()) <= 1000 for key in keys)
         require(fits, field, "can have 200 keys of 1 to 1,000 bytes")
     require(request.annotations.keys().isdisjoint(request.remove_annotations), "remove_annotations", "has a key to set")
+
+
+def tracebacks(request: pb.AddTracebacksRequest) -> None:
+    name("queue", request.queue)
+    sizes, leases = (
+        [len(it.text.encode()) for it in request.tracebacks],
+        sum(len(it.leases) for it in request.tracebacks),
+    )
+    fits = 1 <= len(sizes) <= 100 and sum(sizes) <= 64 << 10 and leases <= 1000
+    require(fits, "tracebacks", "must be 1 to 100, with up to 64 KiB of text and 1,000 leases")
+    for it, size in zip(request.tracebacks, sizes, strict=True):
+        require(it.leases, "tracebacks.leases", "is empty")
+        require(size <= 16_000, "tracebacks.text", "can have 16,000 bytes")
+        require(len(it.digest) == (0 if size else 8), "tracebacks.digest", "must have 8 bytes, or none beside a text")
 
 
 def per_hour(rate: pb.Rate) -> int:

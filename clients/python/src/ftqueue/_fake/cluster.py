@@ -11,6 +11,7 @@ from typing import Any, Self, TypedDict, Unpack
 from .._flows.pause import pause
 from .._flows.values import Ending
 from .._plain import convert, pb
+from .._plain.replicas import Replicas
 from .._plain.steps import run
 from .._tasks import outcome, results
 from .._tasks.app import App, redirect_apps
@@ -19,6 +20,7 @@ from .._tasks.job import FlowError, Job
 from .._tasks.local import Local
 from .._tasks.runner import task_of
 from .._tasks.settle import _MOST_AT_ONCE
+from .._tasks.task import Task
 from ..errors import Error, Full, LeaseLost
 from ..values import Seconds
 from .caller import Caller
@@ -62,9 +64,11 @@ class FakeCluster:
     def __enter__(self) -> Self:
         self._cleanup.enter_context(redirect_apps(self._client))
         self._cleanup.enter_context(self._caller)
+        Replicas.fakes += 1
         return self
 
     def __exit__(self, *_: object) -> None:
+        Replicas.fakes -= 1
         self._cleanup.close()
 
     def sent(self, task: Any = None) -> list[Sent]:
@@ -72,7 +76,7 @@ class FakeCluster:
         if not (task is None or hasattr(task, "using")):
             raise TypeError(f"expected a task, not {task!r}")
         self._caller.flush()
-        if getattr(task, "topics", None):
+        if getattr(task, "topics", None) or (isinstance(task, Task) and self._may_fire(task)):
             task._app.declare()
         jobs = [each for each in self._store.entries if not each.item.queue.startswith(results.queue_of(""))]
         # A dead letter is listed where it died.
@@ -85,12 +89,18 @@ class FakeCluster:
         return [view(each, "done") for each in self._replica.pushes.events if matches(pattern, each.item.topic)]
 
     def advance(self, time: Seconds) -> None:
-        """Moves the clock of delays, sleeps, timeouts, retries, rates and all that expires. It runs no job, and Python's clocks stay as they are."""
+        """Moves the clock of delays, sleeps, timeouts, retries, rates and all that expires.
+
+        It runs no job, and Python's clocks stay as they are. For an app with `defaults`, it fires schedules, each for up
+        to its last 100 times.
+        """
         if not convert.seconds(time) >= 0:
             raise ValueError(f"the clock can only move forward, not by {time!r}")
         self._caller.flush()
         with self._replica.lock:
-            self._store.advance(self._store.now + convert.seconds(time))
+            before = self._store.now
+            self._store.advance(before + convert.seconds(time))
+            self._replica.calendar.passed(before, self._store.now)
 
     def run(self, app: App | None = None, **options: Unpack[RunOptions]) -> None:
         """Runs jobs, one at a time, until none is ready. In a Django project, `app` is by default the project's."""
@@ -128,6 +138,10 @@ class FakeCluster:
         async with app._lifespan.running(self._caller):
             await self._attempt(app, entry, raise_errors, retry_at_once=False)
         return view(entry, self._store.state(entry), task)
+
+    def _may_fire(self, task: Task[Any]) -> bool:
+        declared = task._app._declared
+        return task._app.client is self._client and declared.has_new_defaults and bool(declared.schedules(task.queue))
 
     def _prepare(self, app: App | None) -> App:
         app = self._caller.prepare(app)

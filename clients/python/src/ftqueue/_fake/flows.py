@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from .._plain import convert, pb
-from ..errors import Error, Full, NotFound
+from ..errors import Error, Full
 from . import checks, search
 from .pushes import Pushes
 from .store import Entry, Store, unsupported
@@ -66,7 +66,7 @@ def send_signal(store: Store, request: pb.SendSignalRequest) -> dict[str, Any]:
     body = request.body or request.text.encode()
     checks.name("name", request.name)
     checks.require(len(body) <= 16 << 10, "body", "can have 16 KiB")
-    live = [entry for entry in _named(store, request.queue, request.id, request.key) if entry.status != "dead"]
+    live = [it for it in store.named(request.queue, request.id, request.key, request.key_scope) if it.status != "dead"]
     if len(live) != 1:
         message, reason = ("several jobs have this key", "KEY_AMBIGUOUS") if live else ("the job is dead", "JOB_DEAD")
         raise Error(message, code="FAILED_PRECONDITION", reason=reason, outcome="executed")
@@ -89,7 +89,7 @@ def change_flow(store: Store, request: pb.ChangeFlowRequest) -> dict[str, Any]:
         stored = (entry.item for entry in entries if entry.is_stored)
         return sum(search.change(store, item.queue, action, [item.id], pb.ItemFilter()) for item in stored)
 
-    named = _named(store, request.queue, request.id, request.key)
+    named = store.named(request.queue, request.id, request.key, request.key_scope)
     if request.action == request.ACTION_CANCEL:
         below = [it for entry in named for it in _below(entry) if it.status != "dead"]
         counts = {"jobs": change("cancel", named), "descendants": change("cancel", below)}
@@ -111,7 +111,7 @@ def change_flow(store: Store, request: pb.ChangeFlowRequest) -> dict[str, Any]:
 
 def list_results(store: Store, request: pb.ListResultsRequest) -> dict[str, Any]:
     entry = (
-        _named(store, request.job.queue, request.job.id)[0] if request.HasField("job") else store.leased(request.lease)
+        store.named(request.job.queue, request.job.id)[0] if request.HasField("job") else store.leased(request.lease)
     )
     end = request.after + (request.page_size or 100)
     page = enumerate(entry.results[request.after : end], request.after + 1)
@@ -125,10 +125,3 @@ def _below(entry: Entry) -> Iterator[Entry]:
     for child in entry.children:
         yield from _below(child)
         yield child
-
-
-def _named(store: Store, queue: str, id: int, key: str = "") -> list[Entry]:
-    store.existing(queue)
-    if found := [it for it in store.of_queue(queue) if (it.item.key == key if key else it.item.id == id)]:
-        return found
-    raise NotFound("there is no such item", code="NOT_FOUND", reason="ITEM_NOT_FOUND", outcome="executed")

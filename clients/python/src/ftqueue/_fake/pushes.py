@@ -8,6 +8,7 @@ from .._plain import pb
 from .._tasks.events import matches
 from ..errors import Full
 from . import checks
+from .queue import share_key
 from .store import Entry, Store
 
 
@@ -80,12 +81,14 @@ class Pushes:
                     plan.is_stored, dropped = False, dropped + 1
             if self._overflows(own, acks):
                 message = f"queue {name!r} is at its max_items or max_bytes"
+                policy = self._store.queues[name].policy
+                limits = {"limit": policy.max_items, "limit_bytes": policy.max_bytes}
                 raise Full(
                     message,
                     code="RESOURCE_EXHAUSTED",
                     reason="QUEUE_AT_LIMIT",
                     outcome="executed",
-                    metadata={"queue": name},
+                    metadata={"queue": name} | {key: str(most) for key, most in limits.items() if most},
                 )
         for entry in acks:
             self._store.ack(entry)
@@ -96,18 +99,20 @@ class Pushes:
     def _ask_key(self, plan: _Plan, before: list[_Plan]) -> None:
         item, queue = plan.entry.item, self._store.queues.get(plan.queue)
         earlier = [it for it in before if it.is_stored and it.entry.item.key == item.key]
-        same = [it for it in self._store.of_queue(plan.queue) if it.item.key == item.key and it.status != "dead"]
+        earlier = [it for it in earlier if share_key(it.entry.item.key_scope, item.key_scope)]
+        same = [it for it in self._store.with_key(plan.queue, item.key, item.key_scope) if it.status != "dead"]
         # A job that has saved holds its key as a running one does.
-        waiting = [it for it in same if it.status == "waiting" and not (it.children or it.item.saved.checkpoint)]
+        waiting = [it for it in same if it.status == "waiting" and not it.has_begun_flow]
         if item.replace and any(it.item.replace for it in [*waiting, *(it.entry for it in earlier)]):
             plan.replaced = [it for it in waiting if _replaces(item, it.item)]
             for other in earlier:
                 other.is_stored = not _replaces(item, other.entry.item)
-        elif earlier or (queue and queue.kept.get(item.key, 0) > self._store.now):
+        elif earlier or (queue and queue.is_kept(item, self._store.now)):
             plan.is_stored = False
         elif queue and not queue.policy.key_window.seconds:
             waiting += [it for it in same if it.waits_for_signal and not item.replace]
-            plan.is_stored = not (same if queue.policy.keep_keys.seconds else waiting)
+            holders = [it for it in same if not (item.replace and it.item.replace)]
+            plan.is_stored = not (holders if queue.policy.keep_keys.seconds else waiting)
 
     def _overflows(self, plans: list[_Plan], acks: Collection[Entry]) -> bool:
         """All plans are for one queue."""
@@ -130,12 +135,23 @@ class Pushes:
         for old in plan.replaced:
             if old.is_stored:
                 store.remove(old)
-        for old in store.of_queue(plan.queue) if item.replace else ():
-            is_running = old.status == "leased" and not old.children
-            old.is_outdated |= is_running and old.item.key == item.key and _replaces(item, old.item)
+        if item.replace:
+            self._outdate(plan.queue, item)
         store.add(plan.queue, entry)
         if item.key and (window := (queue := store.queues[plan.queue]).policy.key_window.seconds):
-            queue.kept[item.key] = store.now + window
+            queue.keep(item, store.now + window)
+
+    def _outdate(self, name: str, item: pb.Item) -> None:
+        """No older job can run again after this one: neither one that runs now, nor a dead one."""
+        store = self._store
+        for old in [it for it in store.with_key(name, item.key, item.key_scope) if _replaces(item, it.item)]:
+            old.is_outdated |= old.status == "leased" and not old.children
+            if old.status == "dead" and not old.has_begun_flow:
+                store.remove(old)
+        target = store.queue(name).policy.dead_queue
+        for letter in store.with_key(target, item.key, item.key_scope) if target else ():
+            if letter.item.source.queue == name and letter.status != "leased" and _replaces(item, letter.item):
+                store.remove(letter)
 
 
 def _replaces(new: pb.Item, old: pb.Item) -> bool:

@@ -8,6 +8,7 @@ from typing import Any
 from .._plain import convert, older, pb
 from ..errors import Error, InvalidRequest, NotFound
 from . import checks, flows, search
+from .calendar import Calendar
 from .pushes import Pushes
 from .store import Entry, Store, unsupported
 
@@ -20,6 +21,7 @@ class Replica:
     def __init__(self) -> None:
         self.store = store = Store()
         self.pushes = Pushes(store)
+        self.calendar = Calendar(store, self.pushes)
         self.lock = threading.RLock()
         # These run after each call, because it can have cancelled a running job.
         self.on_cancel: list[Callable[[], None]] = []
@@ -33,6 +35,7 @@ class Replica:
             "Ack": lambda it: {"lost": self._each(_leases(it), store.ack)},
             "Renew": lambda it: {"lost": self._each(_leases(it), lambda _: None)},
             "Release": self._release,
+            "AddTracebacks": self._add_tracebacks,
             "CheckLeases": lambda it: {
                 "cancelled": [lease for lease in it.leases if lease in store.cancelled],
                 "lost": [lease for lease in it.leases if lease not in store.cancelled and not store.holder(lease)],
@@ -58,6 +61,7 @@ class Replica:
             },
             "Subscribe": lambda it: {"created": self.pushes.subscribe(it.subscription)},
             "SetSchedule": self._set_schedule,
+            "DeleteSchedule": self._delete_schedule,
             "ListSchedules": lambda it: {
                 "schedules": [schedule for _, schedule in sorted(store.existing(it.queue).schedules.items())]
             },
@@ -129,6 +133,12 @@ class Replica:
         checks.ranges(request)
         return {"lost": self._each(_leases(request), lambda entry: self.store.release(entry, request))}
 
+    def _add_tracebacks(self, request: pb.AddTracebacksRequest) -> dict[str, Any]:
+        """The fake has no job history."""
+        checks.tracebacks(request)
+        self.store.existing(request.queue)
+        return {"sequence": 1}
+
     def _each(self, leases: Iterable[int], visit: Callable[[Entry], None]) -> list[int]:
         """Returns the leases that no longer count."""
         lost = []
@@ -147,13 +157,13 @@ class Replica:
         return {"changed": changed}
 
     def _get_item(self, request: pb.GetItemRequest) -> dict[str, Any]:
-        for entry in reversed(self.store.of_queue(request.queue)):
-            if entry.item.key == request.key if request.key else entry.item.id == request.id:
-                self._count_look(entry)
-                return {"item": self.store.show(entry)}
-        self._looks = (None, 0)
-        self.store.existing(request.queue)
-        raise NotFound("there is no such item", code="NOT_FOUND", reason="ITEM_NOT_FOUND", outcome="executed")
+        try:
+            entry = self.store.named(request.queue, request.id, request.key, request.key_scope)[-1]
+        except NotFound:
+            self._looks = (None, 0)
+            raise
+        self._count_look(entry)
+        return {"item": self.store.show(entry)}
 
     def _count_look(self, entry: Entry) -> None:
         """Otherwise a test that has forgotten to run its jobs would hang."""
@@ -174,9 +184,15 @@ class Replica:
         return {"queue": self._counted(request.queue)}
 
     def _set_schedule(self, request: pb.SetScheduleRequest) -> dict[str, Any]:
-        checks.schedule(schedule := request.schedule)
-        self.store.queue(schedule.queue).schedules[schedule.name] = schedule
-        return {"schedule": schedule}
+        self.calendar.set(request.schedule)
+        # A declaration looks at the holder of a schedule's key, and waits for nothing.
+        self._looks = (None, 0)
+        return {"schedule": request.schedule}
+
+    def _delete_schedule(self, request: pb.DeleteScheduleRequest) -> dict[str, Any]:
+        if queue := self.store.queues.get(request.queue):
+            queue.schedules.pop(request.name, None)
+        return {}
 
     def _counted(self, name: str) -> pb.Queue:
         queue, entries = self.store.existing(name).settings, self.store.of_queue(name)

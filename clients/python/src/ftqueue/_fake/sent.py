@@ -46,6 +46,7 @@ class Sent:
     ttl: float | None
     body: bytes = dataclasses.field(repr=False)
     progress: Progress | None = None
+    key_scope: str = ""
 
 
 def is_for(task: Any, entry: Entry) -> bool:
@@ -58,7 +59,7 @@ def is_for(task: Any, entry: Entry) -> bool:
 
 def view(entry: Entry, state: str, task: Any = None) -> Sent:
     item, new = entry.item, entry.new
-    same = ("attempts", "last_error", "id", "queue", "topic", "group", "key", "priority", "body")
+    same = ("attempts", "last_error", "id", "queue", "topic", "group", "key", "key_scope", "priority", "body")
     return Sent(
         task="" if item.topic else item.headers.get(HEADER, ""),
         arguments=_arguments(entry, task),

@@ -12,7 +12,7 @@ from typing import Any
 from .._flows.values import ON_FAILURE
 from .._plain import convert, pb
 from ..errors import LeaseLost, NotFound
-from .queue import Queue
+from .queue import Queue, share_key
 
 CAUSES = ("", "failed", "expired", "cancelled")
 
@@ -63,6 +63,10 @@ class Entry:
         return self.status == "waiting" and self.item.saved.wait_for.state == pb.SignalWait.STATE_WAITING
 
     @property
+    def has_begun_flow(self) -> bool:
+        return bool(self.children or self.item.saved.checkpoint)
+
+    @property
     def is_stored(self) -> bool:
         return self.status in ("waiting", "leased", "dead")
 
@@ -105,6 +109,20 @@ class Store:
     def of_queue(self, queue: str) -> list[Entry]:
         return [entry for entry in self.entries if entry.is_stored and entry.item.queue == queue]
 
+    def with_key(self, queue: str, key: str, scope: str) -> list[Entry]:
+        return [it for it in self.of_queue(queue) if it.item.key == key and share_key(it.item.key_scope, scope)]
+
+    def named(self, queue: str, id: int, key: str = "", scope: str = "") -> list[Entry]:
+        """The jobs with this key, or else the one with this id. Raises `NotFound` if there is none."""
+        self.existing(queue)
+        if (
+            found := self.with_key(queue, key, scope)
+            if key
+            else [it for it in self.of_queue(queue) if it.item.id == id]
+        ):
+            return found
+        raise NotFound("there is no such item", code="NOT_FOUND", reason="ITEM_NOT_FOUND", outcome="executed")
+
     def holder(self, lease: int) -> Entry | None:
         return next((each for each in self.entries if each.status == "leased" and each.item.lease == lease), None)
 
@@ -114,7 +132,7 @@ class Store:
         raise LeaseLost("the lease no longer counts", code="ABORTED", reason="LEASE_LOST", outcome="executed")
 
     def new_entry(self, new: pb.NewItem, topic: str) -> Entry:
-        same = {name: getattr(new, name) for name in ("headers", "group", "key", "priority", "replace")}
+        same = {name: getattr(new, name) for name in ("headers", "group", "key", "key_scope", "priority", "replace")}
         item, now = pb.Item(body=new.body or new.text.encode(), topic=topic, **same), time.time()
         delay = new.due_time.ToNanoseconds() / 1e9 - now if new.HasField("due_time") else convert._length(new.delay)
         item.push_time.FromMilliseconds(round(now * 1000))
@@ -122,6 +140,8 @@ class Store:
             item.due_time.FromMilliseconds(round((now + delay) * 1000))
         if new.HasField("ttl"):
             item.expire_time.FromMilliseconds(round((now + delay + convert._length(new.ttl)) * 1000))
+        if new.HasField("max_age"):
+            item.remove_time.FromMilliseconds(round((now + convert._length(new.max_age)) * 1000))
         due, expiry = self.now + max(delay, 0), self.now + delay + (convert._length(new.ttl) or math.inf)
         return Entry(new, item, self.now, delay, due, expiry, (due, next(self._places)))
 
@@ -180,6 +200,7 @@ class Store:
                 if (
                     is_idle
                     or 0 < policy.max_age.seconds <= to - entry.pushed
+                    or self._is_too_old(entry)
                     or 0 < policy.keep_dead.seconds <= dead_for
                 ):
                     self.remove(entry)
@@ -222,7 +243,7 @@ class Store:
         if item.saved.wait_for.HasField("end_time"):
             item.saved.wait_for.end_time.FromMilliseconds(int((time.time() + entry.deadline - self.now) * 1000))
         item.max_attempts, item.time_left.seconds = (
-            queue.settings.max_attempts,
+            queue.max_attempts(entry.item),
             seconds or queue.settings.lease_duration.seconds,
         )
         return item
@@ -238,7 +259,7 @@ class Store:
         entry.status, queue = "done", self.queues[entry.item.queue]
         queue.used = self.now
         if entry.item.key and not queue.policy.key_window.seconds:
-            queue.kept[entry.item.key] = self.now + queue.policy.keep_keys.seconds
+            queue.keep(entry.item, self.now + queue.policy.keep_keys.seconds)
 
     def release(self, entry: Entry, request: pb.ReleaseRequest) -> None:
         item, queue = entry.item, self.queues[entry.item.queue]
@@ -249,9 +270,10 @@ class Store:
         else:
             entry.is_woken = False
         item.last_error = request.error.encode()[:1000].decode(errors="ignore") or item.last_error
-        if entry.is_outdated:
+        entry.status = "waiting"
+        if entry.is_outdated or self._is_too_old(entry):
             self.remove(entry)
-        elif request.dead or (not request.untried and 0 < queue.settings.max_attempts <= item.attempts):
+        elif request.dead or (not request.untried and 0 < queue.max_attempts(item) <= item.attempts):
             self.kill(entry, "failed")
             self._move_dead(entry, policy.dead_queue)
         else:
@@ -312,6 +334,9 @@ class Store:
             key=lambda it: (-it.item.priority, leases[it.item.group], queue.turns[it.item.group], it.place),
             default=None,
         )
+
+    def _is_too_old(self, entry: Entry) -> bool:
+        return entry.status != "leased" and 0 < convert._length(entry.new.max_age) <= self.now - entry.pushed
 
     def _expire(self, entry: Entry) -> None:
         if entry.status == "waiting" and entry.expiry <= self.now:

@@ -18,10 +18,21 @@ _DONE.set_result(None)
 class FakeClient(Client):
     def __init__(self, replica: Replica) -> None:
         self._session = Session(cast(Any, _Wire(replica)), timeout=60)
+        self._replica = replica
 
     @property
     def _endpoints(self) -> tuple[str, ...]:
         return ()
+
+    @property
+    def _wait_for_room(self) -> float:
+        """No worker runs meanwhile."""
+        return 0
+
+    def _note_new_defaults(self) -> None:
+        with self._replica.lock:
+            self._replica.calendar.is_on = True
+            self._replica.calendar.fire()
 
     def __repr__(self) -> str:
         return "<client of a fake cluster>"

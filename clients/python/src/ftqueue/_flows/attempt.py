@@ -3,6 +3,7 @@
 import logging
 from typing import Any, cast
 
+from .._plain import convert
 from .._plain.steps import Steps
 from .._tasks.job import FlowError, Job
 from .._tasks.misfit import misfit
@@ -82,5 +83,6 @@ def _result(task: Task[Any], job: Job, value: object) -> bytes:
     if job._label.endswith("+"):
         fields["task"] = task.name
     if len(result := to_bytes(fields)) > MAX_SAVED:
-        raise FlowError(f"the result of the child {task.name} has {len(result):,} bytes, but can have 64 KiB")
+        why = f"the result of the child {task.name} has {len(result):,} bytes, but can have 64 KiB"
+        raise FlowError(f"{why}: {convert.SEND_A_NAME}")
     return result

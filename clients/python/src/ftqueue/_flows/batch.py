@@ -49,17 +49,16 @@ def read(body: dict[str, Any]) -> tuple[Batch, dict[str, Any]]:
 
 def _shared(child: Child) -> dict[str, Any]:
     item = child.item
-    if item.due_time or item.replace:
-        raise ValueError("the jobs of a batch cannot have due_time or replace: use job.spawn")
+    if item.due_time or item.replace or item.max_age:
+        raise ValueError("the jobs of a batch cannot have due_time, replace or max_age: use job.spawn")
     times = {name: convert.seconds(time) for name, time in (("delay", item.delay), ("ttl", item.ttl)) if time}
-    return (
-        {"queue": child.queue, "headers": item.headers} | times | ({"priority": item.priority} if item.priority else {})
-    )
+    others = {name: value for name in ("priority", "key_scope") if (value := getattr(item, name))}
+    return {"queue": child.queue, "headers": item.headers} | times | others
 
 
 def _children(jobs: dict[str, Any]) -> Iterator[Child]:
     headers = {name: value for name, value in jobs.get("headers", {}).items() if name != LABEL}
-    options = {name: jobs[name] for name in ("priority", "delay", "ttl") if jobs.get(name)}
+    options = {name: jobs[name] for name in ("priority", "delay", "ttl", "key_scope") if jobs.get(name)}
     limits.check_name("queue", jobs["queue"])
     limits.check_item(NewItem(b"", headers=headers, **options))
     none = [""] * len(jobs["bodies"])

@@ -93,7 +93,8 @@ class Log:
         checkpoint = to_bytes({"flow": _FORMAT, "code": self._writer, "log": self._entries, **kept})
         if len(checkpoint) > MAX_SAVED:
             what = title(entry or self._entries[-1])
-            raise FlowError(f"with {what} the checkpoint has {len(checkpoint):,} bytes, but it can have 64 KiB")
+            cure = "return less from steps, make one for each chunk instead of each row, or use job.spawn"
+            raise FlowError(f"with {what} the checkpoint has {len(checkpoint):,} bytes, but it can have 64 KiB: {cure}")
         checkpoint = checkpoint.ljust(min(least, MAX_SAVED))
         self.size = len(checkpoint)
         return checkpoint

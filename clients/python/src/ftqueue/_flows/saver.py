@@ -140,4 +140,4 @@ class Saver:
     def _warn(self, error: Error) -> None:
         if not self._has_warned:
             self._has_warned = True
-            log.warning("item %d of queue %r cannot save: %s; trying again", self._item.id, self._item.queue, error)
+            log.warning("job %d of queue %r cannot save: %s; trying again", self._item.id, self._item.queue, error)

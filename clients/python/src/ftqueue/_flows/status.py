@@ -41,10 +41,13 @@ class JobStatus:
         return min(self.done / self.total, 1.0) if self.total else 0.0
 
 
-def status(session: Session, queue: str, id: int | None, key: str | None, *, keeps_result: bool) -> Steps[JobStatus]:
-    which = flows.which(id or None, key)
-    if keeps_result:
-        item = yield from results.find(session, queue, id, key)
+def status(
+    session: Session, queue: str, id: int | None, key: str | None, scope: str, keep_result: float
+) -> Steps[JobStatus]:
+    which = flows.which(id or None, key, scope)
+    if keep_result:
+        item = yield from results.find(session, queue, id, key, scope)
+        item = None if item and results.is_over(item, queue, keep_result) else item
     else:
         item = (yield from results.get(session, queue, **which)) or (yield from letters.find(session, queue, **which))
     return _of(item) if item and item.queue == queue else JobStatus(state="done" if item else "gone")

@@ -14,6 +14,7 @@ from ..values import (
     JobId,
     Key,
     NewItem,
+    Overrides,
     Policy,
     Progress,
     Queue,
@@ -33,11 +34,14 @@ from . import pb
 
 MAX_ITEMS = 100
 MAX_BYTES = 1 << 20
+SEND_A_NAME = "put large data into object storage or a database, and pass its name"
 _EPOCH = datetime.fromtimestamp(0, UTC)
 _STATES: tuple[State, ...] = get_args(State)
 _CAUSES: dict[int, Any] = {2: "expired", 3: "cancelled"}
 _WAIT_STATES: dict[int, Any] = {2: "signalled", 3: "timed_out"}
 _DURATIONS = ("retry_delay", "max_retry_delay", "keep_keys", "keep_dead", "max_age", "max_idle", "key_window")
+# The settings that overrides name otherwise.
+_OVERRIDES = {"lease": "lease_duration", "max_per_hour": "rate"}
 
 
 def seconds(time: Seconds) -> float:
@@ -96,6 +100,8 @@ def new_item(item: NewItem | bytes | str, topic: str = "") -> pb.NewItem:
         delay=duration(item.delay),
         due_time=_timestamp(item.due_time, "due_time"),
         ttl=duration(item.ttl),
+        key_scope=item.key_scope if item.key else "",
+        max_age=duration(item.max_age),
     )
 
 
@@ -138,21 +144,31 @@ def batches(items: list[pb.NewItem]) -> Iterator[list[pb.NewItem]]:
         yield batch
 
 
+def rate_parts(rate: tuple[int, Seconds]) -> tuple[int, float, int]:
+    """The count, the period in seconds, and the burst."""
+    count, period = rate
+    return count, seconds(period or 0), getattr(rate, "burst", 0)
+
+
+def override_name(setting: str) -> str:
+    return _OVERRIDES.get(setting, setting)
+
+
 def set_queue(name: str, settings: QueueSettings) -> pb.SetQueueRequest:
     if unknown := settings.keys() - QueueSettings.__annotations__.keys():
         raise TypeError(f"a queue has no setting {min(unknown)!r}")
     given: dict[str, Any] = {key: value for key, value in settings.items() if value is not None}
     if "rate" in given:
-        count, period = given.pop("rate")
+        count, period, burst = rate_parts(given.pop("rate"))
         # Send these two as max_per_hour. Answers never show them as a rate, which would look like an old replica.
-        if count == 0 or seconds(period) == 3_600:
+        if count == 0 or (period == 3_600 and not burst):
             if given.setdefault("max_per_hour", count) != count:
                 raise ValueError("max_per_hour differs from rate: give only one of them")
         else:
-            given["rate"] = {"count": count, "period": duration(period)}
+            given["rate"] = {"count": count, "period": duration(period), "burst": burst}
     if "rate_per_group" in given:
-        count, period = given["rate_per_group"]
-        given["rate_per_group"] = {"count": count, "period": duration(period)}
+        count, period, burst = rate_parts(given["rate_per_group"])
+        given["rate_per_group"] = {"count": count, "period": duration(period), "burst": burst}
     return pb.SetQueueRequest(
         queue=name,
         paused=given.pop("paused", None),
@@ -193,6 +209,8 @@ def item(message: pb.Item) -> Item:
         child=message.child,
         parent=JobId(message.parent.queue, message.parent.id) if message.HasField("parent") else None,
         failure=failure(message.failure) if message.HasField("failure") else None,
+        key_scope=message.key_scope,
+        remove_time=_time(message, "remove_time"),
     )
 
 
@@ -253,12 +271,26 @@ def key(message: pb.GetKeyResponse) -> Key:
     return Key(taken=message.taken, holder=message.holder or None, kept_for=kept_for)
 
 
-def queue(message: pb.Queue) -> Queue:
-    policy = {name: getattr(message.policy, name) for name in Policy.__annotations__}
+def _policy(message: pb.Policy) -> Policy:
+    policy = {name: getattr(message, name) for name in Policy.__annotations__}
     policy |= {name: _length(policy[name]) for name in _DURATIONS}
     for name in ("rate", "rate_per_group"):
         rate = policy[name]
-        policy[name] = Rate(rate.count, _length(rate.period)) if rate.count else None
+        policy[name] = Rate(rate.count, _length(rate.period), rate.burst) if rate.count else None
+    return Policy(**policy)
+
+
+def _overrides(message: pb.Overrides) -> Overrides:
+    return Overrides(
+        settings=tuple("lease" if name == _OVERRIDES["lease"] else name for name in message.settings),
+        paused=message.paused,
+        lease=_length(message.lease_duration),
+        max_attempts=message.max_attempts,
+        policy=_policy(message.policy),
+    )
+
+
+def queue(message: pb.Queue) -> Queue:
     return Queue(
         name=message.name,
         queue_id=message.queue_id,
@@ -273,7 +305,9 @@ def queue(message: pb.Queue) -> Queue:
         children=message.children,
         waiting_parents=message.waiting_parents,
         waiting_for_signals=message.waiting_for_signals,
-        policy=Policy(**policy) if message.HasField("policy") else None,
+        policy=_policy(message.policy) if message.HasField("policy") else None,
+        overrides=_overrides(message.overrides) if message.HasField("overrides") else None,
+        default_attempts=message.default_attempts,
     )
 
 
@@ -297,6 +331,8 @@ def schedule(message: pb.Schedule) -> Schedule:
             replace=new.replace,
             priority=new.priority,
             ttl=ttl,
+            key_scope=new.key_scope,
+            max_age=_length(new.max_age) or None,
         ),
         next_time=_time(message, "next_time"),
         last_time=_time(message, "last_time"),

@@ -11,6 +11,8 @@ from . import convert, find, pb, queues, walk
 from .session import Session
 from .steps import Steps
 
+NO_ID = "a send that was skipped, or went through an outbox, has no id. Give the job a key, and ask by its key"
+
 
 def save(
     session: Session,
@@ -108,12 +110,13 @@ def send_signal(
     body: bytes | str = b"",
     *,
     key: str | None = None,
+    key_scope: str = "",
     request_id: str | None = None,
 ) -> Steps[bool]:
     """Sends a named value to one job. Returns whether that has ended a wait. Otherwise the job keeps it for a later one.
 
     Args:
-        id: None to name the job by `key`.
+        id: None to name the job by `key`. With `key_scope`, jobs of other scopes are left out.
         name: 1 to 100 bytes.
         body: Up to 16 KiB. A task reads it as JSON.
         request_id: An idempotency key: with the same one, the same signal counts once.
@@ -126,42 +129,50 @@ def send_signal(
     if request_id == "":
         raise ValueError("request_id cannot be empty")
     data, once = body.encode() if isinstance(body, str) else body, request_id or secrets.token_hex(16)
-    request = pb.SendSignalRequest(queue=queue, name=name, body=data, one_time_name=once, **which(id, key))
+    request = pb.SendSignalRequest(queue=queue, name=name, body=data, one_time_name=once, **which(id, key, key_scope))
     return bool((yield from session.call("SendSignal", request)).ended_wait)
 
 
-def cancel_flow(session: Session, queue: str, id: int | None = None, *, key: str | None = None) -> Steps[int]:
+def cancel_flow(
+    session: Session, queue: str, id: int | None = None, *, key: str | None = None, key_scope: str = ""
+) -> Steps[int]:
     """Cancels a job, or all with a key, and their descendants. Returns how many jobs that were.
 
-    After an error, call it again.
+    With `key_scope`, jobs of other scopes are left out. After an error, call it again.
 
     Raises:
         NotFound: There is no such job.
         Denied: Some children are in a queue that the caller cannot manage.
     """
-    return _change(session, pb.ChangeFlowRequest(queue=queue, action="ACTION_CANCEL", **which(id, key)))
+    return _change(session, pb.ChangeFlowRequest(queue=queue, action="ACTION_CANCEL", **which(id, key, key_scope)))
 
 
 def retry_flow(
-    session: Session, queue: str, id: int | None = None, *, key: str | None = None, from_start: bool = False
+    session: Session,
+    queue: str,
+    id: int | None = None,
+    *,
+    key: str | None = None,
+    key_scope: str = "",
+    from_start: bool = False,
 ) -> Steps[int]:
     """Retries the dead descendants of a job, and then the job. Returns how many jobs that were.
 
     Parents resume from their checkpoints, and finished children do not run again. It raises as `cancel_flow` does.
 
     Args:
-        key: Without an id, the newest job with this key.
+        key: Without an id, the newest job with this key. With `key_scope`, jobs of other scopes are left out.
         from_start: For a dead job: removes its descendants, its checkpoint and its results, so that all runs again.
     """
     action = "ACTION_RESTART" if from_start else "ACTION_RETRY"
-    return _change(session, pb.ChangeFlowRequest(queue=queue, action=action, **which(id, key)))
+    return _change(session, pb.ChangeFlowRequest(queue=queue, action=action, **which(id, key, key_scope)))
 
 
-def which(id: int | None, key: str | None) -> dict[str, Any]:
-    """The field that names a job."""
+def which(id: int | None, key: str | None, key_scope: str = "") -> dict[str, Any]:
+    """The fields that name a job."""
     if (id is None) == (not key):
-        raise TypeError("give either an id or a key: a send that was skipped has no id")
-    return {"key": key} if key else {"id": id}
+        raise TypeError(f"give either an id or a key: {NO_ID}")
+    return {"key": key, "key_scope": key_scope} if key else {"id": id}
 
 
 def lacks_upgrade(error: Error) -> bool:

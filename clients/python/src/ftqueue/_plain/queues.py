@@ -16,6 +16,7 @@ from .steps import Steps
 T = TypeVar("T")
 # The most that one request lists, removes, retries or moves.
 MAX_TOUCHED = 1_000
+_HIDDEN_IF_OFF = ("exempt_wakes", "private_results", "keep_arguments")
 
 
 def set_queue(
@@ -25,6 +26,8 @@ def set_queue(
     annotations: Mapping[str, str | None] | None = None,
     must_exist: bool = False,
     must_be_new: bool = False,
+    override: bool = False,
+    clear_overrides: str | Iterable[str] = (),
     **settings: Unpack[QueueSettings],
 ) -> Steps[Queue]:
     """Changes the settings that are given, and creates the queue if needed. Returns the queue as it is now.
@@ -35,6 +38,9 @@ def set_queue(
         must_exist: Raise `NotFound` if there is no such queue.
         must_be_new: Raise an `Error` with the reason `QUEUE_EXISTS` if there is one. A try of unknown outcome is then
             not repeated.
+        override: These settings hold until they are cleared, whatever workers declare. A call without it then changes
+            only the values that return afterwards.
+        clear_overrides: First ends the overrides of these settings, or with `"*"` of all.
 
     Raises:
         Unsupported: The replicas are too old for one of the settings. They may have applied the other ones.
@@ -47,18 +53,30 @@ def set_queue(
         else:
             request.annotations[key] = text
 
-    def lacks(answer: pb.SetQueueResponse) -> str | None:
-        for field, value in request.policy.ListFields():
-            # The release is checked before the call, and a response lacks this one when it is off.
-            if field.name == "rate_per_group":
-                continue
-            if field.name in ("exempt_wakes", "private_results") and not value:
-                continue
-            if answer.queue.HasField("policy") and not answer.queue.policy.HasField(field.name):
-                return "a rate with this period" if field.name == "rate" else f"the setting {field.name}"
-        return "a queue's policy" if request.HasField("policy") and not answer.queue.HasField("policy") else None
+    request.as_override = override
+    names = [clear_overrides] if isinstance(clear_overrides, str) else clear_overrides
+    request.clear_overrides.extend(map(convert.override_name, names))
+    answer = yield from session.call("SetQueue", request, lacks=lambda answer: _ignored(request, answer.queue))
+    return convert.queue(answer.queue)
 
-    return convert.queue((yield from session.call("SetQueue", request, lacks=lacks)).queue)
+
+def _ignored(request: pb.SetQueueRequest, queue: pb.Queue) -> str | None:
+    """The part of the request that an old replica has ignored."""
+    has_settings = any(request.HasField(name) for name in ("paused", "lease_duration", "max_attempts", "policy"))
+    if request.as_override and has_settings and not queue.HasField("overrides"):
+        return "overrides, so it has stored plain settings"
+    if request.HasField("policy") and not queue.HasField("policy"):
+        return "a queue's policy"
+    policy = queue.overrides.policy if queue.HasField("overrides") and not request.as_override else queue.policy
+    for field, value in request.policy.ListFields():
+        if isinstance(value, pb.Rate) and value.count and value.burst and not getattr(policy, field.name).burst:
+            return "the burst of a rate"
+        # The release is checked before a call with rate_per_group. A response lacks all these when they are off.
+        if field.name == "rate_per_group" or (field.name in _HIDDEN_IF_OFF and not value):
+            continue
+        if not policy.HasField(field.name):
+            return "a rate with this period" if field.name == "rate" else f"the setting {field.name}"
+    return None
 
 
 def get_queue(session: Session, queue: str) -> Steps[Queue]:
@@ -98,11 +116,18 @@ def list_items(
     return list_pages(session, "ListItems", request, limit, lambda answer: map(convert.item, answer.items))
 
 
-def get_item(session: Session, queue: str, *, id: int | None = None, key: str | None = None) -> Steps[Item]:
-    """The item with this id, or the newest one with this key. Raises `NotFound` if there is none."""
+def get_item(
+    session: Session, queue: str, *, id: int | None = None, key: str | None = None, key_scope: str = ""
+) -> Steps[Item]:
+    """The item with this id, or the newest one with this key. Raises `NotFound` if there is none.
+
+    Args:
+        key_scope: With a key, jobs of other scopes are left out.
+    """
     if (id is None) == (key is None):
         raise TypeError("give either id or key")
-    return convert.item((yield from session.call("GetItem", pb.GetItemRequest(queue=queue, id=id, key=key))).item)
+    request = pb.GetItemRequest(queue=queue, id=id, key=key, key_scope=key_scope if key else "")
+    return convert.item((yield from session.call("GetItem", request)).item)
 
 
 def remove_items(
@@ -203,7 +228,8 @@ def set_schedule(
     """Creates or replaces a schedule. With the same cron and time zone as before, its next time stays.
 
     Args:
-        cron: Minute, hour, day of month, month and day of week, such as `30 2 * * MON-FRI`; or a macro such as `@daily`.
+        cron: Minute, hour, day of month, month and day of week, such as `30 2 * * MON-FRI`; a macro such as `@daily`;
+            or an interval such as `@every 10s`.
         item: Up to 32 KiB, without `delay` or `due_time`.
         time_zone: A name of the IANA database, such as `Europe/Berlin`; UTC by default.
     """

@@ -25,6 +25,9 @@ _WARN_AFTER = 300
 
 
 class Replicas:
+    # How many fake clusters are in use. A test then hardly means to call a real one.
+    fakes = 0
+
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
         self._lock = threading.Lock()
@@ -38,11 +41,17 @@ class Replicas:
         self._moves, self._moves_end = 0, 0.0
         self._crowded_until = 0.0
         self.is_closed = False
+        # Whether the log can still say that the client knows only one replica, and that it passes a fake cluster by.
+        self.warns_if_alone = len(settings.endpoints) == 1
+        self._warns_of_fake = True
 
     def __len__(self) -> int:
         return len(self._endpoints)
 
     def link(self, deadline: float) -> Steps[Link | Error]:
+        if Replicas.fakes and self._warns_of_fake:
+            self._warns_of_fake = False
+            log.warning("this Client calls a real cluster, and not the test's fake: use app.client instead")
         with self._lock:
             if self.is_closed:
                 return failure.closed()
@@ -128,7 +137,14 @@ class Replicas:
         threading.Thread(target=self._learn, args=(link,), name="ftqueue-endpoints", daemon=True).start()
 
     def _learn(self, link: Link) -> None:
-        current = search.current_endpoints(link.aside(), list(self._endpoints), self._settings)
+        configuration = search.configuration_at(link.aside(), self._settings)
+        everyone = [place.get("endpoint", "") for place in configuration.get("places", [])]
+        # Any other address can be a proxy, or a name for several replicas.
+        if self.warns_if_alone and len(everyone) > 1 and self._settings.endpoints[0] in everyone:
+            self.warns_if_alone = False
+            message = "this client knows only one of %d replicas, and fails while that one is down: list all, as in %r"
+            log.warning(message, len(everyone), ",".join(filter(None, everyone)))
+        current = search.current_endpoints(configuration, list(self._endpoints), self._settings)
         if current is None:
             return
         with self._lock:

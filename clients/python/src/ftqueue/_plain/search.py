@@ -32,7 +32,10 @@ def connect(endpoints: list[str], settings: Settings) -> Link | Error:
     found = _race([(each, functools.partial(_at_endpoint, each, settings)) for each in endpoints], settings)
     if isinstance(found, _Found):
         return found.link
-    return found if isinstance(found, ForkError) else failure.not_connected(f"no replica answers: {found.message}")
+    if isinstance(found, ForkError):
+        return found
+    cure = "; if the cluster has more replicas, list them all in the endpoints" if len(endpoints) == 1 else ""
+    return failure.not_connected(f"no replica answers: {found.message}{cure}")
 
 
 def _at_endpoint(endpoint: str, settings: Settings) -> _Found | Error:
@@ -99,9 +102,13 @@ def _next(results: "queue.SimpleQueue[T]", timeout: float) -> T:
                 raise
 
 
-def current_endpoints(link: Link, known: list[str], settings: Settings) -> list[str] | None:
-    """The endpoints of the cluster's replicas, if these have ever changed and the replica at `link` answers."""
-    configuration = _status(link, settings).get("configuration", {})
+def configuration_at(link: Link, settings: Settings) -> dict[str, Any]:
+    """The cluster's list of replicas. It is empty unless the replica answers."""
+    return dict(_status(link, settings).get("configuration", {}))
+
+
+def current_endpoints(configuration: dict[str, Any], known: list[str], settings: Settings) -> list[str] | None:
+    """The endpoints of the cluster's replicas, if these have ever changed."""
     if int(configuration.get("number", 0)) <= 1:
         return None
     places = [place for place in configuration.get("places", []) if is_endpoint(place.get("endpoint", ""))]

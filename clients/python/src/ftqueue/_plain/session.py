@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..errors import Error, Unavailable, Unsupported
-from . import failure, fork, older, pb
+from . import convert, failure, fork, older, pb
 from .calls import CALLS
 from .names import Name, Names
 from .replicas import Replicas
@@ -175,6 +175,8 @@ class Session:
         is_invalid = error.code == "INVALID_ARGUMENT" and error.reason != "REQUEST_TOO_LARGE"
         if maybe_executed and error.outcome == "not_executed" and not is_invalid:
             error.outcome = "unknown"
+        if is_invalid and method in ("Push", "Commit", "Publish") and request.ByteSize() > convert.MAX_BYTES:
+            error.message += f". A job can have 1 MiB: {convert.SEND_A_NAME}"
         if "outcome" in error.metadata:
             error.metadata["outcome"] = error.outcome
         raise error

@@ -1,5 +1,8 @@
 """A client's endpoints, timeouts and credentials."""
 
+import functools
+import ipaddress
+import logging
 import os
 import re
 from collections.abc import Iterable
@@ -9,6 +12,7 @@ from typing import Self, TypedDict
 from ..values import Seconds
 from .convert import seconds
 
+log = logging.getLogger("ftqueue")
 File = str | os.PathLike[str]
 Endpoints = str | Iterable[str] | None
 _LOCAL_CLUSTER = "127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003"
@@ -88,6 +92,22 @@ class Settings:
             raise ValueError("give token or token_file, not both")
         if self.token:
             bearer(self.token, "token")
+        if (self.token or self.token_file) and not self.tls_ca:
+            _warn_of_plain_token(", ".join(each for each in self.endpoints if not _is_loopback(each)))
+
+
+@functools.lru_cache(100)
+def _warn_of_plain_token(endpoints: str) -> None:
+    if endpoints:
+        log.warning("the token travels unencrypted to %s: set tls_ca or FTQUEUE_TLS_CA to use TLS", endpoints)
+
+
+def _is_loopback(endpoint: str) -> bool:
+    host = endpoint.rpartition(":")[0].strip("[]")
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host.lower() == "localhost"
 
 
 def bearer(token: str, source: str) -> str:

@@ -23,6 +23,7 @@ _FRESH = (
     f"import json, os, sys; sys.path[:], *plan = json.loads(os.environ.pop('{_PLAN}')); "
     f"import {__name__} as it; it.resume(*plan)"
 )
+CHECK_HELP = "with --declare: change nothing, print how the cluster differs, and exit with 1 if there is drift"
 _KILL_AFTER = 600.0
 _RETIRED_EACH = 4
 _UNITS = {"MB": 10**6, "GB": 10**9, "MIB": 1 << 20, "GIB": 1 << 30}
@@ -79,6 +80,16 @@ def work(load: Callable[[], App], flags: Mapping[str, Any], module: str, *, is_l
         reload.restart([sys.executable, "-P", "-c", _FRESH, *command])
     else:
         supervise(command, size, watched)
+
+
+def print_drift(app: App, write: Callable[[str], object]) -> bool:
+    """`--declare --check`. Returns whether `--declare` would change anything."""
+    found = app._differences()
+    for each in found:
+        write(str(each))
+    if not (has_drift := any(each.is_drift for each in found)):
+        write("no drift")
+    return has_drift
 
 
 def resume(size: dict[str, Any], watched: str | None) -> None:

@@ -3,8 +3,9 @@
 import asyncio
 import contextlib
 import logging
+import signal
 from collections.abc import Callable, Coroutine, Iterator, Mapping
-from typing import Any, ClassVar, Concatenate, ParamSpec, TypeVar, Unpack, overload
+from typing import Any, ClassVar, Concatenate, Literal, ParamSpec, TypeVar, Unpack, overload
 
 from .._flows.values import ON_FAILURE
 from .._plain import topics
@@ -13,14 +14,15 @@ from .._plain.steps import run, run_async
 from ..client import AsyncClient, Client
 from ..values import ItemOptions, NewItem, Published, QueueSettings, Seconds
 from .declared import Declared
+from .drift import Difference, differences
 from .events import new_event
-from .failures import Handlers
 from .hooks import Hook, Send, around_send
 from .job import Job
 from .keys import TaskKeys
 from .lifespan import Lifespan
 from .result_task import ResultDecorator, ResultTask
 from .results import Bounds
+from .rules import LONGEST_NAME, rules_of
 from .signals import handle_signals
 from .task import Task, TaskDecorator, TaskOptions, TypedTask
 from .undo import remember_all
@@ -40,8 +42,11 @@ class App:
         queue: The queue of tasks that name none.
         name: Lets workers undo the schedules and settings that other releases with this name have declared. No other app
             of the cluster may have it. Without a name, workers only add and overwrite.
+        defaults: Give `"0.6"`. Each task and topic then has its own deduplication keys, a task's `max_attempts` wins over
+            its queue's default, `strict` is on, workers leave dead-letter queues alone, and schedules and subscriptions
+            need a `name`. Without it, the app behaves as in 0.5.0.
         strict: All arguments and results follow their annotations. Otherwise those that are JSON arrive as JSON: a
-            `StrEnum` as text, a tuple as a list.
+            `StrEnum` as text, a tuple as a list. By default it is on with `defaults`.
 
     Attributes:
         tasks: By name.
@@ -57,13 +62,16 @@ class App:
         *,
         queue: str = "default",
         name: str | None = None,
-        strict: bool = False,
+        defaults: Literal["0.6"] | None = None,
+        strict: bool | None = None,
         **options: Unpack[ClientOptions],
     ):
+        if defaults not in (None, "0.6"):
+            raise ValueError(f'defaults must be "0.6" or None, not {defaults!r}')
         self.default_queue = queue
         self.tasks: dict[str, Task[Any]] = {}
-        self._strict = strict
-        self._declared = Declared(name or "")
+        self._strict = bool(defaults) if strict is None else strict
+        self._declared = Declared(name or "", has_new_defaults=bool(defaults))
         self._keys = TaskKeys()
         self._hooks: list[Hook] = []
         self._lifespan = Lifespan()
@@ -139,9 +147,10 @@ class App:
             if "cron" in options:
                 task.schedule(options["cron"], time_zone=options.get("time_zone", ""))
             self._declared.add_subscriptions(task.queue, task.topics, options.get("lossy", False))
-            self._keys.add(task.name, task.queue, options.get("key", ""), replace=options.get("replace", False))
-            self._keys.check_debounce(task.queue, self._declared.settings)
+            if not task._scope and "key_scope" not in options:
+                self._keys.add(task.name, task.queue, options.get("key", ""))
             self.tasks |= {each.name: each for each in (task, handler) if each}
+            self._declared.tasks.add(task.name)
             return task
 
         return add(function) if function else add
@@ -205,18 +214,17 @@ class App:
         """Declares settings of a queue. `declare` stores them.
 
         Args:
-            work: Whether workers without the option `queues` run its jobs, as they do by default. Give False for a
-                dead-letter queue whose jobs should stay there.
+            work: Whether workers without the option `queues` run its jobs, as they do by default. With `defaults`,
+                they leave a dead-letter queue alone unless a task names it.
         """
         self._declared.add_queue(name, settings)
         if work is not None:
             self._declared.works[name] = work
-        self._keys.check_debounce(name, self._declared.settings)
 
     def declare(self, *, prune: bool = False) -> None:
-        """Stores the declared settings, schedules, subscriptions and failure handlers. Workers do that by themselves.
+        """Stores the declared settings, schedules, subscriptions, failure handlers and max attempts. Workers do that by themselves.
 
-        Only this call turns off a failure handler that the code no longer has.
+        Only this call turns off a failure handler, or a task's max attempts, that the code no longer has.
 
         Args:
             prune: Also delete, in the app's queues, schedules that any app once declared and this one does not.
@@ -225,9 +233,12 @@ class App:
             run(remember_all(self.client._session, self._declared))
         for each in self._declared.all(self.client._session) + Bounds(self.client._session).of(self.tasks.values()):
             run(each.store())
-        run(Handlers(self.client._session, self.tasks, self._queues()).declare())
+        for rule in rules_of(self.client._session, self._declared, self.tasks, self._queues()):
+            run(rule.declare())
         for queue in self._all_queues() if prune else ():
             run(self._declared.prune(self.client._session, queue))
+        if self._declared.has_new_defaults:
+            self.client._note_new_defaults()
 
     async def work(self, *, stop: asyncio.Event | None = None, **options: Unpack[WorkOptions]) -> None:
         """Runs jobs until it is told to stop, and then waits for those that run.
@@ -243,6 +254,9 @@ class App:
         if App._as_child and await App._as_child(self, options):
             return
         worker = self._worker(options)
+        if not stop and callable(signal.getsignal(signal.SIGTERM)):
+            cure = "inside a server, call app.work(stop=event), and set that event at its shutdown"
+            log.warning("this program handles SIGTERM, and so does the worker, but only one of them gets it: %s", cure)
         async with self._lifespan.running(worker.threads_for_hooks()):
             with contextlib.nullcontext() if stop else handle_signals(worker):
                 await worker.run(stop)
@@ -252,7 +266,7 @@ class App:
         asyncio.run(self.work(**options))
 
     def _handler(self, task: Task[Any], function: Callable[..., object]) -> Task[Any]:
-        if len(task.name.encode()) > 100 - len(ON_FAILURE):
+        if len(task.name.encode()) > LONGEST_NAME:
             raise ValueError(f"with on_failure, the name of the task {task.name} can have up to 89 bytes")
         handler: Task[Any] = Task(self, function, {"name": task.name + ON_FAILURE, "queue": task.queue})
         if len(handler._signature.parameters) < 2:
@@ -265,16 +279,22 @@ class App:
     def _publishing(
         self, topic: str, arguments: Mapping[str, Any] | None, request_id: str | None, options: ItemOptions
     ) -> contextlib.AbstractContextManager[list[NewItem]]:
-        send = Send(task="", queue="", topic=topic, items=[new_event(topic, arguments, options)])
+        item = new_event(topic, arguments, options, scoped=self._declared.has_new_defaults)
+        send = Send(task="", queue="", topic=topic, items=[item])
         send.endpoints = self.client._endpoints
         return around_send(self._hooks, send, request_id)
+
+    def _differences(self) -> list[Difference]:
+        return run(differences(self.client._session, self._declared, self.tasks, self._all_queues(), self._queues()))
 
     def _worker(self, options: WorkOptions) -> Worker:
         return Worker((self.client, self.async_client), self.tasks, self._queues(), self._declared, options)
 
     def _queues(self) -> list[str]:
         """Those that a worker serves by default."""
-        return [queue for queue in self._all_queues() if self._declared.works.get(queue, True)]
+        declared, of_tasks = self._declared, {task.queue for task in self.tasks.values()}
+        spared = declared.only_for_dead_letters(of_tasks) if declared.has_new_defaults else ()
+        return [queue for queue in self._all_queues() if declared.works.get(queue, queue not in spared)]
 
     def _all_queues(self) -> list[str]:
         return list(dict.fromkeys([*(task.queue for task in self.tasks.values()), *self._declared.queue_names()]))

@@ -79,7 +79,9 @@ class Codec:
                 elif self._is_watched(name) and not _fits(plain, self._hint(name)):
                     self._warn(name, _AS_JSON)
             except MISFITS as error:
-                raise ValueError(f"argument {name!r}: {error}") from error
+                is_plain = name not in notes and name not in names
+                cure = ". To take it as plain JSON, give the task strict=False" if is_plain else ""
+                raise ValueError(f"argument {name!r}: {error}{cure}") from error
         return converted
 
     def _write(self, name: str, value: Any, is_json: bool) -> Written | None:

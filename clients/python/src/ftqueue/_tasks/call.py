@@ -21,7 +21,7 @@ from .._plain.steps import Steps, run, run_async
 from .causes import leaves, longest_retry, only_retries
 from .hooks import around_job, follow_up_event, has_hooks
 from .job import Job, JobStopped, Reject, Retry, Snooze
-from .misfit import misfit
+from .misfit import misfit, unfit_arguments
 from .offshoots import Offshoots
 from .task import Task
 from .threads import Interrupted, Threads, raise_in
@@ -39,8 +39,11 @@ class Call:
         self.thread: threading.Thread | None = None
         # The peer and the place, if the stop had to end a connection.
         self.waited_for = ""
+        # Where it was when it was stopped.
+        self.traceback = ""
         self.on_return: Callable[[], None] = lambda: None
         job.endpoints = task._app.client._endpoints
+        job._scopes_keys = task._app._declared.has_new_defaults
         job._hooked = functools.partial(follow_up_event, task._app._hooks, job.endpoints)
 
     async def run(self, threads: Threads) -> BaseException | None:
@@ -166,7 +169,7 @@ def _arguments(task: Task[Any], job: Job) -> Iterator[tuple[dict[str, Any], batc
         try:
             task._signature.bind(**arguments)
         except TypeError as error:
-            raise misfit(job.item, TypeError(f"the arguments do not fit {task.name}: {error}")) from None
+            raise unfit_arguments(job.item, f"the arguments do not fit {task.name}: {error}") from None
         raise
 
 

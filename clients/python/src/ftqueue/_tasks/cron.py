@@ -1,10 +1,21 @@
-"""Finds mistakes in a cron expression without a cluster. It refuses nothing that the cluster accepts."""
+"""Reads a cron expression without a cluster. It refuses nothing that the cluster accepts."""
 
 import calendar
 import re
+from collections.abc import Iterable
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
-_MACROS = ("@hourly", "@daily", "@midnight", "@weekly", "@monthly", "@yearly", "@annually")
+_MACROS = {
+    "@hourly": "0 * * * *",
+    "@daily": "0 0 * * *",
+    "@midnight": "0 0 * * *",
+    "@weekly": "0 0 * * 0",
+    "@monthly": "0 0 1 * *",
+    "@yearly": "0 0 1 1 *",
+    "@annually": "0 0 1 1 *",
+}
+_UNITS = {"s": 1, "m": 60, "h": 3600}
 
 
 class _Field(NamedTuple):
@@ -51,22 +62,76 @@ _WEEKDAY = _Field("day of week", 0, 7, 7, ("SUN", "MON", "TUE", "WED", "THU", "F
 _FIELDS = (_Field("minute", 0, 59, 60), _Field("hour", 0, 23, 24), _DAY, _MONTH, _WEEKDAY)
 
 
-def check_cron(cron: str) -> None:
+@dataclass(frozen=True)
+class Timetable:
+    """What a cron means. Two that the cluster stores alike are equal.
+
+    Attributes:
+        zone: As it was typed; `UTC` by default.
+        every: The seconds of an interval. The other fields are then empty.
+        days: Days of the month, and `L`.
+        weekdays: Each day of the week from Sunday as 0, with the week that it must be in: empty, `1` to `5`, or `L`.
+        needs_both: A day must match both of these fields. Otherwise one is enough.
+    """
+
+    zone: str = field(compare=False)
+    every: int = 0
+    minutes: frozenset[int] = frozenset()
+    hours: frozenset[int] = frozenset()
+    days: frozenset[int | str] = frozenset()
+    months: frozenset[int] = frozenset()
+    weekdays: frozenset[tuple[int, str]] = frozenset()
+    needs_both: bool = True
+
+
+def check_cron(cron: str, time_zone: str = "") -> Timetable:
     """Raises `ValueError`. Only the cluster checks the time zone, because it has its own database of them."""
+    prefix = re.match(r"\s*(?:CRON_)?TZ=(\S*)", cron)
+    rest, zone = (cron[prefix.end() :], prefix[1]) if prefix else (cron, time_zone)
     try:
-        _check(re.sub(r"^\s*(CRON_)?TZ=\S*", "", cron))
+        return _parse(rest.strip(), zone or "UTC")
     except ValueError as error:
         raise ValueError(f"the cron {cron!r} {error}") from None
 
 
-def _check(cron: str) -> None:
-    if cron.strip().lower() in _MACROS:
-        return
-    texts = cron.upper().split()
+def lacks_summer_time(zone: str) -> bool:
+    """Whether its name suggests a place, although its clocks never change."""
+    return bool(re.fullmatch(r"EST|MST|GMT|(ETC/)?GMT[+-][1-9]\d?", zone.upper()))
+
+
+def _parse(cron: str, zone: str) -> Timetable:
+    if cron.lower().startswith("@every"):
+        return Timetable(zone, every=_interval(cron[len("@every") :].lower()))
+    texts = _MACROS.get(cron.lower(), cron).upper().split()
     if len(texts) != len(_FIELDS):
-        raise ValueError("needs 5 fields: minute, hour, day of month, month and day of week; or a macro such as @daily")
+        others = "a macro such as @daily; or an interval such as @every 10s"
+        raise ValueError(f"needs 5 fields: minute, hour, day of month, month and day of week; {others}")
     texts[2::2] = ["*" if text == "?" else text for text in texts[2::2]]
-    _, _, days, months, _ = (field.values(text) for field, text in zip(_FIELDS, texts, strict=True))
+    minutes, hours, days, months, _ = (frozenset(it.values(text)) for it, text in zip(_FIELDS, texts, strict=True))
     # With a day of week, a day needs to match only one of the two fields.
     if texts[4].startswith("*") and all(min(days) > calendar.monthrange(2024, month)[1] for month in months):
         raise ValueError("never occurs: none of its months has such a day")
+    return Timetable(
+        zone,
+        minutes=minutes,
+        hours=hours,
+        days=frozenset(day for entry in texts[2].split(",") for day in _days(entry)),
+        months=months,
+        weekdays=frozenset((day % 7, _week(entry)) for entry in texts[4].split(",") for day in _WEEKDAY.values(entry)),
+        needs_both=texts[2].startswith("*") or texts[4].startswith("*"),
+    )
+
+
+def _days(entry: str) -> Iterable[int | str]:
+    return ["L"] if entry == "L" else _DAY.values(entry)
+
+
+def _week(entry: str) -> str:
+    return entry[-1] if "#" in entry or entry.endswith("L") else ""
+
+
+def _interval(text: str) -> int:
+    parts = re.findall(r"([0-9]+)([smh])", text) if re.fullmatch(r"\s+([0-9]+h)?([0-9]+m)?([0-9]+s)?", text) else []
+    if not 1 <= (seconds := sum(int(count) * _UNITS[unit] for count, unit in parts)) <= 366 * 86_400:
+        raise ValueError("needs an interval of 1 s to 366 days, in the units s, m and h, as in @every 1h30m")
+    return seconds

@@ -1,5 +1,6 @@
 """The queues, schedules and subscriptions that an app declares."""
 
+import contextlib
 import dataclasses
 import hashlib
 import logging
@@ -9,27 +10,32 @@ from functools import partial
 from .._plain import convert, queues, topics
 from .._plain.session import Session
 from .._plain.steps import Steps
-from ..errors import NotFound
+from ..errors import Denied, NotFound
 from ..values import NewItem, QueueSettings
 from . import events, limits
-from .cron import check_cron
+from .cron import check_cron, lacks_summer_time
 from .missing import Declaration
+from .schedules import MARK, NewSchedule
 
 log = logging.getLogger("ftqueue")
 
-# Marks the item of a declared schedule, so that pruning spares those that an operator has set.
-_MARK = "declared-in-code"
-
 
 class Declared:
-    """The declarations of the app with the name `app`, which can be empty. `settings` has those of its queues."""
+    """The declarations of the app with the name `app`, which can be empty.
 
-    def __init__(self, app: str) -> None:
-        self.app = app
+    Attributes:
+        has_new_defaults: The app has `defaults="0.6"`.
+        settings: Those of its queues.
+        tasks: The names of its tasks.
+    """
+
+    def __init__(self, app: str, *, has_new_defaults: bool = False) -> None:
+        self.app, self.has_new_defaults = app, has_new_defaults
+        self.tasks: set[str] = set()
         self.settings: dict[str, QueueSettings] = {}
         # Whether workers serve a queue, where the app says so.
         self.works: dict[str, bool] = {}
-        self._schedules: dict[tuple[str, str], tuple[str, str, NewItem]] = {}
+        self._schedules: dict[tuple[str, str], NewSchedule] = {}
         # Whether each is lossy, by queue and pattern.
         self._subscriptions: dict[tuple[str, str], bool] = {}
 
@@ -40,19 +46,26 @@ class Declared:
         self.settings[name] = self.settings.get(name, QueueSettings()) | settings
 
     def add_schedule(self, queue: str, name: str, cron: str, time_zone: str, item: NewItem) -> None:
+        self._require_name(f"the schedule {name!r}")
         if (queue, name) in self._schedules:
             raise ValueError(f"queue {queue!r} has a schedule {name!r} already: give this one another name")
-        marked = dataclasses.replace(item, headers={**item.headers, _MARK: "1"}, delay=None, due_time=None)
+        marked = dataclasses.replace(item, headers={**item.headers, MARK: "1"}, delay=None, due_time=None)
         limits.check_name("schedule", name)
-        check_cron(cron)
+        table = check_cron(cron, time_zone)
         limits.check_item(marked)
         if len(marked.body) + limits.header_bytes(marked.headers) > limits.MAX_SCHEDULED:
             raise ValueError(f"the arguments and headers of the schedule {name!r} exceed 32 KiB")
-        self._schedules[queue, name] = (cron, time_zone, marked)
+        if lacks_summer_time(table.zone) and not table.every:
+            message = (
+                "the time zone %r of the schedule %r has no daylight saving time: name a city, such as Europe/London"
+            )
+            log.warning(message, table.zone, name)
+        self._schedules[queue, name] = NewSchedule(queue, name, cron, time_zone, marked)
 
     def add_subscriptions(self, queue: str, patterns: list[str], lossy: bool) -> None:
         """Those of one task."""
         for pattern in patterns:
+            self._require_name(f"the subscription {pattern!r}")
             events.check_pattern(pattern)
             # A queue gets an event once, and each handler needs its own attempts.
             if taken := [other for other in self.patterns(queue) if events.overlap(pattern, other)]:
@@ -63,29 +76,40 @@ class Declared:
     def queue_names(self) -> list[str]:
         return list(dict.fromkeys([*self.settings, *(queue for queue, _ in [*self._schedules, *self._subscriptions])]))
 
-    def warn_of_reruns(self, of_tasks: set[str]) -> None:
-        """Warns of each dead-letter queue that workers serve only because it has been declared."""
+    def only_for_dead_letters(self, of_tasks: set[str]) -> list[str]:
+        """The declared dead-letter queues for which nothing says that workers must serve them."""
         targets = {settings.get("dead_queue") for settings in self.settings.values()}
-        for queue in self.settings:
-            if queue in targets and queue not in of_tasks and queue not in self.works:
-                message = "this worker runs the dead letters in %r again: give app.queue work=False, or work=True"
-                log.warning(message, queue)
+        others = {*of_tasks, *self.works, *(queue for queue, _ in self._schedules)}
+        return [queue for queue in self.settings if queue in targets - others]
+
+    def warn_of_reruns(self, of_tasks: set[str]) -> None:
+        for queue in () if self.has_new_defaults else self.only_for_dead_letters(of_tasks):
+            log.warning("this worker runs the dead letters in %r again: give app.queue work=False, or work=True", queue)
+
+    def implied_dead_queue(self, queue: str) -> str:
+        """Its dead-letter queue, if the app creates that without having declared it."""
+        target = self.settings.get(queue, {}).get("dead_queue", "")
+        return target if self.has_new_defaults and target not in self.settings else ""
+
+    def subscriptions(self, queue: str) -> dict[str, bool]:
+        """Whether each pattern is lossy."""
+        return {pattern: lossy for (of_queue, pattern), lossy in self._subscriptions.items() if of_queue == queue}
 
     def patterns(self, queue: str) -> list[str]:
-        return [pattern for of_queue, pattern in self._subscriptions if of_queue == queue]
+        return list(self.subscriptions(queue))
 
     def subscribers(self, topic: str) -> list[str]:
         return [queue for queue, pattern in self._subscriptions if events.matches(pattern, topic)]
 
-    def schedule_names(self, queue: str) -> list[str]:
-        return [name for of_queue, name in self._schedules if of_queue == queue]
+    def schedules(self, queue: str) -> dict[str, NewSchedule]:
+        return {each.name: each for each in self._schedules.values() if each.queue == queue}
 
     def digest(self, more: Iterable[str]) -> str:
         """The same in every process that declares the same and gives the same texts."""
         parts = [text.encode() for text in more]
         parts += [convert.set_queue(*each).SerializeToString(deterministic=True) for each in self.settings.items()]
         parts += [repr(each).encode() for each in self._subscriptions.items()]
-        for place, (cron, time_zone, item) in self._schedules.items():
+        for place, (*_, cron, time_zone, item) in self._schedules.items():
             message = convert.new_item(item).SerializeToString(deterministic=True)
             parts.append(repr((place, cron, time_zone, message)).encode())
         return hashlib.sha256(repr(sorted(parts)).encode()).hexdigest()[:16]
@@ -103,25 +127,34 @@ class Declared:
             nonlocal keep_keys
             if before_settings:
                 yield from before_settings()
-            policy = (yield from queues.set_queue(session, queue, **self.settings[queue])).policy
-            keep_keys = (policy.key_window or policy.keep_keys) if policy else 0
+            stored = yield from queues.set_queue(session, queue, **self.settings[queue])
+            keep_keys = (stored.policy.key_window or stored.policy.keep_keys) if stored.policy else 0
+            for name in sorted(names_of(self.settings[queue])) if stored.overrides else ():
+                if stored.overrides and name in stored.overrides.settings:
+                    log.info("%s of queue %r is overridden: the app's value returns when that is cleared", name, queue)
 
-        def set_schedule(name: str) -> Steps[None]:
-            cron, time_zone, item = self._schedules[queue, name]
-            yield from queues.set_schedule(session, queue, name, cron, item, time_zone=time_zone)
-            # No two firings are closer than a minute.
-            if item.key and keep_keys >= 60:
+        def create(target: str) -> Steps[None]:
+            # A worker that has never needed a permission there must still start.
+            with contextlib.suppress(Denied):
+                yield from queues.set_queue(session, target)
+
+        def set_schedule(schedule: NewSchedule) -> Steps[None]:
+            yield from schedule.store(session, self.tasks)
+            # No two firings of a cron with five fields are closer than a minute.
+            if schedule.item.key and keep_keys >= (check_cron(schedule.cron).every or 60):
                 message = "schedule %r has a key, so it skips each firing within %d s after a job: queue %r keeps keys"
-                log.warning(message, name, keep_keys, queue)
+                log.warning(message, schedule.name, keep_keys, queue)
 
         found = []
         if queue in self.settings:
             found.append(Declaration(queue, "the settings", set_queue, _has_limit(self.settings[queue])))
-        for pattern in self.patterns(queue):
-            subscribe = partial(topics.subscribe, session, queue, pattern, lossy=self._subscriptions[queue, pattern])
+        if target := self.implied_dead_queue(queue):
+            found.append(Declaration(queue, f"the dead-letter queue {target!r}", partial(create, target)))
+        for pattern, lossy in self.subscriptions(queue).items():
+            subscribe = partial(topics.subscribe, session, queue, pattern, lossy=lossy)
             found.append(Declaration(queue, f"the subscription {pattern!r}", subscribe))
-        for name in self.schedule_names(queue):
-            found.append(Declaration(queue, f"the schedule {name!r}", partial(set_schedule, name)))
+        for name, schedule in self.schedules(queue).items():
+            found.append(Declaration(queue, f"the schedule {name!r}", partial(set_schedule, schedule)))
         return found
 
     def prune(self, session: Session, queue: str) -> Steps[None]:
@@ -130,9 +163,29 @@ class Declared:
             stored = yield from queues.list_schedules(session, queue)
         except NotFound:
             return
-        for schedule in stored:
-            if _MARK in schedule.item.headers and (queue, schedule.name) not in self._schedules:
-                yield from queues.delete_schedule(session, queue, schedule.name)
+        outdated = [it.name for it in stored if MARK in it.item.headers and (queue, it.name) not in self._schedules]
+        for name in outdated:
+            yield from queues.delete_schedule(session, queue, name)
+        for each in self.keyed_schedules(session, queue) if outdated else ():
+            yield from each.store()
+
+    def keyed_schedules(self, session: Session, queue: str) -> list[Declaration]:
+        """Store these again after others were deleted, which can have had their keys."""
+        return [
+            Declaration(queue, f"the schedule {name!r}", partial(schedule.store, session, self.tasks))
+            for name, schedule in self.schedules(queue).items()
+            if schedule.item.key
+        ]
+
+    def _require_name(self, what: str) -> None:
+        if self.has_new_defaults and not self.app:
+            cure = 'give the app a name, as in App(name="shop", defaults="0.6"), so that deploys remove old ones'
+            raise ValueError(f"{what} would outlive its code: {cure}")
+
+
+def names_of(settings: QueueSettings) -> set[str]:
+    # These two are one setting.
+    return {"rate" if name == "max_per_hour" else name for name, value in settings.items() if value is not None}
 
 
 def _has_limit(settings: QueueSettings) -> bool:

@@ -3,20 +3,25 @@
 from collections.abc import Mapping
 from typing import Any
 
-from ..values import ItemOptions, NewItem, key_within
+from ..values import ItemOptions, NewItem, Scoped, key_within
 from . import keys, limits
 from .arguments import encode_by_class, passed_on
 
 
-def new_event(topic: str, arguments: Mapping[str, Any] | None, options: ItemOptions) -> NewItem:
-    """Raises `TypeError` for arguments that it cannot convert."""
+def new_event(
+    topic: str, arguments: Mapping[str, Any] | None, options: ItemOptions, *, scoped: bool = False
+) -> NewItem:
+    """With `scoped`, its key holds only within its topic. Raises `TypeError` for arguments that it cannot convert."""
     try:
         body, typed = encode_by_class(arguments or {})
     except (TypeError, ValueError) as error:
         raise TypeError(f"cannot publish to {topic!r}: {error}") from None
     headers = passed_on(options.get("headers", {}))
     key, group = map(limits.shortened, (key_within(topic, options.get("key", "")), options.get("group", "")))
-    keys.note_event(topic, key)
+    if "key_scope" not in options and not scoped:
+        keys.note_event(topic, key)
+    elif key and not isinstance(options["key"], Scoped):
+        options = ItemOptions(key_scope=topic) | options
     return NewItem(body, **(options | ItemOptions(headers=headers | typed, key=key, group=group)))
 
 

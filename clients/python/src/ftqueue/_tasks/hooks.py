@@ -140,4 +140,6 @@ def _never_suppressing(manager: AbstractContextManager[object]) -> Iterator[None
             raised = error
             raise
     if raised is not None:
+        cure = "catch it inside the task, or raise ftqueue.Reject from the hook to end the job"
+        log.warning("a hook cannot suppress the %s, so it is raised again: %s", type(raised).__name__, cure)
         raise raised

@@ -16,6 +16,7 @@ from . import events, limits
 log = logging.getLogger("ftqueue")
 P = ParamSpec("P")
 _MAX_QUEUES = 8
+_SPAWN = "for more, start them with job.spawn"
 _LONGEST_DELAY = 366 * 86_400
 
 
@@ -126,7 +127,8 @@ class Job(FlowMethods):
         self._in_transaction: Callable[[], bool] = bool
         # For how many seconds its result is kept, once that is among the follow-ups.
         self._keep_result = 0.0
-        # Adds the hooks' headers to an event. The worker sets it.
+        # Whether the keys of its events hold within their topics, and what adds the hooks' headers. The worker sets both.
+        self._scopes_keys = False
         self._hooked: Callable[[str, NewItem], NewItem] = lambda _, item: item
 
     @property
@@ -168,7 +170,7 @@ class Job(FlowMethods):
 
     def publish(self, topic: str, arguments: Mapping[str, Any] | None = None, **options: Unpack[ItemOptions]) -> None:
         """`App.publish` as a follow-up: it happens if this job succeeds, in one step with its ack. It raises as `then`."""
-        item = self._hooked(topic, events.new_event(topic, arguments, options))
+        item = self._hooked(topic, events.new_event(topic, arguments, options, scoped=self._scopes_keys))
         try:
             events.check_topic(topic)
             self._note(self.events, topic, item, len(topic.encode()))
@@ -201,13 +203,13 @@ class Job(FlowMethods):
         size = self._follow_up_bytes + limits.check_item(item) + more_bytes
         batches = [*self.follow_ups.values(), *self.events.values(), *self._siblings.values()]
         if sum(map(len, batches)) == convert.MAX_ITEMS or size > limits.MAX_REQUEST:
-            raise ValueError(f"a job can have at most {convert.MAX_ITEMS} follow-ups, with 1 MiB in all")
+            raise ValueError(f"a job can have at most {convert.MAX_ITEMS} follow-ups, with 1 MiB in all: {_SPAWN}")
         if target not in among and len(batches) == _MAX_QUEUES:
-            raise ValueError(f"the follow-ups of a job can go to at most {_MAX_QUEUES} queues and topics")
+            raise ValueError(f"the follow-ups of a job can go to at most {_MAX_QUEUES} queues and topics: {_SPAWN}")
         self._follow_up_bytes = size
         self._watch_handling()
         among.setdefault(target, []).append(item)
 
     def __repr__(self) -> str:
         task = f"task {self.task!r}, " if self.task else ""
-        return f"{task}item {self.id} of queue {self.item.queue!r}, attempt {self.attempts}"
+        return f"{task}job {self.id} of queue {self.item.queue!r}, attempt {self.attempts}"

@@ -3,35 +3,26 @@
 import functools
 import logging
 import string
-from collections.abc import Mapping
 
-from ..values import QueueSettings, Scoped
+from ..values import Scoped
 
 log = logging.getLogger("ftqueue")
+_CURE = 'give the app defaults="0.6", or wrap the key in ftqueue.Scoped'
 
 
 class TaskKeys:
     """The keys of an app's tasks."""
 
     def __init__(self) -> None:
-        # The names of tasks: by queue and the form of their keys; and by queue, one that has `replace`.
+        # The names of tasks, by queue and the form of their keys.
         self._forms: dict[tuple[str, str], str] = {}
-        self._debounced: dict[str, str] = {}
 
-    def add(self, task: str, queue: str, template: str, *, replace: bool) -> None:
-        if replace:
-            self._debounced[queue] = task
+    def add(self, task: str, queue: str, template: str) -> None:
         if template and not isinstance(template, Scoped):
             first = self._forms.setdefault((queue, _form(template)), task)
             if first != task:
-                message = "the tasks %s and %s of queue %r skip each other's jobs: use key=ftqueue.Scoped(%r)"
-                log.warning(message, first, task, queue, template)
-
-    def check_debounce(self, queue: str, settings: Mapping[str, QueueSettings]) -> None:
-        its = settings.get(queue, QueueSettings())
-        if (its.get("keep_keys") or its.get("key_window")) and (task := self._debounced.pop(queue, None)):
-            message = "the task %s has replace, but queue %r keeps keys: newer data is skipped once a job has begun"
-            log.warning(message, task, queue)
+                message = "the tasks %s and %s of queue %r skip each other's jobs: %s"
+                log.warning(message, first, task, queue, _CURE)
 
 
 def _form(template: str) -> str:
@@ -55,5 +46,5 @@ def _memory_of(key: str) -> dict[str, str]:
 
 @functools.lru_cache(1000)
 def _warn_once(first: str, second: str) -> None:
-    message = "events of %r and %r have the same key, so a queue that gets both can skip one: use ftqueue.Scoped"
-    log.warning(message, first, second)
+    message = "events of %r and %r have the same key, so a queue that gets both can skip one: %s"
+    log.warning(message, first, second, _CURE)

@@ -13,8 +13,10 @@ from ..values import Item
 _DEPTH = 4
 
 
-def find(session: Session, queue: str, *, id: int | None = None, key: str | None = None) -> Steps[Item | None]:
-    """The job as a dead item of `queue`: the one with this id, or the newest with this key.
+def find(
+    session: Session, queue: str, *, id: int | None = None, key: str | None = None, key_scope: str = ""
+) -> Steps[Item | None]:
+    """The job as a dead item of `queue`: the one with this id, or the newest with this key that has no other scope.
 
     None also if the caller may not read the dead-letter queue, or if the replica is too old to search it.
     """
@@ -26,7 +28,11 @@ def find(session: Session, queue: str, *, id: int | None = None, key: str | None
                 break
             place = yield from _queue(session, place.policy.dead_queue)
             has_items = place.ready or place.leased or place.delayed or place.dead
-            if has_items and (item := (yield from _search(session, place.name, wanted))) and (source := item.source):
+            if (
+                has_items
+                and (item := (yield from _search(session, place.name, wanted, key_scope)))
+                and (source := item.source)
+            ):
                 return dataclasses.replace(item, queue=queue, id=source.id, attempts=source.attempts, state="dead")
     return None
 
@@ -36,11 +42,11 @@ def _queue(session: Session, name: str) -> Steps[pb.Queue]:
     return queue
 
 
-def _search(session: Session, name: str, wanted: pb.ItemFilter) -> Steps[Item | None]:
+def _search(session: Session, name: str, wanted: pb.ItemFilter, scope: str) -> Steps[Item | None]:
     # Keys have an index. So a search is needed only if another source has used the same key.
     if wanted.key:
         try:
-            newest = yield from queues.get_item(session, name, key=wanted.key)
+            newest = yield from queues.get_item(session, name, key=wanted.key, key_scope=scope)
         except NotFound:
             return None
         if newest.source and newest.source.queue == wanted.source_queue:
@@ -48,7 +54,8 @@ def _search(session: Session, name: str, wanted: pb.ItemFilter) -> Steps[Item | 
     request, last = pb.FindItemsRequest(queue=name, filter=wanted), None
     while True:
         page = yield from session.call("FindItems", request)
-        last = convert.item(page.items[-1]) if page.items else last
+        own = [item for item in page.items if not scope or item.key_scope in ("", scope)]
+        last = convert.item(own[-1]) if own else last
         if not page.next_page_token or (last and wanted.source_ids):
             return last
         request.page_token = page.next_page_token

@@ -1,8 +1,8 @@
 """The cluster's limits, checked before a call."""
 
 import hashlib
+import time
 from collections.abc import Mapping
-from datetime import UTC, datetime
 
 from .._plain import convert
 from ..values import NewItem
@@ -43,12 +43,18 @@ def check_name(what: str, name: str) -> None:
         raise ValueError(f"the name of a {what} must have 1 to {_MAX_NAME} bytes: {name!r}")
 
 
+def ahead(item: NewItem) -> float:
+    """In how many seconds it is due."""
+    return item.due_time.timestamp() - time.time() if item.due_time else convert.seconds(item.delay or 0)
+
+
 def check_item(item: NewItem) -> int:
     """Returns the item's bytes in a request. Raises `ValueError` or `TypeError` if the cluster would refuse it."""
     message = convert.new_item(item)
-    ahead = (item.due_time - datetime.now(UTC)).total_seconds() if item.due_time else convert.seconds(item.delay or 0)
     if len(message.body) > convert.MAX_BYTES:
-        raise ValueError(f"its arguments have {len(message.body):,} bytes, but can have up to 1 MiB")
+        raise ValueError(
+            f"its arguments have {len(message.body):,} bytes, but can have up to 1 MiB: {convert.SEND_A_NAME}"
+        )
     if len(item.headers) > _MAX_HEADERS:
         raise ValueError(f"it can have {_MAX_HEADERS} headers, including the header `task`")
     if (size := len(message.body) + header_bytes(item.headers)) > _MAX_PAYLOAD:
@@ -57,10 +63,14 @@ def check_item(item: NewItem) -> int:
         raise ValueError(f"its priority must be -9 to 9, not {item.priority}")
     if item.delay is not None and item.due_time is not None:
         raise ValueError("it cannot have both delay and due_time")
-    if ahead > _MAX_AHEAD:
+    if ahead(item) > _MAX_AHEAD:
         raise ValueError("it cannot be due in more than 366 days")
     if item.ttl is not None and not 0 < convert.seconds(item.ttl) <= _MAX_AHEAD:
         raise ValueError("its ttl must be 1 ms to 366 days")
+    if item.max_age is not None and (item.ttl is not None or not 1 <= convert.seconds(item.max_age) <= _MAX_AHEAD):
+        raise ValueError("its max_age must be 1 s to 366 days, and it cannot have a ttl too")
+    if len(item.key_scope.encode()) > _MAX_NAME:
+        raise ValueError(f"its key_scope can have {_MAX_NAME} bytes")
     if item.replace and not item.key:
         raise ValueError("replace needs a key")
     return message.ByteSize()

@@ -212,7 +212,7 @@ class Local:
         if not ending.done():
             await self.does_not_stop(call, ending, None)
         await self.has_stopped(call)
-        return outcome.stopped(job, job._stopped, call.waited_for)
+        return outcome.stopped(job, job._stopped, call.waited_for, call.traceback)
 
     def _note_stopping(self, call: Call, ending: asyncio.Task[None]) -> None:
         self.stopping.add(call)

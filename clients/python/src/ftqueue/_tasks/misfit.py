@@ -15,6 +15,8 @@ _PATIENCE = 86_400
 _SHORTEST, _LONGEST = 1, 60
 # How long a signal waits for a worker that can read it.
 _PATIENCE_OF_SIGNAL = 3600
+# Each job of Django's backend has this header.
+DJANGO = "django.using"
 
 
 class Misfit(Retry):
@@ -26,8 +28,18 @@ class Misfit(Retry):
 
 
 def unknown_task(item: Item) -> Exception:
-    which = f"for the topic {item.topic!r}" if item.topic else repr(item.headers.get(HEADER, ""))
-    return misfit(item, LookupError(f"this worker has no task {which}"))
+    if item.topic:
+        return misfit(item, LookupError(f"this worker has no task for the topic {item.topic!r}"))
+    name = item.headers.get(HEADER, "")
+    # Django names a task by its path.
+    how = "leave a task at that path" if DJANGO in item.headers else f"keep its name with @app.task(name={name!r})"
+    cure = f". If it was renamed or moved, {how}" if name else ""
+    return misfit(item, LookupError(f"this worker has no task {name!r}{cure}"))
+
+
+def unfit_arguments(item: Item, why: str) -> Exception:
+    cure = "Give a new parameter a default, and keep an old one until its jobs are done"
+    return misfit(item, TypeError(f"{why}. {cure}"))
 
 
 def misfit(item: Item, error: Exception) -> Exception:

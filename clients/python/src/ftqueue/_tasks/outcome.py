@@ -5,6 +5,7 @@ import logging
 
 from .._plain.convert import seconds
 from ..values import Item
+from . import tracebacks
 from .causes import describe, leaves, longest_retry, only_retries
 from .job import Job, Refused, Reject, Retry, Snooze
 from .misfit import Misfit
@@ -25,10 +26,11 @@ _ERROR_BYTES = 1000
 
 @dataclasses.dataclass(frozen=True)
 class GiveBack:
-    """The arguments of a job's `Client.release`, and a fact for the worker.
+    """The arguments of a job's `Client.release`, and facts for the worker.
 
     Attributes:
         is_fault: It counts towards slowing the task down.
+        traceback: For the job history.
     """
 
     error: str = ""
@@ -38,6 +40,7 @@ class GiveBack:
     dead: bool = False
     is_fault: bool = False
     not_begun: bool = False
+    traceback: str = ""
 
 
 NOT_BEGUN = GiveBack(untried=True, not_begun=True)
@@ -63,7 +66,7 @@ def raised(job: Job, error: BaseException) -> GiveBack:
     retry = longest_retry(inner)
     delay = None if retry is None or retry.delay is None else seconds(retry.delay)
     if all(isinstance(each, Snooze) for each in inner):
-        log.info("%r runs again in %.0f s: %s", job, delay, text)
+        log.info("%r runs again in %s s: %s", job, f"{delay or 0:.3f}".rstrip("0").rstrip("."), text)
         return GiveBack(text, delay, untried=True, snooze=True)
     is_fault = not all(isinstance(each, Retry | Reject) for each in inner)
     is_final = any(isinstance(each, Reject | Refused) for each in inner)
@@ -76,7 +79,9 @@ def raised(job: Job, error: BaseException) -> GiveBack:
     if job._reacts or (job._follow_up_bytes and (back.dead or _is_last(job))):
         message = "%r has failed, so it sends no follow-up, and a retry must repeat its steps: react with on_failure"
         log.warning(message, job)
-    return dataclasses.replace(back, delay=None if back.dead else delay, is_fault=is_fault)
+    return dataclasses.replace(
+        back, delay=None if back.dead else delay, is_fault=is_fault, traceback=tracebacks.text_of(error)
+    )
 
 
 def failed(
@@ -90,14 +95,14 @@ def failed(
     return GiveBack(why, dead=is_final or 0 < job._max_attempts <= job.attempts, is_fault=True)
 
 
-def stopped(job: Job, why: str, waited_for: str = "") -> GiveBack:
+def stopped(job: Job, why: str, waited_for: str = "", traceback: str = "") -> GiveBack:
     """The worker has stopped the job, for this reason."""
     if why == CANCELLED:
         return GiveBack(why)
     if not job._has_begun:
         return NOT_BEGUN
     text = f"{why}, while it waited for {waited_for}" if waited_for else why
-    return excused(job, text) if why == FORCED else failed(job, text)
+    return dataclasses.replace(excused(job, text) if why == FORCED else failed(job, text), traceback=traceback)
 
 
 def excused(job: Job, why: str, mark: str = "") -> GiveBack:

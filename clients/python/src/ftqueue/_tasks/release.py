@@ -18,7 +18,7 @@ from .._plain.session import Session
 from .._plain.steps import Steps, run_async
 from ..errors import Denied, Error, Full, InvalidRequest, NotFound, Unsupported
 from . import undo
-from .declared import Declared
+from .declared import Declared, names_of
 from .missing import Missing
 from .register import Note, Register, key_of, new_note
 
@@ -151,9 +151,9 @@ class Release:
 
     def _store(self, queue: str, stored: list[Note], earlier: list[Note]) -> Steps[list[Note]]:
         """Makes the queue as this release declares it, which can be not at all. Returns the notes that it has undone."""
-        session, schedules = self._session, self._declared.schedule_names(queue)
+        session, schedules = self._session, list(self._declared.schedules(queue))
         patterns = self._declared.patterns(queue)
-        settings = undo.names_of(self._declared.settings.get(queue, {}))
+        settings = names_of(self._declared.settings.get(queue, {}))
         noted = {note.fields["setting"]: note for note in earlier if note.fields["queue"] == queue}
         if queue in self._claims:
             # The notes come first, so that whatever is stored can be undone after a crash.
@@ -165,9 +165,12 @@ class Release:
         others = [note for note in stored if note.fields["release"] != self._id]
         outdated = [note for name, note in noted.items() if name not in settings]
         try:
-            for name in {name for note in others for name in note.fields["schedules"]}.difference(schedules):
+            removed = {name for note in others for name in note.fields["schedules"]}.difference(schedules)
+            for name in removed:
                 yield from queues.delete_schedule(session, queue, name)
                 log.info("deleted schedule %r of queue %r: app %r no longer has it", name, queue, self._declared.app)
+            if removed:
+                yield from self._missing.store(*self._declared.keyed_schedules(session, queue))
             for pattern in {it for note in others for it in note.fields.get("patterns", ())}.difference(patterns):
                 yield from topics.unsubscribe(session, queue, pattern)
                 log.info(

@@ -16,6 +16,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 from .._plain import family
+from . import tracebacks
 from .call import Call
 from .causes import free_frames
 from .helpers import library_folders
@@ -52,6 +53,7 @@ async def end(
         # A worker that ends leaves the job behind.
         running.cancel()
     if not running.cancelled() and (error := running.result()) is not None:
+        call.traceback = tracebacks.text_of(error)
         free_frames(error)
     if not inspect.iscoroutinefunction(call.task.function):
         await _collect()

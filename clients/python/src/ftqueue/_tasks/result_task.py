@@ -5,13 +5,14 @@ import math
 from collections.abc import Callable, Coroutine
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
 
-from .._plain import convert
+from .._plain import convert, flows
 from .._plain.steps import Steps, run, run_async
 from ..values import Item, Seconds, key_within
 from . import results
 from .arguments import HEADER, RETURNED
 from .job import Job, Refused
 from .limits import shortened
+from .offshoots import current_lease
 from .task import Owner, TaskOptions, TypedTask
 
 P = ParamSpec("P")
@@ -50,17 +51,25 @@ class ResultTask(TypedTask[P, R], Generic[P, R]):
 
     def _result(self, id: int | None, key: str | None, timeout: Seconds | None) -> Steps[R]:
         if not id and not key:
-            raise TypeError("give an id or a key: a send that was skipped has no id, so ask by its key")
+            raise TypeError(f"give an id or a key: {flows.NO_ID}")
         own, key = self._stored(key), key and key_within(self.name, key)
         seconds = math.inf if timeout is None else convert.seconds(timeout)
-        session, stored = self._app.client._session, key and shortened(key)
+        if seconds and current_lease() is not None:
+            message = "a job waits for a result of %s, and workers deadlock if all slots do: use job.spawn and job.join"
+            self._warn(message, self.name)
+        session, stored, scope = self._app.client._session, key and shortened(key), self._scope_to_find
         # `using` can have given a job a plain key, although the task's keys are `Scoped`.
         if own != stored and not self._is_own(
-            (yield from results.wait(session, self.queue, id, stored, seconds, ended=False))
+            (yield from results.wait(session, self.queue, id, stored, scope, seconds, ended=False))
         ):
             key = stored = own
-        found = yield from results.wait(session, self.queue, id, stored, seconds)
-        if not found or found.body_lost or not self._is_own(found):
+        found = yield from results.wait(session, self.queue, id, stored, scope, seconds)
+        if (
+            not found
+            or found.body_lost
+            or not self._is_own(found)
+            or results.is_over(found, self.queue, self.keep_result)
+        ):
             which = f"item {id}" if id else f"the key {key!r}"
             raise results.NoResult(f"{self.name} has neither a job nor a result for {which} in queue {self.queue!r}")
         if found.queue == self.queue:
@@ -79,8 +88,8 @@ class ResultTask(TypedTask[P, R], Generic[P, R]):
         try:
             body, typed = self._return_codec.encode({RETURNED: value})
             if len(body) > convert.MAX_BYTES:
-                raise ValueError(f"it has {len(body):,} bytes, but can have up to 1 MiB")
-            for item in results.new_items(job.item, body, {**typed, HEADER: self.name}):
+                raise ValueError(f"it has {len(body):,} bytes, but can have up to 1 MiB: {convert.SEND_A_NAME}")
+            for item in results.new_items(job.item, body, {**typed, HEADER: self.name}, self.keep_result):
                 job._note(job.follow_ups, results.queue_of(job.item.queue), item)
         except (TypeError, ValueError, RecursionError) as error:
             raise Refused(f"cannot keep the result of {self.name}: {error}") from None

@@ -4,10 +4,11 @@ A result is committed with its job's ack. So a job whose item is gone has a resu
 not written: the dead item is its record, even if no worker saw it die.
 """
 
+import contextlib
 import math
 import time
-from collections.abc import Iterable, Mapping
-from datetime import timedelta
+from collections.abc import Iterable, Iterator, Mapping
+from datetime import UTC, datetime, timedelta
 from functools import partial
 
 from .._plain import queues
@@ -26,6 +27,7 @@ LONGEST_KEPT = _DELAY.total_seconds()
 # In seconds: the range of the pause between two looks of a waiter, and how often a worker checks `max_age`.
 _SHORTEST_PAUSE, _LONGEST_PAUSE = 0.01, 1.0
 _CHECK_EVERY = 60.0
+_WAITERS, _WORKERS = "waiters the permission read", "workers the permissions push and manage"
 
 
 class JobFailed(Exception):
@@ -51,15 +53,27 @@ def queue_of(queue: str) -> str:
     return shortened(f"ftqueue.results.{queue}")
 
 
-def new_items(job: Item, body: bytes, headers: Mapping[str, str]) -> list[NewItem]:
-    """The result; and for a job with a key, an item that leads from the key to the id."""
-    items = [NewItem(body, headers=headers, key=f"id/{job.id}", delay=_DELAY)]
+def new_items(job: Item, body: bytes, headers: Mapping[str, str], keep: float) -> list[NewItem]:
+    """The result; and for a job with a key, an item that leads from the key to the id. Both stay for `keep` seconds."""
+    items = [NewItem(body, headers=headers, key=f"id/{job.id}", delay=_DELAY, max_age=keep)]
     if job.key:
-        items.append(NewItem(str(job.id), key=shortened(f"key/{job.key}"), replace=True, delay=_DELAY))
+        key = shortened(f"key/{job.key}")
+        items.append(NewItem(str(job.id), key=key, key_scope=job.key_scope, replace=True, delay=_DELAY, max_age=keep))
     return items
 
 
-def find(session: Session, queue: str, id: int | None, key: str | None) -> Steps[Item | None]:
+def is_over(found: Item, queue: str, keep: float = 0) -> bool:
+    """Whether `find` has given a result that its time has passed. `keep` holds for one without a time of its own."""
+    if found.queue == queue or not found.push_time:
+        return False
+    age = (datetime.now(UTC) - found.push_time).total_seconds()
+    if found.due_time and found.state == "delayed":
+        # The cluster's clock must agree, because this machine's can be ahead.
+        age = min(age, (found.due_time - found.push_time).total_seconds() - found.time_left)
+    return 0 < ((found.remove_time - found.push_time).total_seconds() if found.remove_time else keep) < age
+
+
+def find(session: Session, queue: str, id: int | None, key: str | None, scope: str = "") -> Steps[Item | None]:
     """The job's item if it is still in the queue or a dead letter, or else its result. It looks by id first."""
     # The job comes first. In another order, its ack or its death could fall between two calls.
     if id and (
@@ -71,26 +85,27 @@ def find(session: Session, queue: str, id: int | None, key: str | None) -> Steps
     if not key:
         return None
     # A dead letter that is retried between two calls is missed in both queues.
-    return (yield from _by_key(session, queue, id, key)) or (yield from _by_key(session, queue, id, key))
+    return (yield from _by_key(session, queue, id, key, scope)) or (yield from _by_key(session, queue, id, key, scope))
 
 
-def _by_key(session: Session, queue: str, id: int | None, key: str) -> Steps[Item | None]:
-    job = yield from get(session, queue, key=key)
+def _by_key(session: Session, queue: str, id: int | None, key: str, scope: str) -> Steps[Item | None]:
+    job = yield from get(session, queue, key=key, key_scope=scope)
     # A later job can have replaced the one with this id. An earlier one had other arguments.
     least = id or 1
     job = job if job and job.id >= least else None
     if job and job.state != "dead":
         return job
-    letter = yield from letters.find(session, queue, key=key)
+    letter = yield from letters.find(session, queue, key=key, key_scope=scope)
     if letter and letter.id >= (job.id if job else least):
         job = letter
-    link = yield from get(session, queue_of(queue), key=shortened(f"key/{key}"))
+    with _explaining_denial(queue, _WAITERS):
+        link = yield from get(session, queue_of(queue), key=shortened(f"key/{key}"), key_scope=scope)
     done = int(link.body) if link and link.body.isdigit() and len(link.body) <= 20 else 0
     return (yield from _result(session, queue, done)) if done >= (job.id + 1 if job else least) else job
 
 
 def wait(
-    session: Session, queue: str, id: int | None, key: str | None, timeout: float, *, ended: bool = True
+    session: Session, queue: str, id: int | None, key: str | None, scope: str, timeout: float, *, ended: bool = True
 ) -> Steps[Item | None]:
     """`find`, until the job has ended; without `ended`, until a replica answers.
 
@@ -99,7 +114,7 @@ def wait(
     began = time.monotonic()
     while True:
         try:
-            found = yield from find(session, queue, id, key)
+            found = yield from find(session, queue, id, key, scope)
         except Unavailable:
             if time.monotonic() >= began + timeout:
                 raise
@@ -143,31 +158,48 @@ class Bounds:
         when, enough = self._checked.get(queue, (-math.inf, 0))
         if seconds <= enough and time.monotonic() < when + _CHECK_EVERY:
             return
-        present = yield from self._max_age(queue)
+        with _explaining_denial(queue, _WORKERS):
+            present = yield from max_age_of(self._session, queue)
         # Only now, because another job may have asked for more meanwhile.
         longest = self._longest[queue]
         if present < longest:
             try:
-                yield from queues.set_queue(self._session, queue_of(queue), max_age=longest)
+                with _explaining_denial(queue, _WORKERS):
+                    yield from queues.set_queue(self._session, queue_of(queue), max_age=longest)
             except Denied:
                 if not present:
                     raise
         self._checked[queue] = (time.monotonic(), longest)
 
-    def _max_age(self, queue: str) -> Steps[float]:
-        try:
-            policy = (yield from queues.get_queue(self._session, queue_of(queue))).policy
-        except NotFound:
-            return 0
-        return policy.max_age if policy else 0
+
+def max_age_of(session: Session, queue: str) -> Steps[float]:
+    """That of the queue's results."""
+    try:
+        policy = (yield from queues.get_queue(session, queue_of(queue))).policy
+    except NotFound:
+        return 0
+    return policy.max_age if policy else 0
+
+
+@contextlib.contextmanager
+def _explaining_denial(queue: str, who_needs_what: str) -> Iterator[None]:
+    try:
+        yield
+    except Denied as error:
+        if error.code == "PERMISSION_DENIED":
+            error.message += f". Results have a queue of their own: give {who_needs_what} on {queue_of(queue)!r}"
+        raise
 
 
 def _result(session: Session, queue: str, id: int) -> Steps[Item | None]:
-    return get(session, queue_of(queue), key=f"id/{id}")
+    with _explaining_denial(queue, _WAITERS):
+        return (yield from get(session, queue_of(queue), key=f"id/{id}"))
 
 
-def get(session: Session, queue: str, *, id: int | None = None, key: str | None = None) -> Steps[Item | None]:
+def get(
+    session: Session, queue: str, *, id: int | None = None, key: str | None = None, key_scope: str = ""
+) -> Steps[Item | None]:
     try:
-        return (yield from queues.get_item(session, queue, id=id, key=key))
+        return (yield from queues.get_item(session, queue, id=id, key=key, key_scope=key_scope))
     except NotFound:
         return None

@@ -22,6 +22,7 @@ from .outcome import GiveBack
 from .piggyback import Piggyback
 from .results import Bounds
 from .together import Together
+from .tracebacks import Tracebacks
 
 log = logging.getLogger("ftqueue")
 T = TypeVar("T")
@@ -43,6 +44,7 @@ class Settler:
         self._hurried: Counter[tuple[str, int]] = Counter()
         self._client = client
         self.bounds = Bounds(client._session)
+        self.tracebacks = Tracebacks(client._session)
         self._draining = draining
         self._warned = -math.inf
         self._acks = Together[int, list[int]](lambda leases: self.persist(lambda: client.ack(leases)))
@@ -98,6 +100,8 @@ class Settler:
             pass
         except Error as error:
             why = f"its {'result or ' if job._keep_result or job._ending else ''}follow-ups were refused: {error}"
+            if isinstance(error, Denied):
+                why += ". Give the worker that permission, and then retry the job"
             if job.waiting:
                 await self.release(job, outcome.failed(job, f"it cannot wait: {error}"))
             elif not has_follow_ups and not job._ending:
@@ -126,6 +130,8 @@ class Settler:
                 back = dataclasses.replace(back, delay=0)
         try:
             await self.persist(lambda: self._release(job, back, back.delay))
+            if back.traceback and not back.untried:
+                self.tracebacks.add(job.item.queue, job.item.lease, back.traceback)
         except Error as error:
             log.error("%r returns only when its lease ends: %s", job, error)
 

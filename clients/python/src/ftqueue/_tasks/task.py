@@ -17,12 +17,12 @@ from .._flows.values import BATCH, Joined
 from .._json.hints import signature_of
 from .._json.notes import to_text
 from .._json.write import write
-from .._plain import convert, find, flows
+from .._plain import convert, find, flows, queues
 from .._plain.steps import Steps, run, run_async
 from ..client import AsyncClient, Client
-from ..errors import NotFound
-from ..values import Failure, Filter, ItemOptions, NewItem, Scoped, Seconds, key_within
-from . import limits
+from ..errors import Denied, Full, NotFound
+from ..values import Failure, Filter, Item, ItemOptions, NewItem, Scoped, Seconds, key_within
+from . import limits, parts
 from .arguments import HEADER, Codec, ReturnCodec, passed_on
 from .declared import Declared
 from .hooks import Hook, Send, around_send, has_hooks
@@ -42,7 +42,8 @@ class TaskOptions(ItemOptions, total=False):
     """The options of `App.task`. Those of `NewItem` are defaults for each send.
 
     Here `key` and `group` are templates of `str.format` for the arguments, such as `"invoice-{number}"`. One of
-    more than 100 bytes is shortened with a hash. All tasks of a queue share its keys, unless those are `Scoped`.
+    more than 100 bytes is shortened with a hash. In an app with `defaults`, `key_scope` is the task's name. Otherwise
+    all tasks of a queue share its keys, unless those are `Scoped`.
     """
 
     name: str
@@ -52,7 +53,7 @@ class TaskOptions(ItemOptions, total=False):
     time_limit: Seconds | None
     """A job is stopped after this time, and the attempt has failed. By default there is no limit."""
     max_attempts: int | None
-    """The item is dead after this many attempts. The queue's own limit holds too, and by default it alone."""
+    """The item is dead after this many attempts. A limit of the queue holds too; with `defaults`, only one that was set."""
     cron: str
     """The cluster sends the task at these times, without arguments. See `Task.schedule`."""
     time_zone: str
@@ -130,6 +131,8 @@ class Task(Generic[P]):
         self._check_templates()
         self._check_defaults()
         self._request_id: str | None = None
+        # What the log has said. Copies share it.
+        self._warnings: set[str] = set()
         # For a failure handler, the task that it is for.
         self._handles: Task[Any] | None = None
 
@@ -222,25 +225,28 @@ class Task(Generic[P]):
         """`signal` for asyncio."""
         return await run_async(self._signal(job, name, value, request_id))
 
-    def cancel(self, id: int | None = None, *, key: str | None = None, with_children: bool = False) -> int:
+    def cancel(self, id: int | None = None, *, key: str | None = None, with_children: bool | None = None) -> int:
         """Cancels the job with this id, or all with this key. Returns how many jobs that were: 0 if none is left.
 
         Args:
-            with_children: Also their descendants, as `Client.cancel_flow` does.
+            with_children: Also their descendants, as `Client.cancel_flow` does. By default those go on, and the log
+                says so.
         """
         return run(self._cancel(id, key, with_children))
 
-    async def cancel_async(self, id: int | None = None, *, key: str | None = None, with_children: bool = False) -> int:
+    async def cancel_async(
+        self, id: int | None = None, *, key: str | None = None, with_children: bool | None = None
+    ) -> int:
         """`cancel` for asyncio."""
         return await run_async(self._cancel(id, key, with_children))
 
     def retry(self, id: int | None = None, *, key: str | None = None, from_start: bool = False) -> int:
         """`Client.retry_flow` for a job of this task."""
-        return self._app.client.retry_flow(self.queue, id, key=self._stored(key), from_start=from_start)
+        return run(self._retry(id, key, from_start))
 
     async def retry_async(self, id: int | None = None, *, key: str | None = None, from_start: bool = False) -> int:
         """`retry` for asyncio."""
-        return await self._app.async_client.retry_flow(self.queue, id, key=self._stored(key), from_start=from_start)
+        return await run_async(self._retry(id, key, from_start))
 
     def send(self, /, *args: P.args, **kwargs: P.kwargs) -> int | None:
         """Stores an item for a worker. Returns its id, or None if it was skipped because of its key.
@@ -256,7 +262,12 @@ class Task(Generic[P]):
         return (await self._push_async([self.item(*args, **kwargs)]))[0]
 
     def send_many(self, arguments: Iterable[Mapping[str, Any]]) -> list[int | None]:
-        """Sends an item for each mapping of keyword arguments, 100 in a request. Far quicker than a loop of `send`."""
+        """Sends an item for each mapping of keyword arguments, 100 in a request. Far quicker than a loop of `send`.
+
+        A request is stored whole or not at all. In an app with `defaults`, one that even the empty queue could not take
+        goes in smaller parts, each of which waits for room up to the client's timeout. After an error, its `ids` has
+        those of the jobs that were sent.
+        """
         return self._push([self._item((), each) for each in arguments])
 
     async def send_many_async(self, arguments: Iterable[Mapping[str, Any]]) -> list[int | None]:
@@ -273,16 +284,33 @@ class Task(Generic[P]):
         """Declares that the cluster sends this task at fixed times. `App.declare` stores the schedule.
 
         Args:
-            cron: Minute, hour, day of month, month and day of week, such as `30 2 * * MON-FRI`.
+            cron: Minute, hour, day of month, month and day of week, such as `30 2 * * MON-FRI`; or an interval, such as
+                `@every 10s`.
             time_zone: A name of the IANA database, such as `Europe/Berlin`; UTC by default.
             name: The schedule's name in the queue; by default the task's.
 
         Raises:
-            ValueError: The cron is malformed, or the name is taken.
+            ValueError: The cron is malformed, the name is taken, or the app has `defaults` and no name.
         """
         self._app._declared.add_schedule(
             self.queue, name or self.name, cron, time_zone, self._item((), arguments or {})
         )
+
+    @property
+    def _scope(self) -> str:
+        """That of the keys of its sends."""
+        own = limits.shortened(self.name) if self._app._declared.has_new_defaults else ""
+        return str(self._options.get("key_scope", own))
+
+    @property
+    def _scope_to_find(self) -> str:
+        """Also without `defaults`, because a newer process can have sent the job. Events have their topics' scopes."""
+        return "" if self.topics else str(self._options.get("key_scope", limits.shortened(self.name)))
+
+    def _warn(self, message: str, *values: object) -> None:
+        if message not in self._warnings:
+            self._warnings.add(message)
+            log.warning(message, *values)
 
     def _stored(self, key: str | None) -> str | None:
         """A plain text would find the job of another task, if this one's keys are `Scoped`."""
@@ -291,35 +319,87 @@ class Task(Generic[P]):
         return key and limits.shortened(key_within(self.name, key))
 
     def _status(self, id: int | None, key: str | None) -> Steps[JobStatus]:
-        return status(self._app.client._session, self.queue, id, self._stored(key), keeps_result=bool(self.keep_result))
+        return status(
+            self._app.client._session, self.queue, id, self._stored(key), self._scope_to_find, self.keep_result
+        )
+
+    def _retry(self, id: int | None, key: str | None, from_start: bool) -> Steps[int]:
+        session, key, scope = self._app.client._session, self._stored(key), self._scope_to_find
+        return flows.retry_flow(session, self.queue, id, key=key, key_scope=scope, from_start=from_start)
 
     def _signal(self, job: int | str | None, name: str, value: object, request_id: str | None) -> Steps[bool]:
         id, key = (None, self._stored(job)) if isinstance(job, str) else (job, None)
         body = to_text(write(value)[0]).encode(errors="backslashreplace")
-        return flows.send_signal(self._app.client._session, self.queue, id, name, body, key=key, request_id=request_id)
+        session, scope = self._app.client._session, self._scope_to_find
+        return flows.send_signal(session, self.queue, id, name, body, key=key, key_scope=scope, request_id=request_id)
 
-    def _cancel(self, id: int | None, key: str | None, with_children: bool) -> Steps[int]:
-        session, which = self._app.client._session, flows.which(id, self._stored(key))
+    def _cancel(self, id: int | None, key: str | None, with_children: bool | None) -> Steps[int]:
+        session, key, scope = self._app.client._session, self._stored(key), self._scope_to_find
+        which, jobs = flows.which(id, key, scope), list[Item]()
         with contextlib.suppress(NotFound):
             if with_children:
                 return (yield from flows.cancel_flow(session, self.queue, **which))
-            chosen = Filter(state=("ready", "leased", "delayed"), **which) if id is None else [id]
-            return (yield from find.change_items(session, self.queue, "cancel", chosen))
+            if id is None:
+                live = Filter(state=("ready", "leased", "delayed"), key=key)
+                jobs = yield from find.find_items(session, self.queue, live, limit=None)
+                jobs = [job for job in jobs if not scope or job.key_scope in ("", scope)]
+            elif with_children is None:
+                with contextlib.suppress(Denied):
+                    jobs = [(yield from queues.get_item(session, self.queue, id=id))]
+            ids = [job.id for job in jobs] if id is None else [id]
+            count = yield from find.change_items(session, self.queue, "cancel", ids)
+            if with_children is None and any(job.saved and job.saved.children.live for job in jobs):
+                self._warn("the children of a cancelled job of %s go on: cancel with with_children=True", self.name)
+            return count
         return 0
 
     def _push(self, items: list[NewItem]) -> list[int | None]:
         if not has_hooks(self._app._hooks):
-            return self._app.client.push(self.queue, items, request_id=self._request_id)
+            return self._store(items)
         with self._sending(items) as (send, whole):
-            send.ids = ids = self._app.client.push(self.queue, whole, request_id=self._request_id)
+            send.ids = ids = self._store(whole)
         return ids
 
     async def _push_async(self, items: list[NewItem]) -> list[int | None]:
         if not has_hooks(self._app._hooks):
-            return await self._app.async_client.push(self.queue, items, request_id=self._request_id)
+            return await self._store_async(items)
         with self._sending(items) as (send, whole):
-            send.ids = ids = await self._app.async_client.push(self.queue, whole, request_id=self._request_id)
+            send.ids = ids = await self._store_async(whole)
         return ids
+
+    def _store(self, items: list[NewItem]) -> list[int | None]:
+        try:
+            return self._checked(items, self._app.client.push(self.queue, items, request_id=self._request_id))
+        except Full as error:
+            if not (rest := self._in_parts(items, error)):
+                raise
+        return run(rest)
+
+    async def _store_async(self, items: list[NewItem]) -> list[int | None]:
+        try:
+            ids = await self._app.async_client.push(self.queue, items, request_id=self._request_id)
+            return self._checked(items, ids)
+        except Full as error:
+            if not (rest := self._in_parts(items, error)):
+                raise
+        return await run_async(rest)
+
+    def _checked(self, items: list[NewItem], ids: list[int | None]) -> list[int | None]:
+        if ids == [None] and items[0].replace:
+            message = "a job of %s with replace was skipped, because one without it has the key %r: give both replace"
+            self._warn(message, self.name, items[0].key)
+        return ids
+
+    def _in_parts(self, items: list[NewItem], error: Full) -> Steps[list[int | None]] | None:
+        """The rest of the send, if it must go on in parts. The repeat of a request_id could not have the same ones."""
+        if not parts.never_fits(error, items[len(error.ids) :]):
+            return None
+        if self._app._declared.has_new_defaults and self._request_id is None:
+            client = self._app.client
+            return parts.push(client._session, self.queue, items, error.ids, client._wait_for_room)
+        other = "" if self._request_id else ', or give the app defaults="0.6"'
+        error.message += f". The queue can never take a whole request: send fewer jobs at a time{other}"
+        return None
 
     def _follow_up(self, item: NewItem) -> NewItem:
         with self._sending([item], follow_up=True) as (_, items):
@@ -361,13 +441,24 @@ class Task(Generic[P]):
         if isinstance(self._templates.get("key"), Scoped):
             options["key"] = Scoped(options["key"])
         options |= self._options
-        options["key"] = key_within(self.name, options.get("key", ""))
+        if (key := options.get("key", "")) and not isinstance(key, Scoped):
+            options["key_scope"] = self._scope
+        options["key"] = key_within(self.name, key)
         if self._batch:
             body, typed = batch.write(self._batch, body), typed | {BATCH: "1"}
         given = passed_on(options.get("headers", {}))
         options["headers"] = {**given, **typed, HEADER: self.name}
         options |= {name: limits.shortened(options[name]) for name in ("key", "group") if options.get(name)}
-        return NewItem(body, **options)
+        item = NewItem(body, **options)
+        if item.delay or item.due_time:
+            self._check_delay(item)
+        return item
+
+    def _check_delay(self, item: NewItem) -> None:
+        of_queue = self._app._declared.settings.get(self.queue, {}).get("max_age")
+        if any(age and convert.seconds(age) <= limits.ahead(item) for age in (of_queue, item.max_age)):
+            message = "a job of %s is removed before it is due: shorten its delay, or raise max_age in queue %r"
+            self._warn(message, self.name, self.queue)
 
     def _check_defaults(self) -> None:
         """Only warns, because `using` can replace each of them."""

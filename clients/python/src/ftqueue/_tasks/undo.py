@@ -1,33 +1,42 @@
 """The values that settings had before an app declared them, so that they can return when it no longer does."""
 
 import contextlib
-import dataclasses
 import logging
 from collections.abc import Iterable
+from typing import Any, cast
 
-from .._plain import queues
+from .._plain import convert, queues
 from .._plain.session import Session
 from .._plain.steps import Steps
 from ..errors import Denied, InvalidRequest, NotFound
-from ..values import QueueSettings
-from .declared import Declared
+from ..values import Policy, Queue, QueueSettings, Rate
+from .declared import Declared, names_of
 from .register import Note, Register, new_note
+from .rules import DEFAULT_ATTEMPTS
 
 log = logging.getLogger("ftqueue")
+RATES = ("rate", "rate_per_group")
 
 
-def names_of(settings: QueueSettings) -> set[str]:
-    # These two are one setting.
-    return {"rate" if name == "max_per_hour" else name for name, value in settings.items() if value is not None}
+def values_of(queue: Queue, *, in_force: bool = False) -> dict[str, Any]:
+    """Its settings, as notes have them. Without `in_force`, these are the values beneath any overrides."""
+    source = queue if in_force else queue.overrides or queue
+    values = {name: getattr(source, name) for name in ("paused", "lease", "max_attempts")}
+    values |= {name: getattr(source.policy, name, None) for name in Policy.__annotations__}
+    values["rate"] = values["rate"] or (values["max_per_hour"] or 0, 3_600)
+    return values | {name: rate_value(values[name]) for name in RATES}
+
+
+def rate_value(rate: tuple[int, Any] | None) -> list[float]:
+    """The count and the period, and then the burst unless that is 0."""
+    count, period, burst = convert.rate_parts(rate) if rate and rate[0] else (0, 3_600, 0)
+    return [count, period, burst] if burst else [count, period]
 
 
 def remember(session: Session, register: Register, queue: str, names: Iterable[str]) -> Steps[None]:
     """Notes the present values of these settings. An earlier note of a setting stays."""
     if names := list(names):
-        values = dataclasses.asdict((yield from queues.set_queue(session, queue)))
-        values |= values["policy"] or {}
-        values["rate"] = values.get("rate") or (values.get("max_per_hour", 0), 3_600)
-        values["rate_per_group"] = values.get("rate_per_group") or (0, 3_600)
+        values = values_of((yield from queues.set_queue(session, queue)))
         yield from register.write(
             new_note("setting", f"{name}/{queue}", {"queue": queue, "setting": name, "value": values.get(name)})
             for name in names
@@ -48,5 +57,9 @@ def restore(session: Session, note: Note) -> Steps[None]:
     # A queue that was deleted stays so, and a note that makes no sense changes nothing.
     with contextlib.suppress(NotFound, InvalidRequest, TypeError, ValueError, OverflowError):
         yield from queues.get_queue(session, queue)
-        yield from queues.set_queue(session, queue, **{name: value})
+        value = Rate(*value) if name in RATES else value
+        request = convert.set_queue(queue, cast(QueueSettings, {name: value}))
+        # Otherwise it would cap the max attempts of tasks for good.
+        request.default_attempts = name == "max_attempts" and value == DEFAULT_ATTEMPTS
+        yield from session.call("SetQueue", request)
         log.info("%s of queue %r is %r again: the app no longer declares it", name, queue, value)

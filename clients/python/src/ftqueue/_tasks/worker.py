@@ -15,11 +15,11 @@ from .._plain.steps import run_async
 from .._plain.transport.poll import Poll
 from .._renewer import Keeper, ThreadKeeper
 from ..client import AsyncClient, Client
-from ..errors import Error, NotFound, Unavailable
+from ..errors import Error, Unavailable
 from ..leases import LeaseKeeper
 from ..values import Item, Seconds
+from . import start
 from .declared import Declared
-from .failures import Handlers
 from .health import serve_health
 from .host import GRACE, Host
 from .job import Job
@@ -28,6 +28,7 @@ from .missing import Missing
 from .outcome import CANCELLED, FORCED, LOST, is_suspect
 from .pace import Pace
 from .release import Release
+from .rules import rules_of
 from .runner import Runner
 from .settle import Settler
 from .task import Task
@@ -36,7 +37,6 @@ from .threads import Threads
 log = logging.getLogger("ftqueue")
 CONCURRENCY = 8
 _MAX_QUEUES = 8
-_DEFAULT_ATTEMPTS = 20
 # In seconds: the wait of a Receive, and that of a worker whose Receive does not name all its queues.
 _WAIT = 8.0
 _POLL = 0.5
@@ -103,7 +103,7 @@ class Worker:
             raise ValueError("max_backoff cannot be negative")
         self._pace = Pace(max_backoff, tasks)
         self._rounds: asyncio.Task[None] | None = None
-        self._handlers: asyncio.Task[None] | None = None
+        self._rules: list[asyncio.Task[None]] = []
         self._host, self._keeper = (
             self._in_this_process(runs, concurrency)
             if isinstance(runs, Mapping)
@@ -209,6 +209,7 @@ class Worker:
             if self._runner.running:
                 await asyncio.wait(self._runner.running, timeout=GRACE + 2 * _LAST_CALL)
             await self._leave()
+            await self._settler.tracebacks.close()
         finally:
             if self._rounds:
                 self._rounds.cancel()
@@ -225,10 +226,14 @@ class Worker:
         await self._settler.persist(lambda: run_async(missing.store(*self._settler.bounds.of(own))))
         missing.tell()
         self._rounds = asyncio.create_task(self._keep_declaring())
-        handlers = Handlers(self._client._session, self._tasks, self._queues, may_set=bool(self._declared))
+        session, code = self._client._session, self._settler.declared
+        handlers, attempts = rules_of(session, code, self._tasks, self._queues, may_set=bool(self._declared))
         await self._settler.persist(lambda: run_async(handlers.begin()))
-        self._handlers = asyncio.create_task(handlers.keep())
-        await self._settler.persist(self._check_attempts)
+        await self._settler.persist(lambda: run_async(attempts.begin()))
+        self._rules = [asyncio.create_task(rule.keep()) for rule in (handlers, attempts)]
+        await self._settler.persist(lambda: run_async(start.check_attempts(session, code, own)))
+        if code.has_new_defaults and not self._has_started:
+            await run_async(start.check_release(session, self._queues[0]))
         log.info("worker %s runs up to %d jobs of %s", self._name, self._host.capacity(), ", ".join(self._queues))
 
     async def _keep_declaring(self) -> None:
@@ -236,23 +241,11 @@ class Worker:
             await self._release.keep()
         await self._missing.keep()
 
-    async def _check_attempts(self) -> None:
-        """Warns of tasks whose queue allows fewer attempts than they do."""
-        tasks = [task for task in self._tasks.values() if task.max_attempts and task.queue in self._queues]
-        for queue in {task.queue for task in tasks}:
-            try:
-                most = (await self._client.get_queue(queue)).max_attempts
-            except NotFound:
-                most = _DEFAULT_ATTEMPTS
-            for task in tasks:
-                if task.queue == queue and 0 < most < task.max_attempts:
-                    log.warning("task %r gets only %d attempts: raise max_attempts of queue %r", task.name, most, queue)
-
     async def _leave(self) -> None:
         """A worker that only finishes its jobs no longer speaks for its release."""
         release, self._release = self._release, None
-        if self._handlers:
-            self._handlers.cancel()
+        for keeping in self._rules:
+            keeping.cancel()
         if self._rounds:
             self._rounds.cancel()
             await asyncio.wait([self._rounds], timeout=_LAST_CALL)

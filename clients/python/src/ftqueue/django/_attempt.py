@@ -15,7 +15,7 @@ from django.utils import timezone
 from .. import Job
 from .._json.hints import signature_of
 from .._tasks.causes import only_retries
-from .._tasks.misfit import misfit
+from .._tasks.misfit import unfit_arguments
 from .._tasks.signature import check_ran
 from ._results import as_json, blank, record, update, update_from_item
 
@@ -65,7 +65,7 @@ def _started(task: Task, job: Job, id: str, args: Any, kwargs: Any, backend: str
     try:
         result = new_result(task, id or f"{job.item.queue}-{job.id}", args, kwargs or {}, backend)
     except TypeError as error:
-        raise misfit(job.item, error) from None
+        raise unfit_arguments(job.item, str(error)) from None
     now = timezone.now()
     update_from_item(result, job.item)
     update(result, started_at=now, last_attempted_at=now)

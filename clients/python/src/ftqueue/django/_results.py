@@ -87,7 +87,8 @@ def load(id: str, backend: str) -> TaskResult:
     parts = _ID.fullmatch(id)
     if parts and id.isprintable() and len(parts[1].encode()) <= 100:
         queue, key = parts.groups()
-        if item := run(results.find(get_app().client._session, queue, None, key)):
+        item = run(results.find(get_app().client._session, queue, None, key))
+        if item and not results.is_over(item, queue):
             try:
                 return _read(item, id, backend, is_done=item.queue != queue)
             except (LookupError, TypeError, ValueError, AttributeError, RecursionError) as error:

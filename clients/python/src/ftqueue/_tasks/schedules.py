@@ -1,0 +1,60 @@
+"""How a declared schedule is stored."""
+
+import contextlib
+import dataclasses
+import logging
+from collections.abc import Collection
+from typing import NamedTuple
+
+from .._plain import queues
+from .._plain.session import Session
+from .._plain.steps import Steps
+from ..errors import Denied, NotFound
+from ..values import Item, NewItem
+from .arguments import HEADER
+from .limits import shortened
+
+log = logging.getLogger("ftqueue")
+# Marks the item of a declared schedule, so that pruning spares those that an operator has set.
+MARK = "declared-in-code"
+
+
+class NewSchedule(NamedTuple):
+    queue: str
+    name: str
+    cron: str
+    time_zone: str
+    item: NewItem
+
+    def store(self, session: Session, tasks: Collection[str]) -> Steps[None]:
+        """`tasks` are those of the app."""
+        item, rival = yield from self.item_to_store(session, tasks)
+        yield from queues.set_schedule(session, self.queue, self.name, self.cron, item, time_zone=self.time_zone)
+        if rival:
+            message = (
+                "schedule %r of queue %r uses the key %r for now, because the task %r, which this app lacks, has %r. "
+                "Once that task has no job or schedule left, the next declaration returns to that key"
+            )
+            log.warning(message, self.name, self.queue, item.key, rival, self.item.key)
+
+    def item_to_store(self, session: Session, tasks: Collection[str]) -> Steps[tuple[NewItem, str]]:
+        """Also returns the unknown task that has its key, if there is one. The item then has another key.
+
+        After a task was renamed, no worker runs the jobs of its old name. They would skip each firing.
+        """
+        item, others = self.item, list[Item | NewItem]()
+        if not item.key:
+            return item, ""
+        # The schedules come first, because one can fire between the two calls.
+        with contextlib.suppress(NotFound, Denied):
+            others += [
+                it.item for it in (yield from queues.list_schedules(session, self.queue)) if it.name != self.name
+            ]
+            job = yield from queues.get_item(session, self.queue, key=item.key, key_scope=item.key_scope)
+            others += [] if job.state == "dead" or job.topic else [job]
+        for other in others:
+            task = other.headers.get(HEADER, "")
+            is_shared = other.key == item.key and len({other.key_scope, item.key_scope} - {""}) < 2
+            if is_shared and task and task not in tasks:
+                return dataclasses.replace(item, key=shortened(f"{item.headers[HEADER]}:{item.key}")), task
+        return item, ""

@@ -1,0 +1,361 @@
+"""`App(defaults="0.6")`, and turning it on or off in a live application."""
+
+import asyncio
+import enum
+import subprocess
+import sys
+from datetime import date, timedelta
+from uuid import UUID
+
+import pytest
+import sqlalchemy as sa
+from support import ROOT, TIMEOUT, counts, python
+from test_deploys import working
+from test_flows_faults import proxy
+
+import ftqueue
+from ftqueue import Scoped
+from ftqueue._plain import pb
+from ftqueue.sqlalchemy import Outbox
+
+NEW = {"name": "shop", "defaults": "0.6"}
+both_directions = pytest.mark.parametrize(("first", "second"), [({}, NEW), (NEW, {})], ids=["on", "off"])
+
+
+class Size(enum.StrEnum):
+    BIG = "big"
+
+
+def shop(**options):
+    """Two tasks with the same keys."""
+    app = ftqueue.App(**options)
+    mail = app.task(lambda job, user: "mailed", name="mail", key="{user}", keep_result=600)
+    bill = app.task(lambda job, user: "billed", name="bill", key="{user}", keep_result=600)
+    return app, mail, bill
+
+
+def scopes(app):
+    return [(item.key, item.key_scope) for item in app.client.list_items("default")]
+
+
+@pytest.mark.parametrize("defaults", ["0.5", "0.7", 0.6, True, ""])
+def test_an_unknown_value_is_refused(defaults):
+    with pytest.raises(ValueError, match='must be "0.6"'):
+        ftqueue.App(defaults=defaults)
+
+
+def test_each_task_has_its_own_keys(fake_or_shared, caplog):
+    app, mail, bill = shop(**NEW)
+    app.queue("default", keep_keys=600)
+    app.declare()
+    assert [bool(task.send(7)) for task in (mail, bill, mail, bill)] == [True, True, False, False]
+    assert scopes(app) == [("7", "mail"), ("7", "bill")]
+    assert mail.cancel(key="7") == 1
+    assert [task.status(key="7").state for task in (mail, bill)] == ["dead", "ready"]
+    assert mail.retry(key="7") == 1
+    fake_or_shared.run(app)
+    assert [task.result(key="7") for task in (mail, bill)] == ["mailed", "billed"]
+    assert mail.send(7) is None and app.task(lambda job: None, name="third", key="7").send()
+    assert not caplog.messages
+
+
+def test_a_key_that_is_scoped_by_hand_stays_and_tasks_can_share_a_scope(fake_or_shared):
+    app, mail, bill = shop(**NEW)
+    mail.using(key=Scoped("1")).send(1)
+    assert [bool(task.using(key_scope="both").send(2)) for task in (mail, bill)] == [True, False]
+    mail.using(key_scope="").send(3)
+    assert scopes(app) == [("mail:1", ""), ("2", "both"), ("3", "")]
+    assert bill.using(key_scope="both").cancel(key="2") == 1
+
+
+def test_each_topic_has_its_own_keys_and_its_handler_finds_them(fake_or_shared):
+    app = ftqueue.App(**NEW)
+    audit = app.task(lambda job: job.item.key_scope, name="audit", topics="order.*", keep_result=600)
+    app.task(lambda job: job.publish("order.c", key="7"), name="later", priority=1).send()
+    app.declare()
+    assert [app.publish(f"order.{it}", key="7").stored for it in "aba"] == [1, 1, 0]
+    fake_or_shared.run(app, **({"concurrency": 1} if hasattr(fake_or_shared, "endpoints") else {}))
+    assert audit.result(key="7") == "order.c"
+
+
+def test_follow_ups_children_batches_and_schedules_have_their_scopes(fake_or_shared):
+    app, mail, bill = shop(**NEW)
+    end = app.task(lambda job, results: list(results), name="end", keep_result=600)
+
+    @app.task(keep_result=600)
+    def parent(job):
+        job.spawn("mail", [mail.child(1)])
+        job.spawn("bill", [bill.child(1)])
+        results = job.join()
+        for task in (mail, bill):
+            job.then(task.using(delay=600), 2)
+        return list(results)
+
+    mail.schedule("0 3 29 2 *", arguments={"user": 3})
+    ids = parent.send(), end.after([mail.child(4), bill.child(4)]).send()
+    fake_or_shared.run(app)
+    assert parent.result(ids[0]) == end.result(ids[1]) == ["mailed", "billed"]
+    assert scopes(app) == [("2", "mail"), ("2", "bill")]
+    assert [(it.item.key, it.item.key_scope) for it in app.client.list_schedules("default")] == [("3", "mail")]
+
+
+def test_a_signal_and_a_dead_letter_are_found_within_their_task(fake_or_shared):
+    app = ftqueue.App(**NEW)
+    app.queue("default", dead_queue="failed")
+
+    def order(job):
+        raise ftqueue.Reject(job.wait_for("why"))
+
+    tasks = [app.task(order, name=name, key="7") for name in ("first", "second")]
+    for task in tasks:
+        task.send()
+    fake_or_shared.run(app)
+    assert all(task.signal("7", "why", task.name) for task in tasks)
+    fake_or_shared.run(app, raise_errors=False)
+    assert [task.status(key="7").error for task in tasks] == ["first", "second"]
+
+
+def test_a_scope_survives_the_outbox(shared):
+    app, mail, bill = shop(**NEW)
+    outbox, engine = Outbox(app, sa.MetaData()), sa.create_engine("sqlite://")
+    with engine.connect() as db:
+        outbox.table.create(db)
+        for task in (mail, bill, mail):
+            outbox.send(db, task, 7)
+        outbox.publish(db, "paid", key="8")
+        app.client.subscribe("default", "paid")
+        outbox.relay(db, until_empty=True)
+    engine.dispose()
+    assert scopes(app) == [("7", "mail"), ("7", "bill"), ("8", "paid")]
+
+
+@both_directions
+def test_jobs_kept_keys_and_results_from_before_still_count(fake_or_shared, first, second):
+    (before, old, _), (after, new, _) = shop(**first), shop(**second)
+    before.queue("default", keep_keys=600)
+    done = old.send(1)
+    fake_or_shared.run(before)
+    waiting, cancelled = old.send(2), old.send(3)
+
+    assert [new.send(user) for user in (1, 2, 3)] == [None] * 3
+    assert new.result(done) == new.result(key="1") == "mailed"
+    assert new.cancel(key="3") == 1 and new.status(cancelled).state == "dead"
+    newer = new.send(4)
+    assert old.send(4) is None
+    # Each kind of worker runs a job of the other kind of sender.
+    fake_or_shared.run(after, queues=["default"])
+    new.send(5)
+    fake_or_shared.run(before)
+    assert [task.result(key=key) for task in (old, new) for key in "245"] == ["mailed"] * 6
+    assert old.result(newer) == new.result(waiting) == "mailed"
+
+
+def test_a_process_without_the_switch_tells_the_jobs_of_a_newer_one_apart(fake_or_shared):
+    (before, *old), (_, *new) = shop(), shop(**NEW)
+    for task in new * 2:
+        task.send(1), task.send(2)
+    assert old[0].cancel(key="2") == 1
+    fake_or_shared.run(before)
+    assert [task.result(key="1") for task in old + new] == ["mailed", "billed"] * 2
+
+
+def flows(**options):
+    app = ftqueue.App(**options)
+
+    @app.task(key="{n}")
+    def part(job, n: int, size: Size, box: tuple[int, int]) -> tuple[int, Size]:
+        return n, size
+
+    def measure() -> tuple[int, int]:
+        app.steps += 1
+        return 1, 2
+
+    @app.task(key="{n}", keep_result=600)
+    def order(job, n: int, size: Size) -> list[str]:
+        box = job.step("measure", measure)
+        job.spawn("parts", [part.child(each, size, box) for each in (n, n + 1)])
+        parts = job.join()
+        return [f"{number} {size}" for number, size in parts] + [job.wait_for("go")]
+
+    app.steps = 0
+    return app, order
+
+
+@both_directions
+def test_a_flow_that_waits_goes_on_in_the_other_kind_of_process(fake_or_shared, first, second):
+    (before, old), (after, new) = flows(**first), flows(**second)
+    old.send(10, Size.BIG)
+    fake_or_shared.run(before)
+    assert new.send(10, Size.BIG) is None
+    assert new.signal("10", "go", "went")
+    fake_or_shared.run(after)
+    assert old.result(key="10") == new.result(key="10") == ["10 big", "11 big", "went"]
+    assert (before.steps, after.steps) == (1, 0)
+
+
+def test_a_process_of_0_5_0_works_beside_one_with_the_switch(shared, tmp_path):
+    archive = subprocess.run(
+        ["git", "archive", "08f6389:clients/python/src"], cwd=ROOT, capture_output=True, check=False
+    )
+    if archive.returncode:
+        pytest.skip("the checkout lacks the commit of 0.5.0")
+    subprocess.run(["tar", "-x"], cwd=tmp_path, input=archive.stdout, check=True)
+    program = """
+        import ftqueue, sys
+        assert not hasattr(ftqueue, "Overrides")
+        app = ftqueue.App(sys.argv[1])
+        mail = app.task(lambda job, user: "old", name="mail", key="{user}", keep_result=600)
+        print(mail.result(key="1"), mail.send(2), bool(mail.send(3)))
+        app.run(until_empty=True)
+        mail.send(4)
+        """
+    app, mail, _ = shop(**NEW)
+    mail.send(1)
+    shared.run(app)
+    mail.send(2)
+    assert python(program, shared.endpoints[0], cwd=tmp_path) == "mailed None True\n"
+    assert mail.send(4) is None
+    shared.run(app)
+    assert [mail.result(key=key) for key in "234"] == ["old", "old", "mailed"]
+
+
+def test_arguments_follow_their_annotations_also_in_jobs_from_before(ftqueue_fake):
+    def take(job, id: UUID, size: Size, day: date | None = None):
+        got.append((type(id), type(size)))
+
+    got, before, after = [], ftqueue.App(), ftqueue.App(**NEW)
+    old, new = before.task(take), after.task(take)
+    old.send(str(UUID(int=1)), Size.BIG)
+    old.send(UUID(int=1), Size.BIG, "tomorrow")
+    with pytest.raises(TypeError, match="'day'"):
+        new.send(UUID(int=1), Size.BIG, "tomorrow")
+    ftqueue_fake.run(after, raise_errors=False)
+    unfit = ftqueue_fake.sent()[1]
+    assert got == [(UUID, Size)]
+    assert (unfit.state, unfit.attempts) == ("delayed", 0) and "give the task strict=False" in unfit.last_error
+    lenient = ftqueue.App(**NEW, strict=False)
+    lenient.task(take)
+    ftqueue_fake.run(lenient, skip_delays=True)
+    assert got[1:] == [(UUID, str)]
+
+
+@pytest.mark.parametrize(("settings", "attempts"), [(None, 1), ({}, 1), ({"work": True}, 2)])
+def test_dead_letters_are_not_worked_on(fake_or_shared, caplog, settings, attempts):
+    app, runs = ftqueue.App(**NEW), []
+    app.queue("default", dead_queue="failed")
+    if settings is not None:
+        app.queue("failed", **settings)
+
+    @app.task
+    def charge(job):
+        runs.append(job)
+        raise ftqueue.Reject
+
+    charge.send()
+    fake_or_shared.run(app, raise_errors=False)
+    assert len(runs) == attempts and "dead letters" not in caplog.text
+    assert (counts(app.client, "default"), sum(counts(app.client, "failed"))) == ((0, 0, 0, 0), 1)
+
+
+@pytest.mark.parametrize(("options", "limit", "attempts"), [(NEW, None, 25), (NEW, 20, 20), ({}, None, 20)])
+def test_a_task_gets_its_own_attempts_unless_somebody_has_set_a_limit(fake_or_shared, caplog, options, limit, attempts):
+    app = ftqueue.App(**options)
+    app.client.set_queue("default", max_attempts=limit)
+    app.task(lambda job: 1 / 0, name="stubborn", max_attempts=25).send()
+    app.task(lambda job: 1 / 0, name="usual").send()
+    fake_or_shared.run(app, raise_errors=False)
+    assert [(it.state, it.attempts) for it in app.client.list_items("default")] == [("dead", attempts), ("dead", 20)]
+    if hasattr(fake_or_shared, "endpoints"):
+        assert ("only 20 attempts: raise max_attempts of queue 'default'" in caplog.text) == (attempts == 20)
+        assert ('or give the app defaults="0.6"' in caplog.text) == (not options)
+
+
+def test_a_release_that_drops_the_limit_of_its_queue_gives_the_task_its_attempts(shared, caplog):
+    before, after = ftqueue.App(name="shop"), ftqueue.App(**NEW)
+    before.queue("default", max_attempts=30)
+    for app in (before, after):
+        app.task(lambda job: None, name="stubborn", max_attempts=25)
+        shared.run(app)
+    assert after.client.get_queue("default").default_attempts and "gets only" not in caplog.text
+
+
+@pytest.mark.parametrize("options", [{"cron": "@daily"}, {"topics": "paid"}])
+def test_schedules_and_subscriptions_need_a_name(options):
+    app = ftqueue.App(defaults="0.6")
+    with pytest.raises(ValueError, match=r"outlive its code: give the app a name, as in App\(name="):
+        app.task(lambda job: None, **options)
+    assert not app.tasks and not app._all_queues()
+
+
+@pytest.mark.parametrize("is_old", [True, False])
+def test_a_worker_says_once_if_the_cluster_still_shares_keys(shared, caplog, is_old):
+    app, mail, _ = shop(defaults="0.6")
+    id = mail.send(1)
+    app.declare()
+    calls = {"AddTracebacks": lambda _, send: pb.AddTracebacksResponse()} if is_old else {}
+    with proxy(shared, **calls):
+        app.run(until_empty=True)
+    assert mail.result(id) == "mailed"
+    assert caplog.text.count("still share its keys: upgrade all replicas to 0.6.0") == is_old
+
+
+def test_a_supervisor_follows_the_switch(shared, tmp_path):
+    (tmp_path / "shop.py").write_text(
+        """import ftqueue
+app = ftqueue.App(defaults="0.6")
+app.queue("default", dead_queue="failed")
+app.queue("failed")
+@app.task(key="7", max_attempts=25)
+def last(job): raise ftqueue.Retry(delay=0)
+@app.task
+def first(job): job.then(last)
+"""
+    )
+    client = shared.client()
+    client.send("default", "{}", headers={"task": "first"})
+    command = [sys.executable, "-m", "ftqueue", "shop", "--until-empty"]
+    subprocess.run(command, cwd=tmp_path, env=shared.environment, check=True, timeout=TIMEOUT)
+    [letter] = client.list_items("failed")
+    assert (letter.state, letter.key_scope, letter.source.attempts) == ("ready", "last", 25)
+
+
+@pytest.mark.parametrize("limit", [{"max_items": 7}, {"max_bytes": 200}])
+def test_send_many_gets_into_a_small_queue(shared, limit):
+    app, got = ftqueue.App(**NEW), []
+    app.queue("default", **limit)
+    note = app.task(lambda job, n: got.append(n), name="note", group="in order")
+    app.declare()
+    with working(app):
+        ids = note.send_many({"n": n} for n in range(30))
+        ids += asyncio.run(note.send_many_async({"n": n} for n in range(30, 60)))
+    shared.run(app)
+    assert got == list(range(60)) and ids == sorted(set(ids)) and len(ids) == 60
+
+
+def test_send_many_says_how_far_it_got_and_splits_no_request_that_can_fit(ftqueue_fake):
+    app = ftqueue.App(**NEW)
+    app.client.set_queue("default", max_items=7)
+    note = app.task(lambda job: None, name="note")
+    note.send()
+    with pytest.raises(ftqueue.Full) as whole:
+        note.send_many([{}] * 7)
+    with pytest.raises(ftqueue.Full, match="The first 6 jobs were sent: send the rest") as parts:
+        note.send_many([{}] * 8)
+    assert (whole.value.ids, parts.value.ids) == ([], [2, 3, 4, 5, 6, 7])
+
+
+@pytest.mark.parametrize(("options", "fires"), [(NEW, True), ({}, False)])
+def test_a_fake_fires_schedules_when_its_clock_advances(ftqueue_fake, options, fires):
+    app, times = ftqueue.App(**options), []
+    hourly = app.task(
+        lambda job: times.append(job.item.due_time), name="hourly", cron="30 * * * *", time_zone="Asia/Tokyo"
+    )
+    often = app.task(lambda job: None, name="often", cron="@every 10s")
+    keyed = app.task(lambda job: None, name="keyed", cron="* * * * *", key="one")
+    ftqueue_fake.advance(60)
+    assert len(ftqueue_fake.sent(often)) == 6 * fires
+    ftqueue_fake.advance(timedelta(hours=3) - timedelta(seconds=60))
+    ftqueue_fake.run(app)
+    assert [len(ftqueue_fake.sent(task)) for task in (hourly, often, keyed)] == ([3, 106, 1] if fires else [0, 0, 0])
+    assert [time - times[0] for time in times] == [timedelta(hours=n) for n in range(3 * fires)]
+    assert all(time.minute == 30 for time in times)
