@@ -5,7 +5,7 @@ import { changed, filterForm, filterOf } from "./filter.js";
 import { duration } from "./format.js";
 import { jobColumn, namesColumn } from "./job-columns.js";
 import { reach, searchJournal } from "./journal.js";
-import { empty, figure, itemLink, none, reload, table } from "./parts.js";
+import { command, empty, figure, itemLink, none, reload, table } from "./parts.js";
 import { loadResults, resultPreview } from "./results.js";
 import { link } from "./route.js";
 import { editHistory } from "./setting-dialogs.js";
@@ -55,11 +55,14 @@ export function finishedTab(queue, route, finished, settings) {
     settings &&
     !settings.policy?.keepArguments &&
     h(
-      "p.reach",
+      "p.pages",
       { key: "arguments", id: "arguments" },
-      "To see the start of each finished job's arguments here, turn on the queue's setting ",
-      h("code", {}, "keep_arguments"),
-      ". ",
+      h(
+        "span",
+        {},
+        "To see the start of the arguments of jobs that finish from now on: ",
+        command("set", queue.name, "--keep-arguments"),
+      ),
       queue.may.manage && h("button", { type: "button", onclick: () => editHistory(queue.name) }, "Turn it on…"),
     );
   return [
@@ -97,7 +100,7 @@ function finishedTable(queue, events, { found }, now) {
   return table(jobs, (job) => job.position, [
     { title: "id", style: "tight", cell: ({ id }) => itemLink(queue, String(id)) },
     jobColumn(jobs, "arguments", (task) => link("queues", queue, { state: "done", task })),
-    found.size > 0 && { title: "result", style: "fills lesser", cell: ({ id }) => resultPreview(found.get(String(id))) },
+    found.size > 0 && { title: "result", style: "fills result medium", cell: ({ id }) => resultPreview(found.get(String(id))) },
     namesColumn(jobs),
     {
       title: "attempts",
@@ -107,6 +110,6 @@ function finishedTable(queue, events, { found }, now) {
     },
     { title: "waited", style: "number wide", cell: (job) => took(job.waited_ms) },
     { title: "ran", style: "number medium", cell: (job) => took(job.ran_ms) },
-    { title: "finished", style: found.size > 0 ? "number medium" : "number", cell: (job) => eventTime(job, now) },
+    { title: "finished", style: "number", cell: (job) => eventTime(job, now) },
   ]);
 }

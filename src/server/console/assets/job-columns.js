@@ -25,7 +25,7 @@ export function jobColumn(jobs, body, linkOf) {
       cell: ({ task, body, lastError }) => [
         task && h("div.task", {}, h("a", { href: linkOf(task) }, line(task, 100))),
         body && h("div.mono", { class: task && "soft" }, body),
-        lastError && h("div.cause.critical", {}, line(lastError, 300)),
+        lastError && h("div.cause", {}, line(lastError, 300)),
       ],
     }
   );

@@ -115,17 +115,7 @@ export function openQueue(route, redraw) {
         h(
           "div.columns",
           {},
-          settingSection(
-            queue.name,
-            settings,
-            queue.may.manage &&
-              h(
-                "div.buttons",
-                {},
-                button("Change limits…", () => editLimits(queue.name)),
-                button("History and links…", () => editHistory(queue.name)),
-              ),
-          ),
+          settingSection(queue.name, settings, queue.may.manage && button("History and links…", () => editHistory(queue.name))),
           timelineSection(timeline, known.events, known.time_ms, queue.name),
         ),
       ];
@@ -146,6 +136,7 @@ function actions(queue, state) {
   );
   const manage = queue.may.manage && [
     toggle,
+    button("Change limits…", () => editLimits(queue.name)),
     // The page does not know the caller's rights on topics. The refusal names the one that is missing.
     queue.may.push && button("Subscribe…", () => subscribe(queue.name)),
     button("Purge…", () => purge(queue, state)),

@@ -210,7 +210,7 @@ function scheduleTable(schedules, now, named) {
   ];
   return table(schedules, (row) => JSON.stringify([row.queue, row.name]), [
     { title: "name", style: "names", cell: name },
-    { title: "runs", style: "names", cell: cron },
+    { title: "when", style: "names", cell: cron },
     { title: "body", style: "fills wide", cell: (row) => h("span.mono", {}, preview(row.item?.body ?? "")) },
     schedules.some((row) => row.lastSkippedTime) && {
       title: "skipped",

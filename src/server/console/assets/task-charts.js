@@ -50,7 +50,7 @@ function draw(list, title, lines, unit, change) {
   /** @type {Curve[]} */
   const curves = lines.map(([name, tone, values]) => ({
     name,
-    label: line(name, 40),
+    label: line(name, 60),
     tone,
     points: values.flatMap((value, index) =>
       value === undefined ? [] : [[Math.min(earliest + (index + 0.5) * step, now), value]],

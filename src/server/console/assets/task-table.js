@@ -1,11 +1,11 @@
-// The tasks as a table. Those that fail most come first, and then the replica's order; any other order is the user's.
+// The tasks as a table. Those in trouble come first; any other order is the user's.
 
 import { sparkline } from "./chart.js";
 import { h } from "./dom.js";
 import { count } from "./format.js";
 import { figure, none, queueLink, table } from "./parts.js";
 import { link } from "./route.js";
-import { changeOf, failureHarm, isFailing, OTHER, taskLink, taskName, took } from "./task-findings.js";
+import { changeOf, isFailing, OTHER, taskLink, taskName, took } from "./task-findings.js";
 import { line, longName } from "./text.js";
 
 /** @typedef {import("./parts.js").Column<TaskRow>} Column */
@@ -15,7 +15,8 @@ import { line, longName } from "./text.js";
  * @param {Record<string, string>} query
  */
 export function taskTable(list, query) {
-  const rows = list.tasks.toSorted((one, other) => failureHarm(other) - failureHarm(one));
+  const rows = [...list.tasks];
+  const manyQueues = rows.some((row) => row.queue !== rows[0]?.queue);
   /** @param {TaskRow} row */
   const slow = (row) => changeOf(row, "slower") !== undefined && "warning";
   /** @param {TaskRow} row */
@@ -40,11 +41,12 @@ export function taskTable(list, query) {
     h("a.name", { href: taskLink(row, query) }, longName(taskName(row))),
     failing(row) && [" ", h("span.tag.critical", {}, "failing")],
     slow(row) && [" ", h("span.tag.warning", {}, "slower")],
+    manyQueues && h("div.small.soft", {}, "in ", row.queue ? queueLink(row.queue) : OTHER),
     row.changes.map(
       ({ kind, before, after }) =>
         kind === "slower" && h("div.cause", {}, `${took(after.run_median_ms)} now, up from ${took(before.run_median_ms)}`),
     ),
-    row.figures.error && h("div.cause", {}, `${count(row.figures.error_count)} × `, line(row.figures.error)),
+    row.figures.error && h("div.cause", {}, `${count(row.figures.error_count)} × `, line(row.figures.error, 300)),
   ];
   /** @type {Column[]} */
   const times = [
@@ -61,11 +63,6 @@ export function taskTable(list, query) {
   ];
   return table(rows, (row) => JSON.stringify([row.queue, row.task]), [
     { title: "task", style: "wraps rest", cell: name },
-    rows.some((row) => row.queue !== rows[0]?.queue) && {
-      title: "queue",
-      style: "names short medium",
-      cell: (row) => (row.queue ? queueLink(row.queue) : OTHER),
-    },
     column("waiting", "waiting", list.enabled ? "medium" : "", (row) => row.ready + row.delayed, figure),
     column("running", "running", "medium", (row) => row.leased, figure),
     list.enabled && column("done", "done", "medium", (row) => row.figures.done, figure),

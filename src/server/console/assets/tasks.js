@@ -8,7 +8,7 @@ import { count, moment } from "./format.js";
 import { also, facts, gravestFirst, note, queueLink, section, verdict } from "./parts.js";
 import { link } from "./route.js";
 import { chartsOfAll, chartsOfOne } from "./task-charts.js";
-import { caveats, noChange, OTHER, taskFindings, taskLink, taskName, took } from "./task-findings.js";
+import { caveats, failureHarm, noChange, OTHER, taskFindings, taskLink, taskName, took } from "./task-findings.js";
 import { taskTable } from "./task-table.js";
 import { block, line, longName } from "./text.js";
 
@@ -48,7 +48,9 @@ export function openTasks(route) {
  */
 function draw(route, status, all) {
   const query = Object.fromEntries(route.query);
-  const rows = all.tasks.filter((row) => !route.name || taskName(row) === route.name);
+  const rows = all.tasks
+    .filter((row) => !route.name || taskName(row) === route.name)
+    .toSorted((one, other) => failureHarm(other) - failureHarm(one));
   const list = { ...all, tasks: rows };
   const only = rows.length === 1 ? rows[0] : undefined;
   /** @param {TaskRow} row */
