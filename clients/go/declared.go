@@ -28,6 +28,7 @@ func (w *Worker) SetQueue(request api.SetQueueRequest) {
 }
 
 // Declare stores all that the worker would store at its start, and runs no job. It is the deploy step for workers with NoDeclare.
+// Only this call takes back the attempts that a task no longer asks for.
 // With [Config.App], it also deletes the schedules of its queues that any worker once declared, and this one does not.
 func (w *Worker) Declare(ctx context.Context) error {
 	if err := w.checkName(); err != nil {
@@ -42,7 +43,7 @@ func (w *Worker) Declare(ctx context.Context) error {
 			all = append(all, w.keyedSchedules(queue)...)
 		}
 	}
-	for queue, wanted := range w.taskRules() {
+	for queue, wanted := range w.taskRules(true) {
 		all = append(all, declaration{store: func(ctx context.Context) error {
 			present, _ := w.client.API.GetQueue(ctx, api.GetQueueRequest{Queue: queue})
 			return w.setTaskRules(ctx, queue, wanted, present)
@@ -163,6 +164,12 @@ func (w *Worker) storeSettings(ctx context.Context, queue string) error {
 	response, err := w.client.API.SetQueue(ctx, request)
 	if err != nil {
 		return err
+	}
+	// Without its dead-letter queue, a job would stay dead in its own.
+	if letters := value(request.Policy.DeadQueue); letters != "" && w.client.hasDefaults() {
+		if _, err := w.client.API.SetQueue(ctx, api.SetQueueRequest{Queue: letters}); unless(err, ErrDenied, ErrFull) != nil {
+			return err
+		}
 	}
 	overridden, others := w.settingsDrift(response.Queue)
 	for _, line := range overridden {

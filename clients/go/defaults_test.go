@@ -69,16 +69,16 @@ func TestDefaultsGiveEachTaskItsOwnKeysAndLookups(t *testing.T) {
 	})
 }
 
-func TestDefaultsFindTheDeadLetterOfTheRightTask(t *testing.T) {
+func TestDefaultsCreateADeadLetterQueueAndFindTheLetterOfTheRightTask(t *testing.T) {
 	onBoth(t, func(old *site) {
 		s, letters := old.switched(), old.queue+".dead"
-		must(s.client.API.SetQueue(s.ctx, api.SetQueueRequest{Queue: letters}))
-		s.set(api.SetQueueRequest{Policy: &api.Policy{DeadQueue: &letters}})
+		s.worker.SetQueue(api.SetQueueRequest{Queue: s.queue, Policy: &api.Policy{DeadQueue: &letters}})
 		squares, doubles := s.task("square", square, keep), s.task("double", double, keep)
 		s.send(doubles, 4, seven)
 		s.send(squares, -1, seven)
 		s.drain()
 		s.equal([]any{must(doubles.ResultByKey(s.ctx, s.client, "7")), must(squares.StatusByKey(s.ctx, s.client, "7")).State}, []any{8, "dead"})
+		s.equal(must(s.client.API.GetQueue(s.ctx, api.GetQueueRequest{Queue: letters})).Queue.Ready, uint64(1))
 	})
 }
 
@@ -191,6 +191,19 @@ func TestDefaultsLetATaskExceedTwentyAttemptsButNotALimitThatWasSet(t *testing.T
 		old.set(api.SetQueueRequest{MaxAttempts: new(uint32(3))})
 		old.equal(attempts(capped), int32(3))
 		old.has(capped.log.String(), "cap those of a task: raise them")
+	})
+}
+
+func TestOnlyDeclareTakesBackTheAttemptsOfATask(t *testing.T) {
+	onBoth(t, func(s *site) {
+		high, plain := s.switched(), s.switched()
+		high.task("square", square, ftqueue.MaxAttempts(25))
+		plain.task("square", square)
+		high.drain()
+		plain.drain()
+		s.equal(s.settings().TaskAttempts["square"], uint32(25))
+		s.is(plain.worker.Declare(s.ctx), nil)
+		s.equal(len(s.settings().TaskAttempts), 0)
 	})
 }
 

@@ -18,7 +18,7 @@ import (
 // It covers settings and their overrides, schedules, subscriptions, failure handlers and the attempts of tasks.
 // It needs the permission read on the worker's queues.
 func (w *Worker) Drift(ctx context.Context) (lines []string, _ error) {
-	rules := w.taskRules()
+	rules := w.taskRules(true)
 	queues := slices.AppendSeq(w.claims(), maps.Keys(rules))
 	slices.Sort(queues)
 	for _, queue := range slices.Compact(queues) {

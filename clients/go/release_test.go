@@ -212,7 +212,7 @@ the schedule "one" was declared by other code
 no task declares the subscription ".one"
 the subscription ".two" is missing
 the failure handler of "other" is off
-the 25 attempts of "other" are missing`)
+the task "other" has 20 attempts, but the code declares 25`)
 		s.declares("[one spelt-0 spelt-1 .one] 4 0")
 		s.is(two.worker.Declare(s.ctx), nil)
 		s.declares("[spelt-0 spelt-1 two .one .two] 4 7200")

@@ -1,6 +1,7 @@
 package ftqueue
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,14 +20,20 @@ const defaultAttempts, mostAttempts = 20, 1_000_000
 type taskRules struct {
 	handled  []string
 	attempts map[string]uint32
+	// Whether numbers are lowered and removed too, as by [Worker.Declare].
+	isExact bool
 }
 
 // taskRules returns them by queue. A job of any task can be sent to any queue that the worker serves.
-func (w *Worker) taskRules() map[string]taskRules {
+func (w *Worker) taskRules(isExact bool) map[string]taskRules {
 	all, served := map[string]taskRules{}, w.served()
 	for _, name := range slices.Sorted(maps.Keys(w.handlers)) {
 		h := w.handlers[name]
-		hasAttempts := w.client.hasDefaults() && h.maxAttempts > defaultAttempts && len(name) <= longestHandled
+		var attempts uint32
+		if h.maxAttempts > defaultAttempts {
+			attempts = min(h.maxAttempts, mostAttempts)
+		}
+		hasAttempts := w.client.hasDefaults() && (attempts > 0 || isExact) && len(name) <= longestHandled
 		if !h.isOnFailure && !hasAttempts {
 			continue
 		}
@@ -36,10 +43,10 @@ func (w *Worker) taskRules() map[string]taskRules {
 				rules.handled = append(rules.handled, task)
 			}
 			if rules.attempts == nil {
-				rules.attempts = map[string]uint32{}
+				rules.attempts, rules.isExact = map[string]uint32{}, isExact
 			}
 			if all[queue] = rules; hasAttempts {
-				rules.attempts[name] = min(h.maxAttempts, mostAttempts)
+				rules.attempts[name] = attempts
 			}
 		}
 	}
@@ -55,7 +62,7 @@ func (t taskRules) lacking(q api.Queue) (r api.SetQueueRequest, isNeeded bool) {
 		}
 	}
 	for task, attempts := range t.attempts {
-		if q.TaskAttempts[task] < attempts {
+		if present := q.TaskAttempts[task]; present < attempts || (t.isExact && present > attempts) {
 			r.TaskAttempts[task] = attempts
 		}
 	}
@@ -68,7 +75,7 @@ func (t taskRules) drift(q api.Queue) (lines []string) {
 		lines = append(lines, fmt.Sprintf("the failure handler of %q is off", task))
 	}
 	for _, task := range slices.Sorted(maps.Keys(r.TaskAttempts)) {
-		lines = append(lines, fmt.Sprintf("the %d attempts of %q are missing", r.TaskAttempts[task], task))
+		lines = append(lines, fmt.Sprintf("the task %q has %d attempts, but the code declares %d", task, cmp.Or(q.TaskAttempts[task], defaultAttempts), cmp.Or(r.TaskAttempts[task], defaultAttempts)))
 	}
 	return lines
 }
@@ -80,7 +87,7 @@ func (w *Worker) declareTaskRules() (rest func()) {
 		return func() {}
 	}
 	// By queue, the last failure. The log has each only once.
-	wanted, failures := w.taskRules(), map[string]string{}
+	wanted, failures := w.taskRules(false), map[string]string{}
 	try := func() {
 		for queue, rules := range wanted {
 			what := "failure handlers (on_failure)"

@@ -36,7 +36,8 @@ def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
     # One program for all pages, because linking takes longer than the examples.
     program = GO_PROGRAM.replace('"ftqueue"', '"errors"; "ftqueue"; "ftqueue/api"; "os"; "time"')
-    cases = "".join(f'case "{page}":\n{code}check(err)\n' for page, code in GO.items())
+    # The cluster must accept what an example only declares.
+    cases = "".join(f'case "{page}":\n{code}check(err)\ncheck(worker.Declare(ctx))\n' for page, code in GO.items())
     (folder / "main.go").write_text(program.replace(PLACE, f"switch os.Args[1] {{\n{cases}}}"))
     run(f"go build -o {folder}/guide {folder}/main.go", LIBRARY)
 
