@@ -263,6 +263,8 @@ func (r *release) undo(ctx context.Context, own note, others, outdated []note) e
 	}
 	for _, n := range outdated {
 		request, err := settings{n.Setting: string(n.Value)}.request(own.Queue)
+		// As a limit that was set, 20 would cap the attempts of tasks for good.
+		request.DefaultAttempts = value(request.MaxAttempts) == defaultAttempts
 		// A queue that was deleted stays so, and a note that makes no sense changes nothing.
 		if request.MustExist = true; err == nil {
 			_, err = r.api.SetQueue(ctx, request)

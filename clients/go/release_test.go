@@ -56,6 +56,17 @@ func TestADeployRemovesWhatOnlyOlderReleasesDeclared(t *testing.T) {
 	})
 }
 
+func TestADeployThatDropsMaxAttemptsMakesThemTheDefaultAgain(t *testing.T) {
+	onBoth(t, func(s *site) {
+		one := s.release("one", api.Policy{})
+		one.worker.SetQueue(api.SetQueueRequest{Queue: s.queue, MaxAttempts: new(uint32(3)), LeaseDuration: new(1500 * time.Millisecond)})
+		one.drain()
+		s.equal([]any{s.settings().MaxAttempts, *s.settings().LeaseDuration, strings.Contains(one.log.String(), "WARN")}, []any{uint32(3), 2 * time.Second, false})
+		s.release("two", api.Policy{}).drain()
+		s.equal([]any{s.settings().MaxAttempts, *s.settings().LeaseDuration, s.settings().DefaultAttempts}, []any{uint32(20), time.Minute, true})
+	})
+}
+
 func TestARollingDeployAnOldWorkerThatRestartsAndARollback(t *testing.T) {
 	inBubble(t, func(s *site, _ *proxy) {
 		stopOld := s.release("one", limited).start()

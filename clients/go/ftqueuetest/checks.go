@@ -113,6 +113,7 @@ func checkSettings(r *api.SetQueueRequest) error {
 		demand(!r.AsOverride || len(r.Annotations)+len(r.RemoveAnnotations)+len(r.OnFailure)+len(r.TaskAttempts) == 0,
 			"as_override", "is set, but annotations, on_failure and task_attempts cannot be overrides"),
 		demand(!slices.ContainsFunc(r.ClearOverrides, isNoSetting), "clear_overrides", "has a name that no setting has"),
+		demand(!r.DefaultAttempts || *cmp.Or(r.MaxAttempts, new(uint32(20))) == 20, "default_attempts", "is set, but max_attempts is not 20"),
 		inRange("policy.rate.burst", new(value(p.Rate).Burst), 0, value(p.Rate).Count),
 		inRange("policy.rate_per_group.burst", new(value(p.RatePerGroup).Burst), 0, value(p.RatePerGroup).Count),
 		inRange("lease_duration", r.LeaseDuration, 1, halfDay),

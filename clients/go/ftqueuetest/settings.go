@@ -93,6 +93,9 @@ func (q *queue) override(request *api.SetQueueRequest) (names []string) {
 func changed(q api.Queue, r *api.SetQueueRequest) api.Queue {
 	q.Paused, q.MaxAttempts = *cmp.Or(r.Paused, &q.Paused), *cmp.Or(r.MaxAttempts, &q.MaxAttempts)
 	q.DefaultAttempts = q.DefaultAttempts && r.MaxAttempts == nil
+	if r.DefaultAttempts {
+		q.MaxAttempts, q.DefaultAttempts = 20, true
+	}
 	q.LeaseDuration, q.Policy = wholeSeconds(*cmp.Or(r.LeaseDuration, q.LeaseDuration)), new(*q.Policy)
 
 	p, given := q.Policy, value(r.Policy)

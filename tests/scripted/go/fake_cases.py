@@ -268,6 +268,14 @@ CASES: dict[str, list[Step]] = {
         receive({"max_attempts": 20}),
         *bad_settings("task_attempts", {"t" * 90: 21}, {"t": 1_000_001}),
     ],
+    "SetQueueRequest.default_attempts": [
+        settings(max_attempts=3),
+        settings(default_attempts=True),
+        shows(max_attempts=20, default_attempts=True),
+        settings(max_attempts=3),
+        settings(default_attempts=True, max_attempts=20),
+        shows(max_attempts=20, default_attempts=True),
+    ],
     "SetQueueRequest.as_override": [
         policy(max_leased=4),
         settings(as_override=True, paused=True, policy={"max_leased": 1, "max_per_hour": 7}),
