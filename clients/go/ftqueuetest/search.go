@@ -82,8 +82,11 @@ func (f *Fake) act(j *job, action api.Action, isHandled bool) bool {
 			f.cancelled[j.Lease] = true
 			delete(f.leased, j.Lease)
 		}
-		j.LastError = "cancelled"
-		f.die(j, api.CauseCancelled, f.now, isHandled)
+		if j.LastError = "cancelled"; j.isOutdated {
+			f.remove(j, &j.family().Removed)
+		} else {
+			f.die(j, api.CauseCancelled, f.now, isHandled)
+		}
 	case action != api.ActionCancel && isDead:
 		f.restart(j)
 	case action == api.ActionRetryNow && j.due.After(f.now):

@@ -160,6 +160,13 @@ CASES: dict[str, list[Step]] = {
         push(REPLACE, ids=[5]),
         find(queue=OTHER),
     ],
+    "NewItem.replace: a job that was replaced while it ran is removed by a cancel": [
+        push(REPLACE),
+        receive(1),
+        push(REPLACE, ids=[2]),
+        change("CANCEL", 1, changed=1),
+        find(2),
+    ],
     **{
         f"NewItem.replace: {setting} drops no newer data": [
             policy(**{setting: AN_HOUR}),
