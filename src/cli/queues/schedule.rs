@@ -20,7 +20,7 @@ use crate::cli::call::explain;
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::client::{CallError, Client, NewJob, NewSchedule, Schedule};
-use crate::core::jobs::cron::{NEVER, Timetable, zone_warning};
+use crate::core::jobs::cron::{NEVER, Timetable, is_interval, zone_warning};
 use crate::model::text::{shown, shown_apart};
 
 /// How many queues are asked about at a time. Each call waits for the disks.
@@ -103,15 +103,19 @@ again. Use --key so that jobs do not pile up while no worker runs, and --group s
 If neither day field begins with *, a day must match one of them. Otherwise it must match both, as in crontab. L is the last day \
 of a month, MON#1 its first Monday, and FRI#L its last Friday.
 
+An interval has hours, minutes and seconds, as in '@every 1h30m', from 1 s to 366 days. It fires at its multiples since 1970, in any \
+time zone.
+
 Examples:
   ftqueue schedule set reports nightly '30 2 * * *' sales --time-zone Europe/Berlin
   ftqueue schedule set sync often '*/5 * * * *' --key sync --group sync
+  ftqueue schedule set probes ping '@every 10s' --key ping
   ftqueue schedule set invoices monthly '0 6 L * *' < body.json")]
 struct SetArguments {
     #[command(flatten)]
     schedule: NamedSchedule,
 
-    /// Minute, hour, day of month, month and day of week, in quotes: '30 2 * * MON-FRI'. Or @hourly, @daily, @weekly, @monthly or @yearly
+    /// Minute, hour, day of month, month and day of week, in quotes: '30 2 * * MON-FRI'. Or @hourly, @daily, @weekly, @monthly or @yearly. Or an interval: '@every 10s'
     #[arg(value_name = "CRON")]
     cron: String,
 
@@ -169,7 +173,9 @@ fn show_set(caller: &Caller, mut text: String, schedule: &Schedule) -> io::Resul
         next_times_ms: Vec<u64>,
     }
 
-    if let Some(warning) = zone_warning(&schedule.time_zone) {
+    if let Some(warning) =
+        zone_warning(&schedule.time_zone).filter(|_| !is_interval(&schedule.cron))
+    {
         tell(&format!("warning: the time zone {} {warning}", shown(&schedule.time_zone)));
     }
     // A newer replica can accept what this program cannot read.
@@ -329,5 +335,7 @@ fn local(time: Option<SystemTime>, schedule: &Schedule) -> String {
         return "never".to_owned();
     };
     let zone = TimeZone::get(&schedule.time_zone).unwrap_or(TimeZone::UTC);
-    time.to_zoned_datetime(zone).strftime("%Y-%m-%d %H:%M %Z").to_string()
+    let form =
+        if is_interval(&schedule.cron) { "%Y-%m-%d %H:%M:%S %Z" } else { "%Y-%m-%d %H:%M %Z" };
+    time.to_zoned_datetime(zone).strftime(form).to_string()
 }

@@ -4,8 +4,6 @@
 use croner::parser::CronParser;
 use croner::{Cron, Weekday};
 
-use crate::model::operation::work::limits::MAX_CRON;
-
 struct Field {
     name: &'static str,
     values: &'static str,
@@ -38,16 +36,15 @@ const FIELDS: [Field; 5] = [
 
 /// Reads an expression, or says what is wrong with it.
 pub(super) fn parse(cron: &str) -> Result<Cron, String> {
-    if cron.len() > MAX_CRON {
-        return Err(format!("is longer than {MAX_CRON} bytes"));
-    }
     let texts: Vec<&str> = cron.split_ascii_whitespace().collect();
     if texts.len() != FIELDS.len() {
         let advice = match texts[..] {
             [word] if word.starts_with('@') => {
-                "; or one of @hourly, @daily, @weekly, @monthly and @yearly"
+                "; or one of @hourly, @daily, @weekly, @monthly and @yearly; or an interval, as in '@every 10s'"
             }
-            [_, _, _, _, _, _, ..] => "; leave out seconds, years and commands",
+            [_, _, _, _, _, _, ..] => {
+                "; leave out seconds, years and commands. For seconds, write an interval, as in '@every 10s'"
+            }
             _ => "",
         };
         return Err(format!(
@@ -90,7 +87,7 @@ impl Field {
         if steps.any(|step: u16| step > self.count) {
             let Self { name, count, .. } = self;
             return Err(format!(
-                "has a step above {count} for the {name}: a step counts only within its field"
+                "has a step above {count} for the {name}: a step counts only within its field. Write an interval instead, as in '@every 90m'"
             ));
         }
         Ok(())

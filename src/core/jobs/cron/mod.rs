@@ -1,4 +1,4 @@
-//! When a schedule fires: a cron expression in a time zone. All times are milliseconds since 1970.
+//! When a schedule fires: a cron expression in a time zone, or an interval. All times are milliseconds since 1970.
 //!
 //! The zones are those that the program embeds, so the machine's own never matter. An expression for all 24 hours follows real
 //! time. Any other one fires once for each local time: at the end of the gap if the clocks skip it, and at its first pass if they
@@ -6,6 +6,7 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod fields;
+mod interval;
 mod phrases;
 mod spelling;
 #[cfg(test)]
@@ -71,8 +72,22 @@ pub(crate) fn next_time(schedule: &Schedule) -> u64 {
     table.map_or(schedule.next, |table| table.confirmed(schedule.next)).time
 }
 
-/// The times that an expression names in a zone.
-pub(crate) struct Timetable {
+/// Whether a stored expression is an interval, such as `@every 10s`.
+pub(crate) fn is_interval(cron: &str) -> bool {
+    interval::text_of(cron).is_some()
+}
+
+/// The times that an expression names.
+pub(crate) struct Timetable(Rule);
+
+enum Rule {
+    /// In milliseconds; at least 1,000.
+    Interval(u64),
+    Fields(Box<Zoned>),
+}
+
+/// Five fields in a zone.
+struct Zoned {
     cron: croner::Cron,
     zone: TimeZone,
     follows_real_time: bool,
@@ -85,9 +100,16 @@ impl Timetable {
     /// As [`normalize`].
     pub(crate) fn new(cron: &str, zone: &str) -> Result<Self, Invalid> {
         let zone = zones::find(zone).map_err(|why| Invalid { field: "time_zone", why })?;
-        let cron = fields::parse(cron).map_err(|why| Invalid { field: "cron", why })?;
+        let invalid = |why| Invalid { field: "cron", why };
+        if cron.len() > MAX_CRON {
+            return Err(invalid(format!("is longer than {MAX_CRON} bytes")));
+        }
+        if let Some(text) = interval::text_of(cron) {
+            return interval::parse(text).map(Rule::Interval).map(Self).map_err(invalid);
+        }
+        let cron = fields::parse(cron).map_err(invalid)?;
         let follows_real_time = (0..24).all(|hour| cron.pattern.hour_match(hour).unwrap_or(false));
-        Ok(Self { cron, zone, follows_real_time })
+        Ok(Self(Rule::Fields(Box::new(Zoned { cron, zone, follows_real_time }))))
     }
 
     /// The first occurrence after `time`.
@@ -98,8 +120,9 @@ impl Timetable {
     /// A stored occurrence, or the first one after it if the expression does not name it. Release 0.3.0 stores such times: to it,
     /// one day field is enough even if the other is a step such as `*/7`. It finds all our times as well, so none is missed.
     fn confirmed(&self, stored: Occurrence) -> Occurrence {
+        let Rule::Fields(zoned) = &self.0 else { return stored };
         let local = i64::try_from(stored.local).unwrap_or_default();
-        match self.next_local(local - 1) == Some(local) {
+        match zoned.next_local(local - 1) == Some(local) {
             true => stored,
             false => self.next(stored.time, stored.local),
         }
@@ -131,15 +154,24 @@ impl Timetable {
     /// The first occurrence after `time`. Unless it follows real time, its local time is also after `local`: another version of
     /// the zone database can put the local time that has just fired into the future.
     fn next(&self, time: u64, local: u64) -> Occurrence {
-        let found = || {
-            let (time, local) = (i64::try_from(time).ok()?, i64::try_from(local).ok()?);
-            let (time, local) = match self.follows_real_time {
-                true => self.next_by_real_time(time)?,
-                false => self.next_by_local_time(time, local)?,
-            };
-            Some(Occurrence { time: time.try_into().ok()?, local: local.try_into().unwrap_or(0) })
+        let found = match &self.0 {
+            Rule::Interval(length) => (time / length + 1)
+                .checked_mul(*length)
+                .map(|time| Occurrence { time, local: time }),
+            Rule::Fields(zoned) => zoned.next(time, local),
         };
-        found().filter(|next| next.time.max(next.local) < LATEST).unwrap_or(NEVER)
+        found.filter(|next| next.time.max(next.local) < LATEST).unwrap_or(NEVER)
+    }
+}
+
+impl Zoned {
+    fn next(&self, time: u64, local: u64) -> Option<Occurrence> {
+        let (time, local) = (i64::try_from(time).ok()?, i64::try_from(local).ok()?);
+        let (time, local) = match self.follows_real_time {
+            true => self.next_by_real_time(time)?,
+            false => self.next_by_local_time(time, local)?,
+        };
+        Some(Occurrence { time: time.try_into().ok()?, local: local.try_into().unwrap_or(0) })
     }
 
     /// Looks at one stretch of time after the other, in each of which the zone has one offset.

@@ -1,6 +1,8 @@
 //! The cron for a phrase such as "every hour", to show in its refusal. Phrases are not accepted: "every 2 hours" does not say
 //! when they begin.
 
+use super::interval;
+
 const WEEKDAYS: [&str; 7] =
     ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
 
@@ -20,11 +22,21 @@ pub(super) fn cron_for(phrase: &str) -> Option<String> {
         1 => Some("*".to_owned()),
         _ => whole.is_multiple_of(count).then(|| format!("*/{count}")),
     };
+    let every = |factor: u64, unit: char| {
+        let text = format!("{}{unit}", u64::from(count) * factor);
+        interval::parse(&text).is_ok().then(|| interval::written(&text))
+    };
     let days = match (unit.trim().trim_end_matches('s'), time) {
         // Milliseconds, not the plural of `m`.
         _ if unit.trim() == "ms" => return None,
-        ("m" | "min" | "minute", None) => return Some(format!("{} * * * *", step(60)?)),
-        ("h" | "hour" | "hourly", None) => return Some(format!("0 {} * * *", step(24)?)),
+        ("" | "sec" | "second", None) if !unit.is_empty() => return every(1, 's'),
+        ("m" | "min" | "minute", None) => {
+            return step(60).map(|step| format!("{step} * * * *")).or_else(|| every(1, 'm'));
+        }
+        ("h" | "hour" | "hourly", None) => {
+            return step(24).map(|step| format!("0 {step} * * *")).or_else(|| every(1, 'h'));
+        }
+        ("d" | "day", None) if count != 1 => return every(24, 'h'),
         _ if count != 1 => return None,
         ("d" | "day" | "daily" | "night" | "nightly" | "midnight", _) => "* * *".to_owned(),
         ("weekday", _) => "* * MON-FRI".to_owned(),

@@ -2,6 +2,8 @@
 //!
 //! They are rewritten before a schedule is stored, so replicas of release 0.3.0 can fire it too.
 
+use super::interval;
+
 const MACROS: [(&str, &str); 7] = [
     ("@hourly", "0 * * * *"),
     ("@daily", "0 0 * * *"),
@@ -27,6 +29,9 @@ pub(super) fn split_zone(cron: &str) -> (Option<&str>, &str) {
 
 /// Rewrites an expression. One that needs no rewriting keeps its blanks: it must stay equal to what an earlier release stored.
 pub(super) fn plain(cron: &str) -> String {
+    if let Some(text) = interval::text_of(cron) {
+        return interval::written(text);
+    }
     let is_it = |name: &str| name.eq_ignore_ascii_case(cron.trim_ascii());
     if let Some((_, fields)) = MACROS.into_iter().find(|(name, _)| is_it(name)) {
         return fields.to_owned();

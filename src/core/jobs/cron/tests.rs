@@ -29,6 +29,21 @@ fn a_skipped_time_fires_at_the_end_of_the_gap_and_a_repeated_one_once() {
 }
 
 #[test]
+fn an_interval_fires_at_its_multiples_in_any_zone() {
+    let times = ["2026-03-29T00:00Z", "2026-03-29T01:30Z", "2026-03-29T03:00Z"];
+    for zone in ["UTC", "Europe/Berlin", "Asia/Kathmandu"] {
+        assert_fires("@every 1h30m", zone, "2026-03-28T23:59:59.999Z", &times);
+    }
+    let (table, mut random) = (Timetable::new("@every 7s", "").unwrap(), Random::new(4));
+    for _ in 0..1_000 {
+        let now = 7_000 + random.of_any_length(45);
+        let (fired, next) = table.firing(table.first_after(0), now);
+        assert_eq!((fired, next.time), (now - now % 7_000, fired + 7_000));
+    }
+    assert_eq!(table.first_after(u64::MAX), NEVER);
+}
+
+#[test]
 fn a_day_of_the_month_or_of_the_week_is_enough() {
     let times = ["2026-01-09T00:00Z", "2026-01-13T00:00Z", "2026-01-16T00:00Z"];
     assert_fires("0 0 13 jan Fri", "", "2026-01-03T00:00Z", &times);
@@ -79,6 +94,8 @@ fn other_spellings_become_plain_fields() {
         (" 0  3 * * 1-5/2", "", (" 0  3 * * 1-5/2", "UTC")),
         (" @Daily ", "Asia/Tokyo", ("0 0 * * *", "Asia/Tokyo")),
         ("0/5 1,2/6 1/2 FEB/3 MON/2", "", ("0-59/5 1,2-23/6 1-31/2 FEB-12/3 MON-7/2", "UTC")),
+        (" @Every  8784h ", "", ("@every 8784h", "UTC")),
+        ("TZ=Asia/Tokyo @every 90s", "", ("@every 90s", "Asia/Tokyo")),
         ("0 0 ? * MON", "", ("0 0 * * MON", "UTC")),
         ("CRON_TZ=Asia/Tokyo  @weekly", "", ("0 0 * * 0", "Asia/Tokyo")),
         ("TZ=Asia/Tokyo 0 3 * * *", "Asia/Tokyo", ("0 3 * * *", "Asia/Tokyo")),
@@ -97,7 +114,12 @@ fn a_phrase_is_refused_with_its_cron() {
     for (phrase, cron) in [
         ("every hour", "0 * * * *"),
         ("Every 15 minutes", "*/15 * * * *"),
-        ("@every 6h", "0 */6 * * *"),
+        ("every 6h", "0 */6 * * *"),
+        ("every 10 seconds", "@every 10s"),
+        ("@every 10 sec", "@every 10s"),
+        ("every second", "@every 1s"),
+        ("every 7 minutes", "@every 7m"),
+        ("@every 2d", "@every 48h"),
         ("daily", "0 0 * * *"),
         ("every day at 5 pm", "0 17 * * *"),
         ("every weekday at 12:30am", "30 0 * * MON-FRI"),
@@ -139,7 +161,17 @@ fn a_refusal_names_the_field_and_the_mistake() {
     for (cron, why) in [
         ("", "needs 5 fields, not 0"),
         ("@reboot", "needs 5 fields, not 1"),
-        ("every 7 minutes", "needs 5 fields, not 3"),
+        ("every 7 weeks", "needs 5 fields, not 3"),
+        ("@every", "has an invalid interval"),
+        ("@every 10", "has an invalid interval"),
+        ("@every 0s", "has an invalid interval"),
+        ("@every +5s", "has an invalid interval"),
+        ("@every 500ms", "has an invalid interval"),
+        ("@every 1.5s", "has an invalid interval"),
+        ("@every 5s1m", "has an invalid interval"),
+        ("@every 8784h1s", "has an invalid interval"),
+        ("@every 18446744073709551615h1s", "has an invalid interval"),
+        (&format!("@every {}1s", "0".repeat(200)), "is longer than 200 bytes"),
         ("CRON_TZ=Moon 0 0 * * *", "begins with a name that is not a known time zone"),
         ("CRON_TZ=Asia/Tokyo", "needs 5 fields, not 0"),
         ("/5 * * * *", "has an invalid minute"),
