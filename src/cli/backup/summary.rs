@@ -34,7 +34,7 @@ impl Summary {
             if is_stream(&self.file) { "(stream)".into() } else { self.file.to_string_lossy() };
         format!(
             "backup   {file} of {} bytes, check {}\nmade     by replica {} of cluster {cluster}, at {}\n\
-             holds    queues {queues}, items {items}, through operation {sequence}",
+             holds    queues {queues}, jobs {items}, through operation {sequence}",
             self.bytes,
             self.check_in_hex(),
             replica.0,

@@ -53,7 +53,7 @@ pub(super) fn introduction(
     let outcome =
         if directory.is_temporary() { " (removed at the end; --data DIR keeps them)" } else { "" };
     format!(
-        "The page: {page}\n{secured}\n\
+        "Web console: {page}\n{secured}\n\
          {count} on this machine, until Ctrl-C.\n\n\
          Call the queues from another terminal{place}:\n{calls}\n\
          Kill a replica, and see that calls go on. It comes back by itself:\n{kills}\n\

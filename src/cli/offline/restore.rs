@@ -216,7 +216,7 @@ fn read_all(
     let lost = queues.without_bodies(&stored).count();
     if lost > 0 {
         let warning = format!(
-            "{lost} items in this backup have no body, because no replica had it: they will become dead"
+            "{lost} jobs in this backup have no body, because no replica had it: they will become dead"
         );
         progress.suspend(|| writeln!(io::stderr(), "warning: {warning}")).ok();
     }

@@ -9,8 +9,8 @@ use indicatif::{ProgressBar, ProgressStyle};
 const TICK: Duration = Duration::from_millis(200);
 const WITH_TOTAL: &str = "{prefix} [{bar:20}] {percent}%  {bytes}, {bytes_per_sec}, {eta} left";
 const WITHOUT_TOTAL: &str = "{prefix} {spinner} {bytes}, {bytes_per_sec}";
-const OF_ITEMS: &str = "{prefix} [{bar:20}] {human_pos} of {human_len} items, {eta} left";
-const COUNTING: &str = "{prefix} {spinner} {human_pos} items";
+const OF_JOBS: &str = "{prefix} [{bar:20}] {human_pos} of {human_len} jobs, {eta} left";
+const COUNTING: &str = "{prefix} {spinner} {human_pos} jobs";
 
 /// The bar. It leaves the screen when it is dropped, even if another thread still uses it.
 pub(crate) struct Progress(ProgressBar);
@@ -27,9 +27,9 @@ impl Progress {
     }
 
     /// The same for so many items.
-    pub(crate) fn of_items(doing: &'static str, total: u64, hidden: bool) -> Self {
+    pub(crate) fn of_jobs(doing: &'static str, total: u64, hidden: bool) -> Self {
         let bar = if hidden { ProgressBar::hidden() } else { ProgressBar::new(total) };
-        Self(bar.with_style(style(OF_ITEMS)).with_prefix(doing))
+        Self(bar.with_style(style(OF_JOBS)).with_prefix(doing))
     }
 
     /// The same for an unknown number of items.

@@ -1,4 +1,4 @@
-//! Retries, cancels or removes the items of a filter: counts them first, asks if needed, and shows the progress.
+//! Retries, cancels or removes the jobs of a filter: counts them first, asks if needed, and shows the progress.
 
 use std::io::{self, IsTerminal as _, Write as _};
 
@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::filter::FilterArguments;
 use super::letters::{self, Letters};
-use super::{Caller, interruptible, items, named, names, tell};
+use super::{Caller, interruptible, jobs, named, names, tell};
 use crate::cli::exit::Exit;
 use crate::cli::output::progress::Progress;
 use crate::client::{CallError, Change, ItemState, Selection};
@@ -43,8 +43,8 @@ impl Bulk<'_> {
         }
     }
 
-    /// Changes the items of a filter. Without `--state` they are in one of `states`. `question` makes what a person is asked
-    /// from the words for those items.
+    /// Changes the jobs of a filter. Without `--state` they are in one of `states`. `question` makes what a person is asked
+    /// from the words for those jobs.
     pub(super) async fn by_filter(
         &self,
         (filter, states): (&FilterArguments, &[ItemState]),
@@ -63,7 +63,7 @@ impl Bulk<'_> {
             };
         let count = selected.ids().len() as u64 + letters::count(&self.letters);
         let states = filter.state().map_or_else(|| states.to_vec(), |state| vec![state]);
-        let found = format!("{} of {}", items_in(count, &states), named(self.queue));
+        let found = format!("{} of {}", jobs_in(count, &states), named(self.queue));
         if consent.dry_run {
             return self.caller.done(&format!("found {found}"), &json!({ "found": count }));
         }
@@ -90,7 +90,7 @@ impl Bulk<'_> {
         self.run(&selected, count, why_not_all).await
     }
 
-    /// Changes these items, and the letters. If fewer than `total` change, `why_not_all` is said.
+    /// Changes these jobs, and the letters. If fewer than `total` change, `why_not_all` is said.
     pub(super) async fn run(
         &self,
         selected: &Selection,
@@ -129,38 +129,38 @@ impl Bulk<'_> {
     }
 
     pub(super) fn bar(&self, total: u64) -> Progress {
-        Progress::of_items(self.words()[1], total, self.caller.json)
+        Progress::of_jobs(self.words()[1], total, self.caller.json)
     }
 
-    /// Says how many items were changed, and why the command ended early if it did.
+    /// Says how many jobs were changed, and why the command ended early if it did.
     pub(super) async fn end(&self, count: u64, error: Option<CallError>) -> io::Result<Exit> {
         if let Some(error) = error {
             return self.failed(count, &error).await;
         }
         let [.., done] = self.words();
         self.caller.done(
-            &format!("{done} {} of {}", items(count), named(self.queue)),
+            &format!("{done} {} of {}", jobs(count), named(self.queue)),
             &json!({ done: count }),
         )
     }
 
-    /// A call failed after others had changed so many items.
+    /// A call failed after others had changed so many jobs.
     pub(super) async fn failed(&self, count: u64, error: &CallError) -> io::Result<Exit> {
         let [command, _, done] = self.words();
         let exit = names::failed(&self.caller, command, self.queue, error).await?;
         if count > 0 {
-            tell(&format!("  before   {done} {}", items(count)));
+            tell(&format!("  before   {done} {}", jobs(count)));
         }
         Ok(exit)
     }
 }
 
 /// Such as `2 dead or delayed items`.
-pub(super) fn items_in(count: u64, states: &[ItemState]) -> String {
+pub(super) fn jobs_in(count: u64, states: &[ItemState]) -> String {
     let states: Vec<_> = states.iter().map(|state| state.name()).collect();
     match states.is_empty() {
-        true => items(count),
-        false => items(count).replacen(' ', &format!(" {} ", states.join(" or ")), 1),
+        true => jobs(count),
+        false => jobs(count).replacen(' ', &format!(" {} ", states.join(" or ")), 1),
     }
 }
 

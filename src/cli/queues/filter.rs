@@ -1,4 +1,4 @@
-//! The flags by which `peek`, `retry`, `cancel`, `move`, `purge` and `events` choose items.
+//! The flags by which `peek`, `retry`, `cancel`, `move`, `purge` and `events` choose jobs.
 
 use std::time::SystemTime;
 
@@ -104,7 +104,7 @@ impl FilterArguments {
         }
     }
 
-    /// Whether it asks why or where items died.
+    /// Whether it asks why or where jobs died.
     pub(super) fn is_about_death(&self) -> bool {
         self.cause.is_some() || self.source.is_some()
     }
@@ -117,7 +117,7 @@ impl FilterArguments {
         self.is_about_death().then_some("events have no --cause or --source: use --kind")
     }
 
-    /// Why no item can match, if the flags contradict each other.
+    /// Why no job can match, if the flags contradict each other.
     pub(super) fn contradiction(&self) -> Option<&'static str> {
         let clashes = |(name, value): &(String, String)| {
             self.headers.iter().any(|(other, its)| other == name && its != value)
@@ -134,7 +134,7 @@ impl FilterArguments {
         }
     }
 
-    /// For items. Without `--state`, they must be in one of `states`, if that names any.
+    /// For jobs. Without `--state`, they must be in one of `states`, if that names any.
     pub(super) fn for_items(&self, states: &[ItemState]) -> Filter {
         let text = |text: &Option<String>| text.clone().unwrap_or_default();
         let filter = Filter::default()

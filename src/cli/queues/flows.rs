@@ -7,7 +7,7 @@ use serde_json::json;
 use super::bulk::{Bulk, ConsentArguments, refused};
 use super::filter::{FilterArguments, Simple};
 use super::json::{cause_name, since_1970};
-use super::{Caller, interruptible, items, named, tell};
+use super::{Caller, interruptible, jobs, named, tell};
 use crate::cli::exit::Exit;
 use crate::cli::output::progress::Progress;
 use crate::cli::output::utc::utc;
@@ -46,7 +46,7 @@ pub(super) fn other_lines(job: &Job) -> Vec<String> {
     let failure = job.failure().map(|it| {
         let (queue, cause) = (named(&it.queue), cause_name(it.cause));
         let why = if it.error == cause { String::new() } else { format!(": {}", shown(&it.error)) };
-        format!("handles the death of {queue}, item {} ({cause}{why})", it.id)
+        format!("handles the death of {queue}, job {} ({cause}{why})", it.id)
     });
     wait.into_iter().chain(job.signals().iter().map(unread)).chain(failure).collect()
 }
@@ -87,7 +87,7 @@ async fn change(
         None => caller.client.change_flows(queue, ids, action, note).await,
     };
     drop(bar);
-    let FlowChange { jobs, descendants, unreached, gone } = match result {
+    let FlowChange { jobs: roots, descendants, unreached, gone } = match result {
         Ok(counts) => counts,
         Err(error) => return bulk.failed(so_far, &error).await,
     };
@@ -95,10 +95,10 @@ async fn change(
     let is_restart = action == FlowAction::Restart;
     let and = if is_restart { "from the start, and removed" } else { "and" };
     caller.done(
-        &format!("{done} {} of {} {and} {}", items(jobs), named(queue), below(descendants)),
-        &json!({ done: jobs, "descendants": descendants, "unreached": unreached, "gone": gone }),
+        &format!("{done} {} of {} {and} {}", jobs(roots), named(queue), below(descendants)),
+        &json!({ done: roots, "descendants": descendants, "unreached": unreached, "gone": gone }),
     )?;
-    if is_restart && jobs < ids.len().max(1) as u64 {
+    if is_restart && roots < ids.len().max(1) as u64 {
         caller.hint("only a dead job can start again: first cancel it with --with-children");
     }
     if gone > 0 {
@@ -196,7 +196,7 @@ pub(super) async fn hint_at_children(bulk: &Bulk<'_>, ids: &[u64]) {
             }
             _ => continue,
         };
-        tell(&format!("this leaves out {left} of item {id}: add --with-children"));
+        tell(&format!("this leaves out {left} of job {id}: add --with-children"));
     }
 }
 

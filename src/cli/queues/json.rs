@@ -29,7 +29,7 @@ pub(super) fn since_1970(time: SystemTime) -> u64 {
     since.as_millis().try_into().unwrap_or(u64::MAX)
 }
 
-/// An item. Its times are since 1970.
+/// A job. Its times are since 1970.
 #[derive(Serialize)]
 pub(super) struct ItemRecord<'a> {
     queue: &'a str,
@@ -37,7 +37,7 @@ pub(super) struct ItemRecord<'a> {
     state: &'static str,
     attempts: u32,
     last_error: &'a str,
-    /// Of items that are leased.
+    /// Of jobs that are leased.
     #[serde(skip_serializing_if = "Option::is_none")]
     lease: Option<u64>,
     time_left_ms: u128,
@@ -191,7 +191,7 @@ impl<'a> From<&'a Saved> for SavedRecord<'a> {
     }
 }
 
-/// Where an item died.
+/// Where a job died.
 #[derive(Serialize)]
 struct SourceRecord<'a> {
     queue: &'a str,
@@ -205,7 +205,7 @@ impl<'a> From<&'a JobSource> for SourceRecord<'a> {
     }
 }
 
-/// What items and schedules share.
+/// What jobs and schedules share.
 #[derive(Serialize)]
 struct ContentRecord<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -63,10 +63,10 @@ pub(super) async fn run(KeyArguments { queue, key, free }: KeyArguments) -> io::
 pub(super) fn holders(info: &KeyInfo) -> Option<String> {
     Some(match (info.holder, info.kept_for.map(rounded)) {
         (None, None) => return None,
-        (Some(id), None) => format!("item {id} holds it"),
-        (None, Some(time)) => format!("its item was done, and it is kept for {time} more"),
-        // In a window, that item can be in any state, or gone.
-        (Some(id), Some(time)) => format!("item {id} took it, and it is kept for {time} more"),
+        (Some(id), None) => format!("job {id} holds it"),
+        (None, Some(time)) => format!("its job was done, and it is kept for {time} more"),
+        // In a window, that job can be in any state, or gone.
+        (Some(id), Some(time)) => format!("job {id} took it, and it is kept for {time} more"),
     })
 }
 

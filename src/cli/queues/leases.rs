@@ -83,16 +83,16 @@ pub(super) async fn receive(arguments: ReceiveArguments) -> io::Result<Exit> {
     }
     for item in items {
         if let Err(error) = write(&item, output.json) {
-            // No reader got this item, so release it at once. If that fails, other workers get it when its lease ends.
+            // No reader got this job, so release it at once. If that fails, other workers get it when its lease ends.
             drop(caller.client.release(&[item.lease], Release::untried()).await);
-            tell(&format!("item {} could not be written, and is given back", item.id));
+            tell(&format!("job {} could not be written, and is given back", item.id));
             return Err(error);
         }
     }
     Ok(Exit::Ok)
 }
 
-/// Fails if the reader cannot have the item. A reader that leaves after the beginning, as `head -1` does, has the lease.
+/// Fails if the reader cannot have the job. A reader that leaves after the beginning, as `head -1` does, has the lease.
 fn write(item: &Job, json: bool) -> io::Result<()> {
     // Without a buffer, it is known which bytes were written.
     let mut out = File::from(io::stdout().as_fd().try_clone_to_owned()?);
@@ -233,7 +233,7 @@ fn ended(caller: &Caller, lost: &[u64], sequence: u64) -> io::Result<Exit> {
     }
     for lease in lost.iter().filter(|_| !caller.json) {
         tell(&format!(
-            "lease {lease} no longer counts: the item was handed out again, released or removed, or is dead"
+            "lease {lease} no longer counts: the job was delivered again, released or removed, or is dead"
         ));
     }
     Ok(if lost.is_empty() { Exit::Ok } else { Exit::Refused })

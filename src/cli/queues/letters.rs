@@ -1,4 +1,4 @@
-//! Finds a queue's dead jobs that are ready items: those in its dead-letter queue, and those that other queues have sent to it.
+//! Finds a queue's dead jobs that are ready jobs: those in its dead-letter queue, and those that other queues have sent to it.
 
 use super::{Caller, named};
 use crate::client::{CallError, Filter, ItemState, Selection};
@@ -31,13 +31,13 @@ impl Places {
         let is_hidden =
             |name: &&str| *name != queue && report.dead_letters.iter().all(|it| it.queue != *name);
         if let Some(name) = found.dead_queue().filter(is_hidden).map(named) {
-            caller.hint(&format!("the dead-letter queue {name} is left out: it is missing, you lack the right `read`, or the replica is older than 0.5.0"));
+            caller.hint(&format!("the dead-letter queue {name} is left out: it is missing, you lack the permission `read`, or the replica is older than 0.5.0"));
         }
         let may_read = report.queue.and_then(|it| it.may).is_some_and(|it| it.read);
         Ok(Self { all: report.dead_letters, may_read })
     }
 
-    /// Each place, with the filter that finds there what this one would find among dead items.
+    /// Each place, with the filter that finds there what this one would find among dead jobs.
     pub(super) fn searches(&self, filter: &Filter) -> Vec<(&DeadLetters, Filter)> {
         let search = |place: &DeadLetters| {
             let mut filter = filter.clone();

@@ -1,21 +1,21 @@
-//! `ftqueue purge` and `delete`: items, or a whole queue, are removed for good.
+//! `ftqueue purge` and `delete`: jobs, or a whole queue, are removed for good.
 
 use std::io;
 
 use clap::Args;
 use serde_json::json;
 
-use super::bulk::{Bulk, ConsentArguments, items_in, refused};
+use super::bulk::{Bulk, ConsentArguments, jobs_in, refused};
 use super::filter::{FILTER, FilterArguments, Simple};
 use super::letters::{Places, left_in};
 use super::prefix::{self, Target, TargetArguments};
-use super::{Caller, interruptible, items, named, names, queue_name, schedule, subscriptions};
+use super::{Caller, interruptible, jobs, named, names, queue_name, schedule, subscriptions};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::output::paste::quoted_visibly;
 use crate::client::{CallError, Change, ItemState, QueueInfo, QueueUpdate, Remove};
 
-/// The most items that one call touches. If a call reaches this number, there may be more.
+/// The most jobs that one call touches. If a call reaches this number, there may be more.
 const MOST: u32 = 1_000;
 
 /// A queue, and how it is called.
@@ -93,7 +93,7 @@ pub(super) async fn purge(arguments: PurgeArguments) -> io::Result<Exit> {
         (None, Some(Simple::State(state))) => Some(state),
         (None, None) => return bulk.by_filter((&filter, &[]), consent, Some(question)).await,
     };
-    // Leased items come last, so that items handed out meanwhile are still found.
+    // Leased jobs come last, so that jobs handed out meanwhile are still found.
     let states = ItemState::ALL.into_iter().filter(|one| state.is_none_or(|state| state == *one));
     // This changes nothing, so a signal may end the process. If it fails, so does the removal, which then says why.
     let counts = bulk.caller.client.describe_queue(&queue.name).await.ok().flatten();
@@ -103,10 +103,10 @@ pub(super) async fn purge(arguments: PurgeArguments) -> io::Result<Exit> {
     if !consent.yes {
         let which = state.map_or_else(|| "all".to_owned(), |state| format!("all {state}"));
         let held = count.map(|count| {
-            format!("{} holds {}. ", named(&queue.name), items_in(count, state.as_slice()))
+            format!("{} holds {}. ", named(&queue.name), jobs_in(count, state.as_slice()))
         });
         let question = held.unwrap_or_default()
-            + &question(&format!("{which} items of {}", named(&queue.name)));
+            + &question(&format!("{which} jobs of {}", named(&queue.name)));
         if let Some(exit) = refused(&question, "nothing was removed")? {
             return Ok(exit);
         }
@@ -124,7 +124,7 @@ fn count_in(queue: &QueueInfo, state: ItemState) -> u64 {
     }
 }
 
-/// Which items one call removes.
+/// Which jobs one call removes.
 #[derive(Clone, Copy)]
 enum Chosen<'a> {
     Id(u64),
@@ -132,7 +132,7 @@ enum Chosen<'a> {
     State(ItemState),
 }
 
-/// Removes about so many items. That works with replicas of earlier releases, and without the right `read`.
+/// Removes about so many jobs. That works with replicas of earlier releases, and without the right `read`.
 async fn remove(
     bulk: &Bulk<'_>,
     expected: u64,
@@ -155,14 +155,14 @@ async fn remove(
                 bar.advance(more as usize);
             }
         }
-        // The keys come last. Otherwise an item that is sent meanwhile could be removed, and its key stay taken.
+        // The keys come last. Otherwise a job that is sent meanwhile could be removed, and its key stay taken.
         if frees_keys { client.free_all_keys(name).await.map(Some) } else { Ok(None) }
     };
     match calls.await {
         Ok(Some(freed)) => {
             let keys = if freed == 1 { "key" } else { "keys" };
             let text =
-                format!("removed {} of {}, and freed {freed} {keys}", items(removed), named(name));
+                format!("removed {} of {}, and freed {freed} {keys}", jobs(removed), named(name));
             bulk.caller.done(&text, &json!({ "removed": removed, "freed_keys": freed }))
         }
         result => bulk.end(removed, result.err()).await,
@@ -216,7 +216,7 @@ pub(super) async fn delete(arguments: DeleteArguments) -> io::Result<Exit> {
             _ => format!(", its {count} {what}s"),
         };
         let others = its(schedules, "schedule") + &its(subscriptions, "subscription");
-        let question = format!("Delete {}{others} and its {} for good?", named(name), items(held));
+        let question = format!("Delete {}{others} and its {} for good?", named(name), jobs(held));
         if (held > 0 || !others.is_empty())
             && let Some(exit) = refused(&question, "nothing was deleted")?
         {

@@ -293,11 +293,6 @@ fn queue_name(text: &str) -> Result<String, String> {
     Err(format!("a queue's name has 1 to {MAX_NAME} bytes"))
 }
 
-/// A number of items, in words.
-fn items(count: u64) -> String {
-    if count == 1 { "1 item".to_owned() } else { format!("{count} items") }
-}
-
 /// A number of jobs, in words.
 fn jobs(count: u64) -> String {
     if count == 1 { "1 job".to_owned() } else { format!("{count} jobs") }

@@ -1,14 +1,14 @@
-//! `ftqueue move`: waiting items go to another queue, or back to the queues in which they died.
+//! `ftqueue move`: waiting jobs go to another queue, or back to the queues in which they died.
 
 use std::io;
 
 use clap::{ArgGroup, Args};
 use serde_json::json;
 
-use super::bulk::items_in;
+use super::bulk::jobs_in;
 use super::filter::{FilterArguments, Simple};
 use super::manage::QueueArguments;
-use super::{Caller, flows, items, named, names, queue_name, tell};
+use super::{Caller, flows, jobs, named, names, queue_name, tell};
 use crate::cli::exit::Exit;
 use crate::cli::output::progress::Progress;
 use crate::client::ItemState::{Dead, Delayed, Leased, Ready};
@@ -61,7 +61,7 @@ pub(super) async fn run(
     let objections = [
         (to == Some(name)).then_some("--to must name another queue"),
         matches!(filter.state(), Some(Leased | Dead))
-            .then_some("only ready and delayed items can move; dead letters are ready"),
+            .then_some("only ready and delayed jobs can move; dead letters are ready"),
         filter.contradiction(),
     ];
     if let Some(why) = objections.into_iter().flatten().next() {
@@ -73,7 +73,7 @@ pub(super) async fn run(
         Ok(chosen) => chosen,
         Err(error) => return names::failed(&caller, "move", name, &error).await,
     };
-    let bar = Progress::of_items("moving", count.min(limit.unwrap_or(count)), caller.json);
+    let bar = Progress::of_jobs("moving", count.min(limit.unwrap_or(count)), caller.json);
     let (show, mut so_far) = (bar.setter(), 0);
     let note = |counts: Moved| {
         so_far = counts.moved;
@@ -89,14 +89,14 @@ pub(super) async fn run(
         Err(error) => return failed(&caller, to.unwrap_or(name), so_far, &error).await,
     };
     let whither = to.map_or_else(|| "back".to_owned(), |to| format!("to {}", named(to)));
-    let text = format!("moved {} of {} {whither}", items(moved), named(name));
+    let text = format!("moved {} of {} {whither}", jobs(moved), named(name));
     let exit = caller.done(&text, &json!({ "moved": moved, "stayed": stayed }))?;
     if stayed > 0 && !caller.json {
         let why = match back {
             true => {
-                "an item stays if it did not die in another queue, or if that queue is gone; --to moves it"
+                "a job stays if it did not die in another queue, or if that queue is gone; --to moves it"
             }
-            false => "an item stays if a worker has just got it, or if it is an integer",
+            false => "a job stays if a worker has just got it, or if it is an integer",
         };
         let of_flows = match flows::are_in(&caller, name).await {
             true => {
@@ -109,9 +109,9 @@ pub(super) async fn run(
             true => "a job stays while it waits for a signal or sleeps\n",
             false => "",
         };
-        tell(&format!("{} stayed: {of_flows}{of_waits}{why}", items(stayed)));
+        tell(&format!("{} stayed: {of_flows}{of_waits}{why}", jobs(stayed)));
         tell(
-            "an item also stays behind an earlier one of its group: pause the queue, let its jobs end, and move the whole group",
+            "a job also stays behind an earlier one of its group: pause the queue, let its jobs end, and move the whole group",
         );
     }
     if filter.simple() == Some(Simple::All)
@@ -121,14 +121,14 @@ pub(super) async fn run(
     {
         for (count, state) in [(left.leased, Leased), (left.delayed, Delayed), (left.dead, Dead)] {
             if count > 0 {
-                tell(&format!("{} still has {}", named(name), items_in(count, &[state])));
+                tell(&format!("{} still has {}", named(name), jobs_in(count, &[state])));
             }
         }
     }
     Ok(exit)
 }
 
-/// How many items can move, and which ones if that takes a search.
+/// How many jobs can move, and which ones if that takes a search.
 async fn choose(
     caller: &Caller,
     name: &str,
@@ -144,11 +144,11 @@ async fn choose(
     Ok((found.ids().len() as u64, Some(first.collect())))
 }
 
-/// A call failed after others had moved so many items.
+/// A call failed after others had moved so many jobs.
 async fn failed(caller: &Caller, target: &str, moved: u64, error: &CallError) -> io::Result<Exit> {
     let exit = names::failed(caller, "move", target, error).await?;
     if moved > 0 {
-        tell(&format!("  before   moved {}", items(moved)));
+        tell(&format!("  before   moved {}", jobs(moved)));
     }
     match error.reason() {
         _ if caller.json => {}
@@ -156,9 +156,7 @@ async fn failed(caller: &Caller, target: &str, moved: u64, error: &CallError) ->
             tell(&format!("  missing  {}: `ftqueue set --create` creates it", named(target)));
         }
         "QUEUE_AT_LIMIT" if !error.metadata().contains_key("quota") => {
-            tell(
-                "  hint     a target must take up to 1,000 items at once: move fewer with --limit",
-            );
+            tell("  hint     a target must take up to 1,000 jobs at once: move fewer with --limit");
         }
         _ => {}
     }

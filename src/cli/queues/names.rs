@@ -53,7 +53,7 @@ pub(super) async fn failed(
     Ok(exit)
 }
 
-/// Tells a person who waits for the items of a queue that there is no such queue.
+/// Tells a person who waits for the jobs of a queue that there is no such queue.
 pub(super) async fn tell_if_missing(client: &Client, queue: &str, tell: impl Fn(&str)) {
     if find(client, queue).await.is_err_and(|error| is_missing(&error)) {
         let meant = nearest(client, queue).await;

@@ -1,4 +1,4 @@
-//! The flags that `send` and `schedule set` give to their items.
+//! The flags that `send` and `schedule set` give to their jobs.
 
 use std::time::{Duration, SystemTime};
 
@@ -12,7 +12,7 @@ use crate::cli::output::paste::quoted;
 use crate::client::NewJob;
 use crate::model::operation::work::limits::MAX_NAME;
 
-/// What an item has besides its body and its due time.
+/// What a job has besides its body and its due time.
 #[derive(Args, Debug)]
 pub(super) struct ItemArguments {
     /// A header for each job, such as type=text/plain; can be repeated
@@ -46,7 +46,7 @@ pub(super) struct ItemArguments {
 }
 
 impl ItemArguments {
-    /// An item without a body.
+    /// A job without a body.
     pub(super) fn job(&self) -> NewJob {
         let job = NewJob::default()
             .group(self.group.clone().unwrap_or_default())
@@ -79,7 +79,7 @@ impl ItemArguments {
     }
 }
 
-/// When an item is due.
+/// When a job is due.
 #[derive(Args, Debug)]
 pub(super) struct DueArguments {
     /// Delay the job by this time, such as 90s, 5m or 1d

@@ -1,4 +1,4 @@
-//! `ftqueue peek`: the items of a queue.
+//! `ftqueue peek`: the jobs of a queue.
 
 use std::io::{self, Write as _};
 use std::time::SystemTime;
@@ -17,11 +17,11 @@ use crate::cli::output::utc::utc;
 use crate::client::{CallError, Filter, ItemState, Job, JobSource};
 use crate::model::text::{beginning, set_apart, shown, shown_apart};
 
-/// The most items of a page.
+/// The most jobs of a page.
 const PAGE: u32 = 1_000;
 /// How much of a body is shown, in characters.
 const BODY: usize = 24;
-/// The column that a table has only if an item fills it.
+/// The column that a table has only if a job fills it.
 const DETAILS: usize = 4;
 
 /// The arguments of `peek`.
@@ -97,9 +97,9 @@ pub(super) async fn run(arguments: PeekArguments) -> io::Result<Exit> {
     if !rows.is_empty() {
         print_table(rows, arguments.parent.is_some())?;
     } else if let Some(id) = arguments.parent {
-        caller.hint(&format!("no queue that you can read holds such children of item {id}"));
+        caller.hint(&format!("no queue that you can read holds such children of job {id}"));
     } else if !caller.json {
-        tell(&format!("{} holds no such items", named(&arguments.queue)));
+        tell(&format!("{} holds no such jobs", named(&arguments.queue)));
     }
     if more {
         tell(&format!("there are more than these {}: see --limit", arguments.limit));
@@ -140,15 +140,13 @@ fn print_record(job: &Job, source: Option<&JobSource>) -> io::Result<()> {
 fn row(job: &Job, source: Option<&JobSource>) -> Vec<String> {
     let time = |time: SystemTime| utc(since_1970(time));
     let parent = || match job.parent() {
-        Some(parent) => format!("{}, item {}", named(&parent.queue), parent.id),
+        Some(parent) => format!("{}, job {}", named(&parent.queue), parent.id),
         None => "a job whose queue is gone or hidden".to_owned(),
     };
     let details = [
         match source {
-            Some(_) => ("now in", Some(format!("{}, item {}", named(&job.queue), job.id))),
-            None => {
-                ("from", job.source().map(|it| format!("{}, item {}", named(&it.queue), it.id)))
-            }
+            Some(_) => ("now in", Some(format!("{}, job {}", named(&job.queue), job.id))),
+            None => ("from", job.source().map(|it| format!("{}, job {}", named(&it.queue), it.id))),
         },
         ("task", job.task().map(shown_apart)),
         ("topic", job.topic().map(shown_apart)),
@@ -160,7 +158,7 @@ fn row(job: &Job, source: Option<&JobSource>) -> Vec<String> {
         ("worker", job.worker().map(shown_apart)),
         ("child of", job.is_child().then(parent)),
         ("progress", job.progress().map(|it| it.to_string())),
-        ("waits for", job.waits_for().map(|id| format!("item {id}"))),
+        ("waits for", job.waits_for().map(|id| format!("job {id}"))),
     ];
     let line = |(name, value): (&str, Option<String>)| Some(format!("{name} {}", value?));
     let details: Vec<_> = details
@@ -185,7 +183,7 @@ fn row(job: &Job, source: Option<&JobSource>) -> Vec<String> {
     ]
 }
 
-/// Hands the items to `show`, page by page. Gives whether there are more.
+/// Hands the jobs to `show`, page by page. Gives whether there are more.
 async fn list(
     caller: &Caller,
     arguments: &PeekArguments,
@@ -280,7 +278,7 @@ enum Search<'a> {
     Filter(&'a Filter),
 }
 
-/// The same for up to `left` items of one queue.
+/// The same for up to `left` jobs of one queue.
 async fn pages(
     caller: &Caller,
     queue: &str,

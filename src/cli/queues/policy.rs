@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::options::format_length;
 use super::rate::Rate;
-use super::{items, named, queue_name};
+use super::{named, queue_name};
 use crate::cli::flags::arguments::{duration, positive_duration};
 use crate::client::{Policy, QueueInfo, QueueUpdate};
 use crate::model::operation::work::limits::LONGEST_DEFAULT_DELAY;
@@ -136,7 +136,7 @@ impl PolicyArguments {
     }
 }
 
-/// What differs from the policy of a new queue, a phrase for each.
+/// What differs from the policy of a new queue, a phrase for each. Scripts compare these, so they keep their released words.
 pub(super) fn phrases(queue: &QueueInfo) -> Vec<String> {
     let Some(policy) = &queue.policy() else { return Vec::new() };
     let Policy {
@@ -154,8 +154,9 @@ pub(super) fn phrases(queue: &QueueInfo) -> Vec<String> {
     let [first, longest] = delays.map(format_length);
     let are_usual = delays.map(|delay| delay.as_secs()) == [1, LONGEST_DEFAULT_DELAY.into()];
     let jitter = if policy.retry_jitter { " with jitter" } else { "" };
+    let plural = if max_items == 1 { "" } else { "s" };
     let phrases = [
-        (max_items > 0).then(|| format!("at most {}", items(max_items))),
+        (max_items > 0).then(|| format!("at most {max_items} item{plural}")),
         (max_bytes > 0).then(|| format!("at most {}", ByteSize(max_bytes))),
         (max_leased > 0).then(|| format!("{max_leased} at a time")),
         match policy.max_leased_per_group {

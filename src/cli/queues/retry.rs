@@ -1,10 +1,10 @@
-//! `ftqueue retry` and `cancel`: items get another attempt, or none.
+//! `ftqueue retry` and `cancel`: jobs get another attempt, or none.
 
 use std::io;
 
 use clap::Args;
 
-use super::bulk::{Bulk, ConsentArguments, items_in};
+use super::bulk::{Bulk, ConsentArguments, jobs_in};
 use super::filter::{FILTER, FilterArguments, Simple};
 use super::letters::{self, Places, left_in};
 use super::manage::QueueArguments;
@@ -68,7 +68,7 @@ pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
     let (change, states) =
         if now { (Change::RetryNow, &[Dead, Delayed][..]) } else { (Change::Retry, &[Dead][..]) };
     if filter.state().is_some_and(|state| !states.contains(&state)) {
-        tell("only dead items can be retried, and delayed ones with --now");
+        tell("only dead jobs can be retried, and delayed ones with --now");
         return Ok(Exit::Usage);
     }
     let (mut bulk, named) = (queue.bulk(change), Selection::from_iter(ids));
@@ -125,7 +125,7 @@ pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
             .run(
                 &named,
                 named.ids().len() as u64,
-                "an item that is ready, leased or finished stays as it is",
+                "a job that is ready, leased or finished stays as it is",
             )
             .await;
     }
@@ -134,7 +134,7 @@ pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
     bulk.by_filter((&filter, states), consent, (now && is_all).then_some(question)).await
 }
 
-/// Says how many of the dead items that match have not failed.
+/// Says how many of the dead jobs that match have not failed.
 async fn warn_of_revivals(bulk: &Bulk<'_>, filter: &Filter) -> Result<(), CallError> {
     let mut kinds = Vec::new();
     for (cause, word) in [(Cause::Cancelled, "cancelled"), (Cause::Expired, "expired")] {
@@ -147,14 +147,14 @@ async fn warn_of_revivals(bulk: &Bulk<'_>, filter: &Filter) -> Result<(), CallEr
     }
     if !kinds.is_empty() {
         tell(&format!(
-            "warning: this includes items that did not fail ({}); --cause failed leaves them out",
+            "warning: this includes jobs that did not fail ({}); --cause failed leaves them out",
             kinds.join(", ")
         ));
     }
     Ok(())
 }
 
-/// Retries these dead items, or all. That works with replicas of earlier releases, and without the right `read`.
+/// Retries these dead jobs, or all. That works with replicas of earlier releases, and without the right `read`.
 async fn retry_dead(bulk: &Bulk<'_>, ids: &[u64]) -> io::Result<Exit> {
     let (client, queue, mut retried) = (&bulk.caller.client, bulk.queue, 0);
     let mut is_any_delayed = false;
@@ -179,7 +179,7 @@ async fn retry_dead(bulk: &Bulk<'_>, ids: &[u64]) -> io::Result<Exit> {
     let exit = bulk.end(retried, error).await?;
     let is_less = retried < ids.len() as u64 || retried == 0 && is_any_delayed;
     if exit == Exit::Ok && is_less && !bulk.caller.json {
-        tell("only dead items are retried; --now also runs those that are delayed");
+        tell("only dead jobs are retried; --now also runs those that are delayed");
     }
     Ok(exit)
 }
@@ -229,7 +229,7 @@ pub(super) async fn cancel(arguments: CancelArguments) -> io::Result<Exit> {
     let CancelArguments { queue, ids, waiting, with_children, consent, filter } = arguments;
     let bulk = queue.bulk(Change::Cancel);
     if filter.state() == Some(ItemState::Dead) {
-        tell("dead items cannot be cancelled: `ftqueue purge` removes them");
+        tell("dead jobs cannot be cancelled: `ftqueue purge` removes them");
         return Ok(Exit::Usage);
     }
     if with_children {
@@ -239,11 +239,7 @@ pub(super) async fn cancel(arguments: CancelArguments) -> io::Result<Exit> {
     if !ids.is_empty() {
         let named = Selection::from_iter(ids);
         let exit = bulk
-            .run(
-                &named,
-                named.ids().len() as u64,
-                "an item that is dead or finished stays as it is",
-            )
+            .run(&named, named.ids().len() as u64, "a job that is dead or finished stays as it is")
             .await?;
         if exit == Exit::Ok {
             flows::hint_at_children(&bulk, named.ids()).await;
@@ -256,7 +252,7 @@ pub(super) async fn cancel(arguments: CancelArguments) -> io::Result<Exit> {
             Ok(0) => {}
             Ok(count) => tell(&format!(
                 "this leaves out {}: add --waiting to cancel all that match",
-                items_in(count, &[Ready, Delayed])
+                jobs_in(count, &[Ready, Delayed])
             )),
             Err(error) => return bulk.failed(0, &error).await,
         }

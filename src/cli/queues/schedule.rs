@@ -1,4 +1,4 @@
-//! `ftqueue schedule`: items that the cluster sends by itself, at fixed times.
+//! `ftqueue schedule`: jobs that the cluster sends by itself, at fixed times.
 
 use std::io::{self, Write as _};
 use std::iter::successors;
@@ -255,7 +255,8 @@ async fn fire(NamedSchedule { of, name }: &NamedSchedule) -> io::Result<Exit> {
         }
         Err(error) if caller.json => caller.failed("schedule fire", &error),
         Err(error) => {
-            let unknown = "unknown: the item may have been sent; see `ftqueue peek` before you run this again";
+            let unknown =
+                "unknown: the job may have been sent; see `ftqueue peek` before you run this again";
             let (why, failure, location) = (error.message(), error.failure(), error.location());
             tell(&explain("schedule fire", why, unknown, failure, location, &caller.client));
             Ok(Exit::of_failure(failure))
@@ -323,7 +324,7 @@ async fn of_all_queues(client: &Client) -> Result<Vec<Schedule>, CallError> {
     }
     if unread > 0 {
         tell(&format!(
-            "some can be missing: the caller lacks the right read on {unread} of its queues"
+            "some can be missing: the caller lacks the permission `read` on {unread} of its queues"
         ));
     }
     Ok(schedules)

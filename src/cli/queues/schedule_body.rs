@@ -51,7 +51,7 @@ impl BodyArguments {
             0 if self.stdin => Err("standard input is empty; give an empty body as ''".to_owned()),
             ..=MAX_SCHEDULED => Ok(body),
             _ => Err(format!(
-                "standard input has more than {MAX_SCHEDULED} bytes, the limit of a schedule's item"
+                "standard input has more than {MAX_SCHEDULED} bytes, the limit of a schedule's job"
             )),
         })
     }

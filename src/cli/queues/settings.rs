@@ -117,7 +117,7 @@ pub(super) async fn set(arguments: SetArguments) -> io::Result<Exit> {
 async fn warn_if_missing(caller: &Caller, dead_queue: &str) {
     if caller.client.get_queue(dead_queue).await.is_err_and(|it| it.reason() == "QUEUE_NOT_FOUND") {
         tell(&format!(
-            "warning: there is no queue {}, so items stay dead: `ftqueue set --create` creates it",
+            "warning: there is no queue {}, so jobs stay dead: `ftqueue set --create` creates it",
             named(dead_queue)
         ));
     }

@@ -1,4 +1,4 @@
-//! `ftqueue subscribe`, `unsubscribe` and `subscriptions`: which queues get the items of which topics.
+//! `ftqueue subscribe`, `unsubscribe` and `subscriptions`: which queues get the jobs of which topics.
 
 use std::collections::{BTreeSet, HashMap};
 use std::io::{self, Write as _};
@@ -113,7 +113,7 @@ pub(super) async fn unsubscribe(arguments: UnsubscribeArguments) -> io::Result<E
 /// The arguments of `subscriptions`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-`items` and `size` are what the queue holds in all states, and its limits. `note` names a queue that is at a limit, or had no room \
+`jobs` and `size` are what the queue holds in all states, and its limits. `note` names a queue that is at a limit, or had no room \
 for a batch within the last minute. Such a queue `holds up` its publishers, or `drops` jobs if the subscription is lossy.
 
 Examples:
@@ -207,7 +207,7 @@ pub(super) async fn list(arguments: ListArguments) -> io::Result<Exit> {
         let to = topic.map(|topic| format!(" to {}", shown_apart(&topic))).unwrap_or_default();
         tell(&format!("{none} no subscriptions{to}"));
     } else {
-        let mut table = table(&["queue", "pattern", "kind", "items", "size", "note"], 3..5);
+        let mut table = table(&["queue", "pattern", "kind", "jobs", "size", "note"], 3..5);
         writeln!(io::stdout(), "{}", table.add_rows(rows.iter().map(Row::cells)).trim_fmt())?;
         BTreeSet::from_iter(rows.iter().map(|row| row.pattern)).into_iter().for_each(warn_of);
     }

@@ -52,7 +52,7 @@ pub(super) async fn run(arguments: TimelineArguments) -> io::Result<Exit> {
         };
     if !list.enabled {
         tell(
-            "no replica that answered keeps a journal: see --journal-keep in `ftqueue serve --help`",
+            "no replica that answered keeps a job history: see --journal-keep in `ftqueue serve --help`",
         );
         return Ok(Exit::Refused);
     }

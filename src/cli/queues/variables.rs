@@ -1,4 +1,4 @@
-//! The environment variables that tell a job of its item.
+//! The environment variables that tell a job of its job.
 
 use std::collections::BTreeMap;
 use std::time::SystemTime;

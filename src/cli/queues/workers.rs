@@ -1,4 +1,4 @@
-//! `ftqueue workers`: who holds which items, and who waits for some.
+//! `ftqueue workers`: who holds which jobs, and who waits for some.
 
 use std::io::{self, Write as _};
 
@@ -43,7 +43,7 @@ pub(super) async fn run(arguments: WorkersArguments) -> io::Result<Exit> {
     if caller.json {
         list.workers.iter().try_for_each(|worker| print(&record(worker)))?;
     } else if list.workers.is_empty() {
-        tell("no worker holds an item, or has asked for one in the last 70 s");
+        tell("no worker holds a job, or has asked for one in the last 70 s");
     } else {
         let mut table = table(&["name", "queues", "asked", "holds", "longest"], 2..4);
         table.add_rows(list.workers.iter().map(row));
@@ -63,7 +63,7 @@ pub(super) async fn run(arguments: WorkersArguments) -> io::Result<Exit> {
 fn row(worker: &WorkerStatus) -> [String; 5] {
     let queues: Vec<_> = worker.queues.iter().map(|queue| named(queue)).collect();
     let longest =
-        |it: &HeldItem| format!("{}: item {} of {}", age(it.held_ms), it.id, named(&it.queue));
+        |it: &HeldItem| format!("{}: job {} of {}", age(it.held_ms), it.id, named(&it.queue));
     [
         if worker.name.is_empty() { "(no name)".to_owned() } else { named(&worker.name) },
         queues.join(", "),

@@ -116,7 +116,11 @@ fn rights(caller: &Caller) -> String {
     };
     let backup = caller.has_on_all(Right::Backup).then(|| "  backup    of all queues".to_owned());
     let lines: Vec<_> = held.map(line).chain(backup).collect();
-    if lines.is_empty() { "  no rights on queues or topics".to_owned() } else { lines.join("\n") }
+    if lines.is_empty() {
+        "  no permissions on queues or topics".to_owned()
+    } else {
+        lines.join("\n")
+    }
 }
 
 fn queues(caller: &Caller, right: Right) -> Vec<String> {

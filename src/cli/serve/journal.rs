@@ -36,6 +36,6 @@ impl JournalArguments {
 fn size(text: &str) -> Result<u64, String> {
     let size = text.parse().map(|bytesize::ByteSize(size)| size).ok();
     let expected =
-        "give a size such as 2GiB, at least 1MiB; --journal-keep 0s turns the journal off";
+        "give a size such as 2GiB, at least 1MiB; --journal-keep 0s turns the job history off";
     size.filter(|size| *size >= 1 << 20).ok_or_else(|| expected.to_owned())
 }

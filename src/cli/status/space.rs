@@ -42,6 +42,6 @@ fn sizes(usage: &Usage) -> String {
         _ => format!("; disk: {free} of {size} free, {reserve} reserved"),
     };
     format!(
-        "has {memory} of memory; items: {items} of {limit}; long bodies: {bodies}, of which {loose} in memory{disk}"
+        "has {memory} of memory; jobs: {items} of {limit}; long bodies: {bodies}, of which {loose} in memory{disk}"
     )
 }

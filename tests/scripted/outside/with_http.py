@@ -36,7 +36,7 @@ def run(checks: Checks, binary: str, work: Path) -> None:
 
 
 def page_of(cluster: DevCluster) -> str:
-    return cluster.output.read_text().partition("The page: ")[2].split()[0]
+    return cluster.output.read_text().partition("Web console: ")[2].split()[0]
 
 
 def output(*words: str) -> str:

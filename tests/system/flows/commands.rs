@@ -39,10 +39,10 @@ async fn peek_events_and_move_explain_a_flow() {
     assert_eq!(bodies("peek top --parent 1 --state dead"), json!(["1", "2"]));
     assert_eq!(bodies("peek top --parent 2"), json!([]));
     has(&run(&cluster, &words("peek top --parent 1 --limit 3")).2, "there are more");
-    has(&ok(&cluster, &words("peek a")), "child of top, item 1");
+    has(&ok(&cluster, &words("peek a")), "child of top, job 1");
 
-    has(&run(&cluster, &words("move b --to a")).2, "2 items stayed: parents and children stay");
-    has(&run(&cluster, &words("move top --to a")).2, "1 item stayed: parents and children stay");
+    has(&run(&cluster, &words("move b --to a")).2, "2 jobs stayed: parents and children stay");
+    has(&run(&cluster, &words("move top --to a")).2, "1 job stayed: parents and children stay");
     ok(&cluster, &words("cancel a 3"));
     ok(&cluster, &words("purge b --id 2"));
     client.ack(&[take(&client, "b").await.lease]).await.unwrap();
@@ -80,16 +80,16 @@ async fn one_command_cancels_a_tree_and_one_retries_it() {
     }
     assert_eq!(
         ok(&cluster, &words("cancel top 1 --with-children")),
-        "cancelled 1 item of top and 60 descendants\n"
+        "cancelled 1 job of top and 60 descendants\n"
     );
     assert_eq!(all().await, [[0, 1, 1], [0, 1, 20], [2, 0, 40]]);
-    has(&run(&cluster, &words("cancel top 2")).2, "leaves out 1 live child of item 2");
+    has(&run(&cluster, &words("cancel top 2")).2, "leaves out 1 live child of job 2");
     assert_eq!(json(&cluster, &words("cancel top 2 --with-children"))[0]["descendants"], 3);
     assert_eq!(
         ok(&cluster, &words("retry top 1 --with-children")),
-        "retried 1 item of top and 60 descendants\n"
+        "retried 1 job of top and 60 descendants\n"
     );
-    has(&run(&cluster, &words("retry top 2")).2, "leaves out 1 dead child of item 2");
+    has(&run(&cluster, &words("retry top 2")).2, "leaves out 1 dead child of job 2");
     ok(&cluster, &words("retry top 2 --with-children"));
     assert_eq!(all().await, before);
 
@@ -97,7 +97,7 @@ async fn one_command_cancels_a_tree_and_one_retries_it() {
     ok(&cluster, &words("cancel top --with-children --yes"));
     assert_eq!(run(&cluster, &words("retry top --with-children")).0, 2);
     has(&run(&cluster, &words("retry top --cause cancelled --dry-run")).2, "includes 2 parents");
-    for retried in ["2 items of top and 63", "0 items of top and 0"] {
+    for retried in ["2 jobs of top and 63", "0 jobs of top and 0"] {
         has(&ok(&cluster, &words("retry top --cause cancelled --with-children")), retried);
         assert_eq!(all().await, before);
     }
@@ -140,14 +140,14 @@ async fn a_flow_is_cancelled_retried_and_restarted_by_its_key() {
     has(&ok(&cluster, &words("cancel top --key atlas --group g --with-children")), "cancelled 0");
 
     let cancel = words("cancel top --key atlas --with-children");
-    assert_eq!(ok(&cluster, &cancel), "cancelled 1 item of top and 3 descendants\n");
+    assert_eq!(ok(&cluster, &cancel), "cancelled 1 job of top and 3 descendants\n");
     has(&ok(&cluster, &words("peek top")), "0 of 3 children done; 3 are dead");
     ok(&cluster, &words("retry top --key atlas --with-children"));
     assert_eq!(counts(&client, "parts").await, [3, 0, 0]);
     ok(&cluster, &cancel);
     assert_eq!(
         ok(&cluster, &words("retry top --key atlas --from-start")),
-        "retried 1 item of top from the start, and removed 3 descendants\n"
+        "retried 1 job of top from the start, and removed 3 descendants\n"
     );
     assert_eq!(counts(&client, "parts").await, [0, 0, 0]);
     let again = take(&client, "top").await;

@@ -49,7 +49,7 @@ async fn waits_and_handlers_stay_in_a_move_and_stop_an_import() {
     client.save(Save::new(take(&client, "q").await.lease, 1).wait_for("go", None)).await.unwrap();
     ok(&cluster, &words("signal q 1 early 7"));
     client.release(&[take(&client, "q").await.lease], Release::failed("no").dead()).await.unwrap();
-    has(&ok(&cluster, &words("peek q --id 3")), "handles the death of q, item 2 (failed: no)");
+    has(&ok(&cluster, &words("peek q --id 3")), "handles the death of q, job 2 (failed: no)");
 
     let (_, out, err) = run(&cluster, &words("export q"));
     has(&err, "the handled failure of 2 of them");

@@ -128,7 +128,7 @@ async fn each_replica_knows_the_traffic_and_the_workers_of_all() {
     assert_eq!(each(&workers[0]["items"], "id"), Vec::from_iter(10..20));
     assert_eq!(call(&cluster, 2, &["workers", "b"]).1["name"], "bob");
     let table = run(&["workers", "--endpoints", &endpoints(&cluster)]).out;
-    assert!(table.contains("item 10 of mail") && table.contains("a, b"), "{table}");
+    assert!(table.contains("job 10 of mail") && table.contains("a, b"), "{table}");
 
     let report = ports[2].get("/queue.json?name=mail").ok();
     let errors = json!([

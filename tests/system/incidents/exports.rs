@@ -267,7 +267,7 @@ async fn purged_jobs_stay_dead_and_a_journal_that_cannot_tell_is_refused() {
     start(&mut cluster, 0, &[("FTQUEUE_JOURNAL_KEEP", "1s")]).await;
     said(&cluster, "send q job");
     until("the journal has a gap", || run(&cluster, &export).0 != 0);
-    refuses(&cluster, "the journal lacks events");
+    refuses(&cluster, "the job history lacks events");
     assert!(said(&cluster, &(export.join(" ") + " --inexact")).1.starts_with("warning"));
 }
 

@@ -105,17 +105,17 @@ async fn nothing_changes_without_consent_or_with_a_wrong_filter() {
     let before = json!(["dead", "dead", "leased", "leased", "ready", "delayed"]);
 
     for (words, exit, said) in [
-        (&["purge", "q", "--group", "a"][..], 2, "Remove 3 items of q for good? Cannot ask"),
-        (&["purge", "q"], 2, "q holds 6 items"),
-        (&["cancel", "q"], 2, "Cancel 2 leased items of q? Cannot ask"),
-        (&["cancel", "q", "--group", "a"], 2, "Cancel 1 leased item of q? Cannot ask"),
-        (&["retry", "q", "--now"], 2, "Run 3 dead or delayed items of q now? Cannot ask"),
-        (&["purge", "q", "--dry-run", "--yes"], 0, "found 6 items"),
-        (&["purge", "q", "--dry-run", "--yes", "--state", "dead"], 0, "found 2 dead items"),
-        (&["cancel", "q", "--dry-run", "--yes"], 0, "found 2 leased items"),
-        (&["retry", "q", "--dry-run"], 0, "found 2 dead items"),
+        (&["purge", "q", "--group", "a"][..], 2, "Remove 3 jobs of q for good? Cannot ask"),
+        (&["purge", "q"], 2, "q holds 6 jobs"),
+        (&["cancel", "q"], 2, "Cancel 2 leased jobs of q? Cannot ask"),
+        (&["cancel", "q", "--group", "a"], 2, "Cancel 1 leased job of q? Cannot ask"),
+        (&["retry", "q", "--now"], 2, "Run 3 dead or delayed jobs of q now? Cannot ask"),
+        (&["purge", "q", "--dry-run", "--yes"], 0, "found 6 jobs"),
+        (&["purge", "q", "--dry-run", "--yes", "--state", "dead"], 0, "found 2 dead jobs"),
+        (&["cancel", "q", "--dry-run", "--yes"], 0, "found 2 leased jobs"),
+        (&["retry", "q", "--dry-run"], 0, "found 2 dead jobs"),
         (&["retry", "q", "1", "--dry-run"], 2, "--dry-run"),
-        (&["purge", "q", "--yes", "--error", "BOOM"], 0, "removed 0 items"),
+        (&["purge", "q", "--yes", "--error", "BOOM"], 0, "removed 0 jobs"),
         // As from a shell variable that is not set.
         (&["purge", "q", "--yes", "--error", ""], 2, "--error"),
         (&["purge", "q", "--yes", "--group", ""], 2, "--group"),

@@ -19,7 +19,7 @@ async fn a_push_replaces_only_a_waiting_item_that_allowed_it() {
     for (flags, holder) in [(&["--key", "other", "--replace"][..], 4), (&["--key", "k"], 3)] {
         let (exit, out, err) = run(&cluster, &[&["send", "q", "skipped"], flags].concat());
         assert_eq!((exit, &*out), (0, "0\n"), "{err}");
-        assert!(err.contains(&format!("item {holder} holds it")), "{err}");
+        assert!(err.contains(&format!("job {holder} holds it")), "{err}");
     }
     assert_eq!(run(&cluster, &["send", "q", "no key", "--replace"]).0, 2);
     assert_eq!(bodies(), json!(["second", "third", "fixed"]));
@@ -58,12 +58,12 @@ async fn a_window_keeps_keys_until_a_purge_of_all_items() {
     }
     let push = |queue, key| run(&cluster, &["send", queue, "x", "--key", key]);
     let (_, out, err) = push("q", "1");
-    assert!(out == "0\n" && err.contains("item 1 took it, and it is kept for"), "{out}{err}");
+    assert!(out == "0\n" && err.contains("job 1 took it, and it is kept for"), "{out}{err}");
     let purge = |words: &[&str]| ok(&cluster, &[&["purge", "--yes"], words].concat());
-    assert_eq!(purge(&["q", "--state", "ready"]), "removed 1000 items of q\n");
+    assert_eq!(purge(&["q", "--state", "ready"]), "removed 1000 jobs of q\n");
     assert_eq!(push("q", "1001").1, "0\n");
-    assert_eq!(purge(&["q"]), "removed 0 items of q, and freed 1001 keys\n");
+    assert_eq!(purge(&["q"]), "removed 0 jobs of q, and freed 1001 keys\n");
     assert_eq!(push("q", "1001").1, "1002\n");
-    assert_eq!(purge(&["kept"]), "removed 1000 items of kept\n");
+    assert_eq!(purge(&["kept"]), "removed 1000 jobs of kept\n");
     assert_eq!(push("kept", "1").1, "0\n");
 }

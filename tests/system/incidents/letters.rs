@@ -43,11 +43,11 @@ async fn dead_letters_are_seen_from_both_queues() {
     let job = json(&cluster, &words("peek q --id 2")).remove(0);
     assert!(job["id"] == 2 && job["state"] == "dead" && job["dead_letter"]["id"] == 4, "{job}");
     let (out, err) = said(&cluster, "peek q --state dead --limit 1");
-    assert!(out.contains("now in failed, item 3") && err.contains("there are more"), "{out}{err}");
+    assert!(out.contains("now in failed, job 3") && err.contains("there are more"), "{out}{err}");
     for line in ["retry q", "purge q --state dead --yes"] {
         let (out, err) = said(&cluster, line);
         assert!(
-            out.contains(" 0 items") && err.starts_with("3 dead letters stay in failed"),
+            out.contains(" 0 jobs") && err.starts_with("3 dead letters stay in failed"),
             "{out}{err}"
         );
     }
@@ -89,7 +89,7 @@ async fn a_retry_can_leave_out_jobs_that_did_not_fail_and_otherwise_warns() {
     assert_eq!(bodies(&cluster, "q --state ready"), json!(["failed"]));
     let (out, err) = said(&cluster, "retry q");
     assert!(
-        out == "retried 2 items of q\n" && err.contains("(1 cancelled, 1 expired)"),
+        out == "retried 2 jobs of q\n" && err.contains("(1 cancelled, 1 expired)"),
         "{out}{err}"
     );
 }
@@ -102,8 +102,8 @@ async fn a_cancel_names_the_jobs_that_wait_and_can_take_them() {
     take(&client, "q", "w", 1).await;
     ok(&cluster, &words("send q x --group g --delay 1h"));
     let (out, err) = said(&cluster, "cancel q --group g --yes");
-    assert!(out.starts_with("cancelled 1 item") && err.contains("leaves out 19 "), "{out}{err}");
+    assert!(out.starts_with("cancelled 1 job") && err.contains("leaves out 19 "), "{out}{err}");
     take(&client, "q", "w", 1).await;
     ok(&cluster, &words("send q other"));
-    assert_eq!(said(&cluster, "cancel q --group g --waiting --yes").0, "cancelled 19 items of q\n");
+    assert_eq!(said(&cluster, "cancel q --group g --waiting --yes").0, "cancelled 19 jobs of q\n");
 }

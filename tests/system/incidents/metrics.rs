@@ -67,7 +67,7 @@ async fn a_blocked_group_has_an_age_and_its_items_say_what_they_wait_for() {
     });
     assert_eq!(waits_for(&["--group", "g"]), json!([null, 1]));
     assert_eq!(waits_for(&["--id", "2"]), json!([1]));
-    assert!(ok(&cluster, &["peek", "q"]).contains("waits for item 1"));
+    assert!(ok(&cluster, &["peek", "q"]).contains("waits for job 1"));
     let blocked = wait_for("the queue names the group", || {
         let blocked = json(&cluster, &["queues"]).remove(0)["blocked_group"].take();
         if blocked.is_null() { Err(()) } else { Ok(blocked) }

@@ -24,16 +24,16 @@ async fn dead_items_show_their_source_and_go_back_to_it() {
     let source = |queue| json!({ "queue": queue, "id": 1, "attempts": 1 });
     assert_eq!(each(&letters, "source"), json!([null, source("q"), source("other")]));
     assert_eq!(each(&letters, "last_error"), json!(["", "no route", "no route"]));
-    assert!(ok(&cluster, &words("peek failed")).contains("from q, item 1"));
+    assert!(ok(&cluster, &words("peek failed")).contains("from q, job 1"));
     let moved = words("events q --kind moved");
-    until("the journal has it", || run(&cluster, &moved).1.contains("to failed as item 2"));
+    until("the journal has it", || run(&cluster, &moved).1.contains("to failed as job 2"));
     let event = json(&cluster, &moved).remove(0);
     assert_eq!((&event["to_queue"], &event["to_id"]), (&json!("failed"), &json!(2)));
 
     ok(&cluster, &words("delete other"));
     let (exit, out, err) = run(&cluster, &words("move failed --back"));
-    assert_eq!((exit, &*out), (0, "moved 1 item of failed back\n"), "{err}");
-    assert!(err.starts_with("2 items stayed"), "{err}");
+    assert_eq!((exit, &*out), (0, "moved 1 job of failed back\n"), "{err}");
+    assert!(err.starts_with("2 jobs stayed"), "{err}");
     let back = json(&cluster, &words("peek q")).remove(0);
     assert!(back["body"] == "q" && back["attempts"] == 0 && back["source"].is_null(), "{back}");
     assert!(back["move_time_ms"].as_u64() >= back["push_time_ms"].as_u64(), "{back}");
@@ -68,11 +68,11 @@ async fn a_move_takes_all_ready_items_or_says_why_not() {
     assert_eq!(limited, [json!({ "moved": 100, "stayed": 0 })]);
     ok(&cluster, &words("set target --max-items 0"));
     let rest = client.get_queue("q").await.unwrap().answer.ready;
-    assert!(rest > 1_000, "{rest} items fit into one call");
+    assert!(rest > 1_000, "{rest} jobs fit into one call");
     let (moved, left) = said(&cluster, "move q --to target");
-    assert_eq!(left, "q still has 1 leased item\n");
-    assert_eq!(moved, format!("moved {rest} items of q to target\n"));
-    assert_eq!(peek(&cluster, &[]), json!([1]), "a leased item stays");
+    assert_eq!(left, "q still has 1 leased job\n");
+    assert_eq!(moved, format!("moved {rest} jobs of q to target\n"));
+    assert_eq!(peek(&cluster, &[]), json!([1]), "a leased job stays");
     let bodies = each(&json(&cluster, &words("peek target --limit 9999")), "body");
     assert_eq!(bodies, (2..=2_201).map(|body| body.to_string()).collect::<Value>());
 }
@@ -95,13 +95,13 @@ async fn a_move_keeps_delays_and_the_order_of_a_group() {
     ok(&cluster, &words("set target --create"));
     send(&client, "q", ["first", "second"].map(|body| NewJob::new(body).group("g"))).await;
     let lease = take(&client, "q", "w", 1).await[0].lease;
-    assert!(said(&cluster, "move q --to target").1.starts_with("1 item stayed"));
+    assert!(said(&cluster, "move q --to target").1.starts_with("1 job stayed"));
     ok(&cluster, &["release", &lease.to_string(), "--delay", "1h"]);
     ok(&cluster, &words("send q later --delay 1h"));
     let ready_only = client.move_jobs("q", Some("target"), None, drop).await.unwrap();
     assert_eq!((ready_only.moved, ready_only.stayed), (0, 1));
 
-    assert_eq!(ok(&cluster, &words("move q --to target")), "moved 3 items of q to target\n");
+    assert_eq!(ok(&cluster, &words("move q --to target")), "moved 3 jobs of q to target\n");
     let arrived = json(&cluster, &words("peek target"));
     assert_eq!(each(&arrived, "state"), json!(["delayed", "ready", "delayed"]));
     assert_eq!(arrived[1]["waits_for"], 1);
@@ -136,7 +136,7 @@ async fn a_filter_lets_no_job_overtake_its_group() {
     ] {
         ok(&cluster, &words(line));
     }
-    assert!(said(&cluster, "move q --to target --header kind=x").1.starts_with("1 item stayed"));
+    assert!(said(&cluster, "move q --to target --header kind=x").1.starts_with("1 job stayed"));
     assert_eq!(bodies(&cluster, "target"), json!(["b1"]));
     assert_eq!(bodies(&cluster, "q"), json!(["a1", "a2"]));
 }

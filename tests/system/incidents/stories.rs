@@ -55,7 +55,7 @@ async fn a_finished_job_tells_each_of_its_attempts() {
     let text = ok(&cluster, &["events", "hooks", "--group", "customer-42"]);
     let lines: Vec<_> = text.lines().collect();
     assert!(lines.len() == 9 && !text.contains('\u{1b}'), "{text}");
-    for part in ["item 1 ", " failed ", "attempt 2, worker bob, took ", "error: timed out"] {
+    for part in ["job 1 ", " failed ", "attempt 2, worker bob, took ", "error: timed out"] {
         assert!(lines[4].contains(part), "no {part} in {text}");
     }
 }
@@ -97,9 +97,9 @@ async fn only_the_jobs_that_died_in_an_outage_are_retried() {
     assert_eq!(groups, [("HTTP 503 for order #", 20_000), ("order # has no address", 200)]);
 
     let counted = ok(&cluster, &["retry", "q", "--error", "HTTP 503", "--dry-run"]);
-    assert_eq!(counted, "found 20000 dead items of q\n");
+    assert_eq!(counted, "found 20000 dead jobs of q\n");
     let (exit, out, err) = run(&cluster, &["retry", "q", "--error", "HTTP 503"]);
-    assert_eq!((exit, &*out), (0, "retried 20000 items of q\n"), "{err}");
+    assert_eq!((exit, &*out), (0, "retried 20000 jobs of q\n"), "{err}");
     assert!(err.starts_with(&counted), "the count comes first: {err}");
 
     let invalid: BTreeSet<_> = (1..=JOBS).filter(|id| is_invalid(*id)).collect();
@@ -127,7 +127,7 @@ async fn a_job_runs_now_and_one_that_hangs_is_stopped() {
         json(&cluster, &["workers", "q"]).into_iter().find(|it| it["leased"] == 1).ok_or(())
     });
     assert_eq!([&busy["items"][0]["id"], &busy["items"][0]["attempts"]], [1, 2]);
-    assert_eq!(ok(&cluster, &["cancel", "q", "1"]), "cancelled 1 item of q\n");
+    assert_eq!(ok(&cluster, &["cancel", "q", "1"]), "cancelled 1 job of q\n");
     let cancelled = Instant::now();
 
     worker.complains("was cancelled");

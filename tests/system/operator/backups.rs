@@ -350,7 +350,7 @@ async fn a_file_that_is_there_stays_unless_it_is_to_be_replaced() {
     assert_eq!((ran.exit, ran.err.as_str()), (0, ""));
     let bytes = fs::metadata(&file).unwrap().len();
     assert!(ran.out.contains(&format!("{to} of {bytes} bytes, check ")), "{}", ran.out);
-    assert!(ran.out.contains("holds    queues 0, items 0, through operation "), "{}", ran.out);
+    assert!(ran.out.contains("holds    queues 0, jobs 0, through operation "), "{}", ran.out);
 }
 
 #[tokio::test]
@@ -372,7 +372,7 @@ async fn a_backup_can_go_through_pipes() {
     let made = pipe(&["backup", "-", "--endpoint", &endpoint], b"");
     let summary = String::from_utf8(made.stderr).unwrap();
     assert_eq!(made.status.code(), Some(0), "{summary}");
-    assert!(summary.contains("holds    queues 1, items 1"), "{summary}");
+    assert!(summary.contains("holds    queues 1, jobs 1"), "{summary}");
     assert!(names(directory.path()).is_empty(), "no file is called `-`");
     let backup = made.stdout;
 

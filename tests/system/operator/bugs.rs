@@ -189,7 +189,7 @@ async fn a_queue_whose_timer_panics_can_be_left_out() {
         &[0],
         &format!("{before} --force --without-queue {}", field(&log, "queue")),
     );
-    assert!(made.out.ends_with("omits    queue poison: items 1\n"), "{made:?}");
+    assert!(made.out.ends_with("omits    queue poison: jobs 1\n"), "{made:?}");
     let new = restore(&old, 1).await;
     let mut worker = client(&new.cluster, 0).await;
     assert_eq!(receive(&mut worker, "mail", 1).await.unwrap(), b"kept");

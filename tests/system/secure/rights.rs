@@ -250,7 +250,7 @@ async fn commands_on_many_items_or_queues_do_what_the_rights_allow() {
         admin.release(&leases, ftqueue::Release::failed("no").dead()).await.unwrap();
     }
     let retried = site.run(&cluster, "operator", &["retry", "closed"]);
-    assert_eq!(retried.out, "retried 1100 items of closed\n", "{retried:?}");
+    assert_eq!(retried.out, "retried 1100 jobs of closed\n", "{retried:?}");
 
     for queue in ["closed", "open"] {
         admin.set_schedule(queue, "s", ftqueue::NewSchedule::new("0 0 1 1 *", "")).await.unwrap();
@@ -260,5 +260,5 @@ async fn commands_on_many_items_or_queues_do_what_the_rights_allow() {
     let flags = ["--endpoints", &endpoints, "--tls-ca", &ca, "--token-file", &token];
     let listed = crate::tool::run(&[&["schedule", "list", "--json"][..], &flags].concat());
     assert_eq!(listed.object()["queue"], "open");
-    assert!(listed.err.contains("lacks the right read on 1 of"), "{listed:?}");
+    assert!(listed.err.contains("lacks the permission `read` on 1 of"), "{listed:?}");
 }

@@ -36,7 +36,7 @@ impl Report {
         let queues = self
             .queues
             .iter()
-            .map(|(name, jobs)| format!("omits    queue {}: items {jobs}", shown(name)));
+            .map(|(name, jobs)| format!("omits    queue {}: jobs {jobs}", shown(name)));
         Vec::from_iter([log].into_iter().chain(queues)).join("\n")
     }
 

@@ -242,7 +242,7 @@ impl ExportArguments {
     fn progress(&self, jobs: u64) -> Progress {
         let hidden = io::stdout().is_terminal();
         match self.filter.simple() {
-            Some(Simple::All) if !self.purged => Progress::of_items("exporting", jobs, hidden),
+            Some(Simple::All) if !self.purged => Progress::of_jobs("exporting", jobs, hidden),
             _ => Progress::counting("exporting", hidden),
         }
     }

@@ -90,7 +90,7 @@ impl Purged {
         }
         // These come last, when it is known which jobs matter.
         kinds.extend(["dead", "cancelled", "expired", "retried"]);
-        let progress = Progress::counting("reading the journal", false);
+        let progress = Progress::counting("reading the job history", false);
         for kind in kinds {
             let mut next = Some(String::new());
             while let Some(page_token) = next {
@@ -159,10 +159,10 @@ impl Purged {
             )
         });
         let gap = self.gap.map(|(from, to)| {
-            format!("the journal lacks events from {} to {}", utc(from), utc(to))
+            format!("the job history lacks events from {} to {}", utc(from), utc(to))
         });
         let surplus = (present > self.count).then(|| {
-            format!("the journal does not show what became of {}", jobs(present - self.count))
+            format!("the job history does not show what became of {}", jobs(present - self.count))
         });
         clusters.or(gap).or(surplus)
     }
@@ -173,8 +173,10 @@ impl Purged {
 
     /// What a person must know, if the backup has so many of these jobs.
     pub(super) fn notes(&self, present: u64) -> impl Iterator<Item = String> {
-        let shows =
-            format!("the journal shows {} as purged or deleted since the backup", jobs(self.count));
+        let shows = format!(
+            "the job history shows {} as purged or deleted since the backup",
+            jobs(self.count)
+        );
         let count = match self.count.saturating_sub(present) {
             0 if self.count == 0 || self.doubt(present).is_some() => shows,
             0 => format!("{shows}, and the backup has them all"),
@@ -206,11 +208,12 @@ async fn events(client: &Client, request: ListEventsRequest) -> Result<Merged, S
     let (exit, why) = match answers.iter().any(|it| it.enabled) {
         true => (
             Exit::Unreachable,
-            "only replicas that are not up to date gave their journals: try again",
+            "only replicas that are not up to date gave their job history: try again",
         ),
-        false => {
-            (Exit::Refused, "--purged needs a journal, and no replica that answered keeps one")
-        }
+        false => (
+            Exit::Refused,
+            "--purged needs the job history, and no replica that answered keeps one",
+        ),
     };
     Err(Stop::Because(exit, why.to_owned()))
 }

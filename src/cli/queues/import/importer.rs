@@ -19,7 +19,7 @@ use crate::cli::queues::{Caller, jobs};
 use crate::client::{Commit, NewJob};
 use crate::model::operation::work::limits::{MAX_BODY, MAX_ITEMS};
 
-/// The checkpoint is one item of each commit.
+/// The checkpoint is one job of each commit.
 const BATCH: usize = MAX_ITEMS - 1;
 /// How long a batch waits for its next job from a slow pipe.
 const LINGER: Duration = Duration::from_millis(100);

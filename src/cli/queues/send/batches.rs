@@ -17,7 +17,7 @@ use crate::client::{Called, Failure, NewJob};
 use crate::model::operation::RequestName;
 use crate::model::text::hex;
 
-/// How many items went which way.
+/// How many jobs went which way.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(super) struct Counts {
     pub added: u64,
@@ -52,7 +52,7 @@ impl<T> Batches<T> {
         Self { name, may_be_longer, resumed: Resumed::default(), counts: Counts::default() }
     }
 
-    /// Sends the next batch by `push`, and gives each answer to `sent`, with the number of its items.
+    /// Sends the next batch by `push`, and gives each answer to `sent`, with the number of its jobs.
     pub(super) async fn send(
         &mut self,
         items: &[NewJob],
@@ -123,7 +123,7 @@ fn was_full(failure: &Failure) -> bool {
         && failure.metadata.contains_key("duplicate")
 }
 
-/// The first name for the items of a batch after the first `done`. Changing this would double items across an upgrade.
+/// The first name for the jobs of a batch after the first `done`. Changing this would double jobs across an upgrade.
 fn spare(batch: &RequestName, done: usize) -> RequestName {
     let hash = digest(&SHA256, format!("{} {done} {}", batch.number, batch.client).as_bytes());
     RequestName { client: format!("send-{}", hex(&hash.as_ref()[..16])).into(), number: 1 }

@@ -1,4 +1,4 @@
-//! The lines of `send --lines`. A file gives the same items however an editor saved it, or is refused with the cause.
+//! The lines of `send --lines`. A file gives the same jobs however an editor saved it, or is refused with the cause.
 
 use std::io::{self, BufRead, Read as _};
 

@@ -1,4 +1,4 @@
-//! `ftqueue send` and `publish`: items from arguments or standard input, in batches that count once.
+//! `ftqueue send` and `publish`: jobs from arguments or standard input, in batches that count once.
 
 mod batches;
 mod lines;
@@ -18,7 +18,7 @@ use self::batches::{Batches, Counts};
 use self::source::{Batch, LineOptions, Source};
 use super::json::FailedRecord;
 use super::options::{DueArguments, ItemArguments, flag};
-use super::{items, print, tell};
+use super::{jobs, print, tell};
 use crate::cli::call::{NameArguments, explain, line_to_paste, still_trying};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
@@ -31,7 +31,7 @@ use crate::model::text::shown;
 /// The longest line that repeats a command, in bytes.
 const MOST_TO_PASTE: usize = 4_000;
 
-/// Where items go: to a queue or to a topic.
+/// Where jobs go: to a queue or to a topic.
 trait Target {
     /// The command, for messages and for the line that repeats it.
     const COMMAND: &str;
@@ -43,15 +43,15 @@ trait Target {
 
     fn request(&self, items: &[NewJob]) -> Self::Request;
 
-    /// The most items of a batch, if the user chose that.
+    /// The most jobs of a batch, if the user chose that.
     fn batch(&self) -> Option<u8> {
         None
     }
 
-    /// Reports a batch of so many items that was accepted.
+    /// Reports a batch of so many jobs that was accepted.
     fn sent(&mut self, input: &Input, count: usize, answer: &Answer<Self>);
 
-    /// Reports what is left to say once all items are sent.
+    /// Reports what is left to say once all jobs are sent.
     async fn end(&self, input: &Input, client: &Client);
 
     /// What to do about a failure, if its message does not say.
@@ -105,12 +105,12 @@ impl Input {
             return Source::of(self.bodies.clone(), template);
         }
         if io::stdin().is_terminal() {
-            tell("type the item, and end it with Ctrl-D on a line of its own");
+            tell("type the job, and end it with Ctrl-D on a line of its own");
         }
         Source::stdin(template)
     }
 
-    /// The line that sends the items of a batch again by its name, and the bodies after them.
+    /// The line that sends the jobs of a batch again by its name, and the bodies after them.
     fn line_to_repeat<T: Target>(&self, target: &T, batch: &Batch, name: &RequestName) -> String {
         if self.lines && self.name.request().is_some() {
             return "the same command with the same input: it continues here".to_owned();
@@ -120,7 +120,7 @@ impl Input {
         let bodies: Option<Vec<_>> =
             self.bodies.iter().skip(first - 1).map(|body| body.to_str()).collect();
         let by_hand = format!(
-            "the same command with --client {} --number {number}, from item {first} on",
+            "the same command with --client {} --number {number}, from job {first} on",
             quoted_visibly(client)
         );
         let Some(bodies) = bodies else { return by_hand };
@@ -150,10 +150,10 @@ impl Input {
 /// Runs the command. A signal ends it with what is known by then.
 ///
 /// # Errors
-/// When signals cannot be waited for, or the items cannot be read.
+/// When signals cannot be waited for, or the jobs cannot be read.
 async fn run(arguments: &Input, target: impl Target) -> io::Result<Exit> {
     if arguments.item.key.is_some() && (arguments.lines || arguments.bodies.len() > 1) {
-        tell("--key takes one item: all others would be skipped, because they have the same key");
+        tell("--key takes one job: all others would be skipped, because they have the same key");
         return Ok(Exit::Usage);
     }
     arguments.item.warn_of_clashes();
@@ -162,7 +162,7 @@ async fn run(arguments: &Input, target: impl Target) -> io::Result<Exit> {
     let Counts { added, duplicate, skipped } = batches.counts;
     // JSON has a key for it, but no record of what was skipped.
     if duplicate > 0 && (skipped > 0 || !arguments.output.json) {
-        let before = items(duplicate + skipped);
+        let before = jobs(duplicate + skipped);
         tell(&format!(
             "duplicate: {before} sent before under this name, and not added again; {added} added now"
         ));
@@ -196,7 +196,7 @@ async fn send_all<T: Target>(
             biased;
             () = &mut stop => {
                 // No call is in flight.
-                tell(&format!("interrupted; {} sent", items(sent)));
+                tell(&format!("interrupted; {} sent", jobs(sent)));
                 source.tell_unsent(done);
                 return Ok(Exit::Refused);
             }
@@ -213,7 +213,7 @@ async fn send_all<T: Target>(
             },
             Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
                 let before =
-                    if sent > 0 { format!("; {} sent before", items(sent)) } else { String::new() };
+                    if sent > 0 { format!("; {} sent before", jobs(sent)) } else { String::new() };
                 tell(&format!("{error}{before}"));
                 return Ok(Exit::Usage);
             }
@@ -275,7 +275,7 @@ fn tell_failure<T: Target>(
         }
     }
     if sent > 0 {
-        tell(&format!("  before   {} sent", items(sent)));
+        tell(&format!("  before   {} sent", jobs(sent)));
     }
     if let Some(name) = &called.request
         && failure.outcome == Outcome::Unknown

@@ -1,4 +1,4 @@
-//! `ftqueue send`: items to a queue.
+//! `ftqueue send`: jobs to a queue.
 
 use std::io::{self, Write as _};
 use std::time::Duration;
@@ -10,7 +10,7 @@ use tokio::time::timeout;
 use super::{Input, Target};
 use crate::cli::exit::Exit;
 use crate::cli::queues::key::holders;
-use crate::cli::queues::{items, named, print, queue_name, tell};
+use crate::cli::queues::{jobs, named, print, queue_name, tell};
 use crate::client::{Client, NewJob, Push, push_request};
 use crate::model::text::shown_apart;
 use crate::net::proto::PushResponse;
@@ -70,7 +70,7 @@ impl Target for Queue {
         push_request(&self.name, items.iter().cloned())
     }
 
-    /// The items are sent, whether anybody reads their ids or not.
+    /// The jobs are sent, whether anybody reads their ids or not.
     fn sent(&mut self, input: &Input, _: usize, answer: &PushResponse) {
         let (PushResponse { ids, sequence, duplicate }, queue) = (answer, &self.name);
         self.was_skipped |= ids.contains(&0);
@@ -91,12 +91,12 @@ impl Target for Queue {
         if let Err(error) = printed
             && error.kind() != io::ErrorKind::BrokenPipe
         {
-            let sent = items(ids.len() as u64);
+            let sent = jobs(ids.len() as u64);
             tell(&format!("{sent} sent, but their ids could not be written: {error}"));
         }
     }
 
-    /// Says what holds the key of a skipped item, if the replicas can tell.
+    /// Says what holds the key of a skipped job, if the replicas can tell.
     async fn end(&self, input: &Input, client: &Client) {
         if let Some(key) =
             input.item.key.as_ref().filter(|_| self.was_skipped && !input.output.json)

@@ -1,4 +1,4 @@
-//! Where the items of `ftqueue send` and `publish` come from, and how many go out at a time.
+//! Where the jobs of `ftqueue send` and `publish` come from, and how many go out at a time.
 
 use std::fs::File;
 use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom};
@@ -16,7 +16,7 @@ use crate::cli::queues::tell;
 use crate::client::NewJob;
 use crate::model::operation::work::limits::{MAX_BODY, MAX_ITEMS};
 
-/// How many bytes of items go into one call, unless a single item has more. A push above 64 KiB gives way to other calls;
+/// How many bytes of jobs go into one call, unless a single job has more. A push above 64 KiB gives way to other calls;
 /// the rest of that is for the names.
 const MOST_BYTES: usize = (64 << 10) - 300;
 /// How many lines are read ahead. If all are as long as a body can be, they take 200 MiB.
@@ -38,13 +38,13 @@ pub(super) struct Batch {
 /// Items as they come.
 pub(super) struct Source {
     bodies: mpsc::Receiver<io::Result<Vec<u8>>>,
-    /// The headers and options of all items.
+    /// The headers and options of all jobs.
     template: NewJob,
-    /// The most items of a batch.
+    /// The most jobs of a batch.
     most: usize,
-    /// An item that did not fit into the last batch.
+    /// A job that did not fit into the last batch.
     kept: Option<NewJob>,
-    /// Whether a batch waits until it is full. The same items make the same batches then.
+    /// Whether a batch waits until it is full. The same jobs make the same batches then.
     waits: bool,
     /// How many bodies were read.
     read: usize,
@@ -56,7 +56,7 @@ pub(super) struct Source {
     told_of_waiting: bool,
 }
 
-/// How lines become items.
+/// How lines become jobs.
 #[derive(Clone, Copy)]
 pub(super) struct LineOptions {
     pub raw: bool,
@@ -71,14 +71,14 @@ impl Source {
         })
     }
 
-    /// All of standard input as one item.
+    /// All of standard input as one job.
     pub(super) fn stdin(template: NewJob) -> Self {
         Self::start(template, true, |tell| {
             let mut body = Vec::new();
             let read = io::stdin().lock().take(MAX_BODY as u64 + 1).read_to_end(&mut body);
             match read {
                 Ok(0) => {
-                    let why = "standard input is empty; send an empty item as ''";
+                    let why = "standard input is empty; send an empty job as ''";
                     tell(Err(io::Error::new(io::ErrorKind::InvalidInput, why)))
                 }
                 read => tell(read.map(|_| body)),
@@ -86,7 +86,7 @@ impl Source {
         })
     }
 
-    /// Each line of standard input as an item. If `waits` is false they go out as soon as they come.
+    /// Each line of standard input as a job. If `waits` is false they go out as soon as they come.
     pub(super) fn lines(template: NewJob, waits: bool, options: LineOptions) -> Self {
         let tally = Tally::default();
         let counter = tally.clone();
@@ -141,7 +141,7 @@ impl Source {
     /// The next batch; nothing after the last one. May be dropped only to end the command.
     ///
     /// # Errors
-    /// When the input cannot be read, or an item is too long.
+    /// When the input cannot be read, or a job is too long.
     pub(super) async fn next(&mut self) -> io::Result<Option<Batch>> {
         let mut batch = Batch::default();
         let (mut bytes, mut begun) = (0, None);
@@ -175,7 +175,7 @@ impl Source {
         Ok(Some(batch).filter(|batch| !batch.items.is_empty()))
     }
 
-    /// `begun` is when the batch got its first item.
+    /// `begun` is when the batch got its first job.
     async fn next_body(&mut self, begun: Option<Instant>) -> Option<io::Result<Vec<u8>>> {
         match begun {
             Some(_) if !self.waits => return self.bodies.try_recv().ok(),
@@ -202,7 +202,7 @@ impl Source {
         if !options.skip_empty && !self.told_of_empty {
             self.told_of_empty = true;
             tell(&format!(
-                "note: line {} is empty and becomes an item; --skip-empty leaves out such lines",
+                "note: line {} is empty and becomes a job; --skip-empty leaves out such lines",
                 self.read
             ));
         }
@@ -216,13 +216,13 @@ impl Source {
             && !self.told_of_blank
         {
             self.told_of_blank = true;
-            tell(&format!("note: line {} ends with a space, which stays in its item", self.read));
+            tell(&format!("note: line {} ends with a space, which stays in its job", self.read));
         }
     }
 
     fn item(&self, body: Vec<u8>, number: usize) -> io::Result<NewJob> {
         if body.len() > MAX_BODY {
-            let why = format!("item {number} has more than {MAX_BODY} bytes, the limit of a body");
+            let why = format!("job {number} has more than {MAX_BODY} bytes, the limit of a body");
             return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
         }
         Ok(self.template.with_body(body))
@@ -267,6 +267,6 @@ mod tests {
         }
         assert!(source.next().await.unwrap().is_none());
         let too_long = Source::of(vec![body(MAX_BODY + 1)], NewJob::default()).next().await;
-        assert!(too_long.is_err_and(|error| error.to_string().starts_with("item 1 has more")));
+        assert!(too_long.is_err_and(|error| error.to_string().starts_with("job 1 has more")));
     }
 }

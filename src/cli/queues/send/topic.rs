@@ -1,4 +1,4 @@
-//! `ftqueue publish`: items to every queue that subscribes to a topic.
+//! `ftqueue publish`: jobs to every queue that subscribes to a topic.
 
 use std::io::{self, Write as _};
 
@@ -9,7 +9,7 @@ use super::{Input, Target};
 use crate::cli::exit::Exit;
 use crate::cli::output::paste::quoted_visibly;
 use crate::cli::queues::subscriptions::topic_name;
-use crate::cli::queues::{items, print, tell};
+use crate::cli::queues::{jobs, print, tell};
 use crate::client::{Client, Failure, NewJob, publish_request};
 use crate::model::text::shown_apart;
 use crate::net::proto::{PublishRequest, PublishResponse};
@@ -57,7 +57,7 @@ pub(in crate::cli::queues) async fn run(arguments: PublishArguments) -> io::Resu
 struct Topic {
     name: String,
     batch: Option<u8>,
-    /// The totals so far. The last two count an item once for each queue.
+    /// The totals so far. The last two count a job once for each queue.
     published: u64,
     stored: u64,
     dropped: u64,
@@ -75,7 +75,7 @@ impl Topic {
         if answer.dropped > 0 && self.dropped == 0 {
             let look = self.where_to_look();
             tell(&format!(
-                "warning: lossy queues have dropped items that did not fit; {look} are full"
+                "warning: lossy queues have dropped jobs that did not fit; {look} are full"
             ));
         } else if answer.stored == 0 && answer.dropped == 0 && !self.told_of_nobody {
             self.told_of_nobody = true;
@@ -85,7 +85,7 @@ impl Topic {
             let or = or.unwrap_or_default();
             tell(&format!("warning: no queue subscribes to {topic}{or}; nothing was stored"));
             if input.item.key.as_ref().is_some_and(|key| !key.starts_with(&self.name)) {
-                tell("an item of another topic can hold that key: --scoped keeps them apart");
+                tell("a job of another topic can hold that key: --scoped keeps them apart");
             }
         }
     }
@@ -126,7 +126,7 @@ impl Target for Topic {
         if !input.output.json {
             let Self { stored, dropped, .. } = self;
             let lost = if *dropped > 0 { format!(", {dropped} dropped") } else { String::new() };
-            let (published, topic) = (items(self.published), shown_apart(&self.name));
+            let (published, topic) = (jobs(self.published), shown_apart(&self.name));
             let line = format!("published {published} to {topic}: {stored} stored in queues{lost}");
             tell_if_unwritten(writeln!(io::stdout(), "{line}"));
         }
@@ -138,17 +138,17 @@ impl Target for Topic {
                 Some("`ftqueue usage` shows which prefix is at its quota".to_owned())
             }
             "QUEUE_AT_LIMIT" => Some(format!("{} queue is full", self.where_to_look())),
-            "TOO_MANY_COPIES" => Some("publish fewer items at a time, with --batch".to_owned()),
+            "TOO_MANY_COPIES" => Some("publish fewer jobs at a time, with --batch".to_owned()),
             _ => None,
         }
     }
 }
 
-/// The items are published, whether anybody reads the result or not.
+/// The jobs are published, whether anybody reads the result or not.
 fn tell_if_unwritten(written: io::Result<()>) {
     if let Err(error) = written
         && error.kind() != io::ErrorKind::BrokenPipe
     {
-        tell(&format!("the items were published, but the result could not be written: {error}"));
+        tell(&format!("the jobs were published, but the result could not be written: {error}"));
     }
 }

@@ -111,13 +111,13 @@ pub(super) fn caveats(list: &ListTasksResponse) -> Vec<String> {
         }
         (_, end) if gap.start_time_ms == 0 => format!("the figures reach back only to {end}"),
         (start, end) => {
-            format!("the figures lack the jobs from {start} to {end}: the journal has a gap")
+            format!("the figures lack the jobs from {start} to {end}: the job history has a gap")
         }
     };
     let others = [
         (
             !list.enabled,
-            "no replica that answered keeps a journal, so only stored jobs are counted: see --journal-keep in `ftqueue serve --help`",
+            "no replica that answered keeps a job history, so only stored jobs are counted: see --journal-keep in `ftqueue serve --help`",
         ),
         (
             list.tasks.iter().any(|it| it.task == OTHER_TASKS),

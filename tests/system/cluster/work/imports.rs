@@ -35,12 +35,12 @@ async fn a_named_import_continues_where_it_ended() {
         [(3_300, 3_300), (3_300, 3_490), (3_490, 3_495), (3_495, 3_700), (3_700, 3_700)]
     {
         let (exit, said) = import(&cluster, seq(1..=lines), &NAMED);
-        assert!(exit == 0 && said.contains(&format!("duplicate: {before} items")), "{said}");
+        assert!(exit == 0 && said.contains(&format!("duplicate: {before} jobs")), "{said}");
     }
     for (other, reason) in [(seq(2..=4_000), "REQUEST_REUSED"), (seq(2..=50), "REQUEST_FORGOTTEN")]
     {
         let (exit, said) = import(&cluster, other, &NAMED);
-        assert!(exit == 1 && said.contains(reason) && !said.contains("items sent"), "{said}");
+        assert!(exit == 1 && said.contains(reason) && !said.contains("jobs sent"), "{said}");
     }
     assert!(bodies(&cluster) == seq(1..=3_700));
 }

@@ -74,7 +74,7 @@ async fn a_backup_comes_from_the_first_replica_that_can_make_it() {
         let made =
             backup.env("FTQUEUE_ENDPOINTS", &endpoints).current_dir(&folder).output().unwrap();
         let said = String::from_utf8_lossy(if file == "-" { &made.stderr } else { &made.stdout });
-        assert!(made.status.success() && said.contains("items 3"), "{made:?}");
+        assert!(made.status.success() && said.contains("jobs 3"), "{made:?}");
     }
 }
 

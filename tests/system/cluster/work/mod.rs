@@ -266,11 +266,11 @@ async fn an_operator_looks_pauses_retries_and_purges() {
     let (exit, _, err) = run(&cluster, &["ack", lease]);
     assert!(exit == 1 && err.contains("no longer counts"), "{exit} {err}");
     assert!(ok(&cluster, &["peek", "mail", "--state", "dead"]).contains("no\\u{7}pe"));
-    assert_eq!(ok(&cluster, &["retry", "mail"]), "retried 1 item of mail\n");
+    assert_eq!(ok(&cluster, &["retry", "mail"]), "retried 1 job of mail\n");
 
     let (exit, out, err) = run(&cluster, &["purge", "mail"]);
     assert!(exit == 2 && out.is_empty() && err.contains("pass --yes"), "{exit} {out} {err}");
-    assert_eq!(ok(&cluster, &["purge", "mail", "--yes"]), "removed 3 items of mail\n");
+    assert_eq!(ok(&cluster, &["purge", "mail", "--yes"]), "removed 3 jobs of mail\n");
     assert_eq!(json(&cluster, &["peek", "mail"]), [] as [Value; 0]);
 }
 
@@ -292,7 +292,7 @@ async fn a_queue_is_set_and_deleted() {
     assert!(exit == 2 && out.is_empty(), "{exit} {out}");
     assert_eq!(
         err,
-        "Delete mail and its 1 item for good? Cannot ask without a terminal: pass --yes\n"
+        "Delete mail and its 1 job for good? Cannot ask without a terminal: pass --yes\n"
     );
     assert_eq!(ok(&cluster, &["delete", "mail", "--yes"]), "deleted mail\n");
     ok(&cluster, &["set", "empty", "--create"]);
@@ -340,7 +340,7 @@ async fn lines_are_sent_in_batches_and_a_named_send_counts_once() {
         let input = fs::File::open(file.path()).unwrap();
         let output = command(&cluster, &words).stdin(input).output().unwrap();
         let said = String::from_utf8(output.stderr).unwrap();
-        assert_eq!(said.contains("duplicate: 250 items sent before"), is_repeated, "{said}");
+        assert_eq!(said.contains("duplicate: 250 jobs sent before"), is_repeated, "{said}");
         assert_eq!(String::from_utf8(output.stdout).unwrap().lines().collect::<Vec<_>>(), ids);
     }
     let listed = json(&cluster, &["peek", "mail", "--limit", "1000"]);

@@ -13,7 +13,7 @@ async fn options_reach_the_item_and_its_job() {
     let cluster = Cluster::start(1).await;
     let send = "send q x --group g --key k --priority -3 --ttl 1h --delay 2h";
     assert_eq!(ok(&cluster, &words(send)), "1\n");
-    let why = "skipped: the key k is taken in q\n  item 1 holds it\n";
+    let why = "skipped: the key k is taken in q\n  job 1 holds it\n";
     let skipped = (0, "0\n".to_owned(), why.to_owned());
     assert_eq!(run(&cluster, &words("send q y --key k")), skipped);
     let item = &json(&cluster, &words("peek q --key k"))[0];
@@ -23,7 +23,7 @@ async fn options_reach_the_item_and_its_job() {
     );
     let time = |key: &str| item[key].as_u64().unwrap() - item["push_time_ms"].as_u64().unwrap();
     assert_eq!((time("due_time_ms"), time("expire_time_ms")), (7_200_000, 10_800_000));
-    assert_eq!(ok(&cluster, &words("purge q --key k")), "removed 1 item of q\n");
+    assert_eq!(ok(&cluster, &words("purge q --key k")), "removed 1 job of q\n");
     let (exit, _, said) = run(&cluster, &words("peek q --id 1"));
     assert!(exit == 1 && said.contains("ITEM_NOT_FOUND"), "{said}");
 
@@ -129,7 +129,7 @@ async fn the_line_that_repeats_a_send_has_its_options() {
     assert!(exit == 5 && cluster.all_serve().await);
     assert!(shell(&cluster, line).output().unwrap().status.success(), "{line}");
     let (exit, _, said) = run(&cluster, &words(&send.replace("200ms", "30s")));
-    assert!(exit == 0 && said.starts_with("duplicate: 1 item"), "{line}: {said}");
+    assert!(exit == 0 && said.starts_with("duplicate: 1 job"), "{line}: {said}");
 }
 
 #[tokio::test]
@@ -179,7 +179,7 @@ async fn schedules_are_set_listed_and_deleted() {
     assert!(list.env("FTQUEUE_TIMEOUT", "").output().unwrap().status.success());
 
     let (exit, _, said) = run(&cluster, &words("delete q"));
-    assert!(exit == 2 && said.starts_with("Delete q, its schedule and its 0 items"), "{said}");
+    assert!(exit == 2 && said.starts_with("Delete q, its schedule and its 0 jobs"), "{said}");
     assert_eq!(ok(&cluster, &words("schedule delete q yaerly")), "q has no schedule yaerly\n");
     assert_eq!(
         ok(&cluster, &words("schedule delete q yearly")),

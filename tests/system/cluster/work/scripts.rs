@@ -38,7 +38,7 @@ async fn retry_leaves_items_that_die_again_while_it_runs() {
     let proxy = Proxy::start(&cluster, Mode::KillsFirstRetried).await;
     let mut retry = command(&cluster, &["retry", "q", "--endpoints", &proxy.address.to_string()]);
     let output = tokio::task::spawn_blocking(move || retry.output()).await.unwrap().unwrap();
-    assert_eq!(String::from_utf8_lossy(&output.stdout), "retried 2150 items of q\n", "{output:?}");
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "retried 2150 jobs of q\n", "{output:?}");
     assert_eq!([count(&cluster, "ready"), count(&cluster, "dead")], [2_050, 100]);
 }
 
@@ -47,7 +47,7 @@ async fn commands_take_more_numbers_than_a_call() {
     let (cluster, leases) = with_leases(250).await;
     let ids: Vec<_> = (1..=101).map(|id| id.to_string()).collect();
     assert_eq!(ok(&cluster, &with_numbers(&["release", "--dead"], &leases[..120])), "ok\n");
-    assert_eq!(ok(&cluster, &with_numbers(&["retry", "q"], &ids)), "retried 101 items of q\n");
+    assert_eq!(ok(&cluster, &with_numbers(&["retry", "q"], &ids)), "retried 101 jobs of q\n");
     let (exit, _, said) = run(&cluster, &with_numbers(&["ack"], &leases[119..]));
     assert!(exit == 1 && said.matches("no longer counts").count() == 1, "{said}");
     assert_eq!(["ready", "leased", "dead"].map(|state| count(&cluster, state)), [101, 0, 19]);

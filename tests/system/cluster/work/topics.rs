@@ -70,7 +70,7 @@ async fn each_queue_gets_each_item_once_through_a_killed_replica() {
 async fn a_full_queue_holds_up_the_publisher_unless_it_is_lossy() {
     let cluster = Cluster::start(1).await;
     let (exit, out, err) = run(&cluster, &words("publish news early"));
-    assert_eq!((exit, out.as_str()), (0, "published 1 item to news: 0 stored in queues\n"));
+    assert_eq!((exit, out.as_str()), (0, "published 1 job to news: 0 stored in queues\n"));
     assert_eq!(err, "warning: no queue subscribes to news; nothing was stored\n");
     for line in ["set small --create --max-items 2", "subscribe small news", "subscribe large *"] {
         ok(&cluster, &words(line));
@@ -92,17 +92,14 @@ async fn a_full_queue_holds_up_the_publisher_unless_it_is_lossy() {
 
     assert_eq!(json(&cluster, &words("subscribe small news --lossy"))[0]["created"], false);
     let (exit, out, err) = run(&cluster, &words("publish news b c d --batch 1"));
-    assert_eq!(out, "published 3 items to news: 4 stored in queues, 2 dropped\n");
-    assert!(exit == 0 && err.matches("have dropped items").count() == 1, "{exit} {err}");
+    assert_eq!(out, "published 3 jobs to news: 4 stored in queues, 2 dropped\n");
+    assert!(exit == 0 && err.matches("have dropped jobs").count() == 1, "{exit} {err}");
     assert_eq!((held(&cluster, "small").len(), held(&cluster, "large").len()), (2, 4));
     let dropped = || run(&cluster, &words("events small --kind dropped")).1;
-    until("the journal has them", || dropped().matches("item -      dropped").count() == 2);
+    until("the journal has them", || dropped().matches("job -      dropped").count() == 2);
 
     let (exit, _, err) = run(&cluster, &words("delete small"));
-    assert!(
-        exit == 2 && err.starts_with("Delete small, its subscription and its 2 items"),
-        "{err}"
-    );
+    assert!(exit == 2 && err.starts_with("Delete small, its subscription and its 2 jobs"), "{err}");
     for removed in [true, false] {
         assert_eq!(json(&cluster, &words("unsubscribe small news"))[0]["removed"], removed);
     }
@@ -117,11 +114,11 @@ async fn a_named_publish_continues_after_a_full_queue_and_adds_nothing_twice() {
     }
     let import = words("publish news 1 2 3 4 5 --batch 2 --client import --number 1");
     let (exit, _, err) = run(&cluster, &import);
-    assert!(exit == 1 && err.contains("before   2 items sent"), "{exit} {err}");
+    assert!(exit == 1 && err.contains("before   2 jobs sent"), "{exit} {err}");
     ok(&cluster, &words("set q --max-items 0"));
     for before in [2, 5] {
         let (exit, _, err) = run(&cluster, &import);
-        assert!(exit == 0 && err.starts_with(&format!("duplicate: {before} items")), "{err}");
+        assert!(exit == 0 && err.starts_with(&format!("duplicate: {before} jobs")), "{err}");
     }
     let all = ["news 1", "news 2", "news 3", "news 4", "news 5"];
     assert_eq!([held(&cluster, "q"), held(&cluster, "other")], [all, all]);
@@ -144,7 +141,7 @@ async fn many_subscribers_are_listed_in_pages_and_need_smaller_batches() {
     let (exit, _, err) = run(&cluster, &publish);
     assert!(exit == 1 && err.contains("TOO_MANY_COPIES") && err.contains("--batch"), "{err}");
     let published = ok(&cluster, &[&publish[..], &["--batch", "50"]].concat());
-    assert_eq!(published, "published 100 items to news: 10100 stored in queues\n");
+    assert_eq!(published, "published 100 jobs to news: 10100 stored in queues\n");
 }
 
 #[tokio::test]
