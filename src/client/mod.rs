@@ -69,10 +69,10 @@ pub use options::ClientOptions;
 pub use queues::{
     Cause, Change, ChildResult, Children, Commit, Filter, FlowAction, FlowChange, Item, ItemState,
     Job, JobFailure, JobId, JobSource, KeyInfo, Leases, Moved, NewItem, NewJob, NewSchedule,
-    NewSignal, NewSubscription, Page, Policy, Progress, Published, Queue, QueueInfo, QueueSettings,
-    QueueUpdate, Rate, Receive, ReceiveOptions, Received, Release, Remove, Results, ResultsOf,
-    Save, Saved, Schedule, Selection, Signal, SignalWait, Signalled, Subscription, Target,
-    WaitState,
+    NewSignal, NewSubscription, Overrides, Page, Policy, Progress, Published, Queue, QueueInfo,
+    QueueSettings, QueueUpdate, Rate, Receive, ReceiveOptions, Received, Release, Remove, Results,
+    ResultsOf, Save, Saved, Schedule, Selection, Signal, SignalWait, Signalled, Subscription,
+    Target, WaitState,
 };
 pub(crate) use queues::{grouped, publish_request, push_request};
 pub(crate) use worker::{BATCH, LABEL};

@@ -136,6 +136,11 @@ impl Selection {
     pub fn ids(&self) -> &[u64] {
         &self.ids
     }
+
+    /// Leaves these jobs out.
+    pub(crate) fn leave_out(&mut self, others: &Self) {
+        self.ids.retain(|id| others.ids.binary_search(id).is_err());
+    }
 }
 
 impl FromIterator<u64> for Selection {

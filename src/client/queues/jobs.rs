@@ -76,6 +76,24 @@ impl NewJob {
         self
     }
 
+    /// The scope of its [key](Self::key), such as its task: up to 100 bytes; empty for none. Jobs of two different scopes
+    /// neither skip nor replace each other. A job without a scope shares its key with all of them. Until all replicas run
+    /// 0.6.0, the scope is dropped.
+    #[must_use]
+    pub fn key_scope(mut self, scope: impl Into<String>) -> Self {
+        self.0.key_scope = scope.into();
+        self
+    }
+
+    /// It is removed this long after it is sent, unless a worker has it then: 1 s to 366 days. Not together with
+    /// [`Self::ttl`]. The queue's [`max_age`](crate::QueueUpdate::max_age) holds too. Until all replicas run 0.6.0, only that
+    /// one does.
+    #[must_use]
+    pub fn max_age(mut self, age: Duration) -> Self {
+        self.0.max_age = Some(duration(age));
+        self
+    }
+
     /// Debounce: if the job that waits with its [key](Self::key) was sent with this option too, that one is removed, and this
     /// one is stored. It needs a key, and replicas of release 0.4.0.
     #[must_use]
@@ -108,9 +126,11 @@ pub struct Job {
     is_body_lost: bool,
     group: Option<String>,
     key: Option<String>,
+    key_scope: Option<String>,
     priority: i32,
     due_time: Option<SystemTime>,
     expire_time: Option<SystemTime>,
+    remove_time: Option<SystemTime>,
     worker: Option<String>,
     waits_for: Option<u64>,
     task: Option<String>,
@@ -153,6 +173,16 @@ impl Job {
     /// Its key, if it has one.
     pub fn key(&self) -> Option<&str> {
         self.key.as_deref()
+    }
+
+    /// The [scope](NewJob::key_scope) of its key, if it has one.
+    pub fn key_scope(&self) -> Option<&str> {
+        self.key_scope.as_deref()
+    }
+
+    /// When its own [`max_age`](NewJob::max_age) removes it, if it has one.
+    pub fn remove_time(&self) -> Option<SystemTime> {
+        self.remove_time
     }
 
     /// Its priority, from -9 to 9.
@@ -212,7 +242,7 @@ impl Job {
         self.is_suspect
     }
 
-    /// Its queue's limit of attempts; 0 for no limit. Only a received job has it, and only from a replica of 0.5.0 or later.
+    /// Its limit of attempts; 0 for no limit. Only a received job has it, and only from a replica of 0.5.0 or later.
     pub fn max_attempts(&self) -> Option<u32> {
         self.max_attempts
     }
@@ -271,6 +301,8 @@ impl From<proto::Item> for Job {
             is_body_lost: item.body_lost,
             group: given(take(&mut item.group)),
             key: given(take(&mut item.key)),
+            key_scope: given(take(&mut item.key_scope)),
+            remove_time: time(item.remove_time),
             priority: item.priority,
             due_time: time(item.due_time),
             expire_time: time(item.expire_time),

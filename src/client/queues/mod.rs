@@ -8,7 +8,7 @@ mod jobs;
 mod keys;
 mod leases;
 mod moves;
-mod old_walk;
+mod overrides;
 mod receive;
 mod release;
 mod retry;
@@ -20,6 +20,7 @@ mod signals;
 mod topics;
 mod tree;
 mod types;
+mod walk;
 
 use std::time::{Duration, SystemTime};
 
@@ -29,6 +30,7 @@ pub use self::jobs::{Job, JobSource, NewJob, ReceiveOptions, Received};
 pub use self::keys::KeyInfo;
 pub use self::leases::Leases;
 pub use self::moves::Moved;
+pub use self::overrides::Overrides;
 pub use self::release::Release;
 pub use self::save::{ChildResult, Results, ResultsOf, Save};
 pub(crate) use self::saved::grouped;
@@ -157,7 +159,7 @@ impl Client {
             && let Some(queue) = &answer.queue
             && queue.policy.as_ref().is_none_or(|it| {
                 field.since >= Version(0, 4, 0) && it.max_age.is_none()
-                    || settings::lacks_flow_settings(queue, &asked)
+                    || settings::lacks_part_of(queue, &asked)
             })
         {
             let why = "an older replica changed the settings, but ignored a part of the update: upgrade it, and call again";
@@ -232,7 +234,7 @@ impl Client {
     /// A [`CallError`]; its reason is `ITEM_NOT_FOUND` if the job is done or removed, and `QUEUE_NOT_FOUND` if there is no
     /// such queue.
     pub async fn get_job(&self, queue: &str, id: u64) -> Result<Answered<Job>, CallError> {
-        self.get(queue, By::Id(id)).await
+        self.get_job_by(queue, Target::Id(id)).await
     }
 
     /// The newest job with this key, in any state. Changes nothing.
@@ -240,12 +242,20 @@ impl Client {
     /// # Errors
     /// As [`Self::get_job`].
     pub async fn get_job_by_key(&self, queue: &str, key: &str) -> Result<Answered<Job>, CallError> {
-        self.get(queue, By::Key(key.to_owned())).await
+        self.get_job_by(queue, Target::Key(key)).await
     }
 
-    async fn get(&self, queue: &str, by: By) -> Result<Answered<Job>, CallError> {
-        let request =
-            GetItemRequest { queue: queue.to_owned(), by: Some(by), ..Default::default() };
+    /// The job with this id, or the newest one with this key. A key can have a [scope](Target::ScopedKey). Changes nothing.
+    ///
+    /// # Errors
+    /// As [`Self::get_job`].
+    pub async fn get_job_by(
+        &self,
+        queue: &str,
+        job: Target<'_>,
+    ) -> Result<Answered<Job>, CallError> {
+        let (by, key_scope) = job.fields(By::Id, By::Key);
+        let request = GetItemRequest { queue: queue.to_owned(), by, key_scope, as_text: false };
         self.call(request).await.typed(|answer| answer.item.map(Job::from))
     }
 

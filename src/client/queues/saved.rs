@@ -23,6 +23,28 @@ pub enum Target<'a> {
     Id(u64),
     /// Its [deduplication key](crate::NewJob::key).
     Key(&'a str),
+    /// The same, without the jobs of other [scopes](crate::NewJob::key_scope).
+    ScopedKey {
+        /// The key.
+        key: &'a str,
+        /// Its scope.
+        scope: &'a str,
+    },
+}
+
+impl Target<'_> {
+    /// A request's fields `by` and `key_scope`.
+    pub(super) fn fields<By>(
+        self,
+        id: fn(u64) -> By,
+        key: fn(String) -> By,
+    ) -> (Option<By>, String) {
+        match self {
+            Self::Id(number) => (Some(id(number)), String::new()),
+            Self::Key(text) => (Some(key(text.to_owned())), String::new()),
+            Self::ScopedKey { key: text, scope } => (Some(key(text.to_owned())), scope.to_owned()),
+        }
+    }
 }
 
 impl From<u64> for Target<'_> {

@@ -57,6 +57,10 @@ pub struct Schedule {
     pub priority: i32,
     /// Their key.
     pub key: Option<String>,
+    /// The scope of their key.
+    pub key_scope: Option<String>,
+    /// How long after their push they are removed.
+    pub max_age: Option<Duration>,
     /// How long after their time they expire.
     pub ttl: Option<Duration>,
     /// Whether each replaces the one before, if that still waits.
@@ -80,6 +84,8 @@ impl From<proto::Schedule> for Schedule {
             group: given(item.group),
             priority: item.priority,
             key: given(item.key),
+            key_scope: given(item.key_scope),
+            max_age: item.max_age.and_then(proto::length),
             ttl: item.ttl.and_then(proto::length),
             replace: item.replace,
         }

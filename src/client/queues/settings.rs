@@ -6,7 +6,8 @@ use std::ops::Deref;
 use std::time::Duration;
 
 use super::types::{Queue, QueueSettings};
-use super::{duration, given};
+use super::{Overrides, duration, given};
+use crate::model::operation::work::limits::DEFAULT_ATTEMPTS;
 use crate::net::proto;
 
 /// Changes to a queue's settings and policy. The default changes nothing. Times are rounded up to seconds.
@@ -64,7 +65,14 @@ impl QueueUpdate {
     /// [`Self::max_per_hour`], and needs replicas of release 0.4.0 or later.
     #[must_use]
     pub fn rate(self, count: u32, period: Duration) -> Self {
-        let rate = proto::Rate { count, period: Some(duration(period)), burst: 0 };
+        self.rate_with_burst(count, period, 0)
+    }
+
+    /// As [`Self::rate`], but after enough idle time, `burst` deliveries can follow each other at once: up to `count`, or 0 to
+    /// spread all evenly. A burst needs replicas of release 0.6.0 or later.
+    #[must_use]
+    pub fn rate_with_burst(self, count: u32, period: Duration, burst: u32) -> Self {
+        let rate = proto::Rate { count, period: Some(duration(period)), burst };
         self.policy(|policy| (policy.max_per_hour, policy.rate) = (None, Some(rate)))
     }
 
@@ -72,7 +80,13 @@ impl QueueUpdate {
     /// starts each group's count again. It needs replicas of release 0.5.0 or later.
     #[must_use]
     pub fn rate_per_group(self, count: u32, period: Duration) -> Self {
-        let rate = proto::Rate { count, period: Some(duration(period)), burst: 0 };
+        self.rate_per_group_with_burst(count, period, 0)
+    }
+
+    /// The same with a [burst](Self::rate_with_burst) for each group.
+    #[must_use]
+    pub fn rate_per_group_with_burst(self, count: u32, period: Duration, burst: u32) -> Self {
+        let rate = proto::Rate { count, period: Some(duration(period)), burst };
         self.policy(|policy| policy.rate_per_group = Some(rate))
     }
 
@@ -144,7 +158,7 @@ impl QueueUpdate {
     }
 
     /// Whether a job that wakes from a wait is exempt from [`Self::rate_per_group`]. It needs replicas of release 0.6.0 or
-    /// later, as do the next two methods.
+    /// later, as do the next five methods.
     #[must_use]
     pub fn exempt_wakes(self, exempt: bool) -> Self {
         self.policy(|policy| policy.exempt_wakes = Some(exempt))
@@ -154,6 +168,27 @@ impl QueueUpdate {
     #[must_use]
     pub fn private_results(self, private: bool) -> Self {
         self.policy(|policy| policy.private_results = Some(private))
+    }
+
+    /// Whether the job history keeps the first 200 bytes of each finished job's body.
+    #[must_use]
+    pub fn keep_arguments(self, keep: bool) -> Self {
+        self.policy(|policy| policy.keep_arguments = Some(keep))
+    }
+
+    /// The max attempts of one task's jobs: up to 1,000,000, or 0 to remove them. They replace the queue's default of 20, but a
+    /// [`Self::max_attempts`] that was set caps them. A queue can have 200, for names of up to 89 bytes.
+    #[must_use]
+    pub fn task_attempts(mut self, task: impl Into<String>, attempts: u32) -> Self {
+        self.0.task_attempts.insert(task.into(), attempts);
+        self
+    }
+
+    /// Makes the max attempts the default again, as if nobody had set them. So those of tasks can exceed them.
+    #[must_use]
+    pub fn default_attempts(mut self) -> Self {
+        (self.0.default_attempts, self.0.max_attempts) = (true, Some(DEFAULT_ATTEMPTS));
+        self
     }
 
     /// Turns a task's failure handler on or off. Each death of such a task's job then adds a job of the task
@@ -202,13 +237,27 @@ impl QueueUpdate {
 }
 
 /// Whether the answer lacks something of 0.6.0 that the update has turned on.
-pub(super) fn lacks_flow_settings(queue: &proto::Queue, asked: &proto::SetQueueRequest) -> bool {
+pub(super) fn lacks_part_of(queue: &proto::Queue, asked: &proto::SetQueueRequest) -> bool {
+    // Only a new replica has overrides, and they can hide what was asked.
+    if queue.overrides.is_some() {
+        return false;
+    }
     let lacks = |flag: fn(&proto::Policy) -> bool| {
         asked.policy.as_ref().is_some_and(flag) && !queue.policy.as_ref().is_some_and(flag)
     };
+    let has_burst = |policy: &proto::Policy| {
+        [policy.rate, policy.rate_per_group].iter().flatten().any(|it| it.count > 0 && it.burst > 0)
+    };
     lacks(proto::Policy::exempt_wakes)
         || lacks(proto::Policy::private_results)
+        || lacks(proto::Policy::keep_arguments)
+        || lacks(has_burst)
+        || asked.as_override && !QueueUpdate(asked.clone()).settings().is_empty()
         || asked.on_failure.iter().any(|(task, is_on)| *is_on && !queue.on_failure.contains(task))
+        || asked
+            .task_attempts
+            .iter()
+            .any(|(task, most)| *most > 0 && !queue.task_attempts.contains_key(task))
 }
 
 impl From<QueueSettings> for QueueUpdate {
@@ -230,7 +279,7 @@ pub struct Policy {
     pub max_leased: u32,
     /// The most hand-outs in an hour; 0 for no limit. Rounded up, if there is a [`Self::rate`].
     pub max_per_hour: u32,
-    /// The same limit as it was set, if its period is not an hour.
+    /// The same limit as it was set, if its period is not an hour, or if it has a burst.
     pub rate: Option<Rate>,
     /// The limit on the hand-outs of each group, if there is one.
     pub rate_per_group: Option<Rate>,
@@ -256,6 +305,8 @@ pub struct Policy {
     pub exempt_wakes: bool,
     /// Whether a caller needs `read` to start children in the queue.
     pub private_results: bool,
+    /// Whether the job history keeps the start of each finished job's body.
+    pub keep_arguments: bool,
 }
 
 /// A limit on hand-outs, such as 500 a day.
@@ -266,12 +317,15 @@ pub struct Rate {
     pub count: u32,
     /// Whole seconds, from 1 s to 366 days.
     pub period: Duration,
+    /// How many can follow each other at once, after enough idle time; 0 if all are spread evenly.
+    pub burst: u32,
 }
 
 impl From<proto::Policy> for Policy {
     fn from(policy: proto::Policy) -> Self {
         let length = |time: Option<_>| time.and_then(proto::length).unwrap_or_default();
-        let rate = |it: proto::Rate| Rate { count: it.count, period: length(it.period) };
+        let rate =
+            |it: proto::Rate| Rate { count: it.count, period: length(it.period), burst: it.burst };
         Self {
             max_items: policy.max_items(),
             max_bytes: policy.max_bytes(),
@@ -290,6 +344,7 @@ impl From<proto::Policy> for Policy {
             key_window: length(policy.key_window),
             exempt_wakes: policy.exempt_wakes(),
             private_results: policy.private_results(),
+            keep_arguments: policy.keep_arguments(),
         }
     }
 }
@@ -303,6 +358,10 @@ pub struct QueueInfo {
     waiting_parents: u64,
     waiting_for_signals: u64,
     on_failure: Vec<String>,
+    task_attempts: BTreeMap<String, u32>,
+    has_default_attempts: bool,
+    /// Boxed, because few queues have any.
+    overrides: Option<Box<Overrides>>,
     bytes: u64,
     dead_queue: Option<String>,
     annotations: BTreeMap<String, String>,
@@ -339,6 +398,21 @@ impl QueueInfo {
         &self.on_failure
     }
 
+    /// The [max attempts of tasks](QueueUpdate::task_attempts). A list of queues lacks them too.
+    pub fn task_attempts(&self) -> &BTreeMap<String, u32> {
+        &self.task_attempts
+    }
+
+    /// Whether nobody has set its `max_attempts`, so that those of a task can exceed them. False before release 0.6.0.
+    pub fn has_default_attempts(&self) -> bool {
+        self.has_default_attempts
+    }
+
+    /// Its [overrides](QueueUpdate::overriding), if it has any. All else here has the values that hold.
+    pub fn overrides(&self) -> Option<&Overrides> {
+        self.overrides.as_deref()
+    }
+
     /// The queue that gets its dead jobs, if it has [one](QueueUpdate::dead_queue).
     pub fn dead_queue(&self) -> Option<&str> {
         self.dead_queue.as_deref()
@@ -363,6 +437,9 @@ impl From<proto::Queue> for QueueInfo {
             waiting_parents: queue.waiting_parents,
             waiting_for_signals: queue.waiting_for_signals,
             on_failure: take(&mut queue.on_failure),
+            task_attempts: take(&mut queue.task_attempts).into_iter().collect(),
+            has_default_attempts: queue.default_attempts,
+            overrides: queue.overrides.take().map(|it| Box::new(it.into())),
             dead_queue,
             annotations,
             queue: queue.into(),

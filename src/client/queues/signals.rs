@@ -116,11 +116,9 @@ impl Client {
         job: impl Into<Target<'a>>,
         signal: impl Into<NewSignal>,
     ) -> Result<Answered<Signalled>, CallError> {
-        let by = Some(match job.into() {
-            Target::Id(id) => By::Id(id),
-            Target::Key(key) => By::Key(key.to_owned()),
-        });
-        let mut request = SendSignalRequest { queue: queue.to_owned(), by, ..signal.into().0 };
+        let (by, key_scope) = job.into().fields(By::Id, By::Key);
+        let mut request =
+            SendSignalRequest { queue: queue.to_owned(), by, key_scope, ..signal.into().0 };
         if request.one_time_name.is_empty() {
             request.one_time_name = random::name();
         }

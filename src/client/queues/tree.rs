@@ -62,11 +62,9 @@ impl Client {
         action: FlowAction,
         mut progress: impl FnMut(FlowChange),
     ) -> Result<FlowChange, CallError> {
-        let by = Some(match job.into() {
-            Target::Id(id) => By::Id(id),
-            Target::Key(key) => By::Key(key.to_owned()),
-        });
-        let mut request = ChangeFlowRequest { queue: queue.to_owned(), by, ..Default::default() };
+        let (by, key_scope) = job.into().fields(By::Id, By::Key);
+        let mut request =
+            ChangeFlowRequest { queue: queue.to_owned(), by, key_scope, ..Default::default() };
         request.set_action(match action {
             FlowAction::Cancel => Action::Cancel,
             FlowAction::Retry => Action::Retry,

@@ -1,4 +1,4 @@
-//! Cancels or retries flows at replicas of 0.5.0, which lack `ChangeFlow`. Each level of a flow is a search.
+//! Cancels or retries flows where `ChangeFlow` cannot: at replicas of 0.5.0, or only their failed parts. Each level is a search.
 
 use std::collections::BTreeSet;
 
@@ -54,23 +54,36 @@ impl Client {
         &self,
         queue: &str,
         ids: &[u64],
+        progress: impl FnMut(FlowChange),
+    ) -> Result<FlowChange, CallError> {
+        let (named, dead) = (ids.iter().copied().collect(), Filter::default().state(Dead));
+        let mut counts = self.retry_descendants(queue, &named, &dead, progress).await?;
+        counts.jobs = self.change_jobs(queue, Change::Retry, &named, drop).await?;
+        Ok(counts)
+    }
+
+    /// Retries the descendants of jobs that match `dead`, the deepest first. Other dead ones count as unreached.
+    pub(crate) async fn retry_descendants(
+        &self,
+        queue: &str,
+        jobs: &Selection,
+        dead: &Filter,
         mut progress: impl FnMut(FlowChange),
     ) -> Result<FlowChange, CallError> {
-        let (named, mut counts) = (ids.iter().copied().collect(), FlowChange::default());
-        let (mut levels, mut parents) = (Vec::new(), Level::from_iter(jobs_in(queue, &named)));
+        let mut counts = FlowChange::default();
+        let (mut levels, mut parents) = (Vec::new(), Level::from_iter(jobs_in(queue, jobs)));
         while !parents.is_empty() {
             let below = self.parents_below(&parents).await?;
             levels.push(std::mem::replace(&mut parents, below));
         }
         for parents in levels.iter().rev() {
             let sum = self.sum_of(parents).await?;
-            let found = self.children_of(parents, &Filter::default().state(Dead)).await?;
+            let found = self.children_of(parents, dead).await?;
             let seen: u64 = found.iter().map(|(_, jobs)| jobs.ids().len() as u64).sum();
             counts.unreached += sum.dead.saturating_sub(seen);
             counts.gone += sum.removed + sum.skipped;
             self.change_found(Change::Retry, &found, &mut counts, &mut progress).await?;
         }
-        counts.jobs = self.change_jobs(queue, Change::Retry, &named, drop).await?;
         Ok(counts)
     }
 
