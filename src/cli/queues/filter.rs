@@ -109,6 +109,11 @@ impl FilterArguments {
         self.cause.is_some() || self.source.is_some()
     }
 
+    /// Whether it also means the dead letters of its queue.
+    pub(super) fn includes_letters(&self) -> bool {
+        self.state().map_or_else(|| self.simple() != Some(Simple::All), |it| it == ItemState::Dead)
+    }
+
     /// Why events cannot be chosen by it, if they cannot.
     pub(super) fn unfit_for_events(&self) -> Option<&'static str> {
         if self.body.is_some() {

@@ -152,9 +152,11 @@ fn row(job: &Job, source: Option<&JobSource>) -> Vec<String> {
         ("topic", job.topic().map(shown_apart)),
         ("group", job.group().map(shown_apart)),
         ("key", job.key().map(shown_apart)),
+        ("key scope", job.key_scope().map(shown_apart)),
         ("priority", (job.priority() != 0).then(|| job.priority().to_string())),
         ("due", job.due_time().map(time)),
         ("expires", job.expire_time().map(time)),
+        ("removed", job.remove_time().map(time)),
         ("worker", job.worker().map(shown_apart)),
         ("child of", job.is_child().then(parent)),
         ("progress", job.progress().map(|it| it.to_string())),
@@ -207,10 +209,7 @@ async fn list(
             let search =
                 filter.simple().map_or(Search::Filter(&wanted), |_| Search::State(filter.state()));
             let more = pages(caller, queue, search, &mut left, &mut show).await?;
-            let wants_dead = filter
-                .state()
-                .map_or_else(|| filter.simple().is_none(), |it| it == ItemState::Dead);
-            if !wants_dead || !matches!(more, Ok(false)) {
+            if !filter.includes_letters() || !matches!(more, Ok(false)) {
                 return Ok(more);
             }
             None

@@ -4,6 +4,7 @@ mod backup;
 mod order;
 mod output;
 mod purged;
+mod removal;
 
 use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
@@ -14,14 +15,18 @@ use clap::Args;
 use self::backup::Backup;
 use self::output::Output;
 use self::purged::Purged;
+use self::removal::Removal;
 use super::filter::{FilterArguments, Simple, past};
 use super::json::since_1970;
-use super::{Caller, named, names, queue_name, tell};
+use super::letters::Places;
+use super::{Caller, interruptible, named, names, queue_name, tell};
+use crate::cli::backup::whole_file::WholeFile;
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
+use crate::cli::output::paste::quoted_visibly;
 use crate::cli::output::progress::Progress;
 use crate::cli::output::utc::utc;
-use crate::client::CallError;
+use crate::client::{CallError, Filter, ItemState};
 use crate::core::storage;
 use crate::net::proto::{self, FindItemsRequest};
 use crate::server::api::offline;
@@ -29,17 +34,33 @@ use crate::server::api::offline;
 /// The arguments of `export`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Prints one line for each job, and changes nothing. Groups keep their order. `ftqueue import` reads such lines. Pause the queue first if its jobs \
+Prints one line for each job. Groups keep their order. `ftqueue import` reads such lines. Pause the queue first if its jobs \
 must not run here as well. The output is complete only if the exit code is 0.
+
+Only --remove changes anything. Once the file of --output is complete and on disk, it removes exactly the saved jobs, unless they have run \
+or changed their state since. It leaves running jobs alone. With a filter, it also takes the dead letters that `ftqueue peek` finds by it.
 
 Examples:
   ftqueue export mail > mail.jsonl
+  ftqueue export mail --state dead --output dead.jsonl --remove
   ftqueue export hooks --group customer-42 | ftqueue import hooks --endpoints other:7001
   ftqueue export mail --backup nightly.backup --purged > lost.jsonl")]
 pub(crate) struct ExportArguments {
     /// The queue's name
     #[arg(value_name = "NAME", value_parser = queue_name)]
     queue: String,
+
+    /// Write this new file instead of standard output. It appears only when it is complete
+    #[arg(long, value_name = "FILE")]
+    output: Option<PathBuf>,
+
+    /// Then remove the jobs that were saved
+    #[arg(long, requires = "output", conflicts_with = "backup")]
+    remove: bool,
+
+    /// With --remove: also take failure handlers, and jobs with a parent, children, a checkpoint, a wait or signals. An import cannot restore those
+    #[arg(long, requires = "remove")]
+    flow_jobs: bool,
 
     /// Read this backup file. That needs no cluster, except for --purged
     #[arg(long, value_name = "FILE")]
@@ -76,6 +97,12 @@ impl From<CallError> for Stop {
     }
 }
 
+impl From<io::Error> for Stop {
+    fn from(error: io::Error) -> Self {
+        Self::Output(error)
+    }
+}
+
 impl From<storage::Error> for Stop {
     fn from(error: storage::Error) -> Self {
         let is_damaged = matches!(error, storage::Error::Damaged { .. });
@@ -89,14 +116,23 @@ pub(super) async fn run(arguments: ExportArguments) -> io::Result<Exit> {
         tell(why);
         return Ok(Exit::Usage);
     }
+    if arguments.remove && arguments.filter.state() == Some(ItemState::Leased) {
+        tell("--remove leaves running jobs alone: cancel them first, and export them as dead");
+        return Ok(Exit::Usage);
+    }
+    // An earlier run can have removed the jobs in it.
+    if let Some(path) = arguments.output.as_ref().filter(|it| it.symlink_metadata().is_ok()) {
+        tell(&format!(
+            "{} exists, and an export never overwrites a file: give another --output",
+            shown_path(path)
+        ));
+        return Ok(Exit::Usage);
+    }
     // Standard output has only jobs, so errors are never JSON.
     let caller = Caller::new(&arguments.connection, OutputArguments { json: false });
     let mut output = Output::default();
-    let ended = match &arguments.backup {
-        None => from_cluster(&caller, &arguments, &mut output).await,
-        Some(file) => from_backup(&caller, &arguments, file, &mut output).await,
-    };
-    let exit = match ended.and_then(|()| output.finish().map_err(Stop::Output)) {
+    let mut removal = arguments.remove.then(|| Removal::new(arguments.flow_jobs));
+    let exit = match save(&caller, &arguments, &mut output, removal.as_mut()).await {
         Ok(()) => Exit::Ok,
         // Other commands end with 0 if their reader has left. Here, 0 promises all jobs.
         Err(Stop::Output(error)) => {
@@ -112,21 +148,85 @@ pub(super) async fn run(arguments: ExportArguments) -> io::Result<Exit> {
         }
     };
     output.report(&arguments.queue, exit == Exit::Ok);
+    let Some((mut removal, path)) =
+        removal.zip(arguments.output.as_ref()).filter(|_| exit == Exit::Ok)
+    else {
+        return Ok(exit);
+    };
+    let exit = interruptible(async {
+        match removal.run(&caller.client).await {
+            Ok(()) => Ok(Exit::Ok),
+            Err(error) => caller.failed("export --remove", &error),
+        }
+    })
+    .await?;
+    removal.report(&shown_path(path), exit == Exit::Ok);
     Ok(exit)
+}
+
+fn shown_path(path: &Path) -> String {
+    quoted_visibly(&path.to_string_lossy())
+}
+
+/// Writes all jobs. A file is then durable under its name.
+async fn save(
+    caller: &Caller,
+    arguments: &ExportArguments,
+    output: &mut Output,
+    removal: Option<&mut Removal>,
+) -> Result<(), Stop> {
+    let file = arguments.output.as_deref().map(WholeFile::create).transpose()?;
+    *output = Output::to(file.as_ref().map(WholeFile::writer).transpose()?);
+    match &arguments.backup {
+        None => from_cluster(caller, arguments, output, removal).await?,
+        Some(backup) => from_backup(caller, arguments, backup, output).await?,
+    }
+    output.finish()?;
+    if let Some(file) = file {
+        file.sync()?;
+        file.keep(false)?;
+    }
+    Ok(())
 }
 
 async fn from_cluster(
     caller: &Caller,
     arguments: &ExportArguments,
     output: &mut Output,
+    mut removal: Option<&mut Removal>,
 ) -> Result<(), Stop> {
-    let queue = caller.client.get_queue(&arguments.queue).await?.answer;
-    output.note_dead_queue(queue.dead_queue());
+    let (name, filter) = (&arguments.queue, &arguments.filter);
+    let queue = caller.client.get_queue(name).await?.answer;
     let progress = arguments.progress(queue.ready + queue.leased + queue.delayed + queue.dead);
-    let last = last_id(caller, &arguments.queue).await?;
+    let wanted = filter.for_items(&[]);
+    from_queue(caller, (name, wanted.clone()), &progress, output, removal.as_deref_mut()).await?;
+    // Scripts for 0.5.0 export the dead-letter queue by itself, and must not get its jobs twice.
+    if removal.is_none() || !filter.includes_letters() {
+        output.note_dead_queue(queue.dead_queue());
+        return Ok(());
+    }
+    let mut places = Places::of(caller, name).await?;
+    // Without a state, the queue's own letters were found above.
+    places.all.retain(|it| it.queue != *name || filter.state().is_some());
+    for (place, wanted) in places.searches(&wanted) {
+        output.finish()?;
+        from_queue(caller, (&place.queue, wanted), &progress, output, removal.as_deref_mut())
+            .await?;
+    }
+    Ok(())
+}
+
+async fn from_queue(
+    caller: &Caller,
+    (queue, filter): (&str, Filter),
+    progress: &Progress,
+    output: &mut Output,
+    mut removal: Option<&mut Removal>,
+) -> Result<(), Stop> {
+    let last = last_id(caller, queue).await?;
     let mut request = FindItemsRequest {
-        queue: arguments.queue.clone(),
-        filter: Some(arguments.filter.for_items(&[]).0),
+        queue: queue.to_owned(),
+        filter: Some(filter.0),
         page_size: 1_000,
         with_places: true,
         ..FindItemsRequest::default()
@@ -144,14 +244,21 @@ async fn from_cluster(
         page.items.retain(|item| item.id <= last);
         add_checkpoints(caller, &mut page.items).await?;
         progress.advance(page.items.len());
-        output
-            .write(page.items, &page.places, since_1970(SystemTime::now()))
-            .map_err(Stop::Output)?;
+        if let Some(removal) = &mut removal {
+            let taken: Vec<bool> = page.items.iter().map(|item| removal.takes(item)).collect();
+            (page.items, page.places) = (only(page.items, &taken), only(page.places, &taken));
+            removal.note(queue, &page.items, page.next_lease);
+        }
+        output.write(page.items, &page.places, since_1970(SystemTime::now()))?;
         request.page_token = page.next_page_token;
         if is_last || request.page_token.is_empty() {
             return Ok(());
         }
     }
+}
+
+fn only<T>(all: Vec<T>, taken: &[bool]) -> Vec<T> {
+    all.into_iter().zip(taken).filter_map(|(one, is_taken)| is_taken.then_some(one)).collect()
 }
 
 /// A list of jobs lacks them.
@@ -232,7 +339,7 @@ async fn from_backup(
             page.iter_mut().zip(&mut places).for_each(|(item, place)| purged.update(item, place));
         }
         progress.advance(page.len());
-        output.write(page, &places, made).map_err(Stop::Output)?;
+        output.write(page, &places, made)?;
     }
     Ok(())
 }
@@ -240,7 +347,7 @@ async fn from_backup(
 impl ExportArguments {
     /// A bar for a queue with so many jobs. It would garble jobs that go to the terminal too.
     fn progress(&self, jobs: u64) -> Progress {
-        let hidden = io::stdout().is_terminal();
+        let hidden = self.output.is_none() && io::stdout().is_terminal();
         match self.filter.simple() {
             Some(Simple::All) if !self.purged => Progress::of_jobs("exporting", jobs, hidden),
             _ => Progress::counting("exporting", hidden),

@@ -1,6 +1,7 @@
 //! The lines of an export, and what it tells a person at its end.
 
-use std::io::{self, BufWriter, Write as _};
+use std::fs::File;
+use std::io::{self, BufWriter, Write};
 
 use serde::Serialize;
 
@@ -16,6 +17,9 @@ use crate::net::proto::{self, item::State};
 struct Line<'a> {
     #[serde(flatten)]
     item: ItemRecord<'a>,
+    /// The same as `task`. By that, an import tells an edit of `task` from one of the header.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    exported_task: Option<&'a str>,
     /// When its retry delay or its snooze ends.
     #[serde(skip_serializing_if = "Option::is_none")]
     retry_time_ms: Option<u64>,
@@ -23,9 +27,10 @@ struct Line<'a> {
     replace: bool,
 }
 
-/// Writes jobs to standard output, and counts them.
+/// Writes jobs to a file or to standard output, and counts them.
 #[derive(Default)]
 pub(super) struct Output {
+    file: Option<File>,
     written: u64,
     leased: u64,
     lost: u64,
@@ -40,7 +45,18 @@ pub(super) struct Output {
     pub(super) notes: Vec<String>,
 }
 
+fn writer(file: Option<&File>) -> BufWriter<Box<dyn Write + '_>> {
+    BufWriter::new(match file {
+        Some(file) => Box::new(file),
+        None => Box::new(io::stdout().lock()),
+    })
+}
+
 impl Output {
+    pub(super) fn to(file: Option<File>) -> Self {
+        Self { file, ..Self::default() }
+    }
+
     /// Takes jobs with rising ids that were in their states at `time`, in milliseconds since 1970.
     pub(super) fn write(
         &mut self,
@@ -48,7 +64,7 @@ impl Output {
         places: &[proto::GroupPlace],
         time: u64,
     ) -> io::Result<()> {
-        let mut out = BufWriter::new(io::stdout().lock());
+        let mut out = writer(self.file.as_ref());
         for (index, mut item) in page.into_iter().enumerate() {
             let (state, replace) = (item.state(), item.replace);
             // After `retry --now`, a job no longer waits for its due time.
@@ -69,7 +85,12 @@ impl Output {
             let waits = flows::waits_for_children(&job) || job.signal_wait().is_some();
             let retry_time_ms =
                 (retries && !waits).then(|| time.saturating_add(job.time_left.as_millis() as u64));
-            let line = Line { item: ItemRecord::from(&job), retry_time_ms, replace };
+            let line = Line {
+                item: ItemRecord::from(&job),
+                exported_task: job.task(),
+                retry_time_ms,
+                replace,
+            };
             self.lacks_places |= job.group().is_some() && places.is_empty();
             let key = match places.get(index) {
                 Some(place) if place.behind > 0 => [place.behind, place.turn, job.id],
@@ -87,7 +108,7 @@ impl Output {
 
     /// Writes the jobs that stand behind all others.
     pub(super) fn finish(&mut self) -> io::Result<()> {
-        let mut out = BufWriter::new(io::stdout().lock());
+        let mut out = writer(self.file.as_ref());
         self.held.release(u64::MAX, &mut out)?;
         out.flush()
     }
@@ -100,7 +121,7 @@ impl Output {
 
     pub(super) fn report(&self, queue: &str, is_complete: bool) {
         if !is_complete {
-            if self.written > 0 {
+            if self.written > 0 && self.file.is_none() {
                 tell("the output is incomplete");
             }
             return;

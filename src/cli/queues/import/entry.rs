@@ -10,6 +10,7 @@ use twox_hash::XxHash3_64;
 
 use super::objects::{members, string};
 use super::origins::Origin;
+use super::task;
 use crate::cli::flags::arguments::{duration, positive_duration};
 use crate::cli::queues::json::since_1970;
 use crate::cli::queues::options::time;
@@ -57,6 +58,7 @@ pub(super) struct Entry {
     is_body_lost: bool,
     retry_time: Option<SystemTime>,
     expire_time: Option<SystemTime>,
+    remove_time: Option<SystemTime>,
 }
 
 /// Why a job is not imported, though its line is right.
@@ -92,11 +94,9 @@ impl Entry {
             pushed: push_time.map(since_1970),
         });
         let attempts = fields.0.remove("attempts");
-        // In an export, the task follows from the headers and the body.
-        if let Some(task) = fields.take("task", text)?.filter(|_| origin.and(attempts).is_none())
-            && *headers.entry("task".to_owned()).or_insert_with(|| task.clone()) != task
-        {
-            return Err("\"task\" differs from the header \"task\"".into());
+        let exported_task = fields.take("exported_task", text)?;
+        if let Some(name) = fields.take("task", text)? {
+            task::apply(name, exported_task, &mut headers, body.as_deref().unwrap_or_default())?;
         }
         let length = |length: Duration| length.try_into().ok();
         let mut entry = Self {
@@ -105,6 +105,10 @@ impl Entry {
             item: NewItem {
                 group: fields.take("group", text)?.unwrap_or_default(),
                 key: fields.take("key", text)?.unwrap_or_default(),
+                key_scope: fields.take("key_scope", text)?.unwrap_or_default(),
+                max_age: fields
+                    .take("max_age", |json| positive_duration(&text(json)?))?
+                    .and_then(length),
                 priority: fields.take("priority", priority)?.unwrap_or_default(),
                 replace: fields.take("replace", flag)?.unwrap_or_default(),
                 due_time: due_time.map(Into::into),
@@ -126,6 +130,7 @@ impl Entry {
             is_body_lost: fields.take("body_lost", flag)?.unwrap_or_default(),
             retry_time: fields.take("retry_time_ms", milliseconds)?,
             expire_time,
+            remove_time: fields.take("remove_time_ms", milliseconds)?,
         };
         fields.end()?;
         entry.item.body = body.ok_or("it has neither \"body\" nor \"body_base64\"")?.into();
@@ -140,6 +145,9 @@ impl Entry {
     fn check(&self) -> Result<(), String> {
         if self.expire_time.is_some() && self.item.ttl.is_some() {
             return Err("it has both an expire time and \"ttl\": give one of them".into());
+        }
+        if self.remove_time.is_some() && self.item.max_age.is_some() {
+            return Err("it has both \"remove_time_ms\" and \"max_age\": give one of them".into());
         }
         let now = SystemTime::now();
         check_item(self.to_push(now, now, false).as_ref().unwrap_or(&self.item))
@@ -187,6 +195,11 @@ impl Entry {
             let longest =
                 if self.origin.is_some() { Duration::from_millis(MAX_AHEAD) } else { ttl };
             item.ttl = ttl.min(longest).try_into().ok();
+        }
+        if let Some(time) = self.remove_time.filter(|_| !revives) {
+            let left = time.duration_since(now).map_err(|_| Skip::Expired)?;
+            let seconds = (left.as_secs() + 1).min(MAX_AHEAD / 1_000);
+            item.max_age = Duration::from_secs(seconds).try_into().ok();
         }
         Ok(item)
     }

@@ -10,7 +10,7 @@ use super::entry::{Entry, Skip};
 use super::input::Input;
 use super::origins::Origins;
 use super::report::Report;
-use super::versions::Versions;
+use super::versions::{Versions, key_hash};
 use super::{FlowJobs, ImportArguments, Stop};
 use crate::cli::output::progress::Progress;
 use crate::cli::output::utc::utc;
@@ -198,7 +198,7 @@ impl<'a> Importer<'a> {
             let item = match self.arguments.flow_jobs {
                 Some(FlowJobs::Skip) if entry.is_in_flow() => Err(Skip::InFlow),
                 Some(FlowJobs::Rerun) if entry.is_child => Err(Skip::InFlow),
-                _ if taken.contains(&entry.item.key) => Err(Skip::KeyTaken),
+                _ if taken.contains(&key_hash(&entry.item)) => Err(Skip::KeyTaken),
                 _ => entry.to_push(self.begun, now, self.arguments.dead),
             };
             skips.push(item.map(|item| items.push(NewJob(item))).err());

@@ -10,6 +10,7 @@ mod input;
 mod objects;
 mod origins;
 mod report;
+mod task;
 #[cfg(test)]
 mod tests;
 mod versions;
@@ -37,7 +38,7 @@ use crate::client::CallError;
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Reads what `ftqueue export` prints, or objects that you write. Each needs body or body_base64. It can have headers, task, group, \
-key, replace, priority, delay or due_time, and ttl or expire_time. Dead jobs and dead letters are left out.
+key, key_scope, replace, priority, delay or due_time, and ttl, expire_time or max_age. Dead jobs and dead letters are left out.
 
 If an import stops, run it again with the same input within 30 days. It continues where it stopped, and doubles no job.
 

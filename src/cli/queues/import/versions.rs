@@ -6,7 +6,8 @@ use tokio::task::JoinSet;
 use twox_hash::XxHash3_64;
 
 use super::entry::Entry;
-use crate::client::{CallError, Client};
+use crate::client::{CallError, Client, Target};
+use crate::net::proto::NewItem;
 
 /// How many keys are remembered. Beyond that, a newer version is skipped and named.
 const MOST: usize = 1_000_000;
@@ -19,30 +20,30 @@ impl Versions {
     pub(super) fn note(&mut self, entry: &Entry) {
         let item = &entry.item;
         if item.replace && (entry.has_begun || entry.is_dead) && self.0.len() < MOST {
-            self.0
-                .insert(XxHash3_64::oneshot(item.key.as_bytes()), hash(&item.body, &item.headers));
+            self.0.insert(key_hash(item), hash(&item.body, &item.headers));
         }
     }
 
-    /// Of the exported jobs with `replace`, the keys that jobs from elsewhere hold.
+    /// Of the exported jobs with `replace`, the hashes of the keys that jobs from elsewhere hold.
     pub(super) async fn taken_keys(
         &self,
         client: &Client,
         queue: &str,
         batch: &[Entry],
-    ) -> Result<BTreeSet<String>, CallError> {
+    ) -> Result<BTreeSet<u64>, CallError> {
         let mut asked = JoinSet::new();
         for entry in batch.iter().filter(|entry| entry.origin.is_some() && entry.item.replace) {
             let (client, queue, key) = (client.clone(), queue.to_owned(), entry.item.key.clone());
-            let older = self.0.get(&XxHash3_64::oneshot(key.as_bytes())).copied();
+            let (scope, hashed) = (entry.item.key_scope.clone(), key_hash(&entry.item));
+            let older = self.0.get(&hashed).copied();
             asked.spawn(async move {
-                match is_taken(&client, &queue, &key, older).await {
+                match is_taken(&client, &queue, (&key, &scope), older).await {
                     Err(error)
                         if ["QUEUE_NOT_FOUND", "ITEM_NOT_FOUND"].contains(&error.reason()) =>
                     {
                         Ok(None)
                     }
-                    told => told.map(|is_taken| is_taken.then_some(key)),
+                    told => told.map(|is_taken| is_taken.then_some(hashed)),
                 }
             });
         }
@@ -53,13 +54,26 @@ impl Versions {
 async fn is_taken(
     client: &Client,
     queue: &str,
-    key: &str,
+    (key, scope): (&str, &str),
     older: Option<u64>,
 ) -> Result<bool, CallError> {
     let told = client.get_key(queue, key).await?.answer;
-    let Some((id, older)) = told.holder.zip(older) else { return Ok(told.is_taken) };
-    let holder = client.get_job(queue, id).await?.answer;
-    Ok(hash(&holder.body, &holder.headers) != older)
+    let holder = match told.holder {
+        // The holder that the replicas name can be of another scope.
+        Some(_) if !scope.is_empty() && told.kept_for.is_none() => Target::ScopedKey { key, scope },
+        Some(id) if older.is_some() => Target::Id(id),
+        _ => return Ok(told.is_taken),
+    };
+    let holder = client.get_job_by(queue, holder).await?.answer;
+    Ok(Some(hash(&holder.body, &holder.headers)) != older)
+}
+
+/// The hash of a job's key in its scope.
+pub(super) fn key_hash(item: &NewItem) -> u64 {
+    XxHash3_64::oneshot_with_seed(
+        XxHash3_64::oneshot(item.key_scope.as_bytes()),
+        item.key.as_bytes(),
+    )
 }
 
 fn hash<'a>(body: &[u8], headers: impl IntoIterator<Item = (&'a String, &'a String)>) -> u64 {
