@@ -98,34 +98,35 @@ impl Bulk<'_> {
         why_not_all: &str,
     ) -> io::Result<Exit> {
         interruptible(async {
-            let mut changed = 0;
-            let bar = self.bar(total);
-            let show = bar.setter();
-            let note = |(seen, so_far)| {
-                changed = so_far;
-                show(seen);
-            };
-            let mut result = self
-                .caller
-                .client
-                .change_jobs(self.queue, self.change, selected, note)
-                .await
-                .map(drop);
-            if result.is_ok() {
-                let note = |more| {
-                    changed += more;
-                    show(changed);
-                };
-                result = letters::retry(&self.caller, &self.letters, note).await;
-            }
-            drop(bar);
-            let exit = self.end(changed, result.err()).await?;
+            let (changed, error) = self.apply(selected, total).await;
+            let exit = self.end(changed, error).await?;
             if exit == Exit::Ok && changed < total && !self.caller.json {
                 tell(why_not_all);
             }
             Ok(exit)
         })
         .await
+    }
+
+    /// Gives how many of about `total` have changed, and why it ended early if it did.
+    pub(super) async fn apply(&self, selected: &Selection, total: u64) -> (u64, Option<CallError>) {
+        let mut changed = 0;
+        let bar = self.bar(total);
+        let show = bar.setter();
+        let note = |(seen, so_far)| {
+            changed = so_far;
+            show(seen);
+        };
+        let mut result =
+            self.caller.client.change_jobs(self.queue, self.change, selected, note).await.map(drop);
+        if result.is_ok() {
+            let note = |more| {
+                changed += more;
+                show(changed);
+            };
+            result = letters::retry(&self.caller, &self.letters, note).await;
+        }
+        (changed, result.err())
     }
 
     pub(super) fn bar(&self, total: u64) -> Progress {

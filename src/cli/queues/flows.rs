@@ -56,7 +56,7 @@ pub(super) fn waits_for_children(job: &Job) -> bool {
     job.state == ItemState::Delayed && counts.is_some_and(|(children, wait)| children.live > wait)
 }
 
-fn counted(count: u64, one: &str, many: &str) -> String {
+pub(super) fn counted(count: u64, one: &str, many: &str) -> String {
     format!("{} {}", grouped(count), if count == 1 { one } else { many })
 }
 
@@ -151,7 +151,7 @@ pub(super) async fn change_chosen(
 }
 
 /// Without failure handlers. One that ran beside the retry of its job would undo that job's work.
-async fn parents(bulk: &Bulk<'_>, filter: Filter) -> Result<Vec<u64>, CallError> {
+pub(super) async fn parents(bulk: &Bulk<'_>, filter: Filter) -> Result<Vec<u64>, CallError> {
     let (filter, mut ids, mut after) = (filter.has_children(), Vec::new(), None);
     loop {
         let found = bulk.caller.client.find_jobs(bulk.queue, &filter, 1_000, after.as_deref());

@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 
 use crate::cli::output::record::FailureRecord;
 use crate::client::{
-    Cause, Children, Failure, Job, JobFailure, JobSource, Policy, QueueInfo, Saved, Schedule,
-    Signal, SignalWait, WaitState,
+    Cause, Children, Failure, Job, JobFailure, JobSource, Overrides, Policy, QueueInfo, Saved,
+    Schedule, Signal, SignalWait, WaitState,
 };
 
 pub(super) const CAUSES: [(&str, Cause); 3] =
@@ -47,6 +47,8 @@ pub(super) struct ItemRecord<'a> {
     due_time_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     expire_time_ms: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    remove_time_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     worker: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -90,6 +92,7 @@ impl<'a> From<&'a Job> for ItemRecord<'a> {
             push_time_ms: job.push_time.map(since_1970),
             due_time_ms: job.due_time().map(since_1970),
             expire_time_ms: job.expire_time().map(since_1970),
+            remove_time_ms: job.remove_time().map(since_1970),
             worker: job.worker(),
             waits_for: job.waits_for(),
             task: job.task(),
@@ -100,6 +103,7 @@ impl<'a> From<&'a Job> for ItemRecord<'a> {
             content: ContentRecord {
                 group: job.group(),
                 key: job.key(),
+                key_scope: job.key_scope(),
                 priority: job.priority(),
                 headers: &job.headers,
                 body: job.body.as_slice().into(),
@@ -212,6 +216,8 @@ struct ContentRecord<'a> {
     group: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     key: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key_scope: Option<&'a str>,
     priority: i32,
     headers: &'a BTreeMap<String, String>,
     #[serde(flatten)]
@@ -250,6 +256,8 @@ pub(super) struct ScheduleRecord<'a> {
     last_skipped_time_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     ttl_ms: Option<u128>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    max_age_ms: Option<u128>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     replace: bool,
     #[serde(flatten)]
@@ -268,10 +276,12 @@ impl<'a> From<&'a Schedule> for ScheduleRecord<'a> {
             skipped: Some(schedule.skipped).filter(|count| *count > 0),
             last_skipped_time_ms: schedule.last_skipped_time.map(since_1970),
             ttl_ms: schedule.ttl.map(|ttl| ttl.as_millis()),
+            max_age_ms: schedule.max_age.map(|age| age.as_millis()),
             replace: schedule.replace,
             content: ContentRecord {
                 group: schedule.group.as_deref(),
                 key: schedule.key.as_deref(),
+                key_scope: schedule.key_scope.as_deref(),
                 priority: schedule.priority,
                 headers: &schedule.headers,
                 body: schedule.body.as_slice().into(),
@@ -303,7 +313,11 @@ pub(super) struct QueueRecord<'a> {
     bytes: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     policy: Option<PolicyRecord<'a>>,
-    /// A list of queues has neither of these.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    overrides: Option<OverridesRecord<'a>>,
+    /// A list of queues has none of these.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    task_attempts: &'a BTreeMap<String, u32>,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     on_failure: &'a [String],
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -325,10 +339,34 @@ impl<'a> From<&'a QueueInfo> for QueueRecord<'a> {
             children: Some(queue.children()).filter(|count| *count > 0),
             waiting_parents: Some(queue.waiting_parents()).filter(|count| *count > 0),
             waiting_for_signals: Some(queue.waiting_for_signals()).filter(|count| *count > 0),
+            overrides: queue.overrides().map(OverridesRecord::from),
+            task_attempts: queue.task_attempts(),
             on_failure: queue.on_failure(),
             bytes: queue.bytes(),
             policy: queue.policy().map(|policy| PolicyRecord::new(policy, queue.dead_queue())),
             annotations: queue.annotations(),
+        }
+    }
+}
+
+/// The names of the settings that are overridden, and all values as they would be without that.
+#[derive(Serialize)]
+struct OverridesRecord<'a> {
+    settings: &'a [String],
+    paused: bool,
+    lease_ms: u128,
+    max_attempts: u32,
+    policy: PolicyRecord<'a>,
+}
+
+impl<'a> From<&'a Overrides> for OverridesRecord<'a> {
+    fn from(overrides: &'a Overrides) -> Self {
+        Self {
+            settings: &overrides.settings,
+            paused: overrides.paused,
+            lease_ms: overrides.lease.as_millis(),
+            max_attempts: overrides.max_attempts,
+            policy: PolicyRecord::new(overrides.policy, overrides.dead_queue.as_deref()),
         }
     }
 }
@@ -358,12 +396,16 @@ struct PolicyRecord<'a> {
     exempt_wakes: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     private_results: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    keep_arguments: bool,
 }
 
 #[derive(Serialize)]
 struct RateRecord {
     count: u32,
     period_ms: u128,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    burst: Option<u32>,
 }
 
 impl<'a> PolicyRecord<'a> {
@@ -371,6 +413,7 @@ impl<'a> PolicyRecord<'a> {
         let rate = |it: crate::client::Rate| RateRecord {
             count: it.count,
             period_ms: it.period.as_millis(),
+            burst: Some(it.burst).filter(|burst| *burst > 0),
         };
         Self {
             max_items: policy.max_items,
@@ -391,6 +434,7 @@ impl<'a> PolicyRecord<'a> {
             dead_queue,
             exempt_wakes: policy.exempt_wakes,
             private_results: policy.private_results,
+            keep_arguments: policy.keep_arguments,
         }
     }
 }

@@ -46,7 +46,7 @@ impl QueueArguments {
 #[command(after_help = "\
 Removes jobs permanently, including those that workers hold now. The queue, its settings, its schedules and its subscriptions stay. Counts them and \
 asks first, unless --id or --key alone names the jobs; a script must pass --yes. Without a filter, it also frees the keys of \
-the queue's --key-window, so that the same jobs can be sent again.
+the queue's --key-window, so that the same jobs can be sent again. To save jobs before they are removed, use `ftqueue export --remove`.
 
 Examples:
   ftqueue purge mail
@@ -71,10 +71,13 @@ pub(crate) struct PurgeArguments {
 pub(super) async fn purge(arguments: PurgeArguments) -> io::Result<Exit> {
     let PurgeArguments { queue, item_id, consent, filter } = arguments;
     let bulk = queue.bulk(Change::Remove);
-    if filter.state() == Some(ItemState::Dead) && !bulk.caller.json {
+    let is_about_death = filter.state() == Some(ItemState::Dead) || filter.is_about_death();
+    if is_about_death && !bulk.caller.json {
         // This is only for a hint, which must not stop a purge.
         let places = Places::of(&bulk.caller, bulk.queue).await.unwrap_or_default();
-        for place in places.all.iter().filter(|it| it.count > 0) {
+        // Without a state, the filter finds the letters in the queue itself.
+        let is_left = |queue: &str| queue != bulk.queue || filter.state().is_some();
+        for place in places.all.iter().filter(|it| it.count > 0 && is_left(&it.queue)) {
             let which = match &*place.source_queue {
                 "" => "--cause failed".to_owned(),
                 source => format!("--source {}", quoted_visibly(source)),

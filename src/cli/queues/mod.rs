@@ -15,12 +15,14 @@ mod motion;
 mod moves;
 mod names;
 mod options;
+mod overrides;
 mod peek;
 mod policy;
 mod prefix;
 mod quota;
 mod rate;
 mod retry;
+mod retry_failed;
 mod schedule;
 mod schedule_body;
 mod search;
@@ -116,7 +118,7 @@ pub(crate) enum QueuesCommand {
     /// Move waiting jobs to another queue, or back from a dead-letter queue
     Move(moves::MoveArguments),
 
-    /// Print a queue's jobs as JSON lines, also from a backup
+    /// Save a queue's jobs as JSON lines, also from a backup; can then remove them
     Export(export::ExportArguments),
 
     /// Send jobs from JSON lines; continues after an interruption

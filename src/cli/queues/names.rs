@@ -68,14 +68,41 @@ fn is_missing(error: &CallError) -> bool {
 
 /// The queue whose name is most similar, if one is.
 async fn nearest(client: &Client, name: &str) -> Option<String> {
-    let mut nearest = (SIMILAR, None);
+    best(client, SIMILAR, |other| strsim::jaro(name, other)).await
+}
+
+/// Another queue whose name differs only as a typo would. A new queue is often meant, so this is stricter than [`nearest`].
+pub(super) async fn misspelt(client: &Client, name: &str) -> Option<String> {
+    best(
+        client,
+        0.0,
+        |other| if is_typo(name, other) { strsim::jaro(name, other) + 1.0 } else { 0.0 },
+    )
+    .await
+}
+
+/// Names such as `shard-1` and `shard-2`, or `mail.eu` and `mail.us`, differ on purpose.
+fn is_typo(name: &str, other: &str) -> bool {
+    let letters = |name: &str| name.to_lowercase().replace(|it: char| it.is_ascii_digit(), "");
+    let has_short_end =
+        name.rsplit(['.', '-', '_', ':', '/']).next().is_some_and(|it| it.len() < 3);
+    match strsim::osa_distance(&letters(name), &letters(other)) {
+        0 => name != other && name.to_lowercase() == other.to_lowercase(),
+        1 => name.len() >= 4 && !has_short_end,
+        _ => false,
+    }
+}
+
+/// The queue with the highest likeness above `least`.
+async fn best(client: &Client, least: f64, likeness: impl Fn(&str) -> f64) -> Option<String> {
+    let mut best = (least, None);
     let mut next = None;
     for _ in 0..PAGES {
         let page = client.list_queues("", 1_000, next.as_deref()).await.ok()?.answer;
         for queue in page.entries {
-            let likeness = strsim::jaro(name, &queue.name);
-            if likeness > nearest.0 {
-                nearest = (likeness, Some(queue.name));
+            let likeness = likeness(&queue.name);
+            if likeness > best.0 {
+                best = (likeness, Some(queue.name));
             }
         }
         next = page.next;
@@ -83,5 +110,5 @@ async fn nearest(client: &Client, name: &str) -> Option<String> {
             break;
         }
     }
-    nearest.1
+    best.1
 }

@@ -27,6 +27,10 @@ pub(super) struct ItemArguments {
     #[arg(long, value_name = "KEY", value_parser = short_text)]
     pub(super) key: Option<String>,
 
+    /// The scope of --key, such as a task or a topic. Jobs of two different scopes neither skip nor replace each other
+    #[arg(long, value_name = "SCOPE", value_parser = short_text, requires = "key")]
+    pub(super) key_scope: Option<String>,
+
     /// Debounce: remove the job that waits with this key, if it was sent with --replace too
     #[arg(long, requires = "key")]
     pub(super) replace: bool,
@@ -51,6 +55,7 @@ impl ItemArguments {
         let job = NewJob::default()
             .group(self.group.clone().unwrap_or_default())
             .key(self.key.clone().unwrap_or_default())
+            .key_scope(self.key_scope.clone().unwrap_or_default())
             .replace(self.replace)
             .priority(self.priority.unwrap_or_default());
         let job = self.headers.iter().fold(job, |job, (key, value)| job.header(key, value));
@@ -65,6 +70,7 @@ impl ItemArguments {
         let others = [
             flag("group", self.group.as_ref()),
             flag("key", self.key.as_ref()),
+            flag("key-scope", self.key_scope.as_ref()),
             if self.replace { "--replace ".to_owned() } else { String::new() },
             flag("priority", self.priority),
             flag("ttl", self.ttl.map(format_length)),
@@ -79,7 +85,7 @@ impl ItemArguments {
     }
 }
 
-/// When a job is due.
+/// When a job is due, and when it is removed.
 #[derive(Args, Debug)]
 pub(super) struct DueArguments {
     /// Delay the job by this time, such as 90s, 5m or 1d
@@ -89,18 +95,30 @@ pub(super) struct DueArguments {
     /// Delay the job until this time, such as 2027-03-01T09:00:00+01:00 or '2027-03-01 08:00:00 UTC'
     #[arg(long, value_name = "DATE", value_parser = time, conflicts_with = "delay")]
     at: Option<SystemTime>,
+
+    /// Remove the job this long after it is sent, unless a worker has it then: from 1s to 366d
+    #[arg(long, value_name = "TIME", value_parser = positive_duration, conflicts_with = "ttl")]
+    pub(super) max_age: Option<Duration>,
 }
 
 impl DueArguments {
     pub(super) fn apply(&self, job: NewJob) -> NewJob {
         let job = self.delay.into_iter().fold(job, NewJob::delay);
+        let job = self.max_age.into_iter().fold(job, NewJob::max_age);
         self.at.into_iter().fold(job, NewJob::due_time)
+    }
+
+    /// How long from now the job is delayed, if it is.
+    pub(super) fn wait(&self) -> Option<Duration> {
+        self.delay.or_else(|| self.at?.duration_since(SystemTime::now()).ok())
     }
 
     /// As [`ItemArguments::flags`].
     pub(super) fn flags(&self) -> String {
         let at = self.at.and_then(|at| Timestamp::try_from(at).ok());
-        flag("delay", self.delay.map(format_length)) + &flag("at", at)
+        flag("delay", self.delay.map(format_length))
+            + &flag("at", at)
+            + &flag("max-age", self.max_age.map(format_length))
     }
 }
 

@@ -35,9 +35,17 @@ pub(super) struct PolicyArguments {
     #[arg(long, value_name = "RATE")]
     rate: Option<Rate>,
 
+    /// With --rate: after enough idle time, this many jobs can start at once. Without it, starts are spread evenly
+    #[arg(long, value_name = "N", requires = "rate")]
+    burst: Option<u32>,
+
     /// Rate limit of each group, such as 10/s or 500/day; 0 for no limit. Jobs without a group are exempt
     #[arg(long, value_name = "RATE")]
     rate_per_group: Option<Rate>,
+
+    /// The same as --burst, with --rate-per-group
+    #[arg(long, value_name = "N", requires = "rate_per_group")]
+    burst_per_group: Option<u32>,
 
     /// Do not count it against --rate-per-group when a job wakes from a wait for its children or a signal, or from a sleep
     #[arg(long)]
@@ -54,6 +62,14 @@ pub(super) struct PolicyArguments {
     /// Turn --private-results off
     #[arg(long, conflicts_with = "private_results")]
     no_private_results: bool,
+
+    /// Keep the first 200 bytes of each finished job's body in the job history
+    #[arg(long)]
+    keep_arguments: bool,
+
+    /// Turn --keep-arguments off
+    #[arg(long, conflicts_with = "keep_arguments")]
+    no_keep_arguments: bool,
 
     /// The delay after the first failed attempt, from 1s to 12h; 1s in a new queue. It doubles with each further one
     #[arg(long, value_name = "TIME", value_parser = positive_duration)]
@@ -105,6 +121,18 @@ impl PolicyArguments {
         self.keep_keys.is_some() || self.key_window.is_some()
     }
 
+    /// What these flags do to the groups of a queue with this policy, if that can surprise.
+    pub(super) fn note_on_groups(&self, policy: &Policy) -> Option<&'static str> {
+        let is_ordered = policy.max_leased_per_group == 1;
+        if !is_ordered && self.max_leased_per_group.is_some_and(|most| most != 1) {
+            return Some("groups now lose their order: only --max-leased-per-group 1 keeps it");
+        }
+        let is_unaware = self.max_leased_per_group.is_none() && is_ordered;
+        (is_unaware && self.rate_per_group.is_some_and(Rate::is_limit)).then_some(
+            "a group runs one job at a time, so slow jobs can miss this rate: raise --max-leased-per-group if their order does not matter",
+        )
+    }
+
     /// Adds the flags that were given.
     pub(super) fn apply(&self, update: QueueUpdate) -> QueueUpdate {
         let switch = |on: bool, off: bool| (on || off).then_some(on).into_iter();
@@ -112,17 +140,21 @@ impl PolicyArguments {
             switch(self.exempt_wakes, self.no_exempt_wakes).fold(update, QueueUpdate::exempt_wakes);
         let update = switch(self.private_results, self.no_private_results)
             .fold(update, QueueUpdate::private_results);
+        let update = switch(self.keep_arguments, self.no_keep_arguments)
+            .fold(update, QueueUpdate::keep_arguments);
         let jitter = switch(self.retry_jitter, self.no_retry_jitter);
         let update = self.max_items.into_iter().fold(update, QueueUpdate::max_items);
         let update = self.max_bytes.into_iter().fold(update, QueueUpdate::max_bytes);
         let update = self.max_leased.into_iter().fold(update, QueueUpdate::max_leased);
         let update =
             self.max_leased_per_group.into_iter().fold(update, QueueUpdate::max_leased_per_group);
-        let update = self.rate.into_iter().fold(update, |update, rate| rate.apply(update));
         let update = self
-            .rate_per_group
+            .rate
             .into_iter()
-            .fold(update, |update, rate| rate.apply_to_groups(update));
+            .fold(update, |update, rate| rate.with_burst(self.burst).apply(update));
+        let update = self.rate_per_group.into_iter().fold(update, |update, rate| {
+            rate.with_burst(self.burst_per_group).apply_to_groups(update)
+        });
         let update = self.retry_delay.into_iter().fold(update, QueueUpdate::retry_delay);
         let update = self.max_retry_delay.into_iter().fold(update, QueueUpdate::max_retry_delay);
         let update = jitter.fold(update, QueueUpdate::retry_jitter);
@@ -168,6 +200,7 @@ pub(super) fn phrases(queue: &QueueInfo) -> Vec<String> {
         Rate::of_groups(policy).map(|rate| format!("rate {rate} per group")),
         policy.exempt_wakes.then(|| "wakes exempt".to_owned()),
         policy.private_results.then(|| "private results".to_owned()),
+        policy.keep_arguments.then(|| "arguments kept".to_owned()),
         (!are_usual || policy.retry_jitter)
             .then(|| format!("retries after {first} to {longest}{jitter}")),
         (!keep_keys.is_zero()).then(|| format!("keys kept for {}", format_length(keep_keys))),

@@ -148,7 +148,10 @@ impl Action {
         } else {
             // Somebody can have deleted the queue since it was listed.
             let update = QueueUpdate::default().paused(self == Self::Pause).must_exist(true);
-            client.update_queue(&queue, update).await?;
+            let set = client.update_queue(&queue, update).await?.answer;
+            if set.paused != (self == Self::Pause) {
+                super::overrides::warn_if_hidden(&set, &["paused"]);
+            }
         }
         Ok(held)
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::options::format_length;
 use crate::cli::flags::arguments::duration;
-use crate::client::{Policy, QueueUpdate};
+use crate::client::{self, Policy, QueueUpdate};
 use crate::model::operation::work::limits::HOUR;
 
 const EXPECTED: &str =
@@ -19,27 +19,43 @@ pub(super) struct Rate {
     /// 0 for no limit.
     count: u32,
     seconds: u64,
+    /// 0 for none.
+    burst: u32,
+}
+
+impl From<client::Rate> for Rate {
+    fn from(rate: client::Rate) -> Self {
+        Self { count: rate.count, seconds: rate.period.as_secs(), burst: rate.burst }
+    }
 }
 
 impl Rate {
     /// That of a policy, if it has one.
     pub(super) fn of(policy: &Policy) -> Option<Self> {
         match policy.rate {
-            Some(rate) => Some(Self { count: rate.count, seconds: rate.period.as_secs() }),
+            Some(rate) => Some(rate.into()),
             None => (policy.max_per_hour > 0).then(|| Self::of_hour(policy.max_per_hour)),
         }
     }
 
     /// That of each group, if there is one.
     pub(super) fn of_groups(policy: &Policy) -> Option<Self> {
-        policy.rate_per_group.map(|rate| Self { count: rate.count, seconds: rate.period.as_secs() })
+        policy.rate_per_group.map(Self::from)
+    }
+
+    pub(super) fn with_burst(self, burst: Option<u32>) -> Self {
+        Self { burst: burst.unwrap_or(0), ..self }
+    }
+
+    pub(super) fn is_limit(self) -> bool {
+        self.count > 0
     }
 
     /// With the shortest unit that keeps it exact.
     fn of_hour(count: u32) -> Self {
         let is_exact = |seconds: &u32| count.is_multiple_of(HOUR / seconds);
         let seconds = HOURLY.into_iter().find(is_exact).unwrap_or(HOUR);
-        Self { count: count / (HOUR / seconds), seconds: seconds.into() }
+        Self { count: count / (HOUR / seconds), seconds: seconds.into(), burst: 0 }
     }
 
     fn per_hour(self) -> Option<u32> {
@@ -49,13 +65,15 @@ impl Rate {
     }
 
     pub(super) fn apply_to_groups(self, update: QueueUpdate) -> QueueUpdate {
-        update.rate_per_group(self.count, Duration::from_secs(self.seconds))
+        update.rate_per_group_with_burst(self.count, Duration::from_secs(self.seconds), self.burst)
     }
 
     pub(super) fn apply(self, update: QueueUpdate) -> QueueUpdate {
-        match self.per_hour() {
+        match self.per_hour().filter(|_| self.burst == 0) {
             Some(count) => update.max_per_hour(count),
-            None => update.rate(self.count, Duration::from_secs(self.seconds)),
+            None => {
+                update.rate_with_burst(self.count, Duration::from_secs(self.seconds), self.burst)
+            }
         }
     }
 }
@@ -82,7 +100,7 @@ impl FromStr for Rate {
         if period.is_zero() || period.subsec_nanos() > 0 {
             return Err("the period must be whole seconds: for 1/100ms, write 10/s".to_owned());
         }
-        Ok(Self { count, seconds: period.as_secs() })
+        Ok(Self { count, seconds: period.as_secs(), burst: 0 })
     }
 }
 
@@ -90,7 +108,8 @@ impl fmt::Display for Rate {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let period = format_length(Duration::from_secs(self.seconds));
         let unit = period.strip_prefix('1').filter(|unit| unit.len() == 1);
-        write!(out, "{}/{}", self.count, unit.unwrap_or(&period))
+        write!(out, "{}/{}", self.count, unit.unwrap_or(&period))?;
+        if self.burst > 0 { write!(out, " (burst {})", self.burst) } else { Ok(()) }
     }
 }
 
@@ -113,7 +132,7 @@ mod tests {
             ("2/week", 2, 604_800),
             ("0", 0, 1),
         ] {
-            assert_eq!(text.parse(), Ok(Rate { count, seconds }), "{text}");
+            assert_eq!(text.parse(), Ok(Rate { count, seconds, burst: 0 }), "{text}");
         }
         for wrong in
             ["", "10", "/s", "10/", "10/5", "-1/s", "1/s/s", "1/0s", "1/400d", "4294967296/s"]
@@ -134,7 +153,7 @@ mod tests {
             let count = (random.next() >> (32 + random.below(32))) as u32;
             let seconds =
                 [1, 60, 3_600, 86_400][random.index(4)] * (1 + random.below(2) * random.below(365));
-            let rate = Rate { count, seconds };
+            let rate = Rate { count, seconds, burst: 0 };
             assert_eq!(rate.to_string().parse(), Ok(rate));
             assert_eq!(Rate::of_hour(count).per_hour(), Some(count));
             let mutated = random.mutated(rate.to_string().as_bytes());

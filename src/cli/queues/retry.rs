@@ -8,7 +8,7 @@ use super::bulk::{Bulk, ConsentArguments, jobs_in};
 use super::filter::{FILTER, FilterArguments, Simple};
 use super::letters::{self, Places, left_in};
 use super::manage::QueueArguments;
-use super::{flows, interruptible, tell};
+use super::{flows, interruptible, retry_failed, tell};
 use crate::cli::exit::Exit;
 use crate::client::{CallError, Cause, Change, Filter, FlowAction, ItemState, Selection};
 use crate::model::operation::work::limits::MAX_IDS;
@@ -19,8 +19,11 @@ use crate::model::operation::work::limits::MAX_IDS;
 A dead job gets the queue's full number of attempts again. One that dies again while this runs stays dead. `ftqueue peek NAME \
 --state dead` shows why they failed.
 
-Without ids or a filter, it takes all dead jobs in the queue, also those that were cancelled or have expired. --cause failed leaves \
-those out. With ids or a filter other than --state, it also moves dead letters back: those of NAME, and those in NAME. They get new ids.
+--failed retries what has failed, wherever it lies: dead jobs, dead letters, and the failed descendants of those jobs in any queue. It \
+revives no job that was cancelled or has expired. A filter narrows it down.
+
+Without --failed, ids or a filter, it takes all dead jobs in the queue, also cancelled and expired ones, but no dead letters. Otherwise \
+it also moves dead letters back: those of NAME, and those in NAME. They get new ids.
 
 With --now, jobs that wait for their retry or their due time become ready too. Unless ids or a filter narrow that down, it asks \
 first; a script must pass --yes.
@@ -29,11 +32,11 @@ first; a script must pass --yes.
 retries the flows of the dead parents that it finds, and no other job.
 
 Examples:
-  ftqueue retry mail --cause failed
+  ftqueue retry mail --failed
   ftqueue retry mail 17 18
   ftqueue retry exports 7 --with-children
   ftqueue retry orders --key order-17 --from-start
-  ftqueue retry hooks --error 'HTTP 503' --since 3h
+  ftqueue retry hooks --failed --error 'HTTP 503' --since 3h
   ftqueue retry hooks --now --group customer-42")]
 pub(crate) struct RetryArguments {
     #[command(flatten)]
@@ -42,6 +45,10 @@ pub(crate) struct RetryArguments {
     /// The ids of the jobs; without any, all dead jobs that match the filter
     #[arg(value_name = "ID", conflicts_with_all = [FILTER, "dry_run"])]
     ids: Vec<u64>,
+
+    /// Retry what has failed, with dead letters and parts of flows, and no cancelled or expired job
+    #[arg(long, conflicts_with_all = ["ids", "cause", "state", "now", "with_children", "from_start"])]
+    failed: bool,
 
     /// Also make delayed jobs ready at once
     #[arg(long)]
@@ -64,7 +71,8 @@ pub(crate) struct RetryArguments {
 /// Runs `retry`.
 pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
     use ItemState::{Dead, Delayed};
-    let RetryArguments { queue, ids, now, with_children, from_start, consent, filter } = arguments;
+    let RetryArguments { queue, ids, failed, now, with_children, from_start, consent, filter } =
+        arguments;
     let (change, states) =
         if now { (Change::RetryNow, &[Dead, Delayed][..]) } else { (Change::Retry, &[Dead][..]) };
     if filter.state().is_some_and(|state| !states.contains(&state)) {
@@ -72,6 +80,13 @@ pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
         return Ok(Exit::Usage);
     }
     let (mut bulk, named) = (queue.bulk(change), Selection::from_iter(ids));
+    if failed {
+        if let Some(why) = filter.contradiction() {
+            tell(why);
+            return Ok(Exit::Usage);
+        }
+        return retry_failed::run(bulk, filter.for_items(states), consent.dry_run).await;
+    }
     if with_children || from_start {
         let action = if from_start { FlowAction::Restart } else { FlowAction::Retry };
         return flows::change_chosen(&bulk, (action, states), (named.ids(), &filter), consent)
@@ -80,7 +95,7 @@ pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
     let is_all = matches!(filter.simple(), Some(Simple::All | Simple::State(_)));
     // This changes nothing, so a signal may end the process.
     let prepared = async {
-        let is_plain = is_all && named.ids().is_empty();
+        let is_plain = filter.simple() == Some(Simple::All) && named.ids().is_empty();
         if filter.state() == Some(Delayed)
             || filter.contradiction().is_some()
             || is_plain && bulk.caller.json
@@ -101,10 +116,7 @@ pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
         }
         // Scripts for 0.4.0 rely on a plain retry to leave these alone.
         for place in places.all.iter().filter(|it| it.count > 0) {
-            tell(&format!(
-                "{}: --cause failed also retries dead letters",
-                left_in(place, place.count)
-            ));
+            tell(&format!("{}: --failed also retries dead letters", left_in(place, place.count)));
         }
         Ok(Vec::new())
     };
@@ -147,7 +159,7 @@ async fn warn_of_revivals(bulk: &Bulk<'_>, filter: &Filter) -> Result<(), CallEr
     }
     if !kinds.is_empty() {
         tell(&format!(
-            "warning: this includes jobs that did not fail ({}); --cause failed leaves them out",
+            "warning: this includes jobs that did not fail ({}); --failed leaves them out",
             kinds.join(", ")
         ));
     }

@@ -8,6 +8,7 @@ use clap::Args;
 use super::json::QueueRecord;
 use super::manage::QueueArguments;
 use super::options::{format_length, header, short_text};
+use super::overrides::{self, OverrideArguments};
 use super::policy::{PolicyArguments, phrases};
 use super::prefix::{self, Target, TargetArguments};
 use super::{Caller, named, names, tell};
@@ -22,10 +23,16 @@ use crate::model::text::{shown, shown_apart};
 Prints the resulting settings. Without an option, nothing changes, except that the time of --max-idle starts again. A new lease applies to jobs that are received \
 from now on. A new limit of attempts applies to jobs that fail from now on. Lowering a limit removes nothing, except for --max-age.
 
+A starting worker stores the settings that its code declares, and so undoes a plain change. In an incident, add --override. While \
+an override holds, a plain change only sets the value that returns once it is cleared.
+
 Examples:
   ftqueue set mail
   ftqueue set mail --lease 5m --max-attempts 3
   ftqueue set mail --rate 10/s --max-leased 4 --retry-delay 30s --retry-jitter
+  ftqueue set mail --rate 500/day --burst 100
+  ftqueue set mail --max-leased 2 --override
+  ftqueue set mail --clear-override max-leased
   ftqueue set mail --dead-queue failed --annotation owner=billing
   ftqueue set new-queue --create --max-attempts 0")]
 pub(crate) struct SetArguments {
@@ -40,8 +47,18 @@ pub(crate) struct SetArguments {
     #[arg(long, value_name = "N")]
     max_attempts: Option<u32>,
 
+    /// Return to the default of 20 attempts, which --task-attempts can exceed
+    #[arg(long, conflicts_with_all = ["max_attempts", "is_override"])]
+    default_attempts: bool,
+
+    /// The max attempts of one task, in place of the queue's default; 0 removes them; can be repeated. A --max-attempts that was set caps them
+    #[arg(long, value_name = "TASK=N", value_parser = attempts_of_task)]
+    task_attempts: Vec<(String, u32)>,
+
     #[command(flatten)]
     policy: PolicyArguments,
+    #[command(flatten)]
+    overrides: OverrideArguments,
 
     /// Add a job of the task TASK.on_failure for each death of this task's jobs; can be repeated. Our workers set this themselves
     #[arg(long, value_name = "TASK", value_parser = short_text)]
@@ -64,13 +81,22 @@ pub(crate) struct SetArguments {
     create: bool,
 }
 
+fn attempts_of_task(text: &str) -> Result<(String, u32), String> {
+    let parts = text.rsplit_once('=').and_then(|(task, most)| Some((task, most.parse().ok()?)));
+    let (task, most) = parts.ok_or("expected a task and a number, such as send_mail=25")?;
+    Ok((short_text(task)?, most))
+}
+
 /// Runs `set`.
 pub(super) async fn set(arguments: SetArguments) -> io::Result<Exit> {
     let SetArguments {
         queue,
         lease_of_queue: lease,
         max_attempts,
+        default_attempts,
+        task_attempts,
         policy,
+        overrides,
         on_failure,
         no_on_failure,
         annotations,
@@ -87,6 +113,14 @@ pub(super) async fn set(arguments: SetArguments) -> io::Result<Exit> {
     let update = remove_annotations.into_iter().fold(update, QueueUpdate::remove_annotation);
     let update = on_failure.into_iter().fold(update, |it, task| it.on_failure(task, true));
     let update = no_on_failure.into_iter().fold(update, |it, task| it.on_failure(task, false));
+    let update =
+        task_attempts.iter().fold(update, |it, (task, most)| it.task_attempts(task, *most));
+    let update = if default_attempts { update.default_attempts() } else { update };
+    let (changed, update) = (update.settings(), overrides.apply(update));
+    if overrides.is_override && changed.is_empty() {
+        tell("--override needs a setting, as in --max-leased 2 --override");
+        return Ok(Exit::Usage);
+    }
     let set = if create {
         caller.client.update_queue(&queue.name, update).await.map(|set| set.answer)
     } else {
@@ -101,7 +135,16 @@ pub(super) async fn set(arguments: SetArguments) -> io::Result<Exit> {
             if let Some(dead_queue) = &policy.dead_queue {
                 warn_if_missing(&caller, dead_queue).await;
             }
-            caller.done(&settings_of(&queue), &QueueRecord::from(&queue))
+            let exit = caller.done(&settings_of(&queue), &QueueRecord::from(&queue))?;
+            warn_if_capped(&queue, &task_attempts);
+            if let Some(note) = queue.policy().and_then(|it| policy.note_on_groups(&it)) {
+                caller.hint(&format!("note: {note}"));
+            }
+            let is_hidden = !overrides.is_override && overrides::warn_if_hidden(&queue, &changed);
+            if !is_hidden && !create && overrides.can_be_undone(&changed) {
+                caller.hint("note: a starting worker undoes this if its code declares that limit; with --override, it holds until you clear it");
+            }
+            Ok(exit)
         }
         Err(error) => {
             let exit = names::failed(&caller, "set", &queue.name, &error).await?;
@@ -123,7 +166,18 @@ async fn warn_if_missing(caller: &Caller, dead_queue: &str) {
     }
 }
 
-/// One line, and one more for each failure handler and annotation.
+fn warn_if_capped(queue: &QueueInfo, asked: &[(String, u32)]) {
+    let limit = queue.max_attempts;
+    let is_capped = |most: u32| !queue.has_default_attempts() && (1..most).contains(&limit);
+    for (task, most) in asked.iter().filter(|(_, most)| is_capped(*most)) {
+        tell(&format!(
+            "warning: {} gets only the queue's {limit} attempts: raise --max-attempts to {most}, or use --default-attempts",
+            shown_apart(task)
+        ));
+    }
+}
+
+/// One line, and one more for each override, task with its own attempts, failure handler and annotation.
 fn settings_of(queue: &QueueInfo) -> String {
     let attempts = match queue.max_attempts {
         0 => "attempts without limit".to_owned(),
@@ -136,8 +190,14 @@ fn settings_of(queue: &QueueInfo) -> String {
     let annotations: String = queue.annotations().iter().map(line).collect();
     let handler = |task: &String| format!("\n  failure handler for {}", shown_apart(task));
     let handlers: String = queue.on_failure().iter().map(handler).collect();
+    let overrides: String = overrides::lines(queue).iter().map(|it| format!("\n  {it}")).collect();
+    let of_task =
+        |(task, most): (&String, _)| format!("\n  max attempts of {}: {most}", shown_apart(task));
+    let tasks: String = queue.task_attempts().iter().map(of_task).collect();
     let (name, lease) = (named(&queue.name), format_length(queue.lease));
-    format!("{name}: lease {lease}, {attempts}{policy}{paused}{handlers}{annotations}")
+    format!(
+        "{name}: lease {lease}, {attempts}{policy}{paused}{overrides}{tasks}{handlers}{annotations}"
+    )
 }
 
 /// The arguments of `pause`.
@@ -186,6 +246,9 @@ async fn set_paused(target: &TargetArguments, paused: bool) -> io::Result<Exit> 
     let update = QueueUpdate::default().paused(paused);
     let (verb, done) = if paused { ("pause", "paused") } else { ("resume", "resumed") };
     match names::set(&caller.client, name, update).await {
+        Ok(queue) if queue.paused != paused && overrides::warn_if_hidden(&queue, &["paused"]) => {
+            Ok(Exit::Refused)
+        }
         Ok(queue) => {
             let (name, ready, leased) = (named(&queue.name), queue.ready, queue.leased);
             let text = format!("{done} {name}: {ready} ready, {leased} leased");

@@ -41,15 +41,22 @@ pub(crate) struct SignalArguments {
     #[arg(long, value_name = "KEY", value_parser = short_text)]
     key: Option<String>,
 
+    /// With --key: leave out the jobs of other scopes
+    #[arg(long, value_name = "SCOPE", value_parser = short_text, requires = "key")]
+    key_scope: Option<String>,
+
     /// A signal with the same idempotency key, job, name and value counts once
     #[arg(long, value_name = "KEY", value_parser = short_text)]
     idempotency_key: Option<String>,
 }
 
 /// The job, the signal's name, and its value.
-fn read<'a>(words: &'a [String], key: Option<&'a str>) -> Option<(Target<'a>, &'a str, &'a str)> {
+fn read<'a>(
+    words: &'a [String],
+    key: Option<Target<'a>>,
+) -> Option<(Target<'a>, &'a str, &'a str)> {
     let (job, rest) = match key {
-        Some(key) => (Target::Key(key), words),
+        Some(key) => (key, words),
         None => (Target::Id(words.first()?.parse().ok()?), words.get(1..)?),
     };
     match rest {
@@ -61,8 +68,10 @@ fn read<'a>(words: &'a [String], key: Option<&'a str>) -> Option<(Target<'a>, &'
 
 /// Runs `signal`.
 pub(super) async fn run(arguments: SignalArguments) -> io::Result<Exit> {
-    let SignalArguments { queue, words, key, idempotency_key } = arguments;
-    let Some((job, name, value)) = read(&words, key.as_deref()) else {
+    let SignalArguments { queue, words, key, key_scope, idempotency_key } = arguments;
+    let scope = key_scope.as_deref().unwrap_or_default();
+    let key = key.as_deref().map(|key| Target::ScopedKey { key, scope });
+    let Some((job, name, value)) = read(&words, key) else {
         tell("give a job's id or --key, then the signal's name, and at most one value");
         return Ok(Exit::Usage);
     };

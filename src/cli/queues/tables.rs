@@ -11,7 +11,7 @@ use tokio::time::sleep;
 
 use super::json::QueueRecord;
 use super::motion::{self, Motion};
-use super::{Caller, named, print, tell};
+use super::{Caller, named, overrides, print, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::output::screen::fit;
@@ -31,10 +31,10 @@ const CLEAR: &str = "\x1b[H\x1b[2J";
 #[derive(Args, Debug)]
 #[command(after_help = "\
 `ready` jobs wait for a worker. `leased` jobs are with a worker. `delayed` jobs wait for their time, their next attempt, their children or a signal. \
-`dead` jobs expired, were cancelled or failed their last attempt: `ftqueue peek NAME --state dead` shows why, `ftqueue retry NAME` tries them again.
+`dead` jobs expired, were cancelled or failed their last attempt: `ftqueue peek NAME --state dead` shows why, `ftqueue retry NAME --failed` tries the failed ones again.
 
 `age` is that of the next ready job. `in/s` and `out/s` count the jobs that were pushed and done, over the last minute. `note` \
-says why jobs do not move, or how many wait for a signal or sleep.
+says why jobs do not move, or how many wait for a signal or sleep. Below the table stand the overrides: see `ftqueue set --help`.
 
 The table leaves out the internal queues of our libraries, unless PREFIX begins with `ftqueue`.
 
@@ -93,6 +93,7 @@ struct QueueJson<'a> {
 async fn show_queues(caller: &Caller, arguments: &QueuesArguments) -> io::Result<Exit> {
     let (mut next, mut after) = (None, String::new());
     let (mut queues, mut moving, mut internal) = (Vec::new(), HashMap::new(), 0);
+    let mut overridden = String::new();
     loop {
         let page = caller.client.describe_queues(&arguments.prefix, MOST, next.as_deref()).await;
         let page = match page {
@@ -118,6 +119,9 @@ async fn show_queues(caller: &Caller, arguments: &QueuesArguments) -> io::Result
                 internal += 1;
             } else {
                 moving.extend(motions.remove_entry(&queue.name));
+                for line in overrides::lines(&queue) {
+                    overridden += &format!("\n{}: {line}", named(&queue.name));
+                }
                 queues.push(Queue::from(queue));
             }
         }
@@ -127,7 +131,7 @@ async fn show_queues(caller: &Caller, arguments: &QueuesArguments) -> io::Result
         let has_more = next.is_some() || queues.len() > MOST as usize;
         queues.truncate(MOST as usize);
         let clear = if arguments.watch && io::stdout().is_terminal() { CLEAR } else { "" };
-        writeln!(io::stdout(), "{clear}{}", queues_table(&queues, &moving).trim_fmt())?;
+        writeln!(io::stdout(), "{clear}{}{overridden}", queues_table(&queues, &moving).trim_fmt())?;
         if internal > 0 {
             tell(&format!("and {internal} internal: see `ftqueue queues ftqueue.`"));
         }

@@ -31,10 +31,10 @@ use crate::cluster::work::{Running, command, json, ok, run};
 use crate::cluster::{Cluster, LIMIT};
 
 /// For tests that end no process by force, and need no sync.
-const QUICK: (&str, &str) = ("FTQUEUE_DURABILITY", "async");
+pub(crate) const QUICK: (&str, &str) = ("FTQUEUE_DURABILITY", "async");
 
 /// A client of all replicas.
-fn client_of(cluster: &Cluster) -> Client {
+pub(crate) fn client_of(cluster: &Cluster) -> Client {
     crate::secure::site::client(cluster, ClientOptions::default())
 }
 
@@ -46,7 +46,7 @@ async fn send(client: &Client, queue: &str, jobs: impl IntoIterator<Item = NewJo
 }
 
 /// Hands exactly so many jobs to a worker, for an hour.
-async fn take(client: &Client, queue: &str, worker: &str, count: u32) -> Vec<Job> {
+pub(crate) async fn take(client: &Client, queue: &str, worker: &str, count: u32) -> Vec<Job> {
     let options = ReceiveOptions::default().lease(Duration::from_secs(3_600)).wait(LIMIT / 2);
     let options = options.worker(worker).max_items(count);
     let jobs = client.receive_jobs(&[queue], options).await.unwrap().answer.jobs;
@@ -54,25 +54,25 @@ async fn take(client: &Client, queue: &str, worker: &str, count: u32) -> Vec<Job
     jobs
 }
 
-fn leases(jobs: &[Job]) -> Vec<u64> {
+pub(crate) fn leases(jobs: &[Job]) -> Vec<u64> {
     jobs.iter().map(|job| job.lease).collect()
 }
 
 /// Makes the next so many jobs dead.
-async fn bury(client: &Client, queue: &str, count: u32, error: &str) {
+pub(crate) async fn bury(client: &Client, queue: &str, count: u32, error: &str) {
     let held = leases(&take(client, queue, "w", count).await);
     client.release(&held, Release::failed(error).dead()).await.unwrap();
 }
 
 /// What a command that succeeds prints, and what it says besides.
-fn said(cluster: &Cluster, line: &str) -> (String, String) {
+pub(crate) fn said(cluster: &Cluster, line: &str) -> (String, String) {
     let (exit, out, err) = run(cluster, &crate::tool::words(line));
     assert_eq!(exit, 0, "{line}: {err}");
     (out, err)
 }
 
 /// The bodies of the items that `peek` finds with these arguments.
-fn bodies(cluster: &Cluster, arguments: &str) -> Value {
+pub(crate) fn bodies(cluster: &Cluster, arguments: &str) -> Value {
     each(&json(cluster, &crate::tool::words(&format!("peek {arguments}"))), "body")
 }
 

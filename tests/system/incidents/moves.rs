@@ -66,7 +66,7 @@ async fn a_move_takes_all_ready_items_or_says_why_not() {
     }
     let limited = json(&cluster, &words("move q --to target --limit 100"));
     assert_eq!(limited, [json!({ "moved": 100, "stayed": 0 })]);
-    ok(&cluster, &words("set target --max-items 0"));
+    said(&cluster, "set target --max-items 0");
     let rest = client.get_queue("q").await.unwrap().answer.ready;
     assert!(rest > 1_000, "{rest} jobs fit into one call");
     let (moved, left) = said(&cluster, "move q --to target");

@@ -2,6 +2,7 @@
 
 mod batches;
 mod lines;
+mod mistakes;
 pub(super) mod queue;
 mod source;
 mod tally;
@@ -47,6 +48,9 @@ trait Target {
     fn batch(&self) -> Option<u8> {
         None
     }
+
+    /// Looks at the cluster before the first batch.
+    async fn begin(&mut self, _: &Input, _: &Client) {}
 
     /// Reports a batch of so many jobs that was accepted.
     fn sent(&mut self, input: &Input, count: usize, answer: &Answer<Self>);
@@ -156,6 +160,12 @@ async fn run(arguments: &Input, target: impl Target) -> io::Result<Exit> {
         tell("--key takes one job: all others would be skipped, because they have the same key");
         return Ok(Exit::Usage);
     }
+    if arguments.due.wait().zip(arguments.due.max_age).is_some_and(|(wait, age)| wait >= age) {
+        tell(
+            "the job would be removed before it is due: --max-age counts from now, and --ttl from the due time",
+        );
+        return Ok(Exit::Usage);
+    }
     arguments.item.warn_of_clashes();
     let mut batches = Batches::new(arguments.name.request(), arguments.lines);
     let exit = send_all(arguments, target, &mut batches).await;
@@ -187,6 +197,13 @@ async fn send_all<T: Target>(
         signals.next().await;
         is_interrupted.set(true);
     });
+    tokio::select! {
+        () = &mut stop => {
+            tell(&format!("interrupted; {} sent", jobs(0)));
+            return Ok(Exit::Refused);
+        }
+        () = target.begin(arguments, &client) => {}
+    }
     let mut source = arguments.source().in_batches_of(target.batch());
     // The last line of the last batch that was sent.
     let mut done = 0;

@@ -7,7 +7,7 @@ use clap::Args;
 use serde_json::json;
 use tokio::time::timeout;
 
-use super::{Input, Target};
+use super::{Input, Target, mistakes};
 use crate::cli::exit::Exit;
 use crate::cli::queues::key::holders;
 use crate::cli::queues::{jobs, named, print, queue_name, tell};
@@ -50,11 +50,16 @@ pub(crate) struct SendArguments {
 
 /// Runs `send`.
 pub(in crate::cli::queues) async fn run(arguments: SendArguments) -> io::Result<Exit> {
-    super::run(&arguments.input, Queue { name: arguments.queue, was_skipped: false }).await
+    super::run(
+        &arguments.input,
+        Queue { name: arguments.queue, was_missing: false, was_skipped: false },
+    )
+    .await
 }
 
 struct Queue {
     name: String,
+    was_missing: bool,
     was_skipped: bool,
 }
 
@@ -68,6 +73,11 @@ impl Target for Queue {
 
     fn request(&self, items: &[NewJob]) -> Push {
         push_request(&self.name, items.iter().cloned())
+    }
+
+    async fn begin(&mut self, input: &Input, client: &Client) {
+        self.was_missing =
+            !input.output.json && mistakes::exists(client, &self.name).await == Some(false);
     }
 
     /// The jobs are sent, whether anybody reads their ids or not.
@@ -96,18 +106,34 @@ impl Target for Queue {
         }
     }
 
-    /// Says what holds the key of a skipped job, if the replicas can tell.
     async fn end(&self, input: &Input, client: &Client) {
-        if let Some(key) =
-            input.item.key.as_ref().filter(|_| self.was_skipped && !input.output.json)
+        if let Some(key) = input.item.key.as_ref().filter(|_| self.was_skipped) {
+            return self.tell_why_skipped(input, client, key).await;
+        }
+        if self.was_missing {
+            mistakes::warn_if_misspelt(client, &self.name).await;
+        } else if let Some(wait) = input.due.wait() {
+            mistakes::warn_if_removed_first(client, &self.name, wait).await;
+        }
+    }
+}
+
+impl Queue {
+    async fn tell_why_skipped(&self, input: &Input, client: &Client, key: &str) {
+        if input.output.json {
+            return;
+        }
+        // The replicas name one holder of all scopes, which can be the wrong one.
+        if input.item.key_scope.is_none()
             && let Ok(Ok(info)) = timeout(FOR_HOLDER, client.get_key(&self.name, key)).await
             && let Some(holders) = holders(&info.answer)
         {
-            let is_kept = input.item.replace && info.answer.kept_for.is_none();
-            tell(&format!(
-                "  {holders}{}",
-                if is_kept { ", and it runs or was sent without --replace" } else { "" }
-            ));
+            tell(&format!("  {holders}"));
+        }
+        if input.item.replace {
+            tell(
+                "  only a job that was sent with --replace is replaced: give both jobs that flag, and see `ftqueue key --help` to free this key",
+            );
         }
     }
 }

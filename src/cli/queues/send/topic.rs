@@ -84,7 +84,9 @@ impl Topic {
             });
             let or = or.unwrap_or_default();
             tell(&format!("warning: no queue subscribes to {topic}{or}; nothing was stored"));
-            if input.item.key.as_ref().is_some_and(|key| !key.starts_with(&self.name)) {
+            if input.item.key_scope.is_none()
+                && input.item.key.as_ref().is_some_and(|key| !key.starts_with(&self.name))
+            {
                 tell("a job of another topic can hold that key: --scoped keeps them apart");
             }
         }

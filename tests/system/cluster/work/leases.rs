@@ -25,7 +25,7 @@ async fn renewals_and_signals_do_not_wait_for_the_log() {
 #[tokio::test]
 async fn a_log_that_stalls_loses_nothing_of_a_job() {
     let cluster = with_items(1).await;
-    ok(&cluster, &["set", "q", "--max-attempts", "1"]);
+    said(&cluster, "set q --max-attempts 1");
     let (unread, log) = std::io::pipe().unwrap();
     let mut work = command(&cluster, &["work", "q", "--", "sh", "-c", "seq 50000 >&2; exit 1"]);
     work.stderr(log);

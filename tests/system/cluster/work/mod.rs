@@ -28,6 +28,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use crate::cluster::{Cluster, LIMIT, ftqueue};
+use crate::incidents::said;
 use crate::support::process::{Owned, outcome};
 use crate::tool::{endpoints, wait_for};
 

@@ -46,7 +46,7 @@ async fn a_policy_is_set_shown_and_reset() {
         --retry-delay 6s --max-retry-delay 7m --retry-jitter --keep-keys 8h --key-window 12h --keep-dead 9d --max-age 10d --max-idle 11d";
     let all = "q: lease 1m, 20 attempts, at most 1 item, at most 2.0 KiB, 3 at a time, 4 at a time per group, rate 5/m, \
         retries after 6s to 7m with jitter, keys kept for 8h, key window 12h, dead items kept for 9d, items removed after 10d, deleted if idle for 11d\n";
-    assert_eq!(ok(&cluster, &words(set)), all);
+    assert_eq!(said(&cluster, set).0, all);
     assert_eq!(ok(&cluster, &words("set q")), all);
     ok(&cluster, &words("send q abc"));
     let queue = &json(&cluster, &["queues"])[0];
@@ -63,7 +63,7 @@ async fn a_policy_is_set_shown_and_reset() {
     assert!(exit == 1 && said.contains("QUEUE_AT_LIMIT"), "{said}");
     let reset = "set q --max-items 0 --max-bytes 0 --max-leased 0 --max-leased-per-group 1 --rate 0 \
         --retry-delay 1s --max-retry-delay 10m --no-retry-jitter --keep-keys 0s --key-window 0s --keep-dead 0s --max-age 0s --max-idle 0s";
-    assert_eq!(ok(&cluster, &words(reset)), "q: lease 1m, 20 attempts\n");
+    assert_eq!(super::said(&cluster, reset).0, "q: lease 1m, 20 attempts\n");
     assert_eq!(ok(&cluster, &import), "2\n");
 }
 
@@ -191,7 +191,7 @@ async fn schedules_are_set_listed_and_deleted() {
 #[tokio::test]
 async fn only_the_whole_output_of_a_job_that_succeeded_goes_on() {
     let cluster = with_items(0).await;
-    ok(&cluster, &words("set q --max-attempts 1"));
+    said(&cluster, "set q --max-attempts 1");
     let send =
         "send q bytes silent failing longest endless filtered --group g --priority 2 --header a=b";
     ok(&cluster, &words(send));

@@ -63,7 +63,7 @@ async fn the_descendants_of_a_killed_job_end_before_its_retry() {
 #[tokio::test]
 async fn a_job_that_hangs_fails_at_the_time_limit_and_others_go_on() {
     let cluster = with_items(2).await;
-    ok(&cluster, &["set", "q", "--max-attempts", "1"]);
+    said(&cluster, "set q --max-attempts 1");
     let script = "trap '' TERM; echo $$; [ $(cat) = 2 ] || { echo stuck >&2; sleep 100; }";
     let worker =
         Running::work(&cluster, &["q", "--time-limit", "2s", "--grace-period", "100ms"], script);

@@ -30,6 +30,8 @@ pub(crate) enum Mode {
     LosesAll(&'static str),
     /// It never answers a receive with acks, or passes it on.
     HoldsReceives,
+    /// It tells `held` of the first `ChangeItems`, and passes that on once the test tells `answers`.
+    HoldsChanges,
     /// After the first retry in the queue `q`, 100 items die before the caller gets its answer.
     KillsFirstRetried,
     /// It refuses a delay of over 12 h with this code and reason, and does not tell a queue's limit of attempts.
@@ -41,6 +43,7 @@ pub(crate) struct Proxy {
     pub(crate) address: SocketAddr,
     /// Told before the answer to a receive without acks is passed on.
     pub(crate) answers: Arc<Notify>,
+    pub(crate) held: Arc<Notify>,
     mode: Mode,
     replica: QueuesClient<Channel>,
     calls: Arc<Mutex<Vec<&'static str>>>,
@@ -52,7 +55,14 @@ impl Proxy {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let replica = QueuesClient::new(cluster.replicas[0].channel().await);
-        let proxy = Self { address, answers: Arc::default(), mode, replica, calls: Arc::default() };
+        let proxy = Self {
+            address,
+            answers: Arc::default(),
+            held: Arc::default(),
+            mode,
+            replica,
+            calls: Arc::default(),
+        };
         let server = Server::builder().add_service(QueuesServer::new(proxy.clone()));
         tokio::spawn(server.serve_with_incoming(TcpListenerStream::new(listener)));
         proxy
@@ -104,6 +114,10 @@ macro_rules! service {
                 let mut replica = self.to(stringify!($later));
                 if self.mode == Mode::Older {
                     return Err(refusal(Code::Unimplemented, "METHOD_UNKNOWN", "no such method"));
+                }
+                if self.mode == Mode::HoldsChanges && stringify!($later) == "change_items" && self.count("change_items") == 1 {
+                    self.held.notify_one();
+                    self.answers.notified().await;
                 }
                 let answer = replica.$later(request.into_inner()).await;
                 if self.mode == Mode::LosesAll(stringify!($later))

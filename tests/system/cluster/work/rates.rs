@@ -36,8 +36,7 @@ async fn no_second_has_more_hand_outs_than_the_rate_after_an_idle_time() {
 #[tokio::test]
 async fn each_group_has_its_rate_and_waiting_workers_are_woken() {
     let mut cluster = Cluster::start(1).await;
-    let said =
-        ok(&cluster, &words("set q --create --max-leased-per-group 0 --rate-per-group 1/day"));
+    let said = said(&cluster, "set q --create --max-leased-per-group 0 --rate-per-group 1/day").0;
     assert!(said.ends_with("rate 1/d per group\n"), "{said}");
     let rate =
         |cluster: &Cluster| json(cluster, &words("set q"))[0]["policy"]["rate_per_group"].clone();
@@ -52,7 +51,7 @@ async fn each_group_has_its_rate_and_waiting_workers_are_woken() {
     assert_eq!(receive(&cluster), 0);
     assert!(ok(&cluster, &["queues"]).contains("rate per group"));
 
-    ok(&cluster, &words("set q --rate-per-group 2/s"));
+    super::said(&cluster, "set q --rate-per-group 2/s");
     let mut client = QueuesClient::new(cluster.replicas[0].channel().await);
     let begun = Instant::now();
     for turn in 0..5 {
@@ -61,7 +60,7 @@ async fn each_group_has_its_rate_and_waiting_workers_are_woken() {
         assert_eq!(client.receive(request).await.unwrap().into_inner().items.len(), 1);
         assert!(begun.elapsed() >= Duration::from_secs(turn / 2), "job {turn} is early");
     }
-    ok(&cluster, &words("set q --rate-per-group 0"));
+    super::said(&cluster, "set q --rate-per-group 0");
     assert_eq!(rate(&cluster), Value::Null);
 }
 
@@ -74,7 +73,7 @@ async fn a_rate_has_any_period() {
         ("2/hour", "2/h", 2, Value::Null),
         ("500/day", "500/d", 21, json!({ "count": 500, "period_ms": 86_400_000 })),
     ] {
-        let said = ok(&cluster, &["set", "q", "--rate", typed]);
+        let said = said(&cluster, &format!("set q --rate {typed}")).0;
         assert_eq!(said, format!("q: lease 1m, 20 attempts, rate {shown}\n"));
         let policy = &json(&cluster, &words("set q"))[0]["policy"];
         assert_eq!((&policy["max_per_hour"], &policy["rate"]), (&json!(per_hour), &rate));

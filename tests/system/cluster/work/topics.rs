@@ -115,7 +115,7 @@ async fn a_named_publish_continues_after_a_full_queue_and_adds_nothing_twice() {
     let import = words("publish news 1 2 3 4 5 --batch 2 --client import --number 1");
     let (exit, _, err) = run(&cluster, &import);
     assert!(exit == 1 && err.contains("before   2 jobs sent"), "{exit} {err}");
-    ok(&cluster, &words("set q --max-items 0"));
+    said(&cluster, "set q --max-items 0");
     for before in [2, 5] {
         let (exit, _, err) = run(&cluster, &import);
         assert!(exit == 0 && err.starts_with(&format!("duplicate: {before} jobs")), "{err}");

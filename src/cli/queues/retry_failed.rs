@@ -1,0 +1,110 @@
+//! `ftqueue retry --failed`: what has failed runs again, wherever it lies. What was cancelled or has expired does not.
+
+use std::io;
+
+use serde_json::json;
+
+use super::bulk::Bulk;
+use super::letters::{self, Places};
+use super::{flows, interruptible, jobs, named};
+use crate::cli::exit::Exit;
+use crate::client::{CallError, Cause, Filter, FlowChange, ItemState, Selection};
+
+/// The jobs of the queue itself.
+struct Found {
+    jobs: Selection,
+    parents: Selection,
+    /// How many failure handlers are left out.
+    handlers: u64,
+}
+
+fn failed(filter: Filter) -> Filter {
+    filter.cause(Cause::Failed)
+}
+
+/// Retries the failed jobs that match a filter of dead jobs, such dead letters, and the failed descendants of those jobs.
+pub(super) async fn run(mut bulk: Bulk<'_>, filter: Filter, is_dry: bool) -> io::Result<Exit> {
+    // This changes nothing, so a signal may end the process.
+    let found = match find(&mut bulk, &failed(filter)).await {
+        Ok(found) => found,
+        Err(error) => return bulk.failed(0, &error).await,
+    };
+    let (caller, queue) = (&bulk.caller, bulk.queue);
+    let count = found.jobs.ids().len() as u64 + letters::count(&bulk.letters);
+    if found.handlers > 0 {
+        let handlers = flows::counted(found.handlers, "failure handler", "failure handlers");
+        caller.hint(&format!(
+            "this leaves out {handlers}: a handler must not run beside the retry of its job"
+        ));
+    }
+    if is_dry {
+        let below =
+            if found.parents.ids().is_empty() { "" } else { ", not counting their descendants" };
+        let text = format!(
+            "found {} of {}{below}",
+            flows::counted(count, "failed job", "failed jobs"),
+            named(queue)
+        );
+        return caller.done(&text, &json!({ "found": count }));
+    }
+    interruptible(async {
+        // The descendants come first, or their parents would die of them again.
+        let (dead, mut so_far) = (failed(Filter::default().state(ItemState::Dead)), 0);
+        let note = |counts: FlowChange| so_far = counts.descendants;
+        let below = match caller.client.retry_descendants(queue, &found.parents, &dead, note).await {
+            Ok(below) => below,
+            Err(error) => return bulk.failed(so_far, &error).await,
+        };
+        let (retried, error) = bulk.apply(&found.jobs, count).await;
+        if let Some(error) = error {
+            return bulk.failed(retried + below.descendants, &error).await;
+        }
+        let and = match below.descendants {
+            0 => String::new(),
+            count => format!(" and {}", flows::counted(count, "descendant", "descendants")),
+        };
+        let record = json!({ "retried": retried, "descendants": below.descendants });
+        let exit = caller.done(&format!("retried {} of {}{and}", jobs(retried), named(queue)), &record)?;
+        if below.unreached + below.gone > 0 {
+            caller.hint("some descendants were cancelled, expired, removed or out of your reach, so their parents can fail again: see --with-children and --from-start");
+        }
+        if retried + below.descendants < count {
+            caller.hint("the others had changed since they were found, their source is gone, or their group holds them back");
+        }
+        Ok(exit)
+    })
+    .await
+}
+
+/// Also gives `bulk` its letters.
+async fn find(bulk: &mut Bulk<'_>, filter: &Filter) -> Result<Found, CallError> {
+    let places = Places::of(&bulk.caller, bulk.queue).await?;
+    bulk.letters = places.select(&bulk.caller, filter, &[]).await?;
+    let mut jobs = bulk.caller.client.select_jobs(bulk.queue, filter).await?;
+    let parents = flows::parents(bulk, filter.clone()).await?.into_iter().collect();
+    let handlers = handlers_of(bulk, &jobs).await?;
+    jobs.leave_out(&handlers);
+    Ok(Found { jobs, parents, handlers: handlers.ids().len() as u64 })
+}
+
+/// Those among `jobs` that handle the death of another one of them. They would undo that job's work.
+async fn handlers_of(bulk: &Bulk<'_>, jobs: &Selection) -> Result<Selection, CallError> {
+    let (client, mut handlers) = (&bulk.caller.client, Vec::new());
+    let is_chosen = |id: u64| jobs.ids().binary_search(&id).is_ok();
+    for task in client.get_queue(bulk.queue).await?.answer.on_failure() {
+        let filter = Filter::default().state(ItemState::Dead).task(format!("{task}.on_failure"));
+        let mut after = None;
+        loop {
+            let page = client.find_jobs(bulk.queue, &filter, 1_000, after.as_deref()).await?.answer;
+            let clashing = page.entries.iter().filter(|job| {
+                is_chosen(job.id) && job.failure().is_some_and(|death| is_chosen(death.id))
+            });
+            handlers.extend(clashing.map(|job| job.id));
+            after = page.next;
+            if after.is_none() {
+                break;
+            }
+        }
+    }
+    Ok(handlers.into_iter().collect())
+}
