@@ -13,6 +13,7 @@ mod incidents;
 mod lossy;
 mod network;
 mod operator;
+mod pitfalls;
 mod power;
 mod programs;
 mod replicas;

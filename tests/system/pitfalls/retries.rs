@@ -1,0 +1,93 @@
+//! Which jobs `retry` and `cancel` take, and what they say of the others.
+
+use ftqueue::Release;
+
+use super::*;
+
+/// `q` has a dead job of each cause, and a dead letter in `letters`.
+async fn with_all_deaths() -> Cluster {
+    let (cluster, client) = start().await;
+    quietly(&cluster, &["send q failed", "set letters --create"]);
+    bury(&client, "q", 1, "503").await;
+    quietly(&cluster, &["set q --dead-queue letters", "send q letter"]);
+    bury(&client, "q", 1, "404").await;
+    quietly(&cluster, &["send q cancelled", "cancel q 3", "send q expired --ttl 1ms"]);
+    until("it expires", || bodies(&cluster, "q --cause expired") == json!(["expired"]));
+    cluster
+}
+
+#[tokio::test]
+async fn failed_retries_dead_jobs_and_dead_letters_and_nothing_else() {
+    let cluster = with_all_deaths().await;
+    assert_eq!(ok(&cluster, &words("retry q --failed --dry-run")), "found 2 failed jobs of q\n");
+    assert_eq!(record(&cluster, "retry q --failed --error 404 --dry-run")["found"], 1);
+    assert_eq!(ok(&cluster, &words("retry q --failed")), "retried 2 jobs of q\n");
+    assert_eq!(bodies(&cluster, "q --state ready"), json!(["failed", "letter"]));
+    assert_eq!(bodies(&cluster, "q --state dead"), json!(["cancelled", "expired"]));
+}
+
+#[tokio::test]
+async fn a_plain_retry_says_what_it_revives_and_what_it_leaves() {
+    let cluster = with_all_deaths().await;
+    let cures = [
+        "(1 cancelled, 1 expired); --failed leaves them out",
+        "1 dead letter stays in letters: --failed",
+    ];
+    assert_eq!(tells(&cluster, "retry q", 0, &cures), "retried 3 jobs of q\n");
+    assert_eq!(bodies(&cluster, "letters"), json!(["letter"]));
+}
+
+#[tokio::test]
+async fn a_retry_of_the_dead_takes_the_letters_that_peek_shows() {
+    for json_flag in ["", " --json"] {
+        let cluster = with_all_deaths().await;
+        let shown = bodies(&cluster, "q --state dead");
+        assert_eq!(shown, json!(["failed", "cancelled", "expired", "letter"]));
+        said(&cluster, &format!("retry q --state dead{json_flag}"));
+        assert_eq!(bodies(&cluster, "q --state ready"), shown);
+    }
+}
+
+#[tokio::test]
+async fn failed_retries_the_failed_parts_of_a_flow_in_all_queues() {
+    let (cluster, client) = start().await;
+    let kill =
+        async |lease| client.release(&[lease], Release::failed("a child").dead()).await.unwrap();
+    quietly(&cluster, &["send q root", "send parts stranger"]);
+    bury(&client, "parts", 1, "no").await;
+    let root = branch(&client, "q", "parts", &["middle", "cancelled"], false).await;
+    let middle = branch(&client, "parts", "leaves", &["leaf"], false).await;
+    bury(&client, "leaves", 1, "no").await;
+    quietly(&cluster, &["cancel parts 3"]);
+    kill(middle).await;
+    kill(root).await;
+
+    let out = tells(&cluster, "retry q --failed", 0, &["were cancelled", "--with-children"]);
+    assert_eq!(out, "retried 1 job of q and 2 descendants\n");
+    let dead =
+        ["q", "parts", "leaves"].map(|queue| bodies(&cluster, &format!("{queue} --state dead")));
+    assert_eq!(dead, [json!([]), json!(["stranger", "cancelled"]), json!([])]);
+}
+
+#[tokio::test]
+async fn failed_runs_no_handler_beside_the_retry_of_its_job() {
+    let (cluster, client) = start().await;
+    quietly(&cluster, &["set q --create --on-failure pay", "send q x --header task=pay"]);
+    bury(&client, "q", 1, "no").await;
+    bury(&client, "q", 1, "the handler fails too").await;
+    tells(&cluster, "retry q --failed", 0, &["leaves out 1 failure handler"]);
+    assert_eq!(record(&cluster, "peek q --state dead")["task"], "pay.on_failure");
+}
+
+#[tokio::test]
+async fn a_cancel_names_the_flags_for_waiting_jobs_and_for_children() {
+    let (cluster, client) = start().await;
+    quietly(&cluster, &["send q --group g parent b c"]);
+    branch(&client, "q", "parts", &["1", "2"], false).await;
+    let cures =
+        ["leaves out 2 ready or delayed jobs: add --waiting", "1 parent", "add --with-children"];
+    assert_eq!(tells(&cluster, "cancel q --group g --yes", 0, &cures), "cancelled 1 job of q\n");
+    branch(&client, "q", "parts", &["3"], true).await;
+    tells(&cluster, "cancel q 2", 0, &["leaves out 1 live child of job 2: add --with-children"]);
+    assert_eq!(bodies(&cluster, "parts --state ready"), json!(["1", "2", "3"]));
+}

@@ -1,0 +1,87 @@
+//! Jobs that are sent, but would never run; and the scopes of keys.
+
+use ftqueue::Target;
+
+use super::*;
+
+#[tokio::test]
+async fn a_send_that_creates_a_queue_names_the_one_that_it_can_have_meant() {
+    let (cluster, _) = start().await;
+    quietly(
+        &cluster,
+        &[
+            "send invoices x",
+            "send shard-1 x",
+            "send shard-2 x",
+            "send mail.eu x",
+            "send mail.ru x",
+            "send voices x",
+        ],
+    );
+    tells(
+        &cluster,
+        "send invocies y",
+        0,
+        &["created the queue invocies", "`ftqueue move invocies --to invoices`"],
+    );
+    tells(&cluster, "send Invoices y", 0, &["did you mean invoices?"]);
+    quietly(&cluster, &["send invocies z", "move invocies --to invoices"]);
+    assert_eq!(bodies(&cluster, "invoices"), json!(["x", "y", "z"]));
+}
+
+#[tokio::test]
+async fn a_replace_that_is_skipped_says_that_the_holder_lacks_it() {
+    let (cluster, _) = start().await;
+    quietly(&cluster, &["send q old --key k"]);
+    let out = tells(
+        &cluster,
+        "send q new --key k --replace",
+        0,
+        &["job 1 holds it", "give both jobs that flag"],
+    );
+    assert_eq!(out, "0\n");
+}
+
+#[tokio::test]
+async fn a_delay_beyond_the_max_age_is_warned_of() {
+    let (cluster, _) = start().await;
+    quietly(&cluster, &["set q --create --max-age 1h", "send q x --delay 59m"]);
+    tells(
+        &cluster,
+        "send q x --delay 2h",
+        0,
+        &["removes its jobs after 1h", "`ftqueue set q --max-age`"],
+    );
+    tells(&cluster, "send q x --delay 2m --max-age 1m", 2, &["removed before it is due", "--ttl"]);
+}
+
+#[tokio::test]
+async fn a_job_is_removed_at_its_own_max_age() {
+    let (cluster, _) = start().await;
+    quietly(&cluster, &["send q stays --max-age 1h", "send q goes --max-age 1s"]);
+    let job = record(&cluster, "peek q");
+    assert_eq!(job["remove_time_ms"], job["push_time_ms"].as_u64().unwrap() + 3_600_000);
+    has(&ok(&cluster, &words("peek q")), &["removed 2"]);
+    until("it is removed", || bodies(&cluster, "q") == json!(["stays"]));
+}
+
+#[tokio::test]
+async fn keys_of_different_scopes_do_not_skip_each_other() {
+    let (cluster, client) = start().await;
+    quietly(
+        &cluster,
+        &["send q a --key 7 --key-scope a", "subscribe q t", "publish t b --key 7 --key-scope b"],
+    );
+    tells(&cluster, "send q again --key 7 --key-scope a", 0, &["skipped"]);
+    ok(&cluster, &["schedule", "set", "q", "s", "@yearly", "c", "--key", "7", "--key-scope", "c"]);
+    quietly(&cluster, &["schedule fire q s"]);
+    assert_eq!(bodies(&cluster, "q"), json!(["a", "b", "c"]));
+    assert_eq!(record(&cluster, "schedule list")["key_scope"], "c");
+    assert_eq!(record(&cluster, "peek q")["key_scope"], "a");
+    has(&ok(&cluster, &words("peek q")), &["key scope b"]);
+
+    let found =
+        client.get_job_by("q", Target::ScopedKey { key: "7", scope: "b" }).await.unwrap().answer;
+    assert_eq!((found.id, found.key_scope()), (2, Some("b")));
+    assert_eq!(record(&cluster, "signal q --key 7 --key-scope a go")["id"], 1);
+}
