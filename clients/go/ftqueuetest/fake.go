@@ -105,7 +105,7 @@ func (f *Fake) noteFull(err error, leases ...uint64) error {
 }
 
 // Advance moves the clock, for delays, retries, rates, sleeps, timeouts of waits and all that expires.
-// A schedule that fires sends a job for each of its times meanwhile, up to the first 1,000.
+// A schedule that fires sends a job for each of its times meanwhile, up to the last 100.
 func (f *Fake) Advance(duration time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 )
 
 // A long advance of a short interval must not fill the test's memory.
-const mostFirings = 1000
+const mostFirings = 100
 
 type firing struct {
 	time        time.Time
@@ -58,11 +58,12 @@ func (f *Fake) fire(one firing) {
 	q.schedules[one.name] = s
 }
 
-// timesOf returns those after start, up to end. docs/reference/jobs.md has the rules for summer time.
+// timesOf returns the last of those after start, up to end. docs/reference/jobs.md has the rules for summer time.
 func timesOf(s api.Schedule, start, end time.Time) (times []time.Time) {
 	if length := intervalOf(s.Cron); length > 0 {
 		seconds := int64(length / time.Second)
-		for at := time.Unix((start.Unix()/seconds+1)*seconds, 0); !at.After(end) && len(times) < mostFirings; at = at.Add(length) {
+		first := max(start.Unix()/seconds, end.Unix()/seconds-mostFirings) + 1
+		for at := time.Unix(first*seconds, 0); !at.After(end); at = at.Add(length) {
 			times = append(times, at)
 		}
 		return times
@@ -74,7 +75,7 @@ func timesOf(s api.Schedule, start, end time.Time) (times []time.Time) {
 	}
 	// It begins early, because the start can lie in an hour that is repeated.
 	at := start.Truncate(time.Minute).Add(-3 * time.Hour)
-	for reached := wallOf(at); !at.After(end) && len(times) < mostFirings; at = at.Add(time.Minute) {
+	for reached := wallOf(at); !at.After(end); at = at.Add(time.Minute) {
 		wall, fires := wallOf(at), false
 		if table.hasAllHours {
 			reached = wall.Add(-time.Minute)
@@ -84,7 +85,7 @@ func timesOf(s api.Schedule, start, end time.Time) (times []time.Time) {
 			fires = fires || table.has(reached)
 		}
 		if fires && at.After(start) {
-			times = append(times, at)
+			times = append(times[max(len(times)+1-mostFirings, 0):], at)
 		}
 	}
 	return times

@@ -32,6 +32,17 @@ func TestTheClockFiresSchedulesOnlyWithDefaults(t *testing.T) {
 	}
 }
 
+func TestALongAdvanceFiresOnlyTheLastTimes(t *testing.T) {
+	for _, cron := range []string{"@every 1s", "* * * * *"} {
+		fake := ftqueuetest.NewWith(t, switched)
+		must(fake.Client.API.SetSchedule(t.Context(), api.SetScheduleRequest{Schedule: &api.Schedule{Queue: "q", Name: "s", Cron: cron}}))
+		fake.Advance(24 * time.Hour)
+		if jobs := fake.Jobs("q"); len(jobs) != 100 || time.Until(jobs[0].DueTime) < 21*time.Hour {
+			t.Error(cron, len(jobs))
+		}
+	}
+}
+
 func TestSchedulesFireAtTheTimesOfACluster(t *testing.T) {
 	const layout, berlin = "2006-01-02 15:04", "CRON_TZ=Europe/Berlin "
 	for _, c := range [][4]string{
