@@ -93,7 +93,7 @@ func cronValues(place int, entry string) (values []int) {
 	if parts[1] != "" && parts[2]+parts[3] == "" {
 		last = first
 	}
-	if place == weekday {
+	if place == weekday && first != last {
 		// Sunday is 0 or 7, whichever makes a range rise.
 		first, last = first%7, cmp.Or(last, 7)
 	}
