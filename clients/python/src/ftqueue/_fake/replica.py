@@ -1,11 +1,13 @@
 """Answers the calls of senders, of `App.declare` and of results, and those that lease, find or change jobs."""
 
+import copy
 import math
 import threading
 from collections.abc import Callable, Iterable
 from typing import Any
 
 from .._plain import convert, older, pb
+from .._tasks.events import matches
 from ..errors import Error, InvalidRequest, NotFound
 from . import checks, flows, search
 from .calendar import Calendar
@@ -60,6 +62,8 @@ class Replica:
                 "queues": [self._counted(name) for name in sorted(store.queues) if name.startswith(it.prefix)]
             },
             "Subscribe": lambda it: {"created": self.pushes.subscribe(it.subscription)},
+            "Unsubscribe": self._unsubscribe,
+            "ListSubscriptions": self._list_subscriptions,
             "SetSchedule": self._set_schedule,
             "DeleteSchedule": self._delete_schedule,
             "ListSchedules": lambda it: {
@@ -89,8 +93,8 @@ class Replica:
         else:
             return self._calls[method](request)
         if name not in self._answers:
-            self._answers[name] = (request, self._calls[method](request))
-        if self._answers[name][0] != request:
+            self._answers[name] = (_essence(request), self._calls[method](request))
+        if self._answers[name][0] != _essence(request):
             message = "this request_id was used for another request"
             raise InvalidRequest(message, code="INVALID_ARGUMENT", reason="REQUEST_REUSED", outcome="executed")
         return self._answers[name][1]
@@ -183,6 +187,18 @@ class Replica:
         self.store.advance(self.store.now)
         return {"queue": self._counted(request.queue)}
 
+    def _unsubscribe(self, request: pb.UnsubscribeRequest) -> dict[str, Any]:
+        queue = self.store.queues.get(request.queue)
+        return {"removed": bool(queue and queue.subscriptions.pop(request.pattern, None) is not None)}
+
+    def _list_subscriptions(self, request: pb.ListSubscriptionsRequest) -> dict[str, Any]:
+        found = [
+            pb.Subscription(queue=name, pattern=pattern, lossy=lossy)
+            for name in ([request.queue] if request.queue else sorted(self.store.queues))
+            for pattern, lossy in sorted(self.store.existing(name).subscriptions.items())
+        ]
+        return {"subscriptions": [it for it in found if not request.topic or matches(it.pattern, request.topic)]}
+
     def _set_schedule(self, request: pb.SetScheduleRequest) -> dict[str, Any]:
         self.calendar.set(request.schedule)
         # A declaration looks at the holder of a schedule's key, and waits for nothing.
@@ -203,6 +219,16 @@ class Replica:
         queue.waiting_parents = sum(it.status == "waiting" and self.store.waits_for_children(it) for it in entries)
         queue.waiting_for_signals = sum(entry.waits_for_signal for entry in entries)
         return queue
+
+
+def _essence(request: Any) -> Any:
+    """What the repeat of a request must have too. A sender of another release can differ in the rest."""
+    same = copy.deepcopy(request)
+    for batch in getattr(same, "pushes", [same]):
+        for item in getattr(batch, "items", ()):
+            item.ClearField("key_scope")
+            item.ClearField("max_age")
+    return same
 
 
 def _leases(request: pb.AckRequest | pb.RenewRequest | pb.ReleaseRequest) -> Iterable[int]:

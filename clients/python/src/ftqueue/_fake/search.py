@@ -69,6 +69,8 @@ def change(
                 store.cancelled.add(entry.item.lease)
             entry.item.last_error = "cancelled"
             store.kill(entry, "cancelled")
+            if entry.is_outdated:
+                store.remove(entry)
         elif action != "cancel" and entry.status == "dead":
             entry.item.attempts, entry.expiry, entry.cause = 0, math.inf, ""
             entry.item.ClearField("expire_time")
