@@ -126,7 +126,8 @@ def test_a_failure_deep_in_a_flow_is_shown_and_retried_from_below(alone, page, l
     expect(jobs).to_have_count(6)
     press(page, "Children of job 2")
     expect(jobs).to_have_count(9)
-    expect(page.locator(".verdict button")).to_have_text(["Cancel the flow…", "Cancel only this job…", "Remove…", "Reload"])
+    buttons = ["Send a signal…", "Cancel the flow…", "Cancel only this job…", "Remove…", "Reload"]
+    expect(page.locator(".verdict button")).to_have_text(buttons)
     alone.bury(HTML, 1, HTML)
     alone.call("SetQueue", queue=HTML, paused=True)
     press(page, "Reload")
@@ -201,8 +202,8 @@ def test_a_flow_says_what_the_caller_cannot_see_or_change(start, page, look, tmp
     # The cancel woke the root of the flow, which comes before the children in its queue.
     alone.bury("salaries", 2, "no")
     agree(page, "Retry the flow…", "Retry")
-    expect(page.locator("dialog .error")).to_contain_text("Retried 3 jobs, but not 1 child.")
-    assert (alone.counts("books"), alone.counts("pages")) == ({"delayed": 1}, {"ready": 2})
+    expect(page.locator("dialog .error")).to_contain_text("Retried 0 jobs, but not 1 child. The retry has stopped there")
+    assert (alone.counts("books"), alone.counts("pages")) == ({"dead": 1}, {"dead": 2})
 
 
 @pytest.mark.provokes("status of 401")
@@ -240,12 +241,13 @@ def test_a_job_shows_its_wait_and_gets_a_signal(start, page, look, tmp_path, pyt
 
 def test_a_stalled_job_and_a_failure_handler_are_explained(alone, page, look):
     alone.call("SetQueue", queue="orders", onFailure={"ship": True})
-    alone.push("orders", "stalls", "dies", headers={"task": "ship"})
+    alone.push("orders", "stalls", headers={"task": "ship"})
     error = "waits for a worker with other code: step 'pay' is new"
     alone.call("Release", leases=alone.receive("orders"), untried=True, delay="3600s", error=error)
     page.goto(alone.url("#/queues/orders"))
     expect(page.locator("h1")).to_have_text("Jobs of orders wait for a worker with other code")
     look("stall")
+    alone.push("orders", "dies", headers={"task": "ship"})
     alone.bury("orders", 1, HTML)
     page.goto(alone.url("#/queues/orders?id=3"))
     expect(page.locator("#failure dd")).to_have_text(["job 2 of orders", "ship", "failed", "1"])

@@ -160,7 +160,7 @@ def test_why_a_queue_does_not_move(alone, page, look):
         expect(page.locator("h1")).to_have_text(headline)
         expect(page.locator("#settings")).to_contain_text(setting)
     expect(cells(page, "schedules", "nightly")).to_contain_text(["30 2 29 2 * Europe/Berlin", re.compile(r"^in \d")])
-    expect(cells(page, "items", "leased")).to_contain_text(["tenant-7", "worker-1"])
+    expect(cells(page, "items", "leased")).to_contain_text(["group tenant-7worker worker-1"])
     look("groups")
 
 

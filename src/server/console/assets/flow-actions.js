@@ -58,6 +58,6 @@ export function retryFlow(queue, item) {
   const { id } = item;
   const reach = "This retries its dead jobs at every depth, cancelled ones too. Parents go on from their checkpoints.";
   const content = h("p", {}, reach, " Finished jobs do not run again.", lostText(item));
-  const act = changing(CHANGES.retry, { queue, id }, "That part stays dead.");
+  const act = changing(CHANGES.retry, { queue, id }, "The retry has stopped there, because the parents would only die again.");
   ask({ title: [`Retry the flow of job ${id} of `, line(queue), "?"], content, verb: "Retry" }, act);
 }
