@@ -89,9 +89,12 @@ def test_the_job_history_shows_where_a_job_failed_and_where_one_was_stopped(shar
     app.task(divide, max_attempts=1).send()
     app.task(hang, max_attempts=1, time_limit=0.5).send()
     shared.run(app, raise_errors=False)
+    app.client.send("default", "for a worker of your own")
+    app.client.release(own := app.client.receive("default"), dead=True)
+    assert app.client.add_tracebacks("default", {"at main.c:7": own})
 
     def texts():
         command = [shared.program, "events", "default", "--json", "--tracebacks", "--timeout=30s"]
         return subprocess.check_output(command, env=shared.environment, text=True)
 
-    until(lambda: "return 1 / 0" in texts() and "await asyncio.sleep(TIMEOUT)" in texts())
+    until(lambda: all(map(texts().__contains__, ["return 1 / 0", "await asyncio.sleep(TIMEOUT)", "at main.c:7"])))

@@ -107,6 +107,7 @@ class Client(BaseClient):
     renew = _blocking(items.renew)
     check_leases = _blocking(items.check_leases)
     release = _blocking(items.release)
+    add_tracebacks = _blocking(items.add_tracebacks)
 
     set_queue = _blocking(queues.set_queue)
     get_queue = _blocking(queues.get_queue)
@@ -168,6 +169,7 @@ class AsyncClient(BaseClient):
     renew = _awaited(items.renew)
     check_leases = _awaited(items.check_leases)
     release = _awaited(items.release)
+    add_tracebacks = _awaited(items.add_tracebacks)
 
     set_queue = _awaited(queues.set_queue)
     get_queue = _awaited(queues.get_queue)

@@ -210,6 +210,21 @@ def release(
     return lost
 
 
+def add_tracebacks(session: Session, queue: str, tracebacks: Mapping[str, Leases]) -> Steps[bool]:
+    """Adds the tracebacks of failed attempts to the job history. Call it after `release`. Workers of an `App` do.
+
+    Args:
+        tracebacks: The leases that have failed, by text: up to 100 texts of 16,000 bytes, with 64 KiB and 1,000 leases
+            in all.
+
+    Returns:
+        False if the replica has dropped them, as in a storm of failures or during an upgrade.
+    """
+    entries = [pb.Traceback(text=text, leases=_numbers(leases)) for text, leases in tracebacks.items()]
+    request = pb.AddTracebacksRequest(queue=queue, tracebacks=entries)
+    return bool((yield from session.call("AddTracebacks", request)).sequence)
+
+
 def hundreds(numbers: list[int]) -> list[list[int]]:
     return [numbers[at : at + convert.MAX_ITEMS] for at in range(0, len(numbers), convert.MAX_ITEMS)]
 

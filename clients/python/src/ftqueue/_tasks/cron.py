@@ -41,7 +41,7 @@ class _Field(NamedTuple):
             raise ValueError
         first = self._number(parts[1]) if parts[1] else self.least
         last = self._number(parts[2]) if parts[2] else first if parts[1] and not parts[3] else self.most
-        if self is _WEEKDAY:
+        if self is _WEEKDAY and first != last:
             # Sunday is 0 or 7, whichever makes a range rise.
             first, last = first % 7, last or 7
         step = int(parts[3] or 1)
