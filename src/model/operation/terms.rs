@@ -99,7 +99,11 @@ impl Terms {
             tag = reader.u8()?;
         }
         if tag == TIMING {
-            terms.timing = Some(Timing { time: time(reader)?, surplus: reader.count(999)? as u64 });
+            let timing = Timing { time: time(reader)?, surplus: reader.varint()? };
+            if timing.surplus >= 1_000 {
+                return Err(Malformed("a delay was rounded up by a second or more"));
+            }
+            terms.timing = Some(timing);
             tag = reader.u8()?;
         }
         Ok((terms, tag))
