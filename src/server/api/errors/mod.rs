@@ -244,8 +244,8 @@ fn row(failure: Failure) -> Row {
             code: Code::Unavailable,
             reason: "BODY_UNAVAILABLE",
             message: match is_late {
-                true => "this replica could not get an item's body in time: try again, or try another replica",
-                false => "no replica has the next item's body, so the item is now dead: try again",
+                true => "this replica could not get a job's body in time: try again, or try another replica",
+                false => "no replica has the next job's body, so the job is now dead: try again",
             }
             .to_owned(),
             metadata: vec![outcome(true)],
@@ -444,7 +444,7 @@ fn rejected(rejection: Rejection, sequence: u64, duplicate: bool) -> Row {
             (Code::FailedPrecondition, "WRONG_VERSION", message)
         }
         Rejection::ItemNotFound => {
-            (Code::NotFound, "ITEM_NOT_FOUND", "the queue has no such item".to_owned())
+            (Code::NotFound, "ITEM_NOT_FOUND", "the queue has no such job".to_owned())
         }
         Rejection::SchedulesFull => {
             metadata.push(("limit", MAX_SCHEDULES.to_string()));
@@ -462,7 +462,7 @@ fn rejected(rejection: Rejection, sequence: u64, duplicate: bool) -> Row {
         Rejection::TooManyCopies => {
             metadata.push(("limit", MAX_COPIES.to_string()));
             let message = format!(
-                "the subscribed queues would get more than {MAX_COPIES} items together: publish fewer in one call"
+                "the subscribed queues would get more than {MAX_COPIES} jobs together: publish fewer in one call"
             );
             (Code::FailedPrecondition, "TOO_MANY_COPIES", message)
         }

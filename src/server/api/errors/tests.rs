@@ -65,7 +65,7 @@ fn every_failure() -> Vec<Expected> {
         (
             rejected(Rejection::ItemNotFound),
             (Code::NotFound, "ITEM_NOT_FOUND", "sequence=12"),
-            "the queue has no such item",
+            "the queue has no such job",
         ),
         (
             rejected(Rejection::SchedulesFull),
@@ -153,7 +153,7 @@ fn every_failure() -> Vec<Expected> {
         (
             rejected(Rejection::TooManyCopies),
             (Code::FailedPrecondition, "TOO_MANY_COPIES", "limit=10000 sequence=12"),
-            "the subscribed queues would get more than 10000 items together: publish fewer in one call",
+            "the subscribed queues would get more than 10000 jobs together: publish fewer in one call",
         ),
         (
             Failure::Denied(Denial::RightMissing {
@@ -239,7 +239,7 @@ fn every_failure() -> Vec<Expected> {
         (
             Failure::BodyUnavailable { is_late: true },
             (Code::Unavailable, "BODY_UNAVAILABLE", "outcome=unknown"),
-            "this replica could not get an item's body in time: try again, or try another replica",
+            "this replica could not get a job's body in time: try again, or try another replica",
         ),
         (
             no_space(disks_short(), "mail", 8),

@@ -118,7 +118,7 @@ impl Check {
         if let Some(bytes) = work.known_len().or_else(encoded_len).filter(|bytes| *bytes > MAX_PUSH)
         {
             let allowed = format!(
-                "has {bytes} bytes with the topic of each item, but may have up to {MAX_PUSH}"
+                "has {bytes} bytes with the topic of each job, but may have up to {MAX_PUSH}"
             );
             self.wrong(field, allowed);
         }
@@ -185,7 +185,7 @@ impl Check {
         } else if item.replace && item.key.is_empty() {
             self.wrong(
                 field("replace"),
-                "is set, but key is not: only an item with the same key is replaced",
+                "is set, but key is not: only a job with the same key is replaced",
             );
         } else if !item.key_scope.is_empty() && item.key.is_empty() {
             self.wrong(field("key_scope"), "is set, but key is not: give both, or neither");
