@@ -14,7 +14,7 @@ use super::model::Model;
 use super::promises::Promises;
 use super::requests::{Asked, Due, Table, is_refusal};
 use super::times::{Receives, answer_due, check_expiries, check_times};
-use crate::options::Options;
+use crate::options::{Fault, Options};
 use crate::workers::{WorkCall, check_leases};
 use crate::workload::{Call, Outcome};
 use ftqueue::testing::work::JobOp;
@@ -170,8 +170,8 @@ fn history(calls: &[Call], table: &Table) -> Vec<history::Call> {
 }
 
 /// A call of `Queues` as a history has it: each try is one.
-fn work_history(call: &WorkCall) -> history::work::Call {
-    use history::work::{Asked, Told};
+fn work_history(call: &WorkCall, options: &Options) -> history::work::Call {
+    use history::work::{Asked, Back, Told};
     let outcome = match &call.outcome {
         Outcome::Executed(executed)
             if matches!(executed.result, Err(Rejection::RequestForgotten { .. })) =>
@@ -190,8 +190,16 @@ fn work_history(call: &WorkCall) -> history::work::Call {
         Outcome::Unknown => history::Outcome::Unknown,
     };
     let duplicate = matches!(&call.outcome, Outcome::Executed(executed) if executed.duplicate);
+    let mut action = Asked::of(&call.work, call.wait != Some(0));
+    // The calendar ends a delay, so wrong clocks can make that early. `check_times` bounds by how much.
+    let jumps = || options.faults.iter().any(|(.., fault)| matches!(fault, Fault::Jump { .. }));
+    if let Asked::Release { back: Back::Failed(delay) | Back::Untried(delay), .. } = &mut action
+        && (options.jobs.is_some() || jumps())
+    {
+        *delay = (*delay).min(1);
+    }
     history::work::Call {
-        action: Asked::of(&call.work, call.wait != Some(0)),
+        action,
         invoked: call.invoked,
         returned: Some(call.returned),
         outcome,
@@ -335,7 +343,7 @@ pub(crate) fn check_answers(
     }
     table.check(calls, &named);
     // The checks that users have.
-    let work = work.iter().map(work_history).collect();
+    let work = work.iter().map(|call| work_history(call, options)).collect();
     let history = history::History::new(history(calls, &table), work);
     for (check, findings) in history.check(history::Checks::default()) {
         let told: Vec<_> = findings.each().map(|finding| in_full(&history, finding)).collect();
