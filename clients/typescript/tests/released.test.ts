@@ -25,7 +25,7 @@ function ofPackage(folder: string): Set<string> {
 const old = scratch();
 execFileSync("git", ["archive", `--output=${old}/all.tar`, `${COMMIT}:clients/typescript`], { cwd: join(source, "../..") });
 execFileSync("tar", ["-xf", "all.tar"], { cwd: old });
-execFileSync("node", ["build.mjs", "dist"], { cwd: old });
+execFileSync("tsc", ["--noCheck"], { cwd: old });
 
 test("a live application turns the switch on, beside the released code", async () => {
   const { options } = await startCluster(1);
