@@ -18,6 +18,8 @@ use crate::server::runtime::{Handle, Readiness, Refusal};
 const QUEUES: (usize, usize) = (100, 2_000);
 /// The most rows. The last one is the sum of all that have none.
 const MOST: usize = 1_000;
+/// Fewer failures than this can be chance.
+const FEWEST_FAILURES: u64 = 3;
 
 /// The name of a queue, which is empty for all other queues, and that of a task.
 type Label = (String, String);
@@ -190,10 +192,14 @@ fn remove_errors(TaskStatus { figures, changes, .. }: &mut TaskStatus) {
 }
 
 /// Higher ranks are listed first. They are coarse, so that rows stay in place while somebody reads them.
-fn rank(task: &TaskStatus) -> (bool, bool, bool, bool) {
-    let (done, failed) = task.figures.as_ref().map_or((0, 0), |it| (it.done, it.failed));
-    let is_failing = task.changes.iter().any(|change| change.kind == "failing");
-    (is_failing, !task.changes.is_empty(), failed > done / 9, failed > 0 || task.dead > 0)
+/// A task that fails leads by the tenths of its attempts that do, whether that is new or not.
+fn rank(task: &TaskStatus) -> (Option<u64>, bool, bool, bool) {
+    let change = task.changes.iter().find(|change| change.kind == "failing");
+    let figures = change.map_or(&task.figures, |it| &it.after);
+    let (done, failed) = figures.as_ref().map_or((0, 0), |it| (it.done, it.failed));
+    let is_failing = change.is_some() || failed >= FEWEST_FAILURES && failed > done / 9;
+    let tenths = is_failing.then(|| 10 * failed / (done + failed).max(1));
+    (tenths, !task.changes.is_empty(), failed > done / 9, failed > 0 || task.dead > 0)
 }
 
 /// The tasks of the viewer's queues that have any. The other queues have their own metrics. Among many queues, the `leading` ones of
@@ -216,4 +222,39 @@ pub(crate) async fn task_metrics(
     stored.retain(|(queue, _), _| queues.contains(queue));
     totals.retain(|((queue, _), _)| queues.contains(queue));
     Ok(TaskMetrics { stored, totals })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::net::proto::{TaskChange, TaskFigures};
+
+    #[test]
+    fn the_task_with_the_largest_share_of_failures_leads_though_it_has_not_changed() {
+        let figures = |(done, failed)| Some(TaskFigures { done, failed, ..Default::default() });
+        let task = |all, change: Option<(&str, _)>| {
+            let change = change.map(|(kind, after)| TaskChange {
+                kind: kind.to_owned(),
+                after: figures(after),
+                ..Default::default()
+            });
+            TaskStatus {
+                figures: figures(all),
+                changes: Vec::from_iter(change),
+                ..Default::default()
+            }
+        };
+        let worst_first = [
+            task((9_000, 90), Some(("failing", (10, 90)))),
+            task((35, 65), None),
+            task((9_000, 11), Some(("failing", (89, 11)))),
+            task((89, 11), None),
+            task((100, 0), Some(("slower", (50, 0)))),
+            task((0, 1), None),
+            task((100, 1), None),
+            task((100, 0), None),
+        ];
+        let ranks = worst_first.each_ref().map(rank);
+        assert!(ranks.is_sorted_by(|one, next| one > next), "{ranks:?}");
+    }
 }
