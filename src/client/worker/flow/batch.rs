@@ -75,6 +75,8 @@ struct Options {
     delay: Option<f64>,
     #[serde(skip_serializing_if = "is_default")]
     ttl: Option<f64>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    key_scope: String,
 }
 
 fn are_empty(texts: &[String]) -> bool {
@@ -104,7 +106,7 @@ impl Batch {
     /// the further argument `results`. For jobs in other queues, a worker in Rust needs [`Worker::batch_queues`].
     ///
     /// # Errors
-    /// If all arguments together have over 1 MiB, a body is no JSON object, or a child has `due_time` or `replace`.
+    /// If all arguments together have over 1 MiB, a body is no JSON object, or a child has `due_time`, `max_age` or `replace`.
     pub fn then(self, last: NewJob) -> Result<NewJob, InvalidBatch> {
         Ok(last.with_body(self.body(&last).map_err(InvalidBatch)?).header(BATCH, "1"))
     }
@@ -119,9 +121,10 @@ impl Batch {
             return Err("the last job of a batch cannot have `results` already".into());
         }
         for (queue, NewJob(job)) in self.jobs {
-            if job.due_time.is_some() || job.replace {
+            if job.due_time.is_some() || job.max_age.is_some() || job.replace {
                 return Err(
-                    "a job in a batch cannot have due_time or replace: use Flow::spawn".into()
+                    "a job in a batch cannot have max_age, due_time or replace: use Flow::spawn"
+                        .into(),
                 );
             }
             let [delay, ttl] =
@@ -132,6 +135,7 @@ impl Batch {
                 priority: job.priority,
                 delay,
                 ttl,
+                key_scope: job.key_scope,
             };
             let mut part = body
                 .jobs
@@ -154,7 +158,7 @@ impl Batch {
 
 impl Part {
     fn job(&self, index: usize) -> (String, NewJob) {
-        let Options { queue, headers, priority, delay, ttl } = &self.options;
+        let Options { queue, headers, priority, delay, ttl, key_scope } = &self.options;
         let text = |texts: &[String]| texts.get(index).cloned().unwrap_or_default();
         // The cluster refuses the longest one, and names the field.
         let time = |seconds: &f64| Duration::try_from_secs_f64(*seconds).unwrap_or(Duration::MAX);
@@ -162,7 +166,10 @@ impl Part {
             body: self.bodies[index].to_string().into(),
             headers: headers.clone(),
         });
-        let job = job.priority(*priority).key(text(&self.keys)).group(text(&self.groups));
+        let mut job = job.priority(*priority).key(text(&self.keys)).group(text(&self.groups));
+        if !job.0.key.is_empty() {
+            key_scope.clone_into(&mut job.0.key_scope);
+        }
         let job = delay.iter().map(time).fold(job, NewJob::delay);
         (queue.clone(), ttl.iter().map(time).fold(job, NewJob::ttl))
     }
@@ -174,6 +181,24 @@ pub(in crate::client::worker) fn is_batch(job: &Job, worker: &Worker) -> bool {
         && job.topic().is_none()
         && job.failure().is_none()
         && (job.source().is_none() || !worker.batch_queues.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_child_keeps_the_scope_of_its_key_and_cannot_have_max_age() {
+        let (last, mut job) =
+            (NewJob::task("all", json!({})), NewJob::task("one", json!({})).key("k"));
+        job.0.key_scope = "one".into();
+        let body = Batch::new("q", [job.clone()]).body(&last).unwrap();
+        assert_eq!(serde_json::from_slice::<Body>(&body).unwrap().jobs[0].job(0).1, job);
+        job.0.max_age = Some(Default::default());
+        assert!(Batch::new("q", [job]).body(&last).unwrap_err().contains("max_age"));
+    }
 }
 
 /// Runs the jobs in the body of a batch. Gives the body for its function.
