@@ -95,7 +95,7 @@ impl fmt::Display for Trouble<'_> {
             Self::Failed(error) => write!(f, "a call failed: {}", refusal(error)),
             Self::Slowed(pause) => write!(
                 f,
-                "jobs keep failing: pausing for {pause:?} before each item of their queue until one succeeds"
+                "jobs keep failing: pausing for {pause:?} before each job of their queue until one succeeds"
             ),
             Self::Lost(item) => {
                 about(f, "the lease of ", item, "no longer counts")?;
@@ -103,15 +103,15 @@ impl fmt::Display for Trouble<'_> {
             }
             Self::Cancelled(item) => {
                 about(f, "", item, "was cancelled")?;
-                write!(f, "stopping its job{LAST}")
+                write!(f, "stopping it{LAST}")
             }
             Self::Unrenewed(item) => {
                 about(f, unrenewed, item, "in time")?;
-                f.write_str("another worker may run its job too")
+                f.write_str("another worker may run it too")
             }
             Self::Abandoned(item) => {
                 about(f, unrenewed, item, "in time")?;
-                f.write_str("stopping its job")
+                f.write_str("stopping it")
             }
             Self::Blocked(item, error) => {
                 about(f, "the output of ", item, "waits for room")?;
@@ -177,5 +177,5 @@ fn about(f: &mut fmt::Formatter<'_>, before: &str, item: &Item, after: &str) -> 
         write!(f, "task {}: ", beginning(task.as_bytes(), 200))?;
     }
     let Item { id, queue, attempts, .. } = item;
-    write!(f, "{before}item {id} of {} {after}, attempt {attempts}: ", shown_apart(queue))
+    write!(f, "{before}job {id} of {} {after}, attempt {attempts}: ", shown_apart(queue))
 }

@@ -145,7 +145,7 @@ impl Scrape {
         families.gauge("promised_round", "The round of the highest promise", whole(round))?;
         families.gauge(
             "open_calls",
-            "Calls that wait for an answer, with workers that wait for items. At a limit that follows --memory, 16384 at most, \
+            "Calls that wait for an answer, with workers that wait for jobs. At a limit that follows --memory, 16384 at most, \
              others are refused as OVERLOADED",
             whole(report.service.open_calls as u64),
         )
@@ -167,7 +167,7 @@ impl Scrape {
         families.histograms(
             "call_duration",
             "How long calls took that succeeded, from their headers to their answer. Receive: until it was first executed, \
-             not while it waited for items",
+             not while it waited for jobs",
             methods.iter().map(|(method, counts)| {
                 let (count, sum) = counts.succeeded();
                 let buckets = counts.times().collect();

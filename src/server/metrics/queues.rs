@@ -19,12 +19,11 @@ pub(super) fn of_queues(
     now: SystemTime,
     families: &mut Families<'_>,
 ) -> fmt::Result {
-    let help =
-        "Queues. All replicas have the same queues and items: use max over replicas, not sum";
+    let help = "Queues. All replicas have the same queues and jobs: use max over replicas, not sum";
     families.gauge("queues", help, whole(stats.queues))?;
     families.gauges(
         "items",
-        "Items of all queues by state. Dead ones have failed for good and wait for somebody: see `ftqueue peek NAME --state \
+        "Jobs of all queues by state. Dead ones have failed for good and wait for somebody: see `ftqueue peek NAME --state \
          dead`, then `ftqueue retry` or `ftqueue purge`",
         by_state(&stats.all.items).map(|(state, count)| ([("state", state)], count)),
     )?;
@@ -35,7 +34,7 @@ pub(super) fn of_queues(
     families.gauge("waiting_for_signals", help, whole(stats.waiting_for_signals))?;
     families.gauge(
         "item_bytes",
-        "The memory that all queues and their items take, without long bodies. At ftqueue_item_bytes_limit, pushes to large queues \
+        "The memory that all queues and their jobs take, without long bodies. At ftqueue_item_bytes_limit, pushes to large queues \
          are refused as ITEMS_FULL: 'ftqueue status' shows which queue holds the memory, and what to do",
         whole(stats.bytes),
     )?;
@@ -43,16 +42,16 @@ pub(super) fn of_queues(
     families.gauge("item_bytes_limit", help, whole(stats.most_bytes))?;
     families.seconds(
         "oldest_item_age",
-        "How long ago the item was pushed that waits at the head of a queue: the oldest of all queues, 0 if no item is \
+        "How long ago the job was pushed that waits at the head of a queue: the oldest of all queues, 0 if no job is \
          ready. If it rises, workers are missing, too slow, or fail. By the replicas' wall clocks; integers of QPush have no \
          time",
         stats.all.pushed_at.map_or(Duration::ZERO, |pushed_at| age(pushed_at, now)),
     )?;
-    families.seconds("longest_held_item", "The longest time for which a worker has held an item that is still leased, across renewals; 0 if there is none. If \
+    families.seconds("longest_held_item", "The longest time for which a worker has held a job that is still leased, across renewals; 0 if there is none. If \
          it rises, a job hangs. It can be too low after a restart", Duration::from_secs(stats.all.held.into()))?;
     families.seconds(
         "blocked_group_age",
-        "How long items have waited behind one of their group that has failed and waits for its retry; 0 if none do. See \
+        "How long jobs have waited behind one of their group that has failed and waits for its retry; 0 if none do. See \
          `ftqueue peek NAME --state delayed`, then `ftqueue retry --now` or `ftqueue cancel`",
         stats.all.blocked_since.map_or(Duration::ZERO, |since| age(since, now)),
     )?;
@@ -94,7 +93,7 @@ fn of_each(
     let help = |of: &str| format!("ftqueue_{of}_seconds by {key}, of those in ftqueue_{key}_items");
     families.gauges(
         &format!("{key}_items"),
-        &format!("Items by {key} and state, of {which}"),
+        &format!("Jobs by {key} and state, of {which}"),
         each().flat_map(|(name, it)| {
             by_state(&it.items).map(move |(state, count)| ([name, ("state", state)], count))
         }),
@@ -132,30 +131,30 @@ pub(super) fn of_events(events: &ItemEvents, families: &mut Families<'_>) -> fmt
         dropped,
         fired,
     } = *events;
-    let pushed_help = "Items pushed through this replica. Of this and the other counts of items, use the sum over replicas";
+    let pushed_help = "Jobs pushed through this replica. Of this and the other counts of jobs, use the sum over replicas";
     families.counter("items_pushed", pushed_help, pushed)?;
     families.counter(
         "items_skipped",
-        "Items that were not stored, because their keys were taken",
+        "Jobs that were not stored, because their keys were taken",
         skipped,
     )?;
     families.counter(
         "items_refused",
-        "Items that were refused, because their queue was at max_items or max_bytes",
+        "Jobs that were refused, because their queue was at max_items or max_bytes",
         refused,
     )?;
     families.counter(
         "items_dropped",
-        "Published items that lossy subscriptions lost, because they did not fit",
+        "Published jobs that lossy subscriptions lost, because they did not fit",
         dropped,
     )?;
     families.counter(
         "items_expired",
-        "Items whose time to live ended while they waited, or that max_age removed",
+        "Jobs whose time to live ended while they waited, or that max_age removed",
         expired,
     )?;
     families.counter("schedules_fired", "Times that a schedule fired", fired)?;
-    families.counter("items_done", "Items that workers acked, or that QPop took", done)?;
+    families.counter("items_done", "Jobs that workers acked, or that QPop took", done)?;
     families.counter(
         "attempts_failed",
         "Attempts that failed, as their workers said. `ftqueue peek` shows the errors",
@@ -163,10 +162,10 @@ pub(super) fn of_events(events: &ItemEvents, families: &mut Families<'_>) -> fmt
     )?;
     families.counter(
         "leases_ended",
-        "Leases that ended by themselves: a worker died, hung, or did not renew in time. Others get these items",
+        "Leases that ended by themselves: a worker died, hung, or did not renew in time. Others get these jobs",
         leases_ended,
     )?;
-    let help = "Items that became dead: their last attempt failed, their worker gave them up, or they were cancelled";
+    let help = "Jobs that became dead: their last attempt failed, their worker gave them up, or they were cancelled";
     families.counter("items_died", help, died)
 }
 
@@ -178,7 +177,7 @@ pub(super) fn of_events_by_queue(
     let queues: Vec<_> = queues.iter().map(|(name, it)| (label(&name.to_string()), *it)).collect();
     families.counters(
         "queue_events",
-        "What happened to the items of 100 queues, the busiest of each prefix, whichever replica was called: use max over replicas, not sum",
+        "What happened to the jobs of 100 queues, the busiest of each prefix, whichever replica was called: use max over replicas, not sum",
         queues.iter().flat_map(|(name, events)| {
             let ItemEvents { pushed, done, failed, leases_ended, died, expired, skipped, refused, dropped, fired } = *events;
             let counts = [
@@ -209,7 +208,7 @@ pub(super) fn of_times(
     families.histograms(
         "job_wait",
         "How long jobs waited for their first worker after they were due. Up to 100 queues have their own label, and the \
-         others the empty one. Each replica that keeps a journal counts all jobs: use max over replicas, not sum",
+         others the empty one. Each replica that keeps a job history counts all jobs: use max over replicas, not sum",
         queues.iter().map(|(name, times)| ([("queue", name.as_str())], histogram(&times.waited))),
     )?;
     families.histograms(

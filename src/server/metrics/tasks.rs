@@ -24,7 +24,7 @@ pub(super) fn of_tasks(tasks: &TaskMetrics, families: &mut Families<'_>) -> fmt:
     families.counters(
         "task_events",
         "Jobs that were done, attempts that failed or whose leases ended, and jobs that died of that, for up to 300 tasks. \
-         `ftqueue tasks` shows the errors. Each replica that keeps a journal counts all jobs: use max over replicas, not sum",
+         `ftqueue tasks` shows the errors. Each replica that keeps a job history counts all jobs: use max over replicas, not sum",
         totals().flat_map(|([queue, task], it)| {
             [("done", it.done), ("failed", it.failed), ("died", it.died)]
                 .map(|(event, count)| ([queue, task, ("event", event)], count))

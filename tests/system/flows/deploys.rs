@@ -94,7 +94,7 @@ async fn each_finished_step_resets_the_attempts() {
     });
     client.send_jobs("top", ["{}"]).await.unwrap();
     assert_eq!(output(&client).await, 1);
-    assert_eq!(*lines.borrow(), "item 1 of top failed, attempt 1: busy\n".repeat(5));
+    assert_eq!(*lines.borrow(), "job 1 of top failed, attempt 1: busy\n".repeat(5));
 }
 
 #[tokio::test]

@@ -37,7 +37,7 @@ stops them and all that they started: by SIGTERM, and by SIGKILL after the grace
 then go to other workers, at no cost of an attempt. But in a queue with a single attempt, they are dead.
 
 Examples:
-  ftqueue work mail -- sh -c 'body=$(cat); echo \"item $FTQUEUE_ITEM_ID: $body\"'
+  ftqueue work mail -- sh -c 'body=$(cat); echo \"job $FTQUEUE_ITEM_ID: $body\"'
   ftqueue work urgent mail --parallel 4 --time-limit 10m -- ./deliver.sh
   ftqueue work orders --then invoices -- ./price.sh
   ftqueue work files --body-arg -- gzip --")]

@@ -209,7 +209,7 @@ fn make(source: &Source, replica: &Replica, sequence: u64, to: &Caller) -> Resul
     }
     backup.end()?;
     if lost > 0 {
-        warn!(items = lost, "the backup has items without their bodies, which no replica has");
+        warn!(items = lost, "the backup has jobs without their bodies, which no replica has");
     }
     info!(
         sequence = header.sequence,

@@ -21,7 +21,7 @@ async fn a_broken_worker_slows_down_if_it_is_asked_to() {
     let cluster = with_items(100).await;
     let begun = Instant::now();
     let worker = Running::work(&cluster, &["q", "--max-backoff", "10s"], "false");
-    worker.complains("item 6 of q failed");
+    worker.complains("job 6 of q failed");
     assert!(begun.elapsed() >= Duration::from_millis(500 + 1_000 + 2_000));
     worker.complains("jobs keep failing: pausing for 4s");
     assert_eq!(worker.end(Signal::TERM), Some(0));

@@ -70,8 +70,8 @@ async fn a_worker_that_cannot_renew_says_so_and_can_stop_the_job() {
     };
     let ((kept, patient), (stopped, strict)) = (start("no"), start("yes"));
     cluster.replicas[0].signal(Signal::STOP);
-    patient.complains("cannot renew the lease of item 1 of q");
-    strict.complains("stopping its job");
+    patient.complains("cannot renew the lease of job 1 of q");
+    strict.complains("stopping it");
     until("the job is stopped", || !runs(&stopped));
     assert!(runs(&kept));
 }

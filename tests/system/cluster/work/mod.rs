@@ -177,7 +177,7 @@ async fn a_job_that_fails_is_tried_again_and_says_why() {
     for expected in ["mail 1 1 7 good", "1", "mail 2 1 7 bad"] {
         worker.says(expected);
     }
-    worker.complains("item 2 of mail failed, attempt 1: no such address");
+    worker.complains("job 2 of mail failed, attempt 1: no such address");
     assert_eq!(worker.end(Signal::INT), Some(0));
     let failed = &json(&cluster, &["peek", "mail"])[0];
     assert_eq!(failed["last_error"], "exit code 3: connecting\nno such address", "{failed}");

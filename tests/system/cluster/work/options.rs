@@ -223,7 +223,7 @@ async fn a_worker_keeps_its_lease_while_the_next_queue_is_full() {
     let cluster = with_items(3).await;
     ok(&cluster, &words("set next --create --max-items 1"));
     let worker = Running::work(&cluster, &words("q --then next --lease 3s"), "cat");
-    worker.complains("the output of item 2 of q waits for room");
+    worker.complains("the output of job 2 of q waits for room");
     // A lease that began later, and is longer, has ended.
     ok(&cluster, &words("send clock x"));
     ok(&cluster, &words("receive clock --lease 4s"));
@@ -232,7 +232,7 @@ async fn a_worker_keeps_its_lease_while_the_next_queue_is_full() {
     assert_eq!(json!([held["id"], held["state"], held["attempts"]]), json!([2, "leased", 1]));
 
     ok(&cluster, &words("purge next --id 1"));
-    worker.complains("the output of item 3 of q waits for room");
+    worker.complains("the output of job 3 of q waits for room");
     assert_eq!(worker.end(Signal::TERM), Some(0));
     let left = &peek(&cluster)[0];
     assert_eq!(json!([left["id"], left["state"], left["attempts"]]), json!([3, "ready", 0]));

@@ -32,7 +32,7 @@ async fn a_delay_that_older_replicas_refuse_becomes_12_hours() {
         // The tries of the first release outlast the lease.
         let words = ["q", "--endpoints", &proxy, "--lease", "3s", "--timeout", "5s"];
         let worker = Running::work(&cluster, &words, "echo ftqueue-snooze 1d >&2; exit 75");
-        worker.complains("item 1 of q waits for only 12 h");
+        worker.complains("job 1 of q waits for only 12 h");
         assert_eq!(worker.end(Signal::TERM), Some(0));
         assert_eq!(first(&cluster), json!(["delayed", 0, "snoozed", 12]));
     }

@@ -15,7 +15,7 @@ async fn waiting() -> (Cluster, Running) {
     let worker = Running::work(&cluster, &["q", "--parallel", "4", "--lease", "20s"], script);
     worker.says("2 1");
     ok(&cluster, &["release", &held["lease"].to_string(), "--untried"]);
-    worker.complains("item 1 of q runs alone");
+    worker.complains("job 1 of q runs alone");
     (cluster, worker)
 }
 
