@@ -11,6 +11,8 @@ use crate::model::codec::{Reader, Writer};
 /// Release 0.4.0 wrote format 1, which has no tasks. It takes a newer frame for a gap, and does not misread it.
 const FORMAT: u8 = 2;
 const HEAD: usize = 12;
+/// How many bytes a frame has besides its content.
+pub(super) const AROUND: usize = HEAD + 1;
 
 /// A frame with what `write` appends, which takes about `length` bytes.
 pub(super) fn frame(length: usize, write: impl FnOnce(&mut Writer<'_>)) -> Vec<u8> {

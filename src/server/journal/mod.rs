@@ -10,6 +10,7 @@
 //! search   a page of events
 //! sweep    a key, a group or a message in the events of all queues
 //! timeline what operators did, in a file of its own
+//! tracebacks  where attempts failed, in a folder of their own
 //! timings  how long jobs wait and run, for the metrics
 //! tasks    what the jobs of each task did in the last day
 //! census   which prefix gives way in the tables of both
@@ -33,6 +34,7 @@ mod tasks;
 mod tests;
 mod timeline;
 mod timings;
+mod tracebacks;
 
 use std::io;
 use std::ops::Range;
@@ -53,6 +55,8 @@ use self::timeline::Timeline;
 pub(crate) use self::timeline::{Line, Rank};
 use self::timings::Timings;
 pub(crate) use self::timings::{QueueTimes, Spread};
+use self::tracebacks::Tracebacks;
+use crate::core::jobs::queue::AddedTracebacks;
 use crate::model::operation::QueueId;
 use crate::model::operation::work::job_event::{Position, Stamp};
 use crate::net::proto::ListEventsResponse;
@@ -84,6 +88,7 @@ struct Parts {
     has_bodies: bool,
     inbox: Inbox,
     timeline: Timeline,
+    tracebacks: Tracebacks,
     /// Whoever holds it can wait for the disk.
     store: Mutex<Store>,
     tasks: Mutex<Tasks>,
@@ -95,6 +100,7 @@ struct Parts {
 impl Journal {
     /// A journal in this folder. It touches no file before the first [`Self::flush`].
     pub(crate) fn new(folder: PathBuf, settings: Settings, memory: u64, disk: DiskSpace) -> Self {
+        let tracebacks = Tracebacks::new(&folder, settings, buffer_for(memory) / 2);
         Self(Arc::new(Parts {
             has_bodies: settings.has_bodies,
             inbox: Inbox::new(buffer_for(memory)),
@@ -104,7 +110,9 @@ impl Journal {
                 settings.retention,
                 settings.is_new,
                 disk,
+                tracebacks.budget.clone(),
             )),
+            tracebacks,
             tasks: Mutex::new(Tasks::new(settings.retention.time)),
             timings: Mutex::default(),
             reserve: AtomicU64::new(0),
@@ -112,23 +120,33 @@ impl Journal {
         }))
     }
 
-    /// Starts the thread that writes. It runs until the process ends. `clock` gives milliseconds since 1970.
+    /// Starts the threads that write. They run until the process ends. `clock` gives milliseconds since 1970.
     ///
     /// # Errors
     /// If the system has no thread left.
     pub(crate) fn start(&self, clock: fn() -> u64) -> io::Result<()> {
+        self.repeat("journal", move |journal| {
+            journal.flush(clock());
+            journal.0.timeline.tend(clock());
+            journal.0.inbox.wait(Duration::from_secs(1));
+        })?;
+        self.repeat("tracebacks", move |journal| {
+            journal.flush_tracebacks(clock());
+            journal.0.tracebacks.wait(Duration::from_secs(1));
+        })
+    }
+
+    fn repeat(&self, thread: &str, step: impl Fn(&Self) + Send + 'static) -> io::Result<()> {
         let journal = self.clone();
-        let write = move || {
+        let run = move || {
             loop {
-                journal.flush(clock());
-                journal.0.timeline.tend(clock());
-                journal.0.inbox.wait(Duration::from_secs(1));
+                step(&journal);
             }
         };
         std::thread::Builder::new()
             .stack_size(crate::model::types::BACKGROUND_STACK)
-            .name("journal".to_owned())
-            .spawn(write)
+            .name(thread.to_owned())
+            .spawn(run)
             .map(drop)
     }
 
@@ -141,6 +159,11 @@ impl Journal {
         prefixes: &[(QueueId, u64)],
     ) {
         self.0.inbox.add(covered, stamp, events, prefixes);
+    }
+
+    /// Takes the tracebacks of a call, or drops them if too many wait. It never waits for the disk.
+    pub(crate) fn add_tracebacks(&self, call: AddedTracebacks) {
+        self.0.tracebacks.add(call);
     }
 
     /// What operators did.
@@ -156,6 +179,11 @@ impl Journal {
     /// Writes what waits, and deletes what is too old or has no space. Blocks.
     pub(crate) fn flush(&self, now: u64) {
         drop(self.flushed(now));
+    }
+
+    /// The same for tracebacks.
+    pub(crate) fn flush_tracebacks(&self, now: u64) {
+        self.0.tracebacks.flush(now);
     }
 
     fn flushed(&self, now: u64) -> MutexGuard<'_, Store> {
@@ -181,10 +209,13 @@ impl Journal {
     /// A page of events, up to the last that was added. Blocks.
     pub(crate) fn search(&self, search: &Search, now: u64) -> ListEventsResponse {
         let catalog = self.flushed(now).catalog();
-        let page = search.run(&self.0.folder, catalog, now);
+        let mut page = search.run(&self.0.folder, catalog, now);
         if page.gaps.last().is_some_and(|gap| gap.end_position == page.end_position) {
             // The open segment can be damaged, and nothing behind a damage is read.
             locked(&self.0.store).close();
+        }
+        if search.with_tracebacks {
+            self.0.tracebacks.fill(&mut page, search, now);
         }
         ListEventsResponse { enabled: true, has_bodies: self.0.has_bodies, ..page }
     }

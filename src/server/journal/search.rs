@@ -37,6 +37,7 @@ pub(crate) struct Search {
     /// Its times are those of the events.
     pub filter: Filter,
     pub oldest_first: bool,
+    pub with_tracebacks: bool,
     /// Where the page before stopped. Events at this position belong to the side of the newer ones.
     pub token: Option<Position>,
     /// The most events, from 1.

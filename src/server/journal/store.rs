@@ -13,6 +13,7 @@ use super::inbox::Batch;
 use super::segment::{Block, OpenSegment, Segment, Span, delete};
 use super::summary::Summary;
 use super::tasks::Tasks;
+use super::tracebacks::Budget;
 use crate::model::operation::work::job_event::Position;
 
 /// By default the journal takes this part of the disk, or so many bytes if the disk's size is unknown.
@@ -51,6 +52,7 @@ pub(super) struct Store {
     folder: PathBuf,
     retention: Retention,
     disk: DiskSpace,
+    tracebacks: Arc<Budget>,
     /// Until the folder was read: whether to delete what it holds.
     unread: Option<bool>,
     closed: VecDeque<Segment>,
@@ -60,7 +62,7 @@ pub(super) struct Store {
     last_number: u64,
     /// No earlier event is taken any more.
     end: Position,
-    /// What [`Self::make_space`] found: the journal's limit in bytes, and whether the disk has space for it.
+    /// What [`Self::make_space`] found: the limit of the events in bytes, and whether the disk has space for it.
     limit: u64,
     has_space: bool,
     /// Whether the log has said that writes fail.
@@ -73,12 +75,14 @@ impl Store {
         retention: Retention,
         clears: bool,
         disk: DiskSpace,
+        tracebacks: Arc<Budget>,
     ) -> Self {
         Self {
             summary: Summary::new(&folder),
             folder,
             retention,
             disk,
+            tracebacks,
             unread: Some(clears),
             closed: VecDeque::new(),
             closed_size: 0,
@@ -99,7 +103,7 @@ impl Store {
             self.summary.delete();
         }
         self.summary.restore(&self.folder, self.closed.make_contiguous(), &mut tasks, now);
-        self.disk.taken.store(self.size(), Relaxed);
+        self.disk.taken.store(self.taken(), Relaxed);
         Some(tasks)
     }
 
@@ -110,7 +114,7 @@ impl Store {
         } else if self.summary.size > 0 {
             self.summary.delete();
         }
-        self.disk.taken.store(self.size(), Relaxed);
+        self.disk.taken.store(self.taken(), Relaxed);
     }
 
     /// Finds the segments. One that cannot be read, or does not follow the others, is deleted.
@@ -135,10 +139,13 @@ impl Store {
     pub(super) fn make_space(&mut self, now: u64, reserve: u64, more: u64) {
         let (disk, free) = (self.disk.look)();
         let of_disk = if disk == u64::MAX { ON_ANY_DISK } else { disk / PART_OF_DISK };
-        self.limit = self.retention.size.unwrap_or(of_disk);
+        let limit = self.retention.size.unwrap_or(of_disk);
+        let spare = free.saturating_add(self.taken()).saturating_sub(reserve.saturating_mul(2));
+        self.tracebacks.set_space(limit.min(spare));
+        let spare = Budget::rest_of(spare);
+        self.limit = Budget::rest_of(limit);
         // What cannot fit is dropped, and must not push out all the rest.
         let more = if more > self.limit { 0 } else { more };
-        let spare = free.saturating_add(self.size()).saturating_sub(reserve.saturating_mul(2));
         let (most, oldest) = (self.limit.min(spare), now.saturating_sub(self.time()));
         while let Some(first) = self.closed.front().or_else(|| Some(&self.open.as_ref()?.segment))
             && (self.size() + more > most || first.span.times[1] < oldest)
@@ -152,12 +159,12 @@ impl Store {
         let has_space = spare > more;
         match (std::mem::replace(&mut self.has_space, has_space), has_space) {
             (true, false) => {
-                info!(free, "the journal has given up its space: the disk is filling up")
+                info!(free, "the job history has given up its space: the disk is filling up")
             }
-            (false, true) => info!(free, "the journal has space again"),
+            (false, true) => info!(free, "the job history has space again"),
             _ => {}
         }
-        self.disk.taken.store(self.size(), Relaxed);
+        self.disk.taken.store(self.taken(), Relaxed);
     }
 
     /// Writes the events of a batch that the journal does not have yet. If it cannot, they leave a gap.
@@ -175,11 +182,11 @@ impl Store {
         if let Err(error) = &written {
             self.close();
             if !self.is_failing {
-                warn!(%error, folder = %self.folder.display(), "cannot write the journal: it will have a gap");
+                warn!(%error, folder = %self.folder.display(), "cannot write the job history: it will have a gap");
             }
         }
         self.is_failing = written.is_err();
-        self.disk.taken.store(self.size(), Relaxed);
+        self.disk.taken.store(self.taken(), Relaxed);
     }
 
     fn write(&mut self, block: &Block<'_>) -> io::Result<()> {
@@ -218,6 +225,12 @@ impl Store {
         self.closed.push_back(segment);
     }
 
+    /// What the whole journal takes of the disk, in bytes.
+    fn taken(&self) -> u64 {
+        self.size() + self.tracebacks.used()
+    }
+
+    /// The same without tracebacks.
     fn size(&self) -> u64 {
         self.summary.size
             + self.closed_size

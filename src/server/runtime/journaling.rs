@@ -40,7 +40,9 @@ impl Journaling {
         let (of_disk, taken) = (shared.clone(), shared.journal_size.clone());
         let disk = DiskSpace { look: Box::new(move || of_disk.disk_space()), taken };
         let journal = Journal::new(folder, settings, memory, disk);
-        journal.start(wall_clock).map_err(|error| format!("no thread for the journal: {error}"))?;
+        journal
+            .start(wall_clock)
+            .map_err(|error| format!("no thread for the job history: {error}"))?;
         let recording =
             Recording { has_bodies: settings.has_bodies, most_bytes: journal::buffer_for(memory) };
         Ok(Self(Some((journal, recording))))
@@ -55,6 +57,7 @@ impl Journaling {
         service.drain_events(*recording, delivered, |covered, events, prefixes| {
             journal.add(covered, Stamp { time: wall_clock(), is_late }, events, prefixes);
         });
+        service.take_tracebacks().into_iter().for_each(|call| journal.add_tracebacks(call));
         for action in actions {
             journal.timeline().add(action, Stamp { time: wall_clock(), is_late });
         }
@@ -66,6 +69,7 @@ impl Journaling {
             let write = spawn_blocking(move || {
                 journal.flush(wall_clock());
                 journal.timeline().save(wall_clock());
+                journal.flush_tracebacks(wall_clock());
             });
             drop(tokio::time::timeout(LAST_WRITE, write).await);
         }

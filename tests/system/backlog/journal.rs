@@ -26,7 +26,7 @@ async fn the_journal_gives_up_its_space_before_a_push_is_refused() {
     jobs.fill("STORAGE_FULL", QUOTA as usize / LONG).await;
     until_journal_has(0..=0).await;
     // The line is written after the files are gone.
-    let line = || site.cluster.replicas[0].log().find("the journal has given up its space");
+    let line = || site.cluster.replicas[0].log().find("the job history has given up its space");
     until("the log says so", async || line().ok_or(())).await;
 
     jobs.batch = 50;

@@ -82,7 +82,7 @@ async fn a_replica_starts_with_a_damaged_journal_and_the_others_have_its_events(
         let lost = missing(&whole, &page, harm);
         if folder.is_file() {
             assert_eq!(lost, whole.events.len());
-            cluster.replicas[0].until_logged("cannot write the journal");
+            cluster.replicas[0].until_logged("cannot write the job history");
         } else {
             assert_eq!(told(&page).last(), told(&whole).last(), "{harm}: it is written again");
         }

@@ -132,5 +132,5 @@ async fn old_events_are_deleted_and_the_command_says_how_far_back_it_reaches() {
         (0, out, err) if out.is_empty() => Ok(err),
         other => Err(other),
     });
-    assert!(err.contains("the journal reaches back to"), "{err}");
+    assert!(err.contains("the job history reaches back to"), "{err}");
 }

@@ -54,7 +54,7 @@ impl Printer {
             self.duration_of(event).or_else(|| event.ran_ms.filter(|_| event.kind != "dead"));
         match self.json {
             true => print(&record(event, took)),
-            false => writeln!(io::stdout(), "{}", line(event, took)),
+            false => writeln!(io::stdout(), "{}{}", line(event, took), traceback(event)),
         }
     }
 
@@ -85,6 +85,7 @@ fn record(event: &JobEvent, took: Option<u64>) -> Record<'_> {
         ("sender", &event.sender),
         ("worker", worker),
         ("error", error),
+        ("traceback", &event.traceback),
         ("to_queue", to_queue),
     ];
     let numbers =
@@ -113,6 +114,12 @@ fn record(event: &JobEvent, took: Option<u64>) -> Record<'_> {
     }
 }
 
+/// The lines below an event. Each is marked, so that none can pass for an event.
+fn traceback(event: &JobEvent) -> String {
+    let marked = |line: &str| format!("\n    | {}", shown(line.replace('\t', "    ")));
+    event.traceback.trim_end().lines().map(marked).collect()
+}
+
 /// The error comes last, so that no text of a worker can pass for another detail.
 fn line(event: &JobEvent, took: Option<u64>) -> String {
     let named = |name: &str, text: &str| {
@@ -130,7 +137,7 @@ fn line(event: &JobEvent, took: Option<u64>) -> String {
         (event.kind == "saved" && event.state == "delayed")
             .then(|| "waits for its children, a signal or a time".to_owned()),
         (event.kind == "dropped").then(|| "published, but the queue had no room".to_owned()),
-        named("to", &event.to_queue).map(|to| format!("{to} as item {}", event.to_id)),
+        named("to", &event.to_queue).map(|to| format!("{to} as job {}", event.to_id)),
         named("task", &event.task),
         named("group", &event.group),
         named("key", &event.key),
@@ -148,7 +155,7 @@ fn line(event: &JobEvent, took: Option<u64>) -> String {
         details.into_iter().flatten().chain(headers).chain(last.into_iter().flatten()).collect();
     let id = if event.id == 0 { "-".to_owned() } else { event.id.to_string() };
     let kind = shown(&event.kind).replace('_', " ");
-    format!("{}  item {id:<6} {kind:<10}  {}", utc(event.time_ms), details.join(", "))
+    format!("{}  job {id:<6} {kind:<10}  {}", utc(event.time_ms), details.join(", "))
         .trim_end()
         .to_owned()
 }

@@ -60,7 +60,7 @@ pub(in crate::cli::queues) fn merge(
     }
 }
 
-/// The copy with the truest time, and with the body, the task and the error if any has them.
+/// The copy with the truest time, and with the body, the task, the error and the traceback if any has them.
 fn best_of(mut copies: Vec<JobEvent>) -> Option<JobEvent> {
     let (late, time_ms) = copies.iter().map(|copy| (copy.late, copy.time_ms)).min()?;
     let waited_ms = copies.iter().filter_map(|copy| copy.waited_ms).min();
@@ -69,7 +69,8 @@ fn best_of(mut copies: Vec<JobEvent>) -> Option<JobEvent> {
     let task = copies.iter().map(|copy| &copy.task).max()?.clone();
     // Release 0.4.0 gives a removal by `keep_dead` no error, so it would pass for a purge.
     let error = copies.iter().map(|copy| &copy.error).max()?.clone();
-    Some(JobEvent { late, time_ms, task, error, waited_ms, ran_ms, ..copies.pop()? })
+    let traceback = copies.iter().map(|copy| &copy.traceback).max()?.clone();
+    Some(JobEvent { late, time_ms, task, error, traceback, waited_ms, ran_ms, ..copies.pop()? })
 }
 
 /// A replica's gaps, and all after its end.
@@ -173,6 +174,14 @@ mod tests {
         for errors in [["keep_dead", ""], ["", "keep_dead"]] {
             let copies = errors.map(|it| JobEvent { error: it.into(), ..Default::default() });
             assert_eq!(best_of(copies.into()).unwrap().error, "keep_dead");
+        }
+    }
+
+    #[test]
+    fn a_traceback_counts_though_another_copy_lacks_it() {
+        for texts in [["at main", ""], ["", "at main"]] {
+            let copies = texts.map(|it| JobEvent { traceback: it.into(), ..Default::default() });
+            assert_eq!(best_of(copies.into()).unwrap().traceback, "at main");
         }
     }
 

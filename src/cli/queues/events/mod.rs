@@ -28,6 +28,8 @@ use crate::net::proto::{JournalGap, ListEventsRequest};
 const PAGE: usize = 1_000;
 /// How often `--follow` looks.
 const LOOK: Duration = Duration::from_millis(300);
+/// How long it waits for the traceback of a new failure. A worker sends those of a queue once a second.
+const FOR_TRACEBACK: Duration = Duration::from_millis(1_500);
 
 /// The arguments of `events`.
 #[derive(Args, Debug)]
@@ -41,7 +43,7 @@ pushes, and only at replicas that run with --journal-bodies.
 Examples:
   ftqueue events hooks --group customer-42 --since 2h
   ftqueue events hooks --id 17
-  ftqueue events hooks --kind failed --follow
+  ftqueue events hooks --kind failed --tracebacks --follow
   ftqueue events hooks --kind dead --limit 10000 --json | jq -r .key")]
 #[command(mut_arg("cause", |it| it.hide(true)), mut_arg("source", |it| it.hide(true)))]
 #[command(mut_arg("body", |it| it.hide(true)))]
@@ -56,6 +58,14 @@ pub(crate) struct EventsArguments {
     /// Only events of this kind
     #[arg(long, value_name = "KIND", value_parser = PossibleValuesParser::new(EventKind::NAMED.map(|(_, name)| name)))]
     kind: Option<String>,
+
+    /// Show the tracebacks of failed attempts; the default with --id
+    #[arg(long, overrides_with = "no_tracebacks")]
+    tracebacks: bool,
+
+    /// Show no tracebacks, even with --id
+    #[arg(long)]
+    no_tracebacks: bool,
 
     /// Events of the last deleted queue that had this name
     #[arg(long, conflicts_with = "follow")]
@@ -84,6 +94,8 @@ pub(super) async fn run(arguments: EventsArguments) -> io::Result<Exit> {
         queue: arguments.queue.name.clone(),
         id: arguments.item_id.unwrap_or(0),
         kind: arguments.kind.clone().unwrap_or_default(),
+        with_tracebacks: arguments.tracebacks
+            || arguments.item_id.is_some() && !arguments.no_tracebacks,
         ..arguments.filter.for_events()
     };
     let (caller, mut signals) = (arguments.queue.caller(), Signals::new()?);
@@ -135,7 +147,7 @@ impl Reader {
         };
         if !past.enabled {
             tell(
-                "no replica that answered keeps a journal: see --journal-keep in `ftqueue serve --help`",
+                "no replica that answered keeps a job history: see --journal-keep in `ftqueue serve --help`",
             );
             return Ok(Exit::Refused);
         }
@@ -145,10 +157,10 @@ impl Reader {
         if !follows && oldest.is_some() {
             tell(&format!("there can be earlier events than these {limit}: see --limit"));
         } else if !follows && past.events.is_empty() && !self.caller.json {
-            tell(&format!("the journal has no such events of {}", named(&self.request.queue)));
+            tell(&format!("the job history has no such events of {}", named(&self.request.queue)));
         }
         if !self.request.headers.is_empty() && !past.has_bodies {
-            tell("the journal has no headers: replicas keep them only with --journal-bodies");
+            tell("the job history has no headers: replicas keep them only with --journal-bodies");
         }
         if self.has_other_tasks().await {
             tell(&format!(
@@ -169,6 +181,7 @@ impl Reader {
         let request = ListEventsRequest {
             task: OTHER_TASKS.to_owned(),
             page_size: 1,
+            with_tracebacks: false,
             ..self.request.clone()
         };
         let answers = self.caller.client.read_everywhere(request).await;
@@ -195,7 +208,7 @@ impl Reader {
     /// Outlasts replicas that fail. Ends if the queue is deleted, or the caller is refused.
     async fn follow(&mut self, mut from: String) -> io::Result<Exit> {
         loop {
-            match self.page(true, &from, PAGE).await {
+            match self.news(&from).await {
                 Ok(page) => {
                     self.tell_gaps(&page.gaps, &from);
                     page.events.iter().try_for_each(|event| self.printer.print(event))?;
@@ -210,6 +223,21 @@ impl Reader {
             }
             sleep(LOOK).await;
         }
+    }
+
+    /// The next events from a position on. A traceback comes after its failure, so the newest failures are read twice.
+    async fn news(&self, from: &str) -> Result<Merged, CallError> {
+        let page = self.page(true, from, PAGE).await?;
+        let lacks = page.events.iter().any(|it| it.kind == "failed" && it.traceback.is_empty());
+        if !(self.request.with_tracebacks && lacks && page.next.is_none()) {
+            return Ok(page);
+        }
+        sleep(FOR_TRACEBACK).await;
+        let mut again = self.page(true, from, PAGE).await?;
+        again.events.retain(|event| event.position < page.end);
+        again.next = again.next.filter(|next| *next < page.end);
+        again.end = again.end.min(page.end);
+        Ok(again)
     }
 
     async fn page(
@@ -232,7 +260,7 @@ impl Reader {
             if is_asked && self.told.insert(gap.end_position.clone()) {
                 let end = utc(gap.end_time_ms);
                 tell(&match gap.start_time_ms {
-                    0 => format!("the journal reaches back to {end}"),
+                    0 => format!("the job history reaches back to {end}"),
                     start => format!(
                         "events from {} to {end} can be missing: no replica that answered has them",
                         utc(start)

@@ -42,6 +42,7 @@ pub use events::activity::ItemEvents;
 pub(crate) use events::activity::{Activity, MOST_ACTIVE};
 pub(crate) use events::change::Change;
 pub(crate) use events::recorder::Recording;
+pub(crate) use events::tracebacks::{AddedTracebacks, WaitingTracebacks};
 pub(crate) use items::slots::{LONGEST_REFILL, Taken};
 pub use limits::Limits;
 pub(crate) use observe::facts::{Hindrance, Holding, QueueFacts};

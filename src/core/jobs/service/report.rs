@@ -7,7 +7,8 @@ use super::cluster::Cluster;
 use super::compare::report::ComparisonReport;
 use super::space::usage::Usage;
 use crate::core::jobs::queue::{
-    Action, Activity, Change, Family, Holder, ItemEvents, Queues, Recording, Shares,
+    Action, Activity, AddedTracebacks, Change, Family, Holder, ItemEvents, Queues, Recording,
+    Shares,
 };
 use crate::model::operation::QueueId;
 use crate::model::operation::work::job_event::Position;
@@ -98,6 +99,11 @@ impl Service {
     /// See [`Queues::take_actions`].
     pub(crate) fn take_actions(&mut self) -> Vec<Action> {
         self.state.queues.take_actions()
+    }
+
+    /// See [`Queues::take_tracebacks`].
+    pub(crate) fn take_tracebacks(&mut self) -> Vec<AddedTracebacks> {
+        self.state.queues.take_tracebacks()
     }
 
     /// What this replica's calls did to settings and schedules, since this was asked last. The first time, nothing.

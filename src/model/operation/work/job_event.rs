@@ -71,7 +71,7 @@ impl FromStr for Position {
 }
 
 /// A queue, as events name it. After an accepted loss, another queue can get its id. The check of its name tells them apart.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub(crate) struct QueueTag {
     pub id: QueueId,
     pub check: u32,
@@ -141,7 +141,8 @@ pub(crate) struct JobEvent<'a> {
     pub key: &'a [u8],
     pub worker: &'a [u8],
     pub error: &'a [u8],
-    /// For a push, if bodies are noted: the bytes of a content with its headers and the beginning of its body.
+    /// For a push, if bodies are noted: the bytes of a content with its headers and the beginning of its body. With
+    /// `keep_arguments`, `Done` has one without headers.
     pub preview: &'a [u8],
     /// For a move: the item's new id, and the name of its new queue.
     pub target: (u64, &'a [u8]),
@@ -287,6 +288,12 @@ pub(crate) fn encode_sender(name: &[u8], writer: &mut Writer<'_>) {
     writer.u8(SENDER);
     writer.count(name.len());
     writer.bytes(name);
+}
+
+/// What stands for the text of a traceback: the first 8 bytes of its SHA-256.
+pub(crate) fn traceback_digest(text: &str) -> [u8; 8] {
+    let hash = ring::digest::digest(&ring::digest::SHA256, text.as_bytes());
+    hash.as_ref().first_chunk().copied().unwrap_or_default()
 }
 
 /// The events in these bytes, up to the first that cannot be read.

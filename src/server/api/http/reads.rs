@@ -58,7 +58,9 @@ fn fields(query: &str) -> Result<Value, Failure> {
         let (name, value) = decoded(name).zip(decoded(value)).ok_or_else(wrong)?;
         match (name.strip_prefix("headers."), value.parse::<bool>()) {
             (Some(header), _) => drop(headers.insert(header.to_owned(), value.into())),
-            (None, Ok(truth)) if name == "oldest_first" => drop(fields.insert(name, truth.into())),
+            (None, Ok(truth)) if matches!(&*name, "oldest_first" | "with_tracebacks") => {
+                drop(fields.insert(name, truth.into()))
+            }
             (None, _) => drop(fields.insert(name, value.into())),
         }
     }

@@ -37,7 +37,7 @@ pub(super) fn search(request: ListEventsRequest, most: usize) -> Result<Search, 
         );
     }
     check.finish().map_err(Failure::Invalid)?;
-    let ListEventsRequest { queue: name, id, oldest_first, .. } = request;
+    let ListEventsRequest { queue: name, id, oldest_first, with_tracebacks, .. } = request;
     Ok(Search {
         queue: QueueTag { id: request.queue_id, check: 0 },
         name,
@@ -45,6 +45,7 @@ pub(super) fn search(request: ListEventsRequest, most: usize) -> Result<Search, 
         kind,
         filter,
         oldest_first,
+        with_tracebacks,
         token,
         most,
     })

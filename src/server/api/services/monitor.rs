@@ -8,7 +8,7 @@ use tonic::{Request, Response, Status};
 use super::search::Search;
 use super::{actions, events};
 use crate::model::operation::Name;
-use crate::model::operation::work::limits::{MAX_ANSWER, MAX_NAME};
+use crate::model::operation::work::limits::{MAX_ANSWER, MAX_NAME, MAX_TRACEBACK};
 use crate::net::proto::{
     GetOverviewRequest, GetOverviewResponse, GetQueueReportRequest, GetQueueReportResponse,
     ListActionsRequest, ListActionsResponse, ListEventsRequest, ListEventsResponse,
@@ -244,7 +244,8 @@ impl monitor_server::Monitor for Service {
         let asked = request.get_ref();
         self.allowed(&request, "ListEvents", Right::Read, &asked.queue)?;
         let search = events::search(asked.clone(), size("page_size", asked.page_size, 100)?)?;
-        let bytes = MAX_ANSWER.min(search.most * PER_EVENT) + GAPS;
+        let per_event = PER_EVENT + if search.with_tracebacks { MAX_TRACEBACK } else { 0 };
+        let bytes = MAX_ANSWER.min(search.most * per_event) + GAPS;
         let answer = events::page(&self.replica, viewer(&request), search);
         let (metadata, page, extensions) = self.answer(&request, bytes, answer).await?.into_parts();
         let page = page.ok_or(Failure::QueueNotHere)?;

@@ -5,6 +5,7 @@
 mod events;
 mod gaps;
 mod times;
+mod tracebacks;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -89,6 +90,7 @@ impl Rig {
             self.given.extend(plain_list(bytes, self.stamp));
             self.journal.add(covered, self.stamp, bytes, prefixes);
         });
+        self.queues.take_tracebacks().into_iter().for_each(|it| self.journal.add_tracebacks(it));
     }
 
     /// Executes an entry. `after_each` comes after each operation.
@@ -143,6 +145,7 @@ impl Rig {
             kind: None,
             filter: Filter::default(),
             oldest_first: true,
+            with_tracebacks: false,
             token: None,
             most: 1_000,
         }

@@ -5,9 +5,11 @@
 //! activity  how often it happened in which queue
 //! action    what operators did to which queue
 //! change    which settings and schedules a call changed
+//! tracebacks  where attempts failed
 //! ```
 
 pub(super) mod action;
 pub(super) mod activity;
 pub(super) mod change;
 pub(super) mod recorder;
+pub(super) mod tracebacks;

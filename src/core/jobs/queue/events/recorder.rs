@@ -8,6 +8,8 @@ use twox_hash::XxHash3_64;
 
 use super::action::Action;
 use super::change::Change;
+use super::tracebacks::{AddedTracebacks, WaitingTracebacks};
+use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::details::Details;
@@ -56,6 +58,7 @@ pub(in crate::core::jobs::queue) struct Recorder {
     is_sender_written: bool,
     /// What waits for the timeline.
     pub(in crate::core::jobs::queue) actions: Vec<Action>,
+    pub(in crate::core::jobs::queue) tracebacks: WaitingTracebacks,
     /// What waits for the audit log, and whether the next calls are noted for it.
     pub(in crate::core::jobs::queue) changes: Vec<Change>,
     pub(in crate::core::jobs::queue) notes_changes: bool,
@@ -127,19 +130,29 @@ impl Recorder {
         queue: &StoredQueue,
         id: u64,
         record: &ItemRecord,
+        bodies: &Bodies,
     ) {
         if self.next.is_some() {
+            let keeps = queue.settings().keep_arguments && self.has_room_for_previews();
+            let arguments = keeps.then(|| arguments(&record.value, bodies)).flatten();
+            let preview = arguments.as_ref().map(Content::bytes).unwrap_or_default();
             let event = named_by(JobEvent::new(EventKind::Done, id, None), queue, record);
-            self.write(&queue.name, &with_attempt(event, record));
+            self.write(&queue.name, &JobEvent { preview, ..with_attempt(event, record) });
         }
     }
 
-    /// A worker has sent tracebacks for this queue.
+    /// A worker has sent tracebacks for this queue, in the call with this round and this sequence.
     pub(in crate::core::jobs::queue) fn tracebacks(
         &mut self,
-        _queue: QueueId,
-        _tracebacks: &[Traceback],
+        order: (u64, u64),
+        (id, name): (QueueId, &Name),
+        tracebacks: &[Traceback],
     ) {
+        if let Some(recording) = self.recording {
+            let (queue, prefix) = (tag_of(id, name), prefix_hash(name));
+            let call = AddedTracebacks { order, queue, prefix, tracebacks: tracebacks.to_vec() };
+            self.tracebacks.add(call, recording.most_bytes / 2);
+        }
     }
 
     /// An item is about to leave without an ack. Notes nothing if the queue does not have it.
@@ -231,10 +244,13 @@ impl Recorder {
         self.write(&queue.name, &JobEvent { error: bytes_of(error.as_ref()), ..event });
     }
 
+    /// One turn can have thousands of items. Their previews must not push out other events.
+    fn has_room_for_previews(&self) -> bool {
+        self.recording.is_some_and(|it| self.bytes.len() <= it.most_bytes / 2)
+    }
+
     fn write_push(&mut self, queue: &Name, event: JobEvent<'_>, pushed: &Content) {
-        // One call can publish thousands of items. Their previews must not push out other events.
-        if !self.recording.is_some_and(|it| it.has_bodies && self.bytes.len() <= it.most_bytes / 2)
-        {
+        if !(self.recording.is_some_and(|it| it.has_bodies) && self.has_room_for_previews()) {
             return self.write_event(queue, &event, true);
         }
         let (body, mut headers, mut room) = (pushed.body(), pushed.headers(), MAX_HEADER_BYTES);
@@ -242,7 +258,7 @@ impl Recorder {
         headers.retain(|(key, value)| {
             room.checked_sub(key.len() + value.len()).map(|left| room = left).is_some()
         });
-        let preview = Content::new(0, headers, body.get(..BODY_START).unwrap_or(body));
+        let preview = Content::new(0, headers, start_of(body));
         self.write_event(queue, &JobEvent { preview: preview.bytes(), ..event }, true);
     }
 
@@ -262,7 +278,7 @@ impl Recorder {
             Subject { position, sequence, queue: tag_of(id, name) }.encode(&mut writer);
             self.task.clear();
             if self.prefixes.last().is_none_or(|(last, _)| *last != id) {
-                self.prefixes.push((id, XxHash3_64::oneshot(name.prefix().as_bytes())));
+                self.prefixes.push((id, prefix_hash(name)));
             }
             self.is_sender_written = false;
         }
@@ -284,6 +300,21 @@ impl Recorder {
         self.prefixes.clear();
         (self.from, self.is_subject_written) = (from, false);
     }
+}
+
+fn prefix_hash(name: &Name) -> u64 {
+    XxHash3_64::oneshot(name.prefix().as_bytes())
+}
+
+fn start_of(body: &[u8]) -> &[u8] {
+    body.get(..BODY_START).unwrap_or(body)
+}
+
+/// A content with only the start of an item's body. None if that is long, and only a file has it.
+fn arguments(value: &Value, bodies: &Bodies) -> Option<Content> {
+    let content =
+        value.stub().map_or_else(|| Some(value.content()), |it| bodies.loose(it).cloned())?;
+    Some(Content::of_body(start_of(content.body())))
 }
 
 fn bytes_of(text: Option<&Arc<str>>) -> &[u8] {

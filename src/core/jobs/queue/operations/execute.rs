@@ -5,7 +5,7 @@ use crate::core::jobs::queue::requests::{Asked, Judgement};
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::{By, ForParents, JobOp, JobReply};
 use crate::model::operation::{
-    Command, Condition, Executed, InternalOp, Operation, Rejection, Reply, Timing,
+    Command, Condition, Executed, InternalOp, Name, Operation, Rejection, Reply, Timing,
     decode_operations,
 };
 use crate::model::types::{Level, Member};
@@ -207,8 +207,8 @@ impl Queues {
             }
             JobOp::AddTracebacks { queue, tracebacks } => {
                 let id = self.find(queue).ok_or(Rejection::NameNotFound)?;
-                self.recorder.aim(self.sequence, id);
-                self.recorder.tracebacks(id, tracebacks);
+                let name = Name::from(&**queue);
+                self.recorder.tracebacks((self.round, self.sequence), (id, &name), tracebacks);
                 Ok(JobReply::Changed(0))
             }
             JobOp::SetQuota { holder, resource, limit } => {

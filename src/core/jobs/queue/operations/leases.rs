@@ -41,7 +41,9 @@ impl Queues {
                 while let Some((place, lease, item)) = next {
                     let is_refused =
                         needs_running && !matches!(queue.state_of(item), Some((State::Leased, _)));
-                    let note = |queue: &_, record: &_| shared.recorder.done(queue, item, record);
+                    let note = |queue: &_, record: &_| {
+                        shared.recorder.done(queue, item, record, shared.bodies)
+                    };
                     match (!is_refused).then(|| queue.ack((item, lease), now, shared.leases, note))
                     {
                         Some(Some(record)) => {

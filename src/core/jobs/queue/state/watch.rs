@@ -7,6 +7,7 @@ use crate::core::jobs::queue::events::action::Action;
 use crate::core::jobs::queue::events::activity::{Activity, ItemEvents, Noted};
 use crate::core::jobs::queue::events::change::Change;
 use crate::core::jobs::queue::events::recorder::{Recording, tag_of};
+use crate::core::jobs::queue::events::tracebacks::AddedTracebacks;
 use crate::model::operation::work::job_event::{Position, QueueTag};
 use crate::model::operation::{Name, QueueId};
 
@@ -37,6 +38,11 @@ impl Queues {
     /// The actions since the last call.
     pub(crate) fn take_actions(&mut self) -> Vec<Action> {
         std::mem::take(&mut self.recorder.actions)
+    }
+
+    /// The tracebacks since the last call.
+    pub(crate) fn take_tracebacks(&mut self) -> Vec<AddedTracebacks> {
+        std::mem::take(&mut self.recorder.tracebacks).calls
     }
 
     /// Sets whether the next calls are noted for [`Self::take_changes`].
