@@ -1,4 +1,4 @@
-//! An error and its sources as one text that fits into a job's last error.
+//! An error and its sources as one text: for a job's last error, and for its traceback.
 
 use std::error::Error;
 use std::iter::successors;
@@ -16,8 +16,7 @@ const GAP: &str = "…";
 
 /// `outer: inner: cause (at FILE:LINE)`. Long texts are shortened, so that they cannot push the cause out.
 pub(super) fn describe(error: &dyn Error, place: &Location<'_>) -> String {
-    let chain = successors(Some(error), |&error| error.source()).take(DEEPEST);
-    let mut texts: Vec<_> = chain.map(ToString::to_string).collect();
+    let mut texts = texts_of(error);
     // Many errors end with the text of their source.
     for inner in 1..texts.len() {
         if let Some(own) = texts[inner - 1].strip_suffix(&format!(": {}", texts[inner])) {
@@ -29,11 +28,8 @@ pub(super) fn describe(error: &dyn Error, place: &Location<'_>) -> String {
         texts.drain(2..texts.len() - INNERMOST);
         GAP.clone_into(&mut texts[1]);
     }
-    // After `map_err(Release::from)`, the caller is the standard library.
-    let place = match place.file() {
-        file if file.contains("library/core/src/") => String::new(),
-        file => format!(" (at {}:{})", shortened(file, LONGEST_PATH), place.line()),
-    };
+    let at = |file| format!(" (at {}:{})", shortened(file, LONGEST_PATH), place.line());
+    let place = file_of(place).map(at).unwrap_or_default();
     let mut room = MAX_ERROR - place.len() - 2 * (texts.len() - 1);
     let mut longest_first: Vec<_> = texts.iter_mut().collect();
     longest_first.sort_by_key(|text| std::cmp::Reverse(text.len()));
@@ -45,8 +41,26 @@ pub(super) fn describe(error: &dyn Error, place: &Location<'_>) -> String {
     texts.join(": ") + &place
 }
 
+/// The same in full, with a line for each source.
+pub(super) fn chain(error: &dyn Error, place: &Location<'_>) -> String {
+    let place = file_of(place).map(|_| format!("\n    at {place}")).unwrap_or_default();
+    texts_of(error).join("\ncaused by: ") + &place
+}
+
+fn texts_of(error: &dyn Error) -> Vec<String> {
+    successors(Some(error), |&error| error.source())
+        .take(DEEPEST)
+        .map(ToString::to_string)
+        .collect()
+}
+
+/// None after `map_err(Release::from)`, whose caller is the standard library.
+fn file_of<'a>(place: &'a Location<'_>) -> Option<&'a str> {
+    Some(place.file()).filter(|file| !file.contains("library/core/src/"))
+}
+
 /// Both ends of a text, in `most` bytes.
-fn shortened(text: &str, most: usize) -> String {
+pub(super) fn shortened(text: &str, most: usize) -> String {
     if text.len() <= most {
         return text.to_owned();
     }
@@ -89,6 +103,22 @@ mod tests {
         let expected = format!("no mail: no reply: 503 (at {}:{line})", file!());
         assert_eq!(job(), Err(Release::failed(expected)));
         assert_eq!(fail(&["503"]).map_err(Release::from), Err(Release::failed("503")));
+    }
+
+    #[test]
+    fn a_traceback_has_each_source_in_full_up_to_its_limit() {
+        let (long, line) = ("ü".repeat(2_000), line!() + 1);
+        let traceback = |texts| Release::from(fail(texts).unwrap_err()).traceback.0;
+        let (few, many) = (["no mail", &long, "503"], [&*long; 9]);
+        let expected =
+            format!("no mail\ncaused by: {long}\ncaused by: 503\n    at {}:{line}:", file!());
+        assert!(traceback(&few).starts_with(&expected));
+        let cut = traceback(&many);
+        assert!(
+            (15_990..=16_000).contains(&cut.len())
+                && cut.contains(GAP)
+                && cut.contains("ü\n    at ")
+        );
     }
 
     #[test]

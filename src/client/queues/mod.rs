@@ -124,7 +124,8 @@ impl Client {
         leases: &[u64],
         release: Release,
     ) -> Result<Answered<Vec<u64>>, CallError> {
-        let Release { error, delay, untried, dead, snooze, not_begun, summary: _ } = release;
+        let Release { error, delay, untried, dead, snooze, not_begun, summary: _, traceback: _ } =
+            release;
         let (leases, delay) = (leases.to_vec(), delay.map(duration));
         let request = ReleaseRequest {
             leases,

@@ -4,8 +4,9 @@ use std::error::Error;
 use std::panic::Location;
 use std::time::Duration;
 
-use super::causes::describe;
+use super::causes::{chain, describe, shortened};
 use super::jobs::Job;
+use crate::model::operation::work::limits::MAX_TRACEBACK;
 
 /// Why an item is given back, and what becomes of it.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
@@ -18,6 +19,17 @@ pub struct Release {
     pub(in crate::client) not_begun: bool,
     /// What a worker logs in place of the error.
     pub(in crate::client) summary: Option<String>,
+    pub(in crate::client) traceback: Traceback,
+}
+
+/// What a worker sends to the job history after the release; empty for none. It has no effect on the job, so all are equal.
+#[derive(Clone, Eq, Default, Debug)]
+pub(in crate::client) struct Traceback(pub(in crate::client) String);
+
+impl PartialEq for Traceback {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
 }
 
 impl Release {
@@ -59,8 +71,8 @@ impl Release {
         self
     }
 
-    /// The next attempt can begin after this time: up to 366 days, rounded up to seconds. Until all replicas run 0.5.0, the
-    /// limit is 12 h.
+    /// The next attempt can begin after this time: up to 366 days. Until all replicas run 0.6.0, it is rounded up to seconds.
+    /// Until all run 0.5.0, the limit is 12 h.
     #[must_use]
     pub fn delay(self, delay: Duration) -> Self {
         Self { delay: Some(delay), ..self }
@@ -70,6 +82,18 @@ impl Release {
     #[must_use]
     pub fn dead(self) -> Self {
         Self { dead: true, untried: false, snooze: false, not_begun: false, ..self }
+    }
+
+    /// Where the attempt has failed. A [`Worker`](crate::Worker) sends it to the job history, cut in the middle to 16,000 bytes.
+    /// `?` and a panic set it by themselves. [`Client::release`](crate::Client::release) does not send it.
+    ///
+    /// ```
+    /// # let error = "no connection";
+    /// let failure = ftqueue::Release::failed(error.to_string()).traceback(&format!("{error:?}"));
+    /// ```
+    #[must_use]
+    pub fn traceback(self, text: &str) -> Self {
+        Self { traceback: Traceback(shortened(text, MAX_TRACEBACK)), ..self }
     }
 
     /// The worker has ended a job that had begun. That costs no attempt, unless the job must not run twice.
@@ -84,9 +108,11 @@ impl Release {
 }
 
 /// `?` in a worker's job fails the attempt. The last error has the error's text, those of its sources, and the place of the `?`.
+/// The traceback has them in full.
 impl<E: Error> From<E> for Release {
     #[track_caller]
     fn from(error: E) -> Self {
-        Self::failed(describe(&error, Location::caller()))
+        let place = Location::caller();
+        Self::failed(describe(&error, place)).traceback(&chain(&error, place))
     }
 }

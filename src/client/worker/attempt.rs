@@ -5,16 +5,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use tokio::task::{JoinError, JoinSet};
+use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::cancellations::Cancellations;
 use super::finish::Ending;
 use super::leases::{Asked, Unkept};
 use super::pace::Pace;
+use super::panics::Place;
 use super::patience::Turns;
 use super::results::Committer;
 use super::saver::Stop;
+use super::tracebacks::Tracebacks;
 use super::{Trouble, Worker};
 use crate::client::{Job, Release};
 
@@ -27,6 +29,7 @@ pub(super) struct Shared {
     pub(super) turns: Turns,
     pub(super) cancellations: Cancellations,
     pub(super) committer: Committer,
+    pub(super) tracebacks: Tracebacks,
     pub(super) is_stopping: AtomicBool,
     /// Whether the latest job was a suspect. The worker then receives one job at a time, and none with an ack.
     pub(super) is_wary: AtomicBool,
@@ -58,13 +61,13 @@ impl Worker {
     ) -> Option<(Job, Asked)> {
         let Shared { pace, cancellations, committer, is_stopping, .. } = &*attempt.shared;
         // A task of its own: a panic fails this item alone.
-        let mut job = JoinSet::new();
-        job.spawn(running);
+        let (mut job, place) = (JoinSet::new(), Place::default());
+        job.spawn(place.watch(running));
         let limit = self.time_limit.unwrap_or(Duration::MAX);
         let mut keeping = pin!(self.keep(&item, since));
         let result = tokio::select! {
             biased;
-            Some(ended) = job.join_next() => ended.unwrap_or_else(|error| Err(panicked(error).into())),
+            Some(ended) = job.join_next() => ended.unwrap_or_else(|error| Err(place.failure(error).into())),
             () = sleep(limit) => {
                 job.shutdown().await;
                 Err(Release::failed(format!("stopped at the time limit of {limit:?}")).into())
@@ -134,14 +137,4 @@ impl Worker {
         }
         Some((next, since))
     }
-}
-
-/// The failure of a job that panicked, with the panic's message.
-fn panicked(error: JoinError) -> Release {
-    let message = error.try_into_panic().ok().and_then(|panic| {
-        let formatted = panic.downcast_ref::<String>().map(String::as_str);
-        let message = formatted.or_else(|| panic.downcast_ref::<&str>().copied())?;
-        Some(format!(": {message:.1000}"))
-    });
-    Release::failed(format!("the job panicked{}", message.unwrap_or_default()))
 }

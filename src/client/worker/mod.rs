@@ -8,11 +8,13 @@ mod handlers;
 mod leases;
 mod name;
 mod pace;
+mod panics;
 mod patience;
 mod release;
 mod results;
 mod saver;
 mod suspects;
+mod tracebacks;
 mod trouble;
 
 use std::fmt;
@@ -56,6 +58,9 @@ const WARN_AFTER: Duration = Duration::from_secs(300);
 /// lease is renewed. If the job is cancelled or removed, or another worker has got it after an outage, it is
 /// dropped within about 2 s. The worker outlives outages of the cluster.
 /// It starts no job whose lease has ended, and runs a [suspect](Job::is_suspect) alone.
+///
+/// The job history gets the [traceback](Release::traceback) of each failed attempt. To learn the place of a panic, the first job
+/// adds a panic hook, which also calls the hook that was set before.
 ///
 /// Renewals are tasks on the caller's runtime, so a job must not block its thread: use [`tokio::task::spawn_blocking`].
 ///
@@ -317,6 +322,7 @@ impl Worker {
         let shared = &Arc::new(Shared {
             committer,
             pace: Pace::new(&self.queues, self.max_backoff),
+            tracebacks: tracebacks::Tracebacks::default(),
             turns: patience::Turns::default(),
             cancellations: Cancellations::new(&self.client),
             is_stopping: AtomicBool::new(false),
@@ -326,6 +332,8 @@ impl Worker {
         let mut watching = JoinSet::new();
         watching.spawn(erased(cancellations.clone().watch()));
         watching.spawn(erased(committing));
+        let (mut sending, same, client) = (JoinSet::new(), shared.clone(), self.client.clone());
+        sending.spawn(erased(async move { same.tracebacks.send(client).await }));
         if !self.handled.is_empty() {
             let refused = tokio::select! {
                 () = &mut stop => return Ok(()),
@@ -418,6 +426,8 @@ impl Worker {
                 self.give_back(&[next]).await;
             }
         }
+        shared.tracebacks.close();
+        drop(timeout(tracebacks::FLUSH, sending.join_next()).await);
         ended
     }
 

@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use super::attempt::Attempt;
 use super::{PAUSE, Trouble, Worker};
 use crate::client::{Item, Job, Release};
-use crate::model::operation::work::limits::MAX_AHEAD;
+use crate::model::operation::work::limits::{MAX_AHEAD, MAX_ERROR};
 
 /// The longest delay that release 0.4.0 knows.
 const LONGEST_OF_OLDER: Duration = Duration::from_secs(12 * 3_600);
@@ -21,7 +21,7 @@ impl Worker {
             .load(Ordering::Relaxed)
             .then(|| Item { attempts: 1, ..job.item.clone() });
         let item = first.as_ref().unwrap_or(job);
-        let mut release = within_limit(release);
+        let (traceback, mut release) = (traceback_of(&release), within_limit(release));
         let why = release.summary.as_ref().unwrap_or(&release.error);
         if !release.untried {
             let is_at_limit = |most| (1..=item.attempts).contains(&most);
@@ -50,7 +50,21 @@ impl Worker {
             }
             sleep(PAUSE).await;
         }
+        if let Some(text) = traceback {
+            attempt.shared.tracebacks.add(&item.queue, item.lease, text);
+        }
     }
+}
+
+/// An error that is too long to be kept stands in for a missing traceback.
+fn traceback_of(release: &Release) -> Option<String> {
+    let text = match &*release.traceback.0 {
+        _ if release.untried => return None,
+        "" if release.error.len() <= MAX_ERROR => return None,
+        "" => &release.error,
+        text => text,
+    };
+    Some(Release::default().traceback(text).traceback.0)
 }
 
 /// The cluster would refuse too long a delay. The job would then run again when its lease ends, far sooner than it asked.

@@ -17,6 +17,7 @@ mod purges;
 mod search;
 mod stories;
 mod task_figures;
+mod tracebacks;
 mod usage;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

@@ -1,4 +1,4 @@
-//! A job's standard error, and the last error that is made of it.
+//! A job's standard error, and the last error and the traceback that are made of it.
 
 use std::pin::pin;
 
@@ -9,7 +9,7 @@ use tokio::sync::watch;
 
 use super::output::{BACKLOG, Log};
 use super::progress::{Progress, Reports};
-use crate::model::operation::work::limits::MAX_ERROR;
+use crate::model::operation::work::limits::{MAX_ERROR, MAX_TRACEBACK};
 
 /// Passes a job's standard error on to the log, and keeps its end.
 pub(super) struct Errors {
@@ -56,8 +56,8 @@ impl Errors {
     fn add(&mut self, bytes: Vec<u8>) {
         if !bytes.is_empty() {
             self.tail.extend_from_slice(&bytes);
-            // More than an error can hold, so that `last_error` sees where its first line begins.
-            self.tail.drain(..self.tail.len().saturating_sub(2 * MAX_ERROR));
+            // More than a traceback can hold, so that `end_of` sees where its first line begins.
+            self.tail.drain(..self.tail.len().saturating_sub(MAX_TRACEBACK + MAX_ERROR));
             self.log.add(bytes);
         }
     }
@@ -95,14 +95,24 @@ pub(super) fn how(status: WaitStatus) -> String {
 
 /// How a job ended, then as many of its last lines as the replicas keep.
 pub(super) fn last_error(how: &str, said: &str) -> String {
-    let over = (how.len() + 2 + said.len()).saturating_sub(MAX_ERROR);
+    match end_of(said, MAX_ERROR.saturating_sub(how.len() + 2)) {
+        "" => how.to_owned(),
+        lines => format!("{how}: {lines}"),
+    }
+}
+
+/// As many of its last lines as the job history keeps. How it ended is in the last error.
+pub(super) fn traceback(said: &str) -> &str {
+    end_of(said, MAX_TRACEBACK)
+}
+
+/// The last lines of a text, in `most` bytes.
+pub(super) fn end_of(said: &str, most: usize) -> &str {
+    let over = said.len().saturating_sub(most);
     let mut starts = (over..said.len()).filter(|start| said.is_char_boundary(*start));
     let line = starts.clone().find(|start| *start == 0 || said[..*start].ends_with('\n'));
     // If no line start fits, as in one long line, cut anywhere.
-    match line.or_else(|| starts.next()) {
-        Some(start) => format!("{how}: {}", &said[start..]),
-        None => how.to_owned(),
-    }
+    line.or_else(|| starts.next()).map_or("", |start| &said[start..])
 }
 
 #[cfg(test)]
@@ -117,5 +127,7 @@ mod tests {
         assert_eq!(last_error("how", &format!("{long}\n{long}\nend")), format!("how: {long}\nend"));
         assert_eq!(last_error("how", &"y".repeat(3_000)).len(), MAX_ERROR);
         assert_eq!(last_error("how", &"ü".repeat(3_000)).len(), MAX_ERROR - 1);
+        let lines = format!("{long}\n").repeat(40) + "end";
+        assert_eq!(traceback(&lines), format!("{long}\n").repeat(26) + "end");
     }
 }

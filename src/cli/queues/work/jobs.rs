@@ -11,7 +11,7 @@ use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::time::{Instant, sleep};
 
 use super::arguments::{Format, WorkArguments};
-use super::errors::last_error;
+use super::errors::{end_of, last_error, traceback};
 use super::guards::Guards;
 use super::messages::{End, Job};
 use super::missing::Streaks;
@@ -26,6 +26,8 @@ use crate::net::tasks;
 const RETRY: Duration = Duration::from_secs(1);
 /// How often a warning is repeated, and how many different ones there can be in that time.
 const WARNINGS: (Duration, usize) = (Duration::from_secs(60), 100);
+/// How many bytes of a job's last line the worker repeats in its log.
+const LOGGED: usize = 2_000;
 
 /// What the jobs of a worker share.
 pub(super) struct Jobs {
@@ -129,12 +131,14 @@ impl Jobs {
                         named(&item.queue)
                     ));
                 }
-                Err(Release::failed(last_error(&how, &said)).summary(summary(&how, &said)))
+                let failure = Release::failed(last_error(&how, &said)).traceback(traceback(&said));
+                Err(failure.summary(summary(&how, &said)))
             }
             End::Snoozed { delay, why } => Err(Release::snooze(delay).because(why)),
             End::Stopped { said } => {
                 let how = "the worker was stopped";
-                Err(Release::interrupted(item, last_error(how, &said)).summary(how.to_owned()))
+                let end = Release::interrupted(item, last_error(how, &said));
+                Err(end.traceback(traceback(&said)).summary(how.to_owned()))
             }
             End::NotNow(why) => {
                 self.warn(format!("a job cannot start now: {why}; trying again"));
@@ -212,5 +216,8 @@ fn result(format: Option<Format>, output: &[u8]) -> Result<Value, String> {
 
 /// A job's last line and how it ended.
 fn summary(how: &str, said: &str) -> String {
-    said.lines().last().map_or_else(|| how.to_owned(), |last| format!("{last}; {how}"))
+    end_of(said, LOGGED)
+        .lines()
+        .last()
+        .map_or_else(|| how.to_owned(), |last| format!("{last}; {how}"))
 }
