@@ -1,6 +1,7 @@
 import pytest
 from bench import SAMPLES, Bench
 from ftqueue.testing import Cluster
+from proxy import Proxy
 
 
 @pytest.fixture(params=SAMPLES)
@@ -11,3 +12,9 @@ def bench(request, tmp_path):
         bench.close()
         # pytest shows this if the test has failed.
         print(*(line[:300] for line in bench.log().splitlines()[-15:]), sep="\n")
+
+
+@pytest.fixture
+def proxy(bench):
+    with Proxy(bench.cluster.endpoints[0]) as proxy:
+        yield proxy

@@ -30,6 +30,14 @@ def test_a_job_snoozes_for_a_day_even_with_a_single_attempt(bench):
     assert DAY - 300 < job.time_left <= DAY + 1
 
 
+def test_a_snooze_of_200_ms_is_not_rounded_and_has_no_traceback(bench, proxy):
+    bench.send("snooze", seconds=0.2)
+    bench.start(ftqueue_endpoints=proxy.endpoint)
+    bench.until("it has snoozed eight times", lambda: len(proxy.requests("Release")) >= 8)
+    assert {round(release.delay.ToMicroseconds() / 1000) for release in proxy.requests("Release")} == {200}
+    assert proxy.requests("AddTracebacks") == []
+
+
 def test_a_delay_beyond_the_limit_makes_the_job_dead(bench):
     [id] = bench.send("snooze", seconds=367 * DAY)
     bench.start()
