@@ -165,7 +165,7 @@ fn remedy(holder: &Holder) -> String {
         ),
         "dead" => format!(
             "Its jobs are mostly dead: they failed or expired, and no worker gets them. Retry them with \
-             'ftqueue retry {name}', remove them with {}, or limit how long they stay with \
+             'ftqueue retry {name} --failed', remove them with {}, or limit how long they stay with \
              'ftqueue set {name} --keep-dead 24h'.",
             purge("dead")
         ),

@@ -121,8 +121,8 @@ fn the_advice_names_the_queue_and_fits_its_state() {
         (holder("mail", ""), "--keep-keys, --key-window, --rate-per-group and annotations", false),
         (holder("", "dead"), "Another queue, on which you have no permission, holds", false),
         (holder("a\x1b[2J", "dead"), r"Queue a\u{1b}[2J holds", false),
-        (holder("a; reboot", "dead"), "'ftqueue retry NAME'", false),
-        (holder("--yes", "dead"), "'ftqueue retry NAME'", false),
+        (holder("a; reboot", "dead"), "'ftqueue retry NAME --failed'", false),
+        (holder("--yes", "dead"), "'ftqueue retry NAME --failed'", false),
         (
             Holder { queue_bytes: 0, prefix: "acme-".into(), prefix_bytes: 80, ..holder("", "") },
             "begin with acme- hold about 80 B, 80%",
