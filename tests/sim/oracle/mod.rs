@@ -541,7 +541,8 @@ impl Run {
                 );
             }
         }
-        self.execute(InternalOp::Due { now: self.now + 10_000 }.into());
+        // The longest retry delay is over then.
+        self.execute(InternalOp::Due { now: self.now + 1_000_000 }.into());
         for _ in 0..2_000 {
             let receive = JobOp::Receive {
                 queues: queues(),
