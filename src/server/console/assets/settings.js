@@ -113,7 +113,7 @@ function settingList(settings) {
   const rows = ([name, { label, show, off }]) => {
     const isOverride = overrides?.settings?.includes(name);
     if (!isOverride && !off && !show({ ...settings, ...settings.policy })) return [];
-    const tag = isOverride && [" ", h("span.tag.warning", {}, "override")];
+    const tag = isOverride && [" ", h("span.tag.accent", {}, "override")];
     if (name !== "max_attempts") return [[label, [settingText(name, settings), tag]]];
     return [
       [label, [settingText(name, settings), settings.defaultAttempts && h("span.soft", {}, ", the default"), tag]],
