@@ -171,7 +171,7 @@ fn a_refusal_names_the_field_and_the_mistake() {
         ("@every 5s1m", "has an invalid interval"),
         ("@every 8784h1s", "has an invalid interval"),
         ("@every 18446744073709551615h1s", "has an invalid interval"),
-        (&format!("@every {}1s", "0".repeat(200)), "is longer than 200 bytes"),
+        (&format!("@every {}1m1s", "0".repeat(200)), "is longer than 200 bytes"),
         ("CRON_TZ=Moon 0 0 * * *", "begins with a name that is not a known time zone"),
         ("CRON_TZ=Asia/Tokyo", "needs 5 fields, not 0"),
         ("/5 * * * *", "has an invalid minute"),
