@@ -12,7 +12,7 @@ const FAILS: &str =
 #[tokio::test]
 async fn each_replica_keeps_the_traceback_of_a_command_and_it_is_shown_as_text() {
     let mut cluster = Cluster::start_with(3, &[QUICK]).await;
-    ok(&cluster, &["set", "q", "--max-attempts", "1"]);
+    ok(&cluster, &["set", "q", "--max-attempts", "1", "--create"]);
     ok(&cluster, &["send", "q", "a"]);
     let worker = Running::work(&cluster, &["q"], FAILS);
     until("the job is dead", || peek(&cluster, &["--state", "dead"]) == json!([1])).await;
@@ -50,7 +50,7 @@ async fn each_replica_keeps_the_traceback_of_a_command_and_it_is_shown_as_text()
 #[tokio::test]
 async fn follow_waits_for_the_traceback_of_a_new_failure() {
     let (cluster, ports) = crate::http::port::start(1, &[QUICK]).await;
-    ok(&cluster, &["set", "q", "--max-attempts", "1"]);
+    ok(&cluster, &["set", "q", "--max-attempts", "1", "--create"]);
     ok(&cluster, &["send", "q", "a"]);
     let follower =
         Running::start(command(&cluster, &["events", "q", "-f", "--json", "--tracebacks"]));

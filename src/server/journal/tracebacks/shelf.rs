@@ -6,6 +6,7 @@
 //!         time | digest 8 | 1 | round | sequence | leases, to the end
 //! ```
 
+use std::cell::Cell;
 use std::collections::{HashMap, VecDeque};
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -80,8 +81,8 @@ struct Part {
     leases: Option<RangeInclusive<u64>>,
     /// The first and the latest time.
     times: [u64; 2],
-    /// Nothing is read behind a damage, so a file ends with its process, or with a failed write.
-    is_open: bool,
+    /// Nothing is read behind a damage, so a file ends with its process, and if a write or a search fails.
+    is_open: Cell<bool>,
 }
 
 /// Where the frame of a text is.
@@ -122,7 +123,7 @@ impl Shelf {
         self.begin(number, first.time);
         records.for_each(|(record, length)| self.note(&record, length));
         if let Some(last) = self.parts.back_mut() {
-            (last.length, last.is_open) = (file.len() as u64, false);
+            (last.length, last.is_open) = (file.len() as u64, false.into());
         }
     }
 
@@ -144,7 +145,7 @@ impl Shelf {
     /// If the write fails, the record is lost.
     fn append(&mut self, record: &Record<'_>, ends: Ends) {
         let takes_it = |last: &Part| {
-            last.is_open
+            last.is_open.get()
                 && last.length < ends.length
                 && record.time.saturating_sub(last.times[0]) <= ends.age
                 && fs::metadata(self.path(last.number)).is_ok_and(|it| it.len() == last.length)
@@ -161,8 +162,8 @@ impl Shelf {
             self.note(record, bytes.len());
         } else if is_new {
             fs::remove_file(path).unwrap_or_default();
-        } else if let Some(last) = self.parts.back_mut() {
-            last.is_open = false;
+        } else if let Some(last) = self.parts.back() {
+            last.is_open.set(false);
         }
     }
 
@@ -174,7 +175,7 @@ impl Shelf {
             texts: 0,
             leases: None,
             times,
-            is_open: true,
+            is_open: true.into(),
         });
     }
 
@@ -235,10 +236,18 @@ impl Shelf {
 
     /// Gives `take` each lease in a file, the round of its call, and the digest of its text.
     pub(super) fn read_leases(&self, number: u64, mut take: impl FnMut(u64, u64, u64)) {
-        for record in frames(&read(&self.path(number), LONGEST)).map_while(Record::decode) {
-            if let Content::Leases((round, _), leases) = record.content {
-                leases.into_iter().for_each(|lease| take(lease, round, record.digest));
+        let (file, mut whole) = (read(&self.path(number), LONGEST), 0);
+        for content in frames(&file) {
+            whole += (AROUND + content.len()) as u64;
+            if let Some(Record { digest, content: Content::Leases((round, _), leases), .. }) =
+                Record::decode(content)
+            {
+                leases.into_iter().for_each(|lease| take(lease, round, digest));
             }
+        }
+        if let Some(last) = self.parts.back().filter(|it| it.number == number && it.length != whole)
+        {
+            last.is_open.set(false);
         }
     }
 
