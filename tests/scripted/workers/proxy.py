@@ -1,59 +1,151 @@
-"""Stands between a worker and its replica, to see its requests and to hold back its tracebacks."""
+"""Stands between a worker and its replica, to see its requests and to hold back its tracebacks.
 
+Rust speaks gRPC. The others send plain protobuf or JSON, Python over HTTP/1.1.
+"""
+
+import contextlib
+import http.client
+import socket
 import threading
 import time
-from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Self
+from collections.abc import Callable
+from functools import partial
+from io import BufferedReader
+from typing import Any, NamedTuple, Self
 
-import grpc
+import hpack
 from ftqueue._plain import pb
+from google.protobuf import json_format
+
+PREFACE = 24
+DATA, HEADERS = 0, 1
+END_STREAM, END_HEADERS = 1, 4
+
+Send = Callable[[bytes], None]
 
 
-class Proxy(grpc.GenericRpcHandler):
+class Frame(NamedTuple):
+    kind: int
+    flags: int
+    stream: bytes
+    payload: bytes
+
+    def encode(self) -> bytes:
+        return len(self.payload).to_bytes(3) + bytes([self.kind, self.flags]) + self.stream + self.payload
+
+
+class Call(NamedTuple):
+    name: str
+    time: float
+    content_type: str
+    body: bytes
+
+    def request(self) -> Any:
+        kind, body = getattr(pb, f"{self.name}Request"), self.body
+        if "json" in self.content_type:
+            return json_format.Parse(body, kind())
+        return kind.FromString(body[5:] if "grpc" in self.content_type else body)
+
+
+def spawn(function: Callable[..., object], *arguments: object) -> None:
+    def run() -> None:
+        # Either side can close its connection at any time.
+        with contextlib.suppress(OSError):
+            function(*arguments)
+
+    threading.Thread(target=run, daemon=True).start()
+
+
+class Proxy:
     def __init__(self, replica: str) -> None:
         # While it is clear, no AddTracebacks reaches the replica.
         self.passes = threading.Event()
         self.passes.set()
-        # Whether AddTracebacks is refused, as by an older replica.
+        # Whether AddTracebacks gets a name that the replica does not know, as if that were older.
         self.is_old = False
-        self._seen: list[tuple[str, float, bytes]] = []
-        self._channel = grpc.insecure_channel(replica)
-        self._server = grpc.server(ThreadPoolExecutor(64), handlers=[self])
-        self.endpoint = f"127.0.0.1:{self._server.add_insecure_port('127.0.0.1:0')}"
+        self._calls: list[Call] = []
+        host, port = replica.split(":")
+        self._replica = (host, int(port))
+        self._listener = socket.create_server(("127.0.0.1", 0))
+        self._sockets = [self._listener]
+        self.endpoint = f"127.0.0.1:{self._listener.getsockname()[1]}"
 
     def __enter__(self) -> Self:
-        self._server.start()
+        spawn(self._accept)
         return self
 
     def __exit__(self, *_: object) -> None:
         self.passes.set()
-        self._server.stop(None).wait()
-        self._channel.close()
+        for each in self._sockets:
+            with contextlib.suppress(OSError), each:
+                each.shutdown(socket.SHUT_RDWR)
 
-    def requests(self, call: str) -> list[Any]:
-        kind = getattr(pb, f"{call}Request")
-        return [kind.FromString(data) for name, _, data in list(self._seen) if name == call]
+    def requests(self, name: str) -> list[Any]:
+        return [call.request() for call in self._calls if call.name == name]
 
-    def times(self, call: str) -> list[float]:
-        return [when for name, when, _ in list(self._seen) if name == call]
+    def times(self, name: str) -> list[float]:
+        return [call.time for call in self._calls if call.name == name]
 
-    def service(self, details: grpc.HandlerCallDetails) -> grpc.RpcMethodHandler:
-        name = details.method.rpartition("/")[2]
+    def _accept(self) -> None:
+        while True:
+            ends = self._listener.accept()[0], socket.create_connection(self._replica)
+            self._sockets += ends
+            for end in ends:
+                end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            spawn(self._pass_requests, *ends)
+            spawn(self._pass_responses, *ends)
 
-        def forward(data: bytes, context: grpc.ServicerContext) -> Iterator[bytes]:
-            self._seen.append((name, time.monotonic(), data))
-            if name == "AddTracebacks":
-                if self.is_old:
-                    context.abort(grpc.StatusCode.UNIMPLEMENTED, "")
-                self.passes.wait()
-            call = self._channel.unary_stream(details.method)(data, metadata=context.invocation_metadata())
-            context.add_callback(call.cancel)
-            try:
-                context.send_initial_metadata(call.initial_metadata() or ())
-                yield from call
-            except grpc.RpcError:
-                context.set_trailing_metadata(call.trailing_metadata() or ())
-                context.abort(call.code(), call.details())
+    def _pass_responses(self, worker: socket.socket, replica: socket.socket) -> None:
+        while data := replica.recv(1 << 16):
+            worker.sendall(data)
+        worker.shutdown(socket.SHUT_RDWR)
 
-        return grpc.unary_stream_rpc_method_handler(forward)
+    def _pass_requests(self, worker: socket.socket, replica: socket.socket) -> None:
+        lock = threading.Lock()
+
+        def send(data: bytes) -> None:
+            with lock:
+                replica.sendall(data)
+
+        with worker.makefile("rb") as source:
+            is_http_2 = source.peek(3).startswith(b"PRI")
+            (self._pass_http_2 if is_http_2 else self._pass_http_1)(source, send)
+        replica.shutdown(socket.SHUT_WR)
+
+    def _pass_http_1(self, source: BufferedReader, send: Send) -> None:
+        while line := source.readline():
+            method, path, version = line.decode().split()
+            headers = http.client.parse_headers(source)
+            body = source.read(int(headers.get("content-length", 0)))
+            head = [f"{method} {self._renamed(path)} {version}", *map(": ".join, headers.items()), "", ""]
+            self._pass(path, headers.get("content-type", ""), body, partial(send, "\r\n".join(head).encode() + body))
+
+    def _pass_http_2(self, source: BufferedReader, send: Send) -> None:
+        decoder, encoder = hpack.Decoder(), hpack.Encoder()
+        streams: dict[bytes, tuple[dict[str, str], list[Frame]]] = {}
+        send(source.read(PREFACE))
+        while len(head := source.read(9)) == 9:
+            frame = Frame(head[3], head[4], head[5:], source.read(int.from_bytes(head[:3])))
+            if frame.kind == HEADERS:
+                assert frame.flags & ~END_STREAM == END_HEADERS, "no worker pads or splits its headers"
+                headers = dict(decoder.decode(frame.payload))
+                streams[frame.stream] = (headers, [])
+                frame = frame._replace(payload=encoder.encode(headers | {":path": self._renamed(headers[":path"])}))
+            if frame.kind != DATA:
+                send(frame.encode())
+                continue
+            headers, parts = streams[frame.stream]
+            parts.append(frame)
+            if frame.flags & END_STREAM:
+                body, data = b"".join(it.payload for it in parts), b"".join(it.encode() for it in parts)
+                self._pass(headers[":path"], headers["content-type"], body, partial(send, data))
+
+    def _renamed(self, path: str) -> str:
+        return path.replace("AddTracebacks", "Unknown") if self.is_old else path
+
+    def _pass(self, path: str, content_type: str, body: bytes, send: Callable[[], None]) -> None:
+        self._calls.append(Call(path.rpartition("/")[2], time.monotonic(), content_type, body))
+        if path.endswith("/AddTracebacks"):
+            spawn(lambda: self.passes.wait() and send())
+        else:
+            send()

@@ -22,13 +22,13 @@ go_install
 export GO_SAMPLE=$work/go-sample
 go build -C "$root/clients/go" -o "$GO_SAMPLE" ./internal/sample
 
-wanted() { echo "$package" && cat "$package/requirements.txt" "$package/pyproject.toml"; }
+wanted() { echo "$package" hpack && cat "$package/requirements.txt" "$package/pyproject.toml"; }
 if ! wanted | cmp --silent - "$work/venv/installed"; then
     python3 -m venv --clear "$work/venv"
     # The versions of the package's own tests. A constraint cannot have extras.
     sed 's/\[.*\]//' "$package/requirements.txt" >"$work/constraints.txt"
     "$work/venv/bin/pip" install --quiet --disable-pip-version-check --constraint "$work/constraints.txt" \
-        pytest pytest-xdist --editable "$package"
+        hpack pytest pytest-xdist --editable "$package"
     wanted >"$work/venv/installed"
 fi
 

@@ -38,10 +38,13 @@ def test_a_storm_sends_its_text_once_and_delays_no_release(bench: Bench, proxy: 
     proxy.passes.clear()
     bench.send("fail")
     bench.until("a call is held", lambda: len(proxy.times("AddTracebacks")) > 1)
-    bench.send("fail", 100)
-    assert len(bench.until_settled()) == 102
+    bench.send("fail", 30)
+    assert len(bench.until_settled()) == 32
     proxy.passes.set()
-    bench.until("all have it", lambda: tracebacks(bench) == [text] * 102)
+    # A held call can have reached its time limit, so only these are sure to arrive.
+    bench.send("fail", 70)
+    bench.until("they have the text", lambda: len(tracebacks(bench)) > 70)
+    assert set(tracebacks(bench)) == {text}
 
     entries = [entry for call in proxy.requests("AddTracebacks") for entry in call.tracebacks]
     assert [entry.text for entry in entries if entry.text] == [text]
