@@ -183,24 +183,6 @@ pub(in crate::client::worker) fn is_batch(job: &Job, worker: &Worker) -> bool {
         && (job.source().is_none() || !worker.batch_queues.is_empty())
 }
 
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn a_child_keeps_the_scope_of_its_key_and_cannot_have_max_age() {
-        let (last, mut job) =
-            (NewJob::task("all", json!({})), NewJob::task("one", json!({})).key("k"));
-        job.0.key_scope = "one".into();
-        let body = Batch::new("q", [job.clone()]).body(&last).unwrap();
-        assert_eq!(serde_json::from_slice::<Body>(&body).unwrap().jobs[0].job(0).1, job);
-        job.0.max_age = Some(Default::default());
-        assert!(Batch::new("q", [job]).body(&last).unwrap_err().contains("max_age"));
-    }
-}
-
 /// Runs the jobs in the body of a batch. Gives the body for its function.
 pub(super) async fn run(run: &Run, job: &Job) -> Result<Vec<u8>, Release> {
     let Body { mut arguments, allow_failures, jobs } = serde_json::from_slice(&job.body)
@@ -232,3 +214,21 @@ impl fmt::Display for InvalidBatch {
 }
 
 impl Error for InvalidBatch {}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_child_keeps_the_scope_of_its_key_and_cannot_have_max_age() {
+        let (last, mut job) =
+            (NewJob::task("all", json!({})), NewJob::task("one", json!({})).key("k"));
+        job.0.key_scope = "one".into();
+        let body = Batch::new("q", [job.clone()]).body(&last).unwrap();
+        assert_eq!(serde_json::from_slice::<Body>(&body).unwrap().jobs[0].job(0).1, job);
+        job.0.max_age = Some(Default::default());
+        assert!(Batch::new("q", [job]).body(&last).unwrap_err().contains("max_age"));
+    }
+}

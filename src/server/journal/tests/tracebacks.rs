@@ -196,12 +196,12 @@ fn long_tracebacks_make_pages_shorter() {
 #[test]
 fn a_damaged_file_gives_no_wrong_traceback_and_a_text_that_comes_again_is_written_again() {
     let mut random = Random::new(3);
-    for round in 0..60 {
+    for round in 0..60_u32 {
         let mut rig = rig(None);
         ["one", "two", "one"].into_iter().for_each(|text| rig.fail_with("mail", text, true));
         let file = rig.traceback_files().remove(0);
         fs::write(&file, random.mutated(&fs::read(&file).unwrap())).unwrap();
-        if round % 2 == 0 {
+        if round.is_multiple_of(2) {
             rig.journal.flush(START);
             rig.reopen();
         }
