@@ -11,6 +11,8 @@ import { line } from "./text.js";
 
 const LONGEST_NAME = 100;
 const KEPT_OF_NAME = 35;
+/** The longest result that is indented, in characters of base64. */
+const INDENTED = 4000;
 
 /** The queue of a queue's results. Nothing if that name needs a hash, which browsers offer only over HTTPS. @param {string} queue */
 async function resultQueue(queue) {
@@ -53,7 +55,8 @@ export async function loadResults(queue, ids) {
  * @param {number} indent
  */
 function valueText({ body = "" }, indent) {
-  return jsonOf(body, (whole) => JSON.stringify(whole.value, undefined, indent));
+  // Indentation grows with the square of the depth.
+  return jsonOf(body, (whole) => JSON.stringify(whole.value, undefined, body.length <= INDENTED ? indent : 0));
 }
 
 /** One line for a table. @param {Item | undefined} result */
