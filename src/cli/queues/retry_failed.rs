@@ -1,5 +1,6 @@
 //! `ftqueue retry --failed`: what has failed runs again, wherever it lies. What was cancelled or has expired does not.
 
+use std::collections::HashSet;
 use std::io;
 
 use serde_json::json;
@@ -8,7 +9,7 @@ use super::bulk::Bulk;
 use super::letters::{self, Places};
 use super::{flows, interruptible, jobs, named};
 use crate::cli::exit::Exit;
-use crate::client::{CallError, Cause, Filter, FlowChange, ItemState, Selection};
+use crate::client::{CallError, Cause, Client, Filter, FlowChange, ItemState, Job, Selection};
 
 /// The jobs of the queue itself.
 struct Found {
@@ -82,29 +83,58 @@ async fn find(bulk: &mut Bulk<'_>, filter: &Filter) -> Result<Found, CallError> 
     bulk.letters = places.select(&bulk.caller, filter, &[]).await?;
     let mut jobs = bulk.caller.client.select_jobs(bulk.queue, filter).await?;
     let parents = flows::parents(bulk, filter.clone()).await?.into_iter().collect();
-    let handlers = handlers_of(bulk, &jobs).await?;
-    jobs.leave_out(&handlers);
-    Ok(Found { jobs, parents, handlers: handlers.ids().len() as u64 })
+    let handlers = leave_out_handlers(bulk, &mut jobs).await?;
+    Ok(Found { jobs, parents, handlers })
 }
 
-/// Those among `jobs` that handle the death of another one of them. They would undo that job's work.
-async fn handlers_of(bulk: &Bulk<'_>, jobs: &Selection) -> Result<Selection, CallError> {
-    let (client, mut handlers) = (&bulk.caller.client, Vec::new());
-    let is_chosen = |id: u64| jobs.ids().binary_search(&id).is_ok();
-    for task in client.get_queue(bulk.queue).await?.answer.on_failure() {
-        let filter = Filter::default().state(ItemState::Dead).task(format!("{task}.on_failure"));
-        let mut after = None;
-        loop {
-            let page = client.find_jobs(bulk.queue, &filter, 1_000, after.as_deref()).await?.answer;
-            let clashing = page.entries.iter().filter(|job| {
-                is_chosen(job.id) && job.failure().is_some_and(|death| is_chosen(death.id))
-            });
-            handlers.extend(clashing.map(|job| job.id));
-            after = page.next;
-            if after.is_none() {
-                break;
-            }
+/// Leaves out the jobs and letters that handle the death of another chosen one, and counts them. They would undo that job's work.
+async fn leave_out_handlers(bulk: &mut Bulk<'_>, jobs: &mut Selection) -> Result<u64, CallError> {
+    let (client, queue) = (&bulk.caller.client, bulk.queue);
+    let (found, mut count) = (client.get_queue(queue).await?.answer, 0);
+    for task in found.on_failure() {
+        // The ids that the chosen ones have or had in this queue.
+        let mut chosen: HashSet<u64> = jobs.ids().iter().copied().collect();
+        for (place, letters) in &bulk.letters {
+            let filter = Filter::default().source(queue).task(task);
+            let note = |job: &Job| chosen.extend(job.source().map(|source| source.id));
+            visit(client, (place, letters), &filter, note).await?;
+        }
+        let handlers = Filter::default().task(format!("{task}.on_failure"));
+        let letters = bulk.letters.iter_mut().map(|(place, letters)| (place.as_str(), letters));
+        for (place, selected) in letters.chain([(queue, &mut *jobs)]) {
+            let filter = match place == queue {
+                true => handlers.clone().state(ItemState::Dead),
+                false => handlers.clone().source(queue),
+            };
+            let mut clashing = Vec::new();
+            let note = |job: &Job| {
+                if job.failure().is_some_and(|death| chosen.contains(&death.id)) {
+                    clashing.push(job.id);
+                }
+            };
+            visit(client, (place, selected), &filter, note).await?;
+            count += clashing.len() as u64;
+            selected.leave_out(&clashing.into_iter().collect());
         }
     }
-    Ok(handlers.into_iter().collect())
+    Ok(count)
+}
+
+/// Shows `note` each selected job of a queue that matches the filter.
+async fn visit(
+    client: &Client,
+    (queue, selected): (&str, &Selection),
+    filter: &Filter,
+    mut note: impl FnMut(&Job),
+) -> Result<(), CallError> {
+    let mut after = None;
+    loop {
+        let page = client.find_jobs(queue, filter, 1_000, after.as_deref()).await?.answer;
+        let is_selected = |job: &&Job| selected.ids().binary_search(&job.id).is_ok();
+        page.entries.iter().filter(is_selected).for_each(&mut note);
+        after = page.next;
+        if after.is_none() {
+            return Ok(());
+        }
+    }
 }

@@ -77,6 +77,14 @@ async fn failed_runs_no_handler_beside_the_retry_of_its_job() {
     bury(&client, "q", 1, "the handler fails too").await;
     tells(&cluster, "retry q --failed", 0, &["leaves out 1 failure handler"]);
     assert_eq!(record(&cluster, "peek q --state dead")["task"], "pay.on_failure");
+
+    // The same if both are dead letters.
+    let set = "set r --create --on-failure pay --dead-queue letters";
+    quietly(&cluster, &["set letters --create", set, "send r x --header task=pay"]);
+    bury(&client, "r", 1, "no").await;
+    bury(&client, "r", 1, "the handler fails too").await;
+    tells(&cluster, "retry r --failed", 0, &["leaves out 1 failure handler"]);
+    assert_eq!(record(&cluster, "peek letters")["task"], "pay.on_failure");
 }
 
 #[tokio::test]

@@ -13,7 +13,7 @@ async fn an_interval_of_a_second_fires_each_second() {
         let jobs = json(&cluster, &words("peek q --limit 1000"));
         let times: Vec<_> = jobs.iter().map(|job| job["due_time_ms"].as_u64().unwrap()).collect();
         assert!(
-            times.iter().all(|time| time % 1_000 == 0) && times.is_sorted_by(|a, b| a < b),
+            times.iter().all(|time| time.is_multiple_of(1_000)) && times.is_sorted_by(|a, b| a < b),
             "{times:?}"
         );
         times.windows(6).any(|six| six[5] - six[0] == 5_000)
