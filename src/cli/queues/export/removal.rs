@@ -89,9 +89,10 @@ impl Removal {
         }
         tell(&format!("removed {}", jobs(self.removed)));
         let changed = self.saved().saturating_sub(self.removed);
+        // If a response was lost, its repeat has counted nothing, although those jobs are removed.
         if changed > 0 {
             tell(&format!(
-                "warning: {changed} of the saved jobs had run or changed meanwhile, and so were not removed. An import of {file} would run them again"
+                "warning: {changed} of the saved jobs had run or changed meanwhile, or were gone already. Keep {file}: it can be the only copy. An import would run those again that stay"
             ));
         }
         for (count, why) in [
