@@ -43,7 +43,7 @@ def test_the_log_names_task_job_and_attempt_and_says_when_none_follows(bench):
     bench.until_settled()
 
     def lines(attempt):
-        return re.findall(rf"task '?fail\b.*(?:job|item) {id} of .*jobs.*attempt {attempt}\b.*", bench.log())
+        return re.findall(rf"task '?fail\b.*job {id} of .*jobs.*attempt {attempt}\b.*", bench.log())
 
     [last] = bench.until("the last attempt is logged", lambda: lines(2))
     [first] = lines(1)

@@ -124,7 +124,7 @@ def test_a_job_that_blocks_the_event_loop_ends_two_workers_and_costs_no_other_jo
     states = {job.id: (job.state, job.attempts) for job in bench.jobs() if job.id not in before}
     assert states == dict.fromkeys(after, ("ready", 0)) | {blocker: ("dead", 1)}
     assert "time limit" in bench.client.get_item(QUEUE, id=blocker).last_error
-    assert re.search(rf"task block: (job|item) {blocker} of jobs, attempt 1 failed", bench.log())
+    assert re.search(rf"task block: job {blocker} of jobs, attempt 1 failed", bench.log())
     assert "tasks.mjs" in bench.log()
     assert "debugger" not in bench.log()
 
