@@ -19,6 +19,7 @@ mod reflection;
 mod rivals;
 mod stopping;
 mod terms;
+mod timing;
 mod victim;
 pub(crate) mod work;
 
