@@ -132,9 +132,12 @@ impl Failure {
                 metadata.push(("prefix", prefix.to_owned()));
             }
             if what == "topic" {
-                let queue = full.map_or("a queue".to_owned(), |name| {
-                    format!("the queue {}", crate::model::text::shown_apart(&name.to_string()))
-                });
+                let queue = full.map_or_else(
+                    || "a queue".to_owned(),
+                    |name| {
+                        format!("the queue {}", crate::model::text::shown_apart(&name.to_string()))
+                    },
+                );
                 message = format!(
                     "{queue} that subscribes is full, so no queue got the jobs; with a lossy subscription, it would drop its copies instead; {message}"
                 );

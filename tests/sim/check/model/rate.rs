@@ -15,6 +15,8 @@ pub(super) struct Rate {
     holder: Option<(u64, bool)>,
     /// With a burst: the kind and the tick of the latest slots, and the first lease that took one of those.
     latest: Option<((bool, u64), u64)>,
+    /// The slots of a burst, while the rate has none.
+    parked: Vec<(bool, u64)>,
 }
 
 /// The burst that has an effect.
@@ -29,12 +31,23 @@ fn rounds(settings: &Settings, is_short: bool) -> u32 {
 }
 
 impl Rate {
-    pub(super) fn set(&mut self, old: &Settings, new: &Settings) {
+    pub(super) fn set(&mut self, old: &Settings, new: &Settings, clock: u64) {
         let rate = |it: &Settings| (it.max_per_period, it.rate_period, burst_of(it));
         if rate(old) != rate(new) {
-            let stay = new.max_per_period > 0 && burst_of(old) + burst_of(new) == 0;
+            if burst_of(old) > 0 {
+                self.parked = std::mem::take(&mut self.held);
+            }
+            let stay = new.max_per_period > 0 && burst_of(new) == 0;
             (self.debt, self.latest) = (0, None);
             self.held.retain(|(is_fraction, _)| !is_fraction && stay);
+            if burst_of(new) > 0 {
+                for (kind, _) in &self.parked {
+                    let last = self.parked.iter().filter(|it| it.0 == *kind).map(|it| it.1).max();
+                    let seconds = new.rate_period.div_ceil(rounds(new, *kind));
+                    self.held.push((*kind, last.unwrap().min(clock + 1 + u64::from(seconds))));
+                }
+            }
+            self.parked.retain(|_| stay);
         }
     }
 
@@ -48,6 +61,9 @@ impl Rate {
         let (count, period) = (settings.max_per_period, settings.rate_period);
         let held = |kind| self.held.iter().filter(|(of, _)| *of == kind).count() as u32;
         if let burst @ 1.. = burst_of(settings) {
+            if self.held.len() >= burst as usize {
+                return None;
+            }
             let kinds = [(true, count % burst), (false, burst - count % burst)];
             let (kind, _) = kinds.into_iter().find(|(kind, slots)| held(*kind) < *slots)?;
             return Some((kind, period.div_ceil(rounds(settings, kind))));
@@ -73,8 +89,10 @@ impl Rate {
                 }
                 let goes_on =
                     |(batch, _): &(_, u64)| *batch == (kind, until) && self.held.contains(batch);
-                self.latest =
-                    self.latest.filter(goes_on).or((lease > 0).then_some(((kind, until), lease)));
+                self.latest = self
+                    .latest
+                    .filter(goes_on)
+                    .or_else(|| (lease > 0).then_some(((kind, until), lease)));
             } else if kind {
                 // A slot that came back gets a later tick, unless no replica measures its time.
                 let returned =
@@ -102,12 +120,14 @@ impl Rate {
     pub(super) fn tick(&mut self, settings: &Settings, clock: u64) {
         self.debt = self.debt.saturating_sub(settings.max_per_period.into());
         self.held.retain(|(_, until)| *until > clock);
+        self.parked.retain(|(_, until)| *until > clock);
     }
 
     pub(super) fn refill(&mut self, batch: SlotBatch, count: u64) {
+        let its = (batch.is_fraction, batch.until);
+        let held = if self.held.contains(&its) { &mut self.held } else { &mut self.parked };
         for _ in 0..count {
-            let at = self.held.iter().position(|it| *it == (batch.is_fraction, batch.until));
-            at.map(|at| self.held.remove(at));
+            held.iter().position(|it| *it == its).map(|at| held.remove(at));
         }
     }
 }

@@ -35,7 +35,9 @@ impl Burst {
     }
 
     pub(super) fn allowance(&self, rate: Rate) -> u64 {
-        u64::from(self.free(rate, true)) + u64::from(self.free(rate, false))
+        // The slots of an earlier rate can all be of one kind.
+        let left = self.0.iter().fold(rate.slots(), |left, it| left.saturating_sub(it.count));
+        left.min(self.free(rate, true) + self.free(rate, false)).into()
     }
 
     fn of_kind(&self, is_short: bool) -> impl Iterator<Item = &Batch> {
@@ -46,6 +48,17 @@ impl Burst {
         let (slots, _) = rate.slots_of_burst(is_short);
         let slots = if self.of_kind(is_short).count() < MOST_OF_KIND { slots } else { 0 };
         self.of_kind(is_short).fold(slots, |left, batch| left.saturating_sub(batch.count))
+    }
+
+    /// A rate with a burst begins. It is as spent as the burst before, but no slot is held longer than a new one would be.
+    pub(super) fn carry_over(&mut self, rate: Rate, clock: u64) {
+        let merged = [true, false].into_iter().filter_map(|is_short| {
+            let latest = end_of(clock, 0) + rate.slots_of_burst(is_short).1.div_ceil(1_000);
+            let until = self.of_kind(is_short).map(|it| it.until).max()?.min(latest);
+            let count = self.of_kind(is_short).map(|it| it.count).fold(0, u32::saturating_add);
+            Some(Batch { is_short, until, count, since: 0 })
+        });
+        self.0 = merged.collect();
     }
 
     /// An item is handed out, as the allowance permits.

@@ -28,7 +28,6 @@ pub(in crate::core::jobs::queue) enum End {
 pub(in crate::core::jobs::queue) enum Timer {
     /// A due time, or the delay of a release.
     Due,
-    /// A time to live, or an item's own `max_age`.
     Expiry,
     /// The timeout of a wait for a signal.
     Wait,
@@ -114,13 +113,7 @@ impl WorkState {
         due.into_iter().chain(expiry).chain(other).min()
     }
 
-    /// The id of that item, if its own `max_age` is what ends.
-    pub(in crate::core::jobs::queue) fn next_too_old(&self) -> Option<u64> {
-        let (_, id, _) = self.next_timer().filter(|(.., timer)| *timer == Timer::Expiry)?;
-        self.records.get(id)?.removal().map(|_| id)
-    }
-
-    /// That time has come, and removes no item. Gives the id of the item, if it has expired or woken.
+    /// That time has come. Gives the id of the item, if it has expired or woken.
     pub(in crate::core::jobs::queue) fn end_timer(
         &mut self,
         ready: &mut ReadyList,
@@ -145,9 +138,15 @@ impl WorkState {
 }
 
 impl StoredQueue {
-    /// When `max_age` removes the item with the lowest id, and that id. Later items wait for it, so they need no index. An
-    /// integer has no push time, and stays.
+    /// When a `max_age` removes the next item, and its id.
     pub(in crate::core::jobs::queue) fn next_removal(&self) -> Option<(u64, u64)> {
+        let own = self.work()?.indexes.of_options.as_ref().and_then(|it| it.removals.first());
+        own.map(|(first, ())| first).into_iter().chain(self.removal_of_oldest()).min()
+    }
+
+    /// When the queue's `max_age` removes the item with the lowest id, and that id. Later items wait for it, so they need no index. An
+    /// integer has no push time, and stays.
+    fn removal_of_oldest(&self) -> Option<(u64, u64)> {
         let work = self.work().filter(|work| work.settings.max_age > 0)?;
         let plain_runs = self.ready().plain_runs();
         let id = plain_runs.first_id().into_iter().chain(work.records.first_id()).min()?;

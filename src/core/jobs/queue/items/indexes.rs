@@ -34,6 +34,7 @@ pub(in crate::core::jobs::queue) struct OptionIndexes {
     /// By the calendar's time, and id.
     pub(in crate::core::jobs::queue) due_times: Table<(u64, u64)>,
     pub(in crate::core::jobs::queue) expiries: Table<(u64, u64)>,
+    pub(in crate::core::jobs::queue) removals: Table<(u64, u64)>,
 }
 
 /// All that can change of a record and that the indexes depend on.
@@ -41,8 +42,10 @@ pub(in crate::core::jobs::queue) struct OptionIndexes {
 pub(in crate::core::jobs::queue) struct Position {
     state: ItemState,
     place: Place,
-    /// Only while that is still to come. Or else when its `max_age` removes it, unless it is leased.
+    /// Only while that is still to come.
     expires: Option<u64>,
+    /// When its own `max_age` removes it. None while it is leased, or owes its failure handler.
+    removal: Option<u64>,
     /// Its last lease.
     lease: u64,
     has_notes: bool,
@@ -54,9 +57,17 @@ impl Position {
         let is_over = record.has_expired() || matches!(record.state, ItemState::Dead { .. });
         let expires = record.details.as_ref().and_then(|it| it.expires).filter(|_| !is_over);
         let ItemRecord { state, place, lease, .. } = *record;
-        let is_leased = matches!(state, ItemState::Leased { .. });
-        let expires = if is_leased { expires } else { expires.or_else(|| record.removal()) };
-        Self { state, place, expires, lease, has_notes: record.has_notes(), hold: Hold::of(record) }
+        let stays = matches!(state, ItemState::Leased { .. }) || record.owes_handler();
+        let removal = if stays { None } else { record.removal() };
+        Self {
+            state,
+            place,
+            expires,
+            removal,
+            lease,
+            has_notes: record.has_notes(),
+            hold: Hold::of(record),
+        }
     }
 
     /// What the item is to its group.
@@ -184,6 +195,7 @@ impl OptionIndexes {
         }
         shift_entry(&mut self.due_times, positions.map(|it| Some((it?.due()?, id))), &());
         shift_entry(&mut self.expiries, positions.map(|it| Some((it?.expires?, id))), &());
+        shift_entry(&mut self.removals, positions.map(|it| Some((it?.removal?, id))), &());
     }
 }
 

@@ -27,7 +27,7 @@ pub(in crate::core::jobs::queue) struct Slots {
     even: HeldSlots,
     odd: HeldSlots,
     fraction: HeldSlots,
-    /// If any of these is held, none of the others is.
+    /// A queue keeps these while its rate has no burst, so that turning one off and on gives no second one.
     pub(super) burst: Burst,
 }
 
@@ -181,9 +181,11 @@ impl Slots {
         rate: Rate,
         queue: QueueId,
     ) -> impl Iterator<Item = Taken> {
-        self.batches().filter_map(move |(is_fraction, until, count)| {
+        self.batches_of(rate.has_burst()).filter_map(move |(is_fraction, until, count)| {
             let batch = SlotBatch { queue, is_fraction, until };
-            let count = count.checked_sub(before.count_of(batch)).filter(|it| *it > 0)?;
+            let held =
+                before.batches_of(rate.has_burst()).find(|it| (it.0, it.1) == (is_fraction, until));
+            let count = count.checked_sub(held.map_or(0, |it| it.2)).filter(|it| *it > 0)?;
             let time = match rate.has_burst() {
                 true => rate.slots_of_burst(is_fraction).1,
                 false => rate.time_of_fraction().filter(|_| is_fraction).unwrap_or(1_000),
@@ -193,10 +195,13 @@ impl Slots {
     }
 
     /// The rate changes. The last second still counts, but a slow rate does not hold back its successor.
-    pub(in crate::core::jobs::queue) fn change_rate(&mut self, new: Rate) {
-        (self.fraction, self.burst) = Default::default();
-        if new.count == 0 || new.has_burst() {
+    pub(in crate::core::jobs::queue) fn change_rate(&mut self, new: Rate, clock: u64) {
+        self.fraction = HeldSlots::default();
+        if new.count == 0 {
             *self = Self::default();
+        } else if new.has_burst() {
+            (self.even, self.odd) = Default::default();
+            self.burst.carry_over(new, clock);
         }
     }
 
@@ -216,13 +221,14 @@ impl Slots {
     }
 
     pub(in crate::core::jobs::queue) fn refill(&mut self, batch: SlotBatch, count: u64) {
-        self.burst.refill(batch.is_fraction, batch.until, count);
         let held = self.held(batch.is_fraction, batch.until);
         if held.until == batch.until {
             *held = match held.count.saturating_sub(count) {
                 0 => HeldSlots::default(),
                 count => HeldSlots { count, ..*held },
             };
+        } else {
+            self.burst.refill(batch.is_fraction, batch.until, count);
         }
     }
 
@@ -232,11 +238,17 @@ impl Slots {
             .map_or(0, |(.., count)| count)
     }
 
-    /// For those that are held: whether they are the fraction's or short ones, their tick, and how many they are.
     fn batches(&self) -> impl Iterator<Item = (bool, u64, u64)> {
+        self.batches_of(false).chain(self.batches_of(true))
+    }
+
+    /// For those that are held: whether they are the fraction's or short ones, their tick, and how many they are.
+    fn batches_of(&self, of_burst: bool) -> impl Iterator<Item = (bool, u64, u64)> {
         let all = self.all().into_iter().zip([false, false, true]);
         let even = all.filter(|(it, _)| it.count > 0).map(|(it, kind)| (kind, it.until, it.count));
-        even.chain(self.burst.batches().iter().map(|it| (it.is_short, it.until, it.count.into())))
+        let burst =
+            self.burst.batches().iter().map(|it| (it.is_short, it.until, u64::from(it.count)));
+        even.filter(move |_| !of_burst).chain(burst.filter(move |_| of_burst))
     }
 
     fn held(&mut self, is_fraction: bool, until: u64) -> &mut HeldSlots {
@@ -251,7 +263,7 @@ impl Slots {
         [self.even, self.odd, self.fraction]
     }
 
-    /// For snapshots and digests. There are none if no slot is held. Those of a burst follow six zeros.
+    /// For snapshots and digests. There are none if no slot is held. Those of a burst follow the six others.
     pub(in crate::core::jobs::queue) fn numbers(&self) -> impl Iterator<Item = u64> {
         let even = (*self != Self::default()).then(|| self.even_numbers());
         even.into_iter().flatten().flatten().chain(self.burst.numbers())
@@ -267,6 +279,17 @@ impl Slots {
         }
         let burst = if numbers == [[0; 2]; 3] { Burst::restored(next)? } else { Burst::default() };
         Ok(Self { burst, ..Self::of_even_numbers(numbers) })
+    }
+
+    /// Reads the slots of a burst that a queue keeps beside others. A group never has both.
+    pub(in crate::core::jobs::queue) fn restore_burst(
+        &mut self,
+        next: impl FnMut() -> Result<u64, Malformed>,
+    ) -> Result<(), Malformed> {
+        if !self.burst.batches().is_empty() {
+            return Err(Malformed("a queue has the slots of two bursts"));
+        }
+        Burst::restored(next).map(|burst| self.burst = burst)
     }
 
     fn even_numbers(&self) -> [[u64; 2]; 3] {

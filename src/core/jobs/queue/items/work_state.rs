@@ -93,7 +93,7 @@ impl WorkState {
         }
         if Rate::of_queue(&settings) != Rate::of_queue(&self.settings) {
             self.debt = Debt::default();
-            self.slots.change_rate(Rate::of_queue(&settings));
+            self.slots.change_rate(Rate::of_queue(&settings), clock);
         }
         match (self.settings.keep_dead, settings.keep_dead) {
             (_, 0) => self.keeps_dead_since = 0,
@@ -124,7 +124,10 @@ impl WorkState {
         if let Some(of_options) = &self.indexes.of_options {
             size += Size::INDEXES + of_options.keys.kept_size() + of_options.groups.size();
         }
-        size += Rate::size_of_burst(&self.settings);
+        size += match self.slots.burst.batches() {
+            [] => Rate::size_of_burst(&self.settings),
+            _ => Size::BURST,
+        };
         if self.rates_groups() {
             size += self.size_of_group_rate();
         }

@@ -155,7 +155,7 @@ fn differences(before: Option<&QueueSummary>, after: &QueueSummary) -> String {
     let tasks = BTreeSet::from_iter(old.task_attempts.keys().chain(new.task_attempts.keys()));
     let mut tasks = tasks.into_iter().filter_map(|task| {
         let [from, to] = [old, new]
-            .map(|it| it.task_attempts.get(task).map_or("none".to_owned(), u32::to_string));
+            .map(|it| it.task_attempts.get(task).map_or_else(|| "none".to_owned(), u32::to_string));
         (from != to).then(|| format!("max-attempts of {task} from {from} to {to}"))
     });
     all.extend(tasks.by_ref().take(ANNOTATIONS));

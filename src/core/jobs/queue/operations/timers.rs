@@ -140,10 +140,6 @@ impl Queues {
                 self.remove_oldest(id);
                 continue;
             };
-            if let Some(item) = self.queues.get(&id).and_then(|it| it.work()?.next_too_old()) {
-                self.remove_old(id, item);
-                continue;
-            }
             let ended = self.change(id, |queue, shared| {
                 let (item, event) = queue.with_work(|work, ready| work.end_timer(ready, now))??;
                 shared.recorder.of_item(event, queue, item);
@@ -158,13 +154,9 @@ impl Queues {
 
     fn remove_oldest(&mut self, id: QueueId) {
         if let Some((_, item)) = self.queues.get(&id).and_then(StoredQueue::next_removal) {
-            self.remove_old(id, item);
+            self.remove_items(id, &[item], EventKind::Expired);
+            self.note(id, |events| events.expired += 1);
         }
-    }
-
-    fn remove_old(&mut self, id: QueueId, item: u64) {
-        self.remove_items(id, &[item], EventKind::Expired);
-        self.note(id, |events| events.expired += 1);
     }
 
     /// What the replicated clock shows, in seconds.

@@ -24,7 +24,8 @@ pub(super) struct Version {
 }
 
 impl StoredQueue {
-    /// The earlier versions that hold the key in this way, the newest first. A parent is none. With a `source`, they are the dead
+    /// The earlier versions that hold the key in this way, the newest first. A parent is none, nor is a job that owes its
+    /// failure handler. With a `source`, they are the dead
     /// letters of that queue.
     ///
     /// A publisher has no right on the queue. So it reaches only the items of the topic to which it publishes.
@@ -36,7 +37,9 @@ impl StoredQueue {
     ) -> impl Iterator<Item = u64> {
         let ids = self.keys().into_iter().flat_map(move |keys| keys.newest_first(&new.key, hold));
         ids.take(MOST_VERSIONS).filter(move |id| {
-            let record = self.record(*id).filter(|record| record.children().is_none());
+            let record = self
+                .record(*id)
+                .filter(|record| record.children().is_none() && !record.owes_handler());
             let record =
                 record.filter(|it| source.is_none() || source == it.source().map(|it| &*it.queue));
             record.map(|record| record.value.content().options()).is_some_and(|old| {

@@ -97,8 +97,11 @@ pub(super) fn decode_queue(reader: &mut Reader<'_>) -> Result<StoredQueue, Malfo
             *number = counted(reader)?;
         }
     }
-    let slots =
+    let mut slots =
         if reader.is_empty() { Slots::default() } else { Slots::restored(|| counted(reader))? };
+    if !reader.is_empty() {
+        slots.restore_burst(|| counted(reader))?;
+    }
     let mut work = WorkState::restored(settings, counters);
     (work.slots, work.used_at) = (slots, used_at);
     Ok(StoredQueue::restored(name, ReadyList::new(next_id, joined), work))

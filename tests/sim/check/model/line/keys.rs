@@ -107,7 +107,9 @@ impl Line {
         runs: Option<bool>,
         source: Option<&str>,
     ) -> Vec<u64> {
-        let mut ids = new.replace.and(key_of(new)).map_or(Vec::new(), |key| self.with_key(key));
+        let mut ids = key_of(new)
+            .filter(|_| new.replace.is_some())
+            .map_or(Vec::new(), |key| self.with_key(key));
         ids.retain(|id| {
             runs.map_or(self.items[id].state == State::Dead, |it| self.items[id].holds_key(it))
         });

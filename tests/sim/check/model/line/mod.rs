@@ -35,7 +35,6 @@ const PLACES: u64 = 1 << 40;
 enum Timer {
     Due,
     Expiry,
-    Age,
     Wait,
 }
 
@@ -263,7 +262,7 @@ impl Line {
 
     pub(super) fn set(&mut self, settings: Settings, clock: u64) {
         self.group_rates.set(&settings);
-        self.rate.set(&self.settings, &settings);
+        self.rate.set(&self.settings, &settings, clock);
         if self.settings.keep_dead == 0 {
             self.keeps_dead_since = clock;
         }
@@ -577,7 +576,6 @@ impl Line {
     pub(super) fn reach(&mut self, now: u64, clock: u64) -> usize {
         let mut timers = Vec::new();
         for (id, item) in self.items.iter().filter(|(_, item)| item.state != State::Leased) {
-            timers.extend(item.removal.map(|time| (time, *id, Timer::Age)));
             timers.extend(item.delay_end().map(|time| (time, *id, Timer::Due)));
         }
         for (id, item) in self.items.iter().filter(|(_, item)| item.state != State::Dead) {
@@ -590,16 +588,12 @@ impl Line {
         timers.sort_unstable();
         timers.retain(|(time, ..)| *time <= now);
         for &(_, id, timer) in &timers {
-            let Some(item) = self.items.get_mut(&id) else { continue };
+            let item = self.items.get_mut(&id).expect("it is there");
             item.has_expired |= timer == Timer::Expiry;
             match timer {
                 Timer::Due if item.state == State::Delayed => {
                     self.seen.extend(item.delay_end().map(|_| "delay_ended_by_calendar"));
                     self.make_ready(id);
-                }
-                Timer::Age => {
-                    self.seen.push("removed_by_own_age");
-                    self.remove(id);
                 }
                 Timer::Expiry if item.state != State::Leased => self.take_back(id, 0, clock),
                 Timer::Wait if item.awaited().is_some() => self.time_out(id),
@@ -607,7 +601,14 @@ impl Line {
             }
         }
         self.send_handlers();
-        timers.len() + self.remove_aged(now)
+        let is_old =
+            |it: &Known| it.state != State::Leased && it.removal.is_some_and(|at| at <= now);
+        let old = Vec::from_iter(self.items.iter().filter(|(_, it)| is_old(it)).map(|(id, _)| *id));
+        for id in &old {
+            self.seen.push("removed_by_own_age");
+            self.remove(*id);
+        }
+        timers.len() + old.len() + self.remove_aged(now)
     }
 
     pub(super) fn ids_in(&self, state: State) -> Vec<u64> {

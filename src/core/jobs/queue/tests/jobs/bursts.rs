@@ -70,3 +70,25 @@ fn a_refill_frees_the_slots_of_a_burst_after_their_share_of_the_period() {
     internal(queues, InternalOp::Refill { batch: taken[0].batch, count: 10 });
     assert_eq!(receive(queues, "q", 100, None).len(), 10);
 }
+
+#[test]
+fn a_burst_that_is_turned_off_and_on_stays_spent_but_holds_back_no_faster_one() {
+    let queues = &mut rated(false, [50, DAY, 50]);
+    let received_under = |queues: &mut Queues, [count, period, burst]: [u32; 3], ticks| {
+        let (max_per_period, rate_period, burst) = (Some(count), Some(period), Some(burst));
+        configure(
+            queues,
+            "q",
+            SettingChanges { max_per_period, rate_period, burst, ..Default::default() },
+        );
+        (0..ticks).for_each(|_| tick(queues));
+        let count = receive(queues, "q", 100, None).len();
+        *queues = again(queues);
+        count
+    };
+    assert_eq!(received_under(queues, [50, DAY, 50], 0), 50);
+    assert_eq!(received_under(queues, [50, DAY, 0], 0), 1);
+    assert_eq!(received_under(queues, [50, DAY, 50], 9), 0);
+    assert_eq!(received_under(queues, [10, 4, 5], 0), 0);
+    assert_eq!(received_under(queues, [10, 4, 5], 3), 5);
+}

@@ -174,7 +174,7 @@ impl Story {
     pub(super) fn work(&mut self) -> &mut Self {
         for queue in ["q", "other"] {
             for _ in 0..8 {
-                // A replica holds a receive back until the calendar has ended what is over.
+                // The calendar removes a job that has outlived its age while it ran.
                 self.pass(0);
                 while let Some(item) = self.receive(queue) {
                     self.outcome.push(self.label(&item));
