@@ -1724,6 +1724,8 @@ type GetKeyRequest struct {
 	Queue string `wire:"1"`
 	// The key: 1 to 100 bytes.
 	Key string `wire:"2"`
+	// With key: other scopes are left out. See NewItem.key_scope.
+	KeyScope string `wire:"3"`
 }
 
 // The answer of GetKey.
@@ -1746,6 +1748,8 @@ type FreeKeyRequest struct {
 	Key string `wire:"2"`
 	// Instead of key: the 1,000 keys that were kept longest.
 	Oldest bool `wire:"3"`
+	// With key: other scopes are left out. See NewItem.key_scope.
+	KeyScope string `wire:"4"`
 }
 
 // The answer of FreeKey.

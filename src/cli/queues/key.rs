@@ -23,7 +23,7 @@ With `ftqueue set --key-window`, a key is kept for that long after its job was s
 
 Examples:
   ftqueue key invoices order-7
-  ftqueue key invoices order-7 --free")]
+  ftqueue key invoices order-7 --task invoice --free")]
 pub(crate) struct KeyArguments {
     #[command(flatten)]
     queue: QueueArguments,
@@ -32,23 +32,36 @@ pub(crate) struct KeyArguments {
     #[arg(value_name = "KEY", value_parser = short_text)]
     key: String,
 
+    /// Only the key of this task or topic; without it, those of all
+    #[arg(long, visible_alias = "task", value_name = "SCOPE", value_parser = short_text)]
+    key_scope: Option<String>,
+
     /// Free the key if it is kept, so that its job can be sent again
     #[arg(long)]
     free: bool,
 }
 
 /// Runs `key`.
-pub(super) async fn run(KeyArguments { queue, key, free }: KeyArguments) -> io::Result<Exit> {
+pub(super) async fn run(arguments: KeyArguments) -> io::Result<Exit> {
+    let KeyArguments { queue, key, key_scope, free } = arguments;
+    let scope = key_scope.as_deref().unwrap_or_default();
     let (caller, name) = (queue.caller(), &queue.name);
     let calls = async {
-        let freed = free && caller.client.free_key(name, &key).await?.answer;
-        Ok::<_, CallError>((freed, caller.client.get_key(name, &key).await?.answer))
+        let client = &caller.client;
+        let scopes = if free { client.free_scoped_key(name, &key, scope).await?.answer } else { 0 };
+        Ok::<_, CallError>((scopes, client.get_scoped_key(name, &key, scope).await?.answer))
     };
-    let (freed, info) = match calls.await {
+    let (scopes, info) = match calls.await {
         Ok(answers) => answers,
         Err(error) => return names::failed(&caller, "key", name, &error).await,
     };
+    let freed = scopes > 0;
     let text = match (freed, holders(&info)) {
+        (true, None) if scopes > 1 && scope.is_empty() => {
+            format!(
+                "is free now, for all {scopes} tasks or topics that had it: --task frees it for one"
+            )
+        }
         (true, None) => "is free now".to_owned(),
         (false, None) => "is free".to_owned(),
         (false, Some(holders)) if free => format!("was not freed: {holders}"),

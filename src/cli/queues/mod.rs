@@ -22,6 +22,7 @@ mod prefix;
 mod quota;
 mod rate;
 mod retry;
+mod retry_clashes;
 mod retry_failed;
 mod schedule;
 mod schedule_body;

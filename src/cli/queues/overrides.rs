@@ -144,7 +144,7 @@ pub(super) fn lines(queue: &QueueInfo) -> Vec<String> {
         let show = SETTINGS.iter().find(|(known, _)| known == name).map(|(_, show)| show);
         let values =
             show.map(|show| format!(" = {} (once cleared: {})", show(&held), show(&beneath)));
-        format!("override {}{}", shown(&flag_of(name)), values.unwrap_or_default())
+        format!("override {}{}", shown(flag_of(name)), values.unwrap_or_default())
     };
     overrides.settings.iter().map(line).collect()
 }

@@ -1,15 +1,15 @@
 //! `ftqueue retry --failed`: what has failed runs again, wherever it lies. What was cancelled or has expired does not.
 
-use std::collections::HashSet;
 use std::io;
 
 use serde_json::json;
 
 use super::bulk::Bulk;
 use super::letters::{self, Places};
+use super::retry_clashes::{leave_out_duplicates, leave_out_handlers};
 use super::{flows, interruptible, jobs, named};
 use crate::cli::exit::Exit;
-use crate::client::{CallError, Cause, Client, Filter, FlowChange, ItemState, Job, Selection};
+use crate::client::{CallError, Cause, Filter, FlowChange, ItemState, Selection};
 
 /// The jobs of the queue itself.
 struct Found {
@@ -17,6 +17,8 @@ struct Found {
     parents: Selection,
     /// How many failure handlers are left out.
     handlers: u64,
+    /// How many jobs are left out for their keys.
+    duplicates: u64,
 }
 
 fn failed(filter: Filter) -> Filter {
@@ -36,6 +38,12 @@ pub(super) async fn run(mut bulk: Bulk<'_>, filter: Filter, is_dry: bool) -> io:
         let handlers = flows::counted(found.handlers, "failure handler", "failure handlers");
         caller.hint(&format!(
             "this leaves out {handlers}: a handler must not run beside the retry of its job"
+        ));
+    }
+    if found.duplicates > 0 {
+        let duplicates = jobs(found.duplicates);
+        caller.hint(&format!(
+            "this leaves out {duplicates} whose key another job has taken since: a retry by id runs one anyway"
         ));
     }
     if is_dry {
@@ -82,59 +90,10 @@ async fn find(bulk: &mut Bulk<'_>, filter: &Filter) -> Result<Found, CallError> 
     let places = Places::of(&bulk.caller, bulk.queue).await?;
     bulk.letters = places.select(&bulk.caller, filter, &[]).await?;
     let mut jobs = bulk.caller.client.select_jobs(bulk.queue, filter).await?;
-    let parents = flows::parents(bulk, filter.clone()).await?.into_iter().collect();
-    let handlers = leave_out_handlers(bulk, &mut jobs).await?;
-    Ok(Found { jobs, parents, handlers })
-}
-
-/// Leaves out the jobs and letters that handle the death of another chosen one, and counts them. They would undo that job's work.
-async fn leave_out_handlers(bulk: &mut Bulk<'_>, jobs: &mut Selection) -> Result<u64, CallError> {
-    let (client, queue) = (&bulk.caller.client, bulk.queue);
-    let (found, mut count) = (client.get_queue(queue).await?.answer, 0);
-    for task in found.on_failure() {
-        // The ids that the chosen ones have or had in this queue.
-        let mut chosen: HashSet<u64> = jobs.ids().iter().copied().collect();
-        for (place, letters) in &bulk.letters {
-            let filter = Filter::default().source(queue).task(task);
-            let note = |job: &Job| chosen.extend(job.source().map(|source| source.id));
-            visit(client, (place, letters), &filter, note).await?;
-        }
-        let handlers = Filter::default().task(format!("{task}.on_failure"));
-        let letters = bulk.letters.iter_mut().map(|(place, letters)| (place.as_str(), letters));
-        for (place, selected) in letters.chain([(queue, &mut *jobs)]) {
-            let filter = match place == queue {
-                true => handlers.clone().state(ItemState::Dead),
-                false => handlers.clone().source(queue),
-            };
-            let mut clashing = Vec::new();
-            let note = |job: &Job| {
-                if job.failure().is_some_and(|death| chosen.contains(&death.id)) {
-                    clashing.push(job.id);
-                }
-            };
-            visit(client, (place, selected), &filter, note).await?;
-            count += clashing.len() as u64;
-            selected.leave_out(&clashing.into_iter().collect());
-        }
-    }
-    Ok(count)
-}
-
-/// Shows `note` each selected job of a queue that matches the filter.
-async fn visit(
-    client: &Client,
-    (queue, selected): (&str, &Selection),
-    filter: &Filter,
-    mut note: impl FnMut(&Job),
-) -> Result<(), CallError> {
-    let mut after = None;
-    loop {
-        let page = client.find_jobs(queue, filter, 1_000, after.as_deref()).await?.answer;
-        let is_selected = |job: &&Job| selected.ids().binary_search(&job.id).is_ok();
-        page.entries.iter().filter(is_selected).for_each(&mut note);
-        after = page.next;
-        if after.is_none() {
-            return Ok(());
-        }
-    }
+    let parents = flows::parents(bulk, filter.clone()).await?.into_iter();
+    let queue = bulk.caller.client.get_queue(bulk.queue).await?.answer;
+    let duplicates = leave_out_duplicates(bulk, &queue, &mut jobs).await?;
+    let parents = parents.filter(|id| jobs.ids().binary_search(id).is_ok()).collect();
+    let handlers = leave_out_handlers(bulk, &queue, &mut jobs).await?;
+    Ok(Found { jobs, parents, handlers, duplicates })
 }

@@ -45,7 +45,7 @@ pub(crate) struct ScheduleArguments {
 #[derive(Subcommand, Debug)]
 enum ScheduleCommand {
     /// Create or replace a schedule, and print its next three times
-    Set(SetArguments),
+    Set(Box<SetArguments>),
     /// List the schedules of a queue, or of all queues
     List(ListArguments),
     /// Send a schedule's job now, and print its id. The schedule's times stay as they are
@@ -133,7 +133,7 @@ struct SetArguments {
 /// Runs `schedule`.
 pub(super) async fn run(arguments: ScheduleArguments) -> io::Result<Exit> {
     match arguments.command {
-        ScheduleCommand::Set(arguments) => set(arguments).await,
+        ScheduleCommand::Set(arguments) => set(*arguments).await,
         ScheduleCommand::List(arguments) => list(&arguments).await,
         ScheduleCommand::Fire(arguments) => fire(&arguments).await,
         ScheduleCommand::Delete(arguments) => delete(&arguments).await,

@@ -137,6 +137,11 @@ pub(super) async fn set(arguments: SetArguments) -> io::Result<Exit> {
             }
             let exit = caller.done(&settings_of(&queue), &QueueRecord::from(&queue))?;
             warn_if_capped(&queue, &task_attempts);
+            if !task_attempts.is_empty() || overrides.is_override && max_attempts.is_some() {
+                caller.hint(
+                    "note: if a task's code has lower max attempts, its workers still stop there",
+                );
+            }
             if let Some(note) = queue.policy().and_then(|it| policy.note_on_groups(&it)) {
                 caller.hint(&format!("note: {note}"));
             }

@@ -127,6 +127,7 @@ pub struct Job {
     group: Option<String>,
     key: Option<String>,
     key_scope: Option<String>,
+    replaces: bool,
     priority: i32,
     due_time: Option<SystemTime>,
     expire_time: Option<SystemTime>,
@@ -173,6 +174,11 @@ impl Job {
     /// Its key, if it has one.
     pub fn key(&self) -> Option<&str> {
         self.key.as_deref()
+    }
+
+    /// Whether it was sent with [`NewJob::replace`].
+    pub fn replaces(&self) -> bool {
+        self.replaces
     }
 
     /// The [scope](NewJob::key_scope) of its key, if it has one.
@@ -302,6 +308,7 @@ impl From<proto::Item> for Job {
             group: given(take(&mut item.group)),
             key: given(take(&mut item.key)),
             key_scope: given(take(&mut item.key_scope)),
+            replaces: item.replace,
             remove_time: time(item.remove_time),
             priority: item.priority,
             due_time: time(item.due_time),

@@ -25,7 +25,21 @@ impl Client {
     /// # Errors
     /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue.
     pub async fn get_key(&self, queue: &str, key: &str) -> Result<Answered<KeyInfo>, CallError> {
-        let request = GetKeyRequest { queue: queue.to_owned(), key: key.to_owned() };
+        self.get_scoped_key(queue, key, "").await
+    }
+
+    /// The same for a job with this [scope](crate::NewJob::key_scope). An empty one means all scopes.
+    ///
+    /// # Errors
+    /// As [`Self::get_key`].
+    pub async fn get_scoped_key(
+        &self,
+        queue: &str,
+        key: &str,
+        scope: &str,
+    ) -> Result<Answered<KeyInfo>, CallError> {
+        let [queue, key, key_scope] = [queue, key, scope].map(str::to_owned);
+        let request = GetKeyRequest { queue, key, key_scope };
         self.call(request).await.typed(|answer| {
             let (holder, kept_for) =
                 ((answer.holder > 0).then_some(answer.holder), answer.kept_for);
@@ -48,12 +62,28 @@ impl Client {
         self.call(request).await.typed(|answer| Some(answer.freed))
     }
 
+    /// The same for jobs with this [scope](crate::NewJob::key_scope). An empty one means all scopes. Gives in how many it was kept.
+    ///
+    /// # Errors
+    /// As [`Self::free_key`].
+    pub async fn free_scoped_key(
+        &self,
+        queue: &str,
+        key: &str,
+        scope: &str,
+    ) -> Result<Answered<u32>, CallError> {
+        let [queue, key, key_scope] = [queue, key, scope].map(str::to_owned);
+        let request = FreeKeyRequest { queue, key, key_scope, oldest: false };
+        self.call(request).await.typed(|answer| Some(answer.count))
+    }
+
     /// The same for all kept keys of a queue, 1,000 at a time. Gives their number.
     ///
     /// # Errors
     /// As [`Self::free_key`]. What earlier steps did stays.
     pub async fn free_all_keys(&self, queue: &str) -> Result<u64, CallError> {
-        let request = FreeKeyRequest { queue: queue.to_owned(), key: String::new(), oldest: true };
+        let request =
+            FreeKeyRequest { queue: queue.to_owned(), oldest: true, ..Default::default() };
         let mut freed = 0;
         loop {
             let count = self.call(request.clone()).await.typed(|it| Some(it.count))?.answer;

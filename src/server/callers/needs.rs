@@ -171,8 +171,8 @@ pub(crate) fn needs(command: &Command) -> Needs<'_> {
                 ("ChangeItems", Manage, name(queue))
             }
             // A caller whose push was skipped can ask why.
-            JobOp::GetKey { queue, key: _ } => ("GetKey", Right::OnJobs, name(queue)),
-            JobOp::FreeKey { queue, key: _ } | JobOp::FreeOldestKeys { queue } => {
+            JobOp::GetKey { queue, key: _, scope: _ } => ("GetKey", Right::OnJobs, name(queue)),
+            JobOp::FreeKey { queue, key: _, scope: _ } | JobOp::FreeOldestKeys { queue } => {
                 ("FreeKey", Manage, name(queue))
             }
             JobOp::GetItem { queue, by: _ } => ("GetItem", Read, name(queue)),

@@ -316,7 +316,7 @@ impl Run {
         use ItemAction::{Cancel, Remove, Retry, RetryNow};
         let list = JobOp::ListItems { queue: queue.clone(), state: None, after: 0, most: 1_000 };
         let Some(JobReply::Items(items, _)) = self.execute(list.into()) else {
-            return JobOp::GetKey { queue, key };
+            return JobOp::GetKey { queue, key, scope: None };
         };
         let known: Vec<u64> = items.iter().map(|item| item.id).chain([0]).collect();
         let selection = Selection {
@@ -325,8 +325,8 @@ impl Run {
             before_lease: self.leases(0).first().copied().unwrap_or(0),
         };
         match self.random.below(10) {
-            0..2 => JobOp::GetKey { queue, key },
-            2 => JobOp::FreeKey { queue, key },
+            0..2 => JobOp::GetKey { queue, key, scope: self.scope() },
+            2 => JobOp::FreeKey { queue, key, scope: self.scope() },
             _ => JobOp::Change {
                 queue,
                 action: self.random.pick(&[Retry, RetryNow, RetryNow, Cancel, Cancel, Remove]),

@@ -14,9 +14,13 @@ impl Run {
         options.max_age = self.maybe(150, &[1_000, 1_300]).filter(|_| options.ttl.is_none());
     }
 
+    pub(super) fn scope(&mut self) -> Option<Box<str>> {
+        self.has_signals().then(|| self.maybe(600, &SCOPES)).flatten().map(Box::from)
+    }
+
     pub(super) fn by_key(&mut self, key: Box<str>) -> By {
-        match self.has_signals().then(|| self.maybe(600, &SCOPES)).flatten() {
-            Some(scope) => By::ScopedKey { key, scope: scope.into() },
+        match self.scope() {
+            Some(scope) => By::ScopedKey { key, scope },
             None => By::Key(key),
         }
     }

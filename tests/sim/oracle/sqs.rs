@@ -102,7 +102,9 @@ impl Run {
             4..7 => self.open_up(queue),
             7 => JobOp::GetQueue { queue },
             8..12 => JobOp::FreeOldestKeys { queue },
-            12..14 => JobOp::GetKey { queue, key: self.random.pick(&["k", "l", "m"]).into() },
+            12..14 => {
+                JobOp::GetKey { queue, key: self.random.pick(&["k", "l", "m"]).into(), scope: None }
+            }
             14..19 => self.move_some(queue),
             19..23 => self.receive_runs(queue),
             23..28 => {

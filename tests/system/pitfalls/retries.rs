@@ -70,6 +70,25 @@ async fn failed_retries_the_failed_parts_of_a_flow_in_all_queues() {
 }
 
 #[tokio::test]
+async fn failed_doubles_no_job_whose_key_is_kept() {
+    for dead_queue in ["--no-dead-queue", "--dead-queue letters"] {
+        let (cluster, client) = start().await;
+        let set = format!("set q --create --keep-keys 1d {dead_queue}");
+        quietly(&cluster, &["set letters --create", &set]);
+        for (body, scope) in [("first", "invoice"), ("older", "receipt"), ("newer", "receipt")] {
+            quietly(&cluster, &[&format!("send q {body} --key 7 --key-scope {scope}")]);
+            bury(&client, "q", 1, "503").await;
+        }
+        quietly(&cluster, &["send q again --key 7 --key-scope invoice"]);
+        tells(&cluster, "retry q --failed", 0, &["leaves out 2 jobs whose key"]);
+        let mut ready: Vec<String> =
+            serde_json::from_value(bodies(&cluster, "q --state ready")).unwrap();
+        ready.sort();
+        assert_eq!(ready, ["again", "newer"]);
+    }
+}
+
+#[tokio::test]
 async fn failed_runs_no_handler_beside_the_retry_of_its_job() {
     let (cluster, client) = start().await;
     quietly(&cluster, &["set q --create --on-failure pay", "send q x --header task=pay"]);

@@ -85,3 +85,16 @@ async fn keys_of_different_scopes_do_not_skip_each_other() {
     assert_eq!((found.id, found.key_scope()), (2, Some("b")));
     assert_eq!(record(&cluster, "signal q --key 7 --key-scope a go")["id"], 1);
 }
+
+#[tokio::test]
+async fn a_key_can_be_freed_for_one_task() {
+    let (cluster, _) = start().await;
+    quietly(&cluster, &["set q --create --key-window 1d"]);
+    for task in ["a", "b", "c"] {
+        quietly(&cluster, &[&format!("send q x --key 7 --key-scope {task}")]);
+    }
+    quietly(&cluster, &["key q 7 --task a --free"]);
+    let is_taken = |task| record(&cluster, &format!("key q 7 --task {task}"))["taken"] == true;
+    assert_eq!(["a", "b", "c"].map(is_taken), [false, true, true]);
+    has(&ok(&cluster, &words("key q 7 --free")), &["for all 2 tasks"]);
+}

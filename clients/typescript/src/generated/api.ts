@@ -321,12 +321,14 @@ export interface ChangeItemsRequest {
 export interface GetKeyRequest {
   queue?: string;
   key?: string;
+  keyScope?: string;
 }
 
 export interface FreeKeyRequest {
   queue?: string;
   key?: string;
   oldest?: boolean;
+  keyScope?: string;
 }
 
 export interface RemoveItemsRequest {

@@ -123,9 +123,9 @@ impl Queue {
         if input.output.json {
             return;
         }
-        // The replicas name one holder of all scopes, which can be the wrong one.
-        if input.item.key_scope.is_none()
-            && let Ok(Ok(info)) = timeout(FOR_HOLDER, client.get_key(&self.name, key)).await
+        let scope = input.item.key_scope.as_deref().unwrap_or_default();
+        if let Ok(Ok(info)) =
+            timeout(FOR_HOLDER, client.get_scoped_key(&self.name, key, scope)).await
             && let Some(holders) = holders(&info.answer)
         {
             tell(&format!("  {holders}"));

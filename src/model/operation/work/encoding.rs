@@ -57,6 +57,8 @@ const UNTRUSTED_MOVE: u8 = 82;
 /// The next tag is that of a sender.
 const SET_QUOTA: u8 = 83;
 const ADD_TRACEBACKS: u8 = 85;
+const GET_SCOPED_KEY: u8 = 87;
+const FREE_SCOPED_KEY: u8 = 88;
 
 /// Replaces a state's byte, to select items by key.
 const BY_KEY: u8 = 5;
@@ -75,7 +77,7 @@ const ACTIONS: [ItemAction; 6] = {
 
 /// Whether an operation with this tag is one of these.
 pub(crate) fn is_work(tag: u8) -> bool {
-    matches!(tag, PUSH..=FREE_KEY | PUBLISH..=MOVE | RECEIVE_WITH_LATER_EXTRAS..=FREE_OLDEST_KEYS | SAVE..=SET_QUOTA | ADD_TRACEBACKS)
+    matches!(tag, PUSH..=FREE_KEY | PUBLISH..=MOVE | RECEIVE_WITH_LATER_EXTRAS..=FREE_OLDEST_KEYS | SAVE..=SET_QUOTA | ADD_TRACEBACKS | GET_SCOPED_KEY..=FREE_SCOPED_KEY)
 }
 
 impl JobOp {
@@ -103,6 +105,8 @@ impl JobOp {
             Self::Remove { .. } => REMOVE,
             Self::Retry { .. } => RETRY,
             Self::Change { .. } => CHANGE,
+            Self::GetKey { scope: Some(_), .. } => GET_SCOPED_KEY,
+            Self::FreeKey { scope: Some(_), .. } => FREE_SCOPED_KEY,
             Self::GetKey { .. } => GET_KEY,
             Self::FreeKey { .. } => FREE_KEY,
             Self::FreeOldestKeys { .. } => FREE_OLDEST_KEYS,
@@ -265,9 +269,8 @@ impl JobOp {
                 writer.u8(states.bits());
                 writer.varint(*before_lease);
             }
-            Self::GetKey { queue, key } | Self::FreeKey { queue, key } => {
-                text(queue, writer);
-                text(key, writer);
+            Self::GetKey { queue, key, scope } | Self::FreeKey { queue, key, scope } => {
+                [queue, key].into_iter().chain(scope).for_each(|it| text(it, writer));
             }
             Self::GetItem { queue, by } => {
                 text(queue, writer);
@@ -394,8 +397,16 @@ impl JobOp {
             }
             RETRY => Self::Retry { queue: name(reader)?, ids: list_of_numbers(reader, MAX_IDS)? },
             CHANGE => change(reader)?,
-            GET_KEY => Self::GetKey { queue: name(reader)?, key: name(reader)? },
-            FREE_KEY => Self::FreeKey { queue: name(reader)?, key: name(reader)? },
+            GET_KEY | GET_SCOPED_KEY => Self::GetKey {
+                queue: name(reader)?,
+                key: name(reader)?,
+                scope: (tag == GET_SCOPED_KEY).then(|| name(reader)).transpose()?,
+            },
+            FREE_KEY | FREE_SCOPED_KEY => Self::FreeKey {
+                queue: name(reader)?,
+                key: name(reader)?,
+                scope: (tag == FREE_SCOPED_KEY).then(|| name(reader)).transpose()?,
+            },
             GET_ITEM => Self::GetItem { queue: name(reader)?, by: by(reader)? },
             SIGNAL => {
                 let (queue, by) = (name(reader)?, by(reader)?);

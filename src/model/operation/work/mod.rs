@@ -235,6 +235,8 @@ pub enum JobOp {
         queue: Box<str>,
         /// The key.
         key: Box<str>,
+        /// Only this scope, and none. Without it, all scopes.
+        scope: Option<Box<str>>,
     },
     /// Forget the [`limits::MAX_TOUCHED`] keys that were kept longest.
     FreeOldestKeys {
@@ -247,6 +249,8 @@ pub enum JobOp {
         queue: Box<str>,
         /// The key.
         key: Box<str>,
+        /// Only this scope, and none. Without it, all scopes.
+        scope: Option<Box<str>>,
     },
     /// Create or replace a schedule. Creates the queue if needed.
     SetSchedule {
@@ -396,6 +400,8 @@ impl JobOp {
             Self::Set { texts, .. } if texts.has_those_of_0_6() => Level::SIGNALS,
             Self::Signal { .. }
             | Self::GetItem { by: By::ScopedKey { .. }, .. }
+            | Self::GetKey { scope: Some(_), .. }
+            | Self::FreeKey { scope: Some(_), .. }
             | Self::SetQuota { .. }
             | Self::AddTracebacks { .. }
             | Self::Move { is_trusted: false, .. }

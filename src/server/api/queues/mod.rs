@@ -385,8 +385,9 @@ impl Queues for QueuesService {
         request: Request<GetKeyRequest>,
     ) -> Result<Response<GetKeyResponse>, Status> {
         let (call, mut check) = (Call::of(&request), Check::default());
-        let GetKeyRequest { queue, key } = request.into_inner();
-        let work = JobOp::GetKey { queue: check.name("queue", queue), key: check.name("key", key) };
+        let GetKeyRequest { queue, key, key_scope } = request.into_inner();
+        let (queue, key) = (check.name("queue", queue), check.name("key", key));
+        let work = JobOp::GetKey { queue, key, scope: check.scope(key_scope) };
         let Answered { done, sequence, .. } = self.execute(call, check, work).await?;
         let JobReply::Key(status) = done else { unanswerable(&done) };
         Ok(Response::new(response::key(status, sequence)))

@@ -263,14 +263,23 @@ impl Check {
         JobOp::ById { queue: self.name("queue", queue), ids, report }
     }
 
+    /// A key's scope, if one is given.
+    pub(super) fn scope(&mut self, scope: String) -> Option<Box<str>> {
+        (!scope.is_empty()).then(|| self.name("key_scope", scope))
+    }
+
     /// The key that is freed, or the oldest ones.
     pub(super) fn free_key(&mut self, request: proto::FreeKeyRequest) -> JobOp {
-        let proto::FreeKeyRequest { queue, key, oldest } = request;
+        let proto::FreeKeyRequest { queue, key, oldest, key_scope } = request;
         let queue = self.name("queue", queue);
         if !oldest {
-            return JobOp::FreeKey { queue, key: self.name("key", key) };
+            return JobOp::FreeKey {
+                queue,
+                key: self.name("key", key),
+                scope: self.scope(key_scope),
+            };
         }
-        if !key.is_empty() {
+        if !key.is_empty() || !key_scope.is_empty() {
             self.wrong("key", "is set as well as oldest: give one of them");
         }
         JobOp::FreeOldestKeys { queue }

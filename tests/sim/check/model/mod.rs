@@ -227,8 +227,12 @@ impl Model {
                     selection.ids.iter().filter(|id| line.change(**id, *action, selection, clock));
                 JobReply::Changed(changed.count() as u32)
             }
-            JobOp::GetKey { queue, key } => JobReply::Key(self.line(queue)?.key_status(key, clock)),
-            JobOp::FreeKey { queue, key } => JobReply::Changed(self.line(queue)?.free_key(key)),
+            JobOp::GetKey { queue, key, scope } => {
+                JobReply::Key(self.line(queue)?.key_status((key, scope.as_deref()), clock))
+            }
+            JobOp::FreeKey { queue, key, scope } => {
+                JobReply::Changed(self.line(queue)?.free_key((key, scope.as_deref())))
+            }
             JobOp::SetSchedule { queue, schedule } => self.set_schedule(queue, schedule),
             JobOp::DeleteSchedule { queue, name } => {
                 self.line(queue).into_iter().for_each(|line| drop(line.schedules.remove(&**name)));

@@ -1527,12 +1527,14 @@ class ChangeItemsResponse(_message.Message):
     def __init__(self, changed: _Optional[int] = ..., sequence: _Optional[int] = ...) -> None: ...
 
 class GetKeyRequest(_message.Message):
-    __slots__ = ("queue", "key")
+    __slots__ = ("queue", "key", "key_scope")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
+    KEY_SCOPE_FIELD_NUMBER: _ClassVar[int]
     queue: str
     key: str
-    def __init__(self, queue: _Optional[str] = ..., key: _Optional[str] = ...) -> None: ...
+    key_scope: str
+    def __init__(self, queue: _Optional[str] = ..., key: _Optional[str] = ..., key_scope: _Optional[str] = ...) -> None: ...
 
 class GetKeyResponse(_message.Message):
     __slots__ = ("taken", "sequence", "holder", "kept_for")
@@ -1547,14 +1549,16 @@ class GetKeyResponse(_message.Message):
     def __init__(self, taken: _Optional[bool] = ..., sequence: _Optional[int] = ..., holder: _Optional[int] = ..., kept_for: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class FreeKeyRequest(_message.Message):
-    __slots__ = ("queue", "key", "oldest")
+    __slots__ = ("queue", "key", "oldest", "key_scope")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     OLDEST_FIELD_NUMBER: _ClassVar[int]
+    KEY_SCOPE_FIELD_NUMBER: _ClassVar[int]
     queue: str
     key: str
     oldest: bool
-    def __init__(self, queue: _Optional[str] = ..., key: _Optional[str] = ..., oldest: _Optional[bool] = ...) -> None: ...
+    key_scope: str
+    def __init__(self, queue: _Optional[str] = ..., key: _Optional[str] = ..., oldest: _Optional[bool] = ..., key_scope: _Optional[str] = ...) -> None: ...
 
 class FreeKeyResponse(_message.Message):
     __slots__ = ("freed", "sequence", "count")

@@ -1,12 +1,11 @@
 //! The indexes of a queue's records. They follow from the records: [`Indexes::shift`] is told of every move.
 
-use std::sync::Arc;
-
 use super::dead::Dead;
 use super::groups::{Groups, Role};
 use super::item_record::{ItemRecord, ItemState};
 use super::keys::{Hold, Keys};
 use super::ready_list::{NO_PLACE, Place, ReadyList, is_begun};
+use super::scopes::Key;
 use crate::core::jobs::packed::{Pack, Table};
 use crate::core::jobs::tree::TreeSet;
 
@@ -161,8 +160,8 @@ impl Indexes {
     }
 
     /// Forgets a kept key. Gives in how many scopes it was kept.
-    pub(in crate::core::jobs::queue) fn free_key(&mut self, key: &Arc<str>) -> usize {
-        let count = self.of_options.as_mut().map_or(0, |it| it.keys.forget_in_all_scopes(key));
+    pub(in crate::core::jobs::queue) fn free_key(&mut self, key: &Key) -> usize {
+        let count = self.of_options.as_mut().map_or(0, |it| it.keys.free(key));
         self.tidy();
         count
     }

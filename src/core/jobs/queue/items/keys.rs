@@ -206,10 +206,13 @@ impl Keys {
         self.kept_by_tick.first().is_some_and(|((_, key), _)| self.forget(&key))
     }
 
-    /// Forgets a kept key in its first [`MAX_TOUCHED`] scopes. Gives in how many.
-    pub(in crate::core::jobs::queue) fn forget_in_all_scopes(&mut self, name: &Arc<str>) -> usize {
-        let scopes = Vec::from_iter(self.kept.under(name).take(MAX_TOUCHED));
-        let keys = scopes.into_iter().map(|(scope, _)| Key { name: Arc::clone(name), scope });
+    /// Forgets a kept key in up to [`MAX_TOUCHED`] scopes that meet its own. Gives in how many.
+    pub(in crate::core::jobs::queue) fn free(&mut self, Key { name, scope }: &Key) -> usize {
+        let scopes = match *scope {
+            Scope::NONE => self.kept.under(name).take(MAX_TOUCHED).map(|(it, _)| it).collect(),
+            own => vec![Scope::NONE, own],
+        };
+        let keys = scopes.into_iter().map(|scope| Key { name: Arc::clone(name), scope });
         keys.filter(|key| self.forget(key)).count()
     }
 

@@ -194,8 +194,8 @@ impl Queues {
             JobOp::Change { queue, action, selection } => {
                 self.change_items(queue, *action, selection)
             }
-            JobOp::GetKey { queue, key } => self.get_key(queue, key),
-            JobOp::FreeKey { queue, key } => self.free_key(queue, key),
+            JobOp::GetKey { queue, key, scope } => self.get_key(queue, key, scope.as_deref()),
+            JobOp::FreeKey { queue, key, scope } => self.free_key(queue, key, scope.as_deref()),
             JobOp::GetItem { queue, by } => self.get_item(queue, by),
             JobOp::SetSchedule { queue, schedule } => self.set_schedule(queue, schedule),
             JobOp::DeleteSchedule { queue, name } => Ok(self.delete_schedule(queue, name)),

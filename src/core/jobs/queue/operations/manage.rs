@@ -177,15 +177,26 @@ impl Queues {
         changed(count.unwrap_or(0))
     }
 
-    pub(super) fn get_key(&self, name: &str, key: &str) -> Result<JobReply, Rejection> {
+    pub(super) fn get_key(
+        &self,
+        name: &str,
+        key: &str,
+        scope: Option<&str>,
+    ) -> Result<JobReply, Rejection> {
         let (_, queue) = self.named_queue(name)?;
-        Ok(JobReply::Key(queue.key_status(&Key::new(key, None), self.clock)))
+        Ok(JobReply::Key(queue.key_status(&Key::new(key, scope), self.clock)))
     }
 
-    pub(super) fn free_key(&mut self, name: &str, key: &str) -> Result<JobReply, Rejection> {
+    pub(super) fn free_key(
+        &mut self,
+        name: &str,
+        key: &str,
+        scope: Option<&str>,
+    ) -> Result<JobReply, Rejection> {
         let (id, _) = self.named_queue(name)?;
-        let freed = self
-            .change(id, |queue, _| queue.with_work(|work, _| work.indexes.free_key(&key.into())));
+        let key = Key::new(key, scope);
+        let freed =
+            self.change(id, |queue, _| queue.with_work(|work, _| work.indexes.free_key(&key)));
         let freed = freed.flatten().unwrap_or(0);
         self.steps += freed.saturating_sub(1) as u64;
         Ok(changed(freed))

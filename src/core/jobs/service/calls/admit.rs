@@ -199,6 +199,7 @@ fn without_details_of_0_6(operation: &mut Operation) {
                 *as_what = Released::Untried(delay);
             }
         }
+        JobOp::GetKey { scope, .. } | JobOp::FreeKey { scope, .. } => *scope = None,
         JobOp::Save(save) => save.finished_step = false,
         JobOp::Move { is_trusted, .. } => *is_trusted = true,
         // No task has a handler yet, and no queue the new settings. So turning them off is needless.

@@ -163,7 +163,7 @@ pub(super) async fn purge(visit: &Visit<'_>) -> Outcome {
         }
     }
     if queue.has_key_window() {
-        let request = FreeKeyRequest { queue: queue.name, oldest: true, key: String::new() };
+        let request = FreeKeyRequest { queue: queue.name, oldest: true, ..Default::default() };
         for _ in 0..FREEINGS {
             if (visit.call(&request).await?.count as usize) < MAX_TOUCHED {
                 break;

@@ -117,7 +117,8 @@ fn request(queue: &Queue, items: Vec<NewItem>, name: Option<String>) -> PushRequ
 
 /// The id of the item for which this one was skipped.
 async fn first_id(visit: &Visit<'_>, queue: &Queue, item: NewItem) -> Result<u64, Fault> {
-    let question = GetKeyRequest { queue: queue.name.clone(), key: item.key.clone() };
+    let question =
+        GetKeyRequest { queue: queue.name.clone(), key: item.key.clone(), ..Default::default() };
     for _ in 0..PUSHES_AGAIN {
         let key = visit.call(&question).await?;
         if key.taken {

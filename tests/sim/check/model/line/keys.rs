@@ -53,8 +53,8 @@ impl Line {
         new.replace.is_none() || self.replaceable(key).is_none() && !is_for_versions
     }
 
-    pub(crate) fn key_status(&self, key: &str, clock: u64) -> KeyStatus {
-        self.status_for((key, None), clock, false)
+    pub(crate) fn key_status(&self, key: Key<'_>, clock: u64) -> KeyStatus {
+        self.status_for(key, clock, false)
     }
 
     fn kept(&self, key: Key<'_>) -> Vec<Kept> {
@@ -82,9 +82,9 @@ impl Line {
     }
 
     /// Gives in how many scopes it was kept.
-    pub(crate) fn free_key(&mut self, key: &str) -> u32 {
+    pub(crate) fn free_key(&mut self, key: Key<'_>) -> u32 {
         let before = self.kept_keys.len();
-        self.kept_keys.retain(|(name, _), _| **name != *key);
+        self.kept_keys.retain(|(name, scope), _| !meet((name, scope.as_deref()), key));
         (before - self.kept_keys.len()) as u32
     }
 

@@ -136,8 +136,16 @@ fn random_work(random: &mut Random) -> JobOp {
             };
             JobOp::Change { queue: name(random), action: action[random.index(4)], selection }
         }
-        21 => JobOp::GetKey { queue: name(random), key: "1".into() },
-        22 => JobOp::FreeKey { queue: name(random), key: "1".into() },
+        21 => JobOp::GetKey {
+            queue: name(random),
+            key: "1".into(),
+            scope: (after % 2 == 1).then(|| "s".into()),
+        },
+        22 => JobOp::FreeKey {
+            queue: name(random),
+            key: "1".into(),
+            scope: (after % 2 == 1).then(|| "s".into()),
+        },
         13 => {
             let batch = |random: &mut Random| Batch {
                 queue: name(random),

@@ -25,7 +25,10 @@ fn a_key_is_taken_for_its_window_whatever_becomes_of_its_item() {
     for _ in 0..3 {
         queues = again(&queues);
         assert_eq!(["acked", "waits"].map(|key| push_key(&mut queues, key)), [0, 0]);
-        let status = call(&mut queues, JobOp::GetKey { queue: "q".into(), key: "acked".into() });
+        let status = call(
+            &mut queues,
+            JobOp::GetKey { queue: "q".into(), key: "acked".into(), scope: None },
+        );
         assert!(
             matches!(status, Ok(JobReply::Key(KeyStatus { holder: Some(1), .. }))),
             "{status:?}"

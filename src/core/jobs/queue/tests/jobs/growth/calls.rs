@@ -186,9 +186,9 @@ impl Driver {
             4 => JobOp::GetItem { queue, by: By::Id(ids[0]) },
             5 => JobOp::Remove { queue, which: Which::Ids(ids) },
             6 => JobOp::Retry { queue, ids: Vec::new() },
-            7 => JobOp::GetKey { queue, key: "key".into() },
+            7 => JobOp::GetKey { queue, key: "key".into(), scope: None },
             8 => JobOp::FreeOldestKeys { queue },
-            9 => JobOp::FreeKey { queue, key: "key".into() },
+            9 => JobOp::FreeKey { queue, key: "key".into(), scope: None },
             10 => JobOp::DeleteSchedule {
                 queue,
                 name: self.random.below(self.counter).to_string().into(),
