@@ -121,6 +121,28 @@ def test_an_old_worker_that_wins_a_race_is_corrected(client):
     assert state(client)[1:3] == (7, 7)
 
 
+def test_the_jobs_of_a_renamed_cron_task_do_not_hold_up_its_group(client):
+    def deploy(name):
+        app = ftqueue.App(name="shop")
+        app.task(lambda job: None, name=name, cron="0 3 29 2 *", group="g")
+        return Worker(app)
+
+    def states():
+        return [item.state for item in client.list_items("default")]
+
+    deploy("sweep").leave()
+    fired = client.list_schedules("default")[0].item
+    client.push("default", [fired, fired, ftqueue.NewItem("", headers={"task": "cleanup"}, group="g")])
+    client.send("default", "", headers=fired.headers, group="other", delay=3600)
+    leased = client.receive("default")
+    worker = deploy("cleanup")
+    assert states() == ["leased", "dead", "ready", "delayed"]
+    client.release(leased, untried=True, delay=3600)
+    worker.round()
+    assert states() == ["dead", "dead", "ready", "delayed"]
+    assert [item.headers["task"] for item in client.receive("default")] == ["cleanup"]
+
+
 def test_a_rollback_ends_a_rate_per_group(client):
     back, app = Worker(old()), new()
     app.queue("extra", rate_per_group=ftqueue.Rate(5, timedelta(minutes=1)))

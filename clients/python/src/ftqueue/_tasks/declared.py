@@ -15,6 +15,7 @@ from ..values import NewItem, QueueSettings
 from . import events, limits
 from .cron import check_cron, lacks_summer_time
 from .missing import Declaration
+from .orphans import Orphans
 from .schedules import MARK, NewSchedule
 
 log = logging.getLogger("ftqueue")
@@ -164,8 +165,12 @@ class Declared:
         except NotFound:
             return
         outdated = [it.name for it in stored if MARK in it.item.headers and (queue, it.name) not in self._schedules]
+        orphans = Orphans(session, self.tasks)
+        if outdated and self.app:
+            yield from orphans.note(queue, outdated)
         for name in outdated:
             yield from queues.delete_schedule(session, queue, name)
+        yield from orphans.cancel()
         for each in self.keyed_schedules(session, queue) if outdated else ():
             yield from each.store()
 

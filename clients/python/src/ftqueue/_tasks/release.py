@@ -20,6 +20,7 @@ from ..errors import Denied, Error, Full, InvalidRequest, NotFound, Unsupported
 from . import undo
 from .declared import Declared, names_of
 from .missing import Missing
+from .orphans import Orphans
 from .register import Note, Register, key_of, new_note
 
 log = logging.getLogger("ftqueue")
@@ -42,6 +43,7 @@ class Release:
         self._missing = missing
         self._declared = declared
         self._register = Register(session, declared.app)
+        self._orphans = Orphans(session, declared.tasks)
         self._claims = sorted({*works_on, *declared.queue_names()})
         self._id = declared.digest(self._claims)
         self._worker = ""
@@ -114,6 +116,8 @@ class Release:
         claims = {note.fields["release"]: note.fields["queues"] for note in notes["release"]}
         # Later releases overwrite earlier ones.
         newest = {queue: release for release in claims if release in running for queue in claims[release]}
+        self._orphans.forget({queue for queue, release in newest.items() if release != self._id})
+        yield from self._orphans.cancel()
         stored: dict[str, list[Note]] = {queue: [] for queue in self._claims}
         for note in notes["stored"]:
             stored.setdefault(note.fields["queue"], []).append(note)
@@ -166,10 +170,13 @@ class Release:
         outdated = [note for name, note in noted.items() if name not in settings]
         try:
             removed = {name for note in others for name in note.fields["schedules"]}.difference(schedules)
+            if removed:
+                yield from self._orphans.note(queue, removed)
             for name in removed:
                 yield from queues.delete_schedule(session, queue, name)
                 log.info("deleted schedule %r of queue %r: app %r no longer has it", name, queue, self._declared.app)
             if removed:
+                yield from self._orphans.cancel()
                 yield from self._missing.store(*self._declared.keyed_schedules(session, queue))
             for pattern in {it for note in others for it in note.fields.get("patterns", ())}.difference(patterns):
                 yield from topics.unsubscribe(session, queue, pattern)
