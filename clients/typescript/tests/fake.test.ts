@@ -117,7 +117,7 @@ test("a key skips the fake's firings, they have a bound, and without the switch 
     fake.advance("30d");
     assert.deepEqual(
       tasks.map((task) => fake.sent(task).length),
-      defaults ? [1, 1000] : [0, 0],
+      defaults ? [1, 100] : [0, 0],
     );
   }
 });

@@ -75,7 +75,7 @@ export class Fake {
 
   /**
    * Moves the clock of the queues, for delays, retries, sleeps, rates and all that expires.
-   * If the app has `defaults`, each schedule fires at each of its times on the way, up to the last 1,000.
+   * If the app has `defaults`, each schedule fires at each of its times on the way, up to the last 100.
    */
   advance(time: Duration): void {
     const { isCurrent, schedules } = this.#app;

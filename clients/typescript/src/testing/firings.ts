@@ -6,9 +6,9 @@ import { DAY, HOUR, MINUTE } from "../time.js";
 import { namesDay, numbersOf } from "./cron.js";
 
 // Otherwise a month of `@every 1s` would take the test's memory.
-const MOST = 1000;
+const MOST = 100;
 
-/** The times of a valid schedule after `from` and up to `to`: the latest 1,000, from the last. */
+/** The times of a valid schedule after `from` and up to `to`: the latest 100, from the last. */
 export function firings({ cron = "", timeZone }: ScheduleInput, from: number, to: number): number[] {
   const { fields, interval, zone } = timetableOf(cron);
   const found = new Set<number>();
