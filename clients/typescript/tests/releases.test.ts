@@ -157,3 +157,26 @@ test("a renamed schedule gets its key once the old one is deleted, and works wit
   await once();
   assert.deepEqual([(await schedules()).length, /cannot use .*no room/.test(log.join())], [2, true]);
 });
+
+test("the jobs of a renamed cron task do not hold up its group", async () => {
+  const { operator, name: queue, release } = shop();
+  const { client } = operator;
+  const states = async () => (await client.call("ListItems", { queue })).items.map(({ state }) => state.slice(6)).join();
+  const old = release("old");
+  old.app.task("sweep", () => {}, { group: "g" }).schedule("@yearly", {});
+  await old.once();
+  const fired = { headers: { task: "sweep" }, group: "g" };
+  await client.call("Push", { queue, items: [fired, fired, { ...fired, group: "other", delay: "1h" }] });
+  const leases = (await client.call("Receive", { queues: [queue] })).items.map(({ lease }) => lease);
+  const renamed = release("new");
+  const cleanup = renamed.app.task("cleanup", () => {}, { group: "g" });
+  await cleanup.send({});
+  const stop = await renamed.start();
+  try {
+    assert.equal(await states(), "LEASED,DEAD,DELAYED,READY");
+    await client.call("Release", { leases, untried: true, delay: "1h" });
+    await until("the renamed task has run", async () => (await states()) === "DEAD,DEAD,DELAYED");
+  } finally {
+    await stop();
+  }
+});

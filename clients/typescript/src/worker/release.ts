@@ -14,6 +14,7 @@ import type { Registry } from "../tasks/registry.js";
 import { declaredValues } from "../tasks/settings.js";
 import { MINUTE, sleep } from "../time.js";
 import type { Missing } from "./missing.js";
+import { Orphans } from "./orphans.js";
 import { keyOf, type Note, type Notes, newNote, Register } from "./register.js";
 
 const ROUND = 10_000;
@@ -26,6 +27,7 @@ const REMEMBERED = 100;
 /** One worker's part in this. */
 export class Release {
   readonly #register: Register;
+  readonly #orphans: Orphans;
   readonly #declarations: Declaration[];
   readonly #claims: string[];
   readonly #id: string;
@@ -45,6 +47,7 @@ export class Release {
     private readonly missing: Missing,
   ) {
     this.#register = new Register(app);
+    this.#orphans = new Orphans(app);
     this.#declarations = declarationsOf(app).filter(({ kind }) => kind !== "results");
     this.#claims = [...new Set([...worksOn, ...this.#declarations.map(({ queue }) => queue)])].sort();
     this.#pending = new Set(this.#claims);
@@ -118,6 +121,8 @@ export class Release {
     const claims = new Map(notes.release.map(({ release, queues }) => [release, queues]));
     // Later releases overwrite earlier ones.
     const newest = new Map([...claims].flatMap(([it, queues]) => (running.has(it) ? queues.map((queue) => [queue, it]) : [])));
+    this.#orphans.forget((queue) => (newest.get(queue) ?? this.#id) !== this.#id);
+    await this.#orphans.cancel();
     const byQueue = Map.groupBy(notes.stored, ({ queue }) => queue);
     for (const queue of new Set([...this.#claims, ...byQueue.keys()])) {
       const stored = byQueue.get(queue) ?? [];
@@ -173,10 +178,12 @@ export class Release {
       app.logger.info(oneLine(`deleted the ${what} of ${queue}: the app ${app.name} no longer has it`));
     const deleted = new Set(others.flatMap((note) => note.schedules).filter((it) => !schedules.includes(it)));
     try {
+      if (deleted.size) await this.#orphans.note(queue, deleted);
       for (const name of deleted) {
         await app.client.call("DeleteSchedule", { queue, name }).catch(ignore("NOT_FOUND"));
         tell(`schedule ${name}`);
       }
+      if (deleted.size) await this.#orphans.cancel();
       // A deleted one can have made a new one take a spare key.
       const keyed = app.schedules.filter((it) => it.queue === queue && it.item?.key && deleted.size);
       for (const schedule of keyed) await storeSchedule(app, schedule).catch(ignore("RESOURCE_EXHAUSTED"));
