@@ -32,6 +32,7 @@ type release struct {
 	*Worker
 	register
 	missing *missing
+	orphans orphans
 	// It ends a little after the worker stops. A note whose call was cancelled could arrive after leave, and count as a running worker.
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -49,7 +50,7 @@ type release struct {
 }
 
 func newRelease(w *Worker, m *missing) *release {
-	r := &release{Worker: w, register: newRegister(w.client), missing: m, claimed: w.claims(), pending: map[string]bool{}}
+	r := &release{Worker: w, register: newRegister(w.client), missing: m, orphans: orphans{}, claimed: w.claims(), pending: map[string]bool{}}
 	r.ctx, r.cancel = context.WithCancel(context.WithoutCancel(w.accepting))
 	context.AfterFunc(w.accepting, func() { time.AfterFunc(leaving, r.cancel) })
 	hash := sha256.New()
@@ -156,6 +157,9 @@ func (r *release) apply(ctx context.Context, notes map[string][]note) error {
 			}
 		}
 	}
+	// Another release that has taken a queue over can have the task.
+	maps.DeleteFunc(r.orphans, func(o orphan, _ time.Time) bool { return newest[o.queue] != "" && newest[o.queue] != r.id })
+	r.cancelOrphans(ctx, r.orphans)
 	for _, queue := range r.claimed {
 		stored[queue] = nil
 	}
@@ -240,6 +244,7 @@ func (r *release) store(ctx context.Context, queue string, others, earlier []not
 		r.config.Logger.Warn("the queue can keep old schedules and settings", "queue", queue, "error", err)
 		err = nil
 	} else if err == nil && len(others) > 0 {
+		r.cancelOrphans(ctx, r.orphans)
 		err = r.missing.store(ctx, r.keyedSchedules(queue)...)
 	}
 	return slices.Concat(others, outdated), err
@@ -247,8 +252,16 @@ func (r *release) store(ctx context.Context, queue string, others, earlier []not
 
 func (r *release) undo(ctx context.Context, own note, others, outdated []note) error {
 	log := r.config.Logger.With("app", r.client.config.App, "queue", own.Queue)
+	var stored map[string]api.Schedule
 	for _, n := range others {
 		for _, name := range where(n.Schedules, func(name string) bool { return !slices.Contains(own.Schedules, name) }) {
+			if stored == nil {
+				var err error
+				if stored, err = r.storedSchedules(ctx, own.Queue); unless(err, ErrDenied) != nil {
+					return err
+				}
+			}
+			r.noteOrphans(r.orphans, stored[name])
 			if _, err := r.api.DeleteSchedule(ctx, api.DeleteScheduleRequest{Queue: own.Queue, Name: name}); unless(err, ErrNotFound) != nil {
 				return err
 			}

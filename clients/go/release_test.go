@@ -248,3 +248,32 @@ func TestARenamedCronTaskFiresAlthoughAnOldJobHoldsItsKey(t *testing.T) {
 		old.equal([]any{fires(), old.schedules()[0].Item.Key}, []any{true, "7"})
 	})
 }
+
+func TestTheJobsOfARenamedCronTaskDoNotHoldUpItsGroup(t *testing.T) {
+	inBubble(t, func(s *site, _ *proxy) {
+		deploy := func(name string) (task, func()) {
+			r := s.switched()
+			cron := r.task(name, square, ftqueue.Group("g"))
+			r.worker.Schedule(name, "@yearly", cron.With(number{}))
+			return cron, r.start()
+		}
+		states := func() (all []api.State) {
+			for _, item := range must(s.client.API.ListItems(s.ctx, api.ListItemsRequest{Queue: s.queue})).Items {
+				all = append(all, item.State)
+			}
+			return all
+		}
+		sweep, stop := deploy("sweep")
+		stop()
+		s.send(sweep, 1)
+		s.send(sweep, 2)
+		s.send(sweep, 3, ftqueue.Group("other"), ftqueue.Delay(time.Hour))
+		leased := must(s.client.API.Receive(s.ctx, api.ReceiveRequest{Queues: []string{s.queue}})).Items[0]
+		cleanup, _ := deploy("cleanup")
+		s.send(cleanup, 4)
+		s.equal(states(), []api.State{api.StateLeased, api.StateDead, api.StateDelayed, api.StateReady})
+		must(s.client.API.Release(s.ctx, api.ReleaseRequest{Leases: []uint64{leased.Lease}, Untried: true, Delay: new(time.Hour)}))
+		time.Sleep(15 * time.Second)
+		s.equal(states(), []api.State{api.StateDead, api.StateDead, api.StateDelayed})
+	})
+}

@@ -81,12 +81,17 @@ func (w *Worker) formerHolder(ctx context.Context, s api.Schedule, stored map[st
 		}
 	}
 	for _, task := range holders {
-		sendsIt := func(own api.Schedule) bool { return own.Item.Headers[taskHeader] == task }
-		if task != "" && w.handlers[task] == nil && !slices.ContainsFunc(w.schedules[s.Queue], sendsIt) {
+		if w.lacks(s.Queue, task) {
 			return task
 		}
 	}
 	return ""
+}
+
+// lacks is true for a task that the code neither handles nor schedules in this queue.
+func (w *Worker) lacks(queue, task string) bool {
+	sendsIt := func(own api.Schedule) bool { return own.Item.Headers[taskHeader] == task }
+	return task != "" && w.handlers[task] == nil && !slices.ContainsFunc(w.schedules[queue], sendsIt)
 }
 
 func withSpareKey(item api.NewItem) *api.NewItem {
@@ -111,10 +116,15 @@ func (w *Worker) storedSchedules(ctx context.Context, queue string) (map[string]
 
 func (w *Worker) prune(ctx context.Context, queue string) error {
 	stored, err := w.storedSchedules(ctx, queue)
+	left := orphans{}
 	for name, schedule := range stored {
 		if err == nil && w.isLeftOver(schedule) {
+			w.noteOrphans(left, schedule)
 			_, err = w.client.API.DeleteSchedule(ctx, api.DeleteScheduleRequest{Queue: queue, Name: name})
 		}
+	}
+	if err == nil && w.client.config.App != "" {
+		w.cancelOrphans(ctx, left)
 	}
 	return err
 }
