@@ -114,7 +114,10 @@ impl Random {
             }
             for value in values {
                 let mut message = usual(kind);
-                if field.name() == "text" {
+                if (kind.name(), field.name()) == ("NewItem", "key_scope") {
+                    message.set_field_by_name("key", usual_value(&Kind::String, 1));
+                }
+                if field.name() == "text" && kind.name() != "Traceback" {
                     // An item has one of the two.
                     message.clear_field_by_name("body");
                 }
@@ -148,7 +151,8 @@ fn usual_value(kind: &Kind, number: u64) -> Value {
 /// A valid message about the queue `q`.
 fn usual(kind: &MessageDescriptor) -> DynamicMessage {
     let mut message = DynamicMessage::new(kind.clone());
-    let optional = ["page_token", "group", "acks", "time_zone", "text", "one_time_name"];
+    let optional =
+        ["page_token", "group", "acks", "time_zone", "one_time_name", "key_scope", "digest"];
     for field in kind
         .fields()
         .filter(|it| !it.is_map() && !it.supports_presence() && !optional.contains(&it.name()))
@@ -156,6 +160,9 @@ fn usual(kind: &MessageDescriptor) -> DynamicMessage {
         let value = match field.name() {
             "cron" => Value::String("0 0 1 1 *".to_owned()),
             "action" | "states" => Value::EnumNumber(1),
+            "clear_overrides" => Value::String("*".to_owned()),
+            // Elsewhere there is a body instead.
+            "text" if kind.name() != "Traceback" => continue,
             // A batch has a queue or a topic.
             "topic" if kind.name() == "Batch" => continue,
             // A report has leases, or else a queue and ids.
