@@ -6,7 +6,6 @@ use std::ops::{Add, AddAssign, Sub, SubAssign};
 use std::sync::Arc;
 
 use crate::core::jobs::packed::memory_for;
-use crate::core::jobs::queue::items::scopes::{Key, Scope};
 use crate::model::codec::{varint_len, zigzag_len};
 use crate::model::operation::Name;
 use crate::model::operation::work::{
@@ -340,8 +339,8 @@ impl Size {
     }
 
     /// A window keeps the id of the key's item too.
-    pub(super) fn of_kept_key(Key { name: key, scope }: &Key, has_id: bool) -> Self {
-        let length = key.len() + usize::from(*scope != Scope::NONE) * SCOPE;
+    pub(super) fn of_kept_key(key: &str, has_scope: bool, has_id: bool) -> Self {
+        let length = key.len() + usize::from(has_scope) * SCOPE;
         let packed = KEPT_KEY + 2 * length + usize::from(has_id) * KEPT_ID;
         Self {
             memory: released::KEPT_KEY + allocated(key.len()),

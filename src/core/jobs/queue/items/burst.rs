@@ -4,7 +4,7 @@
 //! If the burst does not divide the count, some slots serve one delivery more. Those are the **short** ones.
 
 use super::item_record::end_of;
-use super::slots::{LONGEST_REFILL, Rate};
+use super::rate_limit::{LONGEST_REFILL, Rate};
 use crate::model::codec::Malformed;
 
 /// So many batches of one kind end at their own ticks. The ticks of further ones are rounded up to a tenth of their time.

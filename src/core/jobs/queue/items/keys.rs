@@ -155,7 +155,7 @@ impl Keys {
     /// It takes the place of a kept key with the very same scope.
     pub(in crate::core::jobs::queue) fn keep(&mut self, Kept { key, tick, id, replaces }: Kept) {
         self.forget(&key);
-        self.kept_size += Size::of_kept_key(&key, id > 0);
+        self.kept_size += key.kept_size(id > 0);
         self.kept.insert(&(Arc::clone(&key.name), key.scope), &tick);
         self.kept_by_tick.insert(&(tick, key), &(id, replaces));
     }
@@ -218,7 +218,7 @@ impl Keys {
 
     fn forget(&mut self, key: &Key) -> bool {
         let Some(Kept { key, tick, id, .. }) = self.kept_as(key.clone()) else { return false };
-        self.kept_size -= Size::of_kept_key(&key, id > 0);
+        self.kept_size -= key.kept_size(id > 0);
         self.kept.remove(&(Arc::clone(&key.name), key.scope))
             && self.kept_by_tick.remove(&(tick, key))
     }

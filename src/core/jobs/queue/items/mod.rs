@@ -38,6 +38,7 @@ pub(super) mod leases;
 pub(super) mod order;
 pub(super) mod plain_runs;
 pub(super) mod rate;
+pub(super) mod rate_limit;
 pub(super) mod ready_list;
 pub(super) mod record_table;
 mod results;
@@ -60,8 +61,8 @@ use self::indexes::Position;
 use self::item_record::{ItemRecord, ItemState, end_of, short};
 use self::keys::Kept;
 use self::leases::Leases;
+use self::rate_limit::Rate;
 use self::ready_list::{NO_PLACE, ReadyList};
-use self::slots::Rate;
 use self::tasks::Tasks;
 use self::value::Value;
 use self::work_state::{Payer, WorkState};
@@ -394,7 +395,7 @@ impl StoredQueue {
     /// What the hand-out added is left out. Otherwise commits could fill the room that is kept for workers.
     pub(in crate::core::jobs::queue) fn freed_by_ack(&self, record: &ItemRecord) -> Size {
         let kept = record.scoped_key().filter(|_| self.settings().keeps_acked_keys());
-        let kept = kept.map(|key| Size::of_kept_key(&key, false)).unwrap_or_default();
+        let kept = kept.map(|key| key.kept_size(false)).unwrap_or_default();
         (self.freed_by_removal(record) + record.prepaid_size()).beyond(kept)
     }
 

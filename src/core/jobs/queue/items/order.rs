@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::StoredQueue;
 use super::item_record::ItemRecord;
+use super::rate_limit::Rate;
 use super::ready_list::Rank;
-use super::slots::Rate;
 use super::value::Value;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;

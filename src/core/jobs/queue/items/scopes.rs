@@ -5,6 +5,7 @@ use std::sync::Arc;
 use twox_hash::XxHash3_64;
 
 use crate::core::jobs::packed::{Buffer, Pack};
+use crate::core::jobs::queue::size::Size;
 use crate::model::operation::work::By;
 
 /// The hash of a key's scope. A table has no space for a second name. Callers gain nothing from a collision, because they can also
@@ -47,6 +48,11 @@ pub(in crate::core::jobs::queue) struct Key {
 impl Key {
     pub(in crate::core::jobs::queue) fn new(name: &str, scope: Option<&str>) -> Self {
         Self { name: name.into(), scope: Scope::of(scope) }
+    }
+
+    /// What it counts for while it is kept, with or without its job's id.
+    pub(in crate::core::jobs::queue) fn kept_size(&self, has_id: bool) -> Size {
+        Size::of_kept_key(&self.name, self.scope != Scope::NONE, has_id)
     }
 
     /// None for an id.

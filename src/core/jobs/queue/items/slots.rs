@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use super::burst::{Burst, MOST_BATCHES};
 use super::item_record::end_of;
+use super::rate_limit::{LONGEST_REFILL, Rate};
 use crate::core::jobs::packed::{Buffer, Pack};
 use crate::core::jobs::queue::size::Size;
 use crate::model::codec::Malformed;
@@ -42,8 +43,6 @@ struct HeldSlots {
 
 /// The slot can be taken again. It keeps its tick, because a `Refill` for that can still come.
 const RETURNED: u64 = 1;
-/// Ticks are exact enough for a slot that is held longer, so it gets no `Refill`.
-pub(crate) const LONGEST_REFILL: Duration = Duration::from_secs(60);
 
 /// Slots that a call took.
 #[derive(Clone, Debug)]
@@ -56,50 +55,7 @@ pub(crate) struct Taken {
     pub time: Duration,
 }
 
-/// So many hand-outs in so many seconds. A count of 0 is no limit.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(in crate::core::jobs::queue) struct Rate {
-    count: u32,
-    period: u32,
-    /// 0, or more than the share of a second and at most the count.
-    burst: u32,
-}
-
 impl Rate {
-    fn new(count: u32, period: u32, burst: u32) -> Self {
-        // The share of a second can go at once anyway.
-        let burst = Some(burst.min(count)).filter(|it| *it > count.div_ceil(period));
-        Self { count, period, burst: burst.unwrap_or(0) }
-    }
-
-    pub(in crate::core::jobs::queue) fn of_queue(settings: &Settings) -> Self {
-        Self::new(settings.max_per_period, settings.rate_period, settings.burst)
-    }
-
-    /// None if groups have no limit.
-    pub(in crate::core::jobs::queue) fn of_group(settings: &Settings) -> Option<Self> {
-        (settings.max_per_group > 0)
-            .then(|| Self::new(settings.max_per_group, settings.group_period, settings.group_burst))
-    }
-
-    /// How many slots it has of both kinds.
-    pub(in crate::core::jobs::queue) fn slots(self) -> u32 {
-        self.count.div_ceil(self.period).max(self.burst)
-    }
-
-    pub(in crate::core::jobs::queue) fn has_burst(self) -> bool {
-        self.burst > 0
-    }
-
-    /// How many slots of a kind its burst has, and for how many milliseconds each is held.
-    pub(super) fn slots_of_burst(self, is_short: bool) -> (u32, u64) {
-        let Some(rounds) = self.count.checked_div(self.burst) else { return (0, 0) };
-        let short = self.count % self.burst;
-        let time =
-            (u64::from(self.period) * 1_000).div_ceil(u64::from(rounds) + u64::from(is_short));
-        (if is_short { short } else { self.burst - short }, time)
-    }
-
     /// What a queue with these settings counts for more, because its rate has a burst.
     pub(in crate::core::jobs::queue) fn size_of_burst(settings: &Settings) -> Size {
         let has_burst = settings.burst > 0 && Self::of_queue(settings).has_burst();
@@ -110,16 +66,6 @@ impl Rate {
     pub(in crate::core::jobs::queue) fn size_of_group_burst(settings: &Settings) -> Size {
         let burst = Self::of_group(settings).map_or(0, |rate| rate.burst as usize);
         Size::of_group_burst(burst.min(MOST_BATCHES))
-    }
-
-    fn whole_slots(self) -> u64 {
-        (self.count / self.period).into()
-    }
-
-    /// How many milliseconds the slot for the fraction is held, if it has one.
-    fn time_of_fraction(self) -> Option<u64> {
-        let rest = u64::from(self.count % self.period);
-        (rest > 0).then(|| (u64::from(self.period) * 1_000).div_ceil(rest))
     }
 }
 

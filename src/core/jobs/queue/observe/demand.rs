@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::core::jobs::queue::items::StoredQueue;
-use crate::core::jobs::queue::items::slots::Rate;
+use crate::core::jobs::queue::items::rate_limit::Rate;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::Name;
 use crate::model::operation::work::limits::MAX_TOUCHED;

@@ -1,8 +1,8 @@
 //! What an operator does to a queue: changes its settings, retries, cancels or removes items, and frees keys.
 
 use crate::core::jobs::queue::items::StoredQueue;
+use crate::core::jobs::queue::items::rate_limit::Rate;
 use crate::core::jobs::queue::items::scopes::Key;
-use crate::core::jobs::queue::items::slots::Rate;
 use crate::core::jobs::queue::items::work_state::WorkState;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;

@@ -1,7 +1,8 @@
 //! Tells the replica which slots of rates a call has taken, and frees them when it says so.
 
 use crate::core::jobs::queue::items::StoredQueue;
-use crate::core::jobs::queue::items::slots::{Rate, Slots, Taken};
+use crate::core::jobs::queue::items::rate_limit::Rate;
+use crate::core::jobs::queue::items::slots::{Slots, Taken};
 use crate::core::jobs::queue::state::Queues;
 use crate::core::jobs::queue::state::totals::Shared;
 use crate::model::operation::{QueueId, RatedGroup, SlotBatch};

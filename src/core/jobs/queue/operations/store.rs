@@ -217,7 +217,7 @@ impl Queues {
                     size += details.options_size();
                     size += self.size_of_new_group(new.queue, details.group.as_ref(), some_leave);
                     let key = has_window.then(|| details.scoped_key()).flatten();
-                    size += key.map(|key| Size::of_kept_key(&key, true)).unwrap_or_default();
+                    size += key.map(|key| key.kept_size(true)).unwrap_or_default();
                 }
                 load += Load { items: 1, size };
                 all.push(kept);
