@@ -132,7 +132,8 @@ def test_a_token_without_tls_goes_only_to_the_given_endpoints(token):
 
     with Fake(Status=status) as given, Fake(Status=status) as other:
         settings = Settings.of(given.endpoint, {"token": token, "failover_after": 30})
-        learned = search.current_endpoints(search.connect([given.endpoint], settings), settings.endpoints, settings)
+        configuration = search.configuration_at(search.connect([given.endpoint], settings), settings)
+        learned = search.current_endpoints(configuration, settings.endpoints, settings)
     assert (learned, len(other.requests)) == (([], 0) if token else ([other.endpoint], 1))
 
 
