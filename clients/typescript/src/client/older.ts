@@ -6,7 +6,9 @@ import { CallError, is } from "./errors.js";
 
 /** The fields with IF_UNKNOWN_HARMLESS that release 0.5.0 lacks. */
 const HARMLESS = [
+  "FreeKeyRequest.keyScope",
   "GetItemRequest.keyScope",
+  "GetKeyRequest.keyScope",
   "NewItem.keyScope",
   "NewItem.maxAge",
   "ReleaseRequest.notBegun",
