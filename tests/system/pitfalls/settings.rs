@@ -138,7 +138,8 @@ async fn a_burst_starts_jobs_at_once_and_no_more() {
 #[tokio::test]
 async fn a_task_gets_more_attempts_than_the_default_unless_a_limit_was_set() {
     let (cluster, client) = start().await;
-    let set = ok(&cluster, &words("set q --create --task-attempts mail=25 --keep-arguments"));
+    let note = ["if a task's code has lower max attempts"];
+    let set = tells(&cluster, "set q --create --task-attempts mail=25 --keep-arguments", 0, &note);
     assert_eq!(set, "q: lease 1m, 20 attempts, arguments kept\n  max attempts of mail: 25\n");
     quietly(&cluster, &["send q x --header task=mail"]);
     for _ in 0..25 {
@@ -155,7 +156,7 @@ async fn a_task_gets_more_attempts_than_the_default_unless_a_limit_was_set() {
         0,
         &["raise --max-attempts to 30"],
     );
-    quietly(&cluster, &["set q --create --default-attempts --task-attempts mail=30"]);
+    tells(&cluster, "set q --create --default-attempts --task-attempts mail=30", 0, &note);
     assert_eq!(record(&cluster, "set q")["task_attempts"], json!({ "mail": 30 }));
     assert_eq!(record(&cluster, "set q --task-attempts mail=0")["task_attempts"], Value::Null);
 }
