@@ -242,7 +242,8 @@ pub enum PlantedBug {
     StampWithoutAgreement,
     /// No other member takes over if the first member sends no `Due` and no `Fire`.
     FirstMemberKeepsCalendarAlone,
-    /// A receive does not wait for overdue expiries.
+    /// A receive does not wait for overdue expiries. It shows only after an outage, so a unit test of the calendar catches it,
+    /// and [`Self::ALL`] lacks it.
     HandOutExpired,
     /// A receive that is woken forgets that its acks were done.
     WakeForgetsAcks,
@@ -265,7 +266,7 @@ pub enum PlantedBug {
 impl PlantedBug {
     /// The bugs that the simulator finds: all but [`Self::ReuseLeases`] and [`Self::MixEntriesOfViews`], which unit tests
     /// find.
-    pub const ALL: [Self; 123] = [
+    pub const ALL: [Self; 122] = [
         Self::NumberOutOfTurn,
         Self::NoUndeliveredWindow,
         Self::NoUnstableWindow,
@@ -380,7 +381,6 @@ impl PlantedBug {
         Self::OwnClockAlone,
         Self::StampWithoutAgreement,
         Self::FirstMemberKeepsCalendarAlone,
-        Self::HandOutExpired,
         Self::WakeForgetsAcks,
         Self::WaitAfterLostAck,
         Self::FreeSharedBody,

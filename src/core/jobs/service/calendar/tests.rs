@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::core::config::Config;
 use crate::core::messages::wire::{ClusterId, ClusterKey};
+use crate::core::planted::PlantedBug;
 use crate::core::replica::{CallId, Effect, Event, Readiness, Refusal, Replica, Space};
 use crate::model::operation::work::{
     Batch, Content, ItemOptions, JobOp, JobReply, Publication, ReceiveExtras, Save, Schedule,
@@ -33,7 +34,12 @@ struct Alone {
 
 impl Alone {
     fn start() -> Self {
-        let config = Config { log_bytes: 100 << 20, ..Config::new(ReplicaId(0), 1).unwrap() };
+        Self::start_with(None)
+    }
+
+    fn start_with(planted: Option<PlantedBug>) -> Self {
+        let config =
+            Config { log_bytes: 100 << 20, planted, ..Config::new(ReplicaId(0), 1).unwrap() };
         let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
         let (replica, answers) =
             (Replica::new(config, Incarnation(7), &key, 1, at(0)), BTreeMap::new());
@@ -172,15 +178,22 @@ fn many_items_that_are_due_at_once_drain_quickly_between_calls() {
 
 #[test]
 fn a_receive_gets_no_item_that_expired_during_an_outage() {
-    let mut alone = Alone::start();
-    for _ in 0..30 {
-        alone.begin(push(vec![item(None, Some(HOUR)); 100]));
-    }
-    alone.end(alone.calls);
-    alone.call(push(vec![item(None, None)]));
-    alone.offset += 2 * HOUR;
-    let (done, took) = alone.call(receive(&[]));
+    let receive_after_outage = |planted| {
+        let mut alone = Alone::start_with(planted);
+        for _ in 0..30 {
+            alone.begin(push(vec![item(None, Some(HOUR)); 100]));
+        }
+        alone.end(alone.calls);
+        alone.call(push(vec![item(None, None)]));
+        alone.offset += 2 * HOUR;
+        alone.call(receive(&[]))
+    };
+    let (done, took) = receive_after_outage(None);
     assert!(done.handed_out()[0].id == 3_001 && took < 20, "{done:?} after {took} ms");
+    if cfg!(feature = "planted-bugs") {
+        let (done, _) = receive_after_outage(Some(PlantedBug::HandOutExpired));
+        assert!(done.handed_out()[0].id < 3_001, "the planted bug does not show");
+    }
 }
 
 /// The API gives push times by its machine's clock.
