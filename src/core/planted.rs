@@ -242,8 +242,7 @@ pub enum PlantedBug {
     StampWithoutAgreement,
     /// No other member takes over if the first member sends no `Due` and no `Fire`.
     FirstMemberKeepsCalendarAlone,
-    /// A receive does not wait for overdue expiries. It shows only after an outage, so a unit test of the calendar catches it,
-    /// and [`Self::ALL`] lacks it.
+    /// A receive does not wait for overdue expiries.
     HandOutExpired,
     /// A receive that is woken forgets that its acks were done.
     WakeForgetsAcks,
@@ -264,8 +263,8 @@ pub enum PlantedBug {
 }
 
 impl PlantedBug {
-    /// The bugs that the simulator finds: all but [`Self::ReuseLeases`] and [`Self::MixEntriesOfViews`], which unit tests
-    /// find.
+    /// The bugs that the simulator finds: all but [`Self::ReuseLeases`], [`Self::MixEntriesOfViews`] and
+    /// [`Self::HandOutExpired`], which unit tests find.
     pub const ALL: [Self; 122] = [
         Self::NumberOutOfTurn,
         Self::NoUndeliveredWindow,
