@@ -123,7 +123,7 @@ impl StoredQueue {
         self.free_leases() > 0 && group.is_none_or(|(name, groups)| groups.admits(name, id, limit))
     }
 
-    fn leased(&self) -> u64 {
+    pub(in crate::core::jobs::queue) fn leased(&self) -> u64 {
         self.work().map_or(0, |work| work.indexes.leased.len() as u64)
     }
 }

@@ -173,4 +173,10 @@ impl Queues {
     pub fn available(&self, name: &Name) -> u64 {
         self.id_of(name).and_then(|id| self.queues.get(&id)).map_or(0, StoredQueue::available)
     }
+
+    /// Whether a queue's limits allow another lease after `pending` ones, and it would then have at most `most`.
+    pub(crate) fn could_lease(&self, name: &Name, pending: u64, most: u64) -> bool {
+        let queue = self.id_of(name).and_then(|id| self.queues.get(&id));
+        queue.is_none_or(|queue| queue.allowance() > pending && queue.leased() + pending < most)
+    }
 }

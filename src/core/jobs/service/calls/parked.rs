@@ -1,5 +1,5 @@
 //! Workers that wait for items. A receive is ordered like any other call. If it finds nothing, its replica parks it, and
-//! sends it again once there may be items.
+//! sends it again once there may be items, or along with a push.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,7 @@ use crate::core::jobs::service::{Cluster, Service};
 use crate::core::messages::event::{CallId, Effect, Refusal, Unavailable};
 use crate::core::planted::planted;
 use crate::model::operation::work::limits::MAX_IDS;
-use crate::model::operation::work::{JobOp, JobReply, ReceiveExtras};
+use crate::model::operation::work::{Content, JobOp, JobReply, ReceiveExtras};
 use crate::model::operation::{Command, Executed, InternalOp, Name, Operation, Reply, Terms};
 use crate::model::types::Instant;
 
@@ -110,6 +110,11 @@ impl Parked {
         }
         self.looked_at_again.insert(name);
     }
+}
+
+fn is_delayed(item: &Content) -> bool {
+    let options = (!item.is_plain()).then(|| item.numeric_options());
+    options.is_some_and(|options| options.delay.is_some() || options.due_time.is_some())
 }
 
 impl Service {
@@ -238,6 +243,33 @@ impl Service {
             self.state.queues.watch();
         }
         self.keep_queues_in_use();
+    }
+
+    /// The queues to which an operation adds a single job that a receive of this replica should have at once.
+    ///
+    /// That passes over the workers of other replicas. It overloads nobody while fewer jobs run than receives wait here.
+    pub(super) fn queues_that_await(&self, operation: &Operation) -> Vec<Name> {
+        let (Command::Job(work), false) = (&operation.command, self.parked.waiting.is_empty())
+        else {
+            return Vec::new();
+        };
+        let is_single = |items: &[Content]| matches!(items, [item] if !is_delayed(item));
+        let names = work.batches().filter(|(_, items)| is_single(items));
+        let is_awaited = |name: &Name| {
+            let waiting = self.parked.waiting.get(name).map_or(0, BTreeSet::len) as u64;
+            let asked = self.parked.asked.get(name).copied().unwrap_or(0);
+            waiting > asked && self.state.queues.could_lease(name, asked, waiting)
+        };
+        names.map(|(name, _)| Name::from(name)).filter(is_awaited).collect()
+    }
+
+    /// Sends the oldest parked receive behind a push, in the same message. So a delivery needs no second round trip. If the job
+    /// is not there for it, it is parked again.
+    pub(super) fn wake_ahead(&mut self, cluster: &impl Cluster, now: Instant, name: &Name) {
+        if let Some(&call) = self.parked.waiting.get(name).and_then(BTreeSet::first) {
+            self.wake(cluster, now, call, name, 1);
+            self.calls.unsent.put_last(call);
+        }
     }
 
     /// The state does not know which receives are parked or held. So it is told, well before `max_idle` deletes their queues.

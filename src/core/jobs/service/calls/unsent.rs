@@ -76,7 +76,9 @@ pub(crate) struct Unsent {
     /// Callers' operations. Ids rise with time.
     by_age: BTreeMap<CallId, Waiting>,
     by_length: BTreeSet<(usize, CallId)>,
-    /// The bytes of all these.
+    /// Receives that follow the other operations of the next message, because they are for the jobs that those push.
+    last: BTreeMap<CallId, Waiting>,
+    /// The bytes of all these, except the held ones.
     bytes: usize,
     /// The calls among them that change the list of replicas. Each travels alone and whole, so that a log shows it at a glance.
     configures: BTreeSet<CallId>,
@@ -109,6 +111,25 @@ impl Unsent {
         self.configures.remove(&call);
         self.by_length.remove(&(waiting.len() / STEP, call));
         Some(waiting)
+    }
+
+    /// Moves a call's operation to the end of the next message.
+    pub(super) fn put_last(&mut self, call: CallId) {
+        if let Some(waiting) = self.remove(call) {
+            self.bytes += waiting.len();
+            self.last.insert(call, waiting);
+        }
+    }
+
+    /// Lets those wait like all others, and gives their calls.
+    fn requeue_last(&mut self) -> Vec<CallId> {
+        let last = std::mem::take(&mut self.last);
+        let requeue = |(call, waiting): (CallId, Waiting)| {
+            self.bytes -= waiting.len();
+            self.insert(call, waiting);
+            call
+        };
+        Vec::from_iter(last.into_iter().map(requeue))
     }
 
     /// Sends an operation that has no caller.
@@ -180,13 +201,14 @@ impl Unsent {
 
     /// How many callers' operations have not left whole.
     pub(super) fn len(&self) -> usize {
-        self.by_age.len() + self.held.len() + usize::from(self.upload.is_some())
+        self.by_age.len() + self.held.len() + self.last.len() + usize::from(self.upload.is_some())
     }
 
     /// Their calls.
     pub(super) fn calls(&self) -> Vec<CallId> {
         let uploading = self.upload.iter().map(|upload| &upload.call);
-        self.by_age.keys().chain(self.held.keys()).chain(uploading).copied().collect()
+        let waiting = self.by_age.keys().chain(self.held.keys()).chain(self.last.keys());
+        waiting.chain(uploading).copied().collect()
     }
 
     /// How many bytes have yet to leave.
@@ -236,6 +258,10 @@ impl Unsent {
             message.calls.push(None);
             self.bytes -= next.len();
         }
+        if self.by_age.is_empty() {
+            // Their pushes have ended, and a message must not be empty.
+            self.requeue_last();
+        }
         let for_shortest = if only_short { limit } else { limit / 2 };
         while let Some(&(steps, call)) = self.by_length.first()
             && (steps == 0 || !only_short)
@@ -243,6 +269,9 @@ impl Unsent {
         {}
         if !only_short {
             self.pack_oldest(limit, &mut message);
+        }
+        for call in self.requeue_last() {
+            self.pack_whole(call, limit, &mut message);
         }
         message
     }
@@ -304,6 +333,7 @@ impl Unsent {
     pub(super) fn forget(&mut self, call: CallId) {
         self.remove(call);
         self.held.remove(&call);
+        self.bytes -= self.last.remove(&call).map_or(0, |waiting| waiting.len());
         self.upload.take_if(|upload| upload.call == call);
         self.uploaded.remove(&call);
     }
@@ -342,6 +372,23 @@ mod tests {
         (0..3).for_each(|call| add(&mut unsent, call, 50_000));
         (0..3).for_each(|call| assert_eq!(next(&mut unsent, false), [call]));
         assert_eq!((unsent.uploads(), unsent.bytes()), (0, 0));
+    }
+
+    #[test]
+    fn a_receive_follows_its_push_and_outlasts_it() {
+        let mut unsent = Unsent::default();
+        for (call, length) in [(0, 20), (1, 5_000)] {
+            add(&mut unsent, call, length);
+        }
+        unsent.put_last(CallId(0));
+        assert_eq!((unsent.len(), unsent.bytes()), (2, 5_020));
+        assert_eq!(next(&mut unsent, false), [1, 0]);
+
+        (2..4).for_each(|call| add(&mut unsent, call, 20));
+        unsent.put_last(CallId(2));
+        unsent.forget(CallId(3));
+        assert_eq!(next(&mut unsent, false), [2]);
+        assert_eq!((unsent.len(), unsent.bytes()), (0, 0));
     }
 
     #[test]
