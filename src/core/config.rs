@@ -87,6 +87,8 @@ pub struct Config {
     /// How long a member can keep an entry from reaching a majority by not acking it. It is longer than a sync takes on a
     /// working disk.
     pub ack_timeout: Duration,
+    /// How long the other replicas' delays are averaged before they are compared. Tests shorten it.
+    pub slowness_period: Duration,
     /// How far a replica can be behind, by weight, and still join a view. It fetches the rest while the others wait.
     pub join_bound: u64,
     /// Roughly how much memory past entries can take, in bytes. Replicas that were away fetch these entries.
@@ -153,6 +155,7 @@ impl Config {
             view_timeout: Duration::from_millis(1_000),
             slot_timeout: Duration::from_millis(1_000),
             ack_timeout: Duration::from_secs(15),
+            slowness_period: Duration::from_secs(1),
             join_bound: 1_024,
             log_memory: LOG_MEMORY,
             memory: 20 << 30,

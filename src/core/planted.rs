@@ -56,8 +56,12 @@ pub enum PlantedBug {
     NoAckTimeout,
     /// Promises are waited for as if all disks were fast.
     HastyProposer,
-    /// A member that stalls repeatedly is never removed.
-    PatientWithStutter,
+    /// A slow member goes on taking turns.
+    PatientWithSlow,
+    /// One member's opinion makes another passive.
+    OneFindsSlow,
+    /// A passive member gives out numbers.
+    PassiveTakesTurn,
     /// A live replica that was removed from the view is always readmitted at once.
     EagerReadmission,
     /// A stopping replica waits for the others, though they are too few for a view.
@@ -265,7 +269,7 @@ pub enum PlantedBug {
 impl PlantedBug {
     /// The bugs that the simulator finds: all but [`Self::ReuseLeases`], [`Self::MixEntriesOfViews`] and
     /// [`Self::HandOutExpired`], which unit tests find.
-    pub const ALL: [Self; 122] = [
+    pub const ALL: [Self; 124] = [
         Self::NumberOutOfTurn,
         Self::NoUndeliveredWindow,
         Self::NoUnstableWindow,
@@ -287,7 +291,9 @@ impl PlantedBug {
         Self::NoNacks,
         Self::NoHandoverTimer,
         Self::NoAckTimeout,
-        Self::PatientWithStutter,
+        Self::PatientWithSlow,
+        Self::OneFindsSlow,
+        Self::PassiveTakesTurn,
         Self::EagerReadmission,
         Self::LeaveInVain,
         Self::HastyProposer,

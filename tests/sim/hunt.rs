@@ -6,6 +6,7 @@ use ftqueue::testing::PlantedBug;
 
 use crate::options::{
     EVERY_SIZE_FROM, HUNTS_FROM, MILLISECOND, Options, seed_with_changes, seed_with_short_slices,
+    seed_with_slow_replica,
 };
 use crate::probes::Probes;
 use crate::threads::{each_on_all_cores, panic_of};
@@ -208,6 +209,17 @@ fn short_slices() {
         println!("{}", repeat(options.seed));
         Some(World::new(if has_jobs { options.with_jobs() } else { options }, None).run())
     });
+}
+
+/// A slow member becomes passive and active again, beside all other faults. A third of the seeds of the nightly hunts are like these.
+#[test]
+fn slow_replicas() {
+    let total = run_all(300, |number| {
+        let seed = seed_with_slow_replica(number);
+        Some(run(seed, None).unwrap_or_else(|said| panic!("{said}\n{}", repeat(seed))))
+    });
+    assert_eq!(total.reached.forbidden(), [""; 0], "what never is to happen");
+    total.assert_taken(&["views_proposed_for_turns"]);
 }
 
 /// Deleting, purging, retrying, expiring and the rest leave time for heartbeats and calls.

@@ -19,6 +19,7 @@
 //! lose MS rX rY KIND COUNT     the first COUNT datagrams from then on with such a chunk are lost; COPY includes its fragments
 //! twice MS rX rY KIND COUNT    they come a second time, 1 ms later
 //! late MS rX rY KIND COUNT DELAY   they come that much later
+//! far MS rX rY DELAY           from then on, all datagrams between the two take that much longer
 //! pause MS rX DURATION         the replica does nothing for so long
 //! stutter MS rX DURATION RUNS COUNT    it does, so many times, and runs for so long in between
 //! crash MS rX                  its process ends
@@ -40,6 +41,8 @@
 //! earlier rX                    it is of an earlier version, and cannot read what workers ask
 //! answered MS                  by then all calls so far must have been executed and answered, and workers have jobs
 //! members MS COUNT             then so many replicas must be in a view of so many
+//! passive MS VIEWS rX…         then these members, or none, must be passive, and so many views must have been formed
+//! quick MS SINCE DURATION      no call since that time may have taken longer
 //! from MS                      the trace begins; by default at 900
 //! calls-only                   the trace does not have what replicas send and write
 //! until MS                     the trace ends; later checks still run
@@ -65,6 +68,7 @@ pub(crate) struct Rule {
     from_time: u64,
     from: usize,
     to: usize,
+    /// Empty for all.
     kind: String,
     count: usize,
     fate: Fate,
@@ -109,6 +113,10 @@ pub(crate) enum Told {
     Answered,
     /// This many replicas must be in a view of this size.
     Members(usize),
+    /// There must have been so many views, and the last must have these passive members.
+    Passive(usize, Places),
+    /// No call since the first time may have taken longer than the second.
+    Quick(u64, u64),
 }
 
 /// A script that is being run, and its trace so far.
@@ -142,7 +150,9 @@ impl Story {
                 && rule.from_time <= now
                 && (rule.from, rule.to) == (from, to)
                 && datagram.chunks.iter().any(|chunk| {
-                    kind(chunk) == rule.kind || rule.kind == "COPY" && is_of_file(chunk)
+                    kind(chunk) == rule.kind
+                        || rule.kind.is_empty()
+                        || rule.kind == "COPY" && is_of_file(chunk)
                 })
         };
         let rule = self.rules.iter_mut().find(matches)?;
@@ -161,7 +171,7 @@ impl Story {
     ) {
         let told = datagram.chunks.iter();
         let told = told.filter(|chunk| {
-            !matches!(kind(chunk), "HEARTBEAT" | "KNOWN" | "CAPACITY" | "ATTAINED")
+            !matches!(kind(chunk), "HEARTBEAT" | "SLOWNESS" | "KNOWN" | "CAPACITY" | "ATTAINED")
         });
         let told: Vec<String> = told.map(describe).collect();
         if told.is_empty() {
@@ -270,6 +280,13 @@ fn play(script: &str, planted: Option<PlantedBug>) -> String {
                 let (from, to, count) = (replica(from), replica(to), number(count) as usize);
                 story.rules.push(Rule { from_time, from, to, kind, count, fate });
             }
+            ["far", at, one, other, delay] => {
+                let (from_time, fate, count) = (time(at), Fate::Late(time(delay)), usize::MAX);
+                for (from, to) in [(one, other), (other, one)] {
+                    let (from, to, kind) = (replica(from), replica(to), String::new());
+                    story.rules.push(Rule { from_time, from, to, kind, count, fate });
+                }
+            }
             ["pause", at, node, duration] => {
                 events.push((time(at), Told::Pause(replica(node), time(duration))));
             }
@@ -300,6 +317,13 @@ fn play(script: &str, planted: Option<PlantedBug>) -> String {
             ["answered", at] => events.push((time(at), Told::Answered)),
             ["members", at, count] => {
                 events.push((time(at), Told::Members(number(count) as usize)));
+            }
+            ["passive", at, views, ids @ ..] => {
+                let ids = Vec::from_iter(ids.iter().map(|id| id.trim_start_matches('r')));
+                events.push((time(at), Told::Passive(number(views) as usize, places(&ids))));
+            }
+            ["quick", at, since, most] => {
+                events.push((time(at), Told::Quick(time(since), time(most))));
             }
             ["heal", at] => events.push((time(at), Told::Heal)),
             ["from", at] => story.from = time(at),

@@ -11,6 +11,7 @@ pub(crate) fn kind(chunk: &Chunk) -> &'static str {
         Chunk::Ack { .. } => "ACK",
         Chunk::Nack { .. } => "NACK",
         Chunk::Heartbeat { .. } => "HEARTBEAT",
+        Chunk::Slowness { .. } => "SLOWNESS",
         Chunk::NewView { .. } => "NEWVIEW",
         Chunk::Prepare { .. } => "PREPARE",
         Chunk::Promise { .. } => "PROMISE",
@@ -71,6 +72,7 @@ pub(crate) fn describe(chunk: &Chunk) -> String {
             sequences.chain(messages).collect::<Vec<_>>().join(" ")
         }
         Chunk::Heartbeat { .. }
+        | Chunk::Slowness { .. }
         | Chunk::Capacity(_)
         | Chunk::Recover
         | Chunk::Attained(_)
@@ -97,13 +99,15 @@ pub(crate) fn describe(chunk: &Chunk) -> String {
             disks.iter().map(known).collect::<Vec<_>>().join(" ")
         }
         Chunk::Recovery { last_view, last, .. } => format!("log to {last} of {last_view}"),
-        Chunk::NewView { number, members, start, quorum, .. } => {
+        Chunk::NewView { number, members, start, quorum, passive, .. } => {
             let members: Vec<_> = members.iter().map(|member| member.id.to_string()).collect();
             let voters = quorum.map_or_else(String::new, |it| match it.before.is_empty() {
                 true => format!(", voters {:?}", it.voters),
                 false => format!(", voters {:?} after {:?}", it.voters, it.before),
             });
-            format!("{number} of {} from {start}{voters}", members.join(" "))
+            let passive =
+                Vec::from_iter(passive.iter().map(|id| format!(", {id} passive"))).concat();
+            format!("{number} of {} from {start}{voters}{passive}", members.join(" "))
         }
         Chunk::Prepare { number } => number.to_string(),
         Chunk::Promise { number, log } => {

@@ -18,7 +18,7 @@ pub(super) fn object((endpoint, answer): &Answer) -> Value {
             json!({ "replica": member.replica, "incarnation": member.incarnation })
         };
         let members: Vec<_> = view.members.iter().map(member).collect();
-        json!({ "number": view.number, "members": members, "start": view.start })
+        json!({ "number": view.number, "members": members, "start": view.start, "passive": view.passive })
     });
     let peer = |peer: &crate::net::proto::Peer| {
         json!({

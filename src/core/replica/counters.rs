@@ -81,6 +81,8 @@ counters! {
         views_installed,
         /// Views proposed by this replica.
         views_proposed,
+        /// Those of them that it proposed because a member became slow, or steady again.
+        views_proposed_for_turns,
         /// PREPAREs declined because the present view works.
         prepares_declined,
         /// Promises sent.

@@ -99,11 +99,11 @@ impl Replica {
 
     fn on_timeout(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         if self.detector.heartbeat_due() <= now {
+            self.tell_slowness(now);
             self.pace_heartbeats(now);
             self.writes.watch(now, self.config.ack_timeout);
             self.watch_own_id(now, effects);
             self.watch_stall(now);
-            self.watch_disks(now);
             self.watch_space(now, effects);
             self.assess_readiness(now);
             self.with_service(|service, cluster| service.on_heartbeat(cluster, now, effects));
@@ -130,7 +130,6 @@ impl Replica {
 
     /// A very late heartbeat means that this process was paused: peers and disks are not blamed for that time.
     fn forgive_own_pause(&mut self, now: Instant) {
-        self.note_own_pause(now);
         if now.since(self.detector.heartbeat_due()) > self.config.silence / 2 {
             self.peers.stood_still(now + self.config.heartbeat_interval * 4);
             self.sync_time.reset();

@@ -63,7 +63,8 @@ impl Replica {
 
 impl Cluster for Replica {
     fn rank(&self) -> Option<usize> {
-        self.status.view()?.members.iter().position(|member| member.id == self.me.id)
+        let view = self.status.view()?;
+        view.active().iter().chain(view.passive.iter()).position(|id| id == self.me.id)
     }
 
     fn members(&self) -> ReplicaSet {

@@ -365,7 +365,7 @@ impl Replica {
 }
 
 /// How far past its log's end a replica accepts numberings. No member gives out higher numbers: it would have to run too far
-/// past what a majority has delivered.
+/// past what all members hold. A passive member can be that far behind, because nobody waits for its turn.
 fn known_window(config: &Config) -> u64 {
-    config.undelivered_window + MAX_SLOTS as u64
+    config.unstable_window + MAX_SLOTS as u64
 }

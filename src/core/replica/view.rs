@@ -20,14 +20,22 @@ pub struct View {
     pub start: Seq,
     /// Whose acks count in it. That never changes while it lasts.
     pub quorum: Quorum,
+    /// The members that take no turns, because they are slow. The others are a majority. Only NEWVIEW says this, not the log.
+    pub passive: ReplicaSet,
 }
 
 impl View {
-    /// The member that gives out `seq`: `members[seq mod m]`, and no other (docs/internals/protocol.md, R2).
+    /// The member that gives out `seq`: number `seq mod m` of the m that take turns, and no other
+    /// (docs/internals/protocol.md, R2).
     pub fn sequencer_of(&self, seq: Seq) -> ReplicaId {
-        let count = self.members.len() as u64;
-        let index = usize::try_from(seq.0 % count).expect("below the number of members");
-        self.members[index].id
+        let active = self.active();
+        let index = usize::try_from(seq.0 % active.len() as u64).ok();
+        index.and_then(|index| active.iter().nth(index)).expect("below the number of members")
+    }
+
+    /// The members that take turns.
+    pub(super) fn active(&self) -> ReplicaSet {
+        self.set() - self.passive
     }
 
     /// The incarnation in which a replica takes part, if it does.
@@ -59,7 +67,8 @@ impl fmt::Display for View {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} of", self.number)?;
         self.members.iter().try_for_each(|member| write!(f, " {}", member.id))?;
-        write!(f, " from {}", self.start)
+        write!(f, " from {}", self.start)?;
+        self.passive.iter().try_for_each(|id| write!(f, ", {id} passive"))
     }
 }
 
@@ -77,7 +86,7 @@ pub(super) struct NewView {
 impl NewView {
     /// The view's first entry.
     pub(super) fn entry(&self) -> Entry {
-        let View { number, members, start, quorum } = self.view.clone();
+        let View { number, members, start, quorum, .. } = self.view.clone();
         Entry {
             seq: start,
             view: number,
@@ -89,7 +98,7 @@ impl NewView {
 /// The chunk that announces a view.
 pub(super) fn new_view_chunk(new_view: &NewView) -> Chunk {
     let NewView { view, source, boundaries, names_voters } = new_view.clone();
-    let View { number, members, start, quorum } = view;
+    let View { number, members, start, quorum, passive } = view;
     Chunk::NewView {
         number,
         members,
@@ -97,5 +106,6 @@ pub(super) fn new_view_chunk(new_view: &NewView) -> Chunk {
         source,
         boundaries,
         quorum: names_voters.then_some(quorum),
+        passive,
     }
 }

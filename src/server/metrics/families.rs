@@ -129,6 +129,10 @@ impl Scrape {
              see `ftqueue status`",
             whole(members as u64),
         )?;
+        let is_slow = report.view.as_ref().is_some_and(|view| view.passive.contains(report.id));
+        let help =
+            "Whether this replica is so much slower than the others that it takes no turns: 1 or 0";
+        families.gauge("slow", help, i64::from(is_slow))?;
         let round = report.view.as_ref().map_or(0, |view| view.number.round);
         families.gauge(
             "view_round",

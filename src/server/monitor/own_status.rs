@@ -125,6 +125,7 @@ fn view(view: &View) -> proto::View {
         number: number(view.number),
         members: members.map(member).collect(),
         start: view.start.0,
+        passive: view.passive.iter().map(|id| id.0.into()).collect(),
     }
 }
 

@@ -35,6 +35,8 @@ enum News {
     Lost(ReplicaId),
     /// Another replica was added to the view, or has been restarted.
     Back(ReplicaId),
+    /// A member has become passive, or takes turns again.
+    Slow(ReplicaId, bool),
 }
 
 impl ServiceLog {
@@ -59,6 +61,10 @@ impl ServiceLog {
                 News::Back(peer) => {
                     info!(%peer, view = members(), "replica added to the view")
                 }
+                News::Slow(peer, true) => {
+                    warn!(%peer, "replica is slow, and takes no turns: check its CPU limit and its network");
+                }
+                News::Slow(peer, false) => info!(%peer, "replica takes turns again"),
             }
         }
     }
@@ -69,10 +75,9 @@ impl ServiceLog {
             // Calls only wait during a view change, and the next view may have the same members.
             (Readiness::Ready, None) => Vec::new(),
             (Readiness::Ready, Some(view)) => {
-                let before = self.view.as_ref().map(|before| (before.number, &before.members));
-                let news = match before {
-                    Some((number, _)) if number == view.number => return Vec::new(),
-                    Some((_, before)) => changes(before, &view.members),
+                let news = match &self.view {
+                    Some(before) if before.number == view.number => return Vec::new(),
+                    Some(before) => changes(before, view),
                     None => vec![News::Serves],
                 };
                 *self = Self { view: Some(view.clone()), why: None, since: None };
@@ -91,10 +96,15 @@ impl ServiceLog {
     }
 }
 
-fn changes(before: &[Member], after: &[Member]) -> Vec<News> {
-    let lost = before.iter().filter(|one| after.iter().all(|other| other.id != one.id));
-    let back = after.iter().filter(|one| !before.contains(one));
-    lost.map(|one| News::Lost(one.id)).chain(back.map(|one| News::Back(one.id))).collect()
+fn changes(before: &View, after: &View) -> Vec<News> {
+    let lost = before.members.iter().filter(|one| after.incarnation_of(one.id).is_none());
+    let back = after.members.iter().filter(|one| !before.members.contains(one));
+    let slow = after.members.iter().filter_map(|&Member { id, .. }| {
+        let is_slow = after.passive.contains(id);
+        (is_slow != before.passive.contains(id)).then_some(News::Slow(id, is_slow))
+    });
+    let news = lost.map(|one| News::Lost(one.id)).chain(back.map(|one| News::Back(one.id)));
+    news.chain(slow).collect()
 }
 
 fn members(view: &View) -> String {
@@ -122,6 +132,7 @@ mod tests {
             members: members.iter().map(member).collect(),
             start: Seq(1),
             quorum: Quorum::of(ReplicaSet::below(3)),
+            passive: ReplicaSet::EMPTY,
         }
     }
 
@@ -141,6 +152,10 @@ mod tests {
         assert_eq!(news(Some(&view(3, &[(0, 1), (1, 2), (2, 1)]))), [News::Back(ReplicaId(1))]);
         assert_eq!(news(Some(&view(4, &[(0, 1), (1, 3), (2, 1)]))), [News::Back(ReplicaId(1))]);
         assert_eq!(news(Some(&view(5, &[(0, 1), (1, 3), (2, 1)]))), [], "all are there as before");
+        let all = [(0, 1), (1, 3), (2, 1)];
+        let slow = View { passive: ReplicaSet::of(ReplicaId(2)), ..view(6, &all) };
+        assert_eq!(news(Some(&slow)), [News::Slow(ReplicaId(2), true)]);
+        assert_eq!(news(Some(&view(7, &all))), [News::Slow(ReplicaId(2), false)]);
     }
 
     #[test]

@@ -77,6 +77,9 @@ impl Plausible {
                 reply: byte(input).is_multiple_of(2),
             },
             5 => self.nack(input),
+            6 if kind >= 224 => {
+                Chunk::Slowness { late_ms: byte(input), slow: self.some_replicas(input).collect() }
+            }
             6 => Chunk::Heartbeat {
                 sent_at: number32(input),
                 delivered: Seq(self.number(input)),
@@ -326,9 +329,12 @@ impl Plausible {
     fn new_view(&self, input: &mut Unstructured<'_>) -> Chunk {
         let boundaries = self.boundaries(input);
         let least = boundaries.last().map_or(1, |last| last.first.0 + 1);
+        let (number, members) = (self.view_number(input), self.members(input));
+        let passive = members.iter().skip(1).last().filter(|_| least % 3 == 2);
         Chunk::NewView {
-            number: self.view_number(input),
-            members: self.members(input),
+            passive: passive.map(|member| member.id).into_iter().collect(),
+            number,
+            members,
             start: Seq(self.positive(input).clamp(least.min(MAX_NUMBER), MAX_NUMBER)),
             source: ReplicaId(byte(input) % u8::try_from(self.incarnations.len()).expect("few")),
             boundaries: if least > MAX_NUMBER { Vec::new() } else { boundaries },

@@ -185,7 +185,9 @@ impl Spy {
         match self.numbered.get(&(view.number, seq)) {
             Some(known) => assert_eq!(*known, name, "#{seq} is given out twice"),
             None => {
-                let turn = view.members[(seq % view.members.len() as u64) as usize].id;
+                let members = view.members.iter().map(|member| member.id);
+                let active: Vec<_> = members.filter(|id| !view.passive.contains(*id)).collect();
+                let turn = active[(seq % active.len() as u64) as usize];
                 assert_eq!(turn, sender.id, "#{seq} is given out by r{node}");
                 assert!(
                     seq <= sender.ordered,

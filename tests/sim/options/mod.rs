@@ -5,6 +5,7 @@ mod changes;
 mod faults;
 mod flows;
 mod jobs;
+mod slow;
 mod sqs;
 mod stalls;
 mod swarm;
@@ -16,6 +17,7 @@ pub(crate) use backlog::{Backlog, Keeping};
 pub(crate) use changes::seed_with_changes;
 pub(crate) use faults::{Broken, Cut, Fault, LinkFaults, Loss};
 pub(crate) use jobs::{Jobs, RIGHT_WITHIN};
+pub(crate) use slow::seed_with_slow_replica;
 use stalls::Stalls;
 use swarm::Swarm;
 
@@ -99,6 +101,8 @@ pub(crate) struct Options {
     pub(crate) drift: Vec<i64>,
     /// Pauses of a replica: how often per second of its time, in thousandths, and how long at most.
     pub(crate) pause: (u64, u64),
+    /// How often replicas compare the others' delays, if not by default.
+    pub(crate) slowness_period: Option<u64>,
     /// Small windows, so that their limits are reached.
     pub(crate) small_windows: bool,
     /// How many calls have a deadline that may expire, in thousandths.
@@ -224,6 +228,7 @@ impl Options {
             } else {
                 (0, 0)
             },
+            slowness_period: None,
             small_windows: random.per_mille(300),
             impatient: random.pick(&[0, 0, 50]),
             pipeline: random.pick(&[1, 1, 1, 8]),
@@ -279,6 +284,7 @@ impl Options {
             .with_drawn_changes()
             .with_faults_under_load()
             .with_drawn_backlog()
+            .with_drawn_slowness()
     }
 
     /// The same, with all faults before the load ends. A later fault would test nothing, and many callers finish soon.

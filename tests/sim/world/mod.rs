@@ -18,6 +18,7 @@ mod machines;
 mod node;
 mod operator;
 mod report;
+mod slow;
 mod snapshots;
 mod store;
 mod telling;
@@ -40,6 +41,7 @@ pub(crate) use self::node::address;
 use self::node::{Node, cluster_key};
 use self::operator::Operator;
 pub(crate) use self::report::Report;
+use self::slow::OtherTurns;
 use self::store::Chore;
 use crate::carrier::Carrier;
 use crate::check::{Bodies, Bounds, Ledger, Said, Spy, check_answers};
@@ -204,6 +206,7 @@ pub(crate) struct World {
     /// How many views there were when all replicas were in one for the first time.
     views_at_first: Option<usize>,
     views_at_watch: usize,
+    other_turns: OtherTurns,
     /// When everything was answered and level for the first time after the faults.
     level_at: Option<u64>,
     healed_at: Option<u64>,
@@ -253,6 +256,7 @@ impl World {
             only_planned_crashes: false,
             views_at_first: None,
             views_at_watch: 0,
+            other_turns: OtherTurns::default(),
             level_at: None,
             random,
             now: 0,
@@ -333,11 +337,14 @@ impl World {
                 );
             }
         }
-        if let Some(views) = self.views_at_first.filter(|_| self.calm) {
+        // Even a calm run can have a replica that wakes slowly, or whose datagrams are held up.
+        let is_even = self.other_turns.last().is_none();
+        if let Some(views) = self.views_at_first.filter(|_| self.calm && is_even) {
             assert_eq!(self.views.len(), views, "the view changes though nothing calls for it");
         }
         let followed = self.views.len() - self.views_at_watch;
         let few = if self.is_tried_again() { VIEWS_BESIDE_TRIED } else { VIEWS_BESIDE_BROKEN };
+        let few = few + self.check_turns_settle();
         assert!(
             followed <= few || !self.is_watched_for_long() && !self.options.broken.is_empty(),
             "{followed} views followed once all was level beside {:?}",
@@ -346,7 +353,7 @@ impl World {
         // With slow disks, a change of view costs more than it gains.
         let quick = self.options.sync.iter().all(|(_, most)| *most <= 10 * MILLISECOND);
         if quick && self.is_watched_for_long() {
-            self.check_stutterers_are_out();
+            self.check_stutterers_take_no_turns();
         }
         if self.calm {
             let executed = |call: &&Call| matches!(call.outcome, Outcome::Executed { .. });
@@ -367,25 +374,6 @@ impl World {
         let seen = check_answers(&self.workload.calls, work, &self.ledger, &self.options);
         seen.into_iter().for_each(|(name, count)| self.probes.add(name, count));
         self.report()
-    }
-
-    /// A replica that keeps pausing most of the time would hold up all others for ever.
-    fn check_stutterers_are_out(&self) {
-        let broken = self.options.broken.iter();
-        let for_long =
-            |how: &Broken| matches!(how, Broken::Stutters { stands, runs } if stands > runs);
-        for (one, _) in broken.filter(|(_, how)| for_long(how)) {
-            for node in self.whole() {
-                let view = self.nodes[node].replica.as_ref().and_then(|replica| replica.view());
-                let waits = view.is_some_and(|view| {
-                    view.members.iter().any(|member| member.id.index() == *one)
-                });
-                assert!(
-                    !waits,
-                    "r{node} is in a view with r{one}, which stands still most of the time"
-                );
-            }
-        }
     }
 
     /// How long all may take to be level once the faults have gone.

@@ -291,6 +291,8 @@ pub(super) fn new_replica(
     config.receive_buffer = options.receive_buffer;
     config.limits = options.limits;
     config.slice = options.slice.unwrap_or(config.slice);
+    config.slowness_period =
+        options.slowness_period.map_or(config.slowness_period, Duration::from_nanos);
     config.log_memory = options.log_memory[index];
     config.max_datagram = options.max_datagram[index];
     config.probes_paths = options.paths.are_probed;

@@ -118,6 +118,24 @@ impl World {
                 let sizes: Vec<_> = of_it.map(|view| view.members.len()).collect();
                 assert_eq!(sizes, vec![count; count], "those who should be members of one view");
             }
+            Told::Passive(views, ids) => {
+                let last = self.views.values().next_back().expect("a view");
+                let passive = Vec::from_iter(last.passive.iter().map(|id| id.0));
+                let wanted = Vec::from_iter(ids.into_iter().flatten());
+                assert_eq!(
+                    (self.views.len(), passive),
+                    (views, wanted),
+                    "views, and who is passive"
+                );
+            }
+            Told::Quick(since, most) => {
+                for call in &self.workload.calls {
+                    let is_done = matches!(call.outcome, Outcome::Executed { .. });
+                    let end = if is_done { call.returned } else { self.now };
+                    let took = end.saturating_sub(call.invoked);
+                    assert!(call.invoked < since || took <= most, "a call takes {took} ns");
+                }
+            }
             Told::List(node, places) => self.tell_list(node, places),
             Told::Join(node, places) => self.tell_join(node, places),
             Told::InForce(places) => {

@@ -82,6 +82,7 @@ impl World {
         self.discard_copied(index);
         self.check_delivered(index);
         self.check_counters(index);
+        self.note_other_turns(index);
         self.watch_comparisons(index);
         self.check_waits(index);
         self.check_timers(index);
@@ -365,11 +366,19 @@ impl World {
         if self.options.changes_from.is_some() {
             self.check_votes_in(index, &read);
         }
+        let counts = node.machine.counts;
+        self.note_other_turns(index);
         let quiet = self.options.broken.is_empty()
-            && node.machine.counts
-            && self.level_at.is_some_and(|at| self.now > at + self.quiet_after());
+            && counts
+            && self
+                .level_at
+                .max(self.other_turns.last())
+                .is_some_and(|at| self.level_at.is_some() && self.now > at + self.quiet_after());
         let heartbeat = |chunk: &Chunk| match chunk {
-            Chunk::Heartbeat { .. } | Chunk::Capacity(_) | Chunk::Attained(_) => true,
+            Chunk::Heartbeat { .. }
+            | Chunk::Slowness { .. }
+            | Chunk::Capacity(_)
+            | Chunk::Attained(_) => true,
             // Lost bodies are asked for again and again.
             Chunk::FragmentNack(_) | Chunk::NoBody { .. } => self.bodies.any_was_harmed(),
             // A replica that denied a damaged body can have it again by then, such as from its log after a restart.

@@ -12,11 +12,11 @@ impl World {
     pub(super) fn check_votes_in(&self, index: usize, datagram: &Datagram) {
         for chunk in &datagram.chunks {
             match chunk {
-                Chunk::NewView { number, members, quorum, .. } => {
+                Chunk::NewView { number, members, quorum, passive, .. } => {
                     let quorum = quorum.unwrap_or_else(|| Quorum::of(self.ledger.first()));
-                    let members = members.iter().map(|member| member.id).collect();
+                    let members = members.iter().map(|member| member.id).collect::<ReplicaSet>();
                     assert!(
-                        meets(members, quorum),
+                        meets(members - *passive, quorum),
                         "{number} has the promises of {members:?}, of {quorum:?}"
                     );
                 }

@@ -3,11 +3,13 @@
 
 use std::time::Duration;
 
+use ftqueue::testing::proto::StatusRequest;
+use ftqueue::testing::proto::ft_queue_admin_client::FtQueueAdminClient;
 use rustix::process::Signal;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::rounds::{others, rounds};
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, LIMIT};
 use crate::load::{Load, now};
 
 const SIZE: usize = 3;
@@ -52,13 +54,11 @@ async fn a_majority_is_paused() {
     load.end(&cluster).await;
 }
 
-/// Nobody is silent, and all wait for the one that stands still most of the time: until it is left out. Once it is steady it is
-/// taken in again.
+/// Nobody is silent, and all wait for the one that stands still most of the time: until it takes no turns. It stays a member.
 #[tokio::test]
 async fn one_stutters() {
     let cluster = Cluster::start(SIZE).await;
     let mut load = Load::start(&cluster).await;
-    let since = now();
     let stutters = async {
         loop {
             cluster.replicas[1].signal(Signal::STOP);
@@ -67,14 +67,23 @@ async fn one_stutters() {
             sleep(Duration::from_millis(40)).await;
         }
     };
-    let is_out = load.wait_for("r1 is left out", since, |calls| {
-        calls.iter().any(|call| call.replica == 1 && call.invoked > since && call.lacked_majority())
-    });
+    let is_passive = async {
+        let mut admin = FtQueueAdminClient::new(cluster.replicas[0].channel().await);
+        loop {
+            let status = admin.status(StatusRequest {}).await.expect("a status").into_inner();
+            if status.view.is_some_and(|view| view.passive == [1]) {
+                break;
+            }
+            sleep(Duration::from_millis(100)).await;
+        }
+        load.goes_on(&cluster.all()).await;
+    };
     tokio::select! {
         () = stutters => unreachable!("it goes on for ever"),
-        () = is_out => {}
+        waited = timeout(2 * LIMIT, is_passive) => waited.expect("r1 becomes passive"),
     }
     cluster.replicas[1].signal(Signal::CONT);
+    cluster.replicas[0].until_logged("replica is slow");
     load.goes_on(&cluster.all()).await;
     load.end(&cluster).await;
 }

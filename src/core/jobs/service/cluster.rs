@@ -5,7 +5,7 @@ use crate::model::types::{Instant, Level, LocalSeq, Quorum, ReplicaId, ReplicaSe
 
 /// The cluster, as one replica sees it. Texts are for people: lower case, no full stop.
 pub(crate) trait Cluster {
-    /// This replica's position among the members of its view, from 0. None if it is no member.
+    /// This replica's position among the members of its view, from 0. Slow members come last. None if it is no member.
     fn rank(&self) -> Option<usize>;
     /// The members of its view. Empty if it is no member.
     fn members(&self) -> ReplicaSet;

@@ -168,6 +168,13 @@ pub enum Chunk {
         /// Whom it hears, each at most once, in id order; at most `MAX_SLOTS`.
         heard: Vec<Heard>,
     },
+    /// "My heartbeat is this late, and I find these replicas slow." It is left out if there is neither.
+    Slowness {
+        /// How long after it was due the heartbeat leaves, in milliseconds (saturating).
+        late_ms: u8,
+        /// The replicas whose turns would hold up the sender.
+        slow: ReplicaSet,
+    },
     /// "Promise me to take no part in views below this one."
     Prepare {
         /// The number of the view that is proposed, not `NONE`; its proposer is the sender.
@@ -194,6 +201,8 @@ pub enum Chunk {
         boundaries: Vec<Boundary>,
         /// Who votes in it; none for the replicas of the first start.
         quorum: Option<Quorum>,
+        /// The members that take no turns; not all of them.
+        passive: ReplicaSet,
     },
     /// "I lack these entries; send them."
     Fetch {

@@ -9,8 +9,8 @@ use super::chunk::{Attained, Chunk, Header, Heard, Known, LogEnd, MessageRange, 
 use super::encode::{
     ACK, ANNOUNCE, ATTAINED, CAPACITY, COPY, COPY_REQUEST, DATA, ENDPOINT, ENTRY, FETCH, FORMATTED,
     FRAGMENT, FRAGMENT_NACK, GARBAGE, GARBAGE_REQUEST, HEARTBEAT, INQUIRY, KNOWN, NACK, NEW_DISKS,
-    NEW_VIEW, NEW_VIEW_WITH_VOTERS, NO_BODY, NO_PERCENT, PREPARE, PROMISE, PROMISE_WITH_VOTERS,
-    RECOVER, RECOVERY, RECOVERY_WITH_VOTERS, SEQUENCE, SUMMARY,
+    NEW_VIEW, NEW_VIEW_WITH_VOTERS, NO_BODY, NO_PERCENT, PASSIVE, PREPARE, PROMISE,
+    PROMISE_WITH_VOTERS, RECOVER, RECOVERY, RECOVERY_WITH_VOTERS, SEQUENCE, SLOWNESS, SUMMARY,
 };
 use super::limits::{
     MAX_ASKED, MAX_BOUNDARIES, MAX_CHUNKS, MAX_NAMES, MAX_NUMBER, MAX_PAYLOAD, MAX_RANGES,
@@ -78,7 +78,17 @@ impl<'a> Decoder<'a> {
             ACK => self.ack(),
             NACK => self.nack(),
             HEARTBEAT => self.heartbeat(),
-            tag @ (NEW_VIEW | NEW_VIEW_WITH_VOTERS) => self.new_view(tag == NEW_VIEW_WITH_VOTERS),
+            SLOWNESS => Ok(Chunk::Slowness {
+                late_ms: self.reader.u8()?,
+                slow: ReplicaSet::decode(&mut self.reader)?,
+            }),
+            tag @ (NEW_VIEW | NEW_VIEW_WITH_VOTERS) => self.new_view(tag, ReplicaSet::EMPTY),
+            PASSIVE => match (ReplicaSet::decode(&mut self.reader)?, self.reader.u8()?) {
+                (passive, tag @ (NEW_VIEW | NEW_VIEW_WITH_VOTERS)) if !passive.is_empty() => {
+                    self.new_view(tag, passive)
+                }
+                _ => Err(NOT_PASSIVE),
+            },
             PREPARE => Ok(Chunk::Prepare { number: self.proposed()? }),
             tag @ (PROMISE | PROMISE_WITH_VOTERS) => self.promise(tag == PROMISE_WITH_VOTERS),
             FETCH => {
@@ -285,20 +295,24 @@ impl<'a> Decoder<'a> {
         Ok(Chunk::Heartbeat { sent_at, delivered, leaving, heard })
     }
 
-    fn new_view(&mut self, has_voters: bool) -> Result<Chunk, Malformed> {
+    fn new_view(&mut self, tag: u8, passive: ReplicaSet) -> Result<Chunk, Malformed> {
         let number = self.proposed()?;
         let members = self.members()?;
         let start = self.seq()?;
         let source = self.replica()?;
         let boundaries = self.boundaries()?;
-        let quorum = self.quorum_if(has_voters)?;
+        let quorum = self.quorum_if(tag == NEW_VIEW_WITH_VOTERS)?;
         if members.is_empty() {
             return Err(Malformed("a view has no members"));
+        }
+        let all: ReplicaSet = members.iter().map(|member| member.id).collect();
+        if !all.includes(passive) || all == passive {
+            return Err(NOT_PASSIVE);
         }
         if boundaries.last().is_some_and(|last| last.first >= start) {
             return Err(Malformed("a chosen log reaches past the view's start"));
         }
-        Ok(Chunk::NewView { number, members, start, source, boundaries, quorum })
+        Ok(Chunk::NewView { number, members, start, source, boundaries, quorum, passive })
     }
 
     fn promise(&mut self, has_voters: bool) -> Result<Chunk, Malformed> {
@@ -515,4 +529,5 @@ impl<'a> Decoder<'a> {
 }
 
 const NO_SUCH_FRAGMENT: Malformed = Malformed("a transfer has no such fragment");
+const NOT_PASSIVE: Malformed = Malformed("passive members are not some of a view's");
 const TOO_GREAT: Malformed = Malformed("a number exceeds what the wire carries");

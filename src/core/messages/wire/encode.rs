@@ -44,6 +44,9 @@ pub(super) const ENDPOINT: u8 = 33;
 pub(super) const NEW_VIEW_WITH_VOTERS: u8 = 34;
 pub(super) const PROMISE_WITH_VOTERS: u8 = 35;
 pub(super) const RECOVERY_WITH_VOTERS: u8 = 36;
+// These need level 5. `PASSIVE` and a set of members can precede either form of NEWVIEW.
+pub(super) const SLOWNESS: u8 = 37;
+pub(super) const PASSIVE: u8 = 38;
 
 /// Stands for no percentage.
 pub(super) const NO_PERCENT: u8 = 255;
@@ -76,7 +79,16 @@ pub(super) fn chunk(chunk: &Chunk, out: &mut Vec<u8>) {
             proposed(*number, writer);
         }
         Chunk::Promise { number, log } => promise(*number, log, writer),
-        Chunk::NewView { number, members, start, source, boundaries: chosen, quorum } => {
+        Chunk::Slowness { late_ms, slow } => {
+            writer.u8(SLOWNESS);
+            writer.u8(*late_ms);
+            slow.encode(writer);
+        }
+        Chunk::NewView { number, members, start, source, boundaries: chosen, quorum, passive } => {
+            if !passive.is_empty() {
+                writer.u8(PASSIVE);
+                passive.encode(writer);
+            }
             writer.u8(if quorum.is_some() { NEW_VIEW_WITH_VOTERS } else { NEW_VIEW });
             new_view(*number, members, writer);
             seq(*start, writer);

@@ -46,7 +46,6 @@ impl Replica {
         self.note_level(sender, datagram.level);
         self.warn_if_too_old(sender.id, from, &datagram.chunks);
         self.own_disk.listen(&header, &datagram.chunks);
-        self.note_heard(now, header.sender, now);
         self.view_attention |= self.peers.on_datagram(now, &header);
         self.judge_view(now, &header);
         self.note_member(now, &header, effects);
@@ -135,13 +134,14 @@ impl Replica {
                 self.note_transit(now, from, &heard);
                 self.tell_who_lacks_view(header);
             }
+            Chunk::Slowness { late_ms, slow } => self.on_slowness(now, from, late_ms, slow),
             Chunk::Prepare { number } => self.on_prepare(now, sender, number, effects),
             Chunk::Promise { number, log } if self.status.installs(number) => {
                 self.on_ready(now, sender, &log, effects);
             }
             Chunk::Promise { number, log } => self.on_promise(now, sender, number, *log, effects),
-            Chunk::NewView { number, members, start, source, boundaries, quorum } => {
-                let view = View { number, members, start, quorum: self.or_first(quorum) };
+            Chunk::NewView { number, members, start, source, boundaries, quorum, passive } => {
+                let view = View { number, members, start, quorum: self.or_first(quorum), passive };
                 let names_voters = quorum.is_some();
                 self.on_new_view(now, NewView { view, source, boundaries, names_voters }, effects);
             }

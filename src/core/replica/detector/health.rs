@@ -20,6 +20,8 @@ pub(crate) struct PeerHealth {
     pub(crate) joins: Option<ReplicaId>,
     /// A larger set than the present view that could replace it.
     pub(crate) larger: Option<ReplicaSet>,
+    /// The members that should be passive, if the present view has others.
+    pub(crate) passive: Option<ReplicaSet>,
     /// Whether a member of a view that works is heard.
     pub(crate) hears_working_view: bool,
     /// Whether a majority could form a view that lasts. If not, it is better to have no view than a series of failing ones.
@@ -77,6 +79,7 @@ impl Replica {
             suspects,
             joins,
             larger,
+            passive: self.status.view().and_then(|view| self.other_passive(now, view)),
             hears_working_view,
             can_form_view: quorum.is_met_by(reachable & of_use)
                 && !links.best_set(of_use).is_empty(),

@@ -7,7 +7,7 @@
 //! links        which replicas hear which
 //! suspicion    gathers the evidence against each member
 //! verdict      whether that is enough to remove it from the view
-//! stutter      members that pause again and again
+//! slowness     members that should take no turns
 //! withholding  replicas whose long datagrams get lost
 //! readmission  when a replica can be added to the view
 //! ```
@@ -17,14 +17,14 @@ mod links;
 mod pace;
 pub(super) mod peers;
 mod readmission;
-mod stutter;
+mod slowness;
 mod suspicion;
 pub(super) mod verdict;
 mod withholding;
 
 use self::pace::Quiet;
 use self::readmission::Readmission;
-use self::stutter::Steadiness;
+use self::slowness::Slowness;
 use self::suspicion::Stall;
 use crate::model::types::{Instant, MAX_SLOTS, ReplicaId};
 
@@ -34,7 +34,7 @@ pub(crate) struct Detector {
     heartbeat_due: Instant,
     quiet: Quiet,
     stall: Stall,
-    steadiness: Steadiness,
+    slowness: Slowness,
     /// By replica.
     readmission: Vec<Readmission>,
 }
@@ -45,7 +45,7 @@ impl Detector {
             heartbeat_due: now,
             quiet: Quiet::default(),
             stall: Stall::default(),
-            steadiness: Steadiness::new(MAX_SLOTS),
+            slowness: Slowness::default(),
             readmission: vec![Readmission::default(); MAX_SLOTS],
         }
     }
@@ -53,7 +53,7 @@ impl Detector {
     /// The slot now has another machine, or none.
     pub(crate) fn forget(&mut self, id: ReplicaId) {
         self.readmission[id.index()] = Readmission::default();
-        self.steadiness.forget(id);
+        self.slowness.forget(id);
     }
 
     /// When the next heartbeat leaves.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::core::replica::Replica;
 use crate::model::types::{Instant, Seq};
 
-/// Whether all is quiet: every replica is a member, none is missed, and nobody calls.
+/// Whether all is quiet: every replica takes turns, none is missed, and nobody calls.
 #[derive(Debug, Default)]
 pub(super) struct Quiet {
     since: Instant,
@@ -21,7 +21,7 @@ impl Replica {
     /// A heartbeat is about to be sent: sets when the next one is due.
     pub(in crate::core::replica) fn pace_heartbeats(&mut self, now: Instant) {
         let unheard = self.replicas().filter_map(|id| self.peers.unheard_for(id, now)).max();
-        if self.status.view().is_none_or(|view| view.set() != self.known()) {
+        if self.status.view().is_none_or(|view| view.active() != self.known()) {
             self.detector.quiet.since = now;
         }
         self.note_unheard(now, unheard.unwrap_or_default());

@@ -73,13 +73,13 @@ impl Replica {
         from: ReplicaId,
         heartbeat: &Heartbeat<'_>,
     ) {
-        self.note_heard_by_others(now, heartbeat.heard);
         if let Some(own) = heartbeat.heard.iter().find(|heard| heard.replica == self.me.id) {
             self.note_unheard(now, Duration::from_micros(own.held_for.into()));
         }
         if self.peers.on_heartbeat(now, (self.me.id, self.me.incarnation), from, heartbeat) {
             self.view_attention = true;
         }
+        self.detector.slowness.note_heartbeat(from, self.peers.round_trip_to(from).smoothed());
     }
 
     /// A datagram to another replica was refused. A single refusal may date from just before that replica started, so a

@@ -93,7 +93,7 @@ impl Readmission {
 }
 
 impl Replica {
-    /// Whether a replica outside can be added: it is near, steady, and has waited after its failed attempts.
+    /// Whether a replica outside can be added: it is near, and has waited after its failed attempts.
     pub(super) fn is_welcome(&self, id: ReplicaId, now: Instant) -> bool {
         self.is_near(id) && self.shows_that_it_learns(id, now) && self.can_be_tried(id, now)
     }
@@ -112,10 +112,7 @@ impl Replica {
     }
 
     fn can_be_tried(&self, id: ReplicaId, now: Instant) -> bool {
-        let bound = self.config.view_timeout / 2;
-        let view = self.status.view();
         self.detector.readmission[id.index()].not_before <= now
-            && !view.is_some_and(|view| self.is_unsteady(id, view, now, bound))
     }
 
     /// Whether a replica that failed to join has delivered anything since. Otherwise, a replica whose disk hangs, or that
@@ -183,9 +180,6 @@ impl Replica {
             let is_member = view.incarnation_of(id).is_some();
             let there = self.unreachable(id, now).is_none() && self.is_near(id);
             let (unit, delivered) = (self.config.view_timeout, self.peers.delivered_by(id));
-            if !is_member && self.detector.readmission[id.index()].member_since.is_some() {
-                self.take_for_unsteady(id, now);
-            }
             let readmission = &mut self.detector.readmission[id.index()];
             if is_member || there && readmission.failed.lately(now, unit) == 0 {
                 readmission.left_with = None;

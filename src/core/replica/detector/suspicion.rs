@@ -86,7 +86,6 @@ impl Replica {
                     || self.is_of_earlier_generation(Member { id, incarnation }),
                 leaving: peers.is_leaving_since(id, view.number),
                 unheard: self.unheard(id, now),
-                stutters: self.stutters(id, view, now),
                 cut_off: best.contains(self.me.id) && !best.contains(id),
                 absent_for: now.since(if in_view { now } else { peers.absent_since(id) }),
                 promised_later: peers.promised_by(id) > view.number,

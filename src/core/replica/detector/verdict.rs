@@ -30,8 +30,6 @@ pub(crate) enum Suspicion {
     HoldsTurn(Seq),
     /// It does not ack, and everybody waits for it.
     HoldsAcks(Seq),
-    /// It pauses again and again, though never for long.
-    Stutters,
     /// The ring has stopped, and its data failed to arrive lately. That is the most likely cause again.
     Withholds,
 }
@@ -51,7 +49,6 @@ impl fmt::Display for Suspicion {
             Self::Elsewhere => write!(f, "it promised another view"),
             Self::HoldsTurn(seq) => write!(f, "it did not number entry {} in its turn", seq.0),
             Self::HoldsAcks(seq) => write!(f, "it did not ack entry {}", seq.0),
-            Self::Stutters => write!(f, "it stands still for more than a fifth of the time"),
             Self::Withholds => write!(f, "its heartbeats arrive, but its data does not"),
         }
     }
@@ -87,7 +84,6 @@ pub(super) struct Evidence {
     pub(super) leaving: bool,
     /// Why it is not heard, or does not hear this replica.
     pub(super) unheard: Option<Suspicion>,
-    pub(super) stutters: bool,
     /// Whether this replica is in a fully connected majority without it.
     pub(super) cut_off: bool,
     /// How long it has said that it is not in the view; zero if it is.
@@ -113,9 +109,6 @@ impl Evidence {
         let settled = progress.in_view_for > config.silence;
         if self.unheard.is_some_and(|why| why != Suspicion::Deaf || settled) {
             return self.unheard;
-        }
-        if self.stutters {
-            return Some(Suspicion::Stutters);
         }
         if self.cut_off && settled {
             return Some(Suspicion::CutOff);
@@ -175,7 +168,6 @@ mod tests {
             (just_begun, unheard(Refused), Some(Refused)),
             (just_begun, unheard(Deaf), None),
             (working, unheard(Deaf), Some(Deaf)),
-            (working, Evidence { stutters: true, ..fit }, Some(Stutters)),
             (just_begun, Evidence { cut_off: true, ..fit }, None),
             (working, Evidence { cut_off: true, ..fit }, Some(CutOff)),
             (just_begun, absent(9_000), None),

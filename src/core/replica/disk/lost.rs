@@ -259,7 +259,8 @@ mod tests {
                 .map(|incarnation| Member { incarnation: Incarnation(incarnation), ..asker });
             let members = [replica.me].into_iter().chain(earlier).collect();
             let number = ViewNumber { round: 1, proposer: me };
-            let view = View { number, members, start: Seq(1), quorum: replica.quorum() };
+            let (quorum, passive) = (replica.quorum(), ReplicaSet::EMPTY);
+            let view = View { number, members, start: Seq(1), quorum, passive };
             let ring = replica.begin_ring(NewView {
                 view,
                 source: me,

@@ -71,8 +71,10 @@ impl Replica {
         let seq = self.log.ordered_through().next();
         let name = self.next_unnumbered_message().filter(|_| seq > ring.order.highest_seq())?;
         let has_second = self.messages.get(name.origin, name.local.next()).is_some();
+        let is_passive = ring.view().passive.contains(self.me.id);
         let local = match ring.view().sequencer_of(seq) == self.me.id {
             false if planted!(self, NumberOutOfTurn) => name.local,
+            false if planted!(self, PassiveTakesTurn) && is_passive => name.local,
             true if planted!(self, BreakOriginOrder) && has_second => name.local.next(),
             true if planted!(self, NumberTwice) && name.local.0 > 1 && seq.0.is_multiple_of(50) => {
                 LocalSeq(name.local.0 - 1)

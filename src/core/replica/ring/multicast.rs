@@ -82,7 +82,7 @@ impl Replica {
     /// Whether another entry is about to follow, so that a sync can wait for it.
     pub(crate) fn entry_follows_soon(&self) -> bool {
         let is_near = |id| self.peers.round_trip_to(id).quickest().is_none_or(|it| it < NEAR);
-        self.message_waits() && self.status.ring().view().set().iter().all(is_near)
+        self.message_waits() && self.status.ring().view().active().iter().all(is_near)
     }
 
     /// Whether a message waits for its number, as far as this replica knows.

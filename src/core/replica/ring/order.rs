@@ -65,14 +65,15 @@ impl Replica {
     ///
     /// This replica's own message comes last if it is not full. Its callers wait for acks: another sequencer's ack follows
     /// the number at once, while acks of this replica's own number take a round trip. The origins come round again before
-    /// the turn does, so the message is passed over only once.
+    /// the turn does, so the message is passed over only once. That needs all origins to take turns.
     pub(super) fn next_unnumbered_message(&self) -> Option<MessageName> {
         let ring = self.status.ring();
         let members = &ring.view().members;
         let last = ring.order.last_origin;
         let after = members.iter().filter(|member| Some(member.id) > last);
         let before = members.iter().filter(|member| Some(member.id) <= last);
-        let yields = ring.order.next_local(self.me.id) == ring.last_partial;
+        let yields = ring.order.next_local(self.me.id) == ring.last_partial
+            && ring.view().passive.is_empty();
         let in_turn = after.chain(before).filter(|member| member.id != self.me.id || !yields);
         in_turn.chain([&self.me]).find_map(|member| {
             let next = ring.order.next_local(member.id);
@@ -181,8 +182,8 @@ impl Order {
         self.highest_seq
     }
 
-    /// Notes that `seq` was given out. A claim of more than `window` past the log's end is ignored: this replica's own turn
-    /// would have come before that.
+    /// Notes that `seq` was given out. A claim of more than `window` past the log's end is ignored: flow control
+    /// would have waited for this replica.
     pub(crate) fn note_highest(&mut self, seq: Seq, window: u64) {
         if seq.0 <= self.ordered_through.0 + window {
             self.highest_seq = self.highest_seq.max(seq);

@@ -44,7 +44,7 @@ impl Replica {
         }
     }
 
-    /// Step 3: only `members[seq mod m]` gives out the entry number `seq`, and only once. So all logs of a view agree.
+    /// Step 3: of the m members that take turns, only number `seq mod m` gives out the entry number `seq`, and only once. So all logs of a view agree.
     fn take_turn(&mut self, now: Instant) {
         let ring = self.status.ring();
         let seq = self.log.ordered_through().next();

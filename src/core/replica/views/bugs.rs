@@ -35,6 +35,7 @@ impl Replica {
                 members: vec![self.me],
                 start: log.last.next(),
                 quorum: self.quorum(),
+                passive: ReplicaSet::EMPTY,
             };
             let names_voters = log.quorum.is_some();
             let new_view =

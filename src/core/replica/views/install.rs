@@ -20,13 +20,13 @@ pub(super) enum Shared {
 }
 
 impl Replica {
-    /// Whether a NEWVIEW is repeated or late, or breaks the rules: a view has a majority, and is above all views in its log.
+    /// Whether a NEWVIEW is repeated or late, or breaks the rules: a majority takes turns in a view, and it is above all views in its log.
     pub(super) fn is_known_or_impossible(&mut self, new_view: &NewView) -> bool {
         let NewView { view, boundaries, .. } = new_view;
         if self.status.new_view().is_some_and(|known| known.view.number >= view.number) {
             return true;
         }
-        let impossible = !self.suffices(view.set(), view.quorum)
+        let impossible = !self.suffices(view.active(), view.quorum)
             || boundaries.last().is_some_and(|last| last.view >= view.number);
         // A joiner's list need not be that of the first start, so it cannot judge a view that names no voters.
         let can_judge = new_view.names_voters || !self.is_joining();

@@ -38,9 +38,10 @@ impl Replica {
     ) -> Proposal {
         self.note_accusation(now);
         self.judge_last_proposal(now);
-        let PeerHealth { connected, excluded, unable, .. } = self.judge(now);
+        let PeerHealth { connected, excluded, unable, passive, .. } = self.judge(now);
         tracing::debug!(replica = %self.me.id, view = %number, reason, "proposing a view");
         self.counters.views_proposed += 1;
+        self.counters.views_proposed_for_turns += u64::from(passive.is_some());
         self.pending_change.proposed(now, connected, self.config.view_timeout, &mut self.jitter);
         Proposal::new(excluded, unable)
     }

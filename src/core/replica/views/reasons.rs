@@ -26,7 +26,7 @@ impl Replica {
         Some((reason?, health))
     }
 
-    /// A member wants a view without a suspect, with other voters, or with more replicas.
+    /// A member wants a view without a suspect, with other voters, with more replicas, or with other turns.
     fn reason_of_member(&mut self, now: Instant, health: &PeerHealth) -> Option<String> {
         if let Some(&(id, suspicion)) = health.suspects.first() {
             if suspicion == Suspicion::Withholds {
@@ -43,6 +43,9 @@ impl Replica {
         }
         if let Some(joins) = health.joins {
             return Some(format!("{joins} wants to join"));
+        }
+        if let Some(passive) = health.passive {
+            return Some(format!("the slow members are now {passive:?}"));
         }
         let larger = health.larger?;
         (now.since(self.status_since) > self.config.view_timeout)

@@ -10,7 +10,7 @@
 //! cluster    which trouble each voter has
 //! trouble    those troubles in words, with their remedies
 //! verdict    whether calls are answered
-//! states, memory, disks, bodies, clocks, paths   the other findings
+//! states, memory, disks, bodies, clocks, paths, slowness   the other findings
 //! resources  other limits that run short, and quotas
 //! advice     what holds the memory or the disk, and how to free it
 //! share, words   percentages, and pieces of sentences
@@ -28,6 +28,7 @@ mod memory;
 mod paths;
 mod resources;
 mod share;
+mod slowness;
 mod states;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -60,5 +61,6 @@ pub(crate) fn diagnose(answers: &[Answer], seconds_until_full: Option<u64>) -> V
     findings.extend(bodies::diagnose(answers));
     findings.extend(clocks::diagnose(answers));
     findings.extend(paths::diagnose(answers));
+    findings.extend(slowness::diagnose(answers));
     findings
 }

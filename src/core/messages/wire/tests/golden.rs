@@ -113,8 +113,28 @@ fn new_view() {
             source: ReplicaId(4),
             boundaries: vec![boundary(1, 0, 1), boundary(300, 2, 128)],
             quorum: None,
+            passive: ReplicaSet::EMPTY,
         },
         "06  02 01  03  00 05  01 ac02  04 07  8101  04  02  01 00 01  ac02 02 8001",
+    );
+}
+
+#[test]
+fn chunks_about_slow_replicas() {
+    let slow = ReplicaSet::of(ReplicaId(1));
+    assert_chunk(Chunk::Slowness { late_ms: 25, slow }, "25  19  02");
+    let member = |id| Member { id: ReplicaId(id), incarnation: Incarnation(5) };
+    assert_chunk(
+        Chunk::NewView {
+            number: ViewNumber { round: 2, proposer: ReplicaId(1) },
+            members: vec![member(0), member(1)],
+            start: Seq(1),
+            source: ReplicaId(0),
+            boundaries: Vec::new(),
+            quorum: None,
+            passive: slow,
+        },
+        "26 02  06  02 01  02  00 05  01 05  01  00  00",
     );
 }
 
@@ -240,7 +260,15 @@ fn chunks_about_the_list_of_replicas() {
     let entry = Entry { seq: start, view: number, body: Body::View(members.clone(), quorum) };
     assert_chunk(Chunk::Entry(entry), "0a  01  02 01  03  01  00 05  8302 07");
     assert_chunk(
-        Chunk::NewView { number, members, start, source, boundaries: Vec::new(), quorum },
+        Chunk::NewView {
+            number,
+            members,
+            start,
+            source,
+            boundaries: Vec::new(),
+            quorum,
+            passive: ReplicaSet::EMPTY,
+        },
         "22  02 01  01  00 05  01  04  00  8302 07",
     );
     let (boundaries, fences) = (Vec::new(), Vec::new());

@@ -121,6 +121,7 @@ fn a_chunk_that_breaks_a_limit_is_not_written() {
         source: ReplicaId(0),
         boundaries: Vec::new(),
         quorum: None,
+        passive: ReplicaSet::EMPTY,
     };
     let heartbeat =
         |heard| Chunk::Heartbeat { sent_at: 0, delivered: Seq(0), leaving: false, heard };

@@ -121,7 +121,7 @@ fn random_header(random: &mut Random) -> Header {
 }
 
 fn random_chunk(random: &mut Random) -> Chunk {
-    match random.below(19) {
+    match random.below(20) {
         0 => {
             let length = 1 + random.index(max_payload(MIN_MAX_DATAGRAM));
             Chunk::Data { name: random_name(random), payload: random.bytes(length).into() }
@@ -141,9 +141,12 @@ fn random_chunk(random: &mut Random) -> Chunk {
         5 => {
             let boundaries = random_boundaries(random);
             let last = boundaries.last().map_or(0, |last| last.first.0);
+            let members = random_members(random);
+            let passive = members[1..].iter().filter(|_| random.below(4) == 0);
             Chunk::NewView {
+                passive: passive.map(|member| member.id).collect(),
                 number: view_number(random),
-                members: random_members(random),
+                members,
                 start: Seq(last + 1 + random.below(1_000)),
                 source: replica(random),
                 boundaries,
@@ -168,6 +171,10 @@ fn random_chunk(random: &mut Random) -> Chunk {
         14 => Chunk::NewDisks { disks: random_disks(random, 1) },
         15 => Chunk::Formatted { disks: random_disks(random, 0) },
         16 => Chunk::Recover,
+        18 => Chunk::Slowness {
+            late_ms: u8::try_from(random.below(256)).unwrap(),
+            slow: replicas(random, 0).into_iter().collect(),
+        },
         17 => {
             let LogEnd { last_view, last, fences, quorum, .. } = random_log_end(random);
             Chunk::Recovery { last_view, last, fences, voters: quorum.map(|it| it.voters) }

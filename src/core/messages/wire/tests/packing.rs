@@ -88,6 +88,7 @@ fn any_chunk_but_a_message_fits_in_the_smallest_datagram() {
             source: ReplicaId(4),
             boundaries: boundaries.clone(),
             quorum: Some(ALL),
+            passive: ids().skip(1).collect(),
         },
         Chunk::Promise {
             number: GREATEST,
