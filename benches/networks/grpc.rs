@@ -17,7 +17,6 @@ use crate::cluster::Cluster;
 use crate::error::Result;
 use crate::ledger::Ledger;
 use crate::load::{BATCH, CONNECTIONS, Load, Mix, Queue, unique_name};
-use crate::network::NODES;
 use crate::support::backlog::calls::is_transient;
 
 /// Long enough that a slow cluster shows as a low rate, and not as retries.
@@ -49,21 +48,11 @@ impl Caller {
 }
 
 impl FtQueue {
-    /// A load on a new queue, with clients at all replicas.
+    /// A load on a new queue.
     pub(crate) async fn load(cluster: &Cluster<'_>, mix: Mix) -> Result<Load<Self>> {
-        Self::load_at(cluster, mix, NODES).await
-    }
-
-    /// The same with clients at only the first so many replicas.
-    pub(crate) async fn load_at(
-        cluster: &Cluster<'_>,
-        mix: Mix,
-        nodes: usize,
-    ) -> Result<Load<Self>> {
-        let count = CONNECTIONS + mix.workers;
-        let queue = Self::at(unique_name(), (0..count).map(|it| cluster.connect(it % nodes)));
+        let queue = Self::at(unique_name(), mix.nodes().map(|id| cluster.connect(id)));
         // This opens the connections before the clock runs.
-        for connection in 0..count {
+        for connection in 0..queue.connections.len() {
             queue.count_jobs(connection).await?;
         }
         queue.other_retries.set(0);

@@ -1,11 +1,12 @@
 //! Makes the jobs of one queue, and accounts for each of them.
 
 use std::cell::{Cell, RefCell};
-use std::ops::Range;
+use std::ops::{Range, RangeBounds};
 use std::time::Instant;
 
 use crate::error::Result;
 use crate::support::backlog::ledger::Bodies;
+use crate::support::figures::{Figures, ms};
 
 /// What the producer knows of a push.
 #[derive(Clone, Copy, PartialEq)]
@@ -18,6 +19,9 @@ pub(crate) enum Outcome {
 #[derive(Clone)]
 struct Job {
     push: Outcome,
+    /// When its push was due, and when it was answered.
+    due: Instant,
+    answer: Option<Instant>,
     /// When a worker first got it.
     arrival: Option<Instant>,
     finished: bool,
@@ -43,12 +47,11 @@ impl Ledger {
         self.jobs.borrow().len()
     }
 
-    /// The numbers of so many new jobs.
-    pub(crate) fn issue(&self, count: usize) -> Range<usize> {
+    /// The numbers of so many new jobs. Their times count from `due`.
+    pub(crate) fn issue(&self, count: usize, due: Instant) -> Range<usize> {
         let numbers = self.issued()..self.issued() + count;
-        self.jobs
-            .borrow_mut()
-            .resize(numbers.end, Job { push: Outcome::Unknown, arrival: None, finished: false });
+        let job = Job { push: Outcome::Unknown, due, answer: None, arrival: None, finished: false };
+        self.jobs.borrow_mut().resize(numbers.end, job);
         numbers
     }
 
@@ -57,8 +60,9 @@ impl Ledger {
     }
 
     pub(crate) fn pushed(&self, jobs: Range<usize>, outcome: Outcome) {
+        let now = Instant::now();
         for job in &mut self.jobs.borrow_mut()[jobs] {
-            job.push = outcome;
+            (job.push, job.answer) = (outcome, Some(now));
             // A worker can be faster than the producer's answer.
             if outcome == Outcome::Confirmed && !job.finished {
                 self.backlog.update(|count| count + 1);
@@ -73,9 +77,14 @@ impl Ledger {
         Ok(job)
     }
 
-    /// When a worker first got a job.
-    pub(crate) fn arrival(&self, job: usize) -> Option<Instant> {
-        self.jobs.borrow()[job].arrival
+    /// For each job that was due in a window, the ms until its push was answered, and until a worker had it.
+    pub(crate) fn times(&self, window: impl RangeBounds<Instant>) -> Result<(Figures, Figures)> {
+        let (mut send, mut to_worker) = (Figures::default(), Figures::default());
+        for job in self.jobs.borrow().iter().filter(|job| window.contains(&job.due)) {
+            send.add(ms(job.answer.ok_or("a push was never answered")? - job.due));
+            to_worker.add(ms(job.arrival.ok_or("a job never came")? - job.due));
+        }
+        Ok((send, to_worker))
     }
 
     pub(crate) fn finish(&self, number: usize) -> Result {

@@ -11,6 +11,7 @@ use tokio::time::sleep;
 use crate::error::Result;
 use crate::ledger::{Ledger, Outcome};
 use crate::metronome::Metronome;
+use crate::network::NODES;
 use crate::options::{Options, Pushes};
 use crate::wait::wait_for;
 
@@ -49,6 +50,9 @@ pub(crate) struct Mix {
     pub(crate) batch: usize,
     pub(crate) producers: usize,
     pub(crate) workers: usize,
+    /// Producers are spread over the first so many nodes.
+    pub(crate) producer_nodes: usize,
+    pub(crate) worker_nodes: usize,
 }
 
 impl Mix {
@@ -57,7 +61,14 @@ impl Mix {
             Pushes::Single => 1,
             Pushes::Batch => (1_000_000 / size).clamp(1, BATCH),
         };
-        Self { size, batch, producers: options.producers, workers: options.workers }
+        let (producers, workers) = (options.producers, options.workers);
+        Self { size, batch, producers, workers, producer_nodes: NODES, worker_nodes: NODES }
+    }
+
+    /// The node of each connection: those of the producers, then those of the workers.
+    pub(crate) fn nodes(self) -> impl Iterator<Item = usize> {
+        let producers = (0..self.producer_nodes).cycle().take(CONNECTIONS);
+        producers.chain((0..self.worker_nodes).cycle().take(self.workers))
     }
 
     /// The MB in so many jobs.
@@ -109,7 +120,7 @@ impl<Q: Queue> Load<Q> {
                         sleep(Duration::from_millis(10)).await;
                         continue;
                     }
-                    let jobs = ledger.issue(mix.batch);
+                    let jobs = ledger.issue(mix.batch, Instant::now());
                     queue.push(&mut producer, jobs.clone(), &ledger).await?;
                     ledger.pushed(jobs, Outcome::Confirmed);
                 }
@@ -118,7 +129,7 @@ impl<Q: Queue> Load<Q> {
         }
     }
 
-    /// Starts workers, and producers that push one job at each beat. A job's number is that of its beat.
+    /// Starts workers, and producers that push one job at each beat.
     pub(crate) fn start_paced(&mut self, metronome: &Rc<Metronome>) {
         self.work();
         for number in 0..self.mix.producers {
@@ -126,8 +137,8 @@ impl<Q: Queue> Load<Q> {
                 (self.queue.clone(), self.ledger.clone(), metronome.clone());
             self.producers.spawn_local(async move {
                 let mut producer = queue.producer(number);
-                while metronome.next().await.is_some() {
-                    let jobs = ledger.issue(1);
+                while let Some(due) = metronome.next().await {
+                    let jobs = ledger.issue(1, due);
                     queue.push(&mut producer, jobs.clone(), &ledger).await?;
                     ledger.pushed(jobs, Outcome::Confirmed);
                 }

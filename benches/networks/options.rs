@@ -12,7 +12,7 @@ use crate::network::Network;
 /// Measure three replicas on emulated networks. Needs root; see benches/README.md
 #[derive(Parser)]
 pub(crate) struct Options {
-    /// What to measure. By default, all but `latency` and `cell` for which the programs are given
+    /// What to measure. By default, all but `latency`, `ordinary` and `cell` for which the programs are given
     scenarios: Vec<Scenario>,
     /// The server to measure
     #[arg(long, env = "FTQ_NEW", default_value = env!("CARGO_BIN_EXE_ftqueue"))]
@@ -35,7 +35,7 @@ pub(crate) struct Options {
     /// How long the load of a round lasts. Each scenario has its own default
     #[arg(long, value_parser = seconds)]
     seconds: Option<Duration>,
-    /// The lengths of bodies, in bytes (table, cell). `latency` takes the first
+    /// The lengths of bodies, in bytes (table, cell). `latency` and `ordinary` take the first
     #[arg(long, value_delimiter = ',', default_value = "100,2000,20000,200000")]
     #[arg(value_parser = between(8, 1 << 20))]
     pub(crate) sizes: Vec<usize>,
@@ -45,6 +45,15 @@ pub(crate) struct Options {
     /// The networks (table, latency, cell, beside, copy, rejoin, links, overload)
     #[arg(long, value_delimiter = ',')]
     networks: Vec<Network>,
+    /// The loads (ordinary). By default, all
+    #[arg(long, value_delimiter = ',')]
+    loads: Vec<Day>,
+    /// Jobs a second (ordinary). With 0, each sender sends as soon as its last job is confirmed
+    #[arg(long, value_delimiter = ',', default_value = "0,100", value_parser = between(0, 100_000))]
+    pub(crate) rates: Vec<usize>,
+    /// For how many seconds a node is slow before the measurement begins (ordinary)
+    #[arg(long, default_value = "10", value_parser = seconds)]
+    pub(crate) settle: Duration,
     /// How many pushes are in flight
     #[arg(long, default_value_t = 64, value_parser = between(1, 4_096))]
     pub(crate) producers: usize,
@@ -71,6 +80,8 @@ pub(crate) enum Scenario {
     Table,
     /// The time from push to worker at 1,000 jobs a second, beside RabbitMQ, also with a killed node
     Latency,
+    /// The times of a send and to the worker, with few senders, idle workers or a slow node
+    Ordinary,
     /// Jobs of 20 kB with 1 % loss, against loopback
     Loss,
     /// Small calls, old against new
@@ -99,11 +110,28 @@ pub(crate) enum Pushes {
     Batch,
 }
 
+/// The loads of an ordinary day.
+#[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
+pub(crate) enum Day {
+    /// One sender and one worker
+    One,
+    /// One sender and 12 workers
+    Idle12,
+    /// One sender and 60 workers
+    Idle60,
+    /// A sender at each node, and 12 workers
+    Each,
+    /// A node that nobody calls stands still for 40 of each 100 ms
+    Paused,
+    /// A node that nobody calls is 20 ms away
+    Far,
+}
+
 impl Options {
     pub(crate) fn scenarios(&self) -> Vec<Scenario> {
         let mut possible = Scenario::value_variants().to_vec();
         possible.retain(|scenario| match scenario {
-            Scenario::Latency | Scenario::Cell => false,
+            Scenario::Latency | Scenario::Ordinary | Scenario::Cell => false,
             Scenario::Table => self.rabbitmq.is_some(),
             Scenario::Small | Scenario::Pauses | Scenario::Copy | Scenario::Upgrade => {
                 self.old.is_some()
@@ -123,6 +151,10 @@ impl Options {
 
     pub(crate) fn networks_or(&self, usual: &[Network]) -> Vec<Network> {
         given_or(&self.networks, usual)
+    }
+
+    pub(crate) fn days(&self) -> Vec<Day> {
+        given_or(&self.loads, Day::value_variants())
     }
 
     pub(crate) fn pushes_or(&self, usual: &[Pushes]) -> Vec<Pushes> {

@@ -84,6 +84,10 @@ impl Usage {
             page_faults: field(10)?,
         })
     }
+
+    pub(crate) fn seconds(&self) -> f64 {
+        self.user_seconds + self.system_seconds
+    }
 }
 
 /// The most memory that a process has had, in MB.

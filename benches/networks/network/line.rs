@@ -10,6 +10,7 @@ use std::{io, mem, thread};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use tun_rs::SyncDevice;
 
+use super::FAR;
 use super::packet::{self, Packet};
 use crate::error::Result;
 use crate::process::output;
@@ -26,6 +27,8 @@ const BURST: usize = 256;
 #[derive(Clone, Copy, Default)]
 pub(super) struct Shape {
     pub(super) delay: Duration,
+    /// The delay to and from node [`FAR`], if that is another.
+    pub(super) far_delay: Option<Duration>,
     /// The probability that a datagram or TCP segment is lost.
     pub(super) loss: f64,
     /// What each node can send to both others together, with IP headers.
@@ -103,9 +106,10 @@ impl Line {
 
 /// What one node has sent.
 struct Link {
+    node: usize,
     /// When the last queued bit will have left.
     free: Instant,
-    /// Each packet with its time of arrival and its destination.
+    /// Each packet with its time of arrival and its destination, the earliest first.
     in_flight: VecDeque<(Instant, usize, Vec<u8>)>,
 }
 
@@ -113,9 +117,12 @@ impl Link {
     fn send(&mut self, packet: &Packet<'_>, now: Instant, shared: &mut Shared) {
         let (shape, count) = (shared.shape, packet.segments());
         shared.traffic.sent += count;
+        let is_far = self.node == FAR || packet.node() == FAR;
+        let delay = shape.far_delay.filter(|_| is_far).unwrap_or(shape.delay);
         let mut pass = |leaves: Instant, run: std::ops::Range<usize>| {
             if !run.is_empty() {
-                self.in_flight.push_back((leaves + shape.delay, packet.node(), packet.part(run)));
+                let place = self.in_flight.partition_point(|it| it.0 <= leaves + delay);
+                self.in_flight.insert(place, (leaves + delay, packet.node(), packet.part(run)));
             }
         };
         // Without a rate, the segments between two losses stay together, as after a network card's GRO.
@@ -138,8 +145,8 @@ impl Link {
 
 fn carry(devices: &[SyncDevice], shared: &Mutex<Shared>) -> Result<std::convert::Infallible> {
     let mut watched: Vec<_> = devices.iter().map(|it| PollFd::new(it, PollFlags::IN)).collect();
-    let idle = |_| Link { free: Instant::now(), in_flight: VecDeque::new() };
-    let mut links: Vec<_> = devices.iter().map(idle).collect();
+    let idle = |node| Link { node, free: Instant::now(), in_flight: VecDeque::new() };
+    let mut links: Vec<_> = (0..devices.len()).map(idle).collect();
     let mut buffer = vec![0; packet::LONGEST];
     loop {
         let next = links.iter().filter_map(|link| Some(link.in_flight.front()?.0)).min();

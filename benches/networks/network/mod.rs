@@ -22,12 +22,16 @@ use crate::isolation;
 use crate::process::output;
 
 pub(crate) const NODES: usize = 3;
+/// The node that [`Network::Far`] moves away.
+pub(crate) const FAR: usize = NODES - 1;
 
 #[derive(Clone, Copy, PartialEq, ValueEnum)]
 pub(crate) enum Network {
     Loopback,
     /// 1 ms one way
     Zones,
+    /// 1 ms, but 20 ms to and from node 2
+    Far,
     /// 1 ms, and 1 % loss
     Lossy,
     /// 1 ms, and each node sends at most 100 Mbit/s
@@ -64,6 +68,7 @@ impl Network {
         match self {
             Self::Loopback => Shape::default(),
             Self::Zones => distant,
+            Self::Far => Shape { far_delay: Some(Duration::from_millis(20)), ..distant },
             Self::Lossy => Shape { loss: 0.01, ..distant },
             Self::Mbit100 => Shape { bits_a_second: Some(100e6), ..distant },
             Self::Mbit10 => Shape { bits_a_second: Some(10e6), ..distant },
@@ -76,6 +81,7 @@ impl fmt::Display for Network {
         f.write_str(match self {
             Self::Loopback => "loopback",
             Self::Zones => "1 ms",
+            Self::Far => "1 ms, 20 ms to node 2",
             Self::Lossy => "1 ms, 1 % loss",
             Self::Mbit100 => "100 Mbit/s",
             Self::Mbit10 => "10 Mbit/s",

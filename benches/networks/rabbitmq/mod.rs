@@ -12,7 +12,7 @@ use tempfile::TempDir;
 
 use self::queue::QuorumQueue;
 use crate::error::Result;
-use crate::load::{CONNECTIONS, Load, Mix};
+use crate::load::{Load, Mix};
 use crate::network::{NODES, Network};
 use crate::options::{Options, Pushes};
 use crate::process::{Process, output};
@@ -21,25 +21,16 @@ use crate::wait::wait_for;
 const FIRST_PORT: u16 = 5_672;
 
 pub(crate) struct RabbitMq<'a> {
-    /// Those of the producers, then those of the workers.
-    connections: Vec<Connection>,
+    pub(crate) version: String,
     pub(crate) nodes: Vec<Process>,
     files: TempDir,
     programs: &'a Path,
     network: Network,
+    at_leader: bool,
 }
 
 impl<'a> RabbitMq<'a> {
     pub(crate) async fn start(options: &'a Options, network: Network) -> Result<Self> {
-        Self::start_at(options, network, NODES).await
-    }
-
-    /// The same with clients at only the first so many nodes.
-    pub(crate) async fn start_at(
-        options: &'a Options,
-        network: Network,
-        nodes: usize,
-    ) -> Result<Self> {
         let programs =
             options.rabbitmq.as_ref().ok_or("set FTQ_RABBITMQ: see benches/README.md")?;
         let files = tempfile::tempdir()?;
@@ -47,8 +38,9 @@ impl<'a> RabbitMq<'a> {
         fs::write(&cookie, "bench")?;
         fs::set_permissions(cookie, fs::Permissions::from_mode(0o400))?;
         fs::write(files.path().join("plugins"), "[].")?;
+        let at_leader = options.at_leader;
         let mut broker =
-            Self { connections: Vec::new(), nodes: Vec::new(), files, programs, network };
+            Self { version: String::new(), nodes: Vec::new(), files, programs, network, at_leader };
         (0..NODES).try_for_each(|node| broker.launch(node))?;
         for node in 0..NODES {
             let address = (network.address(node), FIRST_PORT + node as u16);
@@ -58,11 +50,7 @@ impl<'a> RabbitMq<'a> {
             })
             .await?;
         }
-        for number in 0..CONNECTIONS + options.workers {
-            // A queue's leader is the node at which it was declared: node 0.
-            let node = if options.at_leader { 0 } else { number % nodes };
-            broker.connections.push(broker.connect(node).await?);
-        }
+        broker.connect(0).await?.server_properties().version().clone_into(&mut broker.version);
         broker.check_replication(Mix::new(options, 100, Pushes::Single)).await?;
         Ok(broker)
     }
@@ -72,20 +60,26 @@ impl<'a> RabbitMq<'a> {
         Ok(Connection::open(&OpenConnectionArguments::new(&host, port, "guest", "guest")).await?)
     }
 
-    pub(crate) fn version(&self) -> &str {
-        self.connections[0].server_properties().version()
+    /// A new quorum queue with new connections. A queue's leader is the node at which it was declared.
+    async fn declare(&self, leader: usize, mix: Mix) -> Result<QuorumQueue> {
+        let mut connections = Vec::new();
+        for node in mix.nodes() {
+            connections.push(self.connect(if self.at_leader { 0 } else { node }).await?);
+        }
+        let leader = self.connect(leader).await?;
+        let queue = QuorumQueue::declare(&leader, connections).await?;
+        leader.close().await?;
+        Ok(queue)
     }
 
-    /// A load on a new quorum queue.
+    /// A load on a new quorum queue that node 0 leads.
     pub(crate) async fn load(&self, mix: Mix) -> Result<Load<QuorumQueue>> {
-        Ok(Load::new(QuorumQueue::declare(&self.connections[0], &self.connections).await?, mix))
+        Ok(Load::new(self.declare(0, mix).await?, mix))
     }
 
     /// The same with this node as the queue's leader.
     pub(crate) async fn load_led_by(&self, node: usize, mix: Mix) -> Result<Load<QuorumQueue>> {
-        let leader = self.connect(node).await?;
-        let queue = QuorumQueue::declare(&leader, &self.connections).await?;
-        leader.close().await?;
+        let queue = self.declare(node, mix).await?;
         let status = self.status(&queue)?;
         if !status.lines().any(|line| line.contains(&self.name(node)) && line.contains("leader")) {
             return Err(format!("node {node} does not lead the quorum queue:\n{status}").into());

@@ -27,6 +27,8 @@ pub(crate) struct QuorumQueue {
     control: Channel,
     publishers: Vec<Publisher>,
     consumers: Vec<(Channel, Mutex<mpsc::UnboundedReceiver<ConsumerMessage>>)>,
+    /// They close when they are dropped.
+    _connections: Vec<Connection>,
 }
 
 /// A channel that several producers share, so that the broker can confirm their jobs together.
@@ -38,7 +40,7 @@ struct Publisher {
 
 impl QuorumQueue {
     /// The node of `leader` becomes the queue's leader.
-    pub(super) async fn declare(leader: &Connection, connections: &[Connection]) -> Result<Self> {
+    pub(super) async fn declare(leader: &Connection, connections: Vec<Connection>) -> Result<Self> {
         let (name, control) = (unique_name(), connections[0].open_channel(None).await?);
         let mut quorum = FieldTable::new();
         quorum.insert("x-queue-type".try_into()?, "quorum".into());
@@ -47,7 +49,7 @@ impl QuorumQueue {
         first.queue_declare(declare.clone()).await?;
         first.close().await?;
         let (mut publishers, mut consumers) = (Vec::new(), Vec::new());
-        for connection in connections {
+        for connection in &connections {
             let channel = connection.open_channel(None).await?;
             let (through, confirmed) = watch::channel(0);
             channel.register_callback(Confirms { through, early: BTreeSet::new() }).await?;
@@ -63,7 +65,7 @@ impl QuorumQueue {
                 consumers.push((channel, Mutex::new(deliveries)));
             }
         }
-        Ok(Self { name, control, publishers, consumers })
+        Ok(Self { name, control, publishers, consumers, _connections: connections })
     }
 }
 

@@ -19,7 +19,7 @@ use crate::support::figures::{Figures, heading, row, size};
 
 /// Jobs a second.
 const RATE: usize = 1_000;
-const WARM_UP_SECONDS: usize = 2;
+const WARM_UP: Duration = Duration::from_secs(2);
 /// The node that is killed. It then has no clients, so that the figures show the service, and not how a client reconnects.
 const VICTIM: usize = NODES - 1;
 const PERCENTILES: [f64; 4] = [50.0, 99.0, 99.9, 100.0];
@@ -72,15 +72,16 @@ async fn round(
 ) -> Result<Figures> {
     let (mix, time) = (Mix::new(options, options.sizes[0], Pushes::Single), options.time_or(20.0));
     let nodes = if kills { VICTIM } else { NODES };
+    let mix = Mix { producer_nodes: nodes, worker_nodes: nodes, ..mix };
     match service {
         Service::FtQueue => {
             let mut cluster = Cluster::start(options, &options.new, network).await?;
-            let load = FtQueue::load_at(&cluster, mix, nodes).await?;
+            let load = FtQueue::load(&cluster, mix).await?;
             let victim = kills.then(|| cluster.take(VICTIM));
             times(load, time, victim.as_ref()).await
         }
         Service::RabbitMq { leader } => {
-            let broker = RabbitMq::start_at(options, network, nodes).await?;
+            let broker = RabbitMq::start(options, network).await?;
             let load = broker.load_led_by(leader, mix).await?;
             times(load, time, kills.then_some(&broker.nodes[VICTIM])).await
         }
@@ -95,17 +96,12 @@ async fn times(
 ) -> Result<Figures> {
     let metronome = Rc::new(Metronome::start(RATE as f64)?);
     load.start_paced(&metronome);
-    sleep(Duration::from_secs(WARM_UP_SECONDS as u64) + time / 2).await;
+    sleep(WARM_UP + time / 2).await;
     if let Some(victim) = victim {
         victim.signal(Signal::KILL)?;
     }
     sleep(time / 2).await;
     metronome.stop();
     load.drain().await?;
-    let mut times = Figures::default();
-    for job in WARM_UP_SECONDS * RATE..load.ledger.issued() {
-        let arrival = load.ledger.arrival(job).ok_or("a job never came")?;
-        times.add((arrival - metronome.due(job as u64)).as_secs_f64() * 1e3);
-    }
-    Ok(times)
+    Ok(load.ledger.times(metronome.due(0) + WARM_UP..)?.1)
 }

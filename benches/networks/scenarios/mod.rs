@@ -2,6 +2,7 @@
 
 mod copies;
 mod latency;
+mod ordinary;
 mod overload;
 mod rates;
 mod small;
@@ -16,6 +17,7 @@ pub(crate) async fn run(scenario: Scenario, options: &Options, zones: &Zones) ->
     match scenario {
         Scenario::Table => table::measure(options, zones).await,
         Scenario::Latency => latency::measure(options, zones).await,
+        Scenario::Ordinary => ordinary::measure(options, zones).await,
         Scenario::Loss => rates::loss(options, zones).await,
         Scenario::Small => small::alone(options).await,
         Scenario::Pauses => small::pauses(options).await,

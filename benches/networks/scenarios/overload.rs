@@ -33,7 +33,7 @@ pub(super) async fn measure(options: &Options, zones: &Zones) -> Result {
             (0..CONNECTIONS).map(|it| QueuesClient::new(cluster.connect(it % NODES))).collect();
         let mut pushes = JoinSet::new();
         for mut service in services.into_iter().cycle().take(count) {
-            let jobs = load.ledger.issue(1);
+            let jobs = load.ledger.issue(1, Instant::now());
             let request = load.queue.push_request(jobs.clone(), &load.ledger);
             pushes.spawn_local(async move {
                 let begun = Instant::now();

@@ -32,7 +32,7 @@ pub(super) async fn measure(options: &Options, zones: &Zones) -> Result {
         zones.emulate(network);
         let broker = RabbitMq::start(options, network).await?;
         let mut cluster = Cluster::start(options, &options.new, network).await?;
-        broker.version().clone_into(&mut version);
+        version.clone_from(&broker.version);
         compare(&cluster, &broker, Mix::new(options, 2_000, Pushes::Single), 1, WARM_UP).await?;
         for pushes in options.pushes_or(&[Pushes::Single, Pushes::Batch]) {
             for mix in options.sizes.iter().map(|size| Mix::new(options, *size, pushes)) {
@@ -94,7 +94,7 @@ async fn compare(
 async fn settle(cluster: &Cluster<'_>, broker: &RabbitMq<'_>) -> Result {
     let used = || -> Result<f64> {
         let servers = (0..NODES).map(|id| cluster.process(id)).chain(&broker.nodes);
-        servers.map(|it| Usage::of(it.id()).map(|it| it.user_seconds + it.system_seconds)).sum()
+        servers.map(|it| Usage::of(it.id()).map(|it| it.seconds())).sum()
     };
     for _ in 0..40 {
         let before = used()?;
