@@ -24,6 +24,8 @@ struct Seen {
 
 pub(crate) struct Workers {
     dialer: Dialer,
+    /// How long a receive waits, in seconds.
+    wait: i64,
     /// A job's body is the time from then until its send, in nanoseconds.
     epoch: Instant,
     seen: Arc<Mutex<Seen>>,
@@ -31,8 +33,8 @@ pub(crate) struct Workers {
 }
 
 impl Workers {
-    pub(crate) fn new(dialer: Dialer) -> Self {
-        Self { dialer, epoch: Instant::now(), seen: Arc::default(), running: JoinSet::new() }
+    pub(crate) fn new(dialer: Dialer, wait: i64) -> Self {
+        Self { dialer, wait, epoch: Instant::now(), seen: Arc::default(), running: JoinSet::new() }
     }
 
     pub(crate) async fn grow_to(&mut self, count: usize) {
@@ -41,7 +43,7 @@ impl Workers {
                 self.seen.lock().unwrap().refusals += 1;
                 continue;
             };
-            self.running.spawn(work(connection, self.epoch, Arc::clone(&self.seen)));
+            self.running.spawn(work(connection, self.wait, self.epoch, Arc::clone(&self.seen)));
         }
     }
 
@@ -64,19 +66,18 @@ impl Workers {
         std::mem::take(&mut seen.times)
     }
 
-    /// The refusals since the last call of this.
-    pub(crate) fn take_refusals(&self) -> usize {
-        std::mem::take(&mut self.seen.lock().unwrap().refusals)
+    pub(crate) fn refusals(&self) -> usize {
+        self.seen.lock().unwrap().refusals
     }
 }
 
 /// Takes one job at a time, and acks it in the next receive.
-async fn work(connection: Connection, epoch: Instant, seen: Arc<Mutex<Seen>>) {
+async fn work(connection: Connection, wait: i64, epoch: Instant, seen: Arc<Mutex<Seen>>) {
     let (mut queues, mut acks) = (connection.queues(), Vec::new());
     while !connection.is_closed() {
         let receive = ReceiveRequest {
             queues: vec![QUEUE.to_owned()],
-            wait: seconds(50),
+            wait: seconds(wait),
             acks: acks.clone(),
             ..ReceiveRequest::default()
         };
