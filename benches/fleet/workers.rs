@@ -38,12 +38,18 @@ impl Workers {
     }
 
     pub(crate) async fn grow_to(&mut self, count: usize) {
-        for _ in self.running.len()..count {
+        for number in self.running.len()..count {
             let Ok(connection) = self.dialer.open().await else {
                 self.seen.lock().unwrap().refusals += 1;
                 continue;
             };
-            self.running.spawn(work(connection, self.wait, self.epoch, Arc::clone(&self.seen)));
+            self.running.spawn(work(
+                connection,
+                number,
+                self.wait,
+                self.epoch,
+                Arc::clone(&self.seen),
+            ));
         }
     }
 
@@ -72,13 +78,20 @@ impl Workers {
 }
 
 /// Takes one job at a time, and acks it in the next receive.
-async fn work(connection: Connection, wait: i64, epoch: Instant, seen: Arc<Mutex<Seen>>) {
+async fn work(
+    connection: Connection,
+    number: usize,
+    wait: i64,
+    epoch: Instant,
+    seen: Arc<Mutex<Seen>>,
+) {
     let (mut queues, mut acks) = (connection.queues(), Vec::new());
     while !connection.is_closed() {
         let receive = ReceiveRequest {
             queues: vec![QUEUE.to_owned()],
             wait: seconds(wait),
             acks: acks.clone(),
+            worker: format!("worker-{number}"),
             ..ReceiveRequest::default()
         };
         let Ok(answer) = queues.receive(receive).await else {
