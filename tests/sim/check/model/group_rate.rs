@@ -17,7 +17,7 @@ pub(super) struct GroupRates {
 }
 
 impl GroupRates {
-    pub(super) fn set(&mut self, new: &Settings) {
+    pub(super) fn set(&mut self, new: &Settings, (clock, level): (u64, Level)) {
         let mut settings = Settings::default();
         if new.max_per_group > 0 {
             settings = Settings {
@@ -29,8 +29,15 @@ impl GroupRates {
             settings.burst = burst_of(&settings);
         }
         if settings != self.settings {
-            *self = Self { settings, era: self.era + 1, rates: BTreeMap::new() };
+            self.rates.retain(|_, _| level >= Level::SIGNALS);
+            self.rates.values_mut().for_each(|rate| rate.set(&self.settings, &settings, clock));
+            (self.settings, self.era) = (settings, self.era + 1);
         }
+    }
+
+    /// A job of this group is delivered without a slot.
+    pub(super) fn pass(&mut self, group: Option<&Arc<str>>) {
+        group.and_then(|name| self.rates.get_mut(name)).into_iter().for_each(Rate::pass);
     }
 
     pub(super) fn allows(&self, group: Option<&Arc<str>>) -> bool {

@@ -104,6 +104,10 @@ impl Rate {
         }
     }
 
+    pub(super) fn pass(&mut self) {
+        self.latest = None;
+    }
+
     /// Gives whether that frees a slot.
     pub(super) fn give_back(&mut self, settings: &Settings, lease: u64) -> bool {
         if burst_of(settings) > 0 {

@@ -173,7 +173,8 @@ impl Promises {
                 }
                 let rate = |it: &Settings| (it.max_per_group, it.group_period);
                 if rate(&watched.settings) != rate(&summary.settings) {
-                    watched.group_handed_at.clear();
+                    // A group that was served can still hold slots.
+                    watched.group_handed_at.values_mut().for_each(Vec::clear);
                 }
                 watched.settings = summary.settings;
                 watched.has_kept_keys |= summary.settings.keep_keys > 0;

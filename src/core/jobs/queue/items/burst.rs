@@ -84,6 +84,11 @@ impl Burst {
         }
     }
 
+    /// No delivery so far can give its slot back.
+    pub(super) fn forget_leases(&mut self) {
+        self.0.iter_mut().for_each(|batch| batch.since = 0);
+    }
+
     pub(super) fn find(&self, is_short: bool, until: u64) -> Option<&Batch> {
         self.of_kind(is_short).find(|it| it.until == until)
     }

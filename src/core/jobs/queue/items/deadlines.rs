@@ -90,7 +90,7 @@ impl WorkState {
             End::Debt => self.debt.pay(self.settings.max_per_period, tick),
             End::Slots => self.slots.end(tick),
             End::GroupSlots => self.end_group_slots(),
-            End::EarlierEra => drop(self.free_oldest_group()),
+            End::EarlierEra => self.carry_over_oldest(now),
             End::KeptKey => drop(self.indexes.forget_key()),
             End::Result | End::Dead(_) => {}
             End::Idle => self.used_at = now.clock,

@@ -3,10 +3,12 @@
 //! They are in the group's row, which stays until they are free, also without jobs. Their memory counts from the group's first
 //! push on, so a full queue drains at its rate.
 //!
-//! Each change of the setting begins an **era**. Slots of earlier eras count for nothing, and cleaning frees them in steps.
+//! Each change of the setting begins an **era**. A group enters it as a queue enters a new rate, so a spent burst stays spent.
+//! Cleaning does that in steps. Before level 5, the group's slots are freed instead.
 
 use std::sync::Arc;
 
+use super::Now;
 use super::group_slots::Held;
 use super::groups::Groups;
 use super::indexes::shift_entry;
@@ -18,6 +20,7 @@ use crate::core::jobs::queue::size::Size;
 use crate::model::operation::work::Settings;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::{QueueId, RatedGroup, SlotBatch};
+use crate::model::types::Level;
 
 impl WorkState {
     /// Whether groups count for the memory of their slots.
@@ -38,7 +41,7 @@ impl WorkState {
         settings: &Settings,
     ) -> Size {
         let (groups, each) = (self.all_groups(), Rate::size_of_group_burst(settings).lean);
-        // The bursts of an earlier era can take more than the groups pay now.
+        // The bursts of an earlier rate can take more than the groups pay now.
         let held = self.group_rate.as_ref().map_or(0, |it| it.size_of_bursts);
         let bursts =
             Size { lean: held.max(each * groups.map_or(0, Groups::rows)), ..Size::default() };
@@ -47,25 +50,51 @@ impl WorkState {
     }
 
     /// The setting has changed.
-    pub(super) fn begin_era(&mut self) {
+    pub(super) fn begin_era(&mut self, now: Now) {
         self.group_rate.get_or_insert_default().era += 1;
-        (0..MAX_TOUCHED).all(|_| self.free_oldest_group());
+        (0..MAX_TOUCHED).for_each(|_| self.carry_over_oldest(now));
+    }
+
+    /// A group of the earliest era enters the present one, if any is left.
+    pub(super) fn carry_over_oldest(&mut self, now: Now) {
+        if let Some(name) = self.oldest_group().filter(|_| self.has_earlier_era()) {
+            self.carry_over(&name, now);
+        }
+    }
+
+    fn carry_over(&mut self, name: &Arc<str>, now: Now) {
+        let era = self.group_rate.as_ref().map_or(0, |it| it.era);
+        let Some(Held { mut slots, .. }) = self.held_by(name).filter(|it| it.era < era) else {
+            return;
+        };
+        let rate = Rate::of_group(&self.settings).filter(|_| now.level >= Level::SIGNALS);
+        let held = rate.and_then(|rate| {
+            slots.change_rate(rate, now.clock);
+            Held::of(era, slots, rate)
+        });
+        self.hold(name, held);
     }
 
     /// An item of this group is handed out.
-    pub(super) fn take_group_slot(&mut self, name: Arc<str>, clock: u64, lease: Option<u64>) {
-        let change = self.change_slots(&name, |slots, rate| slots.take(rate, clock, lease));
+    pub(super) fn take_group_slot(&mut self, name: Arc<str>, now: Now, lease: Option<u64>) {
+        if now.level >= Level::SIGNALS && self.has_earlier_era() {
+            self.carry_over(&name, now);
+        }
+        let change = self.change_slots(&name, |slots, rate| slots.take(rate, now.clock, lease));
         if let Some((rate, change)) = self.group_rate.as_mut().zip(change) {
             rate.taken.push((name, change));
         }
     }
 
+    /// A job of this group is handed out without a slot. So it must not give back that of another.
+    pub(super) fn pass_group_slots(&mut self, name: &Arc<str>) {
+        self.change_slots(name, |slots, _| slots.burst.forget_leases());
+    }
+
     /// The delivery with this lease never began.
     pub(super) fn give_back_slots(&mut self, group: Option<Arc<str>>, lease: u64) {
         self.slots.give_back(Rate::of_queue(&self.settings), lease);
-        // A burst does not know each of its leases, so it cannot tell that an exempt wake took no slot.
-        let may_be_exempt = self.settings.exempt_wakes && self.settings.group_burst > 0;
-        if let Some(name) = group.filter(|_| !may_be_exempt) {
+        if let Some(name) = group {
             self.change_slots(&name, |slots, rate| slots.give_back(rate, lease));
         }
     }
@@ -122,8 +151,11 @@ impl WorkState {
 
     /// Frees all slots of a group of the earliest era. False if no group holds any.
     pub(in crate::core::jobs::queue) fn free_oldest_group(&mut self) -> bool {
-        let first = self.group_rate.as_ref().and_then(|it| it.ends.keys().next());
-        first.is_some_and(|(_, (_, name))| self.hold(&name, None).is_some())
+        self.oldest_group().is_some_and(|name| self.hold(&name, None).is_some())
+    }
+
+    fn oldest_group(&self) -> Option<Arc<str>> {
+        self.group_rate.as_ref()?.ends.keys().next().map(|(_, (_, name))| name)
     }
 
     /// The groups that hold slots.
@@ -187,8 +219,7 @@ impl WorkState {
         let mut slots = before.clone();
         change(&mut slots, rate);
         if slots != before {
-            let left = u32::try_from(slots.allowance(rate)).unwrap_or(u32::MAX);
-            self.hold(name, slots.next_end().map(|_| Held { era, left, slots: slots.clone() }));
+            self.hold(name, Held::of(era, slots.clone(), rate));
         }
         Some([before, slots])
     }

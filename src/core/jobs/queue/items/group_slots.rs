@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::burst::Burst;
+use super::rate_limit::Rate;
 use super::slots::Slots;
 use crate::core::jobs::packed::{Buffer, Pack, Table};
 use crate::core::jobs::tree::Tree;
@@ -28,6 +29,14 @@ pub(in crate::core::jobs::queue) struct Held {
     /// How many more hand-outs the rate of that era allows now.
     pub(in crate::core::jobs::queue) left: u32,
     pub(in crate::core::jobs::queue) slots: Slots,
+}
+
+impl Held {
+    /// None if no slot is held.
+    pub(super) fn of(era: u64, slots: Slots, rate: Rate) -> Option<Self> {
+        let left = u32::try_from(slots.allowance(rate)).unwrap_or(u32::MAX);
+        slots.next_end().map(|_| Self { era, left, slots })
+    }
 }
 
 impl Pack for Held {

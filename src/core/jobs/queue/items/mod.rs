@@ -265,10 +265,10 @@ impl StoredQueue {
         &mut self,
         settings: Settings,
         texts: Option<Texts>,
-        clock: u64,
+        now: Now,
     ) {
         let work = self.work.get_or_insert_default();
-        work.set(settings, clock);
+        work.set(settings, now);
         texts.into_iter().for_each(|texts| work.set_texts(texts));
         self.tidy();
     }
@@ -355,7 +355,7 @@ impl StoredQueue {
                 record.attempts = record.attempts.saturating_add(1);
                 record.set_worker(lease.worker.cloned());
                 let payer = Payer::of(record);
-                if matches!(payer, Payer::Exempt) {
+                if matches!(payer, Payer::Exempt(_)) {
                     // Its retries keep this place, and they are not exempt.
                     record.place = (id, 0);
                 }

@@ -28,7 +28,7 @@ pub(in crate::core::jobs::queue) struct Slots {
     even: HeldSlots,
     odd: HeldSlots,
     fraction: HeldSlots,
-    /// A queue keeps these while its rate has no burst, so that turning one off and on gives no second one.
+    /// A queue or a group keeps these while its rate has no burst, so that turning one off and on gives no second one.
     pub(super) burst: Burst,
 }
 
@@ -227,13 +227,18 @@ impl Slots {
         Ok(Self { burst, ..Self::of_even_numbers(numbers) })
     }
 
-    /// Reads the slots of a burst that a queue keeps beside others. A group never has both.
+    /// Whether it has the slots of a burst beside others.
+    pub(in crate::core::jobs::queue) fn has_both(&self) -> bool {
+        [false, true].into_iter().all(|of_burst| self.batches_of(of_burst).next().is_some())
+    }
+
+    /// Reads the slots of a burst that are kept beside others.
     pub(in crate::core::jobs::queue) fn restore_burst(
         &mut self,
         next: impl FnMut() -> Result<u64, Malformed>,
     ) -> Result<(), Malformed> {
         if !self.burst.batches().is_empty() {
-            return Err(Malformed("a queue has the slots of two bursts"));
+            return Err(Malformed("there are the slots of two bursts"));
         }
         Burst::restored(next).map(|burst| self.burst = burst)
     }

@@ -49,15 +49,15 @@ pub(super) enum Payer {
     Ungrouped,
     /// This group, with a slot of its rate.
     Group(Arc<str>),
-    /// Nobody: it is the wake of a job in a group, with `exempt_wakes`.
-    Exempt,
+    /// Nobody: it is the wake of a job in this group, with `exempt_wakes`.
+    Exempt(Arc<str>),
 }
 
 impl Payer {
     pub(super) fn of(record: &ItemRecord) -> Self {
         match record.group() {
             None => Self::Ungrouped,
-            Some(_) if is_begun(record.place) => Self::Exempt,
+            Some(name) if is_begun(record.place) => Self::Exempt(Arc::clone(name)),
             Some(name) => Self::Group(Arc::clone(name)),
         }
     }
@@ -88,10 +88,8 @@ impl WorkState {
         [self.debt.owed, self.debt.at, self.keeps_dead_since, turns.last, turns.ungrouped]
     }
 
-    pub(in crate::core::jobs::queue) fn set(&mut self, settings: Settings, clock: u64) {
-        if Rate::of_group(&settings) != Rate::of_group(&self.settings) {
-            self.begin_era();
-        }
+    pub(in crate::core::jobs::queue) fn set(&mut self, settings: Settings, now: Now) {
+        let (clock, group_rate) = (now.clock, Rate::of_group(&self.settings));
         if Rate::of_queue(&settings) != Rate::of_queue(&self.settings) {
             self.debt = Debt::default();
             self.slots.change_rate(Rate::of_queue(&settings), clock);
@@ -103,6 +101,9 @@ impl WorkState {
         }
         self.used_at = if settings.max_idle > 0 { clock } else { 0 };
         self.settings = settings;
+        if Rate::of_group(&settings) != group_rate {
+            self.begin_era(now);
+        }
     }
 
     pub(in crate::core::jobs::queue) fn texts(&self) -> Option<&Arc<Texts>> {
@@ -266,8 +267,8 @@ impl WorkState {
             self.slots.take(Rate::of_queue(&self.settings), now.clock, lease);
         }
         match payer {
-            Payer::Group(name) => self.take_group_slot(name, now.clock, lease),
-            Payer::Exempt => {}
+            Payer::Group(name) => self.take_group_slot(name, now, lease),
+            Payer::Exempt(name) => self.pass_group_slots(&name),
             Payer::Ungrouped => {
                 self.indexes.of_options.iter_mut().for_each(|it| it.groups.serve(None))
             }

@@ -37,9 +37,9 @@ impl Queues {
                 .admit_queue(name, Size::IN_USE + more)
                 .map(|()| self.make(Name::from(name)))?,
         };
-        let clock = self.clock;
+        let now = self.now();
         let report = self.change(id, |queue, _| {
-            queue.set(settings, texts, clock);
+            queue.set(settings, texts, now);
             queue.report(id)
         });
         report.map(Box::new).map(JobReply::Settings).ok_or(Rejection::NameNotFound)

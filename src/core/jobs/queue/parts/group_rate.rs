@@ -1,6 +1,6 @@
 //! The slots that the groups of a queue hold.
 
-use super::queues::{counted, small};
+use super::queues::counted;
 use super::{Each, FULL, GROUP_RATE, unsigned};
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::group_slots::Held;
@@ -11,6 +11,9 @@ use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::RatedGroup;
 
 const IMPOSSIBLE: Malformed = Malformed("the slots of a group contradict the rest of its queue");
+
+/// This bit of a group's `left` says that the slots of a burst follow its others.
+const HAS_BOTH: u64 = 1 << 32;
 
 pub(super) fn encode<E>(
     queue: &StoredQueue,
@@ -30,7 +33,7 @@ pub(super) fn encode<E>(
         }
         let mut writer = Writer::new(part);
         RatedGroup { era, name }.encode(&mut writer);
-        writer.varint(left.into());
+        writer.varint(u64::from(left) | if slots.has_both() { HAS_BOTH } else { 0 });
         slots.numbers().for_each(|number| writer.varint(number));
     }
     each(part)
@@ -44,8 +47,12 @@ fn decode(work: &mut WorkState, reader: &mut Reader<'_>) -> Result<(), Malformed
     }
     let last_with_limit = present - u64::from(work.settings.max_per_group == 0);
     while !reader.is_empty() {
-        let (RatedGroup { era, name }, left) = (RatedGroup::decode(reader)?, small(reader)?);
-        let slots = Slots::restored(|| counted(reader))?;
+        let (RatedGroup { era, name }, left) = (RatedGroup::decode(reader)?, reader.varint()?);
+        let mut slots = Slots::restored(|| counted(reader))?;
+        if left & HAS_BOTH != 0 {
+            slots.restore_burst(|| counted(reader))?;
+        }
+        let left = u32::try_from(left & !HAS_BOTH).map_err(|_| IMPOSSIBLE)?;
         if era > last_with_limit
             || slots.next_end().is_none()
             || work.hold(&name, Some(Held { era, left, slots })).is_some()

@@ -261,7 +261,7 @@ impl Line {
     }
 
     pub(super) fn set(&mut self, settings: Settings, clock: u64) {
-        self.group_rates.set(&settings);
+        self.group_rates.set(&settings, (clock, self.level));
         self.rate.set(&self.settings, &settings, clock);
         if self.settings.keep_dead == 0 {
             self.keeps_dead_since = clock;
@@ -368,6 +368,7 @@ impl Line {
         if item.group.is_some() && item.is_begun() {
             item.place = item.first_place;
             self.seen.push("wake_exempt");
+            self.group_rates.pass(self.items[&id].group.as_ref());
         } else {
             self.group_rates.serve(self.items[&id].group.clone(), (clock, self.level), lease);
         }
@@ -428,8 +429,7 @@ impl Line {
 
     pub(super) fn release(&mut self, id: u64, as_what: Released, error: &str, clock: u64) {
         let lease = self.items[&id].lease;
-        let may_be_exempt = self.settings.exempt_wakes && self.settings.group_burst > 0;
-        let payer = self.items[&id].group.as_ref().filter(|_| !may_be_exempt);
+        let payer = self.items[&id].group.as_ref();
         if matches!(as_what, Released::NotBegun(_))
             && self.rate.give_back(&self.settings, lease) | self.group_rates.give_back(payer, lease)
         {

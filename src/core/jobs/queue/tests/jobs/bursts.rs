@@ -9,9 +9,8 @@ use crate::test_tools::Random;
 
 const DAY: u32 = 86_400;
 
-/// A backlog in one group, under the rate of its queue or else of its group.
-fn rated(is_of_group: bool, [count, period, burst]: [u32; 3]) -> Queues {
-    let mut queues = lean_at(Level::SIGNALS, 1 << 30);
+/// The rate of the queue, or else of its groups.
+fn rate(is_of_group: bool, [count, period, burst]: [u32; 3]) -> SettingChanges {
     let mut changes =
         SettingChanges { max_leased_per_group: Some(0), lease: Some(43_200), ..Default::default() };
     let rate = (Some(count), Some(period), Some(burst));
@@ -19,7 +18,13 @@ fn rated(is_of_group: bool, [count, period, burst]: [u32; 3]) -> Queues {
         false => (changes.max_per_period, changes.rate_period, changes.burst) = rate,
         true => (changes.max_per_group, changes.group_period, changes.group_burst) = rate,
     }
-    configure(&mut queues, "q", changes);
+    changes
+}
+
+/// A backlog in one group, under such a rate.
+fn rated(is_of_group: bool, numbers: [u32; 3]) -> Queues {
+    let mut queues = lean_at(Level::SIGNALS, 1 << 30);
+    configure(&mut queues, "q", rate(is_of_group, numbers));
     (0..6).for_each(|_| drop(push_with(&mut queues, "q", &vec![in_group("g"); 100])));
     queues
 }
@@ -73,22 +78,68 @@ fn a_refill_frees_the_slots_of_a_burst_after_their_share_of_the_period() {
 
 #[test]
 fn a_burst_that_is_turned_off_and_on_stays_spent_but_holds_back_no_faster_one() {
-    let queues = &mut rated(false, [50, DAY, 50]);
-    let received_under = |queues: &mut Queues, [count, period, burst]: [u32; 3], ticks| {
-        let (max_per_period, rate_period, burst) = (Some(count), Some(period), Some(burst));
-        configure(
-            queues,
-            "q",
-            SettingChanges { max_per_period, rate_period, burst, ..Default::default() },
-        );
-        (0..ticks).for_each(|_| tick(queues));
-        let count = receive(queues, "q", 100, None).len();
+    for is_of_group in [false, true] {
+        let queues = &mut rated(is_of_group, [50, DAY, 50]);
+        let mut received_under = |new, ticks| {
+            configure(queues, "q", rate(is_of_group, new));
+            (0..ticks).for_each(|_| tick(queues));
+            let count = receive(queues, "q", 100, None).len();
+            *queues = again(queues);
+            count
+        };
+        assert_eq!(received_under([50, DAY, 50], 0), 50);
+        assert_eq!(received_under([60, DAY, 60], 0), 10);
+        assert_eq!(received_under([50, DAY, 0], 0), 1);
+        assert_eq!(received_under([50, DAY, 50], 9), 0);
+        assert_eq!(received_under([10, 4, 5], 0), 0);
+        assert_eq!(received_under([10, 4, 5], 3), 5);
+    }
+}
+
+#[test]
+fn a_group_that_cleaning_has_not_reached_keeps_its_spent_burst_too() {
+    const GROUPS: u64 = MAX_TOUCHED as u64 + 100;
+    for sweeps in [false, true] {
+        let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+        configure(queues, "q", rate(true, [3, DAY, 3]));
+        let work = |queues: &mut Queues, each| {
+            for group in (0..GROUPS).flat_map(|number| name(number, 16)) {
+                push_with(queues, "q", &vec![in_group(&group); each]);
+            }
+            let counts = std::iter::repeat_with(|| receive(queues, "q", 100, None).len() as u64);
+            counts.take_while(|count| *count > 0).sum::<u64>()
+        };
+        assert_eq!(work(queues, 2), 2 * GROUPS);
+        configure(queues, "q", rate(true, [4, DAY, 4]));
         *queues = again(queues);
-        count
-    };
-    assert_eq!(received_under(queues, [50, DAY, 50], 0), 50);
-    assert_eq!(received_under(queues, [50, DAY, 0], 0), 1);
-    assert_eq!(received_under(queues, [50, DAY, 50], 9), 0);
-    assert_eq!(received_under(queues, [10, 4, 5], 0), 0);
-    assert_eq!(received_under(queues, [10, 4, 5], 3), 5);
+        assert!(queues.is_overdue());
+        if sweeps {
+            internal(queues, InternalOp::Sweep { at: queues.clock() });
+        }
+        assert_eq!(work(queues, 3), 2 * GROUPS);
+    }
+}
+
+#[test]
+fn an_exempt_wake_gives_back_no_slot_and_other_jobs_do() {
+    for stays_exempt in [true, false] {
+        let queues = &mut rated(true, [3, DAY, 3]);
+        let exempt = |queues: &mut Queues, is_on| {
+            let exempt_wakes = Some(is_on);
+            configure(queues, "q", SettingChanges { exempt_wakes, ..Default::default() });
+        };
+        let give_back = |queues: &mut Queues, job: &Item| {
+            release(queues, job.lease, Released::NotBegun(0), "").unwrap();
+            receive(queues, "q", 100, None)
+        };
+        exempt(queues, true);
+        let jobs = receive(queues, "q", 100, None);
+        assert_eq!(give_back(queues, &jobs[2]).len(), 1);
+        signals::wait_for(queues, jobs[0].lease, "go");
+        signals::send(queues, By::Id(jobs[0].id), "go", 0).unwrap();
+        let woken = receive(queues, "q", 100, None);
+        assert_eq!(ids_of(&woken), [jobs[0].id]);
+        exempt(queues, stays_exempt);
+        assert_eq!(give_back(queues, &woken[0]), []);
+    }
 }

@@ -86,6 +86,18 @@ fn only_another_rate_starts_the_count_again() {
 }
 
 #[test]
+fn the_last_second_still_counts_under_another_rate_from_level_5_on() {
+    for (level, more) in [(Level::SNOOZE, 3), (Level::SIGNALS, 1)] {
+        let mut queues = lean_at(level, 1 << 30);
+        configure(&mut queues, "q", rate(2, 1));
+        push_with(&mut queues, "q", &vec![in_group("a"); 9]);
+        assert_eq!(work(&mut queues).len(), 2);
+        configure(&mut queues, "q", rate(3, 1));
+        assert_eq!(work(&mut queues).len(), more);
+    }
+}
+
+#[test]
 fn an_internal_operation_is_not_charged_with_the_slots_of_the_call_before() {
     let mut queues = rated(1, 1, 1 << 30);
     push_with(&mut queues, "q", &[in_group("a")]);

@@ -23,7 +23,7 @@ pub(super) fn send(
     call(queues, JobOp::Signal { queue: "q".into(), by, signal })
 }
 
-fn wait_for(queues: &mut Queues, lease: u64, name: &str) {
+pub(super) fn wait_for(queues: &mut Queues, lease: u64, name: &str) {
     let wait_for = Some(WaitFor { name: name.into(), timeout: None, time: NOW });
     call(queues, JobOp::Save(Save { wait_for, ..checkpoint(lease, 1, 9) })).unwrap();
 }
