@@ -29,7 +29,14 @@ pub(in crate::core::jobs::queue) struct Kept {
 struct Class(u8, Scope);
 
 const HOLDS: [Hold; 3] = [Hold::Waits, Hold::Runs, Hold::Dead];
+/// In place of a hold, for the further entry of a debounced dead letter.
+const LETTER: u8 = 3;
 const HAS_SCOPE: u8 = 4;
+
+/// The entry fits into what a letter pays for its move, because it leaves out the key's text.
+fn letter_prefix(source: &str, key: &str) -> (Arc<str>, Class) {
+    (Arc::default(), Class(LETTER, Scope::of_letters(source, key)))
+}
 
 impl Pack for Class {
     fn pack(&self, buffer: &mut Buffer) {
@@ -150,6 +157,22 @@ impl Keys {
             shift(Scope::ANY);
             self.scoped = self.scoped + u64::from(after.is_some()) - u64::from(before.is_some());
         }
+    }
+
+    /// A debounced dead letter comes or goes. It also stands under its source, or the letters of other queues would hide it.
+    pub(super) fn shift_letter(&mut self, source: &str, key: &str, id: u64, is_here: [bool; 2]) {
+        self.items.shift(&is_here.map(|it| it.then(|| (letter_prefix(source, key), id))), &());
+    }
+
+    /// The ids of those, the newest first. Some can have another source or key.
+    pub(in crate::core::jobs::queue) fn letters(
+        &self,
+        source: &str,
+        key: &str,
+    ) -> impl Iterator<Item = u64> + use<'_> {
+        let prefix = letter_prefix(source, key);
+        let below = move |end: &u64| self.items.last_under(&prefix, end).map(|(id, ())| id);
+        std::iter::successors(below(&u64::MAX), below)
     }
 
     /// It takes the place of a kept key with the very same scope.

@@ -22,6 +22,12 @@ impl Scope {
         name.map_or(Self::NONE, |name| Self(XxHash3_64::oneshot(name.as_bytes()).max(2)))
     }
 
+    /// Where the debounced dead letters of one source and key stand. A collision only costs a look, so half a hash is enough.
+    pub(super) fn of_letters(source: &str, key: &str) -> Self {
+        let seed = XxHash3_64::oneshot(source.as_bytes());
+        Self((XxHash3_64::oneshot_with_seed(seed, key.as_bytes()) >> 32).max(2))
+    }
+
     /// Whether two items with these scopes share their key.
     pub(in crate::core::jobs::queue) fn meets(self, other: Self) -> bool {
         self == other || self == Self::NONE || other == Self::NONE
@@ -48,6 +54,11 @@ pub(in crate::core::jobs::queue) struct Key {
 impl Key {
     pub(in crate::core::jobs::queue) fn new(name: &str, scope: Option<&str>) -> Self {
         Self { name: name.into(), scope: Scope::of(scope) }
+    }
+
+    /// Whether items with these two share their key.
+    pub(in crate::core::jobs::queue) fn meets(&self, other: &Self) -> bool {
+        self.name == other.name && self.scope.meets(other.scope)
     }
 
     /// What it counts for while it is kept, with or without its job's id.

@@ -131,7 +131,7 @@ impl Queues {
                 (Some(id), None) => Verdict::Replaces(id),
                 // Beside an item that it may not replace, it is stored. A skip would lose the newer data.
                 (Some(_), Some(new)) => queue
-                    .versions_before(new, Hold::Waits, None)
+                    .versions_before(new, Hold::Waits)
                     .next()
                     .map_or(Verdict::Stored, Verdict::Replaces),
             };

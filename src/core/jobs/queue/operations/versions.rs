@@ -5,13 +5,14 @@
 use std::sync::Arc;
 
 use crate::core::jobs::queue::items::StoredQueue;
-use crate::core::jobs::queue::items::item_record::ItemState;
+use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState};
 use crate::core::jobs::queue::items::keys::Hold;
 use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::state::Queues;
 use crate::core::jobs::queue::state::totals::Shared;
 use crate::model::operation::QueueId;
 use crate::model::operation::work::job_event::EventKind;
+use crate::model::operation::work::limits::MAX_TASKS;
 use crate::model::types::Level;
 
 /// How many waiting items with its key a push looks at, how many running ones, and how many dead ones. A move can bring millions together.
@@ -23,29 +24,33 @@ pub(super) struct Version {
     pub(super) topic: Option<Arc<str>>,
 }
 
-impl StoredQueue {
-    /// The earlier versions that hold the key in this way, the newest first. A parent is none, nor is a job that owes its
-    /// failure handler. With a `source`, they are the dead
-    /// letters of that queue.
+impl Version {
+    /// Whether an item is an earlier version. A parent is none, nor is a job that owes its failure handler.
     ///
     /// A publisher has no right on the queue. So it reaches only the items of the topic to which it publishes.
-    pub(super) fn versions_before(
-        &self,
-        new: &Version,
-        hold: Hold,
-        source: Option<&str>,
-    ) -> impl Iterator<Item = u64> {
+    fn follows(&self, old: &ItemRecord) -> bool {
+        old.replaces()
+            && old.scoped_key().is_some_and(|key| key.meets(&self.key))
+            && old.children().is_none()
+            && !old.owes_handler()
+            && (self.topic.is_none() || self.topic == old.value.content().options().topic)
+    }
+}
+
+impl StoredQueue {
+    /// The earlier versions that hold the key in this way, the newest first.
+    pub(super) fn versions_before(&self, new: &Version, hold: Hold) -> impl Iterator<Item = u64> {
         let ids = self.keys().into_iter().flat_map(move |keys| keys.newest_first(&new.key, hold));
-        ids.take(MOST_VERSIONS).filter(move |id| {
-            let record = self
-                .record(*id)
-                .filter(|record| record.children().is_none() && !record.owes_handler());
-            let record =
-                record.filter(|it| source.is_none() || source == it.source().map(|it| &*it.queue));
-            record.map(|record| record.value.content().options()).is_some_and(|old| {
-                old.replace.is_some() && (new.topic.is_none() || new.topic == old.topic)
-            })
-        })
+        ids.take(MOST_VERSIONS).filter(|id| self.record(*id).is_some_and(|it| new.follows(&it)))
+    }
+
+    /// The earlier versions that are dead letters of `source`. Each task can have left one, under its scope.
+    fn letters_before(&self, new: &Version, source: &str) -> Vec<u64> {
+        let is_its = |it: &ItemRecord| it.source().is_some_and(|it| *it.queue == *source);
+        let ids = self.keys().into_iter().flat_map(|keys| keys.letters(source, &new.key.name));
+        ids.take(MAX_TASKS)
+            .filter(|id| self.record(*id).is_some_and(|it| is_its(&it) && new.follows(&it)))
+            .collect()
     }
 
     /// An attempt ends without an ack, if `end` returns true. The item is then removed if it was outdated.
@@ -89,23 +94,20 @@ impl Queues {
     /// A version is about to be stored. Earlier ones are removed, or marked if they are leased. A look for later versions at the
     /// end of the attempt would not do: those can be done and gone by then.
     pub(super) fn outdate(&mut self, id: QueueId, new: &Version) {
-        if self.level < Level::SIGNALS {
-            return self.outdate_in(id, new, &[Hold::Waits, Hold::Runs], None);
-        }
-        let all = [Hold::Waits, Hold::Runs, Hold::Dead];
-        self.outdate_in(id, new, &all, None);
-        let letters = self.queues.get(&id).and_then(|queue| {
-            Some((self.find(queue.texts()?.dead_queue.as_deref()?)?, queue.name.to_string()))
+        let Some(queue) = self.queues.get(&id) else { return };
+        let reaches_dead = self.level >= Level::SIGNALS;
+        let holds = [Hold::Waits, Hold::Runs].into_iter().chain(reaches_dead.then_some(Hold::Dead));
+        self.outdate_in(id, holds.flat_map(|hold| queue.versions_before(new, hold)).collect());
+        let letters = self.queues.get(&id).filter(|_| reaches_dead).and_then(|queue| {
+            let (id, dead_queue) = self.named_queue(queue.texts()?.dead_queue.as_deref()?).ok()?;
+            Some((id, dead_queue.letters_before(new, &queue.name.to_string())))
         });
-        if let Some((dead_queue, source)) = letters {
-            self.outdate_in(dead_queue, new, &all, Some(&source));
+        if let Some((dead_queue, earlier)) = letters {
+            self.outdate_in(dead_queue, earlier);
         }
     }
 
-    fn outdate_in(&mut self, id: QueueId, new: &Version, holds: &[Hold], source: Option<&str>) {
-        let Some(queue) = self.queues.get(&id) else { return };
-        let earlier: Vec<_> =
-            holds.iter().flat_map(|hold| queue.versions_before(new, *hold, source)).collect();
+    fn outdate_in(&mut self, id: QueueId, earlier: Vec<u64>) {
         for item in earlier {
             self.change(id, |queue, shared| match queue.leased_state(item) {
                 Some(ItemState::Leased { until, since, .. }) => {

@@ -120,7 +120,8 @@ impl Line {
                 && [&None, &old.topic].contains(&&new.topic)
                 && [None, self.items[id].source()].contains(&source)
         };
-        ids.into_iter().rev().take(16).filter(is_reached).collect()
+        let most = if source.is_some() { usize::MAX } else { 16 };
+        ids.into_iter().rev().take(most).filter(is_reached).collect()
     }
 
     /// An item is about to be stored. Gives whether an earlier version goes on running.

@@ -243,12 +243,19 @@ fn what_sqs_needs_takes_no_more_memory_than_it_counts_for() {
         abandon(queues, "q");
         assert_eq!(queues.summary("dead").unwrap().counts, [JOBS, 0, 0, 0]);
     }
-    let cases: [Step; 8] = [
+    let cases: [Step; 9] = [
         ("first times", |queues| {
             push_due(queues, PLAIN, 600);
             abandon(queues, "q");
         }),
         ("dead letters", |queues| dead_letters(queues, PLAIN)),
+        ("debounced dead letters", |queues| {
+            dead_letters(queues, |n| ItemOptions {
+                key: name(n, 16),
+                replace: Some(true),
+                ..PLAIN(n)
+            });
+        }),
         ("leased dead letters", |queues| {
             dead_letters(queues, KINDS[8].1);
             while !take_with_time(queues, "dead").is_empty() {}

@@ -78,6 +78,26 @@ fn a_new_version_removes_dead_ones_also_from_the_dead_queue() {
 }
 
 #[test]
+fn the_letters_of_other_queues_and_tasks_hide_no_earlier_version() {
+    let scoped = |task: &str| ItemOptions { key_scope: Some(task.into()), ..version("") };
+    let mut queues = at(Level::SIGNALS);
+    configure(&mut queues, "failed", SettingChanges::default());
+    let others = (0..300).map(|number| (format!("q{number}"), "mail".to_owned()));
+    let tasks = (0..30).map(|number| ("q".to_owned(), format!("task{number}")));
+    for (queue, task) in [("q".into(), "mail".into())].into_iter().chain(others).chain(tasks) {
+        moves::redirect(&mut queues, &queue, "failed");
+        push_with(&mut queues, &queue, &[scoped(&task)]);
+        let lease = receive(&mut queues, &queue, 1, None)[0].lease;
+        release(&mut queues, lease, Released::Dead, "broken").unwrap();
+    }
+    let mut queues = again(&queues);
+    push_with(&mut queues, "q", &[scoped("mail")]);
+    assert_eq!(ids_of(&listed(&mut queues, "failed")), Vec::from_iter(2..=331));
+    push_with(&mut queues, "q", &[version("")]);
+    assert_eq!(ids_of(&listed(&mut queues, "failed")), Vec::from_iter(2..=301));
+}
+
+#[test]
 fn a_key_that_a_version_took_skips_no_later_version() {
     let plain = SettingChanges::default();
     for changes in [
