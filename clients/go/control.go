@@ -72,6 +72,8 @@ type FlowChange struct {
 	Jobs, Descendants uint64
 	// Unreached descendants are in queues that the caller cannot manage. Gone ones were removed, and cannot be retried.
 	Unreached, Gone uint64
+	// Skipped jobs stay dead, because other jobs have used their keys since. That happens only in a queue with KeepKeys.
+	Skipped uint64
 }
 
 // CancelFlow cancels a job and its descendants, also those that start meanwhile. By key, it cancels all jobs with that key.
@@ -98,7 +100,10 @@ func (c *Client) changeFlow(ctx context.Context, job JobRef, action api.FlowActi
 		var response *api.ChangeFlowResponse
 		response, err = c.API.ChangeFlow(ctx, request)
 		page := value(response)
-		sum = FlowChange{sum.Jobs + page.Jobs, sum.Descendants + page.Descendants, sum.Unreached + page.Unreached, sum.Gone + page.Gone}
+		sum = FlowChange{
+			sum.Jobs + page.Jobs, sum.Descendants + page.Descendants,
+			sum.Unreached + page.Unreached, sum.Gone + page.Gone, sum.Skipped + page.Skipped,
+		}
 		request.PageToken = page.NextPageToken
 	}
 	return sum, explainOld(err, "a change of a whole flow")

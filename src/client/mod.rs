@@ -42,6 +42,7 @@ use std::fmt;
 use std::future::{Future, pending};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
@@ -173,6 +174,8 @@ struct Inner {
     learner: Learner,
     timeout: Duration,
     names: Names,
+    /// See [`Client::skipped_retries`].
+    skipped: AtomicU64,
 }
 
 impl Client {
@@ -196,7 +199,8 @@ impl Client {
         let given = |(client, next)| Names::given(client, next, timeout);
         let names = name.map_or_else(Names::random, given);
         let replicas = Arc::new(Replicas::new(endpoints, resolve, credentials));
-        let inner = Inner { replicas, learner: Learner::default(), timeout, names };
+        let (learner, skipped) = Default::default();
+        let inner = Inner { replicas, learner, timeout, names, skipped };
         Self { inner: Arc::new(inner), unreached: None }
     }
 

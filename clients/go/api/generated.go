@@ -247,8 +247,8 @@ func (c Client) RetryItems(ctx context.Context, request RetryItemsRequest) (*Ret
 }
 
 // Moves a page of ready items to another queue, or back to the queues in which they died. They become new items there,
-// with new ids and no attempts. No key skips them. Integers of QPush stay. A group that runs in order keeps its order: its
-// items stay while one of them is leased, or waits for its retry and does not move.
+// with new ids and no attempts. Integers of QPush stay. A group that runs in order keeps its order: its items stay while
+// one of them is leased, or waits for its retry and does not move. A key skips only a dead letter that goes back.
 //
 // All items for one target move, or none. After an error, those for other targets can have moved.
 //
@@ -1307,6 +1307,8 @@ type ChangeFlowResponse struct {
 	NextPageToken string `wire:"5"`
 	// The place of its last step in the order of all calls, from 1.
 	Sequence uint64 `wire:"6"`
+	// As in RetryItemsResponse.
+	Skipped uint64 `wire:"7"`
 }
 
 // The request of SetQueue.
@@ -1716,6 +1718,8 @@ type ChangeItemsResponse struct {
 	Changed uint32 `wire:"1"`
 	// The call's place in the order of all calls, from 1.
 	Sequence uint64 `wire:"2"`
+	// As in RetryItemsResponse.
+	Skipped uint32 `wire:"3"`
 }
 
 // The request of GetKey.
@@ -1796,6 +1800,9 @@ type RetryItemsResponse struct {
 	Retried uint32 `wire:"1"`
 	// The call's place in the order of all calls, from 1.
 	Sequence uint64 `wire:"2"`
+	// How many stay dead because their keys were used since, in a queue with keep_keys: the key is taken, or a later job with it
+	// has failed too. The descendants of such a job stay as well.
+	Skipped uint32 `wire:"3"`
 }
 
 // The request of MoveItems.
@@ -1823,6 +1830,8 @@ type MoveItemsResponse struct {
 	Stayed uint32 `wire:"3"`
 	// For the next page; empty on the last one.
 	NextPageToken string `wire:"4"`
+	// How many of those that stayed are dead letters whose keys were used since. See RetryItemsResponse.
+	Skipped uint32 `wire:"5"`
 }
 
 // The request of MoveItemsById.
@@ -1841,6 +1850,8 @@ type MoveItemsByIDResponse struct {
 	Moved uint32 `wire:"1"`
 	// The place of its last step in the order of all calls, from 1.
 	Sequence uint64 `wire:"2"`
+	// As in MoveItemsResponse.
+	Skipped uint32 `wire:"3"`
 }
 
 // The request of SetSchedule.

@@ -8,6 +8,7 @@ use serde_json::json;
 use super::bulk::jobs_in;
 use super::filter::{FilterArguments, Simple};
 use super::manage::QueueArguments;
+use super::retry::tell_of_skipped;
 use super::{Caller, flows, jobs, named, names, queue_name, tell};
 use crate::cli::exit::Exit;
 use crate::cli::output::progress::Progress;
@@ -19,9 +20,9 @@ use crate::client::{CallError, Moved, Selection};
 #[command(
     group = ArgGroup::new("target").required(true),
     after_help = "\
-Ready and delayed jobs move. They get new ids and all attempts of their new queue, keep their delays, and no key skips them. Jobs \
+Ready and delayed jobs move. They get new ids and all attempts of their new queue, and keep their delays. Jobs \
 that are leased or dead stay, and so do the parents and children of flows, and jobs that wait for a signal or sleep. So does a group while one of its jobs is leased, because it must keep its order. With --back, each job \
-returns to the queue in which it died: see `ftqueue set --dead-queue`. The command takes no more jobs than waited when it began, so \
+returns to the queue in which it died: see `ftqueue set --dead-queue`. If that has --keep-keys, a job stays if another one has used its key since. The command takes no more jobs than waited when it began, so \
 it ends even if they die again.
 
 It needs the permissions `manage` and `work` on NAME, and `push` on each target. A filter also needs `read`. Without `work` on the queue of --to, a job \
@@ -91,6 +92,8 @@ pub(super) async fn run(
     let whither = to.map_or_else(|| "back".to_owned(), |to| format!("to {}", named(to)));
     let text = format!("moved {} of {} {whither}", jobs(moved), named(name));
     let exit = caller.done(&text, &json!({ "moved": moved, "stayed": stayed }))?;
+    tell_of_skipped(&caller.client);
+    let stayed = stayed.saturating_sub(caller.client.skipped_retries());
     if stayed > 0 && !caller.json {
         let why = match back {
             true => {

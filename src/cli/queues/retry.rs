@@ -8,16 +8,16 @@ use super::bulk::{Bulk, ConsentArguments, jobs_in};
 use super::filter::{FILTER, FilterArguments, Simple};
 use super::letters::{self, Places, left_in};
 use super::manage::QueueArguments;
-use super::{flows, interruptible, retry_failed, tell};
+use super::{flows, interruptible, jobs, retry_failed, tell};
 use crate::cli::exit::Exit;
-use crate::client::{CallError, Cause, Change, Filter, FlowAction, ItemState, Selection};
+use crate::client::{CallError, Cause, Change, Client, Filter, FlowAction, ItemState, Selection};
 use crate::model::operation::work::limits::MAX_IDS;
 
 /// The arguments of `retry`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 A dead job gets the queue's full number of attempts again. One that dies again while this runs stays dead. `ftqueue peek NAME \
---state dead` shows why they failed.
+--state dead` shows why they failed. With --keep-keys, a job stays dead if another one has used its key since.
 
 --failed retries what has failed, wherever it lies: dead jobs, dead letters, and the failed descendants of those jobs in any queue. It \
 revives no job that was cancelled or has expired. A filter narrows it down.
@@ -70,16 +70,34 @@ pub(crate) struct RetryArguments {
 
 /// Runs `retry`.
 pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
+    let bulk = arguments.queue.bulk(if arguments.now { Change::RetryNow } else { Change::Retry });
+    let client = bulk.caller.client.clone();
+    let exit = retry_chosen(bulk, &arguments).await;
+    tell_of_skipped(&client);
+    exit
+}
+
+/// Says how many dead jobs the replicas have left out for their keys, if any. A script learns of that too.
+pub(super) fn tell_of_skipped(client: &Client) {
+    if let count @ 1.. = client.skipped_retries() {
+        tell(&format!(
+            "left out {} whose key another job has used since: a retry would do that work twice\n\
+             to run one anyway, free its key with `ftqueue key QUEUE KEY --free`, and let other jobs with that key end or purge them",
+            jobs(count)
+        ));
+    }
+}
+
+async fn retry_chosen(mut bulk: Bulk<'_>, arguments: &RetryArguments) -> io::Result<Exit> {
     use ItemState::{Dead, Delayed};
-    let RetryArguments { queue, ids, failed, now, with_children, from_start, consent, filter } =
-        arguments;
-    let (change, states) =
-        if now { (Change::RetryNow, &[Dead, Delayed][..]) } else { (Change::Retry, &[Dead][..]) };
+    let RetryArguments { failed, now, with_children, from_start, consent, ref filter, .. } =
+        *arguments;
+    let states = if now { &[Dead, Delayed][..] } else { &[Dead][..] };
     if filter.state().is_some_and(|state| !states.contains(&state)) {
         tell("only dead jobs can be retried, and delayed ones with --now");
         return Ok(Exit::Usage);
     }
-    let (mut bulk, named) = (queue.bulk(change), Selection::from_iter(ids));
+    let named = Selection::from_iter(arguments.ids.iter().copied());
     if failed {
         if let Some(why) = filter.contradiction() {
             tell(why);
@@ -89,8 +107,7 @@ pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
     }
     if with_children || from_start {
         let action = if from_start { FlowAction::Restart } else { FlowAction::Retry };
-        return flows::change_chosen(&bulk, (action, states), (named.ids(), &filter), consent)
-            .await;
+        return flows::change_chosen(&bulk, (action, states), (named.ids(), filter), consent).await;
     }
     let is_all = matches!(filter.simple(), Some(Simple::All | Simple::State(_)));
     // This changes nothing, so a signal may end the process.
@@ -143,7 +160,7 @@ pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
     }
     // Without a filter, that includes jobs which were meant for next month.
     let question: fn(&str) -> String = |items| format!("Run {items} now?");
-    bulk.by_filter((&filter, states), consent, (now && is_all).then_some(question)).await
+    bulk.by_filter((filter, states), consent, (now && is_all).then_some(question)).await
 }
 
 /// Says how many of the dead jobs that match have not failed.
@@ -189,7 +206,8 @@ async fn retry_dead(bulk: &Bulk<'_>, ids: &[u64]) -> io::Result<Exit> {
     };
     let error = calls.await.err();
     let exit = bulk.end(retried, error).await?;
-    let is_less = retried < ids.len() as u64 || retried == 0 && is_any_delayed;
+    let dead = retried + client.skipped_retries();
+    let is_less = dead < ids.len() as u64 || dead == 0 && is_any_delayed;
     if exit == Exit::Ok && is_less && !bulk.caller.json {
         tell("only dead jobs are retried; --now also runs those that are delayed");
     }

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::bulk::Bulk;
 use super::letters::{self, Places};
-use super::retry_clashes::{leave_out_duplicates, leave_out_handlers};
+use super::retry_clashes::leave_out_handlers;
 use super::{flows, interruptible, jobs, named};
 use crate::cli::exit::Exit;
 use crate::client::{CallError, Cause, Filter, FlowChange, ItemState, Selection};
@@ -17,8 +17,6 @@ struct Found {
     parents: Selection,
     /// How many failure handlers are left out.
     handlers: u64,
-    /// How many jobs are left out for their keys.
-    duplicates: u64,
 }
 
 fn failed(filter: Filter) -> Filter {
@@ -38,12 +36,6 @@ pub(super) async fn run(mut bulk: Bulk<'_>, filter: Filter, is_dry: bool) -> io:
         let handlers = flows::counted(found.handlers, "failure handler", "failure handlers");
         caller.hint(&format!(
             "this leaves out {handlers}: a handler must not run beside the retry of its job"
-        ));
-    }
-    if found.duplicates > 0 {
-        let duplicates = jobs(found.duplicates);
-        caller.hint(&format!(
-            "this leaves out {duplicates} whose key another job has taken since: a retry by id runs one anyway"
         ));
     }
     if is_dry {
@@ -77,7 +69,7 @@ pub(super) async fn run(mut bulk: Bulk<'_>, filter: Filter, is_dry: bool) -> io:
         if below.unreached + below.gone > 0 {
             caller.hint("some descendants were cancelled, expired, removed or out of your reach, so their parents can fail again: see --with-children and --from-start");
         }
-        if retried + below.descendants < count {
+        if retried + below.descendants + caller.client.skipped_retries() < count {
             caller.hint("the others had changed since they were found, their source is gone, or their group holds them back");
         }
         Ok(exit)
@@ -92,8 +84,7 @@ async fn find(bulk: &mut Bulk<'_>, filter: &Filter) -> Result<Found, CallError> 
     let mut jobs = bulk.caller.client.select_jobs(bulk.queue, filter).await?;
     let parents = flows::parents(bulk, filter.clone()).await?.into_iter();
     let queue = bulk.caller.client.get_queue(bulk.queue).await?.answer;
-    let duplicates = leave_out_duplicates(bulk, &queue, &mut jobs).await?;
     let parents = parents.filter(|id| jobs.ids().binary_search(id).is_ok()).collect();
     let handlers = leave_out_handlers(bulk, &queue, &mut jobs).await?;
-    Ok(Found { jobs, parents, handlers, duplicates })
+    Ok(Found { jobs, parents, handlers })
 }

@@ -249,7 +249,9 @@ impl Client {
                 states: selected.states.clone(),
                 before_lease,
             };
-            changed += u64::from(self.call(request).await.typed(Some)?.answer.changed);
+            let answer = self.call(request).await.typed(Some)?.answer;
+            self.note_skipped(answer.skipped);
+            changed += u64::from(answer.changed);
             seen += ids.len() as u64;
             progress((seen, changed));
         }

@@ -291,12 +291,16 @@ impl Client {
 
     /// Makes dead items ready, and gives their number; their attempts count from 0. Those with these ids, up to 100; without
     /// ids the first 1,000: for more, see [`Self::retry_all`]. Not tried again if it may have been executed.
+    /// See also [`Self::skipped_retries`].
     ///
     /// # Errors
     /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue.
     pub async fn retry_items(&self, queue: &str, ids: &[u64]) -> Result<Answered<u32>, CallError> {
         let request = RetryItemsRequest { queue: queue.to_owned(), ids: ids.to_vec() };
-        self.call(request).await.typed(|answer| Some(answer.retried))
+        self.call(request).await.typed(|answer| {
+            self.note_skipped(answer.skipped);
+            Some(answer.retried)
+        })
     }
 }
 

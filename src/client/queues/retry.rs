@@ -3,6 +3,8 @@
 //! `RetryItems` without ids takes the dead items with the lowest ids. A second such call would take those of the first one that
 //! have died again. So more items than one call takes are listed in the order of their ids, and retried by id.
 
+use std::sync::atomic::Ordering::Relaxed;
+
 use super::{ItemState, QueueInfo};
 use crate::client::{CallError, Client};
 use crate::model::operation::work::limits::{MAX_IDS, MAX_TOUCHED};
@@ -36,6 +38,16 @@ impl Client {
             }
         }
         Ok(retried)
+    }
+
+    /// How many dead jobs the retries and moves of this client and its clones have left out so far, because their keys were
+    /// used since. That happens only in a queue with `keep_keys`.
+    pub fn skipped_retries(&self) -> u64 {
+        self.inner.skipped.load(Relaxed)
+    }
+
+    pub(super) fn note_skipped(&self, count: impl Into<u64>) {
+        self.inner.skipped.fetch_add(count.into(), Relaxed);
     }
 
     /// None if there is no such queue. Any right on it is enough.

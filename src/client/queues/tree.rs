@@ -73,6 +73,7 @@ impl Client {
         let mut counts = FlowChange::default();
         loop {
             let page = self.call(request.clone()).await.typed(Some)?.answer;
+            self.note_skipped(page.skipped);
             let (jobs, descendants) = (page.jobs, page.descendants);
             let (unreached, gone) = (page.unreached, page.gone);
             counts = counts + FlowChange { jobs, descendants, unreached, gone };

@@ -24,7 +24,7 @@ declare namespace Queues {
   interface ListResultsResponse { results?: ChildResult[]; more?: boolean; children?: Children; sequence?: string; firstFailure?: Failure }
   interface ChildResult { number: string; body?: string; bodyLost?: boolean }
   interface SendSignalResponse { id: string; endedWait?: boolean; sequence?: string; duplicate?: boolean }
-  interface ChangeFlowResponse { jobs?: string; descendants?: string; unreached?: string; gone?: string; nextPageToken?: string; sequence?: string }
+  interface ChangeFlowResponse { jobs?: string; descendants?: string; unreached?: string; gone?: string; nextPageToken?: string; sequence?: string; skipped?: string }
   interface SetQueueResponse { queue: Queue; sequence?: string }
   interface Queue { name: string; queueId?: string; paused?: boolean; leaseDuration?: string; maxAttempts?: number; ready?: string; leased?: string; delayed?: string; dead?: string; policy?: Policy; bytes?: string; annotations?: Record<string, string>; children?: string; waitingParents?: string; waitingForSignals?: string; onFailure?: string[]; overrides?: Overrides; taskAttempts?: Record<string, number>; defaultAttempts?: boolean }
   interface Policy { maxItems?: string; maxBytes?: string; maxLeased?: number; maxPerHour?: number; maxLeasedPerGroup?: number; retryDelay?: string; maxRetryDelay?: string; retryJitter?: boolean; keepKeys?: string; keepDead?: string; rate?: Rate; maxAge?: string; maxIdle?: string; keyWindow?: string; deadQueue?: string; ratePerGroup?: Rate; exemptWakes?: boolean; privateResults?: boolean; keepArguments?: boolean }
@@ -37,13 +37,13 @@ declare namespace Queues {
   interface GetItemResponse { item: Item; sequence?: string }
   interface FindItemsResponse { items?: Item[]; nextPageToken?: string; sequence?: string; ids?: string[]; nextLease?: string; places?: GroupPlace[] }
   interface GroupPlace { behind?: string; turn?: string }
-  interface ChangeItemsResponse { changed?: number; sequence?: string }
+  interface ChangeItemsResponse { changed?: number; sequence?: string; skipped?: number }
   interface GetKeyResponse { taken?: boolean; sequence?: string; holder?: string; keptFor?: string }
   interface FreeKeyResponse { freed?: boolean; sequence?: string; count?: number }
   interface RemoveItemsResponse { removed?: number; sequence?: string }
-  interface RetryItemsResponse { retried?: number; sequence?: string }
-  interface MoveItemsResponse { moved?: number; sequence?: string; stayed?: number; nextPageToken?: string }
-  interface MoveItemsByIdResponse { moved?: number; sequence?: string }
+  interface RetryItemsResponse { retried?: number; sequence?: string; skipped?: number }
+  interface MoveItemsResponse { moved?: number; sequence?: string; stayed?: number; nextPageToken?: string; skipped?: number }
+  interface MoveItemsByIdResponse { moved?: number; sequence?: string; skipped?: number }
   interface SetScheduleResponse { schedule?: Schedule; sequence?: string }
   interface Schedule { queue?: string; name: string; cron: string; timeZone?: string; item?: NewItem; nextTime?: string; lastTime?: string; skipped?: string; lastSkippedTime?: string }
   interface NewItem { body?: string; text?: string; headers?: Record<string, string>; group?: string; delay?: string; dueTime?: string; priority?: number; key?: string; ttl?: string; replace?: boolean; keyScope?: string; maxAge?: string }

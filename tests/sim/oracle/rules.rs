@@ -106,6 +106,7 @@ fn overrides_scopes_delays_and_bursts_are_those_of_the_model() {
         "letter_replaced",
         "overridden",
         "removed_by_own_age",
+        "retry_skipped",
         "served_in_burst",
         "stored_beside_other_scope",
         "stored_despite_kept_key",

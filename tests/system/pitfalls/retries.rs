@@ -70,9 +70,19 @@ async fn failed_retries_the_failed_parts_of_a_flow_in_all_queues() {
 }
 
 #[tokio::test]
-async fn failed_doubles_no_job_whose_key_is_kept() {
-    for dead_queue in ["--no-dead-queue", "--dead-queue letters"] {
-        let (cluster, client) = start().await;
+async fn no_retry_doubles_a_job_whose_key_is_kept() {
+    let (dead, letters) = ("--no-dead-queue", "--dead-queue letters");
+    let (cluster, client) = start().await;
+    for (dead_queue, retry) in [
+        (dead, "retry q 1 2 3"),
+        (dead, "retry q"),
+        (dead, "retry q --failed"),
+        (dead, "retry q --key 7 --json"),
+        (letters, "retry q --failed"),
+        (letters, "retry q --error 503"),
+        (letters, "move letters --back"),
+        (letters, "move letters --back --key 7"),
+    ] {
         let set = format!("set q --create --keep-keys 1d {dead_queue}");
         quietly(&cluster, &["set letters --create", &set]);
         for (body, scope) in [("first", "invoice"), ("older", "receipt"), ("newer", "receipt")] {
@@ -80,11 +90,28 @@ async fn failed_doubles_no_job_whose_key_is_kept() {
             bury(&client, "q", 1, "503").await;
         }
         quietly(&cluster, &["send q again --key 7 --key-scope invoice"]);
-        tells(&cluster, "retry q --failed", 0, &["leaves out 2 jobs whose key"]);
+        tells(&cluster, retry, 0, &["left out 2 jobs whose key", "--free"]);
         let mut ready: Vec<String> =
             serde_json::from_value(bodies(&cluster, "q --state ready")).unwrap();
         ready.sort();
-        assert_eq!(ready, ["again", "newer"]);
+        assert_eq!(ready, ["again", "newer"], "{retry}");
+        client.delete_queue("q").await.unwrap();
+        client.delete_queue("letters").await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn no_retry_touches_a_flow_whose_key_is_kept() {
+    let (cluster, client) = start().await;
+    quietly(&cluster, &["set q --create --keep-keys 1d", "send q first --key 7"]);
+    let root = branch(&client, "q", "parts", &["part"], false).await;
+    bury(&client, "parts", 1, "no").await;
+    client.release(&[root], Release::failed("a child").dead()).await.unwrap();
+    quietly(&cluster, &["send q again --key 7"]);
+    for retry in ["retry q --failed", "retry q 1 --with-children", "retry q 1 --from-start"] {
+        tells(&cluster, retry, 0, &["whose key another job has used"]);
+        let dead = ["q", "parts"].map(|queue| bodies(&cluster, &format!("{queue} --state dead")));
+        assert_eq!(dead, [json!(["first"]), json!(["part"])], "{retry}");
     }
 }
 

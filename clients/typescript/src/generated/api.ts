@@ -737,6 +737,7 @@ export interface ChangeFlowResponse {
   gone: bigint;
   nextPageToken: string;
   sequence: bigint;
+  skipped: bigint;
 }
 
 export interface SetQueueResponse {
@@ -845,6 +846,7 @@ export interface GroupPlace {
 export interface ChangeItemsResponse {
   changed: number;
   sequence: bigint;
+  skipped?: number;
 }
 
 export interface GetKeyResponse {
@@ -868,6 +870,7 @@ export interface RemoveItemsResponse {
 export interface RetryItemsResponse {
   retried: number;
   sequence: bigint;
+  skipped?: number;
 }
 
 export interface MoveItemsResponse {
@@ -875,11 +878,13 @@ export interface MoveItemsResponse {
   sequence: bigint;
   stayed: number;
   nextPageToken: string;
+  skipped?: number;
 }
 
 export interface MoveItemsByIdResponse {
   moved: number;
   sequence: bigint;
+  skipped?: number;
 }
 
 export interface SetScheduleResponse {

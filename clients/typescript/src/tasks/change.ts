@@ -9,11 +9,12 @@ import { cancelFlow, pages, retryFlow } from "./tree.js";
 
 /** Returns how many jobs have changed, with the descendants. */
 export async function changeFlow(client: Caller, target: Target, action: ChangeFlowRequest["action"]): Promise<number> {
-  let [changed, unreached] = [0, 0];
+  let [changed, unreached, skipped] = [0, 0, 0];
   try {
     for await (const page of pages((pageToken) => client.call("ChangeFlow", { ...target, action, pageToken }))) {
       changed += Number(page.jobs + page.descendants);
       unreached += Number(page.unreached);
+      skipped += Number(page.skipped);
     }
   } catch (error) {
     if (!is(error, "UNIMPLEMENTED", "UPGRADE_UNDER_WAY") || action === "ACTION_RESTART") throw error;
@@ -21,6 +22,11 @@ export async function changeFlow(client: Caller, target: Target, action: ChangeF
     if (action === "ACTION_RETRY") return changed + (await retryFlow(client, { queue, id }));
     for (const each of await idsOf(client, target)) changed += await cancelFlow(client, { queue, id: each });
     return changed;
+  }
+  if (skipped) {
+    const cure = "to retry them anyway, free the keys with `ftqueue key QUEUE KEY --free`";
+    const message = `${skipped} jobs of this retry in ${target.queue} stay dead, because other jobs have used their keys since: ${cure}`;
+    throw new CallError(message, "FAILED_PRECONDITION", "KEY_USED", "unknown");
   }
   if (!unreached) return changed;
   const message = `${unreached} descendants of the job in ${target.queue} are beyond the caller's permissions`;

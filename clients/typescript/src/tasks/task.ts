@@ -172,7 +172,7 @@ export class Task<A extends object, R = void> {
 
   /**
    * Retries a dead job and its dead descendants, and returns how many those were. Finished steps and children do not run again,
-   * unless `fromStart` removes them.
+   * unless `fromStart` removes them. With `keepKeys`, it throws a `CallError` if a job stays dead because its key was used since.
    */
   async retry(
     job: bigint | string | null | { key: string },

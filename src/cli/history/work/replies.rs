@@ -132,7 +132,9 @@ impl Told {
             (_, JobReply::Items(items, next)) => {
                 Self::Page(items.iter().map(item).collect(), next.is_none())
             }
-            (_, JobReply::Changed(count)) => Self::Changed((*count).into()),
+            (_, JobReply::Changed(count) | JobReply::ChangedExcept(count, _)) => {
+                Self::Changed((*count).into())
+            }
             (
                 _,
                 JobReply::Pushed { .. }

@@ -36,6 +36,8 @@ pub enum JobReply {
     Items(Vec<Item>, Option<u64>),
     /// Remove, retry, change, move, free keys and unsubscribe: how many. Subscribe: 1 if it is new. Add tracebacks: 0.
     Changed(u32),
+    /// Retry, change and move, if dead jobs stayed because their keys were used since: how many changed, and how many stayed so.
+    ChangedExcept(u32, u32),
     /// Get key.
     Key(KeyStatus),
     /// List schedules: a page, and whether more follow. Set schedule: that schedule.
@@ -105,6 +107,15 @@ impl JobReply {
             }
         }
         Some(ids)
+    }
+
+    /// This count of changes, of a call that has skipped so many jobs.
+    #[must_use]
+    pub fn except(self, skipped: usize) -> Self {
+        match (self, u32::try_from(skipped).unwrap_or(u32::MAX)) {
+            (Self::Changed(count), skipped @ 1..) => Self::ChangedExcept(count, skipped),
+            (other, _) => other,
+        }
     }
 
     /// The items that it hands out.

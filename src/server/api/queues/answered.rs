@@ -27,8 +27,17 @@ impl Answered {
 
     /// How many items the call has changed, and its sequence.
     pub(super) fn changed(self) -> (u32, u64) {
-        let JobReply::Changed(count) = self.done else { unanswerable(&self.done) };
-        (count, self.sequence)
+        let (count, _, sequence) = self.changed_and_skipped();
+        (count, sequence)
+    }
+
+    /// The same for a retry or a move. In between is how many jobs it has skipped for their keys.
+    pub(super) fn changed_and_skipped(self) -> (u32, u32, u64) {
+        match self.done {
+            JobReply::Changed(count) => (count, 0, self.sequence),
+            JobReply::ChangedExcept(count, skipped) => (count, skipped, self.sequence),
+            _ => unanswerable(&self.done),
+        }
     }
 
     /// The leases or ids of the call that do not count any more.

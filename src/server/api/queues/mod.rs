@@ -376,8 +376,9 @@ impl Queues for QueuesService {
     ) -> Result<Response<ChangeItemsResponse>, Status> {
         let (call, mut check) = (Call::of(&request), Check::default());
         let work = check.change(request.into_inner());
-        let (changed, sequence) = self.execute(call, check, work).await?.changed();
-        Ok(Response::new(ChangeItemsResponse { changed, sequence }))
+        let (changed, skipped, sequence) =
+            self.execute(call, check, work).await?.changed_and_skipped();
+        Ok(Response::new(ChangeItemsResponse { changed, sequence, skipped }))
     }
 
     async fn get_key(
@@ -504,9 +505,9 @@ impl Queues for QueuesService {
         let RetryItemsRequest { queue, ids } = request.into_inner();
         let queue = check.name("queue", queue);
         check.any_ids("ids", &ids);
-        let (retried, sequence) =
-            self.execute(call, check, JobOp::Retry { queue, ids }).await?.changed();
-        Ok(Response::new(RetryItemsResponse { retried, sequence }))
+        let (retried, skipped, sequence) =
+            self.execute(call, check, JobOp::Retry { queue, ids }).await?.changed_and_skipped();
+        Ok(Response::new(RetryItemsResponse { retried, sequence, skipped }))
     }
 
     async fn move_items(

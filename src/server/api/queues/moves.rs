@@ -29,8 +29,7 @@ struct Mover<'a> {
     queue: Box<str>,
     /// None if each item goes back to its source.
     to: Option<Box<str>>,
-    moved: u32,
-    sequence: u64,
+    counts: MoveItemsByIdResponse,
 }
 
 impl QueuesService {
@@ -52,9 +51,10 @@ impl QueuesService {
             .read(move |it| it.page_to_move(&name, states, (after, most), to_one));
         let MovePage { count, ids, next } =
             page.await.map_err(Failure::Refused)?.unwrap_or_default();
-        let (moved, sequence) = mover.finish(ids).await?;
+        let MoveItemsByIdResponse { moved, sequence, skipped } = mover.finish(ids).await?;
         let next_page_token = next.map(|id| id.to_string()).unwrap_or_default();
-        Ok(MoveItemsResponse { moved, sequence, stayed: count as u32 - moved, next_page_token })
+        let stayed = count as u32 - moved;
+        Ok(MoveItemsResponse { moved, sequence, stayed, next_page_token, skipped })
     }
 
     pub(super) async fn move_chosen(
@@ -72,8 +72,7 @@ impl QueuesService {
             let read = self.executor.replica().read(move |it| it.first_in_groups(&name, &ids));
             ids = read.await.map_err(Failure::Refused)?;
         }
-        let (moved, sequence) = mover.finish(ids).await?;
-        Ok(MoveItemsByIdResponse { moved, sequence })
+        mover.finish(ids).await
     }
 }
 
@@ -91,7 +90,7 @@ impl<'a> Mover<'a> {
         }
         let deadline = Instant::now() + call.timeout;
         let mut mover =
-            Self { service, call, deadline, queue, to: to.clone(), moved: 0, sequence: 0 };
+            Self { service, call, deadline, queue, to: to.clone(), counts: Default::default() };
         mover.step(check, to, Vec::new()).await?;
         Ok(mover)
     }
@@ -106,14 +105,16 @@ impl<'a> Mover<'a> {
         let is_trusted =
             to.as_deref().is_none_or(|to| self.call.viewer().has(Right::Work, &Name::from(to)));
         let work = JobOp::Move { queue: self.queue.clone(), to, ids, time: now(), is_trusted };
-        let (moved, sequence) =
-            self.service.execute(self.call.clone(), check, work).await?.changed();
-        (self.moved, self.sequence) = (self.moved + moved, sequence);
+        let (moved, skipped);
+        (moved, skipped, self.counts.sequence) =
+            self.service.execute(self.call.clone(), check, work).await?.changed_and_skipped();
+        self.counts.moved += moved;
+        self.counts.skipped += skipped;
         Ok(())
     }
 
-    /// Moves the items with these rising ids. Gives how many moved, and the sequence of the last step.
-    async fn finish(mut self, ids: Vec<u64>) -> Result<(u32, u64), Status> {
+    /// Moves the items with these rising ids.
+    async fn finish(mut self, ids: Vec<u64>) -> Result<MoveItemsByIdResponse, Status> {
         let targets = match self.to.clone() {
             _ if ids.is_empty() => BTreeMap::new(),
             Some(to) => BTreeMap::from([(to, ids)]),
@@ -142,6 +143,6 @@ impl<'a> Mover<'a> {
                 Err(status) => return Err(status),
             }
         }
-        refusal.map_or(Ok((self.moved, self.sequence)), Err)
+        refusal.map_or(Ok(self.counts), Err)
     }
 }

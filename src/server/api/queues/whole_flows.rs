@@ -155,6 +155,13 @@ impl Changer<'_> {
                 .map(|_| None)
                 .ok_or_else(|| Failure::Rejected { rejection, sequence, duplicate: false }.into());
         };
+        // A restart would remove the descendants of a job that then stays dead.
+        let is_duplicate =
+            move |it: &Queues| !it.dead_duplicates(root.queue, &[root.id]).is_empty();
+        if !is_cancel && self.read(is_duplicate).await? {
+            self.counts.skipped += 1;
+            return Ok(None);
+        }
         match self.action {
             Action::Cancel => {
                 self.counts.jobs += self.change_root(ItemAction::Cancel, root.id, 0).await?
@@ -230,7 +237,7 @@ impl Changer<'_> {
                     self.change_root(ItemAction::Restart, walk.root.id, before_lease).await?;
                 self.counts.jobs += changed;
                 // Each restart frees only some results.
-                let goes_on = changed == 0
+                let goes_on = changed + self.counts.skipped == 0
                     && self.read(move |it| it.is_restarting(walk.root, before_lease)).await?;
                 if goes_on { again(Pass::Remove) } else { Ok(None) }
             }
@@ -257,9 +264,10 @@ impl Changer<'_> {
         self.call.timeout = self.deadline.saturating_duration_since(Instant::now());
         let selection = Selection { ids, states: StateSet::default(), before_lease };
         let work = JobOp::Change { queue: queue.to_string().into(), action, selection };
-        let changed;
-        (changed, self.counts.sequence) =
-            self.service.execute(self.call.clone(), Check::default(), work).await?.changed();
+        let answered = self.service.execute(self.call.clone(), Check::default(), work).await?;
+        let (changed, skipped);
+        (changed, skipped, self.counts.sequence) = answered.changed_and_skipped();
+        self.counts.skipped += u64::from(skipped);
         Ok(changed.into())
     }
 

@@ -1,5 +1,6 @@
 //! The queues, too simple to be wrong: plain lists that are searched, without an index. It knows no limit of the cluster.
 
+mod duplicates;
 mod flows;
 mod group_rate;
 mod line;
@@ -13,8 +14,8 @@ mod topics;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ftqueue::testing::work::{
-    By, Content, Copies, Item, ItemOptions, JobOp, JobReply, NewIds, ReceiveExtras, Released,
-    Settings, State, Which, limits,
+    By, Content, Copies, Item, ItemAction, ItemOptions, JobOp, JobReply, NewIds, ReceiveExtras,
+    Released, Settings, State, Which, limits,
 };
 use ftqueue::testing::{Answer, Condition, IntegerOp, InternalOp, Level, Name, QueueId, Rejection};
 
@@ -217,15 +218,24 @@ impl Model {
                 JobReply::Changed(ids.into_iter().map(|id| u32::from(line.remove(id))).sum())
             }
             JobOp::Retry { queue, ids } => {
-                let line = self.line(queue)?;
-                let ids = if ids.is_empty() { line.ids_in(State::Dead) } else { ids.clone() };
+                let queue = self.find(queue).ok_or(Rejection::NameNotFound)?;
+                let mut ids =
+                    if ids.is_empty() { self.at(queue).ids_in(State::Dead) } else { ids.clone() };
+                let (skipped, line) = (self.skip_duplicates([queue; 2], &mut ids), self.at(queue));
                 JobReply::Changed(ids.into_iter().map(|id| u32::from(line.retry(id))).sum())
+                    .except(skipped)
             }
             JobOp::Change { queue, action, selection } => {
-                let line = self.line(queue)?;
-                let changed =
-                    selection.ids.iter().filter(|id| line.change(**id, *action, selection, clock));
-                JobReply::Changed(changed.count() as u32)
+                let queue = self.find(queue).ok_or(Rejection::NameNotFound)?;
+                let (mut ids, mut skipped) = (selection.ids.clone(), 0);
+                if [ItemAction::Retry, ItemAction::RetryNow, ItemAction::Restart].contains(action) {
+                    let items = &self.queues[&queue].items;
+                    ids.retain(|id| items.get(id).is_some_and(|it| it.is_among(selection)));
+                    skipped = self.skip_duplicates([queue; 2], &mut ids);
+                }
+                let line = self.at(queue);
+                let changed = ids.iter().filter(|id| line.change(**id, *action, selection, clock));
+                JobReply::Changed(changed.count() as u32).except(skipped)
             }
             JobOp::GetKey { queue, key, scope } => {
                 JobReply::Key(self.line(queue)?.key_status((key, scope.as_deref()), clock))

@@ -76,7 +76,8 @@ impl Model {
         if from == to {
             return Ok(JobReply::Changed(0));
         }
-        let line = &self.queues[&from];
+        let mut ids = ids.to_vec();
+        let (skipped, line) = (self.skip_duplicates([from, to], &mut ids), &self.queues[&from]);
         let stays =
             |id| !is_trusted && line.items.get(id).is_some_and(|it| self.is_foreign(it, to));
         let items = line.moved(&Vec::from_iter(ids.iter().filter(|id| !stays(*id)).copied()), time);
@@ -84,7 +85,7 @@ impl Model {
         let result = self.transfer([from, to], items, is_trusted);
         self.hit("items_moved", result.is_ok() && count > 0);
         self.hit("move_refused", result.is_err());
-        result.map(|()| JobReply::Changed(count))
+        result.map(|()| JobReply::Changed(count).except(skipped))
     }
 
     /// All or nothing. Each item comes with its old id.

@@ -194,7 +194,10 @@ impl Promises {
                     .for_each(|all| all.retain(|(_, id)| !dead.contains(id)));
                 watched.retried.extend(dead);
             }
-            (JobOp::Change { queue, selection, .. }, JobReply::Changed(1..)) => {
+            (
+                JobOp::Change { queue, selection, .. },
+                JobReply::Changed(1..) | JobReply::ChangedExcept(1.., _),
+            ) => {
                 let watched = &mut self.queues[place(queue)];
                 watched.passed_over.clear();
                 watched.retried.extend(&selection.ids);

@@ -1099,20 +1099,22 @@ class ChangeFlowRequest(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., action: _Optional[_Union[ChangeFlowRequest.Action, str]] = ..., page_token: _Optional[str] = ..., key_scope: _Optional[str] = ...) -> None: ...
 
 class ChangeFlowResponse(_message.Message):
-    __slots__ = ("jobs", "descendants", "unreached", "gone", "next_page_token", "sequence")
+    __slots__ = ("jobs", "descendants", "unreached", "gone", "next_page_token", "sequence", "skipped")
     JOBS_FIELD_NUMBER: _ClassVar[int]
     DESCENDANTS_FIELD_NUMBER: _ClassVar[int]
     UNREACHED_FIELD_NUMBER: _ClassVar[int]
     GONE_FIELD_NUMBER: _ClassVar[int]
     NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    SKIPPED_FIELD_NUMBER: _ClassVar[int]
     jobs: int
     descendants: int
     unreached: int
     gone: int
     next_page_token: str
     sequence: int
-    def __init__(self, jobs: _Optional[int] = ..., descendants: _Optional[int] = ..., unreached: _Optional[int] = ..., gone: _Optional[int] = ..., next_page_token: _Optional[str] = ..., sequence: _Optional[int] = ...) -> None: ...
+    skipped: int
+    def __init__(self, jobs: _Optional[int] = ..., descendants: _Optional[int] = ..., unreached: _Optional[int] = ..., gone: _Optional[int] = ..., next_page_token: _Optional[str] = ..., sequence: _Optional[int] = ..., skipped: _Optional[int] = ...) -> None: ...
 
 class ChildResult(_message.Message):
     __slots__ = ("number", "body", "body_lost")
@@ -1519,12 +1521,14 @@ class ChangeItemsRequest(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., action: _Optional[_Union[ChangeItemsRequest.Action, str]] = ..., ids: _Optional[_Iterable[int]] = ..., states: _Optional[_Iterable[_Union[Item.State, str]]] = ..., before_lease: _Optional[int] = ...) -> None: ...
 
 class ChangeItemsResponse(_message.Message):
-    __slots__ = ("changed", "sequence")
+    __slots__ = ("changed", "sequence", "skipped")
     CHANGED_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    SKIPPED_FIELD_NUMBER: _ClassVar[int]
     changed: int
     sequence: int
-    def __init__(self, changed: _Optional[int] = ..., sequence: _Optional[int] = ...) -> None: ...
+    skipped: int
+    def __init__(self, changed: _Optional[int] = ..., sequence: _Optional[int] = ..., skipped: _Optional[int] = ...) -> None: ...
 
 class GetKeyRequest(_message.Message):
     __slots__ = ("queue", "key", "key_scope")
@@ -1599,12 +1603,14 @@ class RetryItemsRequest(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., ids: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class RetryItemsResponse(_message.Message):
-    __slots__ = ("retried", "sequence")
+    __slots__ = ("retried", "sequence", "skipped")
     RETRIED_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    SKIPPED_FIELD_NUMBER: _ClassVar[int]
     retried: int
     sequence: int
-    def __init__(self, retried: _Optional[int] = ..., sequence: _Optional[int] = ...) -> None: ...
+    skipped: int
+    def __init__(self, retried: _Optional[int] = ..., sequence: _Optional[int] = ..., skipped: _Optional[int] = ...) -> None: ...
 
 class MoveItemsRequest(_message.Message):
     __slots__ = ("queue", "to_queue", "page_size", "page_token", "with_delayed")
@@ -1621,16 +1627,18 @@ class MoveItemsRequest(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., to_queue: _Optional[str] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., with_delayed: _Optional[bool] = ...) -> None: ...
 
 class MoveItemsResponse(_message.Message):
-    __slots__ = ("moved", "sequence", "stayed", "next_page_token")
+    __slots__ = ("moved", "sequence", "stayed", "next_page_token", "skipped")
     MOVED_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
     STAYED_FIELD_NUMBER: _ClassVar[int]
     NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    SKIPPED_FIELD_NUMBER: _ClassVar[int]
     moved: int
     sequence: int
     stayed: int
     next_page_token: str
-    def __init__(self, moved: _Optional[int] = ..., sequence: _Optional[int] = ..., stayed: _Optional[int] = ..., next_page_token: _Optional[str] = ...) -> None: ...
+    skipped: int
+    def __init__(self, moved: _Optional[int] = ..., sequence: _Optional[int] = ..., stayed: _Optional[int] = ..., next_page_token: _Optional[str] = ..., skipped: _Optional[int] = ...) -> None: ...
 
 class MoveItemsByIdRequest(_message.Message):
     __slots__ = ("queue", "to_queue", "ids")
@@ -1643,12 +1651,14 @@ class MoveItemsByIdRequest(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., to_queue: _Optional[str] = ..., ids: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class MoveItemsByIdResponse(_message.Message):
-    __slots__ = ("moved", "sequence")
+    __slots__ = ("moved", "sequence", "skipped")
     MOVED_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    SKIPPED_FIELD_NUMBER: _ClassVar[int]
     moved: int
     sequence: int
-    def __init__(self, moved: _Optional[int] = ..., sequence: _Optional[int] = ...) -> None: ...
+    skipped: int
+    def __init__(self, moved: _Optional[int] = ..., sequence: _Optional[int] = ..., skipped: _Optional[int] = ...) -> None: ...
 
 class Schedule(_message.Message):
     __slots__ = ("queue", "name", "cron", "time_zone", "item", "next_time", "last_time", "skipped", "last_skipped_time")

@@ -49,6 +49,7 @@ fn add_reply(digest: &mut Digest, reply: &JobReply) {
             digest.add_bytes(&lost.to_le_bytes())
         }
         JobReply::Changed(count) => digest.add((*count).into()),
+        JobReply::ChangedExcept(count, skipped) => add(digest, &[*count, *skipped].map(u64::from)),
         JobReply::Saved(children, _) => add(digest, &children.numbers()),
         JobReply::Signalled(id, ends_wait) => add(digest, &[*id, (*ends_wait).into()]),
         // The others show parts of the state, which the hash of the whole state covers.

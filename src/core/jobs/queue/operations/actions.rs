@@ -68,8 +68,10 @@ impl Queues {
     /// Notes an action, unless its call has changed nothing.
     pub(super) fn note_outcome(&mut self, (mut action, before): Begun, reply: &Reply) {
         match reply {
-            Reply::Job(JobReply::Changed(0)) => return,
-            Reply::Job(JobReply::Changed(count)) => action.count = (*count).into(),
+            Reply::Job(JobReply::Changed(0) | JobReply::ChangedExcept(0, _)) => return,
+            Reply::Job(JobReply::Changed(count) | JobReply::ChangedExcept(count, _)) => {
+                action.count = (*count).into()
+            }
             Reply::Job(JobReply::Settings(after)) => {
                 (action.queue_id, action.queue) = (after.id, after.name.to_string());
                 action.is_temporary = before.is_none() && after.settings.max_idle > 0;

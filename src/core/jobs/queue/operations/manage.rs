@@ -92,8 +92,12 @@ impl Queues {
 
     pub(super) fn retry(&mut self, name: &str, ids: &[u64]) -> Result<JobReply, Rejection> {
         let (id, queue) = self.named_queue(name)?;
-        let ids = if ids.is_empty() { &queue.first_in(State::Dead, self.level) } else { ids };
-        Ok(self.change_each(id, ids, EventKind::Retried, StoredQueue::retry))
+        let mut ids =
+            if ids.is_empty() { queue.first_in(State::Dead, self.level) } else { ids.to_vec() };
+        let skipped = self.dead_duplicates(id, &ids);
+        ids.retain(|item| !skipped.contains(item));
+        self.steps += skipped.len() as u64;
+        Ok(self.change_each(id, &ids, EventKind::Retried, StoredQueue::retry).except(skipped.len()))
     }
 
     pub(super) fn change_items(
@@ -105,14 +109,17 @@ impl Queues {
         let ((id, queue), clock) = (self.named_queue(name)?, self.clock);
         let holds =
             |(state, lease)| states.allows(state) && (*before_lease == 0 || lease < *before_lease);
-        let chosen: Vec<u64> =
+        let mut chosen: Vec<u64> =
             ids.iter().copied().filter(|item| queue.state_of(*item).is_some_and(holds)).collect();
         let cancels = matches!(action, ItemAction::Cancel | ItemAction::CancelQuietly);
+        let revives = !cancels && action != ItemAction::Remove;
+        let skipped = self.dead_duplicates(id, if revives { &chosen } else { &[] });
+        chosen.retain(|item| !skipped.contains(item));
         let is_outdated =
             |item: &u64| cancels && self.level >= Level::SIGNALS && queue.is_outdated(*item);
         let outdated: Vec<u64> = chosen.iter().copied().filter(is_outdated).collect();
         self.steps += (ids.len() - chosen.len()) as u64;
-        Ok(match action {
+        let reply = match action {
             ItemAction::Retry => {
                 self.change_each(id, &chosen, EventKind::Retried, StoredQueue::retry)
             }
@@ -153,7 +160,8 @@ impl Queues {
                 changed
             }
             ItemAction::Remove => self.remove_by_id(id, &chosen)?,
-        })
+        };
+        Ok(reply.except(skipped.len()))
     }
 
     /// Counts the items for which `change` is true, and notes that event for each.

@@ -17,6 +17,7 @@
 //! moves          items that go to another queue
 //! letters        when dead items go to their dead-letter queue
 //! manage         settings, retries, cancellations and removals
+//! duplicates     which dead jobs stay, because their keys were used since
 //! labelled       the seven calls for integers
 //! listing        the calls that only look
 //! schedules      schedules, and their firing
@@ -29,6 +30,7 @@
 mod actions;
 mod by_id;
 mod changes;
+mod duplicates;
 mod execute;
 mod handlers;
 mod labelled;

@@ -173,7 +173,9 @@ impl Queues {
         let past = || Past { move_time, ..Past::default() };
         let keeps_order = self.level >= Level::SNOOZE;
         let can_move = |state| state == State::Ready || state == State::Delayed && keeps_order;
-        let records = items.iter().filter_map(|item| Some((*item, queue.any_record(*item)?)));
+        let skipped = self.duplicate_letters(queue, to, items);
+        let records = items.iter().filter(|item| !skipped.contains(item));
+        let records = records.filter_map(|item| Some((*item, queue.any_record(*item)?)));
         let is_free = |it: &ItemRecord| !it.is_tied() && self.may_arrive(it, to, is_trusted);
         let leaving: Vec<_> =
             records.filter(|(_, it)| can_move(it.state()) && is_free(it)).collect();
@@ -199,7 +201,7 @@ impl Queues {
         if count > 0 {
             self.transfer([id, to], moving)?;
         }
-        Ok(changed(count))
+        Ok(changed(count).except(skipped.len()))
     }
 
     /// A failure handler tells of a death. With only `push` on a queue, a caller could otherwise make one up.

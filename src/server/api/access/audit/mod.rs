@@ -90,7 +90,7 @@ pub(in crate::server::api) fn executed(
     Executed { sequence, result, .. }: &Executed,
 ) {
     let jobs = match result {
-        Ok(Reply::Job(JobReply::Changed(count))) => {
+        Ok(Reply::Job(JobReply::Changed(count) | JobReply::ChangedExcept(count, _))) => {
             return changed_items(pass, command, *count, *sequence);
         }
         Ok(Reply::Job(JobReply::Items(items, _))) => items.len(),

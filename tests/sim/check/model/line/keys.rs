@@ -13,6 +13,16 @@ impl Known {
         self.state != State::Dead && (self.runs() || self.resumes() || self.awaits_children) == runs
     }
 
+    pub(crate) fn options(&self) -> ItemOptions {
+        self.content.options()
+    }
+
+    /// Whether a dead job was neither cancelled nor has expired.
+    fn has_failed(&self) -> bool {
+        let error = self.error.as_deref().unwrap_or_default();
+        error != "cancelled" && !(self.has_expired && error.starts_with("expired"))
+    }
+
     pub(super) fn resumes(&self) -> bool {
         self.flow.checkpoint().is_some() || self.children().is_some()
     }
@@ -51,6 +61,20 @@ impl Line {
             && (self.settings.key_window > 0 || !is_held)
             && self.kept(key).iter().all(|(.., replaces)| *replaces);
         new.replace.is_none() || self.replaceable(key).is_none() && !is_for_versions
+    }
+
+    pub(crate) fn keeps_keys(&self) -> bool {
+        self.settings.keep_keys > 0 && self.settings.key_window == 0
+    }
+
+    /// Whether another job has used the key of one that died here with this id.
+    pub(crate) fn has_used_key_of(&self, id: u64, job: &Known) -> bool {
+        let options = job.options();
+        let Some(key) = key_of(&options).filter(|_| self.keeps_keys()) else { return false };
+        let dead = self.with_key(key).into_iter().rfind(|it| self.items[it].state == State::Dead);
+        self.skips(&options)
+            || options.replace.is_none()
+                && dead.is_some_and(|it| it > id && self.items[&it].has_failed())
     }
 
     pub(crate) fn key_status(&self, key: Key<'_>, clock: u64) -> KeyStatus {
@@ -154,7 +178,7 @@ impl Line {
 
     /// An item is done.
     pub(super) fn keep_key(&mut self, id: u64, clock: u64) {
-        if self.settings.keep_keys > 0 && self.settings.key_window == 0 {
+        if self.keeps_keys() {
             self.keep(id, clock, None);
         }
     }

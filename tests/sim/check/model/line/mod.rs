@@ -143,6 +143,10 @@ impl Known {
         text.parse::<i64>().ok().filter(|integer| integer.to_string() == text)
     }
 
+    pub(super) fn is_among(&self, of: &Selection) -> bool {
+        of.states.allows(self.state) && (of.before_lease == 0 || self.lease < of.before_lease)
+    }
+
     /// Whether its lease counts.
     pub(super) fn runs(&self) -> bool {
         self.state == State::Leased || self.claimed
@@ -486,10 +490,7 @@ impl Line {
         of: &Selection,
         clock: u64,
     ) -> bool {
-        let is_chosen = |it: &&mut Known| {
-            of.states.allows(it.state) && (of.before_lease == 0 || it.lease < of.before_lease)
-        };
-        let Some(item) = self.items.get_mut(&id).filter(is_chosen) else { return false };
+        let Some(item) = self.items.get_mut(&id).filter(|it| it.is_among(of)) else { return false };
         match (action, item.state) {
             (ItemAction::Remove, _) => return self.remove(id),
             (ItemAction::RetryNow, State::Delayed) if !item.awaits_children => self.make_ready(id),

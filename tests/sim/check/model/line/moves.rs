@@ -114,6 +114,11 @@ impl Known {
         self.past.source.as_ref().map(|it| &*it.queue)
     }
 
+    /// Its id there.
+    pub(crate) fn source_id(&self) -> Option<u64> {
+        self.past.source.as_ref().map(|it| it.id)
+    }
+
     /// The same content and checkpoint, in an item that neither waits nor expires.
     fn anew(&self) -> Self {
         let (flow, shared) = (self.flow.clone(), self.shared.clone());

@@ -10,6 +10,7 @@ mod bursts;
 mod by_id;
 mod cleaning;
 mod demand;
+mod duplicates;
 mod encoding;
 mod exact;
 mod flows;

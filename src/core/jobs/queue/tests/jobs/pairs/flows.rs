@@ -20,6 +20,8 @@ pub(super) enum Role {
 /// What a story remembers of its flow.
 #[derive(Default)]
 pub(super) struct Family {
+    /// How many jobs were sent as children.
+    sent: u64,
     /// The last version that job 1 has saved.
     version: u64,
     /// The lease and the last version of the parent of all three jobs.
@@ -84,6 +86,7 @@ impl Story {
     }
 
     pub(super) fn send_as_child(&mut self, item: Content) {
+        self.family.sent += 1;
         let batches = vec![Batch { queue: "q".into(), items: vec![item] }];
         if self.setup.role == Some(Role::Siblings) {
             self.save_parent(one_part(), None).finish_part(batches);
@@ -100,7 +103,7 @@ impl Story {
         let parent = self.save_parent(Vec::new(), Some(0)).receive("parents");
         let children = parent.and_then(|it| it.flow?.saved?.children).expect(&self.name);
         let dead = self.outcome.iter().filter(|it| it.ends_with(":dead")).count() as u64;
-        let all = if self.setup.role == Some(Role::Siblings) { 6 } else { 3 };
+        let all = self.family.sent * if self.setup.role == Some(Role::Siblings) { 2 } else { 1 };
         let told = [children.done, children.dead, children.numbers().iter().sum()];
         assert_eq!(told, [self.family.acks, dead, all], "{}: {children:?}", self.name);
     }

@@ -139,6 +139,13 @@ impl Story {
         self.call(JobOp::Change { queue: "q".into(), action, selection })
     }
 
+    /// Sends job 2 again if it was skipped.
+    pub(super) fn resend(&mut self) -> &mut Self {
+        let is_handler = |it: &Item| it.flow.as_ref().is_some_and(|it| it.failure.is_some());
+        let jobs = listed(&mut self.queues, "q");
+        if jobs.iter().any(|it| it.id > self.id && !is_handler(it)) { self } else { self.send(2) }
+    }
+
     /// Brings dead jobs back, wherever they lie.
     pub(super) fn revive(&mut self) -> &mut Self {
         let letters = ids_of(&listed(&mut self.queues, "failed"));

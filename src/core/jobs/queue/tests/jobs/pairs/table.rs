@@ -29,6 +29,7 @@ pub(super) const ENDINGS: &[(&str, &str, End, &str)] = &[
     ("snooze",       "Release.snooze Release.delay", |it| it.release(Snoozed(2)),                 "2 1 3"),
     ("reject",       "Release.dead",            |it| it.release(Dead),                            "2 3 1:dead"),
     ("revive",       "RetryItems",              |it| it.release(Dead).revive(),                   "2 1 3"),
+    ("resend",       "",                        |it| it.release(Dead).resend().revive(),          "2 1 3"),
     ("cancel",       "ChangeItems ACTION_CANCEL", |it| it.change(Cancel),                         "2 3 1:dead"),
     ("uncancel",     "ACTION_RETRY",            |it| it.change(Cancel).change(Retry),             "2 1 3"),
     ("remove",       "ACTION_REMOVE",           |it| it.change(Remove),                           "2 3"),
@@ -65,18 +66,24 @@ type Differences = &'static [(&'static str, &'static str)];
 const LATEST_WINS: Differences = &[
     (AGAIN, "2 3"),
     (MOVED, "2 3"),
-    ("reject revive cancel uncancel no-wait wait-signal wait-early wait-sleep", "2 3"),
+    ("reject revive resend cancel uncancel no-wait wait-signal wait-early wait-sleep", "2 3"),
 ];
-/// The key's job is done once. If it leaves undone, the key is free.
+/// The key's job is done once. If it leaves undone, the key is free, and the job does not come back once another has used it.
 #[rustfmt::skip]
 const DONE_ONCE: Differences = &[
     (DONE, ""), (AGAIN, "1"), ("revive uncancel", "1"), ("reject cancel", "3 1:dead"), ("remove", "3"), (MOVED, "1@other 3"),
-    (WAITED, "1"), ("join-cancel", "3 1:dead"), ("join-remove", "3"),
+    (WAITED, "1"), ("join-cancel", "3 1:dead"), ("join-remove", "3"), ("resend", "2 1:dead"),
+];
+/// The same with a dead-letter queue.
+#[rustfmt::skip]
+const LETTER_ONCE: Differences = &[
+    (DONE, ""), (AGAIN, "1"), ("revive uncancel", "1"), ("cancel join-cancel", "3 1:dead"), ("remove join-remove", "3"),
+    (MOVED, "1@other 3"), (WAITED, "1"), ("reject", "3 1@failed:ready"), ("resend", "2 1@failed:ready"),
 ];
 /// The key's job is accepted once.
 #[rustfmt::skip]
 const SENT_ONCE: Differences = &[
-    (DONE, ""), (AGAIN, "1"), ("revive uncancel", "1"), ("reject cancel", "1:dead"), ("remove", ""), (MOVED, "1@other"),
+    (DONE, ""), (AGAIN, "1"), ("revive resend uncancel", "1"), ("reject cancel", "1:dead"), ("remove", ""), (MOVED, "1@other"),
     (WAITED, "1"), ("join-cancel", "1:dead"), ("join-remove", ""),
 ];
 
@@ -114,7 +121,7 @@ pub(super) const FEATURES: &[Feature] = &[
     ("Policy.exempt_wakes",             |it| (it.grouped().queue.max_per_group, it.queue.exempt_wakes) = (Some(3_600), Some(true)),
         &[(AGAIN, "1 2 3")]),
     ("SetQueue.on_failure",             |it| (it.headers, it.has_handler) = (vec![("task", "mail")], true),
-        &[("reject cancel", "h1 2 3 1:dead"), ("revive uncancel join-retry", "h1 2 1 3")]),
+        &[("reject cancel", "h1 2 3 1:dead"), ("revive resend uncancel join-retry", "h1 2 1 3")]),
     ("NewItem.ttl",                     |it| (it.job.ttl, it.job.due_time) = (Some(60_000), None),
         &[("stall join-stall", "3 1:dead 2:dead"), ("move-stall", "3 2:dead 1@other:dead")]),
     ("Policy.max_age",                  |it| it.queue.max_age = Some(60), &[("stall join-stall", "3"), ("move-stall", "1@other 3")]),
@@ -136,6 +143,7 @@ pub(super) const FEATURES: &[Feature] = &[
     ("Policy.key_window NewItem.group", |it| it.keyed().grouped().queue.key_window = Some(300), SENT_ONCE),
     ("Policy.dead_queue SetQueue.max_attempts", |it| (it.has_dead_queue, it.queue.max_attempts) = (true, Some(1)),
         &[(LAST_ATTEMPT, "2 3 1@failed:ready"), ("hurry", "2 3 1@failed:ready")]),
+    ("Policy.keep_keys Policy.dead_queue", |it| (it.keyed().queue.keep_keys, it.has_dead_queue) = (Some(300), true), LETTER_ONCE),
     ("NewItem.replace NewItem.group",   |it| it.debounced().job.group = Some("g".into()), LATEST_WINS),
     ("NewItem.replace SetQueue.max_attempts", |it| it.debounced().queue.max_attempts = Some(1), LATEST_WINS),
     ("NewItem.replace Policy.dead_queue", |it| it.debounced().has_dead_queue = true, LATEST_WINS),

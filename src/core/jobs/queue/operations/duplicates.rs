@@ -1,0 +1,101 @@
+//! With `keep_keys`, a key stands for work that is done once. A dead job has freed its key, so another job can have done that work.
+//! From level 5 on, no retry and no move brings back such a *duplicate*.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter::successors;
+
+use crate::core::jobs::queue::items::StoredQueue;
+use crate::core::jobs::queue::items::item_record::ItemRecord;
+use crate::core::jobs::queue::items::keys::Hold;
+use crate::core::jobs::queue::items::scopes::Scope;
+use crate::core::jobs::queue::state::Queues;
+use crate::model::operation::QueueId;
+use crate::model::operation::work::{Cause, Link, State};
+use crate::model::types::Level;
+
+/// How far up a flow the look for a duplicate goes.
+const MOST_ANCESTORS: usize = 16;
+
+/// A job that is about to come back: its id in the queue in which it died, its present id, and its record.
+type Returning<'a> = (u64, u64, Cow<'a, ItemRecord>);
+
+impl StoredQueue {
+    /// Whether a push of the job that died here with this id would be skipped, or a later job with its key has failed too.
+    fn has_used_key_of(&self, id: u64, record: &ItemRecord) -> bool {
+        let key = record.scoped_key().filter(|_| self.settings().keeps_acked_keys());
+        let Some((key, keys)) = key.zip(self.keys()) else { return false };
+        if record.replaces() {
+            return self.is_taken(&key, true)
+                && self.replaceable(&key).is_none()
+                && !self.is_kept_for_versions(&key);
+        }
+        let later = keys.newest_first(&key, Hold::Dead).next().filter(|it| *it > id);
+        self.is_taken(&key, false)
+            || later.and_then(|it| self.record(it)?.cause()) == Some(Cause::Failed)
+    }
+}
+
+impl Queues {
+    /// The duplicates among these items of a queue, which a retry names.
+    pub(crate) fn dead_duplicates(&self, id: QueueId, items: &[u64]) -> BTreeSet<u64> {
+        let can_have = |it: &&StoredQueue| it.settings().keeps_acked_keys() || it.flows().is_some();
+        let Some(queue) = self.queues.get(&id).filter(can_have) else { return BTreeSet::new() };
+        let jobs = items.iter().filter_map(|item| Some((*item, *item, queue.record(*item)?)));
+        self.duplicates(queue, jobs.filter(|(.., it)| it.state() == State::Dead).collect())
+    }
+
+    /// The same for a move. Only the dead letters of its target can be any.
+    pub(super) fn duplicate_letters(
+        &self,
+        from: &StoredQueue,
+        to: QueueId,
+        items: &[u64],
+    ) -> BTreeSet<u64> {
+        let target = self.queues.get(&to).filter(|it| it.settings().keeps_acked_keys());
+        let Some(target) = target else { return BTreeSet::new() };
+        let letters = items.iter().filter_map(|item| {
+            let record = from.record(*item)?;
+            let id = record.source().filter(|it| self.find(&it.queue) == Some(to))?.id;
+            Some((id, *item, record))
+        });
+        self.duplicates(target, letters.collect())
+    }
+
+    /// Gives their present ids. Of the jobs that share a key, only the newest comes back.
+    fn duplicates(&self, queue: &StoredQueue, mut jobs: Vec<Returning<'_>>) -> BTreeSet<u64> {
+        let (mut found, mut chosen) = (BTreeSet::new(), BTreeMap::<_, Vec<Scope>>::new());
+        if self.level < Level::SIGNALS {
+            return found;
+        }
+        jobs.sort_by_key(|(id, item, _)| (*id, *item));
+        jobs.dedup_by_key(|(_, item, _)| *item);
+        for (id, item, record) in jobs.into_iter().rev() {
+            let is_once = queue.settings().keeps_acked_keys() && !record.replaces();
+            if queue.has_used_key_of(id, &record) || self.descends_from_duplicate(&record) {
+                found.insert(item);
+            } else if let Some(key) = record.scoped_key().filter(|_| is_once) {
+                let scopes = chosen.entry(key.name).or_default();
+                if scopes.iter().any(|it| it.meets(key.scope)) {
+                    found.insert(item);
+                } else {
+                    scopes.push(key.scope);
+                }
+            }
+        }
+        found
+    }
+
+    /// A retry of a flow begins with its deepest jobs. Those would repeat the work of the flow that has used the key.
+    fn descends_from_duplicate(&self, record: &ItemRecord) -> bool {
+        let parent_of = |child: &ItemRecord| -> Option<(Link, Cow<'_, ItemRecord>)> {
+            let link = child.parent()?;
+            Some((link, self.record_of(link)?))
+        };
+        let ancestors = successors(parent_of(record), |(_, it)| parent_of(it));
+        ancestors.take(MOST_ANCESTORS).any(|(Link { queue, id }, it)| {
+            it.state() == State::Dead
+                && self.queues.get(&queue).is_some_and(|queue| queue.has_used_key_of(id, &it))
+        })
+    }
+}
