@@ -125,16 +125,16 @@ func (f *Fake) execute(path string, request any) (any, error) {
 		if err := cmp.Or(inRange("action", &r.Action, api.ActionRetry, api.ActionRemove), inRange("ids", new(len(r.IDs)), 1, maxTouched)); err != nil {
 			return nil, err
 		}
-		changed, err := f.change(r, "")
-		return &api.ChangeItemsResponse{Changed: changed}, err
+		changed, skipped, err := f.change(r, "")
+		return &api.ChangeItemsResponse{Changed: changed, Skipped: skipped}, err
 	case *api.RetryItemsRequest:
-		changed, err := f.change(&api.ChangeItemsRequest{Queue: r.Queue, Action: api.ActionRetry, IDs: r.IDs}, "")
-		return &api.RetryItemsResponse{Retried: changed}, err
+		changed, skipped, err := f.change(&api.ChangeItemsRequest{Queue: r.Queue, Action: api.ActionRetry, IDs: r.IDs}, "")
+		return &api.RetryItemsResponse{Retried: changed, Skipped: skipped}, err
 	case *api.RemoveItemsRequest:
 		if len(r.IDs) == 0 && r.State == api.StateUnspecified && r.Key == "" {
 			return nil, demand(false, "ids", "or state or key must be set")
 		}
-		changed, err := f.change(&api.ChangeItemsRequest{Queue: r.Queue, Action: api.ActionRemove, IDs: r.IDs, States: inState(r.State)}, r.Key)
+		changed, _, err := f.change(&api.ChangeItemsRequest{Queue: r.Queue, Action: api.ActionRemove, IDs: r.IDs, States: inState(r.State)}, r.Key)
 		return &api.RemoveItemsResponse{Removed: changed}, err
 	case *api.SetQueueRequest:
 		return f.setQueue(r)

@@ -154,7 +154,17 @@ func (f *Fake) changeFlow(r *api.ChangeFlowRequest) (*api.ChangeFlowResponse, er
 		named, own, theirs = named[len(named)-1:], api.ActionRetry, api.ActionRetry
 	}
 	response := new(api.ChangeFlowResponse)
+	skips := func(j *job, action api.Action) bool {
+		isSkipped := action == api.ActionRetry && j.State == api.StateDead && f.isDuplicate(j, nil)
+		if isSkipped {
+			response.Skipped++
+		}
+		return isSkipped
+	}
 	for _, j := range named {
+		if skips(j, own) {
+			continue
+		}
 		if r.Action == api.FlowActionRestart {
 			if theirs = api.ActionRemove; j.State != api.StateDead {
 				continue
@@ -164,7 +174,7 @@ func (f *Fake) changeFlow(r *api.ChangeFlowRequest) (*api.ChangeFlowResponse, er
 			if r.Action == api.FlowActionRetry {
 				response.Gone += member.children.Removed
 			}
-			if member != j && f.act(member, theirs, false) {
+			if member != j && !skips(member, theirs) && f.act(member, theirs, false) {
 				response.Descendants++
 			}
 		}

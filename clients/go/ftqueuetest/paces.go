@@ -10,9 +10,14 @@ type pace struct {
 	rate  rate
 	start time.Time
 	count int
-	// Instead, with a burst: the deliveries within the period, and when the whole burst is available again.
-	recent   []time.Time
-	refilled time.Time
+	// Instead, with a burst: its slots that are held. They also stay while the rate has none.
+	held []slot
+}
+
+// A burst has as many slots, which share the rate. A short one serves one delivery more in a period than the others.
+type slot struct {
+	until   time.Time
+	isShort bool
 }
 
 type rate struct {
@@ -20,17 +25,55 @@ type rate struct {
 	period       time.Duration
 }
 
-func (r rate) step() time.Duration { return r.period / time.Duration(r.count) }
+// hasBurst is false for the share of a second, which can go at once anyway.
+func (r rate) hasBurst() bool {
+	return float64(r.burst) > math.Ceil(float64(r.count)/r.period.Seconds())
+}
 
-func (p pace) within(now time.Time) []time.Time {
-	return filter(p.recent, func(at time.Time) bool { return now.Sub(at) < p.rate.period })
+func (r rate) newSlot(isShort bool, now time.Time) slot {
+	rounds := time.Duration(r.count / r.burst)
+	if isShort {
+		rounds++
+	}
+	return slot{now.Add(r.period / rounds), isShort}
+}
+
+func (p pace) heldAt(now time.Time) []slot {
+	return filter(p.held, func(s slot) bool { return s.until.After(now) })
 }
 
 func (p pace) allows(now time.Time) bool {
-	if p.rate.burst == 0 {
-		return !now.Before(p.start.Add(p.share(math.Floor)))
+	if p.rate.hasBurst() {
+		return len(p.heldAt(now)) < int(p.rate.burst)
 	}
-	return len(p.within(now)) < int(p.rate.count) && p.refilled.Sub(now) <= time.Duration(p.rate.burst-1)*p.rate.step()
+	return !now.Before(p.start.Add(p.share(math.Floor)))
+}
+
+// under returns the pace of another rate. A spent burst stays spent, but no slot is held longer than a new one would be.
+func (p pace) under(r rate, now time.Time) pace {
+	held, last := p.heldAt(now), map[bool]time.Time{}
+	if r.hasBurst() {
+		for _, s := range held {
+			last[s.isShort] = later(last[s.isShort], s.until)
+		}
+		for at, s := range held {
+			if held[at] = r.newSlot(s.isShort, now); last[s.isShort].Before(held[at].until) {
+				held[at].until = last[s.isShort]
+			}
+		}
+	}
+	return pace{rate: r, held: held}
+}
+
+// changeRates follows a change of the settings.
+func (q *queue) changeRates(now time.Time) {
+	for name, p := range q.paces {
+		if r, has := q.rates(name)[name]; !has {
+			delete(q.paces, name)
+		} else if r != p.rate {
+			q.paces[name] = p.under(r, now)
+		}
+	}
 }
 
 // share is the time that the deliveries have used up.
@@ -73,13 +116,14 @@ func (q *queue) pacedGroup(j *job) string {
 // spend returns the names of the paces that have counted the delivery.
 func (q *queue) spend(group string, now time.Time) (names []string) {
 	for name, rate := range q.rates(group) {
-		p, has := q.paces[name]
-		// Without a burst, unused time is not saved up.
-		if !has || (rate.burst == 0 && !now.Before(p.start.Add(p.share(math.Ceil)))) {
-			p = pace{rate: rate, start: now}
-		}
-		if rate.burst > 0 {
-			p.recent, p.refilled = append(p.within(now), now), later(p.refilled, now).Add(rate.step())
+		p := q.paces[name]
+		if p.rate = rate; rate.hasBurst() {
+			held := p.heldAt(now)
+			short := filter(held, func(s slot) bool { return s.isShort })
+			p.held = append(held, rate.newSlot(len(short) < int(rate.count%rate.burst), now))
+		} else if !now.Before(p.start.Add(p.share(math.Ceil))) {
+			// Unused time is not saved up.
+			p.start, p.count = now, 0
 		}
 		p.count++
 		q.paces[name], names = p, append(names, name)
@@ -90,8 +134,8 @@ func (q *queue) spend(group string, now time.Time) (names []string) {
 func (q *queue) refund(names []string) {
 	for _, name := range names {
 		if p := q.paces[name]; p.count > 0 {
-			if p.count--; len(p.recent) > 0 {
-				p.recent, p.refilled = p.recent[:len(p.recent)-1], p.refilled.Add(-p.rate.step())
+			if p.count--; p.rate.hasBurst() && len(p.held) > 0 {
+				p.held = p.held[:len(p.held)-1]
 			}
 			q.paces[name] = p
 		}

@@ -133,6 +133,13 @@ func overlap(scope, other string) bool { return scope == "" || other == "" || sc
 
 func (j *job) hasKey(key, scope string) bool { return j.Key == key && overlap(j.KeyScope, scope) }
 
+// keeps reports whether a job that is gone, or a window, skips this one.
+func (q *queue) keeps(j *job, now time.Time) bool {
+	return slices.ContainsFunc(q.kept[j.Key], func(k keptKey) bool {
+		return overlap(k.scope, j.KeyScope) && k.until.After(now) && (!j.Replace || !k.replace)
+	})
+}
+
 func (f *Fake) askKey(p *plan, before []*plan) {
 	q := cmp.Or(f.queues[p.Queue], newQueue(p.Queue, f.now))
 	earlier := filter(before, func(o *plan) bool { return !o.isSkipped && o.hasKey(p.Key, p.KeyScope) })
@@ -141,9 +148,6 @@ func (f *Fake) askKey(p *plan, before []*plan) {
 	waiting := filter(same, func(o *job) bool { return o.State == api.StateReady && !o.hasSaved() })
 	// Debouncing must not drop the newest data.
 	yields := func(replace bool) bool { return p.Replace && replace }
-	isKept := slices.ContainsFunc(q.kept[p.Key], func(k keptKey) bool {
-		return overlap(k.scope, p.KeyScope) && k.until.After(f.now) && !yields(k.replace)
-	})
 	isHeld := *q.Policy.KeepKeys > 0 && slices.ContainsFunc(same, func(o *job) bool { return !yields(o.Replace) })
 	switch {
 	case p.Replace && (slices.ContainsFunc(waiting, func(o *job) bool { return o.Replace }) || (earlier != nil && earlier[0].Replace)):
@@ -151,7 +155,7 @@ func (f *Fake) askKey(p *plan, before []*plan) {
 		for _, o := range earlier {
 			o.isSkipped = p.replaces(o.job)
 		}
-	case earlier != nil || isKept:
+	case earlier != nil || q.keeps(p.job, f.now):
 		p.isSkipped = true
 	case *q.Policy.KeyWindow == 0:
 		p.isSkipped = waiting != nil || isHeld || (!p.Replace && slices.ContainsFunc(same, (*job).waitsForSignal))

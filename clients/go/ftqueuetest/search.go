@@ -62,15 +62,40 @@ func (f *Fake) find(r *api.FindItemsRequest) (*api.FindItemsResponse, error) {
 	return response, err
 }
 
-// change returns how many jobs it has changed. Without ids, it takes the first 1,000 that match.
-func (f *Fake) change(r *api.ChangeItemsRequest, key string) (changed uint32, err error) {
+// isDuplicate reports whether a dead job stays, because its key or that of an ancestor was used since. Of the chosen, the newest comes back.
+func (f *Fake) isDuplicate(j *job, chosen []*job) bool {
+	if j.parent != nil && f.isDuplicate(j.parent, nil) {
+		return true
+	}
+	q := f.queues[j.Queue]
+	if j.State != api.StateDead || j.Key == "" || q == nil || *q.Policy.KeepKeys == 0 || *q.Policy.KeyWindow > 0 || !slices.Contains(q.jobs, j) {
+		return false
+	}
+	last, isHeld := j, q.keeps(j, f.now)
+	for _, o := range filter(q.jobs, func(o *job) bool { return o.hasKey(j.Key, j.KeyScope) }) {
+		if o.State == api.StateDead {
+			last = o
+		} else if !j.Replace || !o.Replace {
+			isHeld = true
+		}
+	}
+	return isHeld || (!j.Replace && last != j && (last.cause == api.CauseFailed || slices.Contains(chosen, last)))
+}
+
+// change returns how many jobs it has changed, and skipped. Without ids, it takes the first 1,000 that match.
+func (f *Fake) change(r *api.ChangeItemsRequest, key string) (changed, skipped uint32, err error) {
 	found, err := f.search(r.Queue, api.ItemFilter{States: r.States, Key: key})
+	found = filter(found, func(j *job) bool { return among(r.IDs, j.ID) && (r.BeforeLease == 0 || j.Lease < r.BeforeLease) })
+	isRetry := r.Action == api.ActionRetry || r.Action == api.ActionRetryNow
+	duplicates := filter(found, func(j *job) bool { return isRetry && j.State == api.StateDead && f.isDuplicate(j, found) })
 	for _, j := range found {
-		if changed < maxTouched && among(r.IDs, j.ID) && (r.BeforeLease == 0 || j.Lease < r.BeforeLease) && f.act(j, r.Action, true) {
+		if slices.Contains(duplicates, j) {
+			skipped++
+		} else if changed < maxTouched && f.act(j, r.Action, true) {
 			changed++
 		}
 	}
-	return changed, err
+	return changed, skipped, err
 }
 
 func (f *Fake) act(j *job, action api.Action, isHandled bool) bool {

@@ -40,7 +40,7 @@ func (q *queue) change(r *api.SetQueueRequest, now time.Time) error {
 	if q.Queue = changed(q.plain, &q.overrides); names != nil {
 		q.Overrides = &api.Overrides{Settings: names, Paused: q.plain.Paused, LeaseDuration: q.plain.LeaseDuration, MaxAttempts: q.plain.MaxAttempts, Policy: q.plain.Policy}
 	}
-	maps.DeleteFunc(q.paces, func(name string, old pace) bool { return q.rates(name)[name] != old.rate })
+	q.changeRates(now)
 	return nil
 }
 

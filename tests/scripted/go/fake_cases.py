@@ -392,6 +392,22 @@ CASES: dict[str, list[Step]] = {
         receive(1, 4, 2),
         receive(),
     ],
+    **{
+        f"Policy.{setting}: a spent burst outlasts a change of the rate": [
+            policy(**{setting: {"count": 2, "period": AN_HOUR, "burst": 2}}, max_leased_per_group=0),
+            push(*[A] * 8),
+            receive(1, 2),
+            policy(**{setting: {"count": 3, "period": AN_HOUR, "burst": 3}}),
+            receive(3),
+            settings(as_override=True, policy={setting: {"count": 1, "period": AN_HOUR}}),
+            receive(4),
+            settings(clear_overrides=[setting]),
+            receive(),
+            policy(**{setting: {"count": 3, "period": "2s", "burst": 3}}),
+            After(2, receive(5, 6, 7)),
+        ]
+        for setting in ("rate", "rate_per_group")
+    },
     "Policy.rate_per_group: it holds one group back": [
         policy(rate_per_group={"count": 1, "period": AN_HOUR}),
         push(A, A),
@@ -461,6 +477,30 @@ CASES: dict[str, list[Step]] = {
         ack(2),
         After(1, push(KEY, queue=OTHER, ids=[2])),
         *bad_policies("keep_keys", TOO_LONG, "-1s"),
+    ],
+    "Policy.keep_keys: no retry doubles a job": [
+        policy(keep_keys=AN_HOUR),
+        *(step for id in (1, 2) for step in (push(KEY), receive(id), fail(id, dead=True))),
+        expect(change("RETRY", 1, changed=0), {"changed": 0, "skipped": 1}),
+        Call("RetryItems", {"queue": Q}, {"retried": 1, "skipped": 1}),
+        expect(change("RETRY_NOW", 1, changed=0), {"changed": 0, "skipped": 1}),
+        receive(2),
+        ack(3),
+        expect(change_flow("RESTART", 0, 0), {"jobs": 0, "skipped": 1}),
+        policy(keep_keys="0s"),
+        change("RETRY", 1, changed=1),
+    ],
+    "Policy.keep_keys: the children of such a job stay dead too": [
+        policy(keep_keys=AN_HOUR),
+        push(KEY),
+        receive(1),
+        save(1, 1, children=[{"queue": Q, "items": [{}]}]),
+        change_flow("CANCEL", 1, 1),
+        push(KEY, ids=[3]),
+        expect(change("RETRY", 2, changed=0), {"changed": 0, "skipped": 1}),
+        expect(change_flow("RETRY", 0, 0), {"jobs": 0, "descendants": 0, "skipped": 1}),
+        change("REMOVE", 3, changed=1),
+        change_flow("RETRY", 1, 1),
     ],
     "Policy.key_window": [
         policy(key_window=AN_HOUR),

@@ -6,7 +6,7 @@ import { sharesKey } from "../tasks/items.js";
 import { LONGEST_DELAY } from "../time.js";
 import { checkName, demand } from "./checks.js";
 import type { Stored } from "./queue.js";
-import { act } from "./search.js";
+import { act, isDuplicate } from "./search.js";
 import { isDead, type Store } from "./store.js";
 
 const MOST_SIGNALS = 32;
@@ -72,16 +72,21 @@ export function signal(store: Store, request: api.SendSignalRequest): object {
 export function changeFlow(store: Store, request: api.ChangeFlowRequest): object {
   const { action } = request;
   demand(action, "action", "must be an action, such as ACTION_CANCEL");
-  const total = { jobs: 0, descendants: 0, gone: 0 };
+  const total = { jobs: 0, descendants: 0, gone: 0, skipped: 0 };
   for (const root of named(store, request).slice(action === "ACTION_CANCEL" ? 0 : -1)) {
     const below = descendants(store, root);
     if (action === "ACTION_CANCEL") {
       total.jobs += Number(act(store, root, action));
       // Only the job itself gets a failure handler.
       total.descendants += below.filter((job) => act(store, job, action, false)).length;
+    } else if (isDead(root) && isDuplicate(store, root)) {
+      total.skipped++;
     } else if (action === "ACTION_RETRY") {
       total.gone += [root, ...below].reduce((sum, job) => sum + Number(job.children?.removed ?? 0), 0);
-      total.descendants += below.toReversed().filter((job) => act(store, job, action)).length;
+      for (const job of below.toReversed()) {
+        if (isDead(job) && isDuplicate(store, job)) total.skipped++;
+        else total.descendants += Number(act(store, job, action));
+      }
       total.jobs += Number(act(store, root, action));
     } else if (isDead(root)) {
       for (const job of below) store.remove(job);

@@ -65,8 +65,11 @@ export class Queue {
     if (!this.policy.keepDead) this.keepsDeadSince = now;
     this.settings.change(request);
     this.used = now;
-    for (const [name, { rate }] of this.#paces)
-      if (!isDeepStrictEqual(rate, this.#rates(name).get(name))) this.#paces.delete(name);
+    for (const [name, pace] of this.#paces) {
+      const rate = this.#rates(name).get(name);
+      if (!rate) this.#paces.delete(name);
+      else if (!isDeepStrictEqual(rate, pace.rate)) this.#paces.set(name, pace.under(rate, now));
+    }
   }
 
   /** Keeps the job's key, if it has one. */

@@ -130,12 +130,15 @@ export class Replica implements Caller {
     ChangeItems: (request) => {
       demand(request.action, "action", "must be an action, such as ACTION_RETRY");
       demand(request.ids?.length && request.ids.length <= 1000, "ids", "must have 1 to 1,000 numbers");
-      return { changed: change(this.store, request) };
+      return change(this.store, request);
     },
-    RetryItems: (request) => ({ retried: change(this.store, { ...request, action: "ACTION_RETRY", states: ["STATE_DEAD"] }) }),
+    RetryItems: (request) => {
+      const { changed, skipped } = change(this.store, { ...request, action: "ACTION_RETRY", states: ["STATE_DEAD"] });
+      return { retried: changed, skipped };
+    },
     RemoveItems: ({ queue, ids, state, key }) => {
       demand([ids?.length, state, key].filter(Boolean).length === 1, "ids", "or state or key must be set, and only one of them");
-      return { removed: change(this.store, { queue, ids, action: "ACTION_REMOVE", states: state && [state] }, key) };
+      return { removed: change(this.store, { queue, ids, action: "ACTION_REMOVE", states: state && [state] }, key).changed };
     },
     SetQueue: (request) => {
       checkSettings(request);

@@ -2,6 +2,7 @@
 
 import { CallError } from "../client/errors.js";
 import type * as api from "../generated/api.js";
+import { sharesKey } from "../tasks/items.js";
 import type { Stored } from "./queue.js";
 import { isDead, type Store } from "./store.js";
 
@@ -39,11 +40,27 @@ export function page(store: Store, { queue, filter, pageSize, pageToken }: api.F
   return { items, nextPageToken: found.length > items.length ? `${items.at(-1)?.id}` : "" };
 }
 
-/** Returns how many jobs it has changed. Without ids, it takes the first 1,000 that match. */
-export function change(store: Store, request: api.ChangeItemsRequest, key?: string): number {
+/** Whether a dead job stays, because its key or that of an ancestor was used since. Of the `chosen`, the newest comes back. */
+export function isDuplicate(store: Store, job: Stored, chosen: Stored[] = []): boolean {
+  if (job.parent && isDuplicate(store, job.parent)) return true;
+  const { key, keyScope, replace } = job.item;
+  const queue = store.queues.get(job.item.queue);
+  if (!key || !isDead(job) || !queue?.jobs.has(job) || !queue.policy.keepKeys || queue.policy.keyWindow) return false;
+  const same = [...queue.jobs].filter(({ item }) => item.key === key && sharesKey(keyScope, item.keyScope));
+  const kept = (queue.kept.get(key) ?? []).filter((it) => it.until > store.now && sharesKey(keyScope, it.keyScope));
+  const holders = [...kept, ...same.filter((it) => !isDead(it)).map(({ item }) => item)];
+  if (replace) return holders.some((it) => !it.replace);
+  const last = same.findLast(isDead) ?? job;
+  return holders.length > 0 || (last !== job && (last.cause === "CAUSE_FAILED" || chosen.includes(last)));
+}
+
+/** Returns how many jobs it has changed, and skipped. Without ids, it takes the first 1,000 that match. */
+export function change(store: Store, request: api.ChangeItemsRequest, key?: string): { changed: number; skipped: number } {
   const { queue, action, ids = [], states, beforeLease } = request;
   const found = select(store, queue, { states, key }).filter(({ item }) => !ids.length || ids.includes(item.id));
-  return found.slice(0, PAGE).filter((job) => job.item.lease < (beforeLease || Infinity) && act(store, job, action)).length;
+  const chosen = found.slice(0, PAGE).filter((job) => job.item.lease < (beforeLease || Infinity));
+  const skipped = chosen.filter((job) => action?.includes("RETRY") && isDead(job) && isDuplicate(store, job, chosen));
+  return { changed: chosen.filter((job) => !skipped.includes(job) && act(store, job, action)).length, skipped: skipped.length };
 }
 
 /** Returns whether the job has changed. */

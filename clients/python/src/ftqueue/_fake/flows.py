@@ -85,9 +85,13 @@ def send_signal(store: Store, request: pb.SendSignalRequest) -> dict[str, Any]:
 def change_flow(store: Store, request: pb.ChangeFlowRequest) -> dict[str, Any]:
     checks.require(request.action, "action", "must be an action, such as ACTION_RETRY")
 
+    skipped: list[int] = []
+
     def change(action: str, entries: list[Entry]) -> int:
         stored = (entry.item for entry in entries if entry.is_stored)
-        return sum(search.change(store, item.queue, action, [item.id], pb.ItemFilter()) for item in stored)
+        counts = [search.change(store, item.queue, action, [item.id], pb.ItemFilter()) for item in stored]
+        skipped.extend(count for _, count in counts)
+        return sum(count for count, _ in counts)
 
     named = store.named(request.queue, request.id, request.key, request.key_scope)
     if request.action == request.ACTION_CANCEL:
@@ -97,9 +101,12 @@ def change_flow(store: Store, request: pb.ChangeFlowRequest) -> dict[str, Any]:
             entry.failure = None
         return counts
     below = list(_below(job := named[-1]))
+    if job.status == "dead" and search.is_duplicate(store, job):
+        return {"skipped": 1}
     if request.action == request.ACTION_RETRY:
         gone = sum(entry.status == "removed" for entry in below)
-        return {"descendants": change("retry", below), "jobs": change("retry", [job]), "gone": gone}
+        counts = {"descendants": change("retry", below), "jobs": change("retry", [job])}
+        return {**counts, "gone": gone, "skipped": sum(skipped)}
     if job.status != "dead":
         return {}
     removed = change("remove", below)

@@ -14,42 +14,52 @@ def share_key(first: str, second: str) -> bool:
 
 @dataclasses.dataclass
 class _Pace:
-    """Spreads deliveries evenly over whole seconds. It has counted `count` of them since `start`."""
+    """The deliveries that count against one rate.
 
+    Without a burst, they are spread evenly over whole seconds: there have been `count` since `start`. A burst has as many slots,
+    which share the rate. `held` tells until when each is held, and whether it serves one delivery more in a period than others.
+    """
+
+    rate: pb.Rate
     start: float = -math.inf
     count: int = 0
+    held: list[tuple[float, bool]] = dataclasses.field(default_factory=list)
 
-    def next(self, rate: pb.Rate) -> float:
-        return self.start + self.count * rate.period.seconds // rate.count
+    @property
+    def _has_burst(self) -> bool:
+        return self.rate.burst > math.ceil(self.rate.count / self.rate.period.seconds)
 
-    def spend(self, rate: pb.Rate, now: float) -> None:
+    def _slot(self, is_short: bool, now: float) -> tuple[float, bool]:
+        return now + self.rate.period.seconds / (self.rate.count // self.rate.burst + is_short), is_short
+
+    def next(self) -> float:
+        if not self._has_burst:
+            return self.start + self.count * self.rate.period.seconds // self.rate.count
+        return sorted(self.held)[-self.rate.burst][0] if len(self.held) >= self.rate.burst else -math.inf
+
+    def spend(self, now: float) -> None:
+        if self._has_burst:
+            self.held = [slot for slot in self.held if slot[0] > now]
+            self.held.append(self._slot(sum(short for _, short in self.held) < self.rate.count % self.rate.burst, now))
         # Unused time is not saved up.
-        if now >= self.start + math.ceil(self.count * rate.period.seconds / rate.count):
+        elif now >= self.start + math.ceil(self.count * self.rate.period.seconds / self.rate.count):
             self.start, self.count = now, 0
         self.count += 1
 
     def refund(self) -> None:
+        if self.count and self._has_burst:
+            del self.held[-1:]
         self.count = max(self.count - 1, 0)
 
-
-class _Burst:
-    """Has as many slots as the burst, which share the count. One that serves n deliveries in a period is held for an n-th of it."""
-
-    def __init__(self) -> None:
-        # Until when each is held, and whether it serves one delivery more than the others.
-        self._held: list[tuple[float, bool]] = []
-
-    def next(self, rate: pb.Rate) -> float:
-        return min(self._held)[0] if len(self._held) >= rate.burst else -math.inf
-
-    def spend(self, rate: pb.Rate, now: float) -> None:
-        self._held = [slot for slot in self._held if slot[0] > now]
-        each, more = divmod(rate.count, rate.burst)
-        is_short = sum(short for _, short in self._held) < more
-        self._held.append((now + rate.period.seconds / (each + is_short), is_short))
-
-    def refund(self) -> None:
-        del self._held[-1:]
+    def under(self, rate: pb.Rate, now: float) -> "_Pace":
+        """A spent burst outlasts a change of the rate, but no slot is held longer than a new one would be."""
+        if rate == self.rate:
+            return self
+        new = _Pace(rate, held=[slot for slot in self.held if slot[0] > now])
+        if new._has_burst:
+            last = {short: (until, short) for until, short in sorted(new.held)}
+            new.held = [min(last[short], new._slot(short, now)) for _, short in new.held]
+        return new
 
 
 class Queue:
@@ -70,21 +80,17 @@ class Queue:
         self.subscriptions: dict[str, bool] = {}
         self.schedules: dict[str, pb.Schedule] = {}
         # By group. That of the whole queue has no name.
-        self._paces: dict[str, _Pace | _Burst] = {}
+        self._paces: dict[str, _Pace] = {}
 
     def change(self, request: pb.SetQueueRequest, now: float) -> None:
-        before, self.used = self._rates("group"), now
+        self.used = now
         if not self.policy.keep_dead.seconds:
             self.keeps_dead_since = now
         self._settings.change(request)
         self.settings = self._settings.in_force()
         self.policy = self.settings.policy
-        after = self._rates("group")
-        self._paces = {
-            name: pace
-            for name, pace in self._paces.items()
-            if before.get(name and "group") == after.get(name and "group")
-        }
+        rates = {name: self._rates(name).get(name) for name in self._paces}
+        self._paces = {name: self._paces[name].under(rate, now) for name, rate in rates.items() if rate}
 
     def max_attempts(self, item: pb.Item) -> int:
         own = 0 if item.topic else self.settings.task_attempts.get(item.headers.get("task", ""), 0)
@@ -103,14 +109,12 @@ class Queue:
 
     def allows_at(self, group: str) -> float:
         """From when the rates allow a delivery of this group."""
-        times = (self._paces[name].next(rate) for name, rate in self._rates(group).items() if name in self._paces)
+        times = (self._paces[name].next() for name in self._rates(group) if name in self._paces)
         return max(times, default=-math.inf)
 
     def spend(self, group: str, now: float) -> None:
         for name, rate in self._rates(group).items():
-            self._paces.setdefault(name, _Burst() if rate.burst * rate.period.seconds > rate.count else _Pace()).spend(
-                rate, now
-            )
+            self._paces.setdefault(name, _Pace(rate)).spend(now)
 
     def refund(self, group: str) -> None:
         for name in self._rates(group).keys() & self._paces.keys():

@@ -50,11 +50,9 @@ class Replica:
             "ListItems": lambda it: search.page(store, it, search.in_state(it.state)),
             "FindItems": lambda it: search.find(store, it),
             "ChangeItems": self._change_items,
-            "RetryItems": lambda it: {
-                "retried": search.change(store, it.queue, "retry", it.ids, search.in_state("STATE_DEAD"))
-            },
+            "RetryItems": self._retry_items,
             "RemoveItems": lambda it: {
-                "removed": search.change(store, it.queue, "remove", it.ids, search.in_state(it.state, it.key))
+                "removed": search.change(store, it.queue, "remove", it.ids, search.in_state(it.state, it.key))[0]
             },
             "GetQueue": lambda it: {"queue": self._counted(it.queue)},
             "SetQueue": self._set_queue,
@@ -157,8 +155,12 @@ class Replica:
         checks.require(request.action, "action", "must be an action, such as ACTION_RETRY")
         checks.require(1 <= len(request.ids) <= 1000, "ids", "must have 1 to 1,000 numbers")
         wanted, action = pb.ItemFilter(states=request.states), _ACTIONS[request.action]
-        changed = search.change(self.store, request.queue, action, request.ids, wanted, request.before_lease)
-        return {"changed": changed}
+        changed, skipped = search.change(self.store, request.queue, action, request.ids, wanted, request.before_lease)
+        return {"changed": changed, "skipped": skipped}
+
+    def _retry_items(self, request: pb.RetryItemsRequest) -> dict[str, Any]:
+        retried, skipped = search.change(self.store, request.queue, "retry", request.ids, search.in_state("STATE_DEAD"))
+        return {"retried": retried, "skipped": skipped}
 
     def _get_item(self, request: pb.GetItemRequest) -> dict[str, Any]:
         try:

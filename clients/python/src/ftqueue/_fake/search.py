@@ -1,7 +1,7 @@
 """The fake's answers to the calls that find jobs, and that retry, cancel or remove them."""
 
 import math
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from typing import Any
 
 from .._plain import pb
@@ -55,13 +55,34 @@ def find(store: Store, request: pb.FindItemsRequest) -> dict[str, Any]:
     return {**fields, "next_lease": store.last_lease + 1}
 
 
+def is_duplicate(store: Store, entry: Entry, chosen: Collection[Entry] = ()) -> bool:
+    """Whether a dead job stays, because its key or that of an ancestor was used since. Of the `chosen`, the newest comes back."""
+    if entry.parent and is_duplicate(store, entry.parent):
+        return True
+    item, queue = entry.item, store.queues.get(entry.item.queue)
+    if entry.status != "dead" or not item.key or not queue:
+        return False
+    if not queue.policy.keep_keys.seconds or queue.policy.key_window.seconds:
+        return False
+    same = store.with_key(item.queue, item.key, item.key_scope)
+    last = [it for it in same if it.status == "dead"][-1]
+    return (
+        queue.is_kept(item, store.now)
+        or any(it.status != "dead" and not (item.replace and it.item.replace) for it in same)
+        or (not item.replace and last is not entry and (last.cause == "failed" or last in chosen))
+    )
+
+
 def change(
     store: Store, queue: str, action: str, ids: Iterable[int], wanted: pb.ItemFilter, before_lease: int = 0
-) -> int:
-    """Returns how many jobs it has changed. Without ids, it takes the first 1,000 that match."""
+) -> tuple[int, int]:
+    """Returns how many jobs it has changed, and skipped. Without ids, it takes the first 1,000 that match."""
     chosen, changed = set(ids), 0
     found = [it for it in select(store, queue, wanted) if not chosen or it.item.id in chosen]
-    for entry in (it for it in found[:1000] if it.item.lease < (before_lease or math.inf)):
+    found = [it for it in found[:1000] if it.item.lease < (before_lease or math.inf)]
+    dead = [it for it in found if it.status == "dead" and action.startswith("retry")]
+    skipped = {it for it in dead if is_duplicate(store, it, dead)}
+    for entry in (it for it in found if it not in skipped):
         if action == "remove":
             store.remove(entry)
         elif action == "cancel" and entry.status != "dead":
@@ -82,4 +103,4 @@ def change(
         else:
             continue
         changed += 1
-    return changed
+    return changed, len(skipped)
