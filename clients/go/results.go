@@ -15,8 +15,10 @@ import (
 	"ftqueue/api"
 )
 
-// ErrNoResult means that there is neither the job nor its result. One was removed, or the job's worker kept no result.
-var ErrNoResult = errors.New("ftqueue: there is neither the job nor its result")
+// ErrNoResult means that there is neither the job nor its result. One was removed, the job's worker kept no result,
+// or the job has a new id because it was moved or retried as a dead letter.
+var ErrNoResult = errors.New("ftqueue: there is neither the job nor its result. " +
+	"A retried dead letter has a new id: ask by key, or follow it with `ftqueue events QUEUE --id ID`")
 
 // JobFailedError means that the job is dead. Item.LastError says why.
 type JobFailedError struct{ Item api.Item }

@@ -69,6 +69,8 @@ def test_a_dead_letter_is_a_failed_job_until_it_is_retried(cluster, client):
     assert moved == Moved(moved=1, stayed=0)
     cluster.run(app)
     assert price.result(id, key="k") == 2
+    with pytest.raises(ftqueue.NoResult, match=f"has a new id: ask by key, .* events default --id {id}`"):
+        price.result(id)
 
 
 def test_a_move_takes_what_was_ready_when_it_began(cluster, client):

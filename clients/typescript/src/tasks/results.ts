@@ -9,6 +9,7 @@ import { type Outgoing, sharesKey, shortened, TYPED } from "./items.js";
 import { bytes, readObject, write } from "./json.js";
 import { unwrap, wrap } from "./values.js";
 
+const NEW_ID = "A retried dead letter has a new id: ask by key, or follow it with `ftqueue events QUEUE --id ID`";
 // How many dead-letter queues in a row are followed.
 const DEPTH = 4;
 const STATES = { STATE_READY: "ready", STATE_LEASED: "running", STATE_DELAYED: "delayed", STATE_DEAD: "dead" } as const;
@@ -139,7 +140,8 @@ export class Results {
       try {
         // It stays with the job that it has seen, or it would never end for a key that is sent again and again.
         const found = (seen && (await this.#find(seen))) || (await this.#find(job, seen));
-        if (!found) throw new NoResult(`${this.queue} has neither this job nor its result: does the task have keepResult?`);
+        if (!found)
+          throw new NoResult(`${this.queue} has neither this job nor its result: does the task have keepResult? ${NEW_ID}`);
         if (found.queue !== this.queue) return unwrap({ value: readObject(found.body)?.value, typed: found.headers[TYPED] });
         if (found.state === "STATE_DEAD") throw new JobFailed(found);
         const message = `job ${found.id} of ${this.queue} is still ${STATES[found.state]} after ${timeout} ms`;

@@ -2,6 +2,7 @@
 
 import json
 import math
+import shlex
 from collections.abc import Callable, Coroutine
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
 
@@ -71,7 +72,11 @@ class ResultTask(TypedTask[P, R], Generic[P, R]):
             or results.is_over(found, self.queue, self.keep_result)
         ):
             which = f"item {id}" if id else f"the key {key!r}"
-            raise results.NoResult(f"{self.name} has neither a job nor a result for {which} in queue {self.queue!r}")
+            message = f"{self.name} has neither a job nor a result for {which} in queue {self.queue!r}"
+            if id and not key and not found:
+                events = f"ftqueue events {shlex.quote(self.queue)} --id {id}"
+                message += f". A retried dead letter has a new id: ask by key, or follow it with `{events}`"
+            raise results.NoResult(message)
         if found.queue == self.queue:
             raise results.JobFailed(found)
         try:
