@@ -69,6 +69,7 @@ x-replica: &replica
     FTQUEUE_NO_OFFLOAD:
     FTQUEUE_RECEIVE_BUFFER:
     FTQUEUE_SEGMENT_LENGTH:
+    FTQUEUE_WAIT_FOR_ALL:
     FTQUEUE_WITHOUT_CALLERS:
 
 x-joining: &joining

@@ -45,6 +45,8 @@ pub struct Config {
     pub list: List,
     /// Whether it joins a cluster that exists: an empty disk then counts as lost, never as new.
     pub joins: bool,
+    /// Whether it takes part only once all other voters have checked its disk, which may be an old copy.
+    pub waits_for_all: bool,
     /// The address at which it serves clients, as advertised to the others: 1 to 255 bytes.
     pub endpoint: Option<String>,
     /// The largest datagram, in bytes. 1,400 fits an Ethernet frame with room for tunnels' headers.
@@ -136,6 +138,7 @@ impl Config {
             replicas,
             list,
             joins: false,
+            waits_for_all: false,
             endpoint: None,
             max_datagram: 1_400,
             offload: true,

@@ -31,6 +31,7 @@
 //! unhang MS rX                 its disk works again
 //! copy MS rX                   a copy is made of its disk
 //! put-back MS rX               its process ends, and starts with the copy
+//! wait-for-all rX              it always starts with --wait-for-all
 //! cut MS rX rY                 nothing passes from the one to the other
 //! heal MS                      all passes again
 //! spare COUNT                  so many more machines, which can join. rX then names a machine, whatever its id
@@ -232,6 +233,7 @@ fn play(script: &str, planted: Option<PlantedBug>) -> String {
     let mut memory = AMPLE_MEMORY;
     let mut asked = Asked::default();
     let mut earlier = Vec::new();
+    let mut wait_for_all = Vec::new();
     for command in &commands {
         match command.as_slice() {
             ["replicas", count] => replicas = number(count) as usize,
@@ -260,6 +262,7 @@ fn play(script: &str, planted: Option<PlantedBug>) -> String {
             }
             ["gone", at, node] => events.push((time(at), Told::Gone(replica(node)))),
             ["earlier", node] => earlier.push(replica(node)),
+            ["wait-for-all", node] => wait_for_all.push(replica(node)),
             ["spare", count] => spare = number(count) as usize,
             ["list", at, node, list @ ..] => {
                 events.push((time(at), Told::List(replica(node), places(list))))
@@ -335,8 +338,14 @@ fn play(script: &str, planted: Option<PlantedBug>) -> String {
     let (machines, changes_from) = (replicas + spare, (spare > 0).then_some(replicas));
     let raises = spare > 0 || asked.work.iter().any(|(_, _, work, _)| work.level() > Level::WORK);
     let (log_memory, max_message) = (vec![memory; machines], raises.then_some(MAX_TRANSFER));
-    let options =
-        Options { log_memory, earlier, changes_from, max_message, ..Options::quiet(machines) };
+    let options = Options {
+        log_memory,
+        earlier,
+        wait_for_all,
+        changes_from,
+        max_message,
+        ..Options::quiet(machines)
+    };
     let mut world = World::new(options, planted);
     world.tell(story, asked, events);
     world.run_until(last).trace

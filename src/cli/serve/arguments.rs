@@ -84,6 +84,13 @@ pub(crate) struct ServeArguments {
     #[arg(long, env = "FTQUEUE_JOIN")]
     pub(super) join: bool,
 
+    /// Vote only after hearing from all other replicas, and catching up. For a machine that may have been rolled back
+    ///
+    /// An old copy of the data directory, such as a VM snapshot, can otherwise lose acknowledged jobs. While another replica is
+    /// down, this one does not serve after a start.
+    #[arg(long, env = "FTQUEUE_WAIT_FOR_ALL")]
+    pub(super) wait_for_all: bool,
+
     /// The address at which clients call this replica (gRPC)
     #[arg(long, env = "FTQUEUE_LISTEN", value_name = "HOST:PORT")]
     pub(super) listen: Address,

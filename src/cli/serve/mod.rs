@@ -64,6 +64,7 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
     let mut config = Config::with_list(ReplicaId(arguments.id), arguments.cluster.texts())
         .map_err(Failure::Usage)?;
     config.joins |= arguments.join;
+    config.waits_for_all = arguments.wait_for_all;
     let Members(addresses) = arguments.cluster;
     config.max_datagram = arguments.max_datagram;
     config.offload = !arguments.no_offload;

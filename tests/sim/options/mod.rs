@@ -162,6 +162,8 @@ pub(crate) struct Options {
     pub(crate) differs: Option<usize>,
     /// Which replicas act as an earlier version, which cannot read the operations of work queues.
     pub(crate) earlier: Vec<usize>,
+    /// Which replicas start with `--wait-for-all`.
+    pub(crate) wait_for_all: Vec<usize>,
     /// Which replicas run the release before: they know only its datagrams and operations.
     pub(crate) not_upgraded: Vec<usize>,
 }
@@ -277,6 +279,7 @@ impl Options {
             group_rates: false,
             keeping: Keeping::ample(replicas),
             earlier: Vec::new(),
+            wait_for_all: Vec::new(),
             not_upgraded: Vec::new(),
         };
         stalls
@@ -417,6 +420,7 @@ impl Options {
             group_rates: false,
             keeping: Keeping::ample(replicas),
             earlier: Vec::new(),
+            wait_for_all: Vec::new(),
             not_upgraded: Vec::new(),
         }
     }

@@ -273,6 +273,7 @@ pub(super) fn new_replica(
     };
     let mut config = config.expect("valid options");
     config.joins = machine.joins;
+    config.waits_for_all = options.wait_for_all.contains(&index);
     config.planted = planted;
     if options.not_upgraded.contains(&index) {
         config.level = Level::PREVIOUS;

@@ -12,7 +12,7 @@ use crate::cluster::{Cluster, LIMIT, Replica, STORAGE_FAILED};
 use crate::load::{Load, now};
 use crate::random::Random;
 use crate::support::files::copy_folder;
-use crate::tool::until;
+use crate::tool::{call_within, serving, until, until_status};
 
 const SIZE: usize = 3;
 /// The shortest that there are, so that there are snapshots.
@@ -262,4 +262,36 @@ async fn one_that_recovers_is_killed_in_the_midst_of_it() {
         load.goes_on(&cluster.all()).await;
     }
     load.end(&cluster).await;
+}
+
+/// Replica 0 misses a job, and replica 2 forgets it. They are a majority, and the only witness is down.
+#[tokio::test]
+async fn a_machine_that_was_rolled_back_waits_for_its_witness() {
+    let waits = [("FTQUEUE_WAIT_FOR_ALL", "true")];
+    let mut cluster = Cluster::start_with(SIZE, &waits).await;
+    let (data, copy) = (cluster.replicas[2].data.clone(), tempfile::tempdir().unwrap());
+    cluster.replicas[2].stop().await;
+    copy_folder(&data, copy.path());
+    cluster.replicas[2].start_with(&waits);
+    assert!(cluster.all_serve().await);
+    cluster.replicas[0].stop().await;
+    assert_eq!(call_within("20s", &cluster, 1, &["send", "mail", "answered"]).0, 0);
+    cluster.replicas[1].kill().await;
+    cluster.replicas[2].kill().await;
+    fs::remove_dir_all(&data).unwrap();
+    copy_folder(copy.path(), &data);
+
+    cluster.replicas[0].start();
+    cluster.replicas[2].start_with(&waits);
+    // An ordinary start waits for 300 ms.
+    let (_, all) = until_status(&cluster, "a long wait", |all| {
+        all[2]["why_not"] == "--wait-for-all: it waits to hear from replica 1"
+            && [0, 2].iter().all(|id| all[id]["serving_ms"].as_u64() > Some(3_000))
+    });
+    assert_eq!(serving(&all["replicas"]), 0);
+
+    cluster.replicas[1].start_with(&waits);
+    assert!(cluster.all_serve().await);
+    let (_, job) = call_within("20s", &cluster, 2, &["receive", "mail"]);
+    assert!(job.to_string().contains("answered"), "{job}");
 }

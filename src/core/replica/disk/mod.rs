@@ -4,6 +4,7 @@
 //! own_disk     the disk's state: new, sound or lost
 //! first_start  all disks are new                                 NEWDISKS, FORMATTED
 //! old_copy     the others reveal that the disk is an old copy    KNOWN
+//! wait_for_all the start for a disk that may be one
 //! lost         it recovers from the others                       RECOVER, RECOVERY
 //! ```
 
@@ -11,11 +12,13 @@ mod first_start;
 mod lost;
 mod old_copy;
 mod own_disk;
+mod wait_for_all;
 
 use self::first_start::NewDisks;
 use self::lost::Recovering;
 use self::old_copy::Heard;
 use self::own_disk::Began;
+use self::wait_for_all::WaitForAll;
 use crate::core::messages::entry::DiskState;
 use crate::core::messages::wire::{Chunk, Header};
 use crate::model::types::{DiskId, Incarnation, Instant, ReplicaId, ReplicaSet, ViewNumber};
@@ -49,6 +52,7 @@ pub(crate) struct OwnDisk {
     full: bool,
     /// What the others said that they hold, in any view.
     heard: Heard,
+    wait_for_all: WaitForAll,
 }
 
 impl OwnDisk {
@@ -87,6 +91,7 @@ impl OwnDisk {
     /// Notes what another replica says that it holds.
     pub(crate) fn listen(&mut self, header: &Header, chunks: &[Chunk]) {
         self.heard.listen(header, chunks);
+        self.wait_for_all.listen(header, chunks);
     }
 
     /// The highest view that another replica was heard to promise durably.

@@ -77,6 +77,7 @@ impl Replica {
             || planted!(self, LostDiskTakesPart) && self.own_disk.state == DiskState::Lost;
         sound
             && self.own_disk_is_durable()
+            && !self.waits_for_all()
             && !self.differs()
             && !self.datagrams.id_is_taken()
             && !self.is_shut_out()
@@ -119,6 +120,7 @@ impl Replica {
             let end = (self.log.last_view(), self.log.ordered_through());
             self.own_disk.began = Some(Began { at: now, stalls: 0, promised: self.promised, end });
         }
+        self.watch_wait_for_all();
         match self.own_disk.state {
             DiskState::Sound if self.new_generation().is_some() => {
                 self.lose_disk(now, "another machine may have had its place meanwhile", effects);
@@ -151,6 +153,9 @@ impl Replica {
         match self.own_disk.state {
             _ if self.takes_part() => None,
             _ if self.differs() => Some((Reason::StateDiffers, self.describe_difference())),
+            _ if self.waits_for_all() => {
+                Some((Reason::Starting, self.describe_wait_for_all() + &rejected))
+            }
             DiskState::Sound | DiskState::Accepted => {
                 Some((Reason::Starting, "starting: its disk is being written".to_owned()))
             }
