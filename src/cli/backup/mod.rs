@@ -59,7 +59,7 @@ With --keep, FILE is how the name begins, and the time in UTC follows: FILE-2027
 checked, the oldest files of that pattern are removed.
 
 With --from, no replica is called. The command reads the directories of stopped replicas, changes nothing in them, and prints \
-what it leaves out. With fewer than a majority, it warns that answered calls can be missing. See docs/operations/crash-loops.md.
+what it leaves out. It compares their states, and stops with exit code 3 if they differ. With fewer than a majority, it warns that answered calls can be missing. See docs/operations/crash-loops.md.
 
 Keep a backup as safe as the data itself: it is not encrypted. `ftqueue restore --help` describes how to start a new \
 cluster from it.

@@ -128,6 +128,25 @@ async fn one_changed_priority_is_found_and_repaired() {
 }
 
 #[tokio::test]
+async fn a_backup_from_directories_stops_at_a_difference_that_no_replica_has_found() {
+    let mut cluster = with_two_jobs().await;
+    cluster.replicas[0].stop().await;
+    change_priority(&mut cluster.replicas[1], 3).await;
+    cluster.replicas[2].stop().await;
+    let [behind, wrong, right] = [0, 1, 2].map(|id| cluster.replicas[id].data.to_str().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("rescue.backup");
+    let back_up =
+        |from: &[&str]| run(&[&["backup", file.to_str().unwrap(), "--from"], from].concat());
+
+    let refused = back_up(&[wrong, right, behind]);
+    assert!(refused.exit == 3 && refused.err.contains("in the queue mail"), "{refused:?}");
+    assert!(files(folder.path(), "").is_empty());
+    let made = back_up(&[right, behind]);
+    assert!(made.exit == 0 && made.out.contains("has the same state"), "{made:?}");
+}
+
+#[tokio::test]
 async fn a_verdict_survives_a_restart_and_one_other_replica_is_enough_for_the_repair() {
     let mut cluster = with_two_jobs().await;
     change_priority(&mut cluster.replicas[2], 3).await;

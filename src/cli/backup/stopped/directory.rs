@@ -71,7 +71,8 @@ impl Directory {
         Ok(log.state().queues().fork())
     }
 
-    fn execute(&self, cut: Place, stored: Stored) -> Result<StoppedLog, NotMade> {
+    /// The log, executed up to `cut`.
+    pub(super) fn execute(&self, cut: Place, stored: Stored) -> Result<StoppedLog, NotMade> {
         let mut log = StoppedLog::executing(cut, stored);
         let ended = catch_unwind(AssertUnwindSafe(|| read(&self.locked, &self.owner, &mut log)));
         let why = match (ended, log.stuck_at) {

@@ -2,6 +2,7 @@
 
 mod bodies;
 mod choice;
+mod compare;
 mod directory;
 mod report;
 #[cfg(test)]
@@ -104,6 +105,7 @@ fn write(arguments: &StoppedArguments, out: &mut dyn Write) -> Result<Report, No
     let mut report = judge(&all, greatest, arguments.before);
     let cut = asked.min(Place::first_of(report.last.next()));
     let source = choice::source(&all, greatest, cut).map_err(NotMade::Here)?;
+    compare::compare((&all, greatest), source, cut, &mut report)?;
 
     let files = Vec::from_iter(all.iter().map(|it| it.files.clone()));
     let stored = Stored::by(move |stub| files.iter().any(|it| it.has(stub)));
@@ -155,5 +157,14 @@ fn judge(all: &[Directory], greatest: &Directory, before: Option<Place>) -> Repo
         ));
     }
     let calls = cut.is_none_or(|cut| log.snapshot_through < cut.entry).then_some(log.calls_cut);
-    Report { cut, last, calls, queues: Vec::new(), bodies: 0, has_majority, warnings }
+    Report {
+        cut,
+        last,
+        calls,
+        queues: Vec::new(),
+        bodies: 0,
+        compared: Vec::new(),
+        has_majority,
+        warnings,
+    }
 }

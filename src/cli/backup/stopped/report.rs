@@ -19,6 +19,8 @@ pub(super) struct Report {
     pub(super) queues: Vec<(String, u64)>,
     /// How many long bodies no directory has.
     pub(super) bodies: usize,
+    /// Each other directory, and before which operation its state equals the source's. None if they were not compared.
+    pub(super) compared: Vec<(String, Option<Place>)>,
     pub(super) has_majority: bool,
     pub(super) warnings: Vec<String>,
 }
@@ -37,7 +39,11 @@ impl Report {
             .queues
             .iter()
             .map(|(name, jobs)| format!("omits    queue {}: jobs {jobs}", shown(name)));
-        Vec::from_iter([log].into_iter().chain(queues)).join("\n")
+        let compared = self.compared.iter().map(|(name, place)| match place {
+            Some(place) => format!("checked  {name} has the same state before operation {place}"),
+            None => format!("checked  {name} cannot be compared"),
+        });
+        Vec::from_iter(compared.chain([log]).chain(queues)).join("\n")
     }
 
     /// Adds all of it to the object of a summary.
@@ -49,6 +55,10 @@ impl Report {
             "queues": Vec::from_iter(queues),
             "bodies": self.bodies,
         });
+        let compared = self.compared.iter().map(|(name, place)| {
+            json!({ "directory": name, "agrees_before": place.map(|it| it.to_string()) })
+        });
+        object["compared"] = compared.collect();
         object["last_entry"] = json!(self.last.0);
         object["majority"] = json!(self.has_majority);
         object["warnings"] = json!(self.warnings);

@@ -210,6 +210,43 @@ fn bodies_come_from_the_files_and_logs_of_any_directory() {
 }
 
 #[test]
+fn directories_are_compared_as_far_as_both_reach() {
+    let stem = Log::begun(1).push("a");
+    let long = stem.push("b").push("c");
+    let places = |from: &[&TempDir], before| {
+        let compared = backed_up(from, before).unwrap().1.compared;
+        Vec::from_iter(
+            compared.iter().map(|(_, at)| at.map(|it| it.to_string()).unwrap_or_default()),
+        )
+    };
+    let (logged, compacted, behind) = (long.at(0), long.compacted_at(1, true), stem.at(2));
+    assert_eq!(places(&[&logged, &compacted, &behind], ""), ["6:1", "4:1"]);
+    // A snapshot cannot go back.
+    assert_eq!(places(&[&compacted, &behind], ""), [""]);
+    assert_eq!(places(&[&logged, &compacted, &behind], "5"), ["", "4:1"]);
+}
+
+#[test]
+fn a_difference_stops_the_backup_and_is_named() {
+    let stem = Log::begun(1).push("a");
+    let (right, wrong) = (stem.push("b").push("c"), stem.push("bb").push("c"));
+    let (one, two) = (right.at(0), right.compacted_at(1, true));
+    for odd in [wrong.at(2), wrong.compacted_at(2, true)] {
+        let [first, second, third] = [&one, &two, &odd].map(|it| it.path().display());
+        let refusal = backed_up(&[&one, &two, &odd], "").unwrap_err();
+        let expected = format!(
+            "{first} and {third} differ before operation 6:1, in the queue b. {second} agrees with {first}."
+        );
+        assert!(refusal.contains(&expected), "{refusal}");
+        let refusal = backed_up(&[&odd, &one, &two], "").unwrap_err();
+        assert!(refusal.contains(&format!("{second} agrees with {first}.")), "{refusal}");
+    }
+    assert_eq!(backed_up(&[&one, &two], "").unwrap().0, "abc");
+    // What is left out can differ.
+    assert_eq!(backed_up(&[&one, &wrong.at(2)], "4").unwrap().0, "a");
+}
+
+#[test]
 fn a_place_counts_from_one() {
     assert_eq!("12".parse::<Place>().unwrap().to_string(), "12:1");
     assert!(

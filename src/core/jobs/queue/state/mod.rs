@@ -301,6 +301,15 @@ impl Queues {
         digest.finish()
     }
 
+    /// The name and a hash of each queue, to find where two states differ.
+    pub(crate) fn digests(&self) -> impl Iterator<Item = (String, u64)> {
+        self.queues.iter().map(|(_, queue)| {
+            let mut digest = Digest::new();
+            queue.add_to(&mut digest, self.has_worked);
+            (queue.name.to_string(), digest.finish())
+        })
+    }
+
     /// The queue of a name.
     pub(crate) fn find(&self, name: &str) -> Option<QueueId> {
         match integer(name.as_bytes()) {
