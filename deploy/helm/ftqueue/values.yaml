@@ -65,6 +65,8 @@ backup:
   podAnnotations: {}
   # The name of a file on the volume. With it, `helm install` restores that backup, and starts no replica.
   restore: ""
+  # The restored queues deliver nothing until `ftqueue resume --restored`.
+  restorePaused: false
 
 # Prometheus' metrics, at port 7200.
 metrics:

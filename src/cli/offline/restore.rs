@@ -19,6 +19,7 @@ use crate::core::messages::entry::Replacement;
 use crate::core::messages::wire::ClusterId;
 use crate::core::replica::Snapshot;
 use crate::core::storage::{self, BackupHeader, BackupReader, Owner, Restore};
+use crate::model::text::shown;
 use crate::model::types::{MAX_REPLICAS, ReplicaId, Stub, ViewNumber};
 
 /// How many bytes of bodies go into one file.
@@ -27,13 +28,16 @@ const BODY_FILE: u64 = 16 << 20;
 /// The arguments of `restore`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Run it once forevery replica of the new cluster, each with its own --id and directory, and all with the same backup and \
+Run it once for every replica of the new cluster, each with its own --id and directory, and all with the same backup and \
 --cluster-name. Then start the replicas. No running server is needed. The directory is usable only once the whole \
 backup was checked. `-` reads it from standard input.
 
 The new cluster has the queues of the backup with their ids, labels and jobs. Sequences and queue ids continue from there. \
 A request with an idempotency key that was answered before the backup gets the same response again and is not executed twice. Everything that was \
 answered after the backup is missing.
+
+Jobs that finished after the backup run again. With --paused, nothing runs until you have looked at the queues and run \
+`ftqueue resume --restored`. Give it for all replicas or for none.
 
 Choose a name that no cluster has had, nor an earlier restore of the same backup. The name keeps the new replicas apart from \
 those of the old cluster if one of them still runs. Replicas of two clusters with the same name and key would join each other \
@@ -73,6 +77,10 @@ pub(crate) struct RestoreArguments {
     #[arg(long)]
     same_name: bool,
 
+    /// Start with all queues paused, whatever workers declare, until `ftqueue resume --restored`
+    #[arg(long)]
+    paused: bool,
+
     #[command(flatten)]
     output: OutputArguments,
 }
@@ -101,22 +109,26 @@ pub(crate) fn run(arguments: &RestoreArguments) -> io::Result<Exit> {
     let (made, mut out) = (make(arguments), io::stdout().lock());
     let RestoreArguments { data, id, cluster_name, output, .. } = arguments;
     match made {
-        Ok(summary) if output.json => {
+        Ok((summary, paused)) if output.json => {
             let object = json!({
                 "backup": summary.object(),
                 "data": data.to_string_lossy(),
                 "replica": id,
                 "cluster": cluster_name,
+                "paused_queues": paused,
             });
             writeln!(out, "{object}")?;
             Ok(Exit::Ok)
         }
-        Ok(summary) => {
+        Ok((summary, paused)) => {
             let (directory, text) = (data.display(), summary.text());
             writeln!(
                 out,
                 "{text}\nrestored as replica {id} of cluster {cluster_name}, in {directory}"
             )?;
+            if let Some(count) = paused {
+                writeln!(out, "paused   queues {count}, until `ftqueue resume --restored`")?;
+            }
             let in_environment = std::env::var_os("FTQUEUE_CLUSTER").is_some();
             let next = if in_environment { settings_lines } else { serve_line };
             writeln!(out, "next     {}", next(arguments))?;
@@ -133,8 +145,9 @@ pub(crate) fn run(arguments: &RestoreArguments) -> io::Result<Exit> {
     }
 }
 
-fn make(arguments: &RestoreArguments) -> Result<Summary, NotMade> {
-    let RestoreArguments { file, data, id, cluster_name, same_name, output } = arguments;
+/// Also returns how many queues it has paused, with `--paused`.
+fn make(arguments: &RestoreArguments) -> Result<(Summary, Option<usize>), NotMade> {
+    let RestoreArguments { file, data, id, cluster_name, same_name, paused, output } = arguments;
     let progress = Progress::new("restoring", output.json);
     let (backup, header) = open(file, &progress)?;
     if *cluster_name == header.cluster && !same_name {
@@ -155,8 +168,19 @@ fn make(arguments: &RestoreArguments) -> Result<Summary, NotMade> {
         };
     let owner = Owner { cluster: cluster_name.clone(), replica: ReplicaId(*id) };
     queues.begin_cluster(1 + ClusterId::from_name(cluster_name).0 % 4_096);
-    restore.finish(&owner, unix_milliseconds(), &replacement(queues, summary.check))?;
-    Ok(summary)
+    let count = match paused.then(|| queues.pause_all()).transpose() {
+        Ok(count) => count,
+        Err(queue) => {
+            restore.abandon();
+            let why = format!(
+                "the queues in this backup are too full to pause {}: restore without --paused, and keep the workers stopped",
+                shown(queue)
+            );
+            return Err(NotMade { exit: Exit::Unreachable, why });
+        }
+    };
+    restore.finish(&owner, unix_milliseconds(), &replacement(queues, summary.check, *paused))?;
+    Ok((summary, count))
 }
 
 /// Reads a whole backup, all of which must be right; from standard input if it is `-`. Most long bodies are only checked.
@@ -229,10 +253,11 @@ fn read_all(
 ///
 /// The first view's number is derived from the backup's checksum. Replicas assume that entries with the same number and view
 /// are identical. With this view number, that happens only for logs from the same backup. A cluster that began empty numbers
-/// its views from 1, so it has no such entry.
-fn replacement(queues: Queues, check: [u8; 16]) -> Replacement {
+/// its views from 1, so it has no such entry. A paused beginning is another state, so it has another number too.
+fn replacement(queues: Queues, check: [u8; 16], is_paused: bool) -> Replacement {
     let [one, two, three, four, ..] = check;
-    let round = u64::from(u32::from_be_bytes([one, two, three, four])) + (1 << 32);
+    let round =
+        u64::from(u32::from_be_bytes([one, two, three, four ^ u8::from(is_paused)])) + (1 << 32);
     Snapshot::beginning(queues.into(), ViewNumber { round, proposer: ReplicaId(0) })
         .make_replacement()
 }
@@ -344,7 +369,7 @@ mod tests {
     fn one_backup_is_one_beginning_and_another_is_another() {
         let check = |change: fn(&mut BackupHeader)| {
             let (summary, queues) = read_bytes(&backup(&queues(), change)).unwrap();
-            replacement(queues, summary.check)
+            replacement(queues, summary.check, false)
         };
         let (one, again) = (check(|_| {}), check(|_| {}));
         assert_eq!(one, again);
@@ -352,5 +377,19 @@ mod tests {
         assert_ne!(one.promised, later.promised);
         assert_eq!(one.boundaries.last().map(|last| last.view), Some(one.promised));
         assert!(one.promised.round >= 1 << 32);
+    }
+
+    #[test]
+    fn a_paused_beginning_is_another_and_can_be_read_back() {
+        let (summary, plain) = read_bytes(&backup(&queues(), |_| {})).unwrap();
+        let mut paused = plain.fork();
+        assert_eq!(paused.pause_all(), Ok(1));
+        // The backup's level had no overrides.
+        let (_, again) = read_bytes(&backup(&paused, |_| {})).unwrap();
+        assert_eq!(again.digest(), paused.digest());
+        assert!(again.summary("-7").unwrap().settings.paused);
+        let [plain, paused] = [(plain, false), (paused, true)]
+            .map(|(queues, is_paused)| replacement(queues, summary.check, is_paused).promised);
+        assert_ne!(plain, paused);
     }
 }

@@ -1,4 +1,4 @@
-//! `--prefix` of `pause`, `resume` and `delete`: one call for each of many queues.
+//! `--prefix` of `pause`, `resume` and `delete`, and `resume --restored`: one call for each of many queues.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -12,12 +12,14 @@ use super::schedule::AT_ONCE;
 use super::{Caller, interruptible, jobs, named, print, queue_name, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
-use crate::client::{CallError, Client, QueueUpdate};
+use crate::client::{CallError, Client, QueueInfo, QueueUpdate};
 use crate::model::operation::work::limits::MAX_NAME;
 use crate::model::operation::{RESULTS, is_internal, prefix_of};
 
 /// How many names a question has.
 const EXAMPLES: usize = 3;
+/// The setting's name in the API.
+const PAUSED: &str = "paused";
 
 /// One queue or many, and how they are called.
 #[derive(Args, Debug)]
@@ -129,6 +131,7 @@ impl Prefix {
 enum Action {
     Pause,
     Resume,
+    ClearPause,
     Delete,
 }
 
@@ -137,7 +140,7 @@ impl Action {
     fn words(self) -> [&'static str; 2] {
         match self {
             Self::Pause => ["pause", "paused"],
-            Self::Resume => ["resume", "resumed"],
+            Self::Resume | Self::ClearPause => ["resume", "resumed"],
             Self::Delete => ["delete", "deleted"],
         }
     }
@@ -145,12 +148,15 @@ impl Action {
     async fn call(self, client: Client, (queue, held): Found) -> Result<u64, CallError> {
         if self == Self::Delete {
             client.delete_queue(&queue).await?;
+        } else if self == Self::ClearPause {
+            let update = QueueUpdate::default().clear_override(PAUSED).must_exist(true);
+            client.update_queue(&queue, update).await?;
         } else {
             // Somebody can have deleted the queue since it was listed.
             let update = QueueUpdate::default().paused(self == Self::Pause).must_exist(true);
             let set = client.update_queue(&queue, update).await?.answer;
             if set.paused != (self == Self::Pause) {
-                super::overrides::warn_if_hidden(&set, &["paused"]);
+                super::overrides::warn_if_hidden(&set, &[PAUSED]);
             }
         }
         Ok(held)
@@ -164,6 +170,48 @@ pub(super) async fn set_paused(caller: &Caller, prefix: &Prefix, paused: bool) -
         Ok(found) => apply(caller, prefix, action, found).await,
         Err(error) => caller.failed(action.words()[0], &error),
     }
+}
+
+/// Runs `resume --restored`: clears each override that pauses a queue. The queue then is as the backup had it.
+pub(super) async fn resume_restored(target: &TargetArguments) -> io::Result<Exit> {
+    let (caller, name, prefix) = (target.caller(), target.name.as_deref(), &target.queue_prefix);
+    let start = name.or(prefix.as_ref().map(|it| &*it.start)).unwrap_or_default();
+    let is_meant = |queue: &QueueInfo| {
+        name.is_none_or(|it| it == queue.name)
+            && prefix.as_ref().is_none_or(|it| it.has(&queue.name))
+            && queue.paused
+    };
+    let (mut found, mut still_paused, mut next) = (Vec::new(), Vec::new(), None::<String>);
+    loop {
+        let page = match caller.client.describe_queues(start, 1_000, next.as_deref()).await {
+            Ok(page) => page.answer,
+            Err(error) => return caller.failed("resume", &error),
+        };
+        for queue in page.entries.iter().filter(|it| is_meant(it)) {
+            let overrides =
+                queue.overrides().filter(|it| it.settings.iter().any(|it| it == PAUSED));
+            let Some(beneath) = overrides else { continue };
+            found.push((queue.name.clone(), 0));
+            still_paused.extend(beneath.paused.then(|| queue.name.clone()));
+        }
+        next = page.next;
+        if next.is_none() {
+            break;
+        }
+    }
+    if found.is_empty() && !start.is_empty() {
+        return nothing_found(&caller, "no such queue is paused by a restore");
+    }
+    let (count, _, failure) = call_each(&caller, Action::ClearPause, found).await;
+    if let Some(error) = failure {
+        // Another run finds those that are left.
+        return caller.failed("resume", &error);
+    }
+    let resumed = count.saturating_sub(still_paused.len());
+    let lines =
+        still_paused.iter().map(|it| format!("\n{} stays paused, as it was before", named(it)));
+    let text = format!("resumed {}{}", queues(resumed), String::from_iter(lines));
+    caller.done(&text, &json!({ "resumed_queues": resumed, "still_paused": still_paused }))
 }
 
 /// Runs `delete`. It asks even if the queues are empty, because nobody has seen their names yet.
@@ -190,7 +238,6 @@ pub(super) async fn delete(caller: &Caller, prefix: &Prefix, yes: bool) -> io::R
     interruptible(apply(caller, prefix, Action::Delete, found)).await
 }
 
-/// After a failure it begins no further call, but waits for those in flight, so that its count is true.
 async fn apply(
     caller: &Caller,
     prefix: &Prefix,
@@ -202,6 +249,26 @@ async fn apply(
         let hint = if prefix.is_whole { "; add * for all names that begin so" } else { "" };
         return nothing_found(caller, &format!("there is no queue {}{hint}", prefix.in_words()));
     }
+    let (count, held, failure) = call_each(caller, action, found).await;
+    let text = format!("{done} {} {}, with {}", queues(count), prefix.in_words(), jobs(held));
+    let Some(error) = failure else {
+        let key = format!("{done}_queues");
+        return caller.done(&text, &json!({ key: count, "jobs": held }));
+    };
+    let exit = caller.failed(command, &error)?;
+    if count > 0 {
+        tell(&format!("  before   {text}"));
+    }
+    Ok(exit)
+}
+
+/// Returns how many queues it has changed, their jobs, and the first failure. After that it begins no further call, but waits
+/// for those in flight, so that its count is true.
+async fn call_each(
+    caller: &Caller,
+    action: Action,
+    found: Vec<Found>,
+) -> (usize, u64, Option<CallError>) {
     let (mut found, mut calls) = (found.into_iter(), JoinSet::new());
     let (mut count, mut held, mut failure) = (0_usize, 0_u64, None::<CallError>);
     loop {
@@ -217,16 +284,7 @@ async fn apply(
             Err(error) => failure = failure.or(Some(error)),
         }
     }
-    let text = format!("{done} {} {}, with {}", queues(count), prefix.in_words(), jobs(held));
-    let Some(error) = failure else {
-        let key = format!("{done}_queues");
-        return caller.done(&text, &json!({ key: count, "jobs": held }));
-    };
-    let exit = caller.failed(command, &error)?;
-    if count > 0 {
-        tell(&format!("  before   {text}"));
-    }
-    Ok(exit)
+    (count, held, failure)
 }
 
 /// It is most likely a misspelling, so it fails like the name of a queue that does not exist.

@@ -229,16 +229,28 @@ pub(super) async fn pause(arguments: PauseArguments) -> io::Result<Exit> {
 #[command(after_help = "\
 --prefix resumes all its queues, also those that were paused one by one.
 
+--restored ends the pause of `ftqueue restore --paused`, and any other pause that is an override. Queues that were paused in the \
+backup stay paused, and so do those that you have paused since. Without NAME or --prefix, it takes all queues.
+
 Examples:
   ftqueue resume mail
-  ftqueue resume --prefix billing")]
+  ftqueue resume --prefix billing
+  ftqueue resume --restored")]
+#[command(mut_arg("name", |name| name.required_unless_present("restored")))]
 pub(crate) struct ResumeArguments {
+    /// Resume the queues that `ftqueue restore --paused` has paused
+    #[arg(long)]
+    restored: bool,
+
     #[command(flatten)]
     target: TargetArguments,
 }
 
 /// Runs `resume`.
 pub(super) async fn resume(arguments: ResumeArguments) -> io::Result<Exit> {
+    if arguments.restored {
+        return prefix::resume_restored(&arguments.target).await;
+    }
     set_paused(&arguments.target, false).await
 }
 

@@ -34,6 +34,9 @@ def check(checks):
     checks.equal("no replica and no backup runs during a restore", (spec["replicas"], "CronJob" in release.kinds()), (0, False))
     claim = release.objects["PersistentVolumeClaim", "data-ftqueue-2"]
     checks.equal("a restore claims what the StatefulSet would", claim["spec"], spec["volumeClaimTemplates"][0]["spec"])
+    for paused in (False, True):
+        job = Release({"backup": RESTORE | {"restorePaused": paused}}).objects["Job", "ftqueue-restore-2"]
+        checks.equal(f"restorePaused={paused}", "--paused" in job["spec"]["template"]["spec"]["containers"][0]["args"], paused)
     check_placement(checks)
 
 

@@ -258,6 +258,8 @@ class Story:
         for pod in range(3):
             kept = self.kept(f"--endpoints=ftqueue-{pod}.{DOMAIN}:7000")
             self.checks.equal(f"replica {pod} has what was sent before the backup", kept, ["kept-first", "kept-second"])
+        said = self.call("resume", "--restored")
+        self.checks.true("the restored queues were paused", "resumed 0" not in said, said)
         # The backup can have a job of the load.
         self.call("delete", "load")
         with self.load("the restored cluster"):

@@ -15,6 +15,7 @@ mod format_6;
 mod inspect;
 mod logs;
 pub(crate) mod metrics;
+mod paused_restore;
 mod recover;
 mod released;
 mod replica_count;

@@ -46,6 +46,9 @@ spec:
             - --id={{ $id }}
             - --data=/data/replica
             - --cluster-name={{ $.Values.clusterName }}
+            {{- if $.Values.backup.restorePaused }}
+            - --paused
+            {{- end }}
           resources: {{- include "ftqueue.resources" $ | nindent 12 }}
           securityContext: {{- include "ftqueue.securityContext" $ | nindent 12 }}
           volumeMounts:

@@ -18,6 +18,7 @@
 //! letters        when dead items go to their dead-letter queue
 //! manage         settings, retries, cancellations and removals
 //! duplicates     which dead jobs stay, because their keys were used since
+//! pause_all      a restored cluster that begins paused
 //! labelled       the seven calls for integers
 //! listing        the calls that only look
 //! schedules      schedules, and their firing
@@ -41,6 +42,7 @@ mod manage;
 pub(super) mod moves;
 mod new_items;
 mod parents;
+mod pause_all;
 mod publish;
 mod refills;
 mod results;
