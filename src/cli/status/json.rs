@@ -130,6 +130,7 @@ fn usage(usage: &Usage) -> Value {
         "backup_percent": usage.backup_percent,
         "check_percent": usage.check_percent,
         "damaged_bodies": usage.damaged_bodies,
+        "idempotency_window_ms": usage.idempotency_window_ms,
         "disks_lower_limit": usage.disks_lower_limit,
         "memory_holder": usage.memory_holder.as_ref().map(holder),
         "disk_holder": usage.disk_holder.as_ref().map(holder),

@@ -3,9 +3,9 @@
 use bytesize::ByteSize;
 
 use crate::net::proto::Usage;
-use crate::server::monitor::diagnosis::{Answer, usages};
+use crate::server::monitor::diagnosis::{Answer, idempotency_window, time, usages};
 
-/// A line for each long task; if `verbose`, also one with each replica's sizes.
+/// A line for each long task, and for the window of idempotency keys; if `verbose`, also one with each replica's sizes.
 pub(super) fn remarks(answers: &[Answer], verbose: bool) -> Vec<String> {
     let mut remarks = Vec::new();
     for (status, usage) in usages(answers) {
@@ -22,6 +22,8 @@ pub(super) fn remarks(answers: &[Answer], verbose: bool) -> Vec<String> {
             percent.into_iter().for_each(|percent| say(format!("{doing}: {percent}%")));
         }
     }
+    let window = idempotency_window(answers).map(time);
+    remarks.extend(window.map(|it| format!("idempotency keys are remembered for {it}")));
     remarks
 }
 

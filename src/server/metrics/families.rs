@@ -69,6 +69,11 @@ impl Collector for Scrape {
         self.of_replica(&mut families)?;
         of_queues(&self.queues, &self.demands, self.now, &mut families)?;
         of_usage(&self.report.service.usage, &mut families)?;
+        families.gauge_if_known(
+            "idempotency_window_seconds",
+            "For how long idempotency keys are remembered; absent while all are that were used since this replica began to serve",
+            self.report.service.idempotency_window.map(|it| whole(it.as_secs())),
+        )?;
         of_comparisons(&self.report, &mut families)?;
         families.gauge_if_known(
             "last_backup_timestamp_seconds",

@@ -80,6 +80,7 @@ pub(crate) fn own_usage(report: &Report, viewer: &Viewer) -> proto::Usage {
             viewer,
         )),
         resources: only_largest(report, viewer),
+        idempotency_window_ms: service.idempotency_window.map(milliseconds),
         disk_holder: Some(holder(
             service.disk_holder.as_ref(),
             service.disk_family.as_ref(),

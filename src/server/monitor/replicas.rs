@@ -113,6 +113,7 @@ impl Replicas {
             disk_reserve_bytes: usage.disk_reserve,
             full: full(report).to_owned(),
             seconds_until_full: self.growth().map(|growth| (room as f64 / growth) as u64),
+            idempotency_window_ms: report.service.idempotency_window.map(milliseconds),
         }
     }
 

@@ -397,6 +397,20 @@ tests:
         exp_samples:
           - {labels: '{alertname="FTQueueStateDiffered", instance="q0"}', value: 1}
 
+  - name: idempotency keys are forgotten ever sooner
+    interval: 1m
+    input_series:
+      - {series: 'ftqueue_idempotency_window_seconds{instance="q0"}', values: 300-10x25}
+      - {series: 'ftqueue_idempotency_window_seconds{instance="q1"}', values: 301-10x25}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="FTQueueIdempotencyWindowShort", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: []
+      - expr: count(ALERTS{alertname="FTQueueIdempotencyWindowShort", alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{}', value: 1}
+
   - name: one clock is a minute behind, and another one second ahead
     interval: 1m
     input_series:

@@ -13,6 +13,7 @@ mod format_4;
 mod format_5;
 mod format_6;
 mod inspect;
+mod key_window;
 mod logs;
 pub(crate) mod metrics;
 mod paused_restore;

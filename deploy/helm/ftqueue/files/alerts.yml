@@ -180,6 +180,15 @@ groups:
         annotations:
           summary: "the states of the replicas differ, and no majority agrees"
           runbook: docs/operations/divergence.md#no-majority-agrees
+      # Clients and relays can retry for 2 minutes. All replicas have the same window, so one alert is enough.
+      - alert: FTQueueIdempotencyWindowShort
+        expr: min without (instance, pod) (ftqueue_idempotency_window_seconds) < 120
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "idempotency keys are remembered for only {{ $value }} s, so a late retry can store its jobs twice"
+          runbook: docs/operations/alerts.md
       # Each replica sees a wrong clock as an offset. Only the wrong one differs from most of its peers.
       - alert: FTQueueClockOff
         expr: >

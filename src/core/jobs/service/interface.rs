@@ -157,6 +157,9 @@ impl Service {
         self.refuse_unsent_calls(cluster, now, effects);
         self.refuse_hopeless_calls(cluster, now, effects);
         self.shed_load(cluster, now, effects);
+        if cluster.is_caught_up() {
+            self.key_window.note(now, self.state.sequence());
+        }
     }
 
     /// When [`Self::on_timeout`] or another turn is due.

@@ -19,6 +19,7 @@
 //! upgrade   the level of the state; how a new cluster begins
 //! compare   whether the replicas have the same state
 //! freeing   the memory of deleted queues
+//! key_window  for how long idempotency keys are remembered
 //! report    what the runtime and people can ask
 //! bugs      planted bugs, for tests
 //! ```
@@ -35,6 +36,7 @@ mod calls;
 mod compare;
 mod execute;
 mod freeing;
+mod key_window;
 mod report;
 mod space;
 mod upgrade;
@@ -58,6 +60,7 @@ use self::calls::refills::Refills;
 use self::calls::ticks::Ticks;
 use self::compare::voter::Voter;
 use self::freeing::Freeing;
+use self::key_window::KeyWindow;
 use self::space::SpaceUsage;
 use crate::core::config::Config;
 use crate::core::jobs::queue::ItemEvents;
@@ -80,6 +83,7 @@ pub struct Service {
     space_usage: SpaceUsage,
     freeing: Freeing,
     voter: Voter,
+    key_window: KeyWindow,
     /// The level to which this replica has asked to raise the state.
     asked_level: Option<Level>,
     /// Whether it has sent the level and the limit of a new cluster.
@@ -117,6 +121,7 @@ impl Service {
             space_usage: SpaceUsage::default(),
             freeing: Freeing::default(),
             voter: Voter::default(),
+            key_window: KeyWindow::default(),
             asked_level: None,
             has_opened: false,
             refused: Refused::default(),

@@ -1,6 +1,7 @@
 //! What the runtime asks of the service directly, bypassing the protocol.
 
 use std::ops::Range;
+use std::time::Duration;
 
 use super::Service;
 use super::cluster::Cluster;
@@ -46,6 +47,8 @@ pub struct ServiceReport {
     pub small_queues_fit_disks: bool,
     /// What this replica's calls and ticks did to items since the start.
     pub item_events: ItemEvents,
+    /// For how long idempotency keys are remembered. None if all are that were used since this replica began to serve.
+    pub idempotency_window: Option<Duration>,
     /// Whether the replicas have the same state.
     pub comparison: ComparisonReport,
 }
@@ -70,6 +73,7 @@ impl ServiceReport {
             small_queues_fit_memory: queues.small_queues_fit_memory(),
             small_queues_fit_disks: service.small_queues_fit_disks(cluster, now),
             item_events: service.item_events,
+            idempotency_window: service.key_window.age(queues.keys_forgotten_through(), now),
             comparison: ComparisonReport::of(service, cluster),
         }
     }

@@ -58,6 +58,7 @@ export function roomSection({ fullness, replica, findings }) {
   const { disk_size_bytes: size, disk_free_bytes: free, disk_reserve_bytes: reserve } = fullness;
   const tone = (/** @type {string} */ kind) => findings.find((finding) => finding.kind === kind)?.severity ?? "accent";
   const memory = fullness.full === "memory" ? "critical" : tone("memory");
+  const keys = fullness.idempotency_window_ms;
   return section(
     "room",
     "How full",
@@ -65,6 +66,7 @@ export function roomSection({ fullness, replica, findings }) {
     facts([
       ["Memory of the queues", usage(fullness.memory_bytes, fullness.memory_limit_bytes, memory)],
       [`Disk of replica ${replica}`, usage(size - free, size - reserve, free < reserve ? "critical" : tone("disk_nearly_full"))],
+      ["Idempotency keys are remembered for", keys !== undefined && span(keys / 1000)],
     ]),
   );
 }

@@ -10,7 +10,7 @@
 //! cluster    which trouble each voter has
 //! trouble    those troubles in words, with their remedies
 //! verdict    whether calls are answered
-//! states, memory, disks, bodies, clocks, paths, slowness   the other findings
+//! states, memory, disks, bodies, keys, clocks, paths, slowness   the other findings
 //! resources  other limits that run short, and quotas
 //! advice     what holds the memory or the disk, and how to free it
 //! share, words   percentages, and pieces of sentences
@@ -23,6 +23,7 @@ mod clocks;
 mod cluster;
 mod disks;
 mod finding;
+mod keys;
 mod list;
 mod memory;
 mod paths;
@@ -40,6 +41,7 @@ pub(crate) use self::advice::{disk_advice, memory_advice};
 pub(crate) use self::answers::{Answer, told, usages};
 pub(crate) use self::disks::disk_percent;
 use self::finding::Finding;
+pub(crate) use self::keys::idempotency_window;
 pub(crate) use self::list::{counted, latest};
 pub(super) use self::memory::is_memory_full;
 pub(crate) use self::memory::memory_percent;
@@ -59,6 +61,7 @@ pub(crate) fn diagnose(answers: &[Answer], seconds_until_full: Option<u64>) -> V
     findings.extend(disks::diagnose(answers));
     findings.extend(resources::diagnose(answers));
     findings.extend(bodies::diagnose(answers));
+    findings.extend(keys::diagnose(answers));
     findings.extend(clocks::diagnose(answers));
     findings.extend(paths::diagnose(answers));
     findings.extend(slowness::diagnose(answers));

@@ -254,6 +254,11 @@ impl Requests {
         self.forgotten_through
     }
 
+    /// The same for clients and one-time names together.
+    pub(super) fn any_forgotten_through(&self) -> u64 {
+        self.forgotten_through.max(self.one_time.forgotten_through)
+    }
+
     /// Begins a table that is built again, before [`Self::add`].
     pub(super) fn begin_again(&mut self, forgotten_through: u64) {
         self.forgotten_through = forgotten_through;

@@ -21,6 +21,8 @@ pub(in crate::core::jobs::queue) struct OneTime {
     sequences: Table<Key, u64>,
     /// By sequence, so the oldest comes first.
     answers: Table<u64, Answer>,
+    /// The sequence of the last answer that this process has forgotten. No part of the state.
+    pub(super) forgotten_through: u64,
 }
 
 impl OneTime {
@@ -65,6 +67,7 @@ impl OneTime {
         if let Some((sequence, (key, ..))) = self.answers.first() {
             self.answers.remove(&sequence);
             self.sequences.remove(&key);
+            self.forgotten_through = sequence;
         }
     }
 

@@ -259,6 +259,11 @@ impl Queues {
         self.sequence
     }
 
+    /// The latest sequence at which an idempotency key was used that is now forgotten; 0 for none.
+    pub(crate) fn keys_forgotten_through(&self) -> u64 {
+        self.requests.any_forgotten_through()
+    }
+
     /// How much work was done so far: one step for each operation, and for each item that was changed, listed or freed.
     pub(crate) fn steps(&self) -> u64 {
         self.steps
