@@ -380,6 +380,8 @@ type View struct {
 	Members []Member `wire:"2"`
 	// The number of its first log entry.
 	Start uint64 `wire:"3"`
+	// The ids of the members that are slow. They store and ack, but take no turns at ordering calls.
+	Passive []uint32 `wire:"4"`
 }
 
 // A replica of a view.
@@ -486,6 +488,9 @@ type Usage struct {
 	// What can run short. Each has its three largest holders, and up to ten others that hold 80 % of their quotas or more.
 	// ListResources gives more.
 	Resources *[]Resource `wire:"22"`
+	// For about how long idempotency keys are remembered: the age of the newest that was forgotten. Not set if the replica
+	// remembers all that were used since it began to serve.
+	IdempotencyWindowMs *uint64 `wire:"23"`
 }
 
 // Which queue holds the most of the memory, or of the disk.

@@ -437,6 +437,7 @@ export interface View {
   number: string;
   members: Member[];
   start: bigint;
+  passive?: number[];
 }
 
 export interface Member {
@@ -490,6 +491,7 @@ export interface Usage {
   diskHolder?: Holder;
   disksLowerLimit: boolean;
   resources?: Resource[];
+  idempotencyWindowMs?: bigint;
 }
 
 export interface Holder {

@@ -240,7 +240,7 @@ class SetReplicasResponse(_message.Message):
     def __init__(self, number: _Optional[int] = ...) -> None: ...
 
 class Usage(_message.Message):
-    __slots__ = ("memory_bytes", "items_memory_bytes", "items_memory_limit_bytes", "disk_size_bytes", "disk_free_bytes", "disk_reserve_bytes", "disk_is_short", "body_bytes", "loose_bytes", "missing_bodies", "missing_bytes", "lost_bodies", "copy_percent", "snapshot_percent", "backup_percent", "check_percent", "damaged_bodies", "disks_refuse_pushes", "memory_holder", "disk_holder", "disks_lower_limit", "resources")
+    __slots__ = ("memory_bytes", "items_memory_bytes", "items_memory_limit_bytes", "disk_size_bytes", "disk_free_bytes", "disk_reserve_bytes", "disk_is_short", "body_bytes", "loose_bytes", "missing_bodies", "missing_bytes", "lost_bodies", "copy_percent", "snapshot_percent", "backup_percent", "check_percent", "damaged_bodies", "disks_refuse_pushes", "memory_holder", "disk_holder", "disks_lower_limit", "resources", "idempotency_window_ms")
     MEMORY_BYTES_FIELD_NUMBER: _ClassVar[int]
     ITEMS_MEMORY_BYTES_FIELD_NUMBER: _ClassVar[int]
     ITEMS_MEMORY_LIMIT_BYTES_FIELD_NUMBER: _ClassVar[int]
@@ -263,6 +263,7 @@ class Usage(_message.Message):
     DISK_HOLDER_FIELD_NUMBER: _ClassVar[int]
     DISKS_LOWER_LIMIT_FIELD_NUMBER: _ClassVar[int]
     RESOURCES_FIELD_NUMBER: _ClassVar[int]
+    IDEMPOTENCY_WINDOW_MS_FIELD_NUMBER: _ClassVar[int]
     memory_bytes: int
     items_memory_bytes: int
     items_memory_limit_bytes: int
@@ -285,7 +286,8 @@ class Usage(_message.Message):
     disk_holder: Holder
     disks_lower_limit: bool
     resources: _containers.RepeatedCompositeFieldContainer[Resource]
-    def __init__(self, memory_bytes: _Optional[int] = ..., items_memory_bytes: _Optional[int] = ..., items_memory_limit_bytes: _Optional[int] = ..., disk_size_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_reserve_bytes: _Optional[int] = ..., disk_is_short: _Optional[bool] = ..., body_bytes: _Optional[int] = ..., loose_bytes: _Optional[int] = ..., missing_bodies: _Optional[int] = ..., missing_bytes: _Optional[int] = ..., lost_bodies: _Optional[int] = ..., copy_percent: _Optional[int] = ..., snapshot_percent: _Optional[int] = ..., backup_percent: _Optional[int] = ..., check_percent: _Optional[int] = ..., damaged_bodies: _Optional[int] = ..., disks_refuse_pushes: _Optional[bool] = ..., memory_holder: _Optional[_Union[Holder, _Mapping]] = ..., disk_holder: _Optional[_Union[Holder, _Mapping]] = ..., disks_lower_limit: _Optional[bool] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ...) -> None: ...
+    idempotency_window_ms: int
+    def __init__(self, memory_bytes: _Optional[int] = ..., items_memory_bytes: _Optional[int] = ..., items_memory_limit_bytes: _Optional[int] = ..., disk_size_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_reserve_bytes: _Optional[int] = ..., disk_is_short: _Optional[bool] = ..., body_bytes: _Optional[int] = ..., loose_bytes: _Optional[int] = ..., missing_bodies: _Optional[int] = ..., missing_bytes: _Optional[int] = ..., lost_bodies: _Optional[int] = ..., copy_percent: _Optional[int] = ..., snapshot_percent: _Optional[int] = ..., backup_percent: _Optional[int] = ..., check_percent: _Optional[int] = ..., damaged_bodies: _Optional[int] = ..., disks_refuse_pushes: _Optional[bool] = ..., memory_holder: _Optional[_Union[Holder, _Mapping]] = ..., disk_holder: _Optional[_Union[Holder, _Mapping]] = ..., disks_lower_limit: _Optional[bool] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., idempotency_window_ms: _Optional[int] = ...) -> None: ...
 
 class Resource(_message.Message):
     __slots__ = ("name", "of_callers", "used", "limit", "refused", "holders")
@@ -376,14 +378,16 @@ class Security(_message.Message):
     def __init__(self, tls: _Optional[str] = ..., certificate_expires: _Optional[int] = ..., callers_hash: _Optional[str] = ..., cluster_keys: _Optional[_Iterable[str]] = ..., warnings: _Optional[_Iterable[str]] = ..., file_errors: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class View(_message.Message):
-    __slots__ = ("number", "members", "start")
+    __slots__ = ("number", "members", "start", "passive")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     MEMBERS_FIELD_NUMBER: _ClassVar[int]
     START_FIELD_NUMBER: _ClassVar[int]
+    PASSIVE_FIELD_NUMBER: _ClassVar[int]
     number: str
     members: _containers.RepeatedCompositeFieldContainer[Member]
     start: int
-    def __init__(self, number: _Optional[str] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., start: _Optional[int] = ...) -> None: ...
+    passive: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, number: _Optional[str] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., start: _Optional[int] = ..., passive: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class Member(_message.Message):
     __slots__ = ("replica", "incarnation")
