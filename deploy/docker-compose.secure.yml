@@ -11,6 +11,7 @@
 #   change the callers        compose cp certs:/data/callers.toml .     edit it, and keep it readable by all
 #                             compose cp callers.toml certs:/data/
 #   renew the certificate     compose run --rm certs certs /data --renew
+#   move to a new machine     save the volume `certs`, and put it back first: see docs/operations/docker.md#back-up
 #   FTQUEUE_NAMES             more host names for a new or renewed certificate, separated by commas
 #
 # `docker-compose` 1 has no `cp`: use `docker cp "$(compose ps -a -q certs)":/data/ca.pem .`

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the image, starts deploy/docker-compose.yml as a project of its own on free ports, uses one queue
 # through all three replicas, starts a second project beside it on the same network, grows the first to five replicas and
-# back, starts a secured one, and removes everything again. Prints each check, then `N passed, N failed`.
+# back, starts a secured one, restores that as on a new machine, and removes everything again. Prints each check, then `N passed, N failed`.
 #
 #   deploy/smoke.sh
 #   FTQUEUE_BINARY=FILE deploy/smoke.sh      with a static binary that is there already
@@ -61,6 +61,7 @@ main() {
     start_second_cluster_on_the_ring
     grow_and_shrink
     project=$secured start_secured_cluster
+    project=$secured restore_on_a_new_machine
 
     echo "$passed passed, $failed failed"
     [ "$failed" = 0 ]
@@ -107,6 +108,28 @@ start_secured_cluster() {
     check "secured: a pair of keys for SQS is made" \
         grep -q '^AWS_SECRET_ACCESS_KEY=' <(compose run --rm -T certs token billing --sqs --sqs-key-file /data/sqs.key 2>/dev/null)
     check "secured: the certificate is renewed" compose run --rm -T certs certs /data --renew
+}
+
+# The steps of docs/operations/docker.md. Callers keep their CA and their token.
+restore_on_a_new_machine() {
+    local id admin=(--tls-ca "$files/ca.pem" --token-file "$files/admin.token")
+    "$FTQUEUE_BINARY" backup "$files/secured.backup" --endpoint "$(endpoint 0)" "${admin[@]}" >/dev/null
+    chmod 644 "$files/secured.backup"
+    docker cp "$(compose ps -a -q certs)":/data - >"$files/certs.tar"
+    compose down -v --timeout 5
+
+    compose up --no-start certs
+    docker cp - "$(compose ps -a -q certs)":/ <"$files/certs.tar"
+    for id in 0 1 2; do
+        check "restored: replica $id" compose run --rm -T -v "$files/secured.backup:/backup:ro" "replica-$id" \
+            restore /backup --id "$id" --data /data --cluster-name after-monday --paused
+    done
+    FTQUEUE_CLUSTER_NAME=after-monday compose up -d
+    wait_until_healthy
+    check "restored: the old CA and token show a paused queue" grep -q 'mail.*paused' <(call_of 0 queues "${admin[@]}")
+    check "restored: it is resumed" call_of 1 resume --restored "${admin[@]}"
+    check "restored: its job is delivered" grep -qw it <(call_of 2 receive mail "${admin[@]}")
+    check "restored: the certificate is renewed" compose run --rm -T certs certs /data --renew
 }
 
 look_at_containers() {
