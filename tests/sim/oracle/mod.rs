@@ -472,6 +472,7 @@ impl Run {
     }
 
     fn restore(&mut self) {
+        [&self.unbroken, &self.restored].into_iter().for_each(Queues::check_invariants);
         assert_eq!(self.restored.digest(), self.unbroken.digest());
         self.restored = Queues::new(Limits::DEFAULT);
         self.unbroken.encode(&mut |part| self.restored.read_part(part)).unwrap();

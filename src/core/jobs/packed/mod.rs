@@ -33,6 +33,13 @@ impl<K, V> Default for Table<K, V> {
     }
 }
 
+impl<K, V> PartialEq for Table<K, V> {
+    fn eq(&self, other: &Self) -> bool {
+        let start = packed(&());
+        self.pages.iter_from(&start).eq(other.pages.iter_from(&start))
+    }
+}
+
 impl<K: Pack, V: Pack> Table<K, V> {
     pub(crate) fn len(&self) -> u64 {
         self.pages.len()

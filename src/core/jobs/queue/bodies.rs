@@ -169,6 +169,21 @@ impl Bodies {
         Ok(())
     }
 
+    /// The invariants, if the items, checkpoints and results have these stubs.
+    pub(super) fn check_invariants(&self, stubs: impl Iterator<Item = Stub>) {
+        let mut fresh = Self::default();
+        for stub in stubs {
+            assert!(stub.number <= self.last, "a body's number was given out");
+            fresh.note_live(stub);
+        }
+        assert!(self.live == fresh.live, "a body is live while a stub names it, and no longer");
+        assert!(self.sharers == fresh.sharers, "a shared body counts its stubs");
+        let bytes = |it: &Self| [it.bytes, it.saved_bytes];
+        assert_eq!(bytes(self), bytes(&fresh), "the bytes of the bodies are counted");
+        let loose: u64 = self.all_loose().map(|(stub, _)| u64::from(stub.length)).sum();
+        assert_eq!(self.loose_bytes, loose, "the bytes of the loose bodies are counted");
+    }
+
     /// How many items have a body besides the first.
     fn others_with(&self, number: u64) -> u32 {
         if self.sharers.is_empty() { 0 } else { self.sharers.get(&number).unwrap_or(0) }

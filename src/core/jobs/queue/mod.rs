@@ -18,6 +18,8 @@
 //! limits      the fixed limits
 //! digest      the hash that replicas compare
 //! ```
+//!
+//! The invariants are executable: start at `state/invariants.rs`.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 #![deny(clippy::unwrap_used, clippy::indexing_slicing, clippy::cast_possible_truncation)]
 

@@ -28,6 +28,12 @@ impl<K, V> Default for Tree<K, V> {
     }
 }
 
+impl<K: Ord + Clone, V: Clone + PartialEq> PartialEq for Tree<K, V> {
+    fn eq(&self, other: &Self) -> bool {
+        self.iter().eq(other.iter())
+    }
+}
+
 impl<K: Ord + Clone, V: Clone> Tree<K, V> {
     pub(crate) fn len(&self) -> usize {
         self.len

@@ -8,6 +8,12 @@ use super::Tree;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TreeSet<K>(Tree<K, ()>);
 
+impl<K: Ord + Clone> PartialEq for TreeSet<K> {
+    fn eq(&self, other: &Self) -> bool {
+        self.0 == other.0
+    }
+}
+
 impl<K: Ord + Clone> TreeSet<K> {
     pub(crate) fn len(&self) -> usize {
         self.0.len()

@@ -3,7 +3,7 @@
 use crate::core::jobs::packed::Table;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Dead {
     /// Those whose tick is 0. A queue that keeps dead items for ever has no others, and needs no second table.
     undated: Table<u64>,

@@ -177,6 +177,20 @@ impl Flows {
         Size::FLOWS + Size::of_parents(self.by_parent.len()) + self.results.size()
     }
 
+    /// The invariants: `fresh` was told only of the records.
+    pub(super) fn check_against(&self, mut fresh: Self) {
+        assert!(self.shifts.is_empty() && self.freed.is_empty(), "each change was settled");
+        for (parent, shift) in std::mem::take(&mut fresh.shifts) {
+            fresh.count(parent, shift);
+        }
+        assert!(self.children == fresh.children, "each child is listed by its parent");
+        assert!(self.by_parent == fresh.by_parent, "each child is counted for its parent");
+        assert_eq!(self.busy, fresh.busy, "the busy children are counted");
+        assert!(self.saved == fresh.saved, "each job that has saved is listed");
+        assert!(self.waiting == fresh.waiting, "each waiting job is listed");
+        assert!(self.timeouts == fresh.timeouts, "each wait for a signal is listed by its timeout");
+    }
+
     /// Gives whether the queue had any of the parent's children before, and whether it has now.
     fn count(&mut self, parent: Link, Shift([live, _, dead, ..]): Shift) -> [bool; 2] {
         let before = self.by_parent.get(&parent).unwrap_or_default();

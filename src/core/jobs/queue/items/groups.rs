@@ -469,6 +469,38 @@ impl Groups {
         }
     }
 
+    /// The invariants: `fresh` was built from the records alone, so it has other turns and numbers, and holds no slots.
+    pub(super) fn check_against(&self, fresh: &Self) {
+        let counts = |it: &Group| (it.items, it.ready, it.leases, it.retries, it.first);
+        let (mut with_items, mut in_order, mut throttled, mut slots) = (0, 0, 0, 0);
+        for (name, group) in self.groups.iter() {
+            let its = fresh.groups.get(&name).unwrap_or_default();
+            assert_eq!(counts(&group), counts(&its), "a group counts its items by their roles");
+            assert!(
+                self.lines.under(&group.number).eq(fresh.lines.under(&its.number)),
+                "a group's line has its ready items behind the first"
+            );
+            assert!(group.items > 0 || group.held.is_some(), "a group has items or holds slots");
+            assert_eq!(
+                group.turn > 0,
+                its.turn > 0,
+                "a group has a turn unless all items are idle"
+            );
+            assert!(group.turn <= self.turns.last, "a group's turn was given out");
+            let head = group.order().and_then(|order| self.order.get(&order));
+            assert_eq!(head, group.head(), "each group with a ready item is in the order");
+            with_items += u64::from(group.items > 0);
+            in_order += u64::from(head.is_some());
+            throttled += u64::from(group.is_throttled());
+            slots += Size::of_slots(&name).lean;
+        }
+        assert_eq!(with_items, fresh.groups.len(), "each group that an item names exists");
+        assert_eq!(self.order.len(), in_order, "the order has no other group");
+        let totals = |it: &Self| [it.active, it.ready, it.leases, it.lines.len(), it.size];
+        assert_eq!(totals(self), totals(fresh), "the totals are those of the groups");
+        assert_eq!([self.throttled, self.size_of_slots], [throttled, slots], "so are their slots");
+    }
+
     /// Adds what the records do not have.
     pub(in crate::core::jobs::queue) fn add_to(&self, digest: &mut Digest) {
         let turns = self.groups.iter().map(|(_, group)| group.turn);

@@ -166,6 +166,23 @@ impl Indexes {
         count
     }
 
+    /// The invariants: `fresh` was built from the records alone.
+    pub(super) fn check_against(&self, fresh: &Self) {
+        assert!(self.leased == fresh.leased, "each leased item is listed by its lease's end");
+        assert!(self.delayed == fresh.delayed, "each delayed item is listed by its delay's end");
+        assert!(self.dead == fresh.dead, "each dead item is listed");
+        assert!(self.noted == fresh.noted, "each item with notes is listed by its lease");
+        assert_eq!(self.ungrouped_leases, fresh.ungrouped_leases, "leases are counted");
+        let none = OptionIndexes::default();
+        let [own, fresh] = [self, fresh].map(|it| it.of_options.as_deref().unwrap_or(&none));
+        assert_eq!(own.items, fresh.items, "the items with options are counted");
+        assert!(own.due_times == fresh.due_times, "each item that is not due is listed");
+        assert!(own.expiries == fresh.expiries, "each item that can still expire is listed");
+        assert!(own.removals == fresh.removals, "each item that its age can remove is listed");
+        own.groups.check_against(&fresh.groups);
+        own.keys.check_against(&fresh.keys);
+    }
+
     pub(super) fn tidy(&mut self) {
         self.of_options.take_if(|of_options| {
             of_options.items == 0

@@ -246,6 +246,23 @@ impl Keys {
             && self.kept_by_tick.remove(&(tick, key))
     }
 
+    /// The invariants: `fresh` was built from the records alone, so it keeps no key.
+    pub(super) fn check_against(&self, fresh: &Self) {
+        assert!(
+            self.items == fresh.items,
+            "each item is listed by its key, and by how it holds it"
+        );
+        assert_eq!(self.scoped, fresh.scoped, "the items with a scope are counted");
+        let is_by_name =
+            |Kept { key, tick, .. }| self.kept.get(&(key.name, key.scope)) == Some(tick);
+        assert!(
+            self.kept.len() == self.kept_by_tick.len() && self.kept().all(is_by_name),
+            "each kept key is listed once by its name, and once by its tick"
+        );
+        let size: Size = self.kept().map(|it| it.key.kept_size(it.id > 0)).sum();
+        assert_eq!(self.kept_size, size, "the size of the kept keys is counted");
+    }
+
     /// Adds what the records do not have.
     pub(in crate::core::jobs::queue) fn add_to(&self, digest: &mut Digest) {
         for Kept { key, tick, id, replaces } in self.kept() {

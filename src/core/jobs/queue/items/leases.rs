@@ -29,7 +29,6 @@ impl Leases {
     }
 
     /// The queue of each lease.
-    #[cfg(test)]
     pub(in crate::core::jobs::queue) fn queues(&self) -> impl Iterator<Item = QueueId> {
         self.0.iter().map(|(_, (queue, _))| queue.cast_signed())
     }

@@ -18,6 +18,7 @@
 //!
 //! The other files answer one question about a queue each: `order` which item is next, `deadlines` what ends next, `search`
 //! where an item is, `key_holders` who has a key, `attempts` how many an item gets. `actions` has what operators do to one item.
+//! `invariants` says what holds between two operations.
 
 mod actions;
 mod attempts;
@@ -31,6 +32,7 @@ mod group_rate;
 pub(super) mod group_slots;
 pub(super) mod groups;
 pub(super) mod indexes;
+mod invariants;
 pub(super) mod item_record;
 mod key_holders;
 pub(super) mod keys;

@@ -171,6 +171,14 @@ impl ReadyList {
         self.returned.as_ref().map_or(0, |returned| returned.joined)
     }
 
+    /// The invariants: `fresh` was built from the records alone, and has counted the tasks of all items.
+    pub(super) fn check_against(&self, fresh: &Self) {
+        let none = Table::default();
+        let [own, its] = [self, fresh].map(|it| it.returned.as_ref().map_or(&none, |it| &it.ids));
+        assert!(own == its, "each ready record without a group has its place in the line");
+        self.tasks.check_against(&fresh.tasks);
+    }
+
     /// Appends an item from a snapshot.
     ///
     /// # Errors

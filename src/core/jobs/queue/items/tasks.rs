@@ -158,6 +158,20 @@ impl Tasks {
         }
     }
 
+    /// The same entries, in which no job is counted yet.
+    pub(super) fn without_jobs(&self) -> Self {
+        Self(self.0.iter().map(|task| Task { counts: [0; 4], ..task.clone() }).collect())
+    }
+
+    /// The invariants: `fresh` has counted each job again.
+    pub(super) fn check_against(&self, fresh: &Self) {
+        assert!(self.0.is_sorted_by(|one, next| one.hash < next.hash), "the tasks' hashes rise");
+        for (task, fresh) in self.0.iter().zip(&fresh.0) {
+            assert_eq!(task.counts, fresh.counts, "a task counts its jobs by their states");
+            assert_ne!(task.counts, [0; 4], "a task leaves with its last job");
+        }
+    }
+
     fn search(&self, hash: TaskHash) -> Result<usize, usize> {
         self.0.binary_search_by_key(&hash, |task| task.hash)
     }

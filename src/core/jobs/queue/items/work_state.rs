@@ -136,6 +136,11 @@ impl WorkState {
         size
     }
 
+    /// The part of that for the records and their items.
+    pub(super) fn size_of_records(&self) -> Size {
+        self.size - self.texts.as_deref().map(Size::of_texts).unwrap_or_default()
+    }
+
     /// The memory of the records that hand-outs made, without their items.
     pub(in crate::core::jobs::queue) fn handed_out_memory(&self) -> u64 {
         let with_options =

@@ -9,10 +9,13 @@
 //! freeing  the memory of deleted queues
 //! watch    what happened, for the journal and the monitor
 //! ```
+//!
+//! `invariants` says what holds between two operations.
 
 mod bodies;
 mod budget;
 mod freeing;
+mod invariants;
 mod numbers;
 pub(super) mod totals;
 mod watch;

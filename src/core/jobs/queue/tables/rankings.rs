@@ -14,7 +14,7 @@ const STEP_OF_NOTES: u64 = 1 << 10;
 /// Queues by some number, rising.
 pub(in crate::core::jobs::queue) type Ranking = TreeSet<(u64, QueueId)>;
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Rankings {
     memory: Ranking,
     payload: Ranking,

@@ -53,6 +53,11 @@ impl Untold {
         self.shifts.pop_first()
     }
 
+    /// Whether a parent has yet to learn of a change.
+    pub(in crate::core::jobs::queue) fn has_shifts(&self) -> bool {
+        !self.shifts.is_empty()
+    }
+
     /// The parents in a snapshot have counted its children already.
     pub(in crate::core::jobs::queue) fn forget_shifts(&mut self) {
         self.shifts.clear();

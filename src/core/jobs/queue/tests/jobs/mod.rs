@@ -18,6 +18,7 @@ mod footprint;
 mod group_rate;
 mod growth;
 mod images;
+mod invariants;
 mod lean;
 mod levels;
 mod memory;
@@ -62,6 +63,7 @@ fn content(body: &str) -> Content {
 /// What comes of a call.
 fn call(queues: &mut Queues, work: JobOp) -> Result<JobReply, Rejection> {
     let executed = queues.deliver(ORIGIN, &Operation::new(work, None)).unwrap();
+    check_if_young(queues);
     executed.result.map(|reply| match reply {
         Reply::Job(done) => done,
         answer => panic!("{answer:?}"),
@@ -70,6 +72,7 @@ fn call(queues: &mut Queues, work: JobOp) -> Result<JobReply, Rejection> {
 
 fn act(queues: &mut Queues, action: IntegerOp) -> Result<Answer, Rejection> {
     let executed = queues.deliver(ORIGIN, &Operation::new(action, None)).unwrap();
+    check_if_young(queues);
     executed.result.map(|reply| match reply {
         Reply::Integer(answer) => answer,
         done => panic!("{done:?}"),
@@ -80,6 +83,14 @@ fn internal(queues: &mut Queues, internal: InternalOp) {
     let before = queues.sequence();
     assert_eq!(queues.deliver(ORIGIN, &Operation::new(internal, None)), None);
     assert_eq!(queues.sequence(), before, "it takes no sequence");
+    check_if_young(queues);
+}
+
+/// Checks the invariants after each operation of a short test. Long ones check them in [`again`].
+fn check_if_young(queues: &Queues) {
+    if queues.steps() < 300 {
+        queues.check_invariants();
+    }
 }
 
 fn tick(queues: &mut Queues) {
@@ -405,6 +416,7 @@ fn listings_come_in_pages() {
 
 /// The same state, from its parts.
 fn again(queues: &Queues) -> Queues {
+    queues.check_invariants();
     let mut built = Queues::new(Limits::DEFAULT);
     let mut each = |part: &[u8]| built.take_part(&mut Reader::new(part));
     queues.encode(&mut each).unwrap();
