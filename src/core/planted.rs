@@ -146,6 +146,8 @@ pub enum PlantedBug {
     FenceNotSynced,
     /// A replica whose disk is an old copy ignores what the others know about it.
     TrustOldCopy,
+    /// It ignores that only once its wait for the others is over.
+    IgnoreLateWarning,
     /// A replica with a new disk takes part at once, even if others know that the cluster was started with another disk.
     TrustEmptyDisk,
     /// A log that is rewritten lacks what was not delivered.
@@ -269,7 +271,7 @@ pub enum PlantedBug {
 impl PlantedBug {
     /// The bugs that the simulator finds: all but [`Self::ReuseLeases`], [`Self::MixEntriesOfViews`] and
     /// [`Self::HandOutExpired`], which unit tests find.
-    pub const ALL: [Self; 124] = [
+    pub const ALL: [Self; 125] = [
         Self::NumberOutOfTurn,
         Self::NoUndeliveredWindow,
         Self::NoUnstableWindow,
@@ -337,6 +339,7 @@ impl PlantedBug {
         Self::LostDiskTakesPart,
         Self::FenceNotSynced,
         Self::TrustOldCopy,
+        Self::IgnoreLateWarning,
         Self::TrustEmptyDisk,
         Self::RewriteDeliveredOnly,
         Self::DistrustNotMarked,

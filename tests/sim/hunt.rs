@@ -10,7 +10,7 @@ use crate::options::{
 };
 use crate::probes::Probes;
 use crate::threads::{each_on_all_cores, panic_of};
-use crate::world::{Report, SCRIPTS, World, run_bulk};
+use crate::world::{EarlyEnd, Report, SCRIPTS, World, run_bulk};
 
 /// How many seeds a full run has.
 const RUNS: u64 = 2_000;
@@ -62,7 +62,8 @@ pub(crate) struct Total {
     seeds: u64,
     /// Whether they were enough to reach the rare paths.
     is_full: bool,
-    hopeless: u64,
+    /// The seeds that ended early, and why.
+    early_ends: Vec<(EarlyEnd, u64)>,
     asked: usize,
     executed: usize,
     simulated: u64,
@@ -82,7 +83,7 @@ pub(crate) struct Total {
 impl Total {
     fn add(&mut self, seed: u64, report: &Report) {
         self.seeds += 1;
-        self.hopeless += u64::from(report.hopeless);
+        self.early_ends.extend(report.early_end.map(|cause| (cause, seed)));
         self.asked += report.asked;
         self.executed += report.executed;
         self.simulated += report.simulated;
@@ -104,6 +105,18 @@ impl Total {
         }
     }
 
+    fn ended_by(&self, cause: EarlyEnd) -> Vec<u64> {
+        self.early_ends.iter().filter(|(its, _)| *its == cause).map(|(_, seed)| *seed).collect()
+    }
+
+    fn assert_few_ended_early(&self) {
+        for cause in EarlyEnd::ALL {
+            let (seeds, runs) = (self.ended_by(cause), self.seeds);
+            let are_few = seeds.len() as u64 <= cause.ceiling(runs);
+            assert!(are_few, "too many of {runs} seeds ended early by {cause:?}: {seeds:?}");
+        }
+    }
+
     fn tell(&self) {
         println!("path: seeds that took it, how often in all");
         for (name, seeds) in self.reached.each() {
@@ -112,10 +125,14 @@ impl Total {
         for (share, took, seed) in &self.slowest {
             println!("seed {seed} recovered in {took} ms, {share} thousandths of what is allowed");
         }
+        for cause in EarlyEnd::ALL {
+            let (seeds, ceiling) = (self.ended_by(cause), cause.ceiling(self.seeds));
+            let (count, some) = (seeds.len(), &seeds[..seeds.len().min(TOLD)]);
+            println!("{count} seeds ended early by {cause:?}, of at most {ceiling}: {some:?}");
+        }
         println!(
-            "{} seeds, {} ended by a loss that nobody could know of, {} operations executed, {:.1} simulated hours, trace {:016x}",
+            "{} seeds, {} operations executed, {:.1} simulated hours, trace {:016x}",
             self.seeds,
-            self.hopeless,
             self.executed,
             self.simulated as f64 / 3.6e12,
             self.trace
@@ -146,6 +163,7 @@ pub(crate) fn run_all(full: u64, run: impl Fn(u64) -> Option<Report> + Sync) -> 
         println!("seed {seed}: {said}\n");
     }
     assert!(total.failed.is_empty(), "{} seeds failed", total.failed.len());
+    total.assert_few_ended_early();
     total
 }
 
@@ -369,10 +387,11 @@ fn flows() {
     total.assert_taken(&paths);
 }
 
-/// The limit of rule D5: an old copy of a disk is put back, while the only replica that knows better is cut off.
 #[test]
-fn an_outdated_disk_whose_witness_is_silent_ends_the_run() {
-    assert!(World::new(Options::of_flows(14_920), None).run().hopeless);
+#[should_panic(expected = "too many of 2000 seeds ended early by OutdatedDiskNotWarned")]
+fn one_cause_of_early_ends_cannot_hide_behind_the_ceiling_of_another() {
+    let early_ends = (1..=10).map(|seed| (EarlyEnd::OutdatedDiskNotWarned, seed)).collect();
+    Total { seeds: 2_000, early_ends, ..Total::default() }.assert_few_ended_early();
 }
 
 /// A job is cancelled, and a snapshot is made, before a new cluster has agreed on its memory limit. Logs of 0.5.0 can have that.
@@ -483,6 +502,7 @@ fn seeds() {
         let all: Vec<_> = total.failed.iter().map(|(seed, _)| seed).collect();
         panic!("these seeds failed: {all:?}\nseed {seed}: {said}\n{}", repeat(*seed));
     }
+    total.assert_few_ended_early();
     assert_eq!(total.reached.forbidden(), [""; 0], "what never is to happen");
     let enough = if first < HUNTS_FROM { ENOUGH.0 } else { ENOUGH.1 };
     if runs >= enough && only.is_none() {

@@ -61,7 +61,7 @@ use ftqueue::testing::{
 
 use crate::options::{AMPLE_MEMORY, Loss, MILLISECOND, Options};
 use crate::trace::{describe, kind};
-use crate::world::World;
+use crate::world::{EarlyEnd, World};
 
 /// What becomes of some datagrams.
 #[derive(Clone, Debug)]
@@ -192,6 +192,13 @@ impl Story {
         if !self.calls_only {
             self.line(now, what);
         }
+    }
+
+    /// Later checks do not run, so the trace shows this at any time.
+    pub(crate) fn ended_early(mut self, now: u64, cause: EarlyEnd) -> Self {
+        (self.from, self.until) = (now, now);
+        self.line(now, &format!("the run ends early: {cause:?}"));
+        self
     }
 
     /// Something else happens.

@@ -1,6 +1,6 @@
 //! What replicas were heard to say that they hold durably. Only a replica that heard it can tell the speaker that it lost it.
 
-use ftqueue::testing::{Chunk, Datagram, ViewNumber};
+use ftqueue::testing::{Chunk, Datagram, Member, ViewNumber};
 
 /// What one replica said.
 #[derive(Clone, Copy, Default)]
@@ -26,6 +26,23 @@ impl Said {
                     said.promised = said.promised.max(Some((incarnation, *number)));
                 }
                 _ => {}
+            }
+        }
+        said
+    }
+
+    /// What a datagram reports of the incarnations before this one.
+    pub(crate) fn before(member: Member, datagram: &Datagram) -> Self {
+        let mut said = Self::default();
+        for chunk in &datagram.chunks {
+            let Chunk::Known { incarnations } = chunk else { continue };
+            for known in incarnations.iter().filter(|known| known.member.id == member.id) {
+                let (acked, promised) =
+                    ((known.view, known.acked.0), (known.promised_in.0, known.promised));
+                said.add(Self {
+                    acked: (known.in_incarnation < member.incarnation).then_some(acked),
+                    promised: (known.promised_in < member.incarnation).then_some(promised),
+                });
             }
         }
         said

@@ -12,7 +12,7 @@ use ftqueue::testing::{
 use super::node::Node;
 use super::snapshots::Held;
 use super::store::Store;
-use super::{Happening, World};
+use super::{EarlyEnd, Happening, World};
 use crate::disk::SimDisk;
 use crate::options::{MILLISECOND, SECOND};
 
@@ -155,7 +155,7 @@ impl World {
         let nothing = furthest.is_some_and(|((_, last), _)| last == Seq(0));
         if nothing && sound.is_empty() && found.len() < lost.len() {
             // All others are new, and there is nothing to go on with.
-            self.hopeless = true;
+            self.early_end = Some(EarlyEnd::NothingLeftToAccept);
             return;
         }
         if let Some((end, index)) = furthest {

@@ -11,7 +11,7 @@ use super::machines::logs_of;
 use super::node::new_replica;
 use super::snapshots::Held;
 use super::store::{Chore, Store};
-use super::{Happening, World};
+use super::{EarlyEnd, Happening, World};
 use crate::check::Said;
 use crate::options::{MILLISECOND, SECOND};
 use crate::workload::Outcome;
@@ -63,12 +63,12 @@ impl World {
         if node.note_lost_writes(recovered.snapshot, held.records.len()) {
             self.probes.hit("durable_write_lost");
             if !self.others_know(index, &self.nodes[index].log) {
-                self.hopeless = true;
+                self.early_end = Some(EarlyEnd::LostWriteWithoutWitness);
                 return;
             }
         }
         self.nodes[index].began_with(recovered.snapshot, &held, empty);
-        self.nodes[index].silent_witnesses = self.silent_witnesses(index);
+        self.nodes[index].unwarned = self.unwarned(index);
         let node = &mut self.nodes[index];
         let local = node.local(self.now);
         node.machine.begin(node.incarnation);
@@ -387,7 +387,7 @@ impl World {
             self.check_votes_before(index, &record);
         }
         if record == Record::Lost {
-            self.nodes[index].silent_witnesses.clear();
+            self.nodes[index].unwarned = None;
         }
         if let Record::Drop { after } = &record {
             self.probes.hit("entries_dropped_by_record");

@@ -2,18 +2,28 @@
 
 use std::collections::BTreeMap;
 
-use ftqueue::testing::{PlantedBug, Record, Recovered, Storage, StorageError};
+use bytes::Bytes;
+use ftqueue::testing::{Member, PlantedBug, Record, Recovered, Storage, StorageError, ViewNumber};
 
 use super::machines::logs_of;
 use super::node::{DiskCopy, Node};
 use super::snapshots::Held;
-use super::{Happening, World};
-use crate::check::DiskLog;
+use super::{EarlyEnd, Happening, World};
+use crate::check::{DiskLog, Said};
 use crate::disk::SimDisk;
 use crate::options::{Broken, Fault, Loss, MILLISECOND, SECOND};
 
 /// For how long a replica that starts waits to be told what its disk must hold.
 const WAIT_FOR_WITNESSES: u64 = 300 * MILLISECOND;
+
+/// A start with an outdated disk, while all replicas that know better are cut off. To the others, it looks like a normal
+/// start with a minority down (docs/internals/protocol.md, D5).
+pub(super) struct Unwarned {
+    witnesses: Vec<usize>,
+    /// What the disk held: its promise, and the view and number of its last entry.
+    promised: ViewNumber,
+    end: (ViewNumber, u64),
+}
 
 impl Node {
     /// Makes a copy of the disk as it is.
@@ -177,12 +187,11 @@ impl World {
         (0..self.nodes.len()).filter(knows).collect()
     }
 
-    /// The witnesses of a replica that starts with an outdated disk, if none of them reaches anybody while it waits for them.
-    /// To the others, this looks like a normal start with a minority down (docs/internals/protocol.md, D5).
-    pub(super) fn silent_witnesses(&self, index: usize) -> Vec<usize> {
+    /// None unless a replica starts with an outdated disk, and no witness reaches anybody while it waits for them.
+    pub(super) fn unwarned(&self, index: usize) -> Option<Unwarned> {
         let log = &self.nodes[index].log;
         if !(log.is_lost() && log.is_sound()) {
-            return Vec::new();
+            return None;
         }
         let witnesses = self.witnesses(index, log);
         let is_silent = |from: &usize| {
@@ -190,15 +199,30 @@ impl World {
                 .filter(|to| !witnesses.contains(to))
                 .all(|to| self.network.is_cut(*from, to, self.now..self.now + WAIT_FOR_WITNESSES))
         };
-        if witnesses.iter().all(is_silent) { witnesses } else { Vec::new() }
+        let (promised, end) = (log.promised().0, log.end());
+        (!witnesses.is_empty() && witnesses.iter().all(is_silent)).then_some(Unwarned {
+            witnesses,
+            promised,
+            end,
+        })
+    }
+
+    /// Whether these bytes are the whole datagram that was read last, and that proves to an unwarned replica that its disk is outdated.
+    pub(super) fn warns(&self, from: usize, to: usize, bytes: &Bytes) -> bool {
+        let (node, (whole, read)) = (&self.nodes[to], &self.last_read[from]);
+        node.unwarned.as_ref().zip(read.as_ref()).is_some_and(|(disk, read)| {
+            let member = Member { id: node.machine.id, incarnation: node.incarnation };
+            whole == bytes && Said::before(member, read).is_more_than(disk.promised, disk.end)
+        })
     }
 
     /// Whether a replica is in a view with an outdated disk, and nobody could have warned it.
-    fn is_unwarned(&self, index: usize) -> bool {
-        let Node { replica, silent_witnesses, .. } = &self.nodes[index];
-        let Some(view) = replica.as_ref().and_then(|replica| replica.view()) else { return false };
-        !silent_witnesses.is_empty()
-            && view.members.iter().all(|member| !silent_witnesses.contains(&member.id.index()))
+    fn has_joined_unwarned(&self, index: usize) -> bool {
+        let Node { replica, unwarned, .. } = &self.nodes[index];
+        let view = replica.as_ref().and_then(|replica| replica.view());
+        unwarned.as_ref().zip(view).is_some_and(|(Unwarned { witnesses, .. }, view)| {
+            view.members.iter().all(|member| !witnesses.contains(&member.id.index()))
+        })
     }
 
     /// Damages a disk while its replica runs. The replica restarts a little later.
@@ -249,8 +273,8 @@ impl World {
 
     /// Once a replica with a lost disk takes part again, that disk no longer counts. A majority must hold everything without it.
     pub(super) fn check_recovered(&mut self, index: usize) {
-        if self.is_unwarned(index) {
-            self.hopeless = true;
+        if self.has_joined_unwarned(index) {
+            self.early_end = Some(EarlyEnd::OutdatedDiskNotWarned);
             return;
         }
         let node = &self.nodes[index];

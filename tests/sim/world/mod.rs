@@ -10,6 +10,7 @@ mod clients;
 mod comparing;
 mod copies;
 mod durable;
+mod early_end;
 mod faults;
 mod first_start;
 mod incarnation;
@@ -36,6 +37,7 @@ use self::agenda::Agenda;
 pub(crate) use self::backlog::SCRIPTS;
 pub(crate) use self::bulk::run_bulk;
 use self::comparing::Difference;
+pub(crate) use self::early_end::EarlyEnd;
 use self::incarnation::RETRY;
 pub(crate) use self::node::address;
 use self::node::{Node, cluster_key};
@@ -83,6 +85,8 @@ enum Happening {
         bytes: Bytes,
         /// Its content; none if it was corrupted on its way.
         genuine: Option<Said>,
+        /// Whether it tells an unwarned replica that its disk is outdated.
+        warns: bool,
     },
     Synced {
         node: usize,
@@ -212,8 +216,8 @@ pub(crate) struct World {
     healed_at: Option<u64>,
     /// How long a sync takes from then on, on the slowest disk that is needed, if that is long.
     slow_sync: u64,
-    /// A disk lost what no other replica can tell it that it held: nothing that follows can be judged.
-    hopeless: bool,
+    /// Why nothing that follows can be judged.
+    early_end: Option<EarlyEnd>,
     trace: u64,
     probes: Probes,
     /// The last number, where the SEQUENCE that told a replica of it was lost.
@@ -264,7 +268,7 @@ impl World {
             nodes,
             healed_at: None,
             slow_sync: 0,
-            hopeless: false,
+            early_end: None,
             trace: 0,
             probes: Probes::of_worlds(),
             tail_lost: vec![None; options.replicas],
@@ -294,7 +298,7 @@ impl World {
     pub(crate) fn run(mut self) -> Report {
         loop {
             self.step();
-            if self.hopeless {
+            if self.early_end.is_some() {
                 return self.report();
             }
             let pushes = |workers: &Workers| workers.keep_faults_going();
@@ -464,9 +468,10 @@ impl World {
 
     fn take(&mut self, happening: Happening) {
         match happening {
-            Happening::Arrive { node, from, bytes, genuine } => {
+            Happening::Arrive { node, from, bytes, genuine, warns } => {
                 self.note(&[1, node as u64, bytes.len() as u64]);
                 if let Some(said) = genuine {
+                    self.nodes[node].unwarned.take_if(|_| warns);
                     self.nodes[node].heard[from].add(said);
                     let seal = bytes.last_chunk().expect("a datagram has a seal");
                     self.nodes[node].genuine.insert(u64::from_le_bytes(*seal));

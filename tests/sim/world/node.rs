@@ -11,6 +11,7 @@ use ftqueue::testing::{
     PlantedBug, Record, Replacement, Replica, Storage, ViewNumber,
 };
 
+use super::lost::Unwarned;
 use super::machines::Machine;
 use super::store::Store;
 use crate::check::{Bounds, DiskLog, Said};
@@ -69,8 +70,8 @@ pub(super) struct Node {
     pub(super) begun_lost: bool,
     /// Whether it may look sound although it lacks its last durable write.
     pub(super) may_lack_its_end: bool,
-    /// The replicas that know that its disk is outdated, if all were cut off at its start. Empty once it knows that too.
-    pub(super) silent_witnesses: Vec<usize>,
+    /// Only from a start with an outdated disk that nobody could reveal, until a warning arrives or it finds out by itself.
+    pub(super) unwarned: Option<Unwarned>,
     /// How many records there were when this incarnation began.
     pub(super) base: usize,
     /// What must replace its log, before the pending writes.
@@ -213,7 +214,7 @@ impl Node {
             readable: (ViewNumber::NONE, 0),
             begun_lost: false,
             may_lack_its_end: false,
-            silent_witnesses: Vec::new(),
+            unwarned: None,
             base: 0,
             replacement: None,
             replaced: 0,

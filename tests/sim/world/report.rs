@@ -2,8 +2,8 @@
 
 use ftqueue::testing::Counters;
 
-use super::World;
 use super::node::Node;
+use super::{EarlyEnd, World};
 use crate::options::CALLS_FROM;
 use crate::probes::Probes;
 use crate::workload::{Call, Outcome};
@@ -13,8 +13,8 @@ pub(crate) struct Report {
     /// A hash of everything that happened: the same seed gives the same.
     pub(crate) trace: u64,
     pub(crate) probes: Probes,
-    /// Whether it ended where a disk lost what nobody else can know.
-    pub(crate) hopeless: bool,
+    /// Why it has skipped the final checks, if it has.
+    pub(crate) early_end: Option<EarlyEnd>,
     pub(crate) asked: usize,
     pub(crate) executed: usize,
     /// How long the load took, from the first call, in simulated nanoseconds.
@@ -75,7 +75,7 @@ impl World {
         let early = self.options.ends_early().is_some();
         let asked = if early { self.workload.calls.len() } else { self.options.operations };
         let loaded_for = self.healed_at.unwrap_or(self.now).saturating_sub(CALLS_FROM);
-        let (trace, hopeless, simulated) = (self.trace, self.hopeless, self.now);
-        Report { trace, probes, hopeless, asked, executed, loaded_for, recovery, simulated }
+        let (trace, early_end, simulated) = (self.trace, self.early_end, self.now);
+        Report { trace, probes, early_end, asked, executed, loaded_for, recovery, simulated }
     }
 }

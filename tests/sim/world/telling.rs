@@ -34,10 +34,13 @@ impl World {
         }
     }
 
-    /// Runs to a point in time. Returns the story's trace.
+    /// Runs to a point in time, or to an early end. Returns the story's trace.
     pub(crate) fn run_until(mut self, until: u64) -> Story {
         while self.next_at() <= until {
             self.step();
+            if let Some(cause) = self.early_end {
+                return self.story.expect("a story is told").ended_early(self.now, cause);
+            }
         }
         let work = self.workers.as_ref().map_or(&[][..], |workers| &workers.calls);
         check_answers(&self.workload.calls, work, &self.ledger, &self.options);

@@ -22,6 +22,8 @@ const TURN_TO_TURN: u64 = 20 * MICROSECOND;
 
 /// After how many entries a replica makes an image. A snapshot then has some entries to execute on it.
 const IMAGE_EVERY: u64 = 5;
+/// After how many entries a replica checks the invariants of its queues. That costs several digests.
+const INVARIANTS_EVERY: u64 = 32;
 
 impl World {
     /// A replica handles all its events, settles, and sends once, as in the runtime.
@@ -126,6 +128,9 @@ impl World {
         if before < through || self.nodes[index].was_within_message && !is_within {
             let is_sound = !self.is_tainted(index);
             let digest = (!is_within && is_sound).then(|| replica.service().queues().digest());
+            if before / INVARIANTS_EVERY < through / INVARIANTS_EVERY && digest.is_some() {
+                replica.service().queues().check_invariants();
+            }
             if through.is_multiple_of(IMAGE_EVERY) && is_sound {
                 self.nodes[index].images[0] = replica.image();
             }
@@ -318,20 +323,26 @@ impl World {
             self.note_recovery(index, to);
         }
         let said = self.last_read[index].1.as_ref().map(Said::in_datagram).unwrap_or_default();
+        let warns = self.warns(index, to, datagram);
         for Arrival { at, bytes, genuine } in arrivals {
             let genuine = genuine.then_some(said);
             let at = match fate {
                 Some(Fate::Lost) => continue,
                 Some(Fate::Late(delay)) => at + delay,
                 Some(Fate::Twice) => {
-                    let again =
-                        Happening::Arrive { node: to, from: index, bytes: bytes.clone(), genuine };
+                    let again = Happening::Arrive {
+                        node: to,
+                        from: index,
+                        bytes: bytes.clone(),
+                        genuine,
+                        warns,
+                    };
                     self.schedule(at + MILLISECOND, again);
                     at
                 }
                 None => at,
             };
-            self.schedule(at, Happening::Arrive { node: to, from: index, bytes, genuine });
+            self.schedule(at, Happening::Arrive { node: to, from: index, bytes, genuine, warns });
         }
     }
 

@@ -128,12 +128,14 @@ impl Replica {
             self.own_disk.outlived_by =
                 self.own_disk.outlived_by.max(Some(known.member.incarnation));
         }
-        let Some(Began { promised, end, .. }) = self.own_disk.began else {
+        let Some(Began { at, promised, end, .. }) = self.own_disk.began else {
             return;
         };
         // An operator may have said that it does not count.
         let accepted = self.own_disk.state == DiskState::Accepted;
-        let trusted = planted!(self, TrustOldCopy) || planted!(self, TrustEmptyDisk);
+        let trusted = planted!(self, TrustOldCopy)
+            || planted!(self, TrustEmptyDisk)
+            || planted!(self, IgnoreLateWarning) && now.since(at) > self.config.silence;
         if accepted || self.own_disk.settled || trusted {
             return;
         }
