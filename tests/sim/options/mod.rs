@@ -390,6 +390,7 @@ impl Options {
             sync: vec![(0, 0); replicas],
             drift: vec![0; replicas],
             pause: (0, 0),
+            slowness_period: None,
             small_windows: false,
             impatient: 0,
             names: Names::None,
