@@ -20,18 +20,14 @@ use super::exit::Exit;
 use super::flags::credentials::CredentialArguments;
 use super::output::screen::wrapped;
 use crate::client::{Credentials, Endpoint, Failure, FailureCause, Link};
-use crate::model::text::shown_json;
+use crate::model::text::{shown, shown_json};
 use crate::net::proto::StatusResponse;
 use crate::server::monitor::diagnosis::{Answer, counted, diagnose, states_differ, told};
 
 /// How long a replica has to answer.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Instead of the first finding, which would take a replica that refuses for one that is down.
-const REFUSED: &str =
-    "A replica runs, but refuses to tell this caller its status. Check --tls-ca and --token-file.";
-
-/// The same for a proxy that does not pass the call on.
+/// Instead of the first finding, for a proxy that does not pass the call on.
 const PROXIED: &str = "A proxy or another server answers instead of a replica, so the cluster's state is not known. \
 See the reason below, or give --endpoints the replicas' own gRPC addresses.";
 
@@ -92,8 +88,7 @@ pub(crate) struct StatusArguments {
 pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
     let (asked, has_balancer) =
         balancers::ask(arguments.endpoints, &arguments.credentials.get()).await;
-    let mut failures = asked.iter().filter_map(|(_, answer)| answer.as_ref().err());
-    let is_refused = failures.any(|failure| failure.code == Code::Unauthenticated);
+    let obstacle = asked.iter().find_map(obstacle);
     let is_proxied = asked.iter().all(|(_, it)| it.as_ref().is_err_and(Failure::is_foreign));
     let source = asked.iter().find(|(_, answer)| answer.as_ref().is_ok_and(|it| it.serving));
     let stalls = match source {
@@ -115,10 +110,11 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
     } else {
         let mut paragraphs: Vec<_> =
             diagnose(&answers, None).iter().map(ToString::to_string).collect();
-        if is_refused {
-            REFUSED.clone_into(&mut paragraphs[0]);
-        } else if is_proxied {
+        if is_proxied {
             PROXIED.clone_into(&mut paragraphs[0]);
+        } else if let Some(obstacle) = obstacle {
+            // Unless another replica knows better, the first finding takes this one for down.
+            paragraphs.splice(..usize::from(told(&answers).next().is_none()), [obstacle]);
         }
         paragraphs.extend(stalls::paragraphs(&stalls));
         paragraphs.iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
@@ -134,6 +130,20 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
         remarks.iter().try_for_each(|remark| writeln!(out, "{}", wrapped(remark)))?;
     }
     Ok(if majority && !states_differ(&answers) { Exit::Ok } else { Exit::Refused })
+}
+
+/// A paragraph on why an endpoint cannot be asked, if a certificate, a token or a setting is to blame.
+fn obstacle((endpoint, answer): &Asked) -> Option<String> {
+    let failure = answer.as_ref().err()?;
+    let why = shown(&failure.message);
+    if failure.code == Code::Unauthenticated {
+        return Some(format!(
+            "A replica runs, but refuses to tell this caller its status: {why}. Check --tls-ca and --token-file."
+        ));
+    }
+    failure
+        .is_misconfigured
+        .then(|| format!("{endpoint} accepts connections, but cannot be asked: {why}."))
 }
 
 fn serves(answer: &Result<StatusResponse, String>) -> bool {
