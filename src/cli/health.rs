@@ -31,13 +31,13 @@ Prints SERVING and exits with 0 if the replica can answer calls. Otherwise it ex
 not restart a replica for that reason: it may be catching up. The command uses the standard gRPC health service \
 (grpc.health.v1), as any other health checker can. It needs neither TLS nor a token, also in a secured cluster.
 
-With --until-spare it waits until you can stop the replica: the others are a majority, and have all data. It then exits with 0. \
-It does not wait for a replica that is the only one, has no majority anyway, or cannot be reached. \
-It exits with 1 when TIME has passed, if a TLS setting is wrong, or if the replica is older than 0.4.0.
+With --require-spare it waits until you can stop the replica: the others are a majority, and have all data. It then prints SPARE \
+and exits with 0. It does not wait for a replica that is the only one, or has no majority anyway. \
+It exits with 1 when TIME has passed, or if the replica cannot be asked.
 
 Examples:
   ftqueue health --endpoint 127.0.0.1:7002
-  ftqueue health --endpoint q0:7001 --until-spare 1h && ssh q0 systemctl restart ftqueue
+  ftqueue health --endpoint q0:7001 --require-spare 1h && ssh q0 systemctl restart ftqueue
   HEALTHCHECK CMD [\"/ftqueue\", \"health\", \"--endpoint\", \"127.0.0.1:7000\"]         in a Dockerfile")]
 pub(crate) struct HealthArguments {
     #[command(flatten)]
@@ -55,6 +55,11 @@ pub(crate) struct HealthArguments {
 
     /// Instead, wait for at most this long until the cluster can spare the replica
     #[arg(long, value_name = "TIME", value_parser = positive_duration)]
+    require_spare: Option<Duration>,
+
+    /// The same, but a replica that cannot be reached counts as spare. That suits a preStop hook, which cannot prevent the stop
+    #[arg(long, value_name = "TIME", value_parser = positive_duration)]
+    #[arg(hide = true, conflicts_with = "require_spare")]
     until_spare: Option<Duration>,
 }
 
@@ -63,15 +68,15 @@ pub(crate) struct HealthArguments {
 /// # Errors
 /// When its output cannot be written.
 pub(crate) async fn run(arguments: HealthArguments) -> io::Result<Exit> {
-    let HealthArguments { replica, timeout, until_spare } = arguments;
+    let HealthArguments { replica, timeout, require_spare, until_spare } = arguments;
     let endpoint = &replica.endpoint;
     // No token is needed, so none is put at risk.
     let credentials = Credentials { token: None, ..replica.credentials.get() };
-    let answer = match until_spare {
+    let answer = match require_spare.or(until_spare) {
         Some(most) => {
             let ask = async || says_yes(endpoint, "spare", &credentials, timeout).await;
             let late = "is still needed for a majority; `ftqueue status` says why";
-            tokio::time::timeout(most, spare(endpoint, ask))
+            tokio::time::timeout(most, spare(endpoint, require_spare.is_some(), ask))
                 .await
                 .unwrap_or_else(|_| Err(late.to_owned()))
         }
@@ -115,9 +120,10 @@ async fn serving_with(
 /// Waits until there is no reason to keep the replica running. Returns a line for people.
 ///
 /// # Errors
-/// Why the replica cannot answer that question, although it runs.
+/// Why the replica cannot answer that question. One that is out of reach is an error only if it `must_answer`.
 async fn spare(
     endpoint: &Endpoint,
+    must_answer: bool,
     ask: impl AsyncFn() -> Result<bool, Failure>,
 ) -> Result<String, String> {
     let (mut failures, mut needed_at) = (0, None::<Instant>);
@@ -139,7 +145,12 @@ async fn spare(
                 return Err(format!("cannot be asked: {}", failure.message));
             }
             Err(failure) if failures >= TRIES && has_passed(OUT_OF_REACH) => {
-                return Ok(format!("UNKNOWN: {endpoint} cannot be asked: {}", why(failure)));
+                let why = format!("cannot be asked: {}", why(failure));
+                return if must_answer {
+                    Err(why)
+                } else {
+                    Ok(format!("UNKNOWN: {endpoint} {why}"))
+                };
             }
             Ok(true) | Err(_) => {}
         }
@@ -219,7 +230,7 @@ mod tests {
                 letter => Ok(letter == b'y'),
             }
         };
-        let line = spare(&"q0:7001".parse().unwrap(), ask).await.unwrap();
+        let line = spare(&"q0:7001".parse().unwrap(), false, ask).await.unwrap();
         (line.split(':').next().unwrap().to_owned(), began.elapsed().as_secs())
     }
 
@@ -236,8 +247,8 @@ mod tests {
     async fn a_replica_that_does_not_know_the_question_is_not_spare() {
         let old = TestReplica::start(&Queues::default(), Behaviour::Serve).await;
         let ask = async || says_yes(&old.endpoint, "spare", &Credentials::default(), TIMEOUT).await;
-        assert!(spare(&old.endpoint, ask).await.unwrap_err().contains("version 0.4.0"));
+        assert!(spare(&old.endpoint, false, ask).await.unwrap_err().contains("version 0.4.0"));
         let ask = async || Err(Failure { is_misconfigured: true, ..Failure::no_answer() });
-        assert!(spare(&old.endpoint, ask).await.unwrap_err().contains("cannot be asked"));
+        assert!(spare(&old.endpoint, false, ask).await.unwrap_err().contains("cannot be asked"));
     }
 }

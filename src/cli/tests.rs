@@ -50,7 +50,7 @@ fn every_flag_is_an_environment_variable() {
                 ],
                 &["max_age", "max_idle", "topic", "batch", "lossy"],
                 &["key_window", "dead_queue", "no_dead_queue", "to", "back"],
-                &["keep", "until_spare", "snooze", "from", "without_queue", "add_to"],
+                &["keep", "require_spare", "snooze", "from", "without_queue", "add_to"],
                 &["parent", "with_children", "flow_jobs", "batch_queue", "result"],
                 &["annotations", "remove_annotations", "scoped", "deleted"],
                 &["on_failure", "no_on_failure", "exempt_wakes", "no_exempt_wakes"],
