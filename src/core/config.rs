@@ -112,6 +112,8 @@ pub struct Config {
     pub limits: Limits,
     /// The highest level of operations that it knows. Tests of upgrades imitate the previous release with a lower one.
     pub level: Level,
+    /// Whether it keeps the cluster at the level of the previous release, unless that has risen already.
+    pub holds_upgrade: bool,
     /// Whether it raises the cluster's level once all replicas know a higher one. Stories are easier to read without that.
     pub raises_level: bool,
     /// Whether the first calls of a new cluster wait for its level and its limit. Tests imitate release 0.5.0 without that.
@@ -169,6 +171,7 @@ impl Config {
             resends_per_ms: 64,
             limits: Limits::DEFAULT,
             level: Level::HIGHEST,
+            holds_upgrade: false,
             raises_level: true,
             opens_cluster: true,
             compare: None,

@@ -39,6 +39,11 @@ impl Level {
     pub const PREVIOUS: Self = Self::SNOOZE;
     /// The highest level that this program knows.
     pub const HIGHEST: Self = Self::SIGNALS;
+
+    /// The release that brought it, such as `0.5.0`.
+    pub(crate) fn release(self) -> String {
+        format!("0.{}.0", u16::from(self.0) + 1)
+    }
 }
 
 /// A replica's slot in the cluster: below [`MAX_SLOTS`], and 0 to N-1 at the first start.

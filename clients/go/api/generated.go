@@ -370,6 +370,8 @@ type StatusResponse struct {
 	Configuration *Configuration `wire:"22"`
 	// Whether the replicas have the same state, as far as it knows.
 	Comparison *Comparison `wire:"23"`
+	// How far the upgrade to its release is.
+	Upgrade *Upgrade `wire:"24"`
 }
 
 // A view: the replicas that take part.
@@ -607,6 +609,18 @@ type Standing struct {
 	Differences uint64 `wire:"3"`
 	// Whether it has differed since its last start.
 	DifferedSinceStart bool `wire:"4"`
+}
+
+// How far an upgrade is, as one replica knows it.
+type Upgrade struct {
+	// The release whose features and file format the cluster uses, such as `0.5.0`. Empty while the replica has no state yet.
+	ActiveVersion string `wire:"1"`
+	// The same once the upgrade has finished.
+	TargetVersion string `wire:"2"`
+	// Whether the replica was started with --hold-upgrade. That has no effect once the two versions are equal.
+	Holds bool `wire:"3"`
+	// The replicas that run an earlier release, hold the upgrade, or were not heard yet. Empty once it has finished.
+	WaitingFor []uint32 `wire:"4"`
 }
 
 // The request of Push.

@@ -91,6 +91,13 @@ pub(crate) struct ServeArguments {
     #[arg(long, env = "FTQUEUE_WAIT_FOR_ALL")]
     pub(super) wait_for_all: bool,
 
+    /// Keep the cluster's features and files at the previous release, so that you can still roll back
+    ///
+    /// The upgrade finishes once no replica has this setting. After that, it has no effect. Prefer the variable: the previous
+    /// release ignores that, but refuses the flag. See docs/operations/upgrading.md.
+    #[arg(long, env = "FTQUEUE_HOLD_UPGRADE")]
+    pub(super) hold_upgrade: bool,
+
     /// The address at which clients call this replica (gRPC)
     #[arg(long, env = "FTQUEUE_LISTEN", value_name = "HOST:PORT")]
     pub(super) listen: Address,

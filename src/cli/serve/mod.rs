@@ -65,6 +65,7 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
         .map_err(Failure::Usage)?;
     config.joins |= arguments.join;
     config.waits_for_all = arguments.wait_for_all;
+    config.holds_upgrade = arguments.hold_upgrade;
     let Members(addresses) = arguments.cluster;
     config.max_datagram = arguments.max_datagram;
     config.offload = !arguments.no_offload;
@@ -77,7 +78,14 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
     limits.warning(&memory).iter().chain(&arenas).for_each(|warning| warn!("{warning}"));
     config.set_memory(memory.bytes);
     let cluster = ClusterId::from_name(&arguments.cluster_name);
-    let (security, key) = secure(&arguments.security, cluster, arguments.sqs.sqs.is_some())?;
+    let is_held = arguments.hold_upgrade && !storage::has_newest_format(&arguments.data);
+    if is_held != arguments.hold_upgrade {
+        warn!(
+            "--hold-upgrade has no effect: the upgrade has finished, and only a restore leads back"
+        );
+    }
+    let (security, key) =
+        secure(&arguments.security, cluster, arguments.sqs.sqs.is_some(), is_held)?;
 
     let no_runtime = |error| Failure::Start(format!("no runtime: {error}"));
     let tokio =
@@ -180,10 +188,11 @@ fn secure(
     arguments: &SecurityArguments,
     cluster: ClusterId,
     serves_sqs: bool,
+    is_held: bool,
 ) -> Result<(Security, watch::Receiver<ClusterKey>), Failure> {
     let mut files = Watcher::default();
     let Keys { key, fingerprints } = arguments.keys(cluster, &mut files).map_err(Failure::Usage)?;
-    let gate = arguments.gate(serves_sqs, &mut files).map_err(Failure::Usage)?.into();
+    let gate = arguments.gate(serves_sqs, is_held, &mut files).map_err(Failure::Usage)?.into();
     if fingerprints.is_none() {
         warn!("{}", Security::NO_KEY);
     }

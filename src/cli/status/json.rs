@@ -5,7 +5,9 @@ use serde_json::{Value, json};
 use crate::net::proto::{
     Comparison, Configuration, Holder, Holding, Place, Resource, Standing, Usage,
 };
-use crate::server::monitor::diagnosis::{Answer, disk_percent, memory_percent};
+use crate::server::monitor::diagnosis::{
+    Answer, INACTIVE, Unfinished, disk_percent, memory_percent,
+};
 
 /// A replica as `--json` has it. Keys are added, never renamed.
 pub(super) fn object((endpoint, answer): &Answer) -> Value {
@@ -69,7 +71,21 @@ pub(super) fn object((endpoint, answer): &Answer) -> Value {
         "usage": status.usage.as_ref().map(usage),
         "configuration": status.configuration.as_ref().map(configuration),
         "comparison": status.comparison.as_ref().map(comparison),
+        "holds_upgrade": status.upgrade.as_ref().is_some_and(|it| it.holds),
         "peers": status.peers.iter().map(peer).collect::<Vec<_>>(),
+    })
+}
+
+/// Null unless an upgrade is in progress, or held.
+pub(super) fn upgrade(answers: &[Answer]) -> Value {
+    let Some(upgrade) = Unfinished::of(answers) else { return Value::Null };
+    json!({
+        "held": upgrade.is_held,
+        "active_version": upgrade.active_version,
+        "target_version": upgrade.target_version,
+        "waiting_for": upgrade.waiting_for,
+        "inactive": INACTIVE,
+        "advice": upgrade.how_to_finish(),
     })
 }
 

@@ -105,7 +105,12 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
     if arguments.json {
         let replicas: Vec<_> = answers.iter().map(json::object).collect();
         let stalls: Vec<_> = stalls.iter().map(stalls::object).collect();
-        let all = json!({ "majority_serves": majority, "replicas": replicas, "stalls": stalls });
+        let all = json!({
+            "majority_serves": majority,
+            "replicas": replicas,
+            "stalls": stalls,
+            "upgrade": json::upgrade(&answers),
+        });
         writeln!(out, "{}", shown_json(all.to_string()))?;
     } else {
         let mut paragraphs: Vec<_> =

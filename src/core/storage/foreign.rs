@@ -1,5 +1,9 @@
 //! Folders that another version of FTQueue wrote, or another replica.
 
+use std::fs::{self, File};
+use std::io::Read as _;
+use std::path::Path;
+
 use super::disk::Disk;
 use super::error::{Error, of_another};
 use super::names::{segment_of, snapshot_of};
@@ -31,4 +35,15 @@ pub(super) fn refuse_foreign(disk: &impl Disk, owner: u64) -> Result<(), Error> 
         }
     }
     Ok(())
+}
+
+/// Whether the previous release would refuse this data directory for the format of its log. It takes no lock.
+pub(crate) fn has_newest_format(directory: &Path) -> bool {
+    let is_newest = |file: &fs::DirEntry| {
+        let mut magic = [0; 8];
+        file.file_name().to_str().and_then(segment_of).is_some()
+            && File::open(file.path()).and_then(|mut it| it.read_exact(&mut magic)).is_ok()
+            && magic == *SEGMENT_MAGIC
+    };
+    fs::read_dir(directory).into_iter().flatten().flatten().any(|file| is_newest(&file))
 }

@@ -52,6 +52,7 @@ pub(crate) use directory::DataDirectory;
 pub use disk::Disk;
 pub use disk::Folder;
 pub use error::Error;
+pub(crate) use foreign::has_newest_format;
 pub(crate) use incarnation::Owner;
 pub use log::{Append, Recovered, SEGMENT_LENGTH, Storage};
 pub(crate) use log::{SEGMENTS_PER_SNAPSHOT, runs_ahead};

@@ -292,7 +292,8 @@ impl Executor {
             let (wait, access_check) = (wait.clone(), access_check.clone());
             match self.replica.submit_with(operation.clone(), left, wait, access_check).await {
                 Err(Stopped::Refused(Refusal::Unavailable {
-                    reason: Unavailable::UpgradeUnderWay { .. } | Unavailable::ClocksDiffer,
+                    reason:
+                        Unavailable::UpgradeUnderWay { is_held: false, .. } | Unavailable::ClocksDiffer,
                     ..
                 })) if begun.elapsed() + TRIED_EVERY < longest => {}
                 answer => {

@@ -25,6 +25,12 @@ pub(crate) struct Roster {
 }
 
 impl Roster {
+    /// A caller and a permission for which the previous release would refuse the file.
+    pub(crate) fn newer_permission(&self) -> Option<(&str, &'static str)> {
+        let mut all = self.named.iter().chain(&self.anonymous);
+        all.find_map(|caller| Some((caller.name(), caller.newer_right?.name())))
+    }
+
     /// The owner of a token.
     pub(crate) fn by_token(&self, hash: &TokenHash) -> Option<&Arc<Caller>> {
         let (known, index) = self.tokens.get(&hash.key())?;

@@ -5,7 +5,7 @@ use super::holder::holder;
 use super::resources::{in_brief, only_largest};
 use super::viewer::Viewer;
 use crate::core::replica::{Progress, SlotReport};
-use crate::model::types::{ReplicaId, ViewNumber};
+use crate::model::types::{Level, ReplicaId, ViewNumber};
 use crate::net::proto::{self, Configuration, Place, StatusResponse};
 use crate::server::runtime::{PeerReport, Readiness, Reason, Report, View};
 
@@ -46,6 +46,7 @@ pub(crate) fn own_status(
         }),
         configuration: configuration(report),
         comparison: Some(comparison(report)),
+        upgrade: Some(upgrade(report)),
     }
 }
 
@@ -113,6 +114,18 @@ fn comparison(report: &Report) -> proto::Comparison {
         ended: known.ended,
         no_majority: known.no_majority,
         standings: standings.collect(),
+    }
+}
+
+fn upgrade(report: &Report) -> proto::Upgrade {
+    let service = &report.service;
+    // A new cluster passes through the lowest levels, whatever its release.
+    let active = Some(service.level).filter(|level| *level >= Level::WIDE);
+    proto::Upgrade {
+        active_version: active.map(Level::release).unwrap_or_default(),
+        target_version: Level::HIGHEST.release(),
+        holds: service.holds_upgrade,
+        waiting_for: service.level_waits_for.iter().map(|id| id.0.into()).collect(),
     }
 }
 

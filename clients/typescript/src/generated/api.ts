@@ -431,6 +431,7 @@ export interface StatusResponse {
   usage?: Usage;
   configuration?: Configuration;
   comparison?: Comparison;
+  upgrade?: Upgrade;
 }
 
 export interface View {
@@ -553,6 +554,13 @@ export interface Standing {
   agreedIn: bigint;
   differences: bigint;
   differedSinceStart: boolean;
+}
+
+export interface Upgrade {
+  activeVersion: string;
+  targetVersion: string;
+  holds: boolean;
+  waitingFor: number[];
 }
 
 export interface PushResponse {

@@ -13,7 +13,7 @@ use crate::core::jobs::queue::{
 };
 use crate::model::operation::QueueId;
 use crate::model::operation::work::job_event::Position;
-use crate::model::types::{Instant, Seq};
+use crate::model::types::{Instant, Level, ReplicaId, Seq};
 
 /// A report names so many prefixes for each resource.
 const LEADING: usize = 3;
@@ -51,6 +51,12 @@ pub struct ServiceReport {
     pub idempotency_window: Option<Duration>,
     /// Whether the replicas have the same state.
     pub comparison: ComparisonReport,
+    /// The level of the state.
+    pub level: Level,
+    /// The replicas that keep it from rising to the highest.
+    pub level_waits_for: Vec<ReplicaId>,
+    /// Whether this replica was told to hold the upgrade.
+    pub holds_upgrade: bool,
 }
 
 impl ServiceReport {
@@ -75,6 +81,9 @@ impl ServiceReport {
             item_events: service.item_events,
             idempotency_window: service.key_window.age(queues.keys_forgotten_through(), now),
             comparison: ComparisonReport::of(service, cluster),
+            level: service.state.level(),
+            level_waits_for: service.replicas_below(cluster, Level::HIGHEST),
+            holds_upgrade: service.config.holds_upgrade,
         }
     }
 }

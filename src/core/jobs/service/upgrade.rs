@@ -1,6 +1,8 @@
 //! Each operation has a level. Once all replicas know a higher one, the members raise the level of the state. From then on
 //! no replica of the previous release takes part. Until then, calls that need the higher level are refused.
 //!
+//! A replica that holds the upgrade announces the level of the previous release. So one such replica keeps the way back open.
+//!
 //! A new cluster has neither a level nor a memory limit. Its first calls wait until both are ahead of them in the order.
 
 use crate::core::jobs::service::{Cluster, Service};
@@ -10,6 +12,14 @@ use crate::model::operation::{InternalOp, Operation};
 use crate::model::types::{Instant, Level, ReplicaId};
 
 impl Service {
+    /// The level that this replica tells the others. It can execute all that it knows, so a hold that comes too late does no harm.
+    pub(crate) fn announced_level(&self) -> Level {
+        match self.config.holds_upgrade {
+            true => Level::PREVIOUS.max(self.state.level()),
+            false => self.config.level,
+        }
+    }
+
     /// Asks to raise the level of the state, if all replicas know a higher one. That leaves before all operations that wait, so
     /// it is in every log before those that need it.
     pub(super) fn raise_level(&mut self, cluster: &impl Cluster) {
@@ -65,6 +75,14 @@ impl Service {
         }
     }
 
+    /// The replicas that keep the state from reaching this level.
+    pub(super) fn replicas_below(&self, cluster: &impl Cluster, needed: Level) -> Vec<ReplicaId> {
+        if needed <= self.state.level() {
+            return Vec::new();
+        }
+        self.levels(cluster).filter(|(_, level)| *level < needed).map(|(id, _)| id).collect()
+    }
+
     /// Why an operation has to wait for an upgrade, if it does.
     pub(super) fn awaits_upgrade(
         &self,
@@ -72,16 +90,25 @@ impl Service {
         operation: &Operation,
     ) -> Option<(Unavailable, String)> {
         let needed = operation.level();
-        if needed <= self.state.level() {
+        let waiting_for = self.replicas_below(cluster, needed);
+        if waiting_for.is_empty() {
             return None;
         }
-        let waiting_for: Vec<_> =
-            self.levels(cluster).filter(|(_, level)| *level < needed).map(|(id, _)| id).collect();
-        let names: Vec<String> = waiting_for.iter().map(|id| id.0.to_string()).collect();
-        let detail = format!(
-            "this call needs all replicas to run a version that knows it, and {} did not say so yet",
-            names.join(", ")
-        );
-        (!waiting_for.is_empty()).then_some((Unavailable::UpgradeUnderWay { waiting_for }, detail))
+        // A replica that is behind may not have seen yet that the level has risen.
+        let is_held =
+            self.config.holds_upgrade && needed > Level::PREVIOUS && cluster.is_caught_up();
+        let detail = if is_held {
+            format!(
+                "this call needs {}, and the upgrade is held: `ftqueue status` says how to finish it",
+                needed.release()
+            )
+        } else {
+            let names: Vec<String> = waiting_for.iter().map(|id| id.0.to_string()).collect();
+            format!(
+                "this call needs all replicas to run a version that knows it, and {} did not say so yet",
+                names.join(", ")
+            )
+        };
+        Some((Unavailable::UpgradeUnderWay { waiting_for, is_held }, detail))
     }
 }

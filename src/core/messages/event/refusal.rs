@@ -62,6 +62,8 @@ pub enum Unavailable {
     UpgradeUnderWay {
         /// Which, in id order.
         waiting_for: Vec<ReplicaId>,
+        /// Whether this replica holds the upgrade, which can last for days.
+        is_held: bool,
     },
     /// The call needs the time of day, and no majority of the clocks agrees on it.
     ClocksDiffer,

@@ -40,7 +40,7 @@ impl Replica {
     /// The highest level that a replica is known to know.
     pub(in crate::core::replica) fn level_of(&self, id: ReplicaId) -> Level {
         if id == self.me.id {
-            return self.config.level;
+            return self.service.announced_level();
         }
         self.datagrams.upgrade.known[id.index()].level
     }

@@ -254,7 +254,7 @@ fn row(failure: Failure) -> Row {
             metadata: vec![outcome(true)],
         },
         Failure::Refused(Refusal::Unavailable { reason, sent, detail }) => {
-            let mut metadata = vec![outcome(sent)];
+            let (mut code, mut metadata) = (Code::Unavailable, vec![outcome(sent)]);
             let reason = match reason {
                 Unavailable::NoView => "NO_VIEW",
                 Unavailable::NoMajority { reachable } => {
@@ -265,14 +265,18 @@ fn row(failure: Failure) -> Row {
                 Unavailable::ShuttingDown => "SHUTTING_DOWN",
                 Unavailable::ClocksDiffer => "CLOCKS_DIFFER",
                 Unavailable::Removed => "REMOVED",
-                Unavailable::UpgradeUnderWay { waiting_for } => {
+                Unavailable::UpgradeUnderWay { waiting_for, is_held } => {
+                    // Clients would repeat the call until its timeout, and leave a good connection at each try.
+                    if is_held {
+                        code = Code::FailedPrecondition;
+                    }
                     let ids: Vec<_> = waiting_for.iter().map(|id| id.0.to_string()).collect();
                     metadata.push(("waiting_for", ids.join(",")));
                     "UPGRADE_UNDER_WAY"
                 }
             };
             let message = format!("this replica cannot answer: {detail}; {}", in_words(sent));
-            Row { code: Code::Unavailable, reason, message, metadata }
+            Row { code, reason, message, metadata }
         }
         Failure::QueueNotHere => Row {
             code: Code::NotFound,

@@ -426,7 +426,18 @@ fn every_failure() -> Vec<Expected> {
             "the first item of queue 7 is no integer: receive it with the service Queues",
         ),
         (
-            unavailable(Unavailable::UpgradeUnderWay { waiting_for: vec![ReplicaId(1)] }, false),
+            unavailable(
+                Unavailable::UpgradeUnderWay { waiting_for: vec![ReplicaId(1)], is_held: true },
+                false,
+            ),
+            (Code::FailedPrecondition, "UPGRADE_UNDER_WAY", "outcome=not_executed waiting_for=1"),
+            "this replica cannot answer: r1 and r2 are silent; the operation was not executed",
+        ),
+        (
+            unavailable(
+                Unavailable::UpgradeUnderWay { waiting_for: vec![ReplicaId(1)], is_held: false },
+                false,
+            ),
             (Code::Unavailable, "UPGRADE_UNDER_WAY", "outcome=not_executed waiting_for=1"),
             "this replica cannot answer: r1 and r2 are silent; the operation was not executed",
         ),

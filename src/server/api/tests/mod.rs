@@ -389,7 +389,8 @@ async fn a_call_that_waits_for_an_upgrade_is_told_so_before_its_deadline() {
     let replica = Handle::new(submit, mpsc::channel(1).0, watch::channel(Readiness::Ready).1);
     tokio::spawn(async move {
         while let Some(submission) = submissions.recv().await {
-            let reason = Unavailable::UpgradeUnderWay { waiting_for: vec![ReplicaId(2)] };
+            let reason =
+                Unavailable::UpgradeUnderWay { waiting_for: vec![ReplicaId(2)], is_held: false };
             let refusal = Refusal::Unavailable { reason, sent: false, detail: String::new() };
             submission.answer.send(Err(refusal.into())).ok();
         }

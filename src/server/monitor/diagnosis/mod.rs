@@ -12,6 +12,7 @@
 //! verdict    whether calls are answered
 //! states, memory, disks, bodies, keys, clocks, paths, slowness   the other findings
 //! resources  other limits that run short, and quotas
+//! upgrade    an upgrade that is held, or not finished
 //! advice     what holds the memory or the disk, and how to free it
 //! share, words   percentages, and pieces of sentences
 //! ```
@@ -34,6 +35,7 @@ mod states;
 #[cfg(test)]
 pub(crate) mod tests;
 mod trouble;
+mod upgrade;
 mod verdict;
 mod words;
 
@@ -48,6 +50,7 @@ pub(crate) use self::memory::memory_percent;
 pub(super) use self::share::NEARLY_FULL;
 pub(crate) use self::share::nearly_full;
 pub(crate) use self::states::states_differ;
+pub(crate) use self::upgrade::{INACTIVE, Unfinished};
 pub(crate) use self::words::{amount, time};
 
 /// The findings. The first says which replicas serve, also if all is well.
@@ -65,5 +68,6 @@ pub(crate) fn diagnose(answers: &[Answer], seconds_until_full: Option<u64>) -> V
     findings.extend(clocks::diagnose(answers));
     findings.extend(paths::diagnose(answers));
     findings.extend(slowness::diagnose(answers));
+    findings.extend(upgrade::diagnose(answers));
     findings
 }
