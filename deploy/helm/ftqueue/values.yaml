@@ -15,6 +15,8 @@ imagePullSecrets: []
 replicas: 3
 # Leave it false for the first start. Set it to true when you first change `replicas`, and keep it so.
 join: false
+# Set it together with a new image, so that you can still roll back. Set it to false to finish the upgrade.
+holdUpgrade: false
 # How long a pod that must stop waits while the cluster needs it for a majority. It then stops anyway. 0 turns the wait off.
 stopWaitSeconds: 3600
 

@@ -1,5 +1,6 @@
 """The values that shape the pods and the objects' metadata."""
 
+from checks import Checks
 from render import Release, check_refused
 
 SELECTOR = {"app.kubernetes.io/name": "ftqueue", "app.kubernetes.io/instance": "ftqueue"}
@@ -8,7 +9,7 @@ USER = {"runAsUser": 65532, "runAsGroup": 65532, "fsGroup": 65532}
 
 
 def check(checks):
-    for part in [metadata, placement, resources, account, extras, security, stop, mistakes]:
+    for part in [metadata, placement, resources, account, extras, security, stop, hold, mistakes]:
         part(checks)
 
 
@@ -108,6 +109,14 @@ def stop(checks):
     checks.equal("the hook calls the pod's name", Release({}).variables()["FTQUEUE_ENDPOINT"], "ftqueue-0.ftqueue-pods.jobs.svc:7000")
     variables = Release({"env": {"FTQUEUE_ENDPOINT": "localhost:7000"}}).container["env"]
     checks.equal("env overrides that name", [it["value"] for it in variables if it["name"] == "FTQUEUE_ENDPOINT"], ["localhost:7000"])
+
+
+def hold(checks: Checks) -> None:
+    # In the pods' own template, so that a change restarts them. None is what --reuse-values gives after an older chart.
+    for value, expected in [(True, ["true"]), (False, []), (None, [])]:
+        variables = Release({"holdUpgrade": value}).container["env"]
+        seen = [it["value"] for it in variables if it["name"] == "FTQUEUE_HOLD_UPGRADE"]
+        checks.equal(f"holdUpgrade is {value}", seen, expected)
 
 
 def mistakes(checks):

@@ -72,6 +72,9 @@ spec:
             - { name: FTQUEUE_DATA, value: /data/replica }
             - { name: FTQUEUE_CLUSTER_NAME, value: {{ quote .Values.clusterName }} }
             - { name: FTQUEUE_CLUSTER_KEY_FILE, value: /secrets/key/cluster.key }
+            {{- if .Values.holdUpgrade }}
+            - { name: FTQUEUE_HOLD_UPGRADE, value: "true" }
+            {{- end }}
             {{- if .Values.tlsSecret }}
             - { name: FTQUEUE_TLS_CERT, value: /secrets/tls/tls.crt }
             - { name: FTQUEUE_TLS_KEY, value: /secrets/tls/tls.key }
