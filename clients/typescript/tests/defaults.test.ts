@@ -126,6 +126,23 @@ test("on a replica of 0.5.0, the worker warns once and works, and keys stay shar
   await assert.rejects(parent.result({ key: "8" }, NOW), { name: "NoResult" });
 });
 
+test("while the upgrade is held, jobs run, and no refused call is repeated until its timeout", async () => {
+  const { app, log } = newApp({ ...options, ...(await startCluster(1, { held: true })).options });
+  const began = performance.now();
+  const child = app.task("child", () => 1, { maxAttempts: 50, onFailure: () => {} });
+  const parent = app.task("parent", (_, job) => job.fold("sum", child, [{}], 1, (sum, n) => sum + n), KEPT);
+  const nap = app.task("nap", (_, job) => job.sleep("1s"));
+  parent.schedule("@yearly", {});
+  await parent.send({});
+  const napping = await nap.send({});
+  await app.task("fails", () => assert.fail("no"), { maxAttempts: 1 }).send({});
+  await app.run({ untilEmpty: true });
+  assert.equal(await parent.result(SEVEN, NOW), 2);
+  assert.match((await app.client.call("GetItem", { queue: nap.queue, id: napping })).item.lastError, /finish the upgrade/);
+  assert.match(log.join(), /cannot declare the failure handlers.*the upgrade is held/);
+  assert(performance.now() - began < 60_000);
+});
+
 onBoth("on a current cluster, the worker does not warn of its release", async (app, run, log) => {
   app.task("task", () => {});
   await run();

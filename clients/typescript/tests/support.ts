@@ -113,7 +113,7 @@ async function reserve(kind: Protocol): Promise<string> {
 }
 
 /** Real replicas on loopback. */
-export async function startCluster(size: number, { secure = false } = {}) {
+export async function startCluster(size: number, { secure = false, held = false } = {}) {
   const folder = scratch();
   const file = (name: string) => join(folder, "certs", name);
   execFileSync(BINARY, ["certs", file("")], { stdio: "pipe" });
@@ -124,6 +124,7 @@ export async function startCluster(size: number, { secure = false } = {}) {
   const endpoints = await addresses("tcp");
   flags.push(`--cluster=${(await addresses("udp")).map((address, id) => `${id}=${address}`)}`);
   flags.push(`--cluster-key-file=${file("cluster.key")}`, "--memory=256MiB", "--stop-with-stdin");
+  if (held) flags.push("--hold-upgrade");
 
   const replicas = endpoints.map((endpoint, id) => {
     mkdirSync(`${folder}/${id}`);

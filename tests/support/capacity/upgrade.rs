@@ -1,4 +1,5 @@
-//! The step `upgrade`: full replicas of the release before are replaced one by one, under load.
+//! The step `upgrade`: full replicas of the release before are replaced one by one, under load. The upgrade is held, goes back,
+//! and is then finished.
 
 use std::cell::Cell;
 use std::path::Path;
@@ -7,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use super::super::backlog::jobs::{Jobs, NONE_FAILS};
 use super::super::backlog::site::{Site, until};
+use super::super::tool::{endpoints, run as run_command, status, wait_for};
 use super::backlog::{push_all, waiting};
 use super::plan::{BODY, Plan};
 use super::report::peaks;
@@ -22,17 +24,22 @@ pub(super) async fn run(plan: &Plan, old: &Path) {
     jobs.options = Arc::new(move |job| kinds[job % kinds.len()].options(job, DELAY));
     let before = push_all(plan, &jobs).await;
 
-    site.program.clone_from(&plan.binary);
     let (begun, mut done) = (Instant::now(), 0);
-    for index in site.cluster.all() {
-        // A receive whose answer is lost with its replica would hold its jobs for the whole lease.
-        let others = jobs.through(site.calls_at(&[(index + 1) % 3, (index + 2) % 3]));
-        let is_replaced = Cell::new(false);
-        let replacing = async {
-            replace(&mut site, index).await;
-            is_replaced.set(true);
-        };
-        done += tokio::join!(load(&others, &is_replaced), replacing).0;
+    // The variable stays set on the way back.
+    for (program, holds, is_held) in
+        [(&*plan.binary, "true", true), (old, "true", false), (&*plan.binary, "false", false)]
+    {
+        site.program = program.to_owned();
+        site.settings.push(("FTQUEUE_HOLD_UPGRADE", holds));
+        for index in site.cluster.all() {
+            done += replace_under_load(&mut site, &jobs, index).await;
+            assert_states_agree(&site);
+        }
+        wait_for("the upgrade's state", || {
+            let upgrade = status(&site.cluster).1["upgrade"].take();
+            let is_so = if is_held { upgrade["held"] == true } else { upgrade.is_null() };
+            if is_so { Ok(()) } else { Err(upgrade) }
+        });
     }
     let took = begun.elapsed();
 
@@ -50,6 +57,29 @@ pub(super) async fn run(plan: &Plan, old: &Path) {
     // The kinds differ in size, and the load has changed their mix.
     assert!(after >= before - before / 20, "fewer jobs fit after the upgrade");
     site.kill_all().await;
+}
+
+/// Returns how many jobs were done meanwhile.
+async fn replace_under_load(site: &mut Site, jobs: &Jobs, index: usize) -> usize {
+    // A receive whose answer is lost with its replica would hold its jobs for the whole lease.
+    let others = jobs.through(site.calls_at(&[(index + 1) % 3, (index + 2) % 3]));
+    let is_replaced = Cell::new(false);
+    let replacing = async {
+        replace(site, index).await;
+        is_replaced.set(true);
+    };
+    tokio::join!(load(&others, &is_replaced), replacing).0
+}
+
+/// Both releases must have executed the load alike. A replica that differs would be repaired without a sign to callers.
+fn assert_states_agree(site: &Site) {
+    wait_for("a comparison", || {
+        let ran = run_command(&["check-replicas", "--endpoints", &endpoints(&site.cluster)]);
+        if ran.exit == 0 { Ok(()) } else { Err(ran) }
+    });
+    let comparison = status(&site.cluster).1["replicas"][0]["comparison"].take();
+    let standings = comparison["standings"].as_array().unwrap();
+    assert!(standings.iter().all(|it| it["differences"] == 0), "{comparison}");
 }
 
 /// Stops a replica as an operator does, and starts the site's program on its directory.
