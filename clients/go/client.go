@@ -76,8 +76,7 @@ func (c *Client) Send(ctx context.Context, jobs ...NewJob) (ids []uint64, err er
 		}
 		var name *api.RequestName
 		if first.once != "" {
-			hash := sha256.Sum256(fmt.Appendf(nil, "%d:%s", parts[first.once], first.once))
-			name = &api.RequestName{Client: fmt.Sprintf("%x", hash[:16]), Number: 1}
+			name = chosenName(first.once, parts[first.once])
 			parts[first.once]++
 		}
 		stored, err := c.store(ctx, part.batches[0], name)
@@ -87,6 +86,11 @@ func (c *Client) Send(ctx context.Context, jobs ...NewJob) (ids []uint64, err er
 		ids = append(ids, stored...)
 	}
 	return ids, nil
+}
+
+func chosenName(idempotencyKey string, part int) *api.RequestName {
+	hash := sha256.Sum256(fmt.Appendf(nil, "%d:%s", part, idempotencyKey))
+	return &api.RequestName{Client: fmt.Sprintf("%x", hash[:16]), Number: 1}
 }
 
 // The headers of W3C, Zipkin, Jaeger, OpenTracing, X-Ray, Google, Datadog and Sentry.

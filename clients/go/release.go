@@ -179,7 +179,7 @@ func (r *release) apply(ctx context.Context, notes map[string][]note) error {
 		}
 		if isDue {
 			r.pending[queue] = true
-			undone, err := r.store(ctx, queue, others, where(notes["setting"], func(n note) bool { return n.Queue == queue }))
+			undone, err := r.store(ctx, queue, others, where(notes["setting"], func(n note) bool { return n.Queue == queue }), running)
 			if err == nil {
 				// A worker of another release may be storing at this moment. So its notes stay for one more round.
 				err = r.remove(ctx, where(undone, func(n note) bool { return len(running) == 1 || r.seen[n.id] }))
@@ -224,7 +224,7 @@ func (r *release) running(workers []note) (releases map[string]bool, silent []no
 }
 
 // store makes the queue as this release declares it, which can be not at all. It returns the notes that it has undone.
-func (r *release) store(ctx context.Context, queue string, others, earlier []note) (undone []note, err error) {
+func (r *release) store(ctx context.Context, queue string, others, earlier []note, running map[string]bool) (undone []note, err error) {
 	own := note{Queue: queue, Release: r.id, Schedules: r.scheduleNames(queue), Patterns: r.patterns(queue)}
 	if r.hasClaim(queue) {
 		unnoted := maps.Clone(r.settings[queue])
@@ -240,7 +240,7 @@ func (r *release) store(ctx context.Context, queue string, others, earlier []not
 		}
 	}
 	outdated := where(earlier, func(n note) bool { return r.settings[queue][n.Setting] == "" })
-	if err = r.undo(ctx, own, others, outdated); errors.Is(err, ErrDenied) || errors.Is(err, ErrInvalidRequest) {
+	if err = r.undo(ctx, own, others, outdated, running); errors.Is(err, ErrDenied) || errors.Is(err, ErrInvalidRequest) {
 		r.config.Logger.Warn("the queue can keep old schedules and settings", "queue", queue, "error", err)
 		err = nil
 	} else if err == nil && len(others) > 0 {
@@ -250,7 +250,7 @@ func (r *release) store(ctx context.Context, queue string, others, earlier []not
 	return slices.Concat(others, outdated), err
 }
 
-func (r *release) undo(ctx context.Context, own note, others, outdated []note) error {
+func (r *release) undo(ctx context.Context, own note, others, outdated []note, running map[string]bool) error {
 	log := r.config.Logger.With("app", r.client.config.App, "queue", own.Queue)
 	var stored map[string]api.Schedule
 	for _, n := range others {
@@ -259,6 +259,13 @@ func (r *release) undo(ctx context.Context, own note, others, outdated []note) e
 				var err error
 				if stored, err = r.storedSchedules(ctx, own.Queue); unless(err, ErrDenied) != nil {
 					return err
+				}
+			}
+			if !slices.ContainsFunc(others, func(n note) bool { return running[n.Release] && slices.Contains(n.Schedules, name) }) {
+				if err := r.makeUp(ctx, stored[name], stored); unless(err, ErrDenied, ErrFull, ErrInvalidRequest, ErrNotFound) != nil {
+					return err
+				} else if err != nil {
+					log.Warn("a renamed schedule can have missed a firing", "schedule", name, "error", err)
 				}
 			}
 			r.noteOrphans(r.orphans, stored[name])

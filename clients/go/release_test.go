@@ -277,3 +277,31 @@ func TestTheJobsOfARenamedCronTaskDoNotHoldUpItsGroup(t *testing.T) {
 		s.equal(states(), []api.State{api.StateDead, api.StateDead, api.StateDelayed})
 	})
 }
+
+func TestARollbackMakesUpTheFiringThatARenamedTaskHasMissed(t *testing.T) {
+	for hasRun, want := range map[bool]int{false: 1, true: 0} {
+		inBubble(t, func(s *site, _ *proxy) {
+			var runs []time.Time
+			deploy := func(name string) {
+				r := s.switched()
+				cron := r.task(name, func(_ context.Context, job *ftqueue.Job, _ int) (int, error) {
+					if name == "sweep" {
+						runs = append(runs, job.DueTime)
+					}
+					return 0, nil
+				}, ftqueue.Group("g"))
+				r.worker.Schedule(name, "@hourly", cron.With(number{}))
+				r.drain()
+			}
+			deploy("cleanup")
+			time.Sleep(time.Hour + time.Minute)
+			fired := s.schedules()[0].LastTime
+			if hasRun {
+				deploy("cleanup")
+			}
+			deploy("sweep")
+			s.equal(len(runs), want)
+			s.equal(hasRun || runs[0].Equal(fired), true)
+		})
+	}
+}

@@ -143,6 +143,32 @@ def test_the_jobs_of_a_renamed_cron_task_do_not_hold_up_its_group(client):
     assert [item.headers["task"] for item in client.receive("default")] == ["cleanup"]
 
 
+@pytest.mark.parametrize(
+    ("cron", "has_run", "made_up"), [("0 3 29 2 *", False, 1), ("0 3 29 2 *", True, 0), ("0 4 29 2 *", False, 0)]
+)
+def test_a_rollback_makes_up_the_firing_that_a_renamed_task_has_missed(client, cron, has_run, made_up):
+    def deploy(name, cron):
+        app = ftqueue.App(name="shop", defaults="0.6")
+        app.task(lambda job: None, name=name, cron=cron, key="nightly", group="g")
+        return Worker(app)
+
+    deploy("sweep", cron).leave()
+    ahead = deploy("cleanup", "0 3 29 2 *")
+    back = [deploy("sweep", cron), deploy("sweep", cron)]
+    # The schedule fires before the old release has taken over.
+    item = client.list_schedules("default")[0].item
+    client.set_schedule("default", "cleanup", "@every 1s", item)
+    until(lambda: client.list_items("default"))
+    fired = client.set_schedule("default", "cleanup", "0 3 29 2 *", item).last_time
+    if has_run:
+        client.ack(client.receive("default"))
+    ahead.leave()
+    for worker in back:
+        worker.round()
+    assert [(job.headers["task"], job.due_time) for job in client.receive("default")] == [("sweep", fired)] * made_up
+    assert len(client.find_items("default", ftqueue.Filter(task="sweep"))) == made_up
+
+
 def test_a_rollback_ends_a_rate_per_group(client):
     back, app = Worker(old()), new()
     app.queue("extra", rate_per_group=ftqueue.Rate(5, timedelta(minutes=1)))

@@ -180,3 +180,24 @@ test("the jobs of a renamed cron task do not hold up its group", async () => {
     await stop();
   }
 });
+
+for (const hasRun of [false, true]) {
+  test(`a rollback makes up the firing of a renamed task only if it is missed (it has run: ${hasRun})`, async () => {
+    const { operator, name: queue, release } = shop();
+    const { client } = operator;
+    const jobs = async () => (await client.call("ListItems", { queue })).items;
+    await release("new").once();
+    const [schedule] = (await client.call("ListSchedules", { queue })).schedules;
+    const setCron = (cron: string) =>
+      client.call("SetSchedule", { schedule: { queue, name: "new", item: schedule?.item, cron } });
+    await setCron("@every 1s");
+    await until("it has fired", async () => (await jobs()).length > 0);
+    const fired = (await setCron("@yearly")).schedule.lastTime;
+    await client.call("SetQueue", { queue, paused: true });
+    if (hasRun) await client.call("RemoveItems", { queue, state: "STATE_READY" });
+    const stops = await Promise.all([release("old").start(), release("old").start()]);
+    await Promise.all(stops.map((stop) => stop()));
+    const madeUp = (await jobs()).flatMap((job) => (job.headers.task === "old" ? [job.dueTime] : []));
+    assert.deepEqual(madeUp, hasRun ? [] : [fired]);
+  });
+}

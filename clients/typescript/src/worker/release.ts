@@ -13,6 +13,7 @@ import { oneLine } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
 import { declaredValues } from "../tasks/settings.js";
 import { MINUTE, sleep } from "../time.js";
+import { makeUp } from "./firings.js";
 import type { Missing } from "./missing.js";
 import { Orphans } from "./orphans.js";
 import { keyOf, type Note, type Notes, newNote, Register } from "./register.js";
@@ -133,7 +134,7 @@ export class Release {
       if (!isOwn) this.missing.forget(queue);
       if (newest.has(queue) ? isOwn && !isStored : stored.every(isKin)) {
         this.#pending.add(queue);
-        const undone = await this.#store(queue, stored, notes.setting);
+        const undone = await this.#store(queue, stored, notes.setting, running);
         // A worker of another release may be storing at this moment. So its notes stay for one more round.
         await this.#register.remove(undone.filter(({ id }) => running.size === 1 || this.#seen.has(id)));
       } else if (this.#pending.has(queue)) {
@@ -157,7 +158,7 @@ export class Release {
   }
 
   /** Makes the queue as this release declares it, which can be not at all. Returns the notes that it has undone. */
-  async #store(queue: string, stored: Note[], earlier: Note[]): Promise<Note[]> {
+  async #store(queue: string, stored: Note[], earlier: Note[], running: Set<string>): Promise<Note[]> {
     const [{ app }, register, release] = [this, this.#register, this.#id];
     const schedules = app.schedules.flatMap((it) => (it.queue === queue ? `${it.name}` : []));
     const patterns = subscriptionsOf(app).flatMap((it) => (it.queue === queue ? `${it.pattern}` : []));
@@ -178,6 +179,10 @@ export class Release {
       app.logger.info(oneLine(`deleted the ${what} of ${queue}: the app ${app.name} no longer has it`));
     const deleted = new Set(others.flatMap((note) => note.schedules).filter((it) => !schedules.includes(it)));
     try {
+      const unserved = [...deleted].filter(
+        (name) => !others.some((it) => running.has(it.release) && it.schedules.includes(name)),
+      );
+      if (unserved.length && schedules.length) await makeUp(app, queue, unserved, schedules);
       if (deleted.size) await this.#orphans.note(queue, deleted);
       for (const name of deleted) {
         await app.client.call("DeleteSchedule", { queue, name }).catch(ignore("NOT_FOUND"));

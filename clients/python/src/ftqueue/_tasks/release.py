@@ -17,7 +17,7 @@ from .._plain import queues, topics
 from .._plain.session import Session
 from .._plain.steps import Steps, run_async
 from ..errors import Denied, Error, Full, InvalidRequest, NotFound, Unsupported
-from . import undo
+from . import firings, undo
 from .declared import Declared, names_of
 from .missing import Missing
 from .orphans import Orphans
@@ -133,7 +133,7 @@ class Release:
                 self._missing.forget(queue)
             if is_due:
                 self._pending.add(queue)
-                undone = yield from self._store(queue, of_queue, notes["setting"])
+                undone = yield from self._store(queue, of_queue, notes["setting"], running)
                 # A worker of another release may be storing at this moment. So its notes stay for one more round.
                 yield from self._register.remove(it for it in undone if len(running) == 1 or it.id in self._seen)
             elif queue in self._pending:
@@ -153,7 +153,7 @@ class Release:
         yield from self._register.remove(silent)
         return {self._id, *(note.fields["release"] for note in workers if note not in silent)}
 
-    def _store(self, queue: str, stored: list[Note], earlier: list[Note]) -> Steps[list[Note]]:
+    def _store(self, queue: str, stored: list[Note], earlier: list[Note], running: set[str]) -> Steps[list[Note]]:
         """Makes the queue as this release declares it, which can be not at all. Returns the notes that it has undone."""
         session, schedules = self._session, list(self._declared.schedules(queue))
         patterns = self._declared.patterns(queue)
@@ -170,6 +170,9 @@ class Release:
         outdated = [note for name, note in noted.items() if name not in settings]
         try:
             removed = {name for note in others for name in note.fields["schedules"]}.difference(schedules)
+            served = {name for note in others if note.fields["release"] in running for name in note.fields["schedules"]}
+            if schedules and removed - served:
+                yield from firings.make_up(session, queue, removed - served, schedules, self._declared.tasks)
             if removed:
                 yield from self._orphans.note(queue, removed)
             for name in removed:
