@@ -1,6 +1,7 @@
 package ftqueue
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,12 +84,30 @@ func (c *Client) CancelFlow(ctx context.Context, job JobRef) (FlowChange, error)
 }
 
 // RetryFlow retries a job's dead descendants, and then the job if it is dead. Finished steps and children do not run again.
-// By key, it takes the newest job. Otherwise it is like [Client.CancelFlow].
+// By key, it takes the newest job. A dead letter moves back, and gets a new ID. Otherwise it is like [Client.CancelFlow].
 func (c *Client) RetryFlow(ctx context.Context, job JobRef) (FlowChange, error) {
-	return c.changeFlow(ctx, job, api.FlowActionRetry)
+	sum, err := c.changeFlow(ctx, job, api.FlowActionRetry)
+	if !errors.Is(err, ErrNotFound) {
+		return sum, err
+	}
+	filter := api.ItemFilter{Key: shortened(job.Key)}
+	if job.ID != 0 {
+		filter.SourceIDs = []uint64{job.ID}
+	}
+	f := finder{spec: spec{defaults: NewJob{Queue: job.Queue}}, ctx: ctx, client: c}
+	letter := f.locateLetter(filter, c.scopeOf(job))
+	if letter == nil {
+		return sum, cmp.Or(f.err, err)
+	}
+	if letter.State != api.StateReady {
+		return sum, nil
+	}
+	response, err := c.API.MoveItemsByID(ctx, api.MoveItemsByIDRequest{Queue: letter.Queue, IDs: []uint64{letter.ID}})
+	sum.Jobs += uint64(value(response).Moved)
+	return sum, err
 }
 
-// RestartFlow is [Client.RetryFlow] from the start, for a dead job: it first removes its descendants, steps and results.
+// RestartFlow is [Client.RetryFlow] from the start, for a dead job that is no dead letter: it first removes its descendants, steps and results.
 func (c *Client) RestartFlow(ctx context.Context, job JobRef) (FlowChange, error) {
 	return c.changeFlow(ctx, job, api.FlowActionRestart)
 }

@@ -57,7 +57,8 @@ func (w *Worker) warnOfCaps() {
 			queues[queue], _ = call(w.accepting, w, w.client.API.GetQueue, api.GetQueueRequest{Queue: queue})
 		}
 		q := value(queues[queue]).Queue
-		if q.MaxAttempts > 0 && q.MaxAttempts < h.maxAttempts && (!q.DefaultAttempts || len(name) > longestHandled) {
+		// The cluster finds a task's own limit by the job's header, and events have none.
+		if q.MaxAttempts > 0 && q.MaxAttempts < h.maxAttempts && (!q.DefaultAttempts || len(name) > longestHandled || len(h.topics) > 0) {
 			w.config.Logger.Warn("the queue's max attempts cap those of a task: raise them where they are declared, or with ftqueue set --max-attempts",
 				"task", name, "wanted", h.maxAttempts, "queue", queue, "max_attempts", q.MaxAttempts)
 		}

@@ -194,6 +194,15 @@ func TestDefaultsLetATaskExceedTwentyAttemptsButNotALimitThatWasSet(t *testing.T
 	})
 }
 
+func TestAHandlerOfEventsIsToldHowToGetItsAttempts(t *testing.T) {
+	inBubble(t, func(old *site, _ *proxy) {
+		s := old.switched()
+		s.task("square", square, ftqueue.Topics("order.*"), ftqueue.MaxAttempts(25))
+		s.drain()
+		s.has(s.log.String(), "cap those of a task: raise them")
+	})
+}
+
 func TestOnlyDeclareTakesBackTheAttemptsOfATask(t *testing.T) {
 	onBoth(t, func(s *site) {
 		high, plain := s.switched(), s.switched()

@@ -239,8 +239,17 @@ func (f *finder) byKey(key string, least uint64) (newest *api.Item) {
 	return newest
 }
 
-// letter searches up to four dead-letter queues in a row, and returns the job as a dead one of its own queue.
-func (f *finder) letter(filter api.ItemFilter, scope string) (found *api.Item) {
+// letter returns a dead letter as a dead job of its own queue.
+func (f *finder) letter(filter api.ItemFilter, scope string) *api.Item {
+	item := f.locateLetter(filter, scope)
+	if item != nil {
+		item.Queue, item.ID, item.Attempts, item.State = f.defaults.Queue, value(item.Source).ID, value(item.Source).Attempts, api.StateDead
+	}
+	return item
+}
+
+// locateLetter searches up to four dead-letter queues in a row.
+func (f *finder) locateLetter(filter api.ItemFilter, scope string) (found *api.Item) {
 	filter.SourceQueue = &f.defaults.Queue
 	request := api.FindItemsRequest{Queue: f.defaults.Queue, Filter: &filter}
 	for depth := 0; depth < 4 && found == nil && f.err == nil && request.Queue != ""; depth++ {
@@ -250,7 +259,6 @@ func (f *finder) letter(filter api.ItemFilter, scope string) (found *api.Item) {
 			var page *api.FindItemsResponse
 			page, err = f.client.API.FindItems(f.ctx, request)
 			for _, item := range where(value(page).Items, func(item api.Item) bool { return inScope(item, scope) }) {
-				item.Queue, item.ID, item.Attempts, item.State = f.defaults.Queue, value(item.Source).ID, value(item.Source).Attempts, api.StateDead
 				found = &item
 			}
 			request.PageToken = value(page).NextPageToken

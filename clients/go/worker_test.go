@@ -150,6 +150,22 @@ func TestResultsByIDAndKeyAlsoOfDeadLetters(t *testing.T) {
 	s.equal(*must(s.client.API.GetQueue(s.ctx, api.GetQueueRequest{Queue: "ftqueue.results." + s.queue})).Queue.Policy.MaxAge, time.Hour)
 }
 
+func TestRetryFlowMovesADeadLetterBack(t *testing.T) {
+	s := onCluster(t)
+	letters := s.queue + ".dead"
+	must(s.client.API.SetQueue(s.ctx, api.SetQueueRequest{Queue: letters}))
+	must(s.client.API.SetQueue(s.ctx, api.SetQueueRequest{Queue: s.queue, Policy: &api.Policy{DeadQueue: &letters}}))
+	task := s.task("square", square)
+	id := s.send(task, -1)
+	s.send(task, -2, ftqueue.Key("k"))
+	s.drain()
+	for i, job := range []ftqueue.JobRef{task.ByID(id), task.ByKey("k")} {
+		s.equal(must(s.client.RetryFlow(s.ctx, job)), ftqueue.FlowChange{Jobs: 1})
+		s.equal(s.settings().Ready, uint64(i+1))
+	}
+	s.is(failure(s.client.RetryFlow(s.ctx, task.ByID(id))), ftqueue.ErrNotFound)
+}
+
 func TestARetryRightAfterACancelStopsTheEarlierAttempt(t *testing.T) {
 	s := onCluster(t)
 	// No renewal comes in time to find the loss.

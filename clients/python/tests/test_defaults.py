@@ -359,3 +359,10 @@ def test_a_fake_fires_schedules_when_its_clock_advances(ftqueue_fake, options, f
     assert [len(ftqueue_fake.sent(task)) for task in (hourly, often, keyed)] == ([3, 106, 1] if fires else [0, 0, 0])
     assert [time - times[0] for time in times] == [timedelta(hours=n) for n in range(3 * fires)]
     assert all(time.minute == 30 for time in times)
+
+
+def test_a_handler_of_events_is_told_how_to_get_its_attempts(shared, caplog):
+    app = ftqueue.App(name="shop", defaults="0.6")
+    app.task(lambda job: None, name="audit", topics="order.*", max_attempts=25)
+    app.run(until_empty=True)
+    assert "task 'audit' gets only 20 attempts: raise max_attempts of queue 'default'" in caplog.text

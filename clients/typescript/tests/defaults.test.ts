@@ -97,6 +97,26 @@ test("without the switch, the warning of too few attempts names it", async () =>
   assert.match(log.join(), /only 20 attempts of its 25: .* give the app defaults: "0.6"/);
 });
 
+test("a handler of events is told how to get its attempts", async () => {
+  const { app, log } = newApp({ defaults: "0.6", name: "shop" });
+  app.task("audit", () => {}, { topics: ["order.*"], maxAttempts: 25 });
+  await new Fake(app).run();
+  assert.match(log.join(), /task audit gets only 20 attempts of its 25: raise maxAttempts of/);
+});
+
+test("a task retries its dead letter", async () => {
+  const { app, queue } = newApp(cluster.options);
+  app.queue(queue, { deadQueue: `${queue}.dead` });
+  const fail = () => Promise.reject(new Error("no"));
+  const [mail, sms] = [app.task("mail", fail, { maxAttempts: 1 }), app.task("sms", fail, { maxAttempts: 1 })];
+  const [, second] = [await mail.send({}, SEVEN), await sms.send({}, SEVEN)];
+  await app.run({ untilEmpty: true });
+  const tasks = async () => (await app.client.call("ListItems", { queue })).items.map((item) => item.task);
+  assert.deepEqual([await tasks(), await mail.retry(SEVEN), await tasks()], [[], 1, ["mail"]]);
+  assert.deepEqual([await sms.retry(second), await tasks()], [1, ["mail", "sms"]]);
+  await assert.rejects(sms.retry(second), { code: "NOT_FOUND" });
+});
+
 test("a result stays for its own task's time", async () => {
   const { app, queue } = newApp(cluster.options);
   const [brief, long] = [app.task("brief", () => 1, { keepResult: "1s" }), app.task("long", () => 2, { keepResult: "30d" })];

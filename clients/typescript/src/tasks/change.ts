@@ -4,7 +4,7 @@ import type { Caller } from "../client/client.js";
 import { CallError, is } from "../client/errors.js";
 import type { ChangeFlowRequest } from "../generated/api.js";
 import { chunks, sharesKey } from "./items.js";
-import type { Target } from "./results.js";
+import { findLetter, type Target } from "./results.js";
 import { cancelFlow, pages, retryFlow } from "./tree.js";
 
 /** Returns how many jobs have changed, with the descendants. */
@@ -31,6 +31,20 @@ export async function changeFlow(client: Caller, target: Target, action: ChangeF
   if (!unreached) return changed;
   const message = `${unreached} descendants of the job in ${target.queue} are beyond the caller's permissions`;
   throw new CallError(message, "PERMISSION_DENIED", "RIGHT_MISSING", "unknown");
+}
+
+/** A job that has become a dead letter moves back. */
+export async function retry(client: Caller, target: Target): Promise<number> {
+  try {
+    return await changeFlow(client, target, "ACTION_RETRY");
+  } catch (error) {
+    if (!is(error, "NOT_FOUND")) throw error;
+    const { queue, id, key, keyScope } = target;
+    const letter = await findLetter(client, { sourceQueue: queue, sourceIds: id === undefined ? [] : [id], key }, keyScope);
+    if (!letter) throw error;
+    if (letter.state !== "STATE_READY") return 0;
+    return (await client.call("MoveItemsById", { queue: letter.queue, ids: [letter.id] })).moved;
+  }
 }
 
 /** Their children go on. */

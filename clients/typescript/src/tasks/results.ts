@@ -203,20 +203,29 @@ export class Results {
   }
 
   async #deadLetter(wanted: ItemFilterInput, keyScope?: string): Promise<Item | undefined> {
-    const filter = { ...wanted, sourceQueue: this.queue };
-    const options = { signal: this.lookup.signal };
-    const unreadable = ignore("NOT_FOUND", "PERMISSION_DENIED");
-    let last: Item | undefined;
-    for (let queue = this.queue, depth = 0; depth < DEPTH && !last; depth++) {
-      queue = (await this.client.call("GetQueue", { queue }, options).catch(unreadable))?.queue.policy?.deadQueue ?? "";
-      if (!queue || queue === this.queue) break;
-      let pageToken = "";
-      do {
-        const page = await this.client.call("FindItems", { queue, filter, pageToken }, options).catch(unreadable);
-        last = page?.items.findLast((item) => sharesKey(keyScope, item.keyScope)) ?? last;
-        pageToken = page?.nextPageToken ?? "";
-      } while (pageToken);
-    }
-    return last && { ...last, ...last.source, state: "STATE_DEAD" };
+    const letter = await findLetter(this.client, { ...wanted, sourceQueue: this.queue }, keyScope, this.lookup.signal);
+    return letter && { ...letter, ...letter.source, state: "STATE_DEAD" };
   }
+}
+
+/** The newest dead letter that matches, if the caller may read its queue. */
+export async function findLetter(
+  client: Caller,
+  filter: ItemFilterInput & { sourceQueue: string },
+  keyScope?: string,
+  signal?: AbortSignal,
+): Promise<Item | undefined> {
+  const unreadable = ignore("NOT_FOUND", "PERMISSION_DENIED");
+  let last: Item | undefined;
+  for (let queue = filter.sourceQueue, depth = 0; depth < DEPTH && !last; depth++) {
+    queue = (await client.call("GetQueue", { queue }, { signal }).catch(unreadable))?.queue.policy?.deadQueue ?? "";
+    if (!queue || queue === filter.sourceQueue) break;
+    let pageToken = "";
+    do {
+      const page = await client.call("FindItems", { queue, filter, pageToken }, { signal }).catch(unreadable);
+      last = page?.items.findLast((item) => sharesKey(keyScope, item.keyScope)) ?? last;
+      pageToken = page?.nextPageToken ?? "";
+    } while (pageToken);
+  }
+  return last;
 }

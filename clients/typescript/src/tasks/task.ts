@@ -5,7 +5,7 @@ import { chosenName, sha256 } from "../client/names.js";
 import { checkOptions } from "../client/settings.js";
 import { type Duration, millis } from "../time.js";
 import { asBatch } from "./batch.js";
-import { cancelOnly, changeFlow } from "./change.js";
+import { cancelOnly, changeFlow, retry } from "./change.js";
 import type { JoinOptions } from "./children.js";
 import { type FailureHandler, ON_FAILURE, runHandler } from "./failure.js";
 import { JOB_OPTIONS, type JobOptions, newItem, type Outgoing, Parcel, type SendOptions, shortened, withCure } from "./items.js";
@@ -173,12 +173,14 @@ export class Task<A extends object, R = void> {
   /**
    * Retries a dead job and its dead descendants, and returns how many those were. Finished steps and children do not run again,
    * unless `fromStart` removes them. With `keepKeys`, it throws a `CallError` if a job stays dead because its key was used since.
+   * Without `fromStart`, a dead letter moves back, and gets a new id.
    */
   async retry(
     job: bigint | string | null | { key: string },
     { queue = this.queue, fromStart = false }: { queue?: string; fromStart?: boolean } = {},
   ): Promise<number> {
-    return changeFlow(this.#app.client, targetOf(queue, job, this.#scope), fromStart ? "ACTION_RESTART" : "ACTION_RETRY");
+    const target = targetOf(queue, job, this.#scope);
+    return fromStart ? changeFlow(this.#app.client, target, "ACTION_RESTART") : retry(this.#app.client, target);
   }
 
   /**

@@ -101,13 +101,14 @@ export class Declarer {
     }
   }
 
-  async #warnIfCapped({ name, queue, options: { maxAttempts } }: AnyTask): Promise<void> {
+  async #warnIfCapped({ name, queue, options: { maxAttempts, topics } }: AnyTask): Promise<void> {
     if (!maxAttempts) return;
     const stored = (await this.app.client.call("GetQueue", { queue }).catch(ignore("NOT_FOUND")))?.queue;
-    const isDefault = stored?.defaultAttempts ?? true;
-    const most = (isDefault && Number(stored?.taskAttempts?.[name])) || (stored?.maxAttempts ?? DEFAULT_ATTEMPTS);
+    // The cluster finds a task's own limit by the job's header, and events have none.
+    const canWin = (stored?.defaultAttempts ?? true) && !topics?.length;
+    const most = (canWin && Number(stored?.taskAttempts?.[name])) || (stored?.maxAttempts ?? DEFAULT_ATTEMPTS);
     if (!most || most >= maxAttempts) return;
-    const cure = `raise maxAttempts of ${queue}${isDefault && !this.app.isCurrent ? ', or give the app defaults: "0.6"' : ""}`;
+    const cure = `raise maxAttempts of ${queue}${canWin && !this.app.isCurrent ? ', or give the app defaults: "0.6"' : ""}`;
     this.app.logger.warn(`task ${name} gets only ${most} attempts of its ${maxAttempts}: ${cure}`);
   }
 

@@ -3,10 +3,10 @@
 from dataclasses import dataclass, field
 from typing import Literal
 
-from .._plain import flows
+from .._plain import flows, letters
 from .._plain.session import Session
 from .._plain.steps import Steps
-from .._tasks import letters, results
+from .._tasks import results
 from ..values import Children, Item, Progress, Saved, SignalWait
 from .checkpoint import parse
 

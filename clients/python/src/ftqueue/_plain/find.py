@@ -1,13 +1,17 @@
 """The calls that find and change items, and those for keys. Each becomes a method of `Client` and of `AsyncClient`."""
 
+import logging
 from collections.abc import Iterable
 from typing import get_args
 
+from ..errors import Denied
 from ..values import Change, Filter, Item, Key, Moved, Page
-from . import convert, pb
+from . import convert, letters, pb
 from .queues import MAX_TOUCHED, list_pages
 from .session import Session
 from .steps import Steps
+
+log = logging.getLogger("ftqueue")
 
 
 def find_items(
@@ -25,6 +29,9 @@ def change_items(session: Session, queue: str, change: Change, which: Filter | I
     that has left the filter's states meanwhile, and does not retry one that has run since. So each is changed once.
     After a failover the count can be too low. A retry by ids is not repeated after a try of unknown outcome.
 
+    A retry also moves the queue's dead letters back that match or had these ids, unless the filter is `Filter()`.
+    They get new ids.
+
     Args:
         change: `retry` makes dead items ready. `retry_now` makes delayed ones ready too. `cancel` makes items dead,
             and their workers stop them. `remove` removes them.
@@ -38,13 +45,50 @@ def change_items(session: Session, queue: str, change: Change, which: Filter | I
         ids, next_lease = yield from select(session, search)
         request.states.extend(search.filter.states)
         request.before_lease = next_lease if is_retry else 0
+        # The letters are found first too, so that a job that dies again is not retried twice.
+        dead = (yield from _letters(session, queue, _among_letters(queue, which))) if is_retry else {}
     else:
-        ids = sorted(set(which))
+        ids, dead = sorted(set(which)), {}
+        # A search of the dead-letter queue takes long, so a single id gets one only if it needs it.
+        if is_retry and len(ids) > 1:
+            dead = yield from _letters(session, queue, [pb.ItemFilter(source_ids=part) for part in _parts(ids)])
     total = 0
-    for at in range(0, len(ids), MAX_TOUCHED):
-        request.ids[:] = ids[at : at + MAX_TOUCHED]
+    for part in _parts(ids):
+        request.ids[:] = part
         total += (yield from session.call("ChangeItems", request)).changed
+    if is_retry and not isinstance(which, Filter) and len(ids) == 1 and not total:
+        dead = yield from _letters(session, queue, [pb.ItemFilter(source_ids=ids)])
+    for place, found in dead.items():
+        try:
+            total += (yield from move_items_by_id(session, place, found)).moved
+        except Denied as error:
+            log.warning("%d dead letter(s) of queue %r stay in %r: %s", len(found), queue, place, error)
     return total
+
+
+def _parts(ids: list[int]) -> list[list[int]]:
+    return [ids[at : at + MAX_TOUCHED] for at in range(0, len(ids), MAX_TOUCHED)]
+
+
+def _among_letters(queue: str, which: Filter) -> list[pb.ItemFilter]:
+    """The filter for the dead letters of a queue, if it means any. As in `ftqueue retry`, an empty one does not."""
+    wanted = convert.item_filter(which)
+    takes_dead = not wanted.states or pb.Item.STATE_DEAD in wanted.states
+    return [wanted] if takes_dead and wanted.ByteSize() and which.source in (None, queue) and not which.parent else []
+
+
+def _letters(session: Session, queue: str, filters: list[pb.ItemFilter]) -> Steps[dict[str, list[int]]]:
+    """The ids of a queue's dead letters that match any of the filters, by the queue that has them."""
+    found: dict[str, list[int]] = {}
+    for place in (yield from letters.places(session, queue)) if filters else ():
+        try:
+            for wanted in filters:
+                search = pb.FindItemsRequest(queue=place, filter=wanted, ids_only=True)
+                search.filter.states[:], search.filter.source_queue = [pb.Item.STATE_READY], queue
+                found.setdefault(place, []).extend((yield from select(session, search))[0])
+        except Denied as error:
+            log.warning("the dead letters of queue %r stay in %r: %s", queue, place, error)
+    return found
 
 
 def move_items_by_id(
@@ -60,8 +104,8 @@ def move_items_by_id(
         search = pb.FindItemsRequest(queue=queue, filter=convert.item_filter(which), ids_only=True)
         which, _ = yield from select(session, search)
     ids, moved = sorted(set(which)), 0
-    for at in range(0, len(ids), MAX_TOUCHED):
-        request = pb.MoveItemsByIdRequest(queue=queue, to_queue=to, ids=ids[at : at + MAX_TOUCHED])
+    for part in _parts(ids):
+        request = pb.MoveItemsByIdRequest(queue=queue, to_queue=to, ids=part)
         moved += (yield from session.call("MoveItemsById", request)).moved
     return Moved(moved=moved, stayed=len(ids) - moved)
 

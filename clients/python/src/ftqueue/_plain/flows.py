@@ -7,7 +7,7 @@ from typing import Any
 
 from ..errors import Denied, Error, NotFound, Unsupported
 from ..values import Children, ChildResult, Filter, Item, JobId, NewItem, Progress, ResultPage, Seconds, State
-from . import convert, find, pb, queues, walk
+from . import convert, find, letters, pb, queues, walk
 from .session import Session
 from .steps import Steps
 
@@ -159,13 +159,21 @@ def retry_flow(
     """Retries the dead descendants of a job, and then the job. Returns how many jobs that were.
 
     Parents resume from their checkpoints, and finished children do not run again. It raises as `cancel_flow` does.
+    A job that has become a dead letter moves back, and gets a new id.
 
     Args:
         key: Without an id, the newest job with this key. With `key_scope`, jobs of other scopes are left out.
         from_start: For a dead job: removes its descendants, its checkpoint and its results, so that all runs again.
     """
-    action = "ACTION_RESTART" if from_start else "ACTION_RETRY"
-    return _change(session, pb.ChangeFlowRequest(queue=queue, action=action, **which(id, key, key_scope)))
+    action, job = "ACTION_RESTART" if from_start else "ACTION_RETRY", which(id, key, key_scope)
+    try:
+        return (yield from _change(session, pb.ChangeFlowRequest(queue=queue, action=action, **job)))
+    except NotFound:
+        if from_start or not (letter := (yield from letters.locate(session, queue, **job))):
+            raise
+    if letter.state != "ready":
+        return 0
+    return (yield from find.move_items_by_id(session, letter.queue, [letter.id])).moved
 
 
 def which(id: int | None, key: str | None, key_scope: str = "") -> dict[str, Any]:

@@ -11,12 +11,11 @@ from collections.abc import Iterable, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 from functools import partial
 
-from .._plain import queues
+from .._plain import letters, queues
 from .._plain.session import Session
 from .._plain.steps import Steps, Wait
 from ..errors import Denied, NotFound, Unavailable
 from ..values import Item, NewItem
-from . import letters
 from .host import TaskFacts
 from .limits import shortened
 from .missing import Declaration

@@ -3,37 +3,49 @@
 import contextlib
 import dataclasses
 
-from .._plain import convert, pb, queues
-from .._plain.session import Session
-from .._plain.steps import Steps
 from ..errors import Denied, NotFound, Unsupported
 from ..values import Item
+from . import convert, pb, queues
+from .session import Session
+from .steps import Steps
 
 # How many dead-letter queues in a row are followed.
 _DEPTH = 4
 
 
-def find(
+def places(session: Session, queue: str) -> Steps[list[str]]:
+    """The dead-letter queues that can have jobs of a queue, as far as the caller can follow them."""
+    found: list[pb.Queue] = []
+    with contextlib.suppress(Denied, NotFound, Unsupported):
+        place = yield from _queue(session, queue)
+        while len(found) < _DEPTH and place.policy.dead_queue not in ("", queue, *(it.name for it in found)):
+            place = yield from _queue(session, place.policy.dead_queue)
+            found.append(place)
+    return [it.name for it in found if it.ready or it.leased or it.delayed or it.dead]
+
+
+def locate(
     session: Session, queue: str, *, id: int | None = None, key: str | None = None, key_scope: str = ""
 ) -> Steps[Item | None]:
-    """The job as a dead item of `queue`: the one with this id, or the newest with this key that has no other scope.
+    """The dead letter that had this id in `queue`, or the newest with this key that has no other scope.
 
     None also if the caller may not read the dead-letter queue, or if the replica is too old to search it.
     """
     wanted = pb.ItemFilter(source_queue=queue, source_ids=[id] if id else [], key=key)
     with contextlib.suppress(Denied, NotFound, Unsupported):
-        place = yield from _queue(session, queue)
-        for _ in range(_DEPTH):
-            if place.policy.dead_queue in ("", queue):
-                break
-            place = yield from _queue(session, place.policy.dead_queue)
-            has_items = place.ready or place.leased or place.delayed or place.dead
-            if (
-                has_items
-                and (item := (yield from _search(session, place.name, wanted, key_scope)))
-                and (source := item.source)
-            ):
-                return dataclasses.replace(item, queue=queue, id=source.id, attempts=source.attempts, state="dead")
+        for place in (yield from places(session, queue)):
+            if item := (yield from _search(session, place, wanted, key_scope)):
+                return item
+    return None
+
+
+def find(
+    session: Session, queue: str, *, id: int | None = None, key: str | None = None, key_scope: str = ""
+) -> Steps[Item | None]:
+    """The same as a dead item of `queue`."""
+    item = yield from locate(session, queue, id=id, key=key, key_scope=key_scope)
+    if item and (source := item.source):
+        return dataclasses.replace(item, queue=queue, id=source.id, attempts=source.attempts, state="dead")
     return None
 
 

@@ -1,0 +1,60 @@
+"""A retry finds a dead job also after it has moved to a dead-letter queue."""
+
+import pytest
+
+import ftqueue
+from ftqueue import Filter
+
+pytestmark = pytest.mark.ftqueue(replicas=1)
+
+
+@pytest.fixture
+def letters(client):
+    """The job 1 of `q` is dead there. `failed` has its jobs 2 and 3, a job of `other`, and a stranger."""
+    client.send("failed", "stranger")
+    for queue, body, error in [("q", "dead", "503"), ("q", "a", "503"), ("q", "b", "404"), ("other", "o", "503")]:
+        client.set_queue(queue, dead_queue="" if body == "dead" else "failed")
+        client.send(queue, body)
+        client.release(client.receive(queue), dead=True, error=error)
+
+
+@pytest.mark.usefixtures("letters")
+@pytest.mark.parametrize(
+    ("change", "which", "ready"),
+    [
+        ("retry", Filter(state="dead"), ["dead", "a", "b"]),
+        ("retry_now", Filter(error="503"), ["dead", "a"]),
+        ("retry", [3], ["b"]),
+        ("retry", [1, 2], ["dead", "a"]),
+        ("retry", Filter(), ["dead"]),
+        ("retry_now", Filter(state="delayed"), []),
+        ("retry", Filter(source="other"), []),
+    ],
+)
+def test_change_items_retries_the_dead_letters_of_its_queue(client, change, which, ready):
+    assert client.change_items("q", change, which) == len(ready)
+    assert [item.body.decode() for item in client.list_items("q") if item.state == "ready"] == ready
+    assert client.get_queue("other").ready == 0
+
+
+@pytest.mark.usefixtures("letters")
+def test_a_removal_leaves_them(client):
+    assert (client.change_items("q", "remove", Filter(state="dead")), client.get_queue("failed").ready) == (1, 4)
+
+
+def test_a_task_retries_its_dead_letter(client):
+    app = ftqueue.App(defaults="0.6")
+    app.queue("default", dead_queue="failed")
+
+    def reject(job):
+        raise ftqueue.Reject("no")
+
+    mail, sms = app.task(reject, name="mail", key="7"), app.task(reject, name="sms", key="7")
+    _, second = mail.send(), sms.send()
+    app.run(until_empty=True)
+    assert mail.retry(key="7") == 1
+    assert [item.task for item in client.list_items("default")] == ["mail"]
+    assert sms.retry(second) == 1
+    assert [item.task for item in client.list_items("default")] == ["mail", "sms"]
+    with pytest.raises(ftqueue.NotFound):
+        sms.retry(second)
