@@ -35,7 +35,7 @@ pub(super) struct PolicyArguments {
     #[arg(long, value_name = "RATE")]
     rate: Option<Rate>,
 
-    /// With --rate: after enough idle time, this many jobs can start at once. Without it, starts are spread evenly
+    /// With --rate: after enough idle time, this many jobs can start at once. 0 spreads them evenly, as in a new queue. Without it, the burst stays, up to the rate's count
     #[arg(long, value_name = "N", requires = "rate")]
     burst: Option<u32>,
 
@@ -119,6 +119,22 @@ pub(super) struct PolicyArguments {
 impl PolicyArguments {
     pub(super) fn keeps_keys(&self) -> bool {
         self.keep_keys.is_some() || self.key_window.is_some()
+    }
+
+    /// Whether it sets a rate without saying what becomes of its burst.
+    pub(super) fn omits_burst(&self) -> bool {
+        let omits = |rate: Option<Rate>, burst: Option<u32>| {
+            rate.is_some_and(Rate::is_limit) && burst.is_none()
+        };
+        omits(self.rate, self.burst) || omits(self.rate_per_group, self.burst_per_group)
+    }
+
+    /// In the API, a rate and its burst are one setting. Here they are two flags, and a flag that is not given changes nothing.
+    pub(super) fn keep_bursts(&mut self, present: &Policy) {
+        self.burst = self.burst.or_else(|| self.rate?.burst_from(Rate::of(present)));
+        self.burst_per_group = self
+            .burst_per_group
+            .or_else(|| self.rate_per_group?.burst_from(Rate::of_groups(present)));
     }
 
     /// What these flags do to the groups of a queue with this policy, if that can surprise.

@@ -47,6 +47,11 @@ impl Rate {
         Self { burst: burst.unwrap_or(0), ..self }
     }
 
+    /// The burst that this rate takes over from an earlier one, if there is any.
+    pub(super) fn burst_from(self, earlier: Option<Self>) -> Option<u32> {
+        Some(earlier?.burst.min(self.count)).filter(|burst| *burst > 0)
+    }
+
     pub(super) fn is_limit(self) -> bool {
         self.count > 0
     }

@@ -95,7 +95,7 @@ pub(super) async fn set(arguments: SetArguments) -> io::Result<Exit> {
         max_attempts,
         default_attempts,
         task_attempts,
-        policy,
+        mut policy,
         overrides,
         on_failure,
         no_on_failure,
@@ -108,6 +108,20 @@ pub(super) async fn set(arguments: SetArguments) -> io::Result<Exit> {
         return Ok(Exit::Usage);
     }
     let caller = queue.caller();
+    if policy.omits_burst() {
+        let present = match caller.client.describe_queue(&queue.name).await {
+            Ok(present) => present,
+            Err(error) => return names::failed(&caller, "set", &queue.name, &error).await,
+        };
+        // A plain change is one of the values beneath the overrides.
+        let policy_of = |it: QueueInfo| {
+            let beneath = it.overrides().filter(|_| !overrides.is_override);
+            beneath.map(|it| it.policy).or_else(|| it.policy())
+        };
+        if let Some(present) = present.and_then(policy_of) {
+            policy.keep_bursts(&present);
+        }
+    }
     let update = policy.apply(QueueSettings { paused: None, lease, max_attempts }.into());
     let update = annotations.into_iter().fold(update, |it, (key, value)| it.annotation(key, value));
     let update = remove_annotations.into_iter().fold(update, QueueUpdate::remove_annotation);

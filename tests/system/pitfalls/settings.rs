@@ -184,3 +184,20 @@ async fn limits_of_groups_say_what_they_do_to_order_and_speed() {
         ],
     );
 }
+
+#[tokio::test]
+async fn a_new_rate_keeps_its_burst() {
+    let (cluster, _) = start().await;
+    said(
+        &cluster,
+        "set q --create --rate 500/day --burst 100 --rate-per-group 9/h --burst-per-group 3",
+    );
+    for (flags, shown) in [
+        ("--rate 600/day --rate-per-group 8/h", "rate 600/d (burst 100), rate 8/h (burst 3) per"),
+        ("--rate 5/h --override", "rate = 5/h (burst 5) (once cleared: 600/d (burst 100))"),
+        ("--rate 700/day", "rate = 5/h (burst 5) (once cleared: 700/d (burst 100))"),
+        ("--clear-overrides --rate 800/day --burst 0", "rate 800/d, rate 8/h (burst 3) per group"),
+    ] {
+        has(&said(&cluster, &format!("set q {flags}")).0, &[shown]);
+    }
+}
