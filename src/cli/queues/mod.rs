@@ -188,7 +188,7 @@ pub(crate) async fn run(command: QueuesCommand) -> io::Result<Exit> {
         QueuesCommand::Events(arguments) => events::run(arguments).await,
         QueuesCommand::Timeline(arguments) => interruptible(timeline::run(arguments)).await,
         QueuesCommand::Search(arguments) => search::run(arguments).await,
-        QueuesCommand::Key(arguments) => interruptible(key::run(arguments)).await,
+        QueuesCommand::Key(arguments) => key::run(arguments).await,
         QueuesCommand::Export(arguments) => export::run(arguments).await,
         QueuesCommand::Import(arguments) => import::run(arguments).await,
         QueuesCommand::Purge(arguments) => manage::purge(arguments).await,

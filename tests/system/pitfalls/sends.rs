@@ -96,5 +96,14 @@ async fn a_key_can_be_freed_for_one_task() {
     quietly(&cluster, &["key q 7 --task a --free"]);
     let is_taken = |task| record(&cluster, &format!("key q 7 --task {task}"))["taken"] == true;
     assert_eq!(["a", "b", "c"].map(is_taken), [false, true, true]);
-    has(&ok(&cluster, &words("key q 7 --free")), &["for all 2 tasks"]);
+
+    let mistyped = tells(&cluster, "key q 7 --task bb --free", 0, &["check the name"]);
+    has(&mistyped, &["is not taken by bb, but by another task"]);
+    assert_eq!(record(&cluster, "key q 7 --task bb")["taken_in_other_scope"], true);
+    assert_eq!(ok(&cluster, &words("key q 8 --task b")), "the key 8 of q is free\n");
+    tells(&cluster, "key q 7 --free", 2, &["--task frees that of one", "pass --yes"]);
+    assert_eq!(["a", "b", "c"].map(is_taken), [false, true, true]);
+    has(&ok(&cluster, &words("key q 7 --free --yes")), &["for all 2 tasks"]);
+    // A key without a scope is the same for all, so there is nothing to ask.
+    quietly(&cluster, &["send q x --key 7", "key q 7 --free"]);
 }
