@@ -103,7 +103,7 @@ func (c *Client) RetryFlow(ctx context.Context, job JobRef) (FlowChange, error) 
 		return sum, nil
 	}
 	response, err := c.API.MoveItemsByID(ctx, api.MoveItemsByIDRequest{Queue: letter.Queue, IDs: []uint64{letter.ID}})
-	sum.Jobs += uint64(value(response).Moved)
+	sum.Jobs, sum.Skipped = uint64(value(response).Moved), uint64(value(response).Skipped)
 	return sum, err
 }
 

@@ -279,29 +279,35 @@ func TestTheJobsOfARenamedCronTaskDoNotHoldUpItsGroup(t *testing.T) {
 }
 
 func TestARollbackMakesUpTheFiringThatARenamedTaskHasMissed(t *testing.T) {
-	for hasRun, want := range map[bool]int{false: 1, true: 0} {
-		inBubble(t, func(s *site, _ *proxy) {
-			var runs []time.Time
-			deploy := func(name string) {
-				r := s.switched()
-				cron := r.task(name, func(_ context.Context, job *ftqueue.Job, _ int) (int, error) {
-					if name == "sweep" {
-						runs = append(runs, job.DueTime)
-					}
-					return 0, nil
-				}, ftqueue.Group("g"))
-				r.worker.Schedule(name, "@hourly", cron.With(number{}))
-				r.drain()
-			}
+	for _, hasRun := range []bool{false, true} {
+		s := onCluster(t)
+		var runs []time.Time
+		deploy := func(name string) {
+			r := s.switched()
+			cron := r.task(name, func(_ context.Context, job *ftqueue.Job, _ int) (int, error) {
+				if name == "sweep" {
+					runs = append(runs, job.DueTime)
+				}
+				return 0, nil
+			}, ftqueue.Key("nightly"), ftqueue.Group("g"))
+			r.worker.Schedule(name, "@yearly", cron.With(number{}))
+			r.drain()
+		}
+		setCron := func(cron string) api.Schedule {
+			schedule := api.Schedule{Queue: s.queue, Name: "cleanup", Cron: cron, Item: s.schedules()[0].Item}
+			return must(s.client.API.SetSchedule(s.ctx, api.SetScheduleRequest{Schedule: &schedule})).Schedule
+		}
+		deploy("cleanup")
+		setCron("@every 1s")
+		for s.settings().Ready == 0 {
+			time.Sleep(50 * time.Millisecond)
+		}
+		want := []time.Time{setCron("@yearly").LastTime}
+		if hasRun {
+			want = nil
 			deploy("cleanup")
-			time.Sleep(time.Hour + time.Minute)
-			fired := s.schedules()[0].LastTime
-			if hasRun {
-				deploy("cleanup")
-			}
-			deploy("sweep")
-			s.equal(len(runs), want)
-			s.equal(hasRun || runs[0].Equal(fired), true)
-		})
+		}
+		deploy("sweep")
+		s.equal(runs, want)
 	}
 }

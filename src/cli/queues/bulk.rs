@@ -29,7 +29,7 @@ pub(super) struct Bulk<'a> {
     pub(super) caller: Caller,
     pub(super) queue: &'a str,
     pub(super) change: Change,
-    /// The dead letters that a retry takes too.
+    /// The dead letters that a retry or a purge takes too.
     pub(super) letters: Letters,
 }
 
@@ -78,7 +78,8 @@ impl Bulk<'_> {
             None if self.caller.json => {}
             None => tell(&format!("found {found}")),
         }
-        let why_not_all = match letters::count(&self.letters) {
+        let retried = if self.change == Change::Remove { 0 } else { letters::count(&self.letters) };
+        let why_not_all = match retried {
             0 if self.change == Change::RetryNow => {
                 "the others wait for children or a signal, or had changed since they were found"
             }
@@ -124,7 +125,10 @@ impl Bulk<'_> {
                 changed += more;
                 show(changed);
             };
-            result = letters::retry(&self.caller, &self.letters, note).await;
+            result = match self.change {
+                Change::Remove => letters::remove(&self.caller, &self.letters, note).await,
+                _ => letters::retry(&self.caller, &self.letters, note).await,
+            };
         }
         (changed, result.err())
     }

@@ -1,7 +1,7 @@
 //! Finds a queue's dead jobs that are ready jobs: those in its dead-letter queue, and those that other queues have sent to it.
 
 use super::{Caller, named};
-use crate::client::{CallError, Filter, ItemState, Selection};
+use crate::client::{CallError, Change, Filter, ItemState, QueueInfo, Selection};
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::net::proto::{DeadLetters, GetQueueReportRequest};
 
@@ -35,6 +35,22 @@ impl Places {
         }
         let may_read = report.queue.and_then(|it| it.may).is_some_and(|it| it.read);
         Ok(Self { all: report.dead_letters, may_read })
+    }
+
+    /// Where a filter finds more than it does in the queue itself. Unless it `has_state`, it finds the letters in that queue anyway.
+    pub(super) async fn beyond(
+        caller: &Caller,
+        queue: &str,
+        has_state: bool,
+    ) -> Result<Self, CallError> {
+        // The report can take long, and most queues have no dead-letter queue.
+        let has_none = |it: QueueInfo| it.dead_queue().is_none();
+        if !has_state && caller.client.describe_queue(queue).await?.is_none_or(has_none) {
+            return Ok(Self::default());
+        }
+        let mut places = Self::of(caller, queue).await?;
+        places.all.retain(|it| it.queue != queue || has_state);
+        Ok(places)
     }
 
     /// Each place, with the filter that finds there what this one would find among dead jobs.
@@ -87,8 +103,12 @@ impl Places {
 
 /// Such as `2 dead letters stay in failed`.
 pub(super) fn left_in(place: &DeadLetters, count: u64) -> String {
+    stay_in(&place.queue, count)
+}
+
+pub(super) fn stay_in(queue: &str, count: u64) -> String {
     let stay = if count == 1 { "letter stays" } else { "letters stay" };
-    format!("{count} dead {stay} in {}", named(&place.queue))
+    format!("{count} dead {stay} in {}", named(queue))
 }
 
 pub(super) fn count(letters: &Letters) -> u64 {
@@ -109,6 +129,21 @@ pub(super) async fn retry(
                 progress(it.moved - std::mem::replace(&mut before, it.moved))
             })
             .await?;
+    }
+    Ok(())
+}
+
+/// The same to remove them.
+pub(super) async fn remove(
+    caller: &Caller,
+    letters: &Letters,
+    mut progress: impl FnMut(u64),
+) -> Result<(), CallError> {
+    for (queue, selected) in letters {
+        let mut before = 0;
+        let note =
+            |(_, removed): (u64, u64)| progress(removed - std::mem::replace(&mut before, removed));
+        caller.client.change_jobs(queue, Change::Remove, selected, note).await?;
     }
     Ok(())
 }

@@ -7,12 +7,11 @@ use serde_json::json;
 
 use super::bulk::{Bulk, ConsentArguments, jobs_in, refused};
 use super::filter::{FILTER, FilterArguments, Simple};
-use super::letters::{Places, left_in};
+use super::letters::{Letters, Places, stay_in};
 use super::prefix::{self, Target, TargetArguments};
-use super::{Caller, interruptible, jobs, named, names, queue_name, schedule, subscriptions};
+use super::{Caller, interruptible, jobs, named, names, queue_name, schedule, subscriptions, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
-use crate::cli::output::paste::quoted_visibly;
 use crate::client::{CallError, Change, ItemState, QueueInfo, QueueUpdate, Remove};
 
 /// The most jobs that one call touches. If a call reaches this number, there may be more.
@@ -45,12 +44,13 @@ impl QueueArguments {
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Removes jobs permanently, including those that workers hold now. The queue, its settings, its schedules and its subscriptions stay. Counts them and \
-asks first, unless --id or --key alone names the jobs; a script must pass --yes. Without a filter, it also frees the keys of \
+asks first, unless --id or --key alone names the jobs; a script must pass --yes. --key takes the jobs of all tasks, unless you add --task. Without a filter, it also frees the keys of \
 the queue's --key-window, so that the same jobs can be sent again. To save jobs before they are removed, use `ftqueue export --remove`.
 
 Examples:
   ftqueue purge mail
   ftqueue purge mail --state dead --yes
+  ftqueue purge mail --state dead --with-dead-letters
   ftqueue purge mail --key reminder-7
   ftqueue purge hooks --group customer-42 --before 2d")]
 pub(crate) struct PurgeArguments {
@@ -61,6 +61,10 @@ pub(crate) struct PurgeArguments {
     #[arg(long = "id", value_name = "N", conflicts_with_all = [FILTER, "dry_run"])]
     item_id: Option<u64>,
 
+    /// Also remove the dead letters that `ftqueue peek` finds by this filter. Without it, they stay and are counted
+    #[arg(long, requires = FILTER, conflicts_with = "item_id")]
+    with_dead_letters: bool,
+
     #[command(flatten)]
     consent: ConsentArguments,
     #[command(flatten)]
@@ -69,32 +73,57 @@ pub(crate) struct PurgeArguments {
 
 /// Runs `purge`.
 pub(super) async fn purge(arguments: PurgeArguments) -> io::Result<Exit> {
-    let PurgeArguments { queue, item_id, consent, filter } = arguments;
-    let bulk = queue.bulk(Change::Remove);
-    let is_about_death = filter.state() == Some(ItemState::Dead) || filter.is_about_death();
-    if is_about_death && !bulk.caller.json {
-        // This is only for a hint, which must not stop a purge.
-        let places = Places::of(&bulk.caller, bulk.queue).await.unwrap_or_default();
-        // Without a state, the filter finds the letters in the queue itself.
-        let is_left = |queue: &str| queue != bulk.queue || filter.state().is_some();
-        for place in places.all.iter().filter(|it| it.count > 0 && is_left(&it.queue)) {
-            let which = match &*place.source_queue {
-                "" => "--cause failed".to_owned(),
-                source => format!("--source {}", quoted_visibly(source)),
-            };
-            let (left, name) = (left_in(place, place.count), quoted_visibly(&place.queue));
-            bulk.caller.hint(&format!("{left}: see `ftqueue purge {name} {which}`"));
+    let mut bulk = arguments.queue.bulk(Change::Remove);
+    if arguments.with_dead_letters {
+        // This changes nothing, so a signal may end the process.
+        bulk.letters = match letters_of(&bulk, &arguments.filter).await {
+            Ok(letters) => letters,
+            Err(error) => return bulk.failed(0, &error).await,
+        };
+        return purge_jobs(&bulk, &arguments).await;
+    }
+    let exit = purge_jobs(&bulk, &arguments).await?;
+    if exit != Exit::Ok {
+        return Ok(exit);
+    }
+    // Scripts for 0.5.0 rely on a purge to leave these alone. A failure here does not undo the purge.
+    interruptible(async {
+        for (queue, found) in letters_of(&bulk, &arguments.filter).await.unwrap_or_default() {
+            let left = stay_in(&queue, found.ids().len() as u64);
+            tell(&format!("{left}: --with-dead-letters removes those too"));
+        }
+        Ok(exit)
+    })
+    .await
+}
+
+/// The dead letters that `peek` shows for this filter.
+async fn letters_of(bulk: &Bulk<'_>, filter: &FilterArguments) -> Result<Letters, CallError> {
+    let mut letters = Letters::new();
+    if filter.includes_letters() && filter.contradiction().is_none() {
+        let places = Places::beyond(&bulk.caller, bulk.queue, filter.state().is_some()).await?;
+        for (place, wanted) in places.searches(&filter.for_items(&[])) {
+            let found = bulk.caller.client.select_jobs(&place.queue, &wanted).await?;
+            letters.extend((!found.ids().is_empty()).then(|| (place.queue.clone(), found)));
         }
     }
+    Ok(letters)
+}
+
+async fn purge_jobs(bulk: &Bulk<'_>, arguments: &PurgeArguments) -> io::Result<Exit> {
+    let PurgeArguments { ref queue, item_id, consent, ref filter, .. } = *arguments;
     let question = |items: &str| format!("Remove {items} for good?");
-    let state = match (item_id, filter.simple().filter(|_| !consent.dry_run)) {
-        (Some(id), _) => return interruptible(remove(&bulk, 1, [Chosen::Id(id)], false)).await,
+    let state = match (
+        item_id,
+        filter.simple().filter(|_| !consent.dry_run && !arguments.with_dead_letters),
+    ) {
+        (Some(id), _) => return interruptible(remove(bulk, 1, [Chosen::Id(id)], false)).await,
         (None, Some(Simple::Key(key))) => {
-            return interruptible(remove(&bulk, 1, [Chosen::Key(key)], false)).await;
+            return interruptible(remove(bulk, 1, [Chosen::Key(key)], false)).await;
         }
         (None, Some(Simple::All)) => None,
         (None, Some(Simple::State(state))) => Some(state),
-        (None, None) => return bulk.by_filter((&filter, &[]), consent, Some(question)).await,
+        (None, None) => return bulk.by_filter((filter, &[]), consent, Some(question)).await,
     };
     // Leased jobs come last, so that jobs handed out meanwhile are still found.
     let states = ItemState::ALL.into_iter().filter(|one| state.is_none_or(|state| state == *one));
@@ -114,7 +143,7 @@ pub(super) async fn purge(arguments: PurgeArguments) -> io::Result<Exit> {
             return Ok(exit);
         }
     }
-    interruptible(remove(&bulk, count.unwrap_or(0), states.map(Chosen::State), frees_keys)).await
+    interruptible(remove(bulk, count.unwrap_or(0), states.map(Chosen::State), frees_keys)).await
 }
 
 fn count_in(queue: &QueueInfo, state: ItemState) -> u64 {

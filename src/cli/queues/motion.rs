@@ -24,6 +24,7 @@ pub(super) struct Motion {
     /// Its cause.
     #[serde(skip_serializing_if = "Option::is_none")]
     stall: Option<String>,
+    pub(super) dead_letters: u64,
     /// The queue's own record has it.
     #[serde(skip)]
     waiting_for_signals: u64,
@@ -55,6 +56,7 @@ pub(super) async fn of_page(
             blocked_group,
             stall,
             waiting_for_signals,
+            dead_letters,
             ..
         } = status;
         let blocked =
@@ -71,6 +73,7 @@ pub(super) async fn of_page(
                 blocked_group: blocked_group.map(blocked),
                 stall: stall.map(|Stall { cause, .. }| cause),
                 waiting_for_signals,
+                dead_letters,
             },
         )
     };

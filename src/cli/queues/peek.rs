@@ -27,8 +27,10 @@ const DETAILS: usize = 4;
 /// The arguments of `peek`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Lists jobs by id and changes nothing. A long body is cut; --json has all of it. --key alone shows the newest job with \
-that key. With that or with --id, the exit code is 1 if there is no such job. `ftqueue events` also finds finished jobs.
+Lists jobs by id and changes nothing. A long body is cut; --json has all of it. With --id or --key alone, \
+the exit code is 1 if there is no such job. `ftqueue events` also finds finished jobs.
+
+--key finds the jobs of all tasks, as `ftqueue purge --key` does. For a key without a scope, --key --json prints only the newest job.
 
 With --id or a filter, it also finds the jobs of NAME in its dead-letter queue. It lists them last, as dead and with their old ids.
 
@@ -200,47 +202,55 @@ async fn list(
         (None, Some(Simple::Key(key))) => Some(caller.client.get_job_by_key(queue, key).await),
         (None, _) => None,
     };
-    let (mut left, mut wanted) = (*limit, filter.for_items(&[]));
+    // Scripts for 0.5.0 expect one record for a key: the newest. Their keys have no scopes.
+    let is_single = |job: &Job| item_id.is_some() || caller.json && job.key_scope().is_none();
     let missing = match one {
-        Some(Ok(found)) => return show(&found.answer).map(|()| Ok(false)),
+        Some(Ok(found)) if is_single(&found.answer) => {
+            return show(&found.answer).map(|()| Ok(false));
+        }
         Some(Err(error)) if error.reason() == "ITEM_NOT_FOUND" => Some(error),
         Some(Err(error)) => return Ok(Err(error)),
-        None => {
-            let search =
-                filter.simple().map_or(Search::Filter(&wanted), |_| Search::State(filter.state()));
-            let more = pages(caller, queue, search, &mut left, &mut show).await?;
-            if !filter.includes_letters() || !matches!(more, Ok(false)) {
-                return Ok(more);
-            }
-            None
-        }
+        Some(Ok(_)) | None => None,
     };
-    let mut places = match Places::of(caller, queue).await {
-        Ok(places) => places,
-        Err(error) => return Ok(Err(error)),
-    };
-    // Without a state, the queue's own letters were looked at above.
-    places.all.retain(|it| it.queue != *queue || filter.state().is_some());
-    wanted.0.source_ids.extend(item_id);
-    for (place, wanted) in places.searches(&wanted) {
-        let (search, mut newest) = (Search::Filter(&wanted), None);
-        let more = match missing {
-            None => pages(caller, &place.queue, search, &mut left, &mut show).await?,
-            Some(_) => {
-                let keep = |job: &Job| {
-                    newest = Some(job.clone());
-                    Ok(())
-                };
-                left = u32::MAX;
-                pages(caller, &place.queue, search, &mut left, keep).await?
-            }
+    let (mut left, mut wanted) = (*limit, filter.for_items(&[]));
+    if missing.is_none() {
+        let search = match filter.simple() {
+            Some(Simple::All | Simple::State(_)) => Search::State(filter.state()),
+            Some(Simple::Key(_)) | None => Search::Filter(&wanted),
         };
-        newest.iter().try_for_each(&mut show)?;
-        if newest.is_some() || !matches!(more, Ok(false)) {
+        let more = pages(caller, queue, search, &mut left, &mut show).await?;
+        if !filter.includes_letters() || !matches!(more, Ok(false)) {
             return Ok(more);
         }
     }
-    Ok(missing.map_or(Ok(false), Err))
+    let places = match Places::beyond(caller, queue, filter.state().is_some()).await {
+        Ok(places) => places,
+        Err(error) => return Ok(Err(error)),
+    };
+    wanted.0.source_ids.extend(item_id);
+    for (place, wanted) in places.searches(&wanted) {
+        let search = Search::Filter(&wanted);
+        if missing.is_some() && (item_id.is_some() || caller.json) {
+            let (mut newest, mut all) = (None, u32::MAX);
+            let keep = |job: &Job| {
+                newest = Some(job.clone());
+                Ok(())
+            };
+            if let Err(error) = pages(caller, &place.queue, search, &mut all, keep).await? {
+                return Ok(Err(error));
+            }
+            match newest {
+                Some(job) if is_single(&job) => return show(&job).map(|()| Ok(false)),
+                Some(_) => {}
+                None => continue,
+            }
+        }
+        let more = pages(caller, &place.queue, search, &mut left, &mut show).await?;
+        if !matches!(more, Ok(false)) {
+            return Ok(more);
+        }
+    }
+    Ok(missing.filter(|_| left == *limit).map_or(Ok(false), Err))
 }
 
 /// The same for the children of a job.

@@ -31,7 +31,8 @@ const CLEAR: &str = "\x1b[H\x1b[2J";
 #[derive(Args, Debug)]
 #[command(after_help = "\
 `ready` jobs wait for a worker. `leased` jobs are with a worker. `delayed` jobs wait for their time, their next attempt, their children or a signal. \
-`dead` jobs expired, were cancelled or failed their last attempt: `ftqueue peek NAME --state dead` shows why, `ftqueue retry NAME --failed` tries the failed ones again.
+`dead` jobs expired, were cancelled or failed their last attempt: `ftqueue peek NAME --state dead` shows why, `ftqueue retry NAME --failed` tries the failed ones again. \
+The column includes those that have moved to a dead-letter queue; in JSON, they are `dead_letters`.
 
 `age` is that of the next ready job. `in/s` and `out/s` count the jobs that were pushed and done, over the last minute. `note` \
 says why jobs do not move, or how many wait for a signal or sleep. Below the table stand the overrides: see `ftqueue set --help`.
@@ -41,7 +42,7 @@ The table leaves out the internal queues of our libraries, unless PREFIX begins 
 Examples:
   ftqueue queues
   ftqueue queues --watch
-  ftqueue queues --json | jq -r 'select(.dead > 0).name'")]
+  ftqueue queues --json | jq -r 'select(.dead + .dead_letters > 0).name'")]
 pub(crate) struct QueuesArguments {
     /// Only queues whose names begin with this
     #[arg(value_name = "PREFIX", default_value = "", hide_default_value = true)]
@@ -93,7 +94,7 @@ struct QueueJson<'a> {
 async fn show_queues(caller: &Caller, arguments: &QueuesArguments) -> io::Result<Exit> {
     let (mut next, mut after) = (None, String::new());
     let (mut queues, mut moving, mut internal) = (Vec::new(), HashMap::new(), 0);
-    let mut overridden = String::new();
+    let mut notes = String::new();
     loop {
         let page = caller.client.describe_queues(&arguments.prefix, MOST, next.as_deref()).await;
         let page = match page {
@@ -118,9 +119,16 @@ async fn show_queues(caller: &Caller, arguments: &QueuesArguments) -> io::Result
             if is_internal(&queue.name) && !arguments.prefix.starts_with("ftqueue") {
                 internal += 1;
             } else {
+                let letters = motions.get(&queue.name).map_or(0, |it| it.dead_letters);
+                let letters = queue.dead_queue().filter(|_| letters > 0).map(|name| {
+                    format!(
+                        "{letters} of its dead jobs moved to the dead-letter queue {}",
+                        named(name)
+                    )
+                });
                 moving.extend(motions.remove_entry(&queue.name));
-                for line in overrides::lines(&queue) {
-                    overridden += &format!("\n{}: {line}", named(&queue.name));
+                for line in overrides::lines(&queue).into_iter().chain(letters) {
+                    notes += &format!("\n{}: {line}", named(&queue.name));
                 }
                 queues.push(Queue::from(queue));
             }
@@ -131,7 +139,7 @@ async fn show_queues(caller: &Caller, arguments: &QueuesArguments) -> io::Result
         let has_more = next.is_some() || queues.len() > MOST as usize;
         queues.truncate(MOST as usize);
         let clear = if arguments.watch && io::stdout().is_terminal() { CLEAR } else { "" };
-        writeln!(io::stdout(), "{clear}{}{overridden}", queues_table(&queues, &moving).trim_fmt())?;
+        writeln!(io::stdout(), "{clear}{}{notes}", queues_table(&queues, &moving).trim_fmt())?;
         if internal > 0 {
             tell(&format!("and {internal} internal: see `ftqueue queues ftqueue.`"));
         }
@@ -150,8 +158,8 @@ fn queues_table(queues: &[Queue], motions: &HashMap<String, Motion>) -> Table {
         column.set_constraint(ColumnConstraint::ContentWidth);
     }
     for queue in queues {
-        let counts =
-            [queue.ready, queue.leased, queue.delayed, queue.dead].map(|it| it.to_string());
+        let dead = queue.dead + motions.get(&queue.name).map_or(0, |it| it.dead_letters);
+        let counts = [queue.ready, queue.leased, queue.delayed, dead].map(|it| it.to_string());
         let mut motion = motions.get(&queue.name).map(Motion::cells).unwrap_or_default();
         if queue.paused {
             motion[3] = "paused".to_owned();

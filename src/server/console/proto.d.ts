@@ -63,7 +63,7 @@ declare namespace Monitor {
   interface ReplicaStatus { id: number; state: string; state_ms: number; detail: string; behind: number; copy_percent?: number; disk_free_bytes?: number; disk_is_short: boolean }
   interface Totals { queues: number; ready: number; leased: number; delayed: number; dead: number; in_per_second: number; out_per_second: number; failed_per_second: number; partial: boolean }
   interface History { end_time_ms: number; step_ms: number; ready: number[]; in_per_second: number[]; out_per_second: number[]; failed_per_second: number[]; slowest_call_ms: number[] }
-  interface QueueStatus { name: string; ready: number; leased: number; delayed: number; dead: number; bytes: number; paused: boolean; oldest_ms?: number; in_per_second: number; out_per_second: number; failed_per_second: number; workers: number; asked_ms?: number; hindrance: string; at_limit: boolean; trend: number[]; may: QueueRights; blocked_group?: BlockedGroup; waiting_parents: number; waiting_for_signals: number; stall?: Stall; demand: number }
+  interface QueueStatus { name: string; ready: number; leased: number; delayed: number; dead: number; bytes: number; paused: boolean; oldest_ms?: number; in_per_second: number; out_per_second: number; failed_per_second: number; workers: number; asked_ms?: number; hindrance: string; at_limit: boolean; trend: number[]; may: QueueRights; blocked_group?: BlockedGroup; waiting_parents: number; waiting_for_signals: number; stall?: Stall; demand: number; dead_letters: number }
   interface QueueRights { push: boolean; read: boolean; manage: boolean; signal: boolean }
   interface BlockedGroup { group: string; item_id: number; oldest_ms: number }
   interface Stall { cause: string; item_id: number; waits_for: string; advice: string }
@@ -77,7 +77,7 @@ declare namespace Monitor {
   interface WorkerStatus { name: string; queues: string[]; asked_ms?: number; leased: number; items: HeldItem[] }
   interface HeldItem { queue: string; id: number; held_ms: number; attempts: number }
   interface ListTasksResponse { time_ms: number; serving: boolean; enabled: boolean; tasks: TaskStatus[]; partial: boolean; since_time_ms: number; before_time_ms: number; history_start_time_ms: number; step_ms: number; gaps: TaskGap[] }
-  interface TaskStatus { queue: string; task: string; ready: number; leased: number; delayed: number; dead: number; figures: TaskFigures; history: TaskHistory; changes: TaskChange[] }
+  interface TaskStatus { queue: string; task: string; ready: number; leased: number; delayed: number; dead: number; figures: TaskFigures; history: TaskHistory; changes: TaskChange[]; dead_letters: number }
   interface TaskFigures { done: number; failed: number; died: number; wait_median_ms?: number; wait_p99_ms?: number; run_median_ms?: number; run_p99_ms?: number; error: string; error_count: number }
   interface TaskHistory { done: number[]; failed: number[]; wait_median_ms: number[]; wait_p99_ms: number[]; run_median_ms: number[]; run_p99_ms: number[] }
   interface TaskChange { kind: string; time_ms: number; before: TaskFigures; after: TaskFigures }

@@ -16,6 +16,7 @@
 //! events     what happened lately
 //! bursts     deaths and ended leases, as few such events
 //! deaths     dead items by their errors
+//! letters    dead letters by their source and task
 //! status     a queue's status, and why it does not move
 //! viewer     what a caller may see
 //! overview, report, workers, tasks   the answers
@@ -28,6 +29,7 @@ pub(crate) mod diagnosis;
 mod events;
 mod history;
 mod holder;
+mod letters;
 mod overview;
 mod own_status;
 mod pace;

@@ -134,6 +134,7 @@ impl Watch {
         statuses.sort_by_key(|status| Reverse(rank(status)));
         statuses.truncate(limit);
         self.complete(&mut statuses).await?;
+        self.add_letters(viewer, &mut statuses).await?;
         Ok((statuses, more || all.len() > limit))
     }
 

@@ -3,6 +3,7 @@
 use std::time::Instant;
 
 use super::history::{History, wall_clock};
+use super::letters::DEPTH;
 use super::viewer::Viewer;
 use super::watch::Watch;
 use crate::core::jobs::queue::Queues;
@@ -10,9 +11,6 @@ use crate::model::operation::Name;
 use crate::net::proto::{DeadLetters, GetQueueReportResponse};
 use crate::server::callers::Right;
 use crate::server::runtime::Refusal;
-
-/// How many dead-letter queues in a row are followed.
-const DEPTH: usize = 4;
 
 impl Watch {
     /// None if there is no such queue.
@@ -35,6 +33,7 @@ impl Watch {
             true => self.deaths.of(&self.replica, (queue.clone(), None), status.dead).await?,
             false => Default::default(),
         };
+        self.add_letters(viewer, std::slice::from_mut(&mut status)).await?;
         let dead_letters = self.dead_letters(viewer, queue).await?;
         let none = History::default();
         let history = self.tracks.get(queue).map_or(&none, |track| &track.history);

@@ -75,7 +75,7 @@ impl Watch {
     /// # Errors
     /// If the replica stops.
     pub(crate) async fn statuses(
-        &self,
+        &mut self,
         viewer: &Viewer,
         prefix: &str,
         after: Option<String>,
@@ -85,6 +85,7 @@ impl Watch {
         let mut queues: Vec<_> =
             facts.iter().map(|it| self.status(viewer, it, Instant::now())).collect();
         self.add_demands(&mut queues).await?;
+        self.add_letters(viewer, &mut queues).await?;
         let next_after =
             queues.last().filter(|_| more).map(|it| it.name.clone()).unwrap_or_default();
         Ok(ListQueueStatusesResponse { queues, next_after, serving: self.serves_since.is_some() })
@@ -143,7 +144,7 @@ impl Watch {
         }
     }
 
-    /// A queue's status, without its demand, its workers and its trend.
+    /// A queue's status, without its demand, its dead letters, its workers and its trend.
     pub(super) fn status(&self, viewer: &Viewer, facts: &QueueFacts, now: Instant) -> QueueStatus {
         let (name, settings) = (&facts.summary.name, &facts.summary.settings);
         let counts @ [ready, leased, delayed, dead] = facts.summary.counts;
@@ -166,6 +167,7 @@ impl Watch {
             out_per_second,
             failed_per_second,
             demand: 0,
+            dead_letters: 0,
             workers: 0,
             asked_ms: self.unasked_for(name, now).map(milliseconds),
             hindrance: self.hindrance(facts, now).map(word).unwrap_or_default().to_owned(),
@@ -190,6 +192,19 @@ impl Watch {
         let names: Vec<_> = statuses.iter().map(|status| Name::from(&*status.name)).collect();
         let demands = self.demands(&names).await?;
         statuses.iter_mut().zip(demands).for_each(|(status, demand)| status.demand = demand);
+        Ok(())
+    }
+
+    pub(super) async fn add_letters(
+        &mut self,
+        viewer: &Viewer,
+        statuses: &mut [QueueStatus],
+    ) -> Result<(), Refusal> {
+        let names: Vec<_> = statuses.iter().map(|status| Name::from(&*status.name)).collect();
+        let letters = self.letters_of(viewer, &names).await?;
+        for status in statuses {
+            status.dead_letters = letters.get(&status.name).map_or(0, |it| it.values().sum());
+        }
         Ok(())
     }
 

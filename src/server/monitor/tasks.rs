@@ -3,9 +3,10 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::Monitor;
 use super::history::wall_clock;
 use super::viewer::Viewer;
-use crate::core::jobs::queue::{Lookup, Queues, in_turns};
+use crate::core::jobs::queue::{Lookup, QueueFacts, Queues, in_turns};
 use crate::model::operation::work::OTHER_TASKS;
 use crate::model::operation::work::job_event::QueueTag;
 use crate::model::operation::{Name, QueueId, is_internal, prefix_of};
@@ -76,7 +77,11 @@ impl Scope {
             let read = move |it: &Queues| viewer.page(it, "", after.as_deref(), QUEUES.0 as u32);
             let (page, more) = replica.read(read).await?;
             after = page.last().filter(|_| more).map(|last| last.summary.name.to_string());
-            let filled = page.into_iter().filter(|facts| facts.summary.counts != [0; 4]);
+            let filled = page.into_iter().filter(|QueueFacts { summary, .. }| {
+                let can_have_letters =
+                    summary.texts.as_ref().is_some_and(|it| it.dead_queue.is_some());
+                summary.counts != [0; 4] || can_have_letters
+            });
             names.extend(filled.map(|facts| facts.summary.name).filter(wanted));
             if after.is_none() {
                 break;
@@ -144,7 +149,7 @@ fn cut(rows: Rows, most: usize, stored: &mut Stored) -> Rows {
 /// # Errors
 /// If the replica stops.
 pub(crate) async fn list_tasks(
-    replica: &Handle,
+    (replica, monitor): (&Handle, &Monitor),
     viewer: &Viewer,
     only: Option<Name>,
     [since, before]: [u64; 2],
@@ -152,6 +157,10 @@ pub(crate) async fn list_tasks(
     // The event loop hands over a turn's events after its answers. So it has done that once it gets to this read.
     replica.read(|_| ()).await?;
     replica.journal.flush().await;
+    let may_list_subscriptions = match &only {
+        Some(queue) => viewer.has(Right::Read, queue),
+        None => viewer.limited(Right::Read).is_none(),
+    };
     let scope = match only {
         Some(queue) => Scope::one(replica, queue).await?,
         None => Some(Scope::all(replica, viewer).await?),
@@ -162,7 +171,14 @@ pub(crate) async fn list_tasks(
     let TaskReport { answer, tasks } =
         replica.journal.tasks(TaskQuery { queues, since, before }).await;
     let mut known: BTreeMap<_, _> = scope.labelled(tasks).collect();
-    let stored = scope.stored(replica, known.keys().cloned().collect()).await?;
+    let mut stored = scope.stored(replica, known.keys().cloned().collect()).await?;
+    let sources = Vec::from_iter(scope.names.iter().cloned());
+    let letters = monitor.look().await?.letters_of(viewer, &sources).await?;
+    for (queue, tasks) in &letters {
+        for task in tasks.keys().take(MOST.saturating_sub(stored.len())) {
+            stored.entry((queue.clone(), task.clone())).or_default();
+        }
+    }
     let status = |(label, [ready, leased, delayed, dead]): (Label, [u64; 4])| {
         let (mut status, (queue, task)) = (known.remove(&label).unwrap_or_default(), label);
         status.figures.get_or_insert_default();
@@ -170,7 +186,8 @@ pub(crate) async fn list_tasks(
         if !viewer.has(Right::Read, &Name::from(&*queue)) {
             remove_errors(&mut status);
         }
-        TaskStatus { queue, task, ready, leased, delayed, dead, ..status }
+        let dead_letters = letters.get(&queue).and_then(|it| it.get(&task)).copied().unwrap_or(0);
+        TaskStatus { queue, task, ready, leased, delayed, dead, dead_letters, ..status }
     };
     let mut tasks: Vec<_> = stored.into_iter().map(status).collect();
     tasks.sort_by_key(|task| Reverse(rank(task)));
@@ -179,6 +196,7 @@ pub(crate) async fn list_tasks(
         serving: *replica.readiness().borrow() == Readiness::Ready,
         partial: answer.partial || scope.is_partial,
         tasks,
+        may_list_subscriptions,
         ..answer
     }))
 }
@@ -199,7 +217,12 @@ fn rank(task: &TaskStatus) -> (Option<u64>, bool, bool, bool) {
     let (done, failed) = figures.as_ref().map_or((0, 0), |it| (it.done, it.failed));
     let is_failing = change.is_some() || failed >= FEWEST_FAILURES && failed > done / 9;
     let tenths = is_failing.then(|| 10 * failed / (done + failed).max(1));
-    (tenths, !task.changes.is_empty(), failed > done / 9, failed > 0 || task.dead > 0)
+    (
+        tenths,
+        !task.changes.is_empty(),
+        failed > done / 9,
+        failed > 0 || task.dead + task.dead_letters > 0,
+    )
 }
 
 /// The tasks of the viewer's queues that have any. The other queues have their own metrics. Among many queues, the `leading` ones of

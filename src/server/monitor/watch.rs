@@ -1,11 +1,13 @@
 //! The tables of a monitor, and how they follow the replica.
 
+use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use super::askers::Askers;
 use super::deaths::RecentDeaths;
 use super::events::Events;
 use super::history::{History, Point, Slowest};
+use super::letters::Searched;
 use super::replicas::Replicas;
 use super::tracks::{MOST_TRACKS, Tracks};
 use super::traffic::Traffic;
@@ -32,6 +34,7 @@ pub(crate) struct Watch {
     pub(super) replicas: Replicas,
     pub(super) events: Events,
     pub(super) deaths: RecentDeaths,
+    pub(super) searched: HashMap<Name, Searched>,
     /// The queues that lead by some measure, and until when that counts.
     pub(super) leaders: Option<(Vec<Name>, Instant)>,
     slowest: Slowest,
@@ -55,6 +58,7 @@ impl Watch {
             replicas: Replicas::default(),
             events: Events::default(),
             deaths: RecentDeaths::default(),
+            searched: HashMap::new(),
             leaders: None,
             slowest,
             sampled: Instant::now(),

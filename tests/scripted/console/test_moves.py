@@ -1,7 +1,7 @@
 """Dead queues, key windows and annotations."""
 
 import pytest
-from browser import press
+from browser import cells, press
 from cluster import item, until
 from playwright.sync_api import expect
 
@@ -45,6 +45,11 @@ def test_dead_jobs_are_grouped_and_retried_wherever_they_lie(alone, page, look):
 
     def ready():
         return [int(alone.call("GetQueue", queue=name)["queue"].get("ready", 0)) for name in ("mail", "other")]
+
+    page.goto(alone.url())
+    expect(cells(page, "queues", "mail").nth(4)).to_have_text("2")
+    page.goto(alone.url("#/tasks"))
+    expect(cells(page, "tasks", "in mail").nth(5)).to_have_text("2")
 
     page.goto(alone.url("#/queues/mail"))
     expect(page.locator("#letters-0 tbody tr")).to_have_count(2)

@@ -73,3 +73,13 @@ def test_without_a_journal_only_stored_jobs_are_counted(start, page):
     page.goto(alone.url("#/tasks?sort=running"))
     expect(page.locator("h1")).to_have_text("The job history of this replica is off")
     expect(page.locator("#tasks td")).to_have_text(["b", "0", "2", "0", "a", "0", "1", "0"])
+
+
+def test_events_are_named_by_the_topics_of_their_queue(alone, page):
+    alone.call("Subscribe", subscription={"queue": "audit", "pattern": "order.*"})
+    alone.call("Publish", topic="order.paid", items=[item("{}")])
+    alone.push("plain", "{}")
+    page.goto(alone.url("#/tasks"))
+    expect(cells(page, "tasks", "in plain").first).to_contain_text("(no task)")
+    page.get_by_role("link", name="(topic order.*)").click()
+    expect(page.locator(".crumbs")).to_have_text("Tasks / (topic order.*) in audit")

@@ -96,6 +96,30 @@ async fn a_job_that_runs_changes_or_arrives_after_it_was_saved_stays() {
 }
 
 #[tokio::test]
+async fn a_job_that_gets_a_signal_after_it_was_saved_stays() {
+    let ((cluster, _), (_folder, file)) = (start().await, new_file());
+    quietly(&cluster, &["send q first", "send q new more saved none --delay 1h"]);
+    for id in [3, 4] {
+        said(&cluster, &format!("signal q {id} go"));
+    }
+    let proxy = Proxy::start(&cluster, Mode::HoldsChanges).await;
+    let line =
+        format!("export q --remove --flow-jobs --output {file} --endpoints {}", proxy.address);
+    let export =
+        tokio::spawn(tokio::process::Command::from(command(&cluster, &words(&line))).output());
+
+    // The ready job is being removed, and the delayed ones are next.
+    proxy.held.notified().await;
+    for id in [2, 3] {
+        said(&cluster, &format!("signal q {id} go"));
+    }
+    proxy.answers.notify_one();
+    let output = export.await.unwrap().unwrap();
+    has(&String::from_utf8_lossy(&output.stderr), &["removed 3 jobs", "2 of the saved jobs"]);
+    assert_eq!(bodies(&cluster, "q"), json!(["new", "more"]));
+}
+
+#[tokio::test]
 async fn an_interrupted_removal_leaves_each_job_in_the_file() {
     let ((cluster, _), (_folder, file)) = (start().await, new_file());
     quietly(&cluster, &["send q a b"]);

@@ -23,11 +23,7 @@ export async function changeFlow(client: Caller, target: Target, action: ChangeF
     for (const each of await idsOf(client, target)) changed += await cancelFlow(client, { queue, id: each });
     return changed;
   }
-  if (skipped) {
-    const cure = "to retry them anyway, free the keys with `ftqueue key QUEUE KEY --free`";
-    const message = `${skipped} jobs of this retry in ${target.queue} stay dead, because other jobs have used their keys since: ${cure}`;
-    throw new CallError(message, "FAILED_PRECONDITION", "KEY_USED", "unknown");
-  }
+  if (skipped) throw keyUsed(target.queue, skipped);
   if (!unreached) return changed;
   const message = `${unreached} descendants of the job in ${target.queue} are beyond the caller's permissions`;
   throw new CallError(message, "PERMISSION_DENIED", "RIGHT_MISSING", "unknown");
@@ -43,7 +39,9 @@ export async function retry(client: Caller, target: Target): Promise<number> {
     const letter = await findLetter(client, { sourceQueue: queue, sourceIds: id === undefined ? [] : [id], key }, keyScope);
     if (!letter) throw error;
     if (letter.state !== "STATE_READY") return 0;
-    return (await client.call("MoveItemsById", { queue: letter.queue, ids: [letter.id] })).moved;
+    const { moved, skipped } = await client.call("MoveItemsById", { queue: letter.queue, ids: [letter.id] });
+    if (skipped) throw keyUsed(queue, skipped);
+    return moved;
   }
 }
 
@@ -65,4 +63,10 @@ async function idsOf(client: Caller, { queue, id, key, keyScope }: Target): Prom
     ids.push(...(keyScope ? page.items.flatMap((item) => (sharesKey(keyScope, item.keyScope) ? item.id : [])) : page.ids));
   }
   return ids;
+}
+
+function keyUsed(queue: string, skipped: number): CallError {
+  const cure = "to retry them anyway, free the keys with `ftqueue key QUEUE KEY --free`";
+  const message = `${skipped} jobs of this retry in ${queue} stay dead, because other jobs have used their keys since: ${cure}`;
+  return new CallError(message, "FAILED_PRECONDITION", "KEY_USED", "unknown");
 }

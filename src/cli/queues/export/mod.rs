@@ -37,8 +37,8 @@ use crate::server::api::offline;
 Prints one line for each job. Groups keep their order. `ftqueue import` reads such lines. Pause the queue first if its jobs \
 must not run here as well. The output is complete only if the exit code is 0.
 
-Only --remove changes anything. Once the file of --output is complete and on disk, it removes exactly the saved jobs, unless they have run \
-or changed their state since. It leaves running jobs alone. With a filter, it also takes the dead letters that `ftqueue peek` finds by it.
+Only --remove changes anything. Once the file of --output is complete and on disk, it removes exactly the saved jobs, unless they have run, \
+changed their state or got a signal since. It leaves running jobs alone. With a filter, it also takes the dead letters that `ftqueue peek` finds by it.
 
 Examples:
   ftqueue export mail > mail.jsonl
@@ -205,9 +205,7 @@ async fn from_cluster(
         output.note_dead_queue(queue.dead_queue());
         return Ok(());
     }
-    let mut places = Places::of(caller, name).await?;
-    // Without a state, the queue's own letters were found above.
-    places.all.retain(|it| it.queue != *name || filter.state().is_some());
+    let places = Places::beyond(caller, name, filter.state().is_some()).await?;
     for (place, wanted) in places.searches(&wanted) {
         output.finish()?;
         from_queue(caller, (&place.queue, wanted), &progress, output, removal.as_deref_mut())
@@ -247,7 +245,7 @@ async fn from_queue(
         if let Some(removal) = &mut removal {
             let taken: Vec<bool> = page.items.iter().map(|item| removal.takes(item)).collect();
             (page.items, page.places) = (only(page.items, &taken), only(page.places, &taken));
-            removal.note(queue, &page.items, page.next_lease);
+            removal.note(&request, &page.items, page.next_lease);
         }
         output.write(page.items, &page.places, since_1970(SystemTime::now()))?;
         request.page_token = page.next_page_token;

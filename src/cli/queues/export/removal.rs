@@ -5,22 +5,59 @@ use std::collections::BTreeMap;
 use crate::cli::output::progress::Progress;
 use crate::cli::queues::{jobs, tell};
 use crate::client::{CallError, Client};
-use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::net::proto::change_items_request::Action;
 use crate::net::proto::item::State;
-use crate::net::proto::{ChangeItemsRequest, Item};
+use crate::net::proto::{ChangeItemsRequest, FindItemsRequest, Item};
 
 /// The jobs that an export has saved, and those that it has left alone.
 #[derive(Default)]
 pub(super) struct Removal {
     /// Whether it takes jobs that an import cannot restore whole.
     takes_flows: bool,
-    /// Each removes jobs only if they are still as they were saved. A job takes 8 bytes.
-    requests: Vec<ChangeItemsRequest>,
+    pages: Vec<Page>,
     removed: u64,
     running: u64,
     lost: u64,
     in_flows: u64,
+}
+
+/// Up to 1,000 saved jobs. Each takes 8 bytes.
+struct Page {
+    /// It has found them, in rising order.
+    search: FindItemsRequest,
+    next_lease: u64,
+    /// By state.
+    ids: BTreeMap<i32, Vec<u64>>,
+    /// The number of the last saved signal, by id.
+    signals: BTreeMap<u64, u64>,
+}
+
+fn last_signal(item: &Item) -> Option<u64> {
+    Some(item.saved.as_ref()?.signals.last()?.number)
+}
+
+impl Page {
+    /// A signal changes neither a job's state nor its lease, so the conditions of `ChangeItems` do not see it. The jobs are read
+    /// again right before that call.
+    async fn leave_out_signalled(
+        &self,
+        client: &Client,
+        ids: &mut Vec<u64>,
+    ) -> Result<(), CallError> {
+        let (mut search, last) = (self.search.clone(), ids.last().copied().unwrap_or(0));
+        loop {
+            let page = client.read(search.clone()).await?;
+            for item in &page.items {
+                if last_signal(item) > self.signals.get(&item.id).copied() {
+                    ids.retain(|id| *id != item.id);
+                }
+            }
+            search.page_token = page.next_page_token;
+            if search.page_token.is_empty() || page.items.last().is_some_and(|it| it.id >= last) {
+                return Ok(());
+            }
+        }
+    }
 }
 
 impl Removal {
@@ -49,32 +86,41 @@ impl Removal {
         false
     }
 
-    /// Notes the saved jobs of a page. Each delivery after that page's search has `next_lease` or a higher one.
-    pub(super) fn note(&mut self, queue: &str, page: &[Item], next_lease: u64) {
-        let mut by_state = BTreeMap::<_, Vec<_>>::new();
-        page.iter().for_each(|item| by_state.entry(item.state).or_default().push(item.id));
-        for (state, ids) in by_state {
-            self.requests.extend(ids.chunks(MAX_TOUCHED).map(|ids| ChangeItemsRequest {
-                queue: queue.to_owned(),
-                action: Action::Remove.into(),
-                ids: ids.to_vec(),
-                states: vec![state],
-                // 0 would mean any lease.
-                before_lease: next_lease.max(1),
-            }));
-        }
+    /// Notes the saved jobs of the page that `search` has found. Each delivery after that has `next_lease` or a higher one.
+    pub(super) fn note(&mut self, search: &FindItemsRequest, page: &[Item], next_lease: u64) {
+        let mut ids = BTreeMap::<_, Vec<_>>::new();
+        page.iter().for_each(|item| ids.entry(item.state).or_default().push(item.id));
+        let signals = page.iter().filter_map(|item| Some((item.id, last_signal(item)?))).collect();
+        self.pages.push(Page { search: search.clone(), next_lease, ids, signals });
     }
 
     fn saved(&self) -> u64 {
-        self.requests.iter().map(|request| request.ids.len() as u64).sum()
+        self.pages.iter().flat_map(|page| page.ids.values()).map(|ids| ids.len() as u64).sum()
     }
 
-    /// Removes the saved jobs. What it has removed before a failure or a signal is counted.
+    /// Removes the saved jobs. What it has removed before a failure or an interrupt is counted.
     pub(super) async fn run(&mut self, client: &Client) -> Result<(), CallError> {
         let progress = Progress::of_jobs("removing", self.saved(), false);
-        for request in &self.requests {
-            self.removed += u64::from(client.read(request.clone()).await?.changed);
-            progress.advance(request.ids.len());
+        for page in &self.pages {
+            for (state, saved) in &page.ids {
+                let mut ids = saved.clone();
+                // A dead job takes no signals.
+                if *state != i32::from(State::Dead) {
+                    page.leave_out_signalled(client, &mut ids).await?;
+                }
+                let request = ChangeItemsRequest {
+                    queue: page.search.queue.clone(),
+                    action: Action::Remove.into(),
+                    ids,
+                    states: vec![*state],
+                    // 0 would mean any lease.
+                    before_lease: page.next_lease.max(1),
+                };
+                if !request.ids.is_empty() {
+                    self.removed += u64::from(client.read(request).await?.changed);
+                }
+                progress.advance(saved.len());
+            }
         }
         Ok(())
     }
@@ -92,7 +138,7 @@ impl Removal {
         // If a response was lost, its repeat has counted nothing, although those jobs are removed.
         if changed > 0 {
             tell(&format!(
-                "warning: {changed} of the saved jobs had run or changed meanwhile, or were gone already. Keep {file}: it can be the only copy. An import would run those again that stay"
+                "warning: {changed} of the saved jobs had run or changed meanwhile, had got a signal, or were gone already. Keep {file}: it can be the only copy. An import would run those again that stay"
             ));
         }
         for (count, why) in [

@@ -12,9 +12,10 @@ use serde_json::{Value, json};
 use super::filter::past;
 use super::json::since_1970;
 use super::options::short_text;
-use super::{Caller, names, print, queue_name, tell};
+use super::{Caller, names, print, queue_name, subscriptions, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
+use crate::client::Subscription;
 use crate::net::proto::{
     ListTasksRequest, ListTasksResponse, TaskChange, TaskFigures, TaskGap, TaskStatus,
 };
@@ -23,6 +24,7 @@ use crate::net::proto::{
 #[derive(Args, Debug)]
 #[command(after_help = "\
 A job's task is its header `task`, or Celery's name for it. `waiting`, `running` and `dead` count the jobs that are stored now. \
+`dead` includes dead letters; in JSON, they are `dead_letters`. Events have no task, so they are listed by their queue's topics. \
 The other columns cover the last day, or --since and --before. `failed` counts attempts.
 
 Tasks that have become slower or fail more often come first, marked with `!`. The last lines say since when, and by how much.
@@ -71,9 +73,9 @@ pub(super) async fn run(arguments: TasksArguments) -> io::Result<Exit> {
         since_time_ms,
         before_time_ms,
     };
-    let mut list = match (caller.client.read_everywhere(request).await, queue) {
+    let mut list = match (caller.client.read_everywhere(request).await, &queue) {
         (Ok(answers), _) => answers.into_iter().max_by_key(completeness).unwrap_or_default(),
-        (Err(error), Some(queue)) => return names::failed(&caller, "tasks", &queue, &error).await,
+        (Err(error), Some(queue)) => return names::failed(&caller, "tasks", queue, &error).await,
         (Err(error), None) => return caller.failed("tasks", &error),
     };
     let caveats = people::caveats(&list);
@@ -83,10 +85,25 @@ pub(super) async fn run(arguments: TasksArguments) -> io::Result<Exit> {
     } else if list.tasks.is_empty() {
         tell("no such jobs are stored, and none are known to have run in that time");
     } else {
-        people::show(&list)?;
+        people::show(&list, &topics(&caller, queue.as_deref(), &list).await)?;
     }
     caveats.iter().for_each(|caveat| tell(caveat));
     Ok(Exit::Ok)
+}
+
+/// The subscriptions that can explain jobs without a task. They only name rows, so a failure is ignored.
+async fn topics(
+    caller: &Caller,
+    queue: Option<&str>,
+    list: &ListTasksResponse,
+) -> Vec<Subscription> {
+    if !(list.serving
+        && list.may_list_subscriptions
+        && list.tasks.iter().any(|it| it.task.is_empty()))
+    {
+        return Vec::new();
+    }
+    subscriptions::all(&caller.client, queue, None).await.unwrap_or_default()
 }
 
 /// Each replica counts all jobs, but one can have been away, or lag.
@@ -112,6 +129,7 @@ fn record(status: &TaskStatus, list: &ListTasksResponse) -> Value {
     };
     let mut record = json!({
         "queue": queue, "task": task, "ready": ready, "leased": leased, "delayed": delayed, "dead": dead,
+        "dead_letters": status.dead_letters,
         "changes": Vec::from_iter(status.changes.iter().map(change)),
         "complete": list.enabled && list.serving && !list.partial && list.gaps.is_empty(),
     });

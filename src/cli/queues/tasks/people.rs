@@ -8,6 +8,7 @@ use crate::cli::output::utc::utc;
 use crate::cli::queues::motion::{age, length};
 use crate::cli::queues::named;
 use crate::cli::queues::tables::table;
+use crate::client::Subscription;
 use crate::model::operation::work::OTHER_TASKS;
 use crate::model::text::shown;
 use crate::net::proto::{ListTasksResponse, TaskChange, TaskFigures, TaskGap, TaskStatus};
@@ -17,22 +18,22 @@ const HEADER: [&str; 11] = [
     "p99",
 ];
 
-pub(super) fn show(list: &ListTasksResponse) -> io::Result<()> {
+pub(super) fn show(list: &ListTasksResponse, subscriptions: &[Subscription]) -> io::Result<()> {
+    let tasks = Vec::from_iter(list.tasks.iter().map(|it| (it, names(it, subscriptions))));
     let (mut out, mut table) = (io::stdout().lock(), table(&HEADER, 2..HEADER.len()));
     // In 80 columns, each name would take several lines.
     table.set_content_arrangement(ContentArrangement::Disabled);
-    table.add_rows(list.tasks.iter().map(|task| row(task, list.enabled)));
+    table.add_rows(tasks.iter().map(|task| row(task, list.enabled)));
     if list.enabled {
         let end = list.before_time_ms.min(list.time_ms);
         writeln!(out, "from {} to {}", utc(list.since_time_ms), utc(end))?;
     }
     writeln!(out, "{}", table.trim_fmt())?;
-    let changes = list
-        .tasks
-        .iter()
-        .flat_map(|task| task.changes.iter().filter_map(|it| change(task, it, list.time_ms)));
+    let changes = tasks.iter().flat_map(|(task, names)| {
+        task.changes.iter().filter_map(|it| change(names, it, list.time_ms))
+    });
     for (title, lines) in [
-        ("most common errors", Vec::from_iter(list.tasks.iter().filter_map(error))),
+        ("most common errors", Vec::from_iter(tasks.iter().filter_map(error))),
         ("changes", changes.collect()),
     ] {
         if !lines.is_empty() {
@@ -42,9 +43,17 @@ pub(super) fn show(list: &ListTasksResponse) -> io::Result<()> {
     Ok(())
 }
 
-/// The names of a task and of its queue.
-fn names(status: &TaskStatus) -> [String; 2] {
-    [(&status.task, "(no task)"), (&status.queue, "(other)")]
+/// A row, with the names of its task and of its queue.
+type Named<'a> = (&'a TaskStatus, [String; 2]);
+
+fn names(status: &TaskStatus, subscriptions: &[Subscription]) -> [String; 2] {
+    let mut patterns = subscriptions.iter().filter(|it| it.queue == status.queue);
+    let nameless = match (patterns.next().map(|it| named(&it.pattern)), patterns.count()) {
+        (None, _) => "(no task)".to_owned(),
+        (Some(first), 0) => format!("(topic {first})"),
+        (Some(first), more) => format!("(topic {first} and {more} more)"),
+    };
+    [(&status.task, &*nameless), (&status.queue, "(other)")]
         .map(|(name, none)| if name.is_empty() { none.to_owned() } else { named(name) })
 }
 
@@ -52,8 +61,8 @@ fn time(milliseconds: Option<u64>) -> String {
     milliseconds.map_or_else(|| "-".to_owned(), length)
 }
 
-fn row(status: &TaskStatus, has_figures: bool) -> [String; 11] {
-    let ([task, queue], figures) = (names(status), status.figures.clone().unwrap_or_default());
+fn row((status, names): &Named<'_>, has_figures: bool) -> [String; 11] {
+    let ([task, queue], figures) = (names.clone(), status.figures.clone().unwrap_or_default());
     let count = |count: u64| if has_figures { count.to_string() } else { "-".to_owned() };
     let mark = |kind: &str| if status.changes.iter().any(|it| it.kind == kind) { "!" } else { "" };
     [
@@ -63,7 +72,7 @@ fn row(status: &TaskStatus, has_figures: bool) -> [String; 11] {
         status.leased.to_string(),
         count(figures.done),
         format!("{}{}", mark("failing"), count(figures.failed)),
-        status.dead.to_string(),
+        status.dead.saturating_add(status.dead_letters).to_string(),
         time(figures.wait_median_ms),
         time(figures.wait_p99_ms),
         format!("{}{}", mark("slower"), time(figures.run_median_ms)),
@@ -71,15 +80,15 @@ fn row(status: &TaskStatus, has_figures: bool) -> [String; 11] {
     ]
 }
 
-fn error(status: &TaskStatus) -> Option<String> {
+fn error((status, names): &Named<'_>) -> Option<String> {
     let TaskFigures { failed, died, error, error_count, .. } =
         status.figures.as_ref().filter(|it| it.error_count > 0)?;
     let died = if *died > 0 { format!(", {died} died") } else { String::new() };
     let error = if error.is_empty() { "(no text)".to_owned() } else { shown(error) };
-    Some(format!("  {} ({error_count} of {failed}{died}): {error}", names(status).join(" in ")))
+    Some(format!("  {} ({error_count} of {failed}{died}): {error}", names.join(" in ")))
 }
 
-fn change(status: &TaskStatus, change: &TaskChange, now: u64) -> Option<String> {
+fn change(names: &[String; 2], change: &TaskChange, now: u64) -> Option<String> {
     let both @ [_, after] = [change.before.as_ref()?, change.after.as_ref()?];
     let (what, detail) = match &*change.kind {
         "failing" => {
@@ -98,7 +107,7 @@ fn change(status: &TaskStatus, change: &TaskChange, now: u64) -> Option<String> 
         _ => return None,
     };
     let (since, ago) = (utc(change.time_ms), age(now.saturating_sub(change.time_ms)));
-    Some(format!("! {} {what} since {since}, {ago} ago\n    {detail}", names(status).join(" in ")))
+    Some(format!("! {} {what} since {since}, {ago} ago\n    {detail}", names.join(" in ")))
 }
 
 /// What the answer cannot know, so that nobody takes its silence for a fact.

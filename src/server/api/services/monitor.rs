@@ -199,7 +199,7 @@ impl monitor_server::Monitor for Service {
                 out_of_range("before_time_ms", "must be after since_time_ms".to_owned()).into()
             );
         }
-        let answer = list_tasks(&self.replica, &viewer, queue, [*since, *before]);
+        let answer = list_tasks((&self.replica, &self.monitor), &viewer, queue, [*since, *before]);
         let (metadata, list, extensions) = self.answer(&request, TASKS, answer).await?.into_parts();
         Ok(Response::from_parts(metadata, list.ok_or(Failure::QueueNotHere)?, extensions))
     }

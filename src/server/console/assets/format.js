@@ -91,3 +91,8 @@ export function moment(ms, now) {
 export function relative(ms, now) {
   return ms > now + 1000 ? `in ${span((ms - now) / 1000)}` : `${span((now - ms) / 1000)} ago`;
 }
+
+/** The dead jobs of a queue or a task, with those in dead-letter queues. @param {{ dead: number, dead_letters: number }} row */
+export function allDead({ dead, dead_letters }) {
+  return dead + dead_letters;
+}

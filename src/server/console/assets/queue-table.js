@@ -2,7 +2,7 @@
 
 import { sparkline } from "./chart.js";
 import { h } from "./dom.js";
-import { count, counted, rate, span } from "./format.js";
+import { allDead, count, counted, rate, span } from "./format.js";
 import { button, empty, figure, gravestFirst, none, note, section, table } from "./parts.js";
 import { queueFindings } from "./queue-findings.js";
 import { link } from "./route.js";
@@ -115,10 +115,12 @@ function queueTable(status, query, losses, overridden) {
   /** As the replica ranks them: trouble that goes on comes before dead items, which can be old. @param {QueueRow} queue */
   const trouble = (queue) => {
     const goesOn = (queue.hindrance && queue.ready > 0) || queue.blocked_group || queue.failed_per_second > 0;
-    return [queue.dead > 0, goesOn, tone(queue), tone(queue) === "critical"].findLastIndex(Boolean);
+    return [allDead(queue) > 0, goesOn, tone(queue), tone(queue) === "critical"].findLastIndex(Boolean);
   };
   /** @param {QueueRow} queue */
-  const weight = (queue) => (measure ? (queue[measure] ?? 0) : query.sort === "name" ? 0 : trouble(queue));
+  const amount = (queue) => (measure === "dead" ? allDead(queue) : measure && queue[measure]) ?? 0;
+  /** @param {QueueRow} queue */
+  const weight = (queue) => (measure ? amount(queue) : query.sort === "name" ? 0 : trouble(queue));
   const rows = status.queues.toSorted((one, other) => weight(other) - weight(one) || NAMES.compare(one.name, other.name));
 
   /** @type {(sort: string, title: string, style: string, cell: Column["cell"], tone?: Column["tone"]) => Column} */
@@ -149,8 +151,8 @@ function queueTable(status, query, losses, overridden) {
       "dead",
       "dead",
       "number",
-      (queue) => figure(queue.dead),
-      (queue) => queue.dead > 0 && "critical",
+      (queue) => figure(allDead(queue)),
+      (queue) => allDead(queue) > 0 && "critical",
     ),
     column(
       "oldest",

@@ -1,7 +1,7 @@
 // What the page says of tasks: which have become worse, and what the figures lack.
 
 import { h } from "./dom.js";
-import { count, counted, duration, moment, rate, relative } from "./format.js";
+import { allDead, count, counted, duration, moment, rate, relative } from "./format.js";
 import { command } from "./parts.js";
 import { link } from "./route.js";
 import { line } from "./text.js";
@@ -17,6 +17,16 @@ const FEW_ATTEMPTS = 10;
 /** @param {TaskRow} row */
 export function taskName(row) {
   return row.task || NO_TASK;
+}
+
+/**
+ * Events have no task, so their row is named by the topics of its queue.
+ * @param {TaskRow} row
+ * @param {Queues.Subscription[]} subscriptions
+ */
+export function taskTitle(row, subscriptions) {
+  const [first, ...more] = row.task ? [] : subscriptions.filter(({ queue }) => queue === row.queue);
+  return first ? `(topic ${first.pattern}${more.length > 0 ? ` and ${more.length} more` : ""})` : taskName(row);
 }
 
 /**
@@ -109,7 +119,7 @@ export function noChange(list, rows) {
   }
   const [only] = rows;
   // A nightly task that has failed its only attempt has no finding, but all is not well.
-  const doubtful = list.gaps.some((gap) => !gap.late) || rows.some((row) => row.dead > 0 || failedShare(row.figures) > 10);
+  const doubtful = list.gaps.some((gap) => !gap.late) || rows.some((row) => allDead(row) > 0 || failedShare(row.figures) > 10);
   return {
     level: doubtful ? "note" : "ok",
     headline:

@@ -2,19 +2,20 @@
 
 import { sparkline } from "./chart.js";
 import { h } from "./dom.js";
-import { count } from "./format.js";
+import { allDead, count } from "./format.js";
 import { figure, none, queueLink, table } from "./parts.js";
 import { link } from "./route.js";
-import { changeOf, isFailing, OTHER, taskLink, taskName, took } from "./task-findings.js";
-import { line, longName } from "./text.js";
+import { changeOf, isFailing, OTHER, taskLink, took } from "./task-findings.js";
+import { line } from "./text.js";
 
 /** @typedef {import("./parts.js").Column<TaskRow>} Column */
 
 /**
  * @param {TaskList} list
  * @param {Record<string, string>} query
+ * @param {(row: TaskRow) => import("./dom.js").Content} titleOf
  */
-export function taskTable(list, query) {
+export function taskTable(list, query, titleOf) {
   const rows = [...list.tasks];
   const manyQueues = rows.some((row) => row.queue !== rows[0]?.queue);
   /** @param {TaskRow} row */
@@ -38,7 +39,7 @@ export function taskTable(list, query) {
   };
   /** @param {TaskRow} row */
   const name = (row) => [
-    h("a.name", { href: taskLink(row, query) }, longName(taskName(row))),
+    h("a.name", { href: taskLink(row, query) }, titleOf(row)),
     failing(row) && [" ", h("span.tag.critical", {}, "failing")],
     slow(row) && [" ", h("span.tag.warning", {}, "slower")],
     manyQueues && h("div.small.soft", {}, "in ", row.queue ? queueLink(row.queue) : OTHER),
@@ -67,14 +68,7 @@ export function taskTable(list, query) {
     column("running", "running", "medium", (row) => row.leased, figure),
     list.enabled && column("done", "done", "medium", (row) => row.figures.done, figure),
     list.enabled && column("failed", "failed", "", (row) => row.figures.failed, figure, failing),
-    column(
-      "dead",
-      "dead",
-      "medium",
-      (row) => row.dead,
-      figure,
-      (row) => row.dead > 0 && "critical",
-    ),
+    column("dead", "dead", "medium", allDead, figure, (row) => allDead(row) > 0 && "critical"),
     ...(list.enabled ? times : []),
   ]);
 }

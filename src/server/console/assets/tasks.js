@@ -1,14 +1,14 @@
 // The tasks, or one of them: which is slow or fails, and since when.
 
-import { hasReason, read } from "./api.js";
+import { call, hasReason, read } from "./api.js";
 import { notServing } from "./cluster-findings.js";
 import { h } from "./dom.js";
 import { filterOf } from "./filter.js";
-import { count, moment } from "./format.js";
+import { allDead, count, moment } from "./format.js";
 import { also, facts, gravestFirst, note, queueLink, section, verdict } from "./parts.js";
 import { link } from "./route.js";
 import { chartsOfAll, chartsOfOne } from "./task-charts.js";
-import { caveats, failureHarm, noChange, OTHER, taskFindings, taskLink, taskName, took } from "./task-findings.js";
+import { caveats, failureHarm, noChange, OTHER, taskFindings, taskLink, taskName, taskTitle, took } from "./task-findings.js";
 import { taskTable } from "./task-table.js";
 import { block, line, longName } from "./text.js";
 
@@ -30,7 +30,10 @@ export function openTasks(route) {
           since_time_ms: String(since ?? ""),
           before_time_ms: String(before ?? ""),
         });
-        return () => draw(route, status, list);
+        // They only name rows, so a failure is ignored.
+        const needsTopics = status.serving && list.may_list_subscriptions && list.tasks.some((row) => !row.task);
+        const topics = needsTopics ? await call("ListSubscriptions", { queue, pageSize: 1000 }).catch(() => {}) : undefined;
+        return () => draw(route, status, list, topics?.subscriptions ?? []);
       } catch (error) {
         if (!hasReason(error, "QUEUE_NOT_FOUND", "RIGHT_MISSING")) throw error;
         const headline = [hasReason(error, "RIGHT_MISSING") ? "You may not read " : "There is no queue ", line(queue)];
@@ -45,8 +48,9 @@ export function openTasks(route) {
  * @param {Route} route
  * @param {Status} status
  * @param {TaskList} all
+ * @param {Queues.Subscription[]} subscriptions
  */
-function draw(route, status, all) {
+function draw(route, status, all, subscriptions) {
   const query = Object.fromEntries(route.query);
   const rows = all.tasks
     .filter((row) => !route.name || taskName(row) === route.name)
@@ -54,14 +58,16 @@ function draw(route, status, all) {
   const list = { ...all, tasks: rows };
   const only = rows.length === 1 ? rows[0] : undefined;
   /** @param {TaskRow} row */
-  const name = (row) => (only ? longName(taskName(row)) : h("a", { href: taskLink(row, query) }, longName(taskName(row))));
+  const title = (row) => longName(taskTitle(row, subscriptions));
+  /** @param {TaskRow} row */
+  const name = (row) => (only ? title(row) : h("a", { href: taskLink(row, query) }, title(row)));
   const findings = gravestFirst(rows.flatMap((row) => taskFindings(row, name(row), list.time_ms)));
   const [first = noChange(list, rows), ...further] = status.serving ? findings : [notServing(status), ...findings];
   const lines = further.slice(0, FURTHER_FINDINGS).map(({ headline, advice }) => [headline, ". ", advice]);
   if (further.length > lines.length) lines.push([`${count(further.length - lines.length)} more, marked below`]);
   const queue = query.queue || (rows.every((row) => row.queue === rows[0]?.queue) && rows[0]?.queue);
   const where = queue && [" in ", queueLink(queue)];
-  const task = route.name || (only && taskName(only));
+  const task = only ? taskTitle(only, subscriptions) : route.name;
   const back = h("a", { href: link("tasks", "", { since: query.since, before: query.before }) }, "Tasks");
   return [
     (task || query.queue) && h("p.crumbs", {}, back, " / ", task && line(task), where),
@@ -76,7 +82,7 @@ function draw(route, status, all) {
         undefined,
         block(only.figures.error),
       ),
-    rows.length > 1 && section("tasks", ["Tasks ", note(count(rows.length), where)], undefined, taskTable(list, query)),
+    rows.length > 1 && section("tasks", ["Tasks ", note(count(rows.length), where)], undefined, taskTable(list, query, title)),
   ];
 }
 
@@ -101,15 +107,17 @@ function windows(route, { since_time_ms: from, before_time_ms: to, time_ms: now 
 function figures(row, journaled) {
   const { queue, task, figures: known } = row;
   /** @param {State} state */
-  const jobs = (state) =>
-    task && task !== OTHER && row[state] > 0
-      ? h("a", { href: link("queues", queue, { task, state }) }, count(row[state]))
-      : count(row[state]);
+  const jobs = (state) => {
+    const amount = state === "dead" ? allDead(row) : row[state];
+    return task && task !== OTHER && amount > 0
+      ? h("a", { href: link("queues", queue, { task, state }) }, count(amount))
+      : count(amount);
+  };
   /** @type {[string, string][]} */
   const past = [
     ["done", count(known.done)],
     ["failed", count(known.failed)],
-    ["died", known.died > row.dead ? count(known.died) : ""],
+    ["died", known.died > allDead(row) ? count(known.died) : ""],
     ["wait p50", took(known.wait_median_ms)],
     ["wait p99", took(known.wait_p99_ms)],
     ["run p50", took(known.run_median_ms)],
