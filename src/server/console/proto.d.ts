@@ -76,7 +76,7 @@ declare namespace Monitor {
   interface ListWorkersResponse { time_ms: number; serving: boolean; workers: WorkerStatus[]; partial: boolean }
   interface WorkerStatus { name: string; queues: string[]; asked_ms?: number; leased: number; items: HeldItem[] }
   interface HeldItem { queue: string; id: number; held_ms: number; attempts: number }
-  interface ListTasksResponse { time_ms: number; serving: boolean; enabled: boolean; tasks: TaskStatus[]; partial: boolean; since_time_ms: number; before_time_ms: number; history_start_time_ms: number; step_ms: number; gaps: TaskGap[] }
+  interface ListTasksResponse { time_ms: number; serving: boolean; enabled: boolean; tasks: TaskStatus[]; partial: boolean; since_time_ms: number; before_time_ms: number; history_start_time_ms: number; step_ms: number; gaps: TaskGap[]; may_list_subscriptions: boolean }
   interface TaskStatus { queue: string; task: string; ready: number; leased: number; delayed: number; dead: number; figures: TaskFigures; history: TaskHistory; changes: TaskChange[]; dead_letters: number }
   interface TaskFigures { done: number; failed: number; died: number; wait_median_ms?: number; wait_p99_ms?: number; run_median_ms?: number; run_p99_ms?: number; error: string; error_count: number }
   interface TaskHistory { done: number[]; failed: number[]; wait_median_ms: number[]; wait_p99_ms: number[]; run_median_ms: number[]; run_p99_ms: number[] }
