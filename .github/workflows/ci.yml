@@ -1,4 +1,4 @@
-# Runs the steps of .ci/run for each change, as parallel jobs with one optimised build. Runs .ci/run --all each night.
+# Runs the steps of .ci/run for each change, as parallel jobs with one optimised build. Runs .ci/run --all and the soak each night.
 name: ci
 
 on:
@@ -128,3 +128,20 @@ jobs:
         with:
           name: logs
           path: target/ci/*.log
+
+  soak:
+    if: github.event_name == 'schedule' || inputs.all
+    runs-on: ubuntu-24.04
+    timeout-minutes: 150
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+      - run: .ci/run program
+      - run: tests/scripted/soak/run.sh target/optimised/ftqueue
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: logs-soak
+          path: target/soak/logs
