@@ -31,9 +31,11 @@ mod workers;
 mod workload;
 mod world;
 
+use tracing_subscriber::fmt::format::Writer;
+
 use crate::hunt::from_environment;
-use crate::options::{Options, SECOND};
-use crate::world::World;
+use crate::options::{MILLISECOND, Options, SECOND};
+use crate::world::{LOG_TIME, World};
 
 #[test]
 fn long_stories() {
@@ -87,8 +89,11 @@ fn replay() {
     };
     for seed in told.map_or(1..=10, |seed| seed..=seed) {
         if told.is_some() {
-            // What the replicas log, too.
-            tracing_subscriber::fmt().without_time().with_writer(std::io::stdout).try_init().ok();
+            // What the replicas log, too: each change of status, at its simulated time.
+            let time: fn(&mut Writer<'_>) -> std::fmt::Result =
+                |line| write!(line, "{:6} ms", LOG_TIME.get() / MILLISECOND);
+            let log = tracing_subscriber::fmt().with_max_level(tracing::Level::DEBUG);
+            log.with_timer(time).with_target(false).with_writer(std::io::stdout).try_init().ok();
             println!("{:#?}", options(seed));
         }
         let one = World::new(options(seed), None).run();

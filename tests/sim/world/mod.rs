@@ -28,6 +28,7 @@ mod upgrade;
 mod votes;
 mod work;
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
@@ -77,6 +78,11 @@ const WATCHED_BESIDE_TRIED: u64 = 20 * SECOND;
 const VIEWS_BESIDE_TRIED: usize = 10;
 /// How long a call may take if the ring can repair all faults by itself.
 const CALM_ANSWER: u64 = SECOND;
+
+thread_local! {
+    /// The simulated time of the present step, for the lines that replicas log.
+    pub(crate) static LOG_TIME: Cell<u64> = const { Cell::new(0) };
+}
 
 enum Happening {
     Arrive {
@@ -450,11 +456,13 @@ impl World {
             Some(at) if at <= wake_at => {
                 let happening = self.happenings.pop();
                 self.now = at;
+                LOG_TIME.set(at);
                 self.take(happening);
             }
             _ => {
                 assert_ne!(wake_at, u64::MAX, "something always happens");
                 self.now = wake_at;
+                LOG_TIME.set(wake_at);
                 self.run_node(index);
             }
         }
