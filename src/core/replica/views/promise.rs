@@ -23,17 +23,20 @@ impl Replica {
         if !self.takes_part() || !self.disk_checked_by(from.id) || !self.disk_is_checked(now) {
             return true;
         }
-        let declines = number > self.promised && self.declines(now, from);
+        let declines = number > self.promised && self.declines(now, from, number);
         self.counters.prepares_declined += u64::from(declines);
         declines
     }
 
-    /// As with pre-vote in etcd, a replica outside must not end a view that works.
-    fn declines(&self, now: Instant, proposer: Member) -> bool {
+    /// As with pre-vote in etcd, a replica outside must not end a view that works. Nor must one whose data gets lost,
+    /// but once a majority has promised its view, declining would only leave this replica out.
+    fn declines(&self, now: Instant, proposer: Member, number: ViewNumber) -> bool {
         let health = self.judge(now);
         let works = self.quorum().is_met_by(health.connected) && health.suspects.is_empty();
         let is_outside = |view: &View| !view.contains(proposer.id, proposer.incarnation);
-        works && self.status.view().is_some_and(is_outside) || health.declined.contains(proposer.id)
+        let promised = health.connected.filter(|id| self.peers.promised_by(id) == number);
+        works && self.status.view().is_some_and(is_outside)
+            || health.declined.contains(proposer.id) && !self.quorum().is_met_by(promised)
     }
 
     /// Raises the promise, and emits its `Effect::Write`.
