@@ -279,8 +279,7 @@ func TestTheJobsOfARenamedCronTaskDoNotHoldUpItsGroup(t *testing.T) {
 }
 
 func TestARollbackMakesUpTheFiringThatARenamedTaskHasMissed(t *testing.T) {
-	for _, hasRun := range []bool{false, true} {
-		s := onCluster(t)
+	check := func(s *site, hasRun bool) {
 		var runs []time.Time
 		deploy := func(name string) {
 			r := s.switched()
@@ -293,7 +292,7 @@ func TestARollbackMakesUpTheFiringThatARenamedTaskHasMissed(t *testing.T) {
 			r.worker.Schedule(name, "@yearly", cron.With(number{}))
 			r.drain()
 		}
-		setCron := func(cron string) api.Schedule {
+		setCron := func(cron string) *api.Schedule {
 			schedule := api.Schedule{Queue: s.queue, Name: "cleanup", Cron: cron, Item: s.schedules()[0].Item}
 			return must(s.client.API.SetSchedule(s.ctx, api.SetScheduleRequest{Schedule: &schedule})).Schedule
 		}
@@ -310,4 +309,6 @@ func TestARollbackMakesUpTheFiringThatARenamedTaskHasMissed(t *testing.T) {
 		deploy("sweep")
 		s.equal(runs, want)
 	}
+	t.Run("missed", func(t *testing.T) { check(onCluster(t), false) })
+	t.Run("has run", func(t *testing.T) { check(onCluster(t), true) })
 }

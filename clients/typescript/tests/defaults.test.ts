@@ -105,7 +105,7 @@ test("a handler of events is told how to get its attempts", async () => {
 });
 
 test("a task retries its dead letter", async () => {
-  const { app, queue } = newApp(cluster.options);
+  const { app, queue } = newApp(options);
   app.queue(queue, { deadQueue: `${queue}.dead` });
   const fail = () => Promise.reject(new Error("no"));
   const [mail, sms] = [app.task("mail", fail, { maxAttempts: 1 }), app.task("sms", fail, { maxAttempts: 1 })];
