@@ -6,9 +6,8 @@ import importlib
 import logging
 import sys
 
-from . import App, Error, Hook, Send, add_hook, remove_hook
+from . import App, Error, Hook, Job, Send, add_hook, remove_hook
 from ._supervisor import command, logs
-from ._tasks.offshoots import current_lease
 
 
 def main() -> None:
@@ -44,14 +43,17 @@ def _parser() -> argparse.ArgumentParser:
 
 
 class _DuringImport(Hook):
+    """Warns once of what belongs under the module's guard."""
+
     def around_send(self, send: Send) -> contextlib.AbstractContextManager[object]:
-        # An `app.run()` at the top level runs jobs during the import.
-        if current_lease() is None:
-            remove_hook(self)
-            message = (
-                'the import sends %r, and each worker process repeats that: put it under `if __name__ == "__main__":`'
-            )
-            logging.getLogger("ftqueue").warning(message, send.task or send.topic)
+        return self._warn(f"sends {send.task or send.topic!r}, and each worker process repeats that")
+
+    def around_job(self, job: Job) -> contextlib.AbstractContextManager[object]:
+        return self._warn("calls app.run, so jobs run without this command's flags and supervisor")
+
+    def _warn(self, mistake: str) -> contextlib.AbstractContextManager[object]:
+        remove_hook(self)
+        logging.getLogger("ftqueue").warning('the import %s: put it under `if __name__ == "__main__":`', mistake)
         return contextlib.nullcontext()
 
 
