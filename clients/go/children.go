@@ -342,8 +342,12 @@ func (j *Job) judgeChildren(ctx context.Context, e *entry, counts api.Children, 
 	bad := max(e.Bad-j.flow.joined.Bad, 0)
 	e.Failed = new(max(max(missing, bad)-j.flow.newlySkipped(e), 0))
 	if *e.Failed > 0 && !o.allowFailures {
-		return Reject(fmt.Errorf("%d%s: %d dead, %d removed, %d skipped; %d without a result%s",
-			*e.Failed, joinFailed, counts.Dead, counts.Removed, counts.Skipped, max(missing-bad, 0), describe(j.flow.firstFailure)))
+		cure := ""
+		if counts.Removed > 0 {
+			cure = "; after a removal, retry from the start"
+		}
+		return Reject(fmt.Errorf("%d%s: %d dead, %d removed, %d skipped; %d without a result%s%s",
+			*e.Failed, joinFailed, counts.Dead, counts.Removed, counts.Skipped, max(missing-bad, 0), cure, describe(j.flow.firstFailure)))
 	}
 	return j.record(ctx, e, api.SaveRequest{})
 }

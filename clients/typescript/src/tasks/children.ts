@@ -224,7 +224,9 @@ export class Children {
     const failed = Math.max(Math.max(missing, newlyBad) - this.#newlySkipped(skipped), 0);
     if (failed && !allowFailures) {
       const counts = `${dead} dead, ${removed} removed, ${skipped} skipped, ${Math.max(missing - newlyBad, 0)} without a result`;
-      throw new Reject(`${failed} of its children failed: ${counts}${firstFailure ? `; first: ${tell(firstFailure)}` : ""}`);
+      const cure = removed ? "; after a removal, retry from the start" : "";
+      const first = firstFailure ? `; first: ${tell(firstFailure)}` : "";
+      throw new Reject(`${failed} of its children failed: ${counts}${cure}${first}`);
     }
     await this.log.save(Object.assign(entry, { bad, skipped, failed }));
   }

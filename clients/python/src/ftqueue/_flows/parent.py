@@ -229,6 +229,8 @@ class Parent(Waiter):
             why = f"{counts.dead} dead, {counts.removed} removed, {counts.skipped} skipped because of their keys"
             if missing > ended_badly:
                 why += f"; {missing} without a result. If their workers only ack, spawn with results=False"
+            if counts.removed:
+                why += "; after a removal, retry from the start"
             raise ChildrenFailed(f"{failed} of its children failed: {why}{_first(last.first_failure)}")
         entry.update(bad=counts.failed, skipped=counts.skipped, failed=failed)
         yield from self._save(entry)
