@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log"
+	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
@@ -70,6 +71,27 @@ func TestEachRefusalInAJobHasItsCure(t *testing.T) {
 	s.send(waiter, 0)
 	s.drain()
 	s.equal(strings.Count(s.log.String(), "the workers deadlock: use FanOut"), 1)
+}
+
+func TestAParentWhoseChildWasRemovedNamesTheRetryFromTheStart(t *testing.T) {
+	s, _ := onFake(t)
+	child := s.task("square", square)
+	id := s.send(s.task("parent", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+		return 0, ftqueue.Spawn(ctx, job, "one", slices.Values([]ftqueue.NewJob{child.With(number{}, ftqueue.Delay(time.Hour))}))
+	}), 0)
+	s.drain()
+	must(s.client.API.RemoveItems(s.ctx, api.RemoveItemsRequest{Queue: s.queue, IDs: []uint64{id + 1}}))
+	s.isDeadAfterwards(id, "retry from the start")
+}
+
+func TestAClientWhoseOnlyReplicaIsDownSaysToListAll(t *testing.T) {
+	gone := httptest.NewServer(nil)
+	gone.Close()
+	client := must(ftqueue.NewClient(ftqueue.Config{Endpoints: []string{gone.Listener.Addr().String()}, Timeout: 2 * time.Second}))
+	defer client.Close()
+	if err := client.Publish(t.Context(), "news", nil); !strings.Contains(fmt.Sprint(err), "list them all in the endpoints") {
+		t.Fatal(err)
+	}
 }
 
 func (s *site) isDeadAfterwards(id uint64, text string) {

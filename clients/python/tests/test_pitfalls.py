@@ -2,6 +2,7 @@
 
 import contextlib
 import dataclasses
+import itertools
 import logging
 import pickle
 import signal
@@ -12,11 +13,12 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from support import TIMEOUT, Fake, counts, until
 from test_deploys import working
+from test_flows_backlog import replica
 
 import ftqueue
 from ftqueue import Rate
 from ftqueue._plain import pb
-from ftqueue.testing import FakeCluster
+from ftqueue.testing import Cluster, FakeCluster
 
 LARGE = "x" * 2**20
 SEND_A_NAME = "put large data into object storage or a database, and pass its name"
@@ -287,6 +289,32 @@ def test_a_batch_with_a_queue_that_its_callback_does_not_know(fake, app):
     assert "add that queue to the batch_queues of end" in fake.run_one(app, raise_errors=False).last_error
 
 
+def test_early_batches_finish_before_all_others_have_started(shared, app):
+    part, unstarted = app.task(lambda job: None, name="part"), []
+
+    @app.task
+    def end(job, results):
+        unstarted.append(sum(it.task == "end" and it.saved is None for it in app.client.list_items("default")))
+
+    for _ in range(30):
+        end.after([part.child()] * 3).send()
+    shared.run(app, concurrency=1)
+    assert len(unstarted) == 30 and unstarted[0] > 15
+
+
+def test_a_batch_whose_child_was_removed(fake_or_shared, app):
+    part = app.task(lambda job: 1, name="part", queue="parts")
+    end = app.task(lambda job, results: sum(results), name="end", keep_result=600)
+    id = end.after([part.child()] * 2).send()
+    fake_or_shared.run(app, queues=["default"])
+    app.client.remove_items("parts", ids=[next(iter(app.client.list_items("parts"))).id])
+    fake_or_shared.run(app, raise_errors=False)
+    assert "after a removal, retry from the start" in end.status(id).error
+    end.retry(id, from_start=True)
+    fake_or_shared.run(app)
+    assert end.result(id) == 2
+
+
 def test_a_result_that_is_too_large(fake, app):
     assert SEND_A_NAME in last_error(fake, app, lambda job: LARGE, keep_result=60)
     child = app.task(lambda job: LARGE[:70_000], name="child")
@@ -398,6 +426,40 @@ def test_a_hook_that_suppresses_an_exception(fake, app, caplog):
     assert "raised again: catch it inside the task" in caplog.text
 
 
+CRASHES = """import os
+app = ftqueue.App(defaults="0.6")
+def alert(job, failure, arguments):
+    print(failure.task, failure.cause, arguments, flush=True)
+app.task(lambda job, page: os._exit(1), name="render", max_attempts=1, on_failure=alert)
+"""
+
+
+def test_a_failure_handler_sees_the_crash_that_no_hook_sees(shared, tmp_path):
+    shared.client(timeout=TIMEOUT).send("default", '{"page": 7}', headers={"task": "render"})
+    ran = command(shared, tmp_path, CRASHES, "--until-empty")
+    assert ran.stdout == "render failed {'page': 7}\n", ran.stderr
+
+
+def test_status_names_kept_keys_before_they_fill_the_memory():
+    def status():
+        words = [Cluster().program, "status", "--endpoints", ",".join(client._endpoints)]
+        return " ".join(subprocess.run(words, capture_output=True, text=True, check=False).stdout.split())
+
+    keys = (f"{number:0100}" for number in itertools.count())
+    with replica(FTQUEUE_MEMORY="64MiB") as client:
+        # Annotations are the cheapest way to take most of the memory.
+        for number in range(200):
+            client.set_queue(f"ballast-{number}", annotations={"text": "x" * 64_000})
+        client.set_queue("mail", keep_keys=86_400)
+        # A push that is refused before the warning raises.
+        while "'ftqueue set mail --keep-keys 1m'" not in status():
+            for _ in range(20):
+                client.push("mail", [ftqueue.NewItem("", key=next(keys)) for _ in range(100)])
+                client.ack(client.receive("mail", max_items=100))
+        client.set_queue("mail", keep_keys=1)
+        until(lambda: "--keep-keys" not in status())
+
+
 def test_a_send_without_an_id(fake, app):
     task = app.task(lambda job: None, keep_result=60)
     for ask in (task.result, task.status, task.cancel):
@@ -430,6 +492,12 @@ def test_a_send_at_the_top_level_of_the_module(shared, tmp_path):
     source = "app = ftqueue.App()\napp.task(lambda job: None, name='mail').send()"
     said = command(shared, tmp_path, source, "--until-empty").stderr
     assert "the import sends 'mail', and each worker process repeats that: put it under `if __name__" in said
+
+
+def test_a_run_at_the_top_level_of_the_module(shared, tmp_path):
+    shared.client(timeout=TIMEOUT).send("default", "{}", headers={"task": "mail"})
+    source = "app = ftqueue.App()\napp.task(lambda job: None, name='mail')\napp.run(until_empty=True)"
+    assert "the import calls app.run, so jobs run without" in command(shared, tmp_path, source, "--declare").stderr
 
 
 def test_a_client_of_your_own_beside_a_fake(shared, app, caplog):

@@ -1,6 +1,7 @@
 // Each refusal of a limit or a mistake says what to do instead.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { test } from "node:test";
 import { App, type Job, Outbox } from "ftqueue";
 import { bothWays, newApp, startCluster } from "./support.ts";
@@ -39,6 +40,25 @@ onBoth("a job's mistakes have their cures", async (app, run) => {
   await run();
   for (const [at, [message]] of mistakes.entries()) assert.match((await task.status(ids[at] ?? null)).error, message);
   assert.match((await other.status(unknown)).error, /start a worker that has it, and keep a renamed task's old name/);
+});
+
+onBoth("a parent whose child was removed names the retry from the start", async (app, run) => {
+  const queue = `${app.task("none").queue}.idle`;
+  const child = app.task<object>("child", { queue });
+  const parent = app.task("parent", (_, job) => job.spawn("one", child, [{}], { results: false }));
+  const id = await parent.send({});
+  await run();
+  const { items } = await app.client.call("ListItems", { queue });
+  await app.client.call("RemoveItems", { queue, ids: items.map((it) => it.id) });
+  await run();
+  assert.match((await parent.status(id)).error, /1 removed.*retry from the start/);
+});
+
+test("a client whose only replica is down says to list all", async () => {
+  const { options, replicas } = await startCluster(1);
+  await Promise.all(replicas.map((replica) => replica.kill("SIGKILL") && once(replica, "exit")));
+  const { client } = new App({ ...options, timeout: "2s" });
+  await assert.rejects(client.call("ListQueues", {}), { reason: "NOT_CONNECTED", message: /list them all in the endpoints$/ });
 });
 
 test("a wait for a result warns once, and only inside a job", async () => {
