@@ -75,8 +75,8 @@ class Soak:
         self.site, self.logs, self.checks, self.orders = site, work / "logs", Checks(), Orders(site.endpoints)
         self.commands = {
             "python": [sys.executable, "-m", "ftqueue", "shop:app", "--concurrency", "4"],
-            # Left alone, Node enlarges its heap for longer than a run lasts.
-            "typescript": ["node", "--max-semi-space-size=1", "--max-old-space-size=64", str(APP / "shop.mjs")],
+            # Left alone, Node lets old garbage pile up for so long that it looks like a leak.
+            "typescript": ["node", "--max-semi-space-size=1", "--gc-global", str(APP / "shop.mjs")],
             "go": [str(work / "shop")],
         }
         # With compiled modules, a deploy takes a fraction of the time.
