@@ -37,10 +37,10 @@ impl Replica {
         known.level = known.level.max(level);
     }
 
-    /// The highest level that a replica is known to know.
+    /// The highest level to which a replica lets the state rise. The service asks this, so it cannot look at the state.
     pub(in crate::core::replica) fn level_of(&self, id: ReplicaId) -> Level {
         if id == self.me.id {
-            return self.service.announced_level();
+            return if self.config.holds_upgrade { Level::PREVIOUS } else { self.config.level };
         }
         self.datagrams.upgrade.known[id.index()].level
     }
