@@ -100,8 +100,7 @@ impl Replica {
         if !self.has_enough_promises(now, proposal) {
             return;
         }
-        let promised = proposal.promised();
-        let able = promised - proposal.unable;
+        let able = proposal.promised() - proposal.unable;
         let PeerHealth { links, failed_joins, .. } = self.judge(now);
         let heard = self.peers.promised_since(from).unwrap_or(now).max(proposal.prepared);
         // A single voter is a majority by itself. It knows only how long its own disk took.
@@ -109,14 +108,8 @@ impl Replica {
         let sync_took = took + self.config.heartbeat_interval;
         let failed_joins = failed_joins.max(self.failed_changes());
         let (grace, longer) = (self.grace(failed_joins, sync_took), self.config.view_timeout * 3);
-        let grace = if links.best_set(promised).is_empty() {
-            // Some of them do not hear each other: their view would not last.
-            grace.max(longer)
-        } else if links.best_set(able).is_empty() {
-            longer
-        } else {
-            grace
-        };
+        // Some of them cannot do a member's work, or do not hear each other: their view might not last.
+        let grace = if links.best_set(able).is_empty() { grace.max(longer) } else { grace };
         self.pending_change.answered(true);
         if let Status::Changing(Change { proposal: Some(proposal), .. }) = &mut self.status
             && !proposal.waited
