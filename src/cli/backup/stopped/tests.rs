@@ -229,7 +229,7 @@ fn directories_are_compared_as_far_as_both_reach() {
 #[test]
 fn a_difference_stops_the_backup_and_is_named() {
     let stem = Log::begun(1).push("a");
-    let (right, wrong) = (stem.push("b").push("c"), stem.push("bb").push("c"));
+    let (right, wrong) = (stem.push("c").push("b"), stem.push("c").push("bb"));
     let (one, two) = (right.at(0), right.compacted_at(1, true));
     for odd in [wrong.at(2), wrong.compacted_at(2, true)] {
         let [first, second, third] = [&one, &two, &odd].map(|it| it.path().display());
