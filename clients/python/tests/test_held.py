@@ -27,7 +27,7 @@ def test_jobs_run_and_what_is_not_active_fails_at_once(held: Cluster, caplog: py
 
     @app.task(max_attempts=50, key="{page}", on_failure=lambda job, failure, arguments: None)
     def render(job: ftqueue.Job, page: int) -> int:
-        if job.attempt == 1:
+        if job.attempts == 1:
             raise ftqueue.Retry("busy", delay=0.1)
         return page
 
@@ -47,7 +47,7 @@ def test_jobs_run_and_what_is_not_active_fails_at_once(held: Cluster, caplog: py
         held.run(app, raise_errors=False)
     assert book.result(id, timeout=0) == 103
     assert "get no on_failure" in caplog.text and "the upgrade is held" in caplog.text
-    assert "finish the upgrade" in nap.status(napping).last_error
+    assert "finish the upgrade" in nap.status(napping).error
     with pytest.raises(ftqueue.Error, match="the upgrade is held") as refused:
         nap.signal(napping, "go", 1)
     assert (refused.value.reason, refused.value.outcome) == ("UPGRADE_UNDER_WAY", "not_executed")
