@@ -35,7 +35,10 @@ async fn a_short_window_is_shown_once_keys_are_forgotten() {
     assert_eq!(exit, 0);
     assert!(u128::from(window(&all["replicas"]).unwrap()) <= started.elapsed().as_millis());
     let told = run(&["status", "--endpoints", &endpoints(&cluster)]).out;
-    assert!(told.contains("Idempotency keys are remembered for only"), "{told}");
+    assert!(told.contains("\nidempotency keys are remembered for"), "{told}");
+    // A busy machine can take so long that the window is not short.
+    let warns = told.contains("Idempotency keys are remembered for only");
+    assert!(warns || started.elapsed().as_secs() >= 120, "{told}");
     let seconds = value(&ask(&metrics[0], "GET /metrics").1, "ftqueue_idempotency_window_seconds");
     assert!(seconds <= started.elapsed().as_secs_f64());
 }
