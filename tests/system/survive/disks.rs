@@ -270,11 +270,11 @@ async fn a_machine_that_was_rolled_back_waits_for_its_witness() {
     let waits = [("FTQUEUE_WAIT_FOR_ALL", "true")];
     let mut cluster = Cluster::start_with(SIZE, &waits).await;
     let (data, copy) = (cluster.replicas[2].data.clone(), tempfile::tempdir().unwrap());
+    // First, so that it knows of no view that the copy lacks.
+    cluster.replicas[0].stop().await;
     cluster.replicas[2].stop().await;
     copy_folder(&data, copy.path());
-    cluster.replicas[2].start_with(&waits);
-    assert!(cluster.all_serve().await);
-    cluster.replicas[0].stop().await;
+    cluster.replicas[2].start();
     assert_eq!(call_within("20s", &cluster, 1, &["send", "mail", "answered"]).0, 0);
     cluster.replicas[1].kill().await;
     cluster.replicas[2].kill().await;
