@@ -280,7 +280,9 @@ impl Line {
         goes: [u64; 2],
         batch: u8,
     ) -> Result<(), Rejection> {
-        let totals = [self.items.len() as u64, self.report(0).bytes];
+        // Counting the bytes for each push would take most of the time of a long run.
+        let bytes = if self.settings.max_bytes > 0 { self.report(0).bytes } else { goes[1] };
+        let totals = [self.items.len() as u64, bytes];
         for (measure, limit) in
             [self.settings.max_items, self.settings.max_bytes].into_iter().enumerate()
         {
