@@ -2,6 +2,7 @@
 //!
 //! A file in `stories/` has a situation in words, commands, a line `---`, and the trace that they give.
 //! `UPDATE=1 cargo test --profile optimised --test sim stories` writes the traces again; look at the difference before you keep it.
+//! `FTQ_STORIES=49,82` plays only those.
 //!
 //! Every link takes 1 ms, a sync none, clocks agree. Commands, times in milliseconds:
 //!
@@ -478,7 +479,11 @@ pub(crate) fn play_long_stories() {
     play_all(paths().into_iter().filter(|path| is_long(path)).collect());
 }
 
-fn play_all(paths: Vec<PathBuf>) {
+fn play_all(mut paths: Vec<PathBuf>) {
+    if let Ok(only) = std::env::var("FTQ_STORIES") {
+        let is_named = |name: &str| only.split(',').any(|one| name.starts_with(one));
+        paths.retain(|path| path.file_name().and_then(|name| name.to_str()).is_some_and(is_named));
+    }
     let changed = Mutex::new(BTreeSet::new());
     crate::threads::each_on_all_cores(paths.len() as u64, |index| {
         let found = difference(&paths[index as usize]);

@@ -46,27 +46,31 @@ impl Slowness {
         self.slow = self.slow - ReplicaSet::of(id);
     }
 
-    /// A heartbeat has arrived from a replica that is this far away.
-    pub(super) fn note_heartbeat(&mut self, from: ReplicaId, round_trip: Duration) {
+    /// A heartbeat has arrived from a replica that is this far away, or this replica's own leaves so late.
+    pub(super) fn note_heartbeat(&mut self, from: ReplicaId, delay: Duration) {
         let one = &mut self.replicas[from.index()];
-        (one.heartbeats, one.delay) = (one.heartbeats + 1, one.delay + round_trip);
+        (one.heartbeats, one.delay) = (one.heartbeats + 1, one.delay + delay);
     }
 
-    /// Compares each replica with the nearest `others` that make a majority with this one. If this replica is the slow one, or
-    /// all are slow, then all delays are alike, and nobody lags.
-    fn end_period(&mut self, others: ReplicaSet, needed: usize) {
+    /// Compares each replica with the nearest voters that make a majority with this one. If this replica is the far one, or
+    /// all are slow, then all delays are alike, and nobody lags. Its own pauses distort what it measures, so they raise the bar.
+    fn end_period(&mut self, me: ReplicaId, voters: ReplicaSet) {
         let delays = self.replicas.each_mut().map(|one| {
             std::mem::take(&mut one.delay).checked_div(std::mem::take(&mut one.heartbeats))
         });
+        let (others, own) = (voters - ReplicaSet::of(me), delays[me.index()].unwrap_or_default());
         let mut nearest: Vec<_> = others.iter().filter_map(|id| delays[id.index()]).collect();
         nearest.sort_unstable();
-        let Some(usual) = needed.checked_sub(1).and_then(|last| nearest.get(last)) else { return };
+        let Some(usual) = voters.majority().checked_sub(2).and_then(|last| nearest.get(last))
+        else {
+            return;
+        };
         for id in ReplicaSet::ANY.iter() {
             let (Some(delay), score) = (delays[id.index()], &mut self.replicas[id.index()].score)
             else {
                 continue;
             };
-            let lags = delay > *usual * 2 + MARGIN;
+            let lags = delay > (*usual + own) * 2 + MARGIN;
             *score = if lags { (*score + 1).min(STEADY_AFTER) } else { score.saturating_sub(1) };
             if *score == 0 {
                 self.slow = self.slow - ReplicaSet::of(id);
@@ -84,10 +88,11 @@ impl Replica {
         let (voters, slowness) = (self.quorum().voters, &mut self.detector.slowness);
         if now.since(slowness.period_began) >= self.config.slowness_period {
             slowness.period_began = now;
-            slowness.end_period(voters - ReplicaSet::of(self.me.id), voters.majority() - 1);
+            slowness.end_period(self.me.id, voters);
         }
-        let late = now.since(self.detector.heartbeat_due).as_millis();
-        let (late_ms, slow) = (u8::try_from(late).unwrap_or(u8::MAX), self.detector.slowness.slow);
+        let late = now.since(self.detector.heartbeat_due);
+        slowness.note_heartbeat(self.me.id, late);
+        let (late_ms, slow) = (u8::try_from(late.as_millis()).unwrap_or(u8::MAX), slowness.slow);
         if (late_ms > 0 || !slow.is_empty()) && self.all_know_passive_members() {
             self.outbox.for_all(Chunk::Slowness { late_ms, slow });
         }
@@ -155,12 +160,12 @@ mod tests {
 
     /// Which of replicas 1 and up are slow after so many periods with these delays, in milliseconds.
     fn slow_after(slowness: &mut Slowness, periods: u8, delays: &[u64]) -> Vec<u8> {
-        let others = ReplicaSet::below(delays.len() + 1) - ReplicaSet::of(ReplicaId(0));
+        let voters = ReplicaSet::below(delays.len() + 1);
         for _ in 0..periods {
-            for (id, delay) in others.iter().zip(delays).filter(|(_, delay)| **delay > 0) {
+            for (id, delay) in voters.iter().skip(1).zip(delays).filter(|(_, delay)| **delay > 0) {
                 slowness.note_heartbeat(id, Duration::from_millis(*delay));
             }
-            slowness.end_period(others, delays.len() / 2);
+            slowness.end_period(ReplicaId(0), voters);
         }
         slowness.slow.iter().map(|id| id.0).collect()
     }

@@ -134,7 +134,10 @@ impl Replica {
     fn held_up(&self) -> Option<HeldUp> {
         let view = self.status.view()?;
         let next = self.highest_seq().next();
-        if !self.message_waits() {
+        // A passive member can be far behind. The messages that wait here may then have their numbers already.
+        let is_behind =
+            view.passive.contains(self.me.id) && self.log.ordered_through().next() < next;
+        if !self.message_waits() || is_behind {
             return None;
         }
         if !self.is_near_delivered(next) {

@@ -12,6 +12,8 @@ use crate::model::types::{Instant, MessageName, ReplicaId, ReplicaSet, Seq};
 
 /// How many messages of an origin are assembled past the log's end: more than a whole ring can be ahead.
 const MESSAGES_AHEAD: u64 = 16;
+/// The same for a passive member. The ring does not wait for it, so after a loss it must fetch more at a time than arrives.
+const MESSAGES_AHEAD_OF_PASSIVE: u64 = 128;
 
 impl Replica {
     /// Another replica holds this, and sends its first `unasked` fragments.
@@ -137,9 +139,11 @@ impl Replica {
     fn wants_message(&self, MessageName { origin, incarnation, local }: MessageName) -> bool {
         self.status.as_member().is_some_and(|ring| {
             let next = ring.order.next_local(origin).0;
+            let is_passive = ring.view().passive.contains(self.me.id);
+            let ahead = if is_passive { MESSAGES_AHEAD_OF_PASSIVE } else { MESSAGES_AHEAD };
             origin != self.me.id
                 && ring.view().contains(origin, incarnation)
-                && (next..next + MESSAGES_AHEAD).contains(&local.0)
+                && (next..next + ahead).contains(&local.0)
                 && self.messages.get(origin, local).is_none()
         })
     }
