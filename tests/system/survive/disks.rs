@@ -12,7 +12,7 @@ use crate::cluster::{Cluster, LIMIT, Replica, STORAGE_FAILED};
 use crate::load::{Load, now};
 use crate::random::Random;
 use crate::support::files::copy_folder;
-use crate::tool::{call_within, serving, until, until_status};
+use crate::tool::{call_within, endpoints, run, serving, until, until_status};
 
 const SIZE: usize = 3;
 /// The shortest that there are, so that there are snapshots.
@@ -289,6 +289,8 @@ async fn a_machine_that_was_rolled_back_waits_for_its_witness() {
             && [0, 2].iter().all(|id| all[id]["serving_ms"].as_u64() > Some(3_000))
     });
     assert_eq!(serving(&all["replicas"]), 0);
+    let told = run(&["status", "--endpoints", &endpoints(&cluster)]).out;
+    assert!(told.starts_with("Replica 1 is down, and replica 2 is waiting"), "{told}");
 
     cluster.replicas[1].start_with(&waits);
     assert!(cluster.all_serve().await);

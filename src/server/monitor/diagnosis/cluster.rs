@@ -66,6 +66,9 @@ impl<'a> Cluster<'a> {
             ("DISK_STALLED", _) => Some(Trouble::DiskHangs),
             ("DIVERGED", _) => Some(Trouble::Diverged),
             ("STATE_DIFFERS", _) => Some(Trouble::StateDiffers),
+            ("STARTING", _) if status.why_not.starts_with("--wait-for-all") => {
+                Some(Trouble::WaitsForAll)
+            }
             (_, "recovering") => Some(Trouble::DiskLost),
             (_, "new") => Some(Trouble::New),
             // Where nobody serves it can do no more than wait for the others.

@@ -31,6 +31,8 @@ pub(super) enum Trouble {
     Diverged,
     /// It was outvoted, and copies the state of the others.
     StateDiffers,
+    /// It was started with `--wait-for-all`, and still waits.
+    WaitsForAll,
     /// It was not asked, and the others say that it cannot take part.
     Unable,
     /// It learns what it missed, or waits to be added to the view.
@@ -58,6 +60,7 @@ impl Trouble {
             Self::New => format!("{who} {is} new"),
             Self::Diverged => format!("{who} {has} operations that the others lack"),
             Self::StateDiffers => format!("{who} {is} replacing a state that differs"),
+            Self::WaitsForAll => format!("{who} {is} waiting for all others (--wait-for-all)"),
             Self::Unable => format!("{who} {does} not take part"),
             Self::Behind => format!("{who} {is} catching up"),
         }
@@ -91,7 +94,9 @@ impl Trouble {
             Self::Unable => {
                 Some(format!("ask {who} for the reason (with 'ftqueue status --endpoints')"))
             }
-            Self::DiskLost | Self::New | Self::StateDiffers | Self::Behind => None,
+            Self::DiskLost | Self::New | Self::StateDiffers | Self::WaitsForAll | Self::Behind => {
+                None
+            }
         }
     }
 }
