@@ -237,7 +237,7 @@ fn play(script: &str, planted: Option<PlantedBug>) -> String {
         }
         places
     };
-    let (mut replicas, mut spare) = (3, 0);
+    let (mut replicas, mut spare, mut loaded) = (3, 0, 0);
     let mut memory = AMPLE_MEMORY;
     let mut asked = Asked::default();
     let mut earlier = Vec::new();
@@ -259,8 +259,12 @@ fn play(script: &str, planted: Option<PlantedBug>) -> String {
                 asked.calls.push((time(at), replica(node), action));
             }
             ["load", at, node, queue, count] => {
+                // The checks tell items apart by their values.
+                let first = loaded;
+                loaded += number(count);
                 for (place, at) in (0..number(count)).map(|place| (place, number(at) + place)) {
-                    let action = IntegerOp::Push { queue: item(queue), item: place as i64 };
+                    let action =
+                        IntegerOp::Push { queue: item(queue), item: (first + place) as i64 };
                     asked.calls.push((at * MILLISECOND, replica(node), action));
                 }
             }

@@ -14,12 +14,14 @@ const MOST: Duration = Duration::from_millis(500);
 pub(super) struct RoundTrip {
     estimate: Option<(Duration, Duration)>,
     quickest: Option<Duration>,
+    latest: Option<Duration>,
 }
 
 impl RoundTrip {
     /// Adds a measured round trip.
     pub(super) fn sample(&mut self, measured: Duration) {
         let measured = measured.min(MOST);
+        self.latest = Some(measured);
         self.quickest = Some(self.quickest.map_or(measured, |other| other.min(measured)));
         self.estimate = Some(match self.estimate {
             None => (measured, measured / 2),
@@ -33,6 +35,11 @@ impl RoundTrip {
     /// The quickest sample: the distance, without queues and busy processors.
     pub(super) fn quickest(&self) -> Option<Duration> {
         self.quickest
+    }
+
+    /// The last sample.
+    pub(super) fn latest(&self) -> Option<Duration> {
+        self.latest
     }
 
     /// What a round trip takes at present.

@@ -79,7 +79,7 @@ impl Replica {
         if self.peers.on_heartbeat(now, (self.me.id, self.me.incarnation), from, heartbeat) {
             self.view_attention = true;
         }
-        self.detector.slowness.note_heartbeat(from, self.peers.round_trip_to(from).smoothed());
+        self.detector.slowness.note_heartbeat(from, self.peers.round_trip_to(from).latest());
     }
 
     /// A datagram to another replica was refused. A single refusal may date from just before that replica started, so a

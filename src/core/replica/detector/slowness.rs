@@ -4,6 +4,7 @@
 //! A turn takes a round trip, and the time until the replica runs. Heartbeats measure both, also for a passive member and on
 //! an idle cluster.
 
+use std::mem::take;
 use std::time::Duration;
 
 use crate::core::messages::wire::Chunk;
@@ -12,8 +13,8 @@ use crate::core::replica::Replica;
 use crate::core::replica::view::View;
 use crate::model::types::{Instant, Level, MAX_SLOTS, Quorum, ReplicaId, ReplicaSet};
 
-/// A replica lags if its delay is more than twice that of a majority, plus this. Less is not worth a change of view.
-const MARGIN: Duration = Duration::from_millis(5);
+/// A replica lags if its delay is more than 1.5 times that of a majority, plus this. Less is not worth a change of view.
+const MARGIN: Duration = Duration::from_millis(4);
 /// It is slow once it has lagged in this many periods more than it kept up.
 const SLOW_AFTER: u8 = 4;
 /// It then stays slow until it has kept up in this many periods more than it lagged.
@@ -30,9 +31,11 @@ pub(super) struct Slowness {
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Observed {
-    /// Its heartbeats in this period, and the sum of their delays.
+    /// Its heartbeats in this period, and how late they were in all.
     heartbeats: u32,
-    delay: Duration,
+    late: Duration,
+    /// The quickest round trip in this period. The others may have waited for a pause of this replica.
+    distance: Option<Duration>,
     /// Rises with each period in which it lags, and falls with each other one.
     score: u8,
     /// The replicas that it finds slow, and when it said so.
@@ -46,19 +49,21 @@ impl Slowness {
         self.slow = self.slow - ReplicaSet::of(id);
     }
 
-    /// A heartbeat has arrived from a replica that is this far away, or this replica's own leaves so late.
-    pub(super) fn note_heartbeat(&mut self, from: ReplicaId, delay: Duration) {
+    /// A heartbeat has arrived. `round_trip` is the latest one that was measured.
+    pub(super) fn note_heartbeat(&mut self, from: ReplicaId, round_trip: Option<Duration>) {
         let one = &mut self.replicas[from.index()];
-        (one.heartbeats, one.delay) = (one.heartbeats + 1, one.delay + delay);
+        one.heartbeats += 1;
+        one.distance = one.distance.into_iter().chain(round_trip).min();
     }
 
     /// Compares each replica with the nearest voters that make a majority with this one. If this replica is the far one, or
-    /// all are slow, then all delays are alike, and nobody lags. Its own pauses distort what it measures, so they raise the bar.
+    /// all are slow, then all delays are alike, and nobody lags.
     fn end_period(&mut self, me: ReplicaId, voters: ReplicaSet) {
         let delays = self.replicas.each_mut().map(|one| {
-            std::mem::take(&mut one.delay).checked_div(std::mem::take(&mut one.heartbeats))
+            let late = take(&mut one.late).checked_div(take(&mut one.heartbeats));
+            Some(one.distance.take()? + late?)
         });
-        let (others, own) = (voters - ReplicaSet::of(me), delays[me.index()].unwrap_or_default());
+        let others = voters - ReplicaSet::of(me);
         let mut nearest: Vec<_> = others.iter().filter_map(|id| delays[id.index()]).collect();
         nearest.sort_unstable();
         let Some(usual) = voters.majority().checked_sub(2).and_then(|last| nearest.get(last))
@@ -70,7 +75,7 @@ impl Slowness {
             else {
                 continue;
             };
-            let lags = delay > (*usual + own) * 2 + MARGIN;
+            let lags = delay > *usual * 3 / 2 + MARGIN;
             *score = if lags { (*score + 1).min(STEADY_AFTER) } else { score.saturating_sub(1) };
             if *score == 0 {
                 self.slow = self.slow - ReplicaSet::of(id);
@@ -91,7 +96,6 @@ impl Replica {
             slowness.end_period(self.me.id, voters);
         }
         let late = now.since(self.detector.heartbeat_due);
-        slowness.note_heartbeat(self.me.id, late);
         let (late_ms, slow) = (u8::try_from(late.as_millis()).unwrap_or(u8::MAX), slowness.slow);
         if (late_ms > 0 || !slow.is_empty()) && self.all_know_passive_members() {
             self.outbox.for_all(Chunk::Slowness { late_ms, slow });
@@ -106,7 +110,7 @@ impl Replica {
         slow: ReplicaSet,
     ) {
         let one = &mut self.detector.slowness.replicas[from.index()];
-        one.delay += Duration::from_millis(late_ms.into());
+        one.late += Duration::from_millis(late_ms.into());
         one.says = (slow, now);
     }
 
@@ -163,7 +167,7 @@ mod tests {
         let voters = ReplicaSet::below(delays.len() + 1);
         for _ in 0..periods {
             for (id, delay) in voters.iter().skip(1).zip(delays).filter(|(_, delay)| **delay > 0) {
-                slowness.note_heartbeat(id, Duration::from_millis(*delay));
+                slowness.note_heartbeat(id, Some(Duration::from_millis(*delay)));
             }
             slowness.end_period(ReplicaId(0), voters);
         }
@@ -175,8 +179,8 @@ mod tests {
         for (case, delays, slow) in [
             ("one is far", &[2, 40][..], &[2][..]),
             ("all are far", &[40, 40], &[]),
-            ("three regions", &[60, 110], &[]),
-            ("one is a little busy", &[1, 6], &[]),
+            ("three regions", &[60, 90], &[]),
+            ("one is a little busy", &[1, 5], &[]),
             ("two of five are far", &[2, 40, 2, 40], &[2, 4]),
             ("a far one is needed", &[2, 40, 40, 40], &[]),
             ("the near one is down", &[0, 40], &[]),
