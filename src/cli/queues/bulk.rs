@@ -101,7 +101,8 @@ impl Bulk<'_> {
         interruptible(async {
             let (changed, error) = self.apply(selected, total).await;
             let exit = self.end(changed, error).await?;
-            if exit == Exit::Ok && changed < total && !self.caller.json {
+            let explained = changed + self.caller.client.skipped_retries();
+            if exit == Exit::Ok && explained < total && !self.caller.json {
                 tell(why_not_all);
             }
             Ok(exit)
