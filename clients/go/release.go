@@ -42,6 +42,8 @@ type release struct {
 	// The cluster's time at the last round, and the notes of that round.
 	last time.Time
 	seen map[uint64]bool
+	// undone has the notes that were undone. They can stay for another round, which the log must not repeat.
+	undone []note
 	// Queues to store in the next round, whatever their notes say.
 	pending map[string]bool
 	// Whether the cluster takes no notes of it, and why the last round has failed.
@@ -182,6 +184,7 @@ func (r *release) apply(ctx context.Context, notes map[string][]note) error {
 			undone, err := r.store(ctx, queue, others, where(notes["setting"], func(n note) bool { return n.Queue == queue }), running)
 			if err == nil {
 				// A worker of another release may be storing at this moment. So its notes stay for one more round.
+				r.undone = append(r.undone, where(undone, r.isNews)...)
 				err = r.remove(ctx, where(undone, func(n note) bool { return len(running) == 1 || r.seen[n.id] }))
 			}
 			if err != nil {
@@ -197,8 +200,13 @@ func (r *release) apply(ctx context.Context, notes map[string][]note) error {
 	for _, n := range slices.Concat(notes["stored"], notes["setting"]) {
 		r.seen[n.id] = true
 	}
+	r.undone = where(r.undone, func(n note) bool { return r.seen[n.id] })
 	unneeded := where(notes["release"], func(n note) bool { return !needed[n.Release] })
 	return r.remove(ctx, unneeded[:max(len(unneeded)-rememberedReleases, 0)])
+}
+
+func (r *release) isNews(n note) bool {
+	return !slices.ContainsFunc(r.undone, func(old note) bool { return old.id == n.id })
 }
 
 func (r *release) hasClaim(queue string) bool { return slices.Contains(r.claimed, queue) }
@@ -252,6 +260,14 @@ func (r *release) store(ctx context.Context, queue string, others, earlier []not
 
 func (r *release) undo(ctx context.Context, own note, others, outdated []note, running map[string]bool) error {
 	log := r.config.Logger.With("app", r.client.config.App, "queue", own.Queue)
+	// Several releases can have declared the same.
+	told := map[[2]string]bool{}
+	tell := func(n note, message, kind, name string) {
+		if what := [2]string{kind, name}; r.isNews(n) && !told[what] {
+			told[what] = true
+			log.Info(message, kind, name)
+		}
+	}
 	var stored map[string]api.Schedule
 	for _, n := range others {
 		for _, name := range where(n.Schedules, func(name string) bool { return !slices.Contains(own.Schedules, name) }) {
@@ -272,13 +288,13 @@ func (r *release) undo(ctx context.Context, own note, others, outdated []note, r
 			if _, err := r.api.DeleteSchedule(ctx, api.DeleteScheduleRequest{Queue: own.Queue, Name: name}); unless(err, ErrNotFound) != nil {
 				return err
 			}
-			log.Info("deleted a schedule that the app no longer has", "schedule", name)
+			tell(n, "deleted a schedule that the app no longer has", "schedule", name)
 		}
 		for _, pattern := range where(n.Patterns, func(pattern string) bool { return !slices.Contains(own.Patterns, pattern) }) {
 			if _, err := r.api.Unsubscribe(ctx, api.UnsubscribeRequest{Queue: own.Queue, Pattern: pattern}); unless(err, ErrNotFound) != nil {
 				return err
 			}
-			log.Info("unsubscribed from a topic that the app no longer handles", "pattern", pattern)
+			tell(n, "unsubscribed from a topic that the app no longer handles", "pattern", pattern)
 		}
 	}
 	for _, n := range outdated {

@@ -70,8 +70,11 @@ func TestADeployThatDropsMaxAttemptsMakesThemTheDefaultAgain(t *testing.T) {
 func TestARollingDeployAnOldWorkerThatRestartsAndARollback(t *testing.T) {
 	inBubble(t, func(s *site, _ *proxy) {
 		stopOld := s.release("one", limited).start()
-		stopNew := s.release("two", paced).start()
+		two := s.release("two", paced)
+		stopNew := two.start()
 		s.declares("[two .two] 0 7200")
+		time.Sleep(21 * time.Second)
+		s.equal([]int{strings.Count(two.log.String(), "deleted a schedule"), strings.Count(two.log.String(), "unsubscribed")}, []int{1, 1})
 		stopOld()
 		stopOld = s.release("one", limited).start()
 		s.declares("[two .two] 0 7200")

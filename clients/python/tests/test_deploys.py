@@ -83,6 +83,20 @@ def test_running_workers_follow_a_deploy_and_its_rollback(client, monkeypatch):
     assert [item.key for item in client.list_items(REGISTER) if item.key.startswith("worker/")] == []
 
 
+def test_each_deploy_says_once_what_it_has_deleted(client, caplog):
+    caplog.set_level("INFO", "ftqueue")
+    back = Worker(old())
+    for deploys in (1, 2):
+        ahead = Worker(new())
+        ahead.round()
+        ahead.round()
+        assert caplog.text.count("deleted schedule 'report'") == deploys
+        ahead.leave()
+        back.round()
+        back.round()
+        assert caplog.text.count("deleted schedule 'daily'") == deploys
+
+
 def test_a_release_holds_until_its_last_worker_is_gone(client):
     Worker(old()).leave()
     first, second = Worker(new()), Worker(new())

@@ -59,6 +59,16 @@ test("a rolling deploy, an old worker that restarts, and a rollback", async () =
   assert.equal(await stored(), "manual,old old 1");
 });
 
+test("a deploy says once what it has deleted", async () => {
+  const { release, notes } = shop();
+  const stopOld = await release("old").start();
+  const { start, log } = release("new");
+  const stopNew = await start();
+  await until("the old note is gone", async () => (await notes()).filter(({ key }) => key.startsWith("stored/")).length === 1);
+  await Promise.all([stopOld(), stopNew()]);
+  assert.deepEqual(log.join().match(/deleted the \w+/g), ["deleted the schedule", "deleted the subscription"]);
+});
+
 test("settings return to their values from beneath an override, and the notes are those of Python", async () => {
   const { operator, name: queue, release, notes } = shop();
   const policy = { rate: { count: 9, period: 60_000, burst: 3 }, maxLeased: 4 };

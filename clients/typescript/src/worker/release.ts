@@ -38,6 +38,8 @@ export class Release {
   /** The cluster's time at the last round, and the notes of that round. */
   #last?: number;
   #seen = new Set<bigint>();
+  /** The notes that were undone. They can stay for another round, which the log must not repeat. */
+  readonly #undone = new Set<bigint>();
   #isAlone = false;
   /** Why the last round has failed, if it has. */
   #reason = "";
@@ -135,6 +137,7 @@ export class Release {
       if (newest.has(queue) ? isOwn && !isStored : stored.every(isKin)) {
         this.#pending.add(queue);
         const undone = await this.#store(queue, stored, notes.setting, running);
+        for (const { id } of undone) this.#undone.add(id);
         // A worker of another release may be storing at this moment. So its notes stay for one more round.
         await this.#register.remove(undone.filter(({ id }) => running.size === 1 || this.#seen.has(id)));
       } else if (this.#pending.has(queue)) {
@@ -143,6 +146,7 @@ export class Release {
       this.#pending.delete(queue);
     }
     this.#seen = new Set([...notes.stored, ...notes.setting].map(({ id }) => id));
+    for (const id of this.#undone) if (!this.#seen.has(id)) this.#undone.delete(id);
     const needed = new Set([...running, ...notes.stored.map(({ release }) => release)]);
     await this.#register.remove(notes.release.filter(({ release }) => !needed.has(release)).slice(0, -REMEMBERED));
   }
@@ -175,6 +179,7 @@ export class Release {
 
     const others = stored.filter((note) => note.release !== release);
     const outdated = noted.filter(({ setting }) => !settings.includes(setting));
+    const news = others.filter(({ id }) => !this.#undone.has(id));
     const tell = (what: string) =>
       app.logger.info(oneLine(`deleted the ${what} of ${queue}: the app ${app.name} no longer has it`));
     const deleted = new Set(others.flatMap((note) => note.schedules).filter((it) => !schedules.includes(it)));
@@ -186,7 +191,7 @@ export class Release {
       if (deleted.size) await this.#orphans.note(queue, deleted);
       for (const name of deleted) {
         await app.client.call("DeleteSchedule", { queue, name }).catch(ignore("NOT_FOUND"));
-        tell(`schedule ${name}`);
+        if (news.some((note) => note.schedules.includes(name))) tell(`schedule ${name}`);
       }
       if (deleted.size) await this.#orphans.cancel();
       // A deleted one can have made a new one take a spare key.
@@ -194,7 +199,7 @@ export class Release {
       for (const schedule of keyed) await storeSchedule(app, schedule).catch(ignore("RESOURCE_EXHAUSTED"));
       for (const pattern of new Set(others.flatMap((note) => note.patterns).filter((it) => !patterns.includes(it)))) {
         await app.client.call("Unsubscribe", { queue, pattern }).catch(ignore("NOT_FOUND"));
-        tell(`subscription ${pattern}`);
+        if (news.some((note) => note.patterns.includes(pattern))) tell(`subscription ${pattern}`);
       }
       for (const note of outdated) await register.restore(note);
     } catch (error) {

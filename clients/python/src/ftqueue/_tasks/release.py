@@ -53,6 +53,8 @@ class Release:
         self._pending = set(self._claims)
         # The notes of the last round.
         self._seen: set[int] = set()
+        # The notes that were undone. They can stay for another round, which the log must not repeat.
+        self._undone: set[int] = set()
         self._is_alone = False
         # Why the last round has failed, if it has.
         self._reason = ""
@@ -134,6 +136,7 @@ class Release:
             if is_due:
                 self._pending.add(queue)
                 undone = yield from self._store(queue, of_queue, notes["setting"], running)
+                self._undone.update(note.id for note in undone)
                 # A worker of another release may be storing at this moment. So its notes stay for one more round.
                 yield from self._register.remove(it for it in undone if len(running) == 1 or it.id in self._seen)
             elif queue in self._pending:
@@ -141,6 +144,7 @@ class Release:
             self._pending.discard(queue)
 
         self._seen = {note.id for note in notes["stored"] + notes["setting"]}
+        self._undone &= self._seen
         needed = running | {note.fields["release"] for note in notes["stored"]}
         unneeded = [note for note in notes["release"] if note.fields["release"] not in needed]
         yield from self._register.remove(unneeded[:-_REMEMBERED])
@@ -167,6 +171,8 @@ class Release:
             yield from self._missing.store(*self._declared.of_queue(session, queue, remember))
 
         others = [note for note in stored if note.fields["release"] != self._id]
+        fresh = [note.fields for note in others if note.id not in self._undone]
+        app = self._declared.app
         outdated = [note for name, note in noted.items() if name not in settings]
         try:
             removed = {name for note in others for name in note.fields["schedules"]}.difference(schedules)
@@ -177,15 +183,15 @@ class Release:
                 yield from self._orphans.note(queue, removed)
             for name in removed:
                 yield from queues.delete_schedule(session, queue, name)
-                log.info("deleted schedule %r of queue %r: app %r no longer has it", name, queue, self._declared.app)
+                if any(name in it["schedules"] for it in fresh):
+                    log.info("deleted schedule %r of queue %r: app %r no longer has it", name, queue, app)
             if removed:
                 yield from self._orphans.cancel()
                 yield from self._missing.store(*self._declared.keyed_schedules(session, queue))
             for pattern in {it for note in others for it in note.fields.get("patterns", ())}.difference(patterns):
                 yield from topics.unsubscribe(session, queue, pattern)
-                log.info(
-                    "unsubscribed queue %r from %r: app %r no longer handles it", queue, pattern, self._declared.app
-                )
+                if any(pattern in it.get("patterns", ()) for it in fresh):
+                    log.info("unsubscribed queue %r from %r: app %r no longer handles it", queue, pattern, app)
             for note in outdated:
                 yield from undo.restore(session, note)
         except (Denied, InvalidRequest) as error:
