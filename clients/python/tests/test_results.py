@@ -176,10 +176,13 @@ def test_results_never_stay_for_ever(cluster, client, monkeypatch):
     monkeypatch.setattr(results, "_CHECK_EVERY", 0)
     app, echo = echoing(1)
     with working(app):
-        echo.result(echo.send())
+        # A waiter could miss a result that stays for only a second.
+        echo.send()
+        until(lambda: counts(client, "default") == (0, 0, 0, 0))
         client.delete_queue(RESULTS)
         id = echo.send()
         until(lambda: counts(client, "default") == (0, 0, 0, 0))
+    assert client.get_queue(RESULTS).policy.max_age == 1
     until(lambda: counts(client, RESULTS) == (0, 0, 0, 0))
     with pytest.raises(NoResult):
         echo.result(id)
