@@ -1,13 +1,16 @@
 """Mistakes that are mended, or that get a message with their cure. test_defaults.py has those that need the switch."""
 
+import asyncio
 import contextlib
 import dataclasses
 import itertools
 import logging
 import pickle
+import re
 import signal
 import subprocess
 import sys
+import time
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -514,3 +517,46 @@ def test_two_handlers_of_one_event_in_one_queue(app):
     app.task(lambda job: None, name="audit", topics="order.*")
     with pytest.raises(ValueError, match="give this one another queue"):
         app.task(lambda job: None, name="ship", topics="order.paid")
+
+
+@pytest.mark.ftqueue(replicas=1)
+@pytest.mark.parametrize("dead_queue", ["", "failed"])
+def test_each_retry_says_that_a_job_stays_dead_for_its_key(client, app, caplog, dead_queue):
+    client.set_queue("failed")
+    client.set_queue("default", keep_keys=3600, dead_queue=dead_queue)
+    task = app.task(lambda job: None, name="pay", key="k")
+    id = task.send()
+    client.release(client.receive("default"), dead=True)
+    task.send()
+    client.ack(client.receive("default"))
+    said = "1 job.s. of queue .* stay dead, because other jobs have used their keys since.* --free"
+
+    with pytest.raises(ftqueue.Error, match=said) as raised:
+        task.retry(id)
+    assert raised.value.reason == "KEY_USED"
+    assert client.retry_flow("default", id) == client.change_items("default", "retry", [id]) == 0
+    if dead_queue:
+        assert client.move_items("failed") == ftqueue.Moved(moved=0, stayed=1, skipped=1)
+    else:
+        assert client.retry_items("default") == 0
+    assert len(re.findall(said, caplog.text)) == 3
+
+    client.free_key("default", "k")
+    assert task.retry(id) == 1
+
+
+@pytest.mark.ftqueue(replicas=1)
+def test_a_short_blocking_call_in_async_def_is_named_once_with_its_cure(client, app, caplog):
+    @app.task
+    async def blocks(job):
+        time.sleep(1.5)
+
+    @app.task
+    async def awaits(job):
+        await asyncio.sleep(1.5)
+
+    for task in (awaits, blocks, blocks):
+        task.send()
+    app.run(until_empty=True)
+    [said] = [line for line in caplog.messages if "holds up all jobs" in line]
+    assert re.search("blocks.*test_pitfalls.py.*make the task a plain function", said)

@@ -519,10 +519,12 @@ class Moved:
         moved: How many items have moved.
         stayed: How many have not: they have no source, that queue is gone, a worker has just got them, or their
             group holds them back.
+        skipped: How many of those that stayed are dead letters whose keys were used since, in a queue with `keep_keys`.
     """
 
     moved: int
     stayed: int
+    skipped: int = 0
 
 
 class Received(list[Item]):

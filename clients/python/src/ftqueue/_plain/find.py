@@ -7,7 +7,7 @@ from typing import get_args
 from ..errors import Denied
 from ..values import Change, Filter, Item, Key, Moved, Page
 from . import convert, letters, pb
-from .queues import MAX_TOUCHED, list_pages
+from .queues import MAX_TOUCHED, list_pages, warn_of_skipped
 from .session import Session
 from .steps import Steps
 
@@ -30,7 +30,7 @@ def change_items(session: Session, queue: str, change: Change, which: Filter | I
     After a failover the count can be too low. A retry by ids is not repeated after a try of unknown outcome.
 
     A retry also moves the queue's dead letters back that match or had these ids, unless the filter is `Filter()`.
-    They get new ids.
+    They get new ids. With `keep_keys`, an item whose key was used since stays dead, and a warning says so.
 
     Args:
         change: `retry` makes dead items ready. `retry_now` makes delayed ones ready too. `cancel` makes items dead,
@@ -52,10 +52,12 @@ def change_items(session: Session, queue: str, change: Change, which: Filter | I
         # A search of the dead-letter queue takes long, so a single id gets one only if it needs it.
         if is_retry and len(ids) > 1:
             dead = yield from _letters(session, queue, [pb.ItemFilter(source_ids=part) for part in _parts(ids)])
-    total = 0
+    total = skipped = 0
     for part in _parts(ids):
         request.ids[:] = part
-        total += (yield from session.call("ChangeItems", request)).changed
+        answer = yield from session.call("ChangeItems", request)
+        total, skipped = total + answer.changed, skipped + answer.skipped
+    warn_of_skipped(queue, skipped)
     if is_retry and not isinstance(which, Filter) and len(ids) == 1 and not total:
         dead = yield from _letters(session, queue, [pb.ItemFilter(source_ids=ids)])
     for place, found in dead.items():
@@ -103,11 +105,13 @@ def move_items_by_id(
     if isinstance(which, Filter):
         search = pb.FindItemsRequest(queue=queue, filter=convert.item_filter(which), ids_only=True)
         which, _ = yield from select(session, search)
-    ids, moved = sorted(set(which)), 0
+    ids, moved, skipped = sorted(set(which)), 0, 0
     for part in _parts(ids):
         request = pb.MoveItemsByIdRequest(queue=queue, to_queue=to, ids=part)
-        moved += (yield from session.call("MoveItemsById", request)).moved
-    return Moved(moved=moved, stayed=len(ids) - moved)
+        answer = yield from session.call("MoveItemsById", request)
+        moved, skipped = moved + answer.moved, skipped + answer.skipped
+    warn_of_skipped(queue, skipped)
+    return Moved(moved=moved, stayed=len(ids) - moved, skipped=skipped)
 
 
 def select(session: Session, search: pb.FindItemsRequest) -> Steps[tuple[list[int], int]]:

@@ -144,7 +144,8 @@ def cancel_flow(
         NotFound: There is no such job.
         Denied: Some children are in a queue that the caller cannot manage.
     """
-    return _change(session, pb.ChangeFlowRequest(queue=queue, action="ACTION_CANCEL", **which(id, key, key_scope)))
+    request = pb.ChangeFlowRequest(queue=queue, action="ACTION_CANCEL", **which(id, key, key_scope))
+    return (yield from _change(session, request))[0]
 
 
 def retry_flow(
@@ -159,21 +160,30 @@ def retry_flow(
     """Retries the dead descendants of a job, and then the job. Returns how many jobs that were.
 
     Parents resume from their checkpoints, and finished children do not run again. It raises as `cancel_flow` does.
-    A job that has become a dead letter moves back, and gets a new id.
+    A job that has become a dead letter moves back, and gets a new id. With `keep_keys`, a job whose key was used since
+    stays dead, and a warning says so.
 
     Args:
         key: Without an id, the newest job with this key. With `key_scope`, jobs of other scopes are left out.
         from_start: For a dead job: removes its descendants, its checkpoint and its results, so that all runs again.
     """
-    action, job = "ACTION_RESTART" if from_start else "ACTION_RETRY", which(id, key, key_scope)
+    retried, skipped = yield from retry(session, queue, which(id, key, key_scope), from_start)
+    queues.warn_of_skipped(queue, skipped)
+    return retried
+
+
+def retry(session: Session, queue: str, job: dict[str, Any], from_start: bool) -> Steps[tuple[int, int]]:
+    """How many jobs were retried, and how many were skipped for their keys. `job` is from `which`."""
+    action = "ACTION_RESTART" if from_start else "ACTION_RETRY"
     try:
         return (yield from _change(session, pb.ChangeFlowRequest(queue=queue, action=action, **job)))
     except NotFound:
         if from_start or not (letter := (yield from letters.locate(session, queue, **job))):
             raise
     if letter.state != "ready":
-        return 0
-    return (yield from find.move_items_by_id(session, letter.queue, [letter.id])).moved
+        return 0, 0
+    answer = yield from session.call("MoveItemsById", pb.MoveItemsByIdRequest(queue=letter.queue, ids=[letter.id]))
+    return answer.moved, answer.skipped
 
 
 def which(id: int | None, key: str | None, key_scope: str = "") -> dict[str, Any]:
@@ -187,8 +197,8 @@ def lacks_upgrade(error: Error) -> bool:
     return isinstance(error, Unsupported) or error.reason == "UPGRADE_UNDER_WAY"
 
 
-def _change(session: Session, request: pb.ChangeFlowRequest) -> Steps[int]:
-    changed = unreached = 0
+def _change(session: Session, request: pb.ChangeFlowRequest) -> Steps[tuple[int, int]]:
+    changed = unreached = skipped = 0
     while True:
         try:
             answer = yield from session.call("ChangeFlow", request)
@@ -198,6 +208,7 @@ def _change(session: Session, request: pb.ChangeFlowRequest) -> Steps[int]:
             break
         changed += int(answer.jobs + answer.descendants)
         unreached += answer.unreached
+        skipped += answer.skipped
         request.page_token = answer.next_page_token
         if not request.page_token:
             if unreached:
@@ -205,7 +216,7 @@ def _change(session: Session, request: pb.ChangeFlowRequest) -> Steps[int]:
                     f"{unreached} children of that job of queue {request.queue!r} are beyond the caller's permissions"
                 )
                 raise Denied(message, code="PERMISSION_DENIED", reason="RIGHT_MISSING")
-            return changed
+            return changed, skipped
     job = yield from queues.get_item(session, request.queue, **which(None if request.key else request.id, request.key))
     by_walk = walk.cancel_flow if request.action == request.ACTION_CANCEL else walk.retry_flow
-    return changed + (yield from by_walk(session, request.queue, job.id))
+    return changed + (yield from by_walk(session, request.queue, job.id)), skipped

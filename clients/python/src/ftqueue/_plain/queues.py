@@ -1,6 +1,7 @@
 """The calls that manage queues, items and schedules. Each becomes a method of `Client` and of `AsyncClient`."""
 
 import contextlib
+import logging
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar, Unpack
 
@@ -13,6 +14,7 @@ from .items import hundreds
 from .session import Session
 from .steps import Steps
 
+log = logging.getLogger("ftqueue")
 T = TypeVar("T")
 # The most that one request lists, removes, retries or moves.
 MAX_TOUCHED = 1_000
@@ -148,17 +150,36 @@ def remove_items(
     return _change(session, "RemoveItems", request, ids, lambda answer: answer.removed)
 
 
+def why_skipped(queue: str, count: int) -> str:
+    return (
+        f"{count} job(s) of queue {queue!r} stay dead, because other jobs have used their keys since. To retry one "
+        "anyway, free its key with `ftqueue key QUEUE KEY --free`, and let other jobs with that key end or purge them"
+    )
+
+
+def warn_of_skipped(queue: str, count: int) -> None:
+    """The calls that retry have been released with a count as their result, so they cannot raise for this."""
+    if count:
+        log.warning("%s", why_skipped(queue, count))
+
+
 def retry_items(session: Session, queue: str, *, ids: Iterable[int] | None = None) -> Steps[int]:
     """Makes dead items ready again: those with these ids, or all. Returns how many.
 
     An item that dies again meanwhile stays dead. More than 1,000 items are listed first, which needs the right `read`.
     Without it, as many items are retried as were dead, but one that dies again can take the place of another.
+    With `keep_keys`, an item whose key was used since stays dead, and a warning says so.
 
     A try of unknown outcome is not repeated.
     """
+
+    def count(answer: pb.RetryItemsResponse) -> int:
+        warn_of_skipped(queue, answer.skipped)
+        return answer.retried
+
     request = pb.RetryItemsRequest(queue=queue)
     if ids is not None:
-        return (yield from _change(session, "RetryItems", request, dict.fromkeys(ids), lambda answer: answer.retried))
+        return (yield from _change(session, "RetryItems", request, dict.fromkeys(ids), count))
     dead = 0
     # RetryItems then says whether the queue or a right is missing.
     with contextlib.suppress(NotFound):
@@ -168,7 +189,7 @@ def retry_items(session: Session, queue: str, *, ids: Iterable[int] | None = Non
         return listed
     total = 0
     for _ in range(0, max(dead, 1), MAX_TOUCHED):
-        total += (yield from session.call("RetryItems", request)).retried
+        total += count((yield from session.call("RetryItems", request)))
     return total
 
 
@@ -209,16 +230,17 @@ def move_items(session: Session, queue: str, *, to: str | None = None, limit: in
         raise ValueError("limit must be positive, or None for all")
     ready = (yield from session.call("GetQueue", pb.GetQueueRequest(queue=queue))).queue.ready
     request = pb.MoveItemsRequest(queue=queue, to_queue=to)
-    moved, stayed, left = 0, 0, min(ready, limit or ready)
+    moved, stayed, skipped, left = 0, 0, 0, min(ready, limit or ready)
     while True:
         # An empty queue gets one call too, which reports a missing target or right.
         request.page_size = min(max(left, 1), MAX_TOUCHED)
         # A repeat moves a further page. That does no harm if all pages must move.
         page = yield from session.call("MoveItems", request, repeatable=limit is None)
-        moved, stayed = moved + page.moved, stayed + page.stayed
+        moved, stayed, skipped = moved + page.moved, stayed + page.stayed, skipped + page.skipped
         left = min(ready - moved - stayed, (limit or ready) - moved)
         if left <= 0 or not page.next_page_token:
-            return Moved(moved=moved, stayed=stayed)
+            warn_of_skipped(queue, skipped)
+            return Moved(moved=moved, stayed=stayed, skipped=skipped)
         request.page_token = page.next_page_token
 
 

@@ -20,7 +20,7 @@ from .._json.write import write
 from .._plain import convert, find, flows, queues
 from .._plain.steps import Steps, run, run_async
 from ..client import AsyncClient, Client
-from ..errors import Denied, Full, NotFound
+from ..errors import Denied, Error, Full, NotFound
 from ..values import Failure, Filter, Item, ItemOptions, NewItem, Scoped, Seconds, key_within
 from . import limits, parts
 from .arguments import HEADER, Codec, ReturnCodec, passed_on
@@ -241,7 +241,11 @@ class Task(Generic[P]):
         return await run_async(self._cancel(id, key, with_children))
 
     def retry(self, id: int | None = None, *, key: str | None = None, from_start: bool = False) -> int:
-        """`Client.retry_flow` for a job of this task."""
+        """`Client.retry_flow` for a job of this task.
+
+        Raises:
+            ftqueue.Error: With the reason `KEY_USED`, a job stays dead because another one has used its key since.
+        """
         return run(self._retry(id, key, from_start))
 
     async def retry_async(self, id: int | None = None, *, key: str | None = None, from_start: bool = False) -> int:
@@ -325,7 +329,10 @@ class Task(Generic[P]):
 
     def _retry(self, id: int | None, key: str | None, from_start: bool) -> Steps[int]:
         session, key, scope = self._app.client._session, self._stored(key), self._scope_to_find
-        return flows.retry_flow(session, self.queue, id, key=key, key_scope=scope, from_start=from_start)
+        retried, skipped = yield from flows.retry(session, self.queue, flows.which(id, key, scope), from_start)
+        if skipped:
+            raise Error(queues.why_skipped(self.queue, skipped), code="FAILED_PRECONDITION", reason="KEY_USED")
+        return retried
 
     def _signal(self, job: int | str | None, name: str, value: object, request_id: str | None) -> Steps[bool]:
         id, key = (None, self._stored(job)) if isinstance(job, str) else (job, None)

@@ -53,6 +53,9 @@ class Watch:
         # Since when the event loop owes an answer, and after how many seconds of that the log says so.
         self._asked: float | None = None
         self._report_after = _BLOCKED
+        # The call that held the event loop at the last look, and the tasks that the log has named for that.
+        self._holder: Call | None = None
+        self._named: set[str] = set()
         # Where the jobs of all slots are, since when, and when the log next says so.
         self._places: dict[int, str] = {}
         self._still_since = self._report_at = 0.0
@@ -68,7 +71,7 @@ class Watch:
                 for thread in call.lent_threads():
                     self._wake(call, thread, self._patience)
             if self._asked is None:
-                self._asked, self._report_after = time.monotonic(), _BLOCKED
+                self._asked, self._report_after, self._holder = time.monotonic(), _BLOCKED, None
                 self._on_loop(self._answer)
                 self._look_at_slots()
             elif (asked := self._asked) and not _DEBUGGERS.intersection(map(package_of, self._frames())):
@@ -111,6 +114,12 @@ class Watch:
 
     def _look_at_block(self, seconds: float) -> None:
         call = self._blocker()
+        # One look cannot tell a block from a loop that is busy with many jobs.
+        if call and call is self._holder and call.task.name not in self._named:
+            self._named.add(call.task.name)
+            message = "%r holds up all jobs of its process%s. Await that call, or make the task a plain function"
+            log.warning(message, call.job, remains.place(self._loop_thread))
+        self._holder = call
         if seconds > self._report_after:
             self._report_after = seconds + _REPEAT
             message = "%s has blocked the event loop for %d s%s. Make blocking calls in a plain function"
