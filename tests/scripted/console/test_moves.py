@@ -125,3 +125,24 @@ def test_a_purge_frees_the_keys_of_a_window(alone, page):
         press(page, "Purge")
         expect(page.get_by_role("dialog")).to_have_count(0)
         assert alone.call("Push", queue=queue, items=[item("7", key="k")])["ids"] == expected
+
+
+@pytest.mark.parametrize("dead_queue", ["", "failed"])
+def test_a_retry_says_that_a_job_stays_dead_for_its_key(alone, page, dead_queue):
+    alone.call("SetQueue", queue="failed")
+    alone.call("SetQueue", queue="mail", policy={"deadQueue": dead_queue, "keepKeys": "3600s"})
+    for method, more in [("Release", {"dead": True}), ("Ack", {})]:
+        alone.call("Push", queue="mail", items=[item("7", key="k")])
+        [leased] = alone.call("Receive", queues=["mail"], leaseDuration="3600s")["items"]
+        alone.call(method, leases=[leased["lease"]], **more)
+    said = "1 job stays dead: another job has used its key since. To retry one anyway"
+
+    page.goto(alone.url(f"#/queues/{dead_queue or 'mail'}?id=1"))
+    press(page, "Retry")
+    expect(page.get_by_text(said)).to_be_visible()
+
+    page.goto(alone.url("#/queues/mail"))
+    press(page, "Retry failed…")
+    press(page.locator("dialog"), "Retry")
+    expect(page.get_by_text(f"Retried 0 of 1 job. {said}")).to_be_visible()
+    expect(page.get_by_text("The others had changed")).to_have_count(0)

@@ -1,6 +1,7 @@
 // Actions on a queue, an item or a key. Those that destroy ask first. bulk.js has the actions on a filter.
 
 import { call, STATES, stateName, stateOf } from "./api.js";
+import { keysUsed } from "./bulk.js";
 import { announce, ask, failure } from "./dialog.js";
 import { h } from "./dom.js";
 import { count, counted, seconds } from "./format.js";
@@ -61,7 +62,8 @@ export function pause(queue, paused) {
  */
 export function retryItem(queue, id) {
   atOnce(async () => {
-    const { retried } = await call("RetryItems", { queue, ids: [id] });
+    const { retried, skipped } = await call("RetryItems", { queue, ids: [id] });
+    if (skipped) throw new Error(keysUsed(skipped));
     return retried ? `Retried job ${id}.` : `Job ${id} is no longer dead.`;
   });
 }
@@ -72,7 +74,8 @@ export function retryItem(queue, id) {
  */
 export function retryLetter(queue, id) {
   atOnce(async () => {
-    const { moved } = await call("MoveItemsById", { queue, ids: [id] });
+    const { moved, skipped } = await call("MoveItemsById", { queue, ids: [id] });
+    if (skipped) throw new Error(keysUsed(skipped));
     return moved ? `Retried job ${id}.` : `Job ${id} was not retried: it or its source is gone, or a worker has it or its group.`;
   });
 }

@@ -38,6 +38,7 @@ import { line } from "./text.js";
  * @property {string[]} ids
  * @property {number} seen
  * @property {number} changed
+ * @property {number} [skipped] for their keys
  */
 
 /** The most ids that ChangeItems takes. */
@@ -120,6 +121,13 @@ export async function collect(queue, filter, progress) {
   return { ids, nextLease, waiting, parents };
 }
 
+/** Why a retry has left out jobs of a queue with kept keys, and the cure. @param {number} skipped */
+export function keysUsed(skipped) {
+  const why = skipped === 1 ? "stays dead: another job has used its key" : "stay dead: other jobs have used their keys";
+  const cure = "To retry one anyway, free its key, and let other jobs with that key end or remove them.";
+  return `${counted(skipped, "job")} ${why} since. ${cure}`;
+}
+
 /**
  * Changes jobs step by step. After a failure, a second call with the same parts goes on with the step that failed.
  * @param {string} done
@@ -135,10 +143,12 @@ export async function steps(done, parts, progress) {
       while (part.seen < part.ids.length && !progress.stopped()) {
         progress.report([h("progress", { value: seen(), max: all }), `${done} ${count(changed())} of ${count(all)}…`]);
         const ids = part.ids.slice(part.seen, part.seen + STEP);
-        const amount = request.action
-          ? (await call("ChangeItems", { ...request, ids })).changed
-          : (await call("MoveItemsById", { queue: request.queue, ids })).moved;
-        part.changed += amount ?? 0;
+        /** @type {{ changed?: number, moved?: number, skipped?: number }} */
+        const answer = request.action
+          ? await call("ChangeItems", { ...request, ids })
+          : await call("MoveItemsById", { queue: request.queue, ids });
+        part.changed += answer.changed ?? answer.moved ?? 0;
+        part.skipped = (part.skipped ?? 0) + (answer.skipped ?? 0);
         part.seen += ids.length;
       }
     }
@@ -150,7 +160,9 @@ export async function steps(done, parts, progress) {
   if (changed() === all) return `${done} ${counted(all, "job")}.`;
   const also = parts.every(({ request }) => request.action) ? "" : ", their source is gone, or their group holds them back";
   const why = seen() < all ? "You stopped it." : `The others had changed since they were counted${also}.`;
-  return `${done} ${count(changed())} of ${counted(all, "job")}. ${why}`;
+  const skipped = sum((it) => it.skipped ?? 0);
+  const reasons = [skipped > 0 && keysUsed(skipped), changed() + skipped < all && why].filter(Boolean);
+  return `${done} ${count(changed())} of ${counted(all, "job")}. ${reasons.join(" ")}`;
 }
 
 /** @param {number} parents */

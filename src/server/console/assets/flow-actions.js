@@ -1,7 +1,7 @@
 // Cancels or retries a job with all its descendants.
 
 import { pages } from "./api.js";
-import { CHANGES } from "./bulk.js";
+import { CHANGES, keysUsed } from "./bulk.js";
 import { ask } from "./dialog.js";
 import { h } from "./dom.js";
 import { lostText } from "./flow.js";
@@ -17,15 +17,17 @@ import { line } from "./text.js";
  */
 function changing({ action, verb, done }, job, rest) {
   return async (progress) => {
-    let [changed, left] = [0, 0];
+    let [changed, left, skipped] = [0, 0, 0];
     const outcome = () => `${done} ${counted(changed, "job")}`;
     try {
       for await (const page of pages("ChangeFlow", { ...job, action })) {
         changed += Number(page.jobs ?? 0) + Number(page.descendants ?? 0);
         left += Number(page.unreached ?? 0);
+        skipped += Number(page.skipped ?? 0);
         if (page.nextPageToken && progress.stopped()) throw new Error("you stopped it");
         progress.report(`${outcome()}…`);
       }
+      if (left === 0 && skipped > 0) throw new Error(keysUsed(skipped));
       if (left === 0) return changed > 0 ? `${outcome()}.` : `The flow has no jobs to ${verb.toLowerCase()}.`;
     } catch (error) {
       dispatchEvent(new Event("acted"));
