@@ -549,7 +549,7 @@ def test_each_retry_says_that_a_job_stays_dead_for_its_key(client, app, caplog, 
 def test_a_short_blocking_call_in_async_def_is_named_once_with_its_cure(client, app, caplog):
     @app.task
     async def blocks(job):
-        time.sleep(1.5)
+        time.sleep(1.5)  # noqa: ASYNC251 - the mistake that is tested
 
     @app.task
     async def awaits(job):
