@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/reference/commands.md"
 REGENERATE = "python3 tests/scripted/outside/commands_page.py PROGRAM"
-# An option that so many commands have, with the same text, is explained only once.
+# An option that so many commands have, with the same text, is explained at the top. Any other is explained at its first command.
 SHARED_BY = 10
 # The first line of an argument or an option. Its text can begin on the same line.
 ENTRY = re.compile(r"(?: {2}| {6})((?:-\w, )?--[\w-]+\S*(?: [<\[]\S+)*|[<\[]\S+)(?: {2,}(.*))?")
@@ -56,11 +56,12 @@ def page(binary: str) -> str:
         "## Shared options",
         options_table(shared),
     ]
+    first_use: dict[Option, str] = {}
     for title, group in names.items():
         parts.append(f"## {title}")
         for outer in group:
             for name in [outer, *(f"{outer} {command}" for command in helps[outer].commands)]:
-                parts += section(name, helps[name], shared)
+                parts += section(name, helps[name], shared, first_use)
     return "\n\n".join(parts) + "\n"
 
 
@@ -98,13 +99,30 @@ def in_one_line(text: str) -> str:
     return " ".join(re.sub(r"(?<=[.:])\s- (\S+): +", r" `\1`: ", text).split())
 
 
-def section(name: str, its: Help, shared: list[Option]) -> list[str]:
-    own = [option for option in its.options if option not in shared]
-    others = ", ".join(f"`{flag.split()[0]}`" for flag, text in its.options if (flag, text) in shared)
+def section(name: str, its: Help, shared: list[Option], first_use: dict[Option, str]) -> list[str]:
+    """Notes in `first_use` the flags that this section explains."""
+    by_command: dict[str, list[Option]] = {}
+    for option in its.options:
+        if option not in shared:
+            command = first_use.setdefault(option, name) if option[0].startswith("-") else name
+            by_command.setdefault(command, []).append(option)
+    own = by_command.pop(name, [])
+    links = [f"As for [{it}](#{it.replace(' ', '-')}): {flags(options)}." for it, options in by_command.items()]
+    has = [option for option in shared if option in its.options]
+    # A command that explains such a flag in its own words does not lack it.
+    lacks = [option for option in shared if option[0] not in dict(its.options)]
+    if len(has) > len(shared) / 2:
+        links.append("All [shared options](#shared-options)" + (f" but {flags(lacks)}." if lacks else "."))
+    elif has:
+        links.append(f"[Shared options](#shared-options): {flags(has)}.")
     parts = [f"### {name}", escaped(its.about), verbatim(its.usage)]
     parts += [options_table(own)] if own else []
-    parts += [f"[Shared options](#shared-options): {others}."] if others else []
+    parts += [" ".join(links)] if links else []
     return parts + ([verbatim(its.notes)] if its.notes else [])
+
+
+def flags(options: list[Option]) -> str:
+    return ", ".join(f"`{flag.split(', ')[-1].split()[0]}`" for flag, _ in options)
 
 
 def options_table(options: list[Option]) -> str:
