@@ -29,6 +29,8 @@ async fn peek_shows_all_that_a_purge_by_key_removes() {
     assert!(!table.contains("unrelated") && !table.contains("stranger"), "{table}");
     assert_eq!(bodies(&cluster, "q --key 7"), json!(["running", "waiting", "other", "letter"]));
 
+    assert_eq!(tells(&cluster, "export failed --state dead", 0, &["leave out --state dead"]), "");
+
     let purge = "purge q --key 7 --with-dead-letters";
     has(&said(&cluster, &format!("{purge} --dry-run")).0, &["found 4 jobs"]);
     let left = ["1 dead letter stays in failed: --with-dead-letters"];

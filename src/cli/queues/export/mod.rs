@@ -38,7 +38,7 @@ Prints one line for each job. Groups keep their order. `ftqueue import` reads su
 must not run here as well. The output is complete only if the exit code is 0.
 
 Only --remove changes anything. Once the file of --output is complete and on disk, it removes exactly the saved jobs, unless they have run, \
-changed their state or got a signal since. It leaves running jobs alone. With a filter, it also takes the dead letters that `ftqueue peek` finds by it.
+changed their state or got a signal since. It leaves running jobs alone. With a filter, --remove also takes the dead letters that `ftqueue peek` finds by it.
 
 Examples:
   ftqueue export mail > mail.jsonl
@@ -203,6 +203,14 @@ async fn from_cluster(
     // Scripts for 0.5.0 export the dead-letter queue by itself, and must not get its jobs twice.
     if removal.is_none() || !filter.includes_letters() {
         output.note_dead_queue(queue.dead_queue());
+        let is_own = |places: Places| places.all.iter().any(|it| it.queue == *name);
+        if filter.state() == Some(ItemState::Dead)
+            && Places::of(caller, name).await.is_ok_and(is_own)
+        {
+            tell(
+                "the dead letters that other queues sent here are ready jobs: to export them, leave out --state dead",
+            );
+        }
         return Ok(());
     }
     let places = Places::beyond(caller, name, filter.state().is_some()).await?;
