@@ -175,7 +175,7 @@ pub(super) async fn set_paused(caller: &Caller, prefix: &Prefix, paused: bool) -
 /// Runs `resume --restored`: clears each override that pauses a queue. The queue then is as the backup had it.
 pub(super) async fn resume_restored(target: &TargetArguments) -> io::Result<Exit> {
     let (caller, name, prefix) = (target.caller(), target.name.as_deref(), &target.queue_prefix);
-    let start = name.or(prefix.as_ref().map(|it| &*it.start)).unwrap_or_default();
+    let start = name.or_else(|| prefix.as_ref().map(|it| &*it.start)).unwrap_or_default();
     let is_meant = |queue: &QueueInfo| {
         name.is_none_or(|it| it == queue.name)
             && prefix.as_ref().is_none_or(|it| it.has(&queue.name))

@@ -43,7 +43,8 @@ impl StoredQueue {
             }
             assert_eq!(work.size_of_records(), size, "a queue counts the size of its records");
             work.indexes.check_against(&indexes);
-            work.flows.as_deref().unwrap_or(&Flows::default()).check_against(flows);
+            let none = Flows::default();
+            work.flows.as_deref().unwrap_or(&none).check_against(flows);
         }
         self.ready.check_against(&line);
         assert_eq!(self.counts().iter().sum::<u64>(), count, "each item counts in one state");
