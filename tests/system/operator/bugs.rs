@@ -11,7 +11,7 @@ use tonic::transport::Channel;
 
 use crate::cluster::Cluster;
 use crate::pool::Pool;
-use crate::tool::{Ran, run, until};
+use crate::tool::{Ran, endpoints, run, until};
 
 const MANUAL: &str = include_str!("../../../docs/operations/crash-loops.md");
 const PANICKED: i32 = 101;
@@ -97,7 +97,7 @@ fn back_up(old: &Cluster, from: &[usize], flags: &str) -> Ran {
     )
 }
 
-/// A new cluster from the last backup. It has the same bug.
+/// A new cluster from the last backup, with its queues resumed. It has the same bug.
 async fn restore(old: &Pool, replicas: usize) -> Pool {
     let settings = [&old.settings[..], &[("FTQUEUE_CLUSTER_NAME", "rescued")]].concat();
     let new = Pool { settings, ..Pool::of(replicas) };
@@ -109,7 +109,10 @@ async fn restore(old: &Pool, replicas: usize) -> Pool {
         );
         assert_eq!((ran.exit, &*ran.err), (0, ""));
     }
-    new.begin(replicas).await
+    let new = new.begin(replicas).await;
+    let ran = run(&["resume", "--restored", "--endpoints", &endpoints(&new.cluster)]);
+    assert_eq!(ran.exit, 0, "{ran:?}");
+    new
 }
 
 fn files_in(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
