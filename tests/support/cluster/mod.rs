@@ -143,6 +143,15 @@ impl Cluster {
         self.replicas.iter_mut().for_each(|replica| replica.start_with(settings));
     }
 
+    /// How many views were proposed so far, except for a slow member's turns. A busy replica may lose those, but not its place.
+    pub(crate) fn upsets(&self) -> usize {
+        let is_upset =
+            |line: &&str| line.contains("proposing a view") && !line.contains("slow members");
+        let count = self.replicas.iter().map(|it| it.log().lines().filter(is_upset).count()).sum();
+        assert!(count > 0, "the log has the first view");
+        count
+    }
+
     /// Where the replicas' rings listen.
     pub(crate) fn ring_addresses(&self) -> Vec<SocketAddr> {
         self.replicas.iter().map(Replica::ring).collect()

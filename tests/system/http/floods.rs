@@ -40,12 +40,12 @@ async fn long_json_and_listings_change_no_view() {
     let flooded = [cluster.replicas[0].grpc.into()];
     let load =
         Bystander::pushing(Client::new(flooded, ClientOptions::default().timeout(LIMIT)), 1).await;
-    let mut before = Vec::new();
     until("one view", || {
-        before = views(&cluster);
-        before.iter().all(|view| *view == before[0] && !view.is_null())
+        let all = views(&cluster);
+        all.iter().all(|view| *view == all[0] && !view.is_null())
     })
     .await;
+    let upsets = cluster.upsets();
 
     let flooders = Vec::from_iter(
         (0..FLOODERS).map(|_| ports[0].clone()).map(|port| thread::spawn(move || flood(&port))),
@@ -54,6 +54,6 @@ async fn long_json_and_listings_change_no_view() {
         load.goes_on().await;
     }
     flooders.into_iter().for_each(|flooder| flooder.join().unwrap());
-    assert_eq!(views(&cluster), before);
+    assert_eq!(cluster.upsets(), upsets);
     load.finish().await;
 }

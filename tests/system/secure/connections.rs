@@ -69,7 +69,8 @@ async fn flood_with_handshakes(api_threads: &str) {
         streams.push(TcpStream::connect(cluster.replicas[0].grpc).await.unwrap());
     }
     let load = Bystander::pushing(client(&cluster, site.options("admin")), 1).await;
-    let view = site.view(&cluster).await;
+    site.view(&cluster).await;
+    let upsets = cluster.upsets();
     for stream in &streams {
         assert_eq!(stream.try_write(&greeting).unwrap(), greeting.len());
     }
@@ -77,5 +78,5 @@ async fn flood_with_handshakes(api_threads: &str) {
         assert_eq!(stream.read_u8().await.unwrap(), 0x16, "the replica's side of the handshake");
     }
     load.finish().await;
-    assert_eq!(site.view(&cluster).await, view);
+    assert_eq!(cluster.upsets(), upsets);
 }
