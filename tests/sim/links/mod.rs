@@ -79,10 +79,17 @@ fn slow_links(planted: Planted) {
     assert!(seen.dropped_at_queues * 100 < seen.datagrams * 15);
 }
 
+/// The only sender fills its own link, so each of its turns would wait in that queue. It becomes passive, once.
 fn nine_on_slow_links(planted: Planted) {
     let mut rig = Rig::new(9, Links { queue: 250_000, ..SLOW }, planted);
     rig.add_clients(1, 1, 500_000);
-    carries(&mut rig, 10 * SECOND, 0.09);
+    let seen = rig.run(10 * SECOND);
+    assert_eq!(
+        (seen.views, seen.other_turns, seen.failed, seen.misjudged),
+        (1, 1, 0, 0),
+        "{seen:?}"
+    );
+    assert!(seen.megabytes_a_second >= 0.09, "{seen:?}");
 }
 
 /// As during a TCP transfer that keeps the links' queues full.

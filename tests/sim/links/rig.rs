@@ -45,6 +45,8 @@ pub(super) struct Seen {
     pub(super) dropped_at_queues: u64,
     pub(super) dropped_at_buffers: u64,
     pub(super) views: u64,
+    /// Those of them that only change who takes turns.
+    pub(super) other_turns: u64,
     /// Long datagrams that were split or sent without offload, though no path here needs that. Short ones never use offload.
     pub(super) misjudged: u64,
     /// The most bytes that waited for one disk.
@@ -132,13 +134,19 @@ impl Rig {
         let views = |rig: &Self| {
             rig.nodes.iter().map(|node| node.replica.counters().views_proposed).sum::<u64>()
         };
-        let (until, before) = (self.now + time, views(self));
+        let for_turns = |rig: &Self| {
+            rig.nodes
+                .iter()
+                .map(|node| node.replica.counters().views_proposed_for_turns)
+                .sum::<u64>()
+        };
+        let (until, before) = (self.now + time, (views(self), for_turns(self)));
         while self.now < until {
             self.step();
         }
         let mut seen = std::mem::take(&mut self.seen);
         seen.megabytes_a_second *= SECOND as f64 / time as f64;
-        seen.views = views(self) - before;
+        (seen.views, seen.other_turns) = (views(self) - before.0, for_turns(self) - before.1);
         seen
     }
 
