@@ -158,7 +158,8 @@ test("while the upgrade is held, jobs run, and no refused call is repeated until
   await app.task("fails", () => assert.fail("no"), { maxAttempts: 1 }).send({});
   await app.run({ untilEmpty: true });
   assert.equal(await parent.result(SEVEN, NOW), 2);
-  assert.match((await app.client.call("GetItem", { queue: nap.queue, id: napping })).item.lastError, /finish the upgrade/);
+  const { item } = await app.client.call("GetItem", { queue: nap.queue, id: napping ?? 0 });
+  assert.match(item?.lastError ?? "", /finish the upgrade/);
   assert.match(log.join(), /cannot declare the failure handlers.*the upgrade is held/);
   assert(performance.now() - began < 60_000);
 });

@@ -132,5 +132,6 @@ test("a burst is saved up, and the rate's count still holds", async () => {
     fake.advance(pause);
     totals.push(await fake.run().then(() => runs));
   }
-  assert.deepEqual(totals, [3, 4, 6, 9]);
+  // As on a cluster, each of the three slots is held for half a minute.
+  assert.deepEqual(totals, [3, 3, 6, 9]);
 });

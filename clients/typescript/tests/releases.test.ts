@@ -202,7 +202,7 @@ for (const hasRun of [false, true]) {
       client.call("SetSchedule", { schedule: { queue, name: "new", item: schedule?.item, cron } });
     await setCron("@every 1s");
     await until("it has fired", async () => (await jobs()).length > 0);
-    const fired = (await setCron("@yearly")).schedule.lastTime;
+    const fired = (await setCron("@yearly")).schedule?.lastTime;
     await client.call("SetQueue", { queue, paused: true });
     if (hasRun) await client.call("RemoveItems", { queue, state: "STATE_READY" });
     const stops = await Promise.all([release("old").start(), release("old").start()]);
