@@ -23,6 +23,18 @@ const SHARE: u32 = 10;
 /// How many queues' groups are kept for that.
 const KEPT: usize = 8;
 
+/// Dead letters by their source and their task.
+pub(crate) type Letters = BTreeMap<String, BTreeMap<String, u64>>;
+
+/// The last search of a dead-letter queue.
+pub(super) struct Searched {
+    /// How many ready jobs the queue had.
+    pub(super) ready: u64,
+    /// Until when it counts, even if that number changes.
+    pub(super) until: Instant,
+    pub(super) letters: Letters,
+}
+
 /// The largest groups first, and how many items were grouped.
 pub(super) type Deaths = (Vec<ErrorGroup>, u64);
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::deaths::{Letters, Searched};
 use super::viewer::Viewer;
 use super::watch::Watch;
 use crate::core::jobs::queue::Queues;
@@ -27,18 +28,6 @@ const SHARE: u32 = 10;
 const UNCHANGED: Duration = Duration::from_secs(10);
 /// How many counts are kept of one queue, and of all.
 const COUNTS: (usize, usize) = (5_000, 20_000);
-
-/// Dead letters by their source and their task.
-pub(crate) type Letters = BTreeMap<String, BTreeMap<String, u64>>;
-
-/// The last search of a dead-letter queue.
-pub(super) struct Searched {
-    /// How many ready jobs the queue had.
-    ready: u64,
-    /// Until when it counts, even if that number changes.
-    until: Instant,
-    letters: Letters,
-}
 
 impl Watch {
     /// The dead letters of these queues, as far as the viewer may see the figures of the queues that have them.

@@ -4,10 +4,9 @@ use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use super::askers::Askers;
-use super::deaths::RecentDeaths;
+use super::deaths::{RecentDeaths, Searched};
 use super::events::Events;
 use super::history::{History, Point, Slowest};
-use super::letters::Searched;
 use super::replicas::Replicas;
 use super::tracks::{MOST_TRACKS, Tracks};
 use super::traffic::Traffic;

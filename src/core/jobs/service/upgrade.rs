@@ -12,14 +12,6 @@ use crate::model::operation::{InternalOp, Operation};
 use crate::model::types::{Instant, Level, ReplicaId};
 
 impl Service {
-    /// The level that this replica tells the others. It can execute all that it knows, so a hold that comes too late does no harm.
-    pub(crate) fn announced_level(&self) -> Level {
-        match self.config.holds_upgrade {
-            true => Level::PREVIOUS.max(self.state.level()),
-            false => self.config.level,
-        }
-    }
-
     /// Asks to raise the level of the state, if all replicas know a higher one. That leaves before all operations that wait, so
     /// it is in every log before those that need it.
     pub(super) fn raise_level(&mut self, cluster: &impl Cluster) {

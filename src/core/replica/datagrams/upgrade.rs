@@ -45,6 +45,14 @@ impl Replica {
         self.datagrams.upgrade.known[id.index()].level
     }
 
+    /// The level that this replica tells the others. It can execute all that it knows, so a hold that comes too late does no harm.
+    pub(in crate::core::replica) fn announced_level(&self) -> Level {
+        match self.config.holds_upgrade {
+            true => Level::PREVIOUS.max(self.service.state().level()),
+            false => self.config.level,
+        }
+    }
+
     /// Names a replica that is older than the previous release, once for each of its starts. The version of its datagrams
     /// does not tell: a replica of 0.4.0 with an empty disk begins in that of 0.2.0.
     pub(super) fn warn_if_too_old(&mut self, peer: ReplicaId, address: IpAddr, chunks: &[Chunk]) {

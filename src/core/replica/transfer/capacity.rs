@@ -31,7 +31,7 @@ impl Replica {
     pub(in crate::core::replica) fn tell_capacity(&mut self, now: Instant) {
         let small = |count: usize| u32::try_from(count).expect("a window is small");
         let capacity = Capacity {
-            level: self.service.announced_level(),
+            level: self.announced_level(),
             windows: self.incoming.windows().take(self.known().end()).map(small).collect(),
             unasked: small(self.incoming.share(self.known().len() - 1)),
             throttle: self.wanted_throttle(now),
