@@ -86,9 +86,10 @@ fn internal(queues: &mut Queues, internal: InternalOp) {
     check_if_young(queues);
 }
 
-/// Checks the invariants after each operation of a short test. Long ones check them in [`again`].
+/// Checks the invariants now and then in a short test: after each operation, that would be most of the work of the pairs.
+/// Long tests check them in [`again`].
 fn check_if_young(queues: &Queues) {
-    if queues.steps() < 300 {
+    if queues.steps() < 300 && queues.steps().is_multiple_of(16) {
         queues.check_invariants();
     }
 }
