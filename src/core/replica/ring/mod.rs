@@ -1,4 +1,4 @@
-//! One operation in one view. No member leads: entry number `k` is given out by `members[k mod m]`.
+//! One operation in one view. No member leads: entry number `k` is given out by member `k mod m` of those who take turns.
 //!
 //! ```text
 //! steps      the whole way from a call to its answer; the other files have the details
