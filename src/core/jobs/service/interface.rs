@@ -180,6 +180,7 @@ impl Service {
         now: Instant,
         effects: &mut Vec<Effect>,
     ) {
+        self.try_parked(cluster, now);
         self.end_waits(now, effects);
         self.tick(cluster, now);
         self.refill(cluster, now);

@@ -174,6 +174,12 @@ impl Queues {
         self.id_of(name).and_then(|id| self.queues.get(&id)).map_or(0, StoredQueue::available)
     }
 
+    /// Whether a queue exists and has no ready job.
+    pub(crate) fn has_none_ready(&self, name: &str) -> bool {
+        let queue = self.find(name).and_then(|id| self.queues.get(&id));
+        queue.is_some_and(|it| it.ready().len() + it.groups().map_or(0, |it| it.ready()) == 0)
+    }
+
     /// Whether a queue's limits allow another lease after `pending` ones, and it would then have at most `most`.
     pub(crate) fn could_lease(&self, name: &Name, pending: u64, most: u64) -> bool {
         let queue = self.id_of(name).and_then(|id| self.queues.get(&id));

@@ -27,6 +27,9 @@ impl Service {
             self.raise_level(cluster);
         }
         self.calls.begin(now, id, push_bytes(&operation), deadline);
+        if self.park_untried(now, id, &operation) {
+            return;
+        }
         let awaited = self.queues_that_await(&operation);
         self.send_or_hold(cluster, now, id, operation);
         awaited.iter().for_each(|name| self.wake_ahead(cluster, now, name));

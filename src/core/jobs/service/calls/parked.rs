@@ -1,7 +1,8 @@
 //! Workers that wait for items. A receive is ordered like any other call. If it finds nothing, its replica parks it, and
-//! sends it again once there may be items, or along with a push.
+//! sends it again once there may be items, or along with a push. One that would find nothing is parked before its first try.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use crate::core::jobs::service::{Cluster, Service};
 use crate::core::messages::event::{CallId, Effect, Refusal, Unavailable};
@@ -11,12 +12,17 @@ use crate::model::operation::work::{Content, JobOp, JobReply, ReceiveExtras};
 use crate::model::operation::{Command, Executed, InternalOp, Name, Operation, Reply, Terms};
 use crate::model::types::Instant;
 
+/// How long the first try of a receive can be put off. Only a try can fail, and give the answer for the end of the wait.
+const FIRST_TRY: Duration = Duration::from_millis(50);
+
 /// The receives that may wait.
 #[derive(Debug, Default)]
 pub(crate) struct Parked {
     receives: BTreeMap<CallId, Receive>,
     /// The parked receives, by each queue that they wait for. The oldest has the lowest id.
     waiting: BTreeMap<Name, BTreeSet<CallId>>,
+    /// Those among them that have not been sent yet, and when they must be.
+    untried: BTreeMap<CallId, Instant>,
     /// When each wait ends.
     ends: BTreeSet<(Instant, CallId)>,
     /// For each queue, how many items the woken receives in flight ask for.
@@ -39,7 +45,7 @@ struct Receive {
     /// Whether its first operation has done its acks. No later one has any.
     has_acked: bool,
     until: Instant,
-    /// While it is parked: its last empty answer. None while it is in flight.
+    /// While it is parked: its last empty answer. None while it is untried or in flight.
     empty: Option<Executed>,
     /// Whether its wait ended while it was in flight, so that it must not be parked again.
     is_over: bool,
@@ -48,9 +54,10 @@ struct Receive {
 }
 
 impl Parked {
-    /// When the first wait ends.
+    /// When the first wait ends, or an untried receive must be sent.
     pub(crate) fn due(&self) -> Option<Instant> {
-        self.ends.first().map(|(until, _)| *until)
+        let end = self.ends.first().map(|(until, _)| until);
+        end.into_iter().chain(self.untried.values().next()).min().copied()
     }
 
     /// How many there are.
@@ -73,6 +80,7 @@ impl Parked {
     }
 
     fn leave(&mut self, call: CallId) {
+        self.untried.remove(&call);
         let Some(receive) = self.receives.get(&call) else {
             return;
         };
@@ -142,6 +150,47 @@ impl Service {
             };
             self.parked.receives.insert(call, receive);
             self.parked.ends.insert((until, call));
+        }
+    }
+
+    /// Parks a new receive if its queues have no ready jobs, and returns whether it did. Its try would only hold up the next
+    /// push, and could not go along with that. Behind a push that is open here, a try finds the job sooner.
+    pub(super) fn park_untried(
+        &mut self,
+        now: Instant,
+        call: CallId,
+        operation: &Operation,
+    ) -> bool {
+        let (Command::Job(work), Some(receive)) =
+            (&operation.command, self.parked.receives.get(&call))
+        else {
+            return false;
+        };
+        let is_idle = |name: &str| self.state.queues.has_none_ready(name);
+        let can_wait = matches!(&**work, JobOp::Receive { extras, .. } if extras.acks.is_empty())
+            && operation.request.is_none()
+            && receive.until >= now + 2 * FIRST_TRY
+            && self.calls.push_bytes() == 0
+            && receive.queues.iter().all(|name| is_idle(name));
+        if can_wait {
+            self.state.queues.watch();
+            self.parked.untried.insert(call, now + FIRST_TRY);
+            self.parked.enter(call);
+        }
+        can_wait
+    }
+
+    /// Sends all untried receives once the oldest is due. So the long polls of an idle fleet share messages and syncs.
+    pub(in crate::core::jobs::service) fn try_parked(
+        &mut self,
+        cluster: &impl Cluster,
+        now: Instant,
+    ) {
+        if self.parked.untried.values().next().is_some_and(|due| *due <= now) {
+            for call in std::mem::take(&mut self.parked.untried).into_keys() {
+                self.parked.leave(call);
+                self.send_parked(cluster, now, call, u32::MAX);
+            }
         }
     }
 
@@ -309,20 +358,26 @@ impl Service {
             return 0;
         };
         let claimed = u32::try_from(share).unwrap_or(u32::MAX).min(receive.most);
-        receive.empty = None;
         receive.woken = Some((name.clone(), claimed.into()));
         *self.parked.asked.entry(name.clone()).or_default() += u64::from(claimed);
+        self.send_parked(cluster, now, call, claimed);
+        claimed.into()
+    }
+
+    /// Sends a receive that has left its queues' lines, for at most so many items.
+    fn send_parked(&mut self, cluster: &impl Cluster, now: Instant, call: CallId, most: u32) {
+        let Some(receive) = self.parked.receives.get_mut(&call) else { return };
+        receive.empty = None;
         let (queues, lease, mut extras) =
             (receive.queues.clone(), receive.lease, receive.extras.clone());
         // Of a run, only the first item counts as available.
-        let most = if extras.runs { receive.most } else { claimed };
+        let most = if extras.runs { receive.most } else { most.min(receive.most) };
         if extras.time > 0 {
             extras.time = cluster.time_of_call(now).unwrap_or(extras.time);
         }
         let again = Operation::new(JobOp::Receive { queues, most, lease, extras }, None);
         let again = again.with_terms(receive.terms);
         self.send_or_hold(cluster, now, call, again);
-        claimed.into()
     }
 
     /// Answers the receives whose wait is over.
@@ -362,7 +417,8 @@ impl Service {
     ) {
         let calls: Vec<CallId> = self.parked.receives.keys().copied().collect();
         for call in calls {
-            let parked = self.parked.receives.get_mut(&call);
+            let is_tried = !self.parked.untried.contains_key(&call);
+            let parked = self.parked.receives.get(&call).filter(|_| is_tried);
             if parked.is_some_and(|receive| receive.empty.is_none() || receive.has_acked) {
                 // It is in flight, and gets its answer soon. Or its answer must report that the acks are done.
                 self.end_wait(call, effects);
