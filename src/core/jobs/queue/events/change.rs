@@ -120,6 +120,9 @@ pub(in crate::core::jobs::queue) fn values(
         |seconds: u32| humantime::format_duration(Duration::from_secs(seconds.into())).to_string();
     let rate = |count: u32, period, burst: u32| match (count, burst) {
         (0, _) => "0".to_owned(),
+        // `max_per_hour` is how most rates arrive, whatever unit was typed.
+        (_, 0) if period == 3600 && count.is_multiple_of(3600) => format!("{}/1s", count / 3600),
+        (_, 0) if period == 3600 && count.is_multiple_of(60) => format!("{}/1m", count / 60),
         (_, 0) => format!("{count}/{}", time(period)),
         _ => format!("{count}/{} with a burst of {burst}", time(period)),
     };
