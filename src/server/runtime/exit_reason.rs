@@ -64,6 +64,7 @@ impl EventLoop {
     /// # Errors
     /// [`Failure::Dismissed`] for every other exit reason, or a failure of storage.
     pub(super) async fn meet(mut self, exit_reason: ExitReason) -> Result<Self, Failure> {
+        self.write_records();
         self.disk.end().await.map_err(Failure::Storage)?;
         let ExitReason::NewGeneration(generation) = exit_reason else {
             return Err(Failure::Dismissed(exit_reason));

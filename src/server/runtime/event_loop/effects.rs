@@ -18,6 +18,8 @@ use crate::server::runtime::links::NotSent;
 
 /// How long records wait for those that follow. Each sync costs every replica wake-ups and acks, which slow the ring down.
 const GATHER_TIME: Duration = Duration::from_millis(3);
+/// How long a note of what was delivered waits for an entry. No caller needs it, and the next entry would wait behind its sync.
+const NOTE_TIME: Duration = Duration::from_millis(25);
 /// This many bytes are worth a sync of their own.
 const GATHER_BYTES: usize = 64 << 10;
 
@@ -40,7 +42,7 @@ impl EventLoop {
             match effect {
                 Effect::Write(record) => self.records.push(record),
                 Effect::Replace(replacement) | Effect::Rewrite(replacement) => {
-                    self.disk.write(std::mem::take(&mut self.records));
+                    self.write_records();
                     self.disk.replace(replacement);
                 }
                 _ => unreachable!("no write"),
@@ -84,7 +86,7 @@ impl EventLoop {
                 }
                 Effect::DiscardBodies(runs) => self.scrubber.discard(runs),
                 Effect::Snapshot => {
-                    self.disk.write(std::mem::take(&mut self.records));
+                    self.write_records();
                     self.disk.snapshot();
                 }
                 Effect::Waits { call } => {
@@ -144,17 +146,24 @@ impl EventLoop {
     fn write_unless_more_follow(&mut self) {
         if !self.records.is_empty() {
             let now = self.clock.now();
-            let by = *self.write_by.get_or_insert(now + GATHER_TIME);
+            let is_note = self.records.iter().all(|record| matches!(record, Record::Delivered(_)));
+            let latest = now + if is_note { NOTE_TIME } else { GATHER_TIME };
+            let by = *self.write_by.insert(self.write_by.map_or(latest, |by| by.min(latest)));
             let is_little = self.records.iter().map(Record::bytes).sum::<usize>() < GATHER_BYTES;
             if now < by
                 && is_little
                 && self.stopped_by.is_none()
-                && self.replica.entry_follows_soon()
+                && (is_note || self.replica.entry_follows_soon())
             {
                 return;
             }
-            self.disk.write(std::mem::take(&mut self.records));
+            self.write_records();
         }
+    }
+
+    /// Hands the records that wait to the disk's thread.
+    pub(in crate::server::runtime) fn write_records(&mut self) {
+        self.disk.write(std::mem::take(&mut self.records));
         self.write_by = None;
     }
 

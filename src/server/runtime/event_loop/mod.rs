@@ -112,6 +112,7 @@ impl EventLoop {
         let mut yield_by = self.clock.now();
         while !self.done() {
             if let Some(unreadable) = self.replica.unreadable() {
+                self.write_records();
                 self.disk.end().await.map_err(Failure::Storage)?;
                 return Err(Failure::Unreadable(unreadable));
             }
@@ -121,6 +122,7 @@ impl EventLoop {
             self.drive_hasher()?;
             self.settle();
             if let Some(incarnation) = self.replica.outlived_by() {
+                self.write_records();
                 self.disk.end().await.map_err(Failure::Storage)?;
                 return Err(Failure::Outlived(incarnation));
             }
@@ -228,7 +230,7 @@ impl EventLoop {
         self.carry_out();
         if let Some(image) = image {
             self.images.1 = wanted;
-            self.disk.write(std::mem::take(&mut self.records));
+            self.write_records();
             self.disk.image(image);
         }
         self.replica.send(now, &mut self.effects);
