@@ -17,7 +17,14 @@ REGENERATE = "python3 tests/scripted/outside/commands_page.py PROGRAM"
 # An option that so many commands have, with the same text, is explained at the top. Any other is explained at its first command.
 SHARED_BY = 10
 # The first line of an argument or an option. Its text can begin on the same line.
-ENTRY = re.compile(r"(?: {2}| {6})((?:-\w, )?--[\w-]+\S*(?: [<\[]\S+)*|[<\[]\S+)(?: {2,}(.*))?")
+ENTRY = re.compile(r"(?: {2}| {6})((?:-\w, )?--[\w-]+\S*(?: [<\[]\S+)*|<[A-Z ]+>\S*|[<\[]\S+)(?: {2,}(.*))?")
+VARIABLE = re.compile(r" ?\[env: (\w+)=?\]")
+# The top of the page explains this argument.
+QUEUE_NAME = "The queue's name"
+# The usage line already shows all that such an example does.
+PLAIN_EXAMPLE = re.compile(r"  ftqueue(?: \w[\w./-]*)+")
+# How the paragraphs of `recover` begin that repeat the runbook, which its help names.
+IN_THE_RUNBOOK = ("  1. Try everything to get the disks back", "A replica that was down meanwhile")
 
 Option = tuple[str, str]
 
@@ -49,12 +56,14 @@ def page(binary: str) -> str:
     parts = [
         "# Commands",
         f"<!-- Generated from the help. After a change of that, run: {REGENERATE} -->",
-        "`ftqueue help COMMAND` prints the same. An empty environment variable counts as not set.",
+        "`ftqueue help COMMAND` prints the same, with more examples and steps. An argument `NAME` or `QUEUE` is a queue's name, unless it is explained.",
+        "`$VARIABLE` after an option is the [environment variable](configuration.md) that can replace it.",
         table("for", "commands", [(title, ", ".join(f"[{it}](#{it})" for it in group)) for title, group in names.items()]),
         "## Exit codes",
         verbatim(overview.partition("Exit codes:\n")[2]),
         "## Shared options",
-        options_table(shared),
+        "Each command has these options, unless its section says otherwise.",
+        options_list(shared),
     ]
     first_use: dict[Option, str] = {}
     for title, group in names.items():
@@ -103,7 +112,7 @@ def section(name: str, its: Help, shared: list[Option], first_use: dict[Option, 
     """Notes in `first_use` the flags that this section explains."""
     by_command: dict[str, list[Option]] = {}
     for option in its.options:
-        if option not in shared:
+        if option not in shared and option[1] != QUEUE_NAME:
             command = first_use.setdefault(option, name) if option[0].startswith("-") else name
             by_command.setdefault(command, []).append(option)
     own = by_command.pop(name, [])
@@ -112,24 +121,34 @@ def section(name: str, its: Help, shared: list[Option], first_use: dict[Option, 
     # A command that explains such a flag in its own words does not lack it.
     lacks = [option for option in shared if option[0] not in dict(its.options)]
     if len(has) > len(shared) / 2:
-        links.append("All [shared options](#shared-options)" + (f" but {flags(lacks)}." if lacks else "."))
-    elif has:
-        links.append(f"[Shared options](#shared-options): {flags(has)}.")
-    parts = [f"### {name}", escaped(its.about), verbatim(its.usage)]
-    parts += [options_table(own)] if own else []
+        links += [f"It lacks {flags(lacks)}."] if lacks else []
+    elif not its.commands:
+        link = "[shared options](#shared-options)"
+        links.append(f"Of the {link}, it has only {flags(has)}." if has else f"It has no {link}.")
+    notes = without_repetition(its.notes)
+    parts = [f"### {name}", escaped(its.about), *(f"`{line}`" for line in its.usage.strip().splitlines())]
+    parts += [options_list(own)] if own else []
     parts += [" ".join(links)] if links else []
-    return parts + ([verbatim(its.notes)] if its.notes else [])
+    return parts + ([verbatim(notes)] if notes else [])
+
+
+def without_repetition(notes: str) -> str:
+    notes = "\n\n".join(part for part in notes.split("\n\n") if not part.startswith(IN_THE_RUNBOOK))
+    kept = "\n".join(line for line in notes.splitlines() if not PLAIN_EXAMPLE.fullmatch(line))
+    return re.sub(r"Examples?:\s*\Z", "", kept).strip()
 
 
 def flags(options: list[Option]) -> str:
     return ", ".join(f"`{flag.split(', ')[-1].split()[0]}`" for flag, _ in options)
 
 
-def options_table(options: list[Option]) -> str:
-    def text_of(text: str) -> str:
-        return re.sub(r"\[env: (\w+)=?\]", r"[variable: `\1`]", escaped(text))
+def options_list(options: list[Option]) -> str:
+    def item(flag: str, text: str) -> str:
+        variable = VARIABLE.search(text)
+        name = f"`{flag}`, `${variable[1]}`" if variable else f"`{flag}`"
+        return f"- {name}: {escaped(VARIABLE.sub('', text))}"
 
-    return table("option", "meaning", [(f"`{flag}`", text_of(text)) for flag, text in options])
+    return "\n".join(item(flag, text) for flag, text in options)
 
 
 def table(left: str, right: str, rows: list[tuple[str, str]]) -> str:
