@@ -150,7 +150,7 @@ func digest(first, second []byte) []byte {
 // It returns [ErrWaiting] while a child is live.
 //
 // If a child has failed, this job is dead. With [AllowFailures], that child's result is the zero R instead.
-// So is that of a child which was skipped for its key, and that is no failure. See [Job.MissingResults].
+// So is that of a child which was skipped for its key. With [Config.Defaults], that is no failure. See [Job.MissingResults].
 func Join[R any](ctx context.Context, job *Job, options ...FlowOption) (results []R, err error) {
 	f := &job.flow
 	err = job.logged(ctx, "join", "", func(e *entry) error {
@@ -171,7 +171,7 @@ func Join[R any](ctx context.Context, job *Job, options ...FlowOption) (results 
 			e.Through = reading.Through
 			err = job.judgeChildren(ctx, e, counts, labels-reading.Got, optionsOf(options))
 		}
-		if err == nil && labels-reading.Got > *e.Failed+f.newlySkipped(e) {
+		if err == nil && labels-reading.Got > *e.Failed {
 			err = job.mistake("results that an earlier run has joined are lost: see `ftqueue check-bodies`")
 		}
 		if err == nil {
@@ -251,7 +251,7 @@ func Fold[T, R any](ctx context.Context, job *Job, name string, children iter.Se
 }
 
 // FailedChildren returns how many children of the latest [Join], [Fold] or batch have failed.
-func (j *Job) FailedChildren() int { return value(j.flow.joined.Failed) }
+func (j *Job) FailedChildren() int { return j.flow.joined.failures() }
 
 // SkippedChildren returns how many children of the latest [Join], [Fold] or batch were skipped for their keys.
 func (j *Job) SkippedChildren() int { return j.flow.skipped }
@@ -275,11 +275,11 @@ func badOf(counts api.Children) int { return int(counts.Dead + counts.Removed + 
 // reopen forgets the verdict of a join or fold whose failed children were retried, unless more than steps has built on it.
 func (j *Job) reopen(e *entry) {
 	f, counts := &j.flow, j.saver.counts()
-	if value(e.Failed) == 0 || (counts.Live == 0 && badOf(counts) >= e.Bad) {
+	if e.failures() == 0 || (counts.Live == 0 && badOf(counts) >= e.Bad) {
 		return
 	}
 	if later := f.Log[f.cursor+1:]; !slices.ContainsFunc(later, func(e entry) bool { return e.Call != "step" }) {
-		e.Failed, f.Kept = nil, slices.Concat(f.Kept, later)
+		e.Failed, e.Excused, f.Kept = nil, 0, slices.Concat(f.Kept, later)
 		f.Log = append(f.Log[:f.cursor], *e)
 	}
 }
@@ -340,14 +340,20 @@ func (j *Job) judgeChildren(ctx context.Context, e *entry, counts api.Children, 
 		e.Skipped = new(int(counts.Skipped))
 	}
 	bad := max(e.Bad-j.flow.joined.Bad, 0)
-	e.Failed = new(max(max(missing, bad)-j.flow.newlySkipped(e), 0))
-	if *e.Failed > 0 && !o.allowFailures {
+	e.Failed, e.Excused = new(max(missing, bad)), 0
+	skipped := min(j.flow.newlySkipped(e), *e.Failed)
+	if j.Client().hasDefaults() {
+		e.Excused = skipped
+	}
+	if e.failures() > 0 && !o.allowFailures {
 		cure := ""
 		if counts.Removed > 0 {
 			cure = "; after a removal, retry from the start"
+		} else if skipped > e.Excused {
+			cure = `; with Defaults "0.6", a skipped child is no failure`
 		}
 		return Reject(fmt.Errorf("%d%s: %d dead, %d removed, %d skipped; %d without a result%s%s",
-			*e.Failed, joinFailed, counts.Dead, counts.Removed, counts.Skipped, max(missing-bad, 0), cure, describe(j.flow.firstFailure)))
+			e.failures(), joinFailed, counts.Dead, counts.Removed, counts.Skipped, max(missing-bad, 0), cure, describe(j.flow.firstFailure)))
 	}
 	return j.record(ctx, e, api.SaveRequest{})
 }

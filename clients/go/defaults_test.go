@@ -258,3 +258,60 @@ func TestEachResultStaysForItsOwnTasksTime(t *testing.T) {
 	s.is(failure(brief.Result(s.ctx, s.client, first)), ftqueue.ErrNoResult)
 	s.equal([]int{must(long.Result(s.ctx, s.client, second)), len(fake.Jobs("ftqueue.results." + s.queue))}, []int{9, 1})
 }
+
+// twins is a flow with two joins. Each has one child that is skipped for its key. It returns their counts of failures as digits.
+func (s *site) twins(options ...ftqueue.FlowOption) task {
+	child := s.task("square", square, ftqueue.Key("same"))
+	return s.task("parent", func(ctx context.Context, job *ftqueue.Job, _ int) (failed int, err error) {
+		for _, name := range []string{"first", "second"} {
+			results, err := child.FanOut(ctx, job, name, []number{{2}, {3}}, options...)
+			if err != nil {
+				return 0, err
+			}
+			s.equal([]any{results, job.MissingResults(), job.SkippedChildren()}, []any{[]int{4, 0}, []int{1}, 1})
+			failed = 10*failed + job.FailedChildren()
+			if _, err := awaitAmount(ctx, job, 0); err != nil {
+				return 0, err
+			}
+		}
+		return failed, nil
+	}, keep)
+}
+
+func (s *site) signalTwice(id uint64) {
+	for range 2 {
+		must(s.client.API.SendSignal(s.ctx, api.SendSignalRequest{Queue: s.queue, ID: &id, Name: "amount", Body: []byte("1")}))
+	}
+}
+
+func TestDefaultsMakeASkippedChildNoFailure(t *testing.T) {
+	onBoth(t, func(old *site) {
+		id := old.send(old.twins(), 0)
+		old.signalTwice(id)
+		old.drain()
+		old.isDead(id, "1 of its children failed: 0 dead, 0 removed, 1 skipped")
+		old.isDead(id, `Defaults "0.6"`)
+		s := old.switched()
+		parent := s.twins()
+		must(s.client.API.RetryItems(s.ctx, api.RetryItemsRequest{Queue: s.queue}))
+		s.drain()
+		s.equal(must(parent.Result(s.ctx, s.client, id)), 0)
+	})
+}
+
+func TestDefaultsLeaveTheVerdictOfAnEarlierJoin(t *testing.T) {
+	onBoth(t, func(old *site) {
+		switched := old.switched()
+		parent := old.twins(ftqueue.AllowFailures())
+		switched.twins(ftqueue.AllowFailures())
+		for want, sites := range map[int][2]*site{10: {old, switched}, 1: {switched, old}} {
+			id := old.send(parent, 0)
+			sites[0].drain()
+			// A worker of 0.5.0 needs a count that covers each gap.
+			old.has(string(old.job(id).Saved.Checkpoint), `"failed":1`)
+			old.signalTwice(id)
+			sites[1].drain()
+			old.equal(must(parent.Result(old.ctx, old.client, id)), want)
+		}
+	})
+}

@@ -54,11 +54,16 @@ type entry struct {
 	Bad        int    `json:"bad,omitzero"`
 	Skipped    *int   `json:"skipped,omitzero"`
 	Failed     *int   `json:"failed,omitzero"`
+	Excused    int    `json:"excused,omitzero"`
 	Sender     string `json:"sender,omitzero"`
 	TimedOut   bool   `json:"timed_out,omitzero"`
 	// The end of a wait that the cluster has forgotten.
 	Until time.Time `json:"until,omitzero"`
 }
+
+// failures leaves out the skipped children that Defaults has excused.
+// Failed includes them, because a worker of 0.5.0 takes any further gap for a lost result.
+func (e *entry) failures() int { return value(e.Failed) - e.Excused }
 
 // flow is one run's way through the checkpoint. Only the call that has set busy uses the fields below it.
 type flow struct {

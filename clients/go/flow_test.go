@@ -151,22 +151,3 @@ func TestFlowMistakesAreLoudEvenIfTheirErrorsAreIgnored(t *testing.T) {
 		s.equal(s.job(id).Saved, (*api.Saved)(nil))
 	}
 }
-
-func TestFlowGoesOnWithoutAChildThatIsSkippedForItsKey(t *testing.T) {
-	onBoth(t, func(s *site) {
-		child := s.task("square", square, ftqueue.Key("same"))
-		parent := s.task("parent", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
-			for _, name := range []string{"first", "second"} {
-				results, err := child.FanOut(ctx, job, name, []number{{2}, {3}})
-				if err != nil {
-					return 0, err
-				}
-				s.equal([]any{results, job.MissingResults(), job.SkippedChildren(), job.FailedChildren()}, []any{[]int{4, 0}, []int{1}, 1, 0})
-			}
-			return 1, nil
-		}, keep)
-		id := s.send(parent, 0)
-		s.drain()
-		s.equal(must(parent.Result(s.ctx, s.client, id)), 1)
-	})
-}

@@ -78,7 +78,7 @@ pub use queues::{
 pub(crate) use queues::{grouped, publish_request, push_request};
 pub(crate) use worker::{BATCH, LABEL};
 pub use worker::{
-    Batch, Flow, InvalidBatch, Joined, SignalValue, Spawn, TimedOut, Trouble, Worker,
+    Batch, Defaults, Flow, InvalidBatch, Joined, SignalValue, Spawn, TimedOut, Trouble, Worker,
 };
 
 /// A replica's answer to an operation that was executed and not rejected.

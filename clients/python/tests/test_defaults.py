@@ -2,6 +2,8 @@
 
 import asyncio
 import enum
+import json
+import operator
 import subprocess
 import sys
 from datetime import date, timedelta
@@ -366,3 +368,50 @@ def test_a_handler_of_events_is_told_how_to_get_its_attempts(shared, caplog):
     app.task(lambda job: None, name="audit", topics="order.*", max_attempts=25)
     app.run(until_empty=True)
     assert "task 'audit' gets only 20 attempts: raise max_attempts of queue 'default'" in caplog.text
+
+
+def twins(seen, *, allow_failures, **options):
+    """A flow with two joins. Each has one child that is skipped for its key."""
+    app = ftqueue.App(**options)
+    child = app.task(lambda job: 1, name="child", key="same")
+
+    @app.task(keep_result=600)
+    def parent(job):
+        for name in ("first", "second"):
+            job.spawn(name, child, [{}, {}])
+            joined = job.join(allow_failures=allow_failures)
+            seen[name] = (joined, joined.failed, joined.skipped)
+            job.wait_for(name)
+        return job.fold("sum", child, [{}, {}], 0, operator.add, allow_failures=allow_failures)
+
+    return app, parent
+
+
+def test_a_skipped_child_fails_its_join_until_the_switch_is_on(fake_or_shared):
+    (old, before), (new, parent) = twins({}, allow_failures=False), twins(seen := {}, allow_failures=False, **NEW)
+    id = before.send()
+    for name in ("first", "second"):
+        before.signal(id, name)
+    fake_or_shared.run(old, raise_errors=False)
+    status = before.status(id)
+    assert status.state == "dead"
+    assert status.error.startswith("1 of its children failed: 0 dead, 0 removed, 1 skipped")
+    assert 'defaults="0.6"' in status.error
+    parent.retry(id)
+    fake_or_shared.run(new)
+    assert (parent.result(id), seen) == (1, {"first": ([1, None], 0, 1), "second": ([1, None], 0, 1)})
+
+
+@both_directions
+def test_a_join_keeps_its_verdict_on_skipped_children_when_the_switch_changes(fake_or_shared, first, second):
+    seen = {}
+    (old, parent), (new, _) = (twins(seen, allow_failures=True, **options) for options in (first, second))
+    id = parent.send()
+    fake_or_shared.run(old)
+    parent.signal(id, "first")
+    seen.clear()
+    fake_or_shared.run(new)
+    assert seen == {"first": ([1, None], 0 if first else 1, 1), "second": ([1, None], 0 if second else 1, 1)}
+    # A worker of 0.5.0 needs a `failed` that covers each gap.
+    log = json.loads(old.client.get_item("default", id=id).saved.checkpoint)["log"]
+    assert [entry["failed"] for entry in log if entry["call"] == "join"] == [1, 1]

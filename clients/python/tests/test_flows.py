@@ -99,7 +99,7 @@ def test_a_batch_gives_its_task_the_results_and_the_failures(either, app, echo, 
     either.run(app)
     end.after(echo, numbers(1, -1), allow_failures=True).after(half, numbers(Decimal(1), Decimal(1))).send(Decimal(7))
     either.run(app, raise_errors=False)
-    assert seen == [([], 0, 0, [], 0), ([1, None, Decimal("0.5"), None], 1, 1, [1, 3], 7)]
+    assert seen == [([], 0, 0, [], 0), ([1, None, Decimal("0.5"), None], 2, 1, [1, 3], 7)]
 
 
 def test_a_sender_follows_a_flow_to_its_end(either, app, echo):

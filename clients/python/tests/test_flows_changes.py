@@ -333,7 +333,7 @@ def test_a_cancelled_flow_shows_what_was_done_and_starts_anew(either, app, echo)
     def parent(job):
         job.step("start", starts.append, time.time())
         keyed = [echo.using(key="same").child(n) for n in range(2)]
-        return job.join(job.spawn("parts", [*keyed, echo.child(2)]))
+        return job.join(job.spawn("parts", [*keyed, echo.child(2)]), allow_failures=True)
 
     id, key = parent.send(), ftqueue.Scoped("k")
     either.run(app, queues=["parents"])

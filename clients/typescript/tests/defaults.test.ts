@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { App, Outbox, Reject, Retry } from "ftqueue";
+import { App, type AppOptions, type Job, Outbox, Reject, Retry } from "ftqueue";
 import { Fake } from "ftqueue/testing";
 import { bothWays, newApp, olderReplica, startCluster, until } from "./support.ts";
 
@@ -230,3 +230,48 @@ test("a renamed cron task fires, although an old job holds its key", async () =>
   await app.declare();
   assert.equal((await app.client.call("ListSchedules", { queue })).schedules[0]?.item?.key, "7");
 });
+
+/** A flow with two joins. Each has one child that is skipped for its key. */
+function twins(queue: string, defaults: AppOptions["defaults"], allowFailures: boolean) {
+  const { app } = newApp({ ...cluster.options, queue, defaults });
+  const child = app.task("child", () => 1, { key: "same" });
+  const flow = async (_: object, job: Job) => {
+    const seen = [];
+    for (const name of ["first", "second"]) {
+      await job.spawn(name, child, [{}, {}]);
+      const joined = await job.join(child, { allowFailures });
+      seen.push([joined, joined.failed, joined.skipped]);
+      await job.waitFor(name);
+    }
+    return [...seen, await job.fold("sum", child, [{}, {}], 0, (sum, n) => sum + n, { allowFailures })];
+  };
+  return { app, parent: app.task("parent", flow, { keepResult: "1h" }), run: () => app.run({ untilEmpty: true }) };
+}
+
+const gap = (failed: number) => [[1, null], failed, 1];
+
+test("a skipped child fails its join until the switch is on", async () => {
+  const [old, next] = [twins("skips", undefined, false), twins("skips", "0.6", false)];
+  const id = await old.parent.send({});
+  for (const name of ["first", "second"]) await old.parent.signal(id, name, null);
+  await old.run();
+  await assert.rejects(old.parent.result(id, NOW), /1 of its children failed: 0 dead, 0 removed, 1 skipped.*defaults: "0.6"/);
+  await next.parent.retry(id);
+  await next.run();
+  assert.deepEqual(await next.parent.result(id, NOW), [gap(0), gap(0), 1]);
+});
+
+for (const [first, second] of [[undefined, "0.6"] as const, ["0.6", undefined] as const]) {
+  test(`a join keeps its verdict on skipped children when the switch is turned ${second ? "on" : "off"}`, async () => {
+    const queue = `skips-${second}`;
+    const [old, next] = [twins(queue, first, true), twins(queue, second, true)];
+    const id = await old.parent.send({});
+    await old.run();
+    // A worker of 0.5.0 needs a `failed` that covers each gap.
+    const { item } = await old.app.client.call("GetItem", { queue, id: id ?? 0n });
+    assert.equal(JSON.parse(new TextDecoder().decode(item.saved?.checkpoint)).log[1].failed, 1);
+    for (const name of ["first", "second"]) await old.parent.signal(id, name, null);
+    await next.run();
+    assert.deepEqual(await next.parent.result(id, NOW), [gap(first ? 0 : 1), gap(second ? 0 : 1), 1]);
+  });
+}

@@ -136,20 +136,6 @@ for (const maxAttempts of [1, 5]) {
   });
 }
 
-test("children that are skipped for their key are no failure, also in later runs", async () => {
-  const { app, run } = faked();
-  const child = app.task("child", () => 1, { key: "same" });
-  const flow = async (_: object, job: Job) => {
-    await job.spawn("three", child, [{}, {}, {}]);
-    const joined = await job.join(child, {});
-    return [joined, joined.skipped, joined.failed, await job.fold("sum", child, [{}, {}], 0, (sum, n) => sum + n)];
-  };
-  const parent = app.task("parent", flow, { keepResult: "1h" });
-  const id = await parent.send({});
-  await run();
-  assert.deepEqual(await parent.result(id, { timeout: 0 }), [[1, null, null], 2, 0, 1]);
-});
-
 for (const kind of ["join", "fold"]) {
   test(`a retry judges a ${kind} again, and runs no step twice`, async () => {
     const { app, run } = faked();

@@ -145,7 +145,7 @@ test("a spawn that is longer than its checked inputs sends each once", async () 
     "parent",
     async (_, job) => {
       await job.spawn("all", child, inputs, { window: 600 });
-      return (await job.join({ allowFailures: true })).skipped;
+      return (await job.join({ allowFailures: true })).failed;
     },
     { keepResult: "1h" },
   );

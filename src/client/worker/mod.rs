@@ -93,8 +93,19 @@ pub struct Worker {
     time_limit: Option<Duration>,
     max_backoff: Duration,
     stop_unrenewed: bool,
+    defaults: Defaults,
     tell: Option<Tell>,
     is_forced: watch::Sender<bool>,
+}
+
+/// The release whose behaviour a [`Worker`] follows where releases differ.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[non_exhaustive]
+pub enum Defaults {
+    /// A child that is skipped for its key has failed.
+    V0_5,
+    /// A child that is skipped for its key is no failure.
+    V0_6,
 }
 
 type Tell = Arc<dyn Fn(Trouble<'_>) + Send + Sync>;
@@ -114,9 +125,16 @@ impl Worker {
             time_limit: None,
             max_backoff: Duration::ZERO,
             stop_unrenewed: false,
+            defaults: Defaults::V0_5,
             tell: None,
             is_forced: watch::Sender::new(false),
         }
+    }
+
+    /// Give each new worker [`Defaults::V0_6`]. Without it, a worker behaves as in 0.5.0. You can change it while flows run.
+    #[must_use]
+    pub fn defaults(self, defaults: Defaults) -> Self {
+        Self { defaults, ..self }
     }
 
     /// The name that operators see on this worker's jobs: up to 100 bytes. The default is `host:pid`.
@@ -515,6 +533,7 @@ impl fmt::Debug for Worker {
             time_limit,
             max_backoff,
             stop_unrenewed,
+            defaults,
             tell: _,
             is_forced: _,
         } = self;
@@ -529,6 +548,7 @@ impl fmt::Debug for Worker {
             .field("time_limit", time_limit)
             .field("max_backoff", max_backoff)
             .field("stop_unrenewed", stop_unrenewed)
+            .field("defaults", defaults)
             .finish_non_exhaustive()
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use ftqueue::QueueUpdate;
+use ftqueue::{Defaults, QueueUpdate};
 use tokio::sync::Notify;
 
 use super::*;
@@ -130,22 +130,23 @@ async fn at_a_stop_a_job_leaves_before_its_next_step_unless_it_has_one_attempt()
 async fn a_retry_judges_again_without_repeating_a_step_and_a_skipped_child_is_no_failure() {
     let (_cluster, client) = start().await;
     let steps = Arc::new(AtomicU64::new(0));
-    work(&client, &["top"], move |job| {
-        let steps = steps.clone();
-        async move {
-            let child = |n| part(n).key("same");
-            job.spawn(Spawn::new("first", "parts"), 0..2, child).await?;
-            let first = job.join::<Option<u64>>().await?;
-            job.spawn(Spawn::new("second", "parts"), 2..4, child).await?;
-            let second = job.join_allowing_failures::<u64>().await?;
-            let step = job.step("count", async { Ok(steps.fetch_add(1, Relaxed)) }).await?;
-            if second.failed > 0 {
-                return Err(Release::failed(format!("{second:?}")).dead());
+    let _log =
+        run_logged(Worker::new(client.clone(), ["top"]).defaults(Defaults::V0_6), move |job| {
+            let steps = steps.clone();
+            async move {
+                let child = |n| part(n).key("same");
+                job.spawn(Spawn::new("first", "parts"), 0..2, child).await?;
+                let first = job.join::<Option<u64>>().await?;
+                job.spawn(Spawn::new("second", "parts"), 2..4, child).await?;
+                let second = job.join_allowing_failures::<u64>().await?;
+                let step = job.step("count", async { Ok(steps.fetch_add(1, Relaxed)) }).await?;
+                if second.failed > 0 {
+                    return Err(Release::failed(format!("{second:?}")).dead());
+                }
+                job.then("out", [json!([first, second.value, second.skipped, step]).to_string()]);
+                Ok(Value::Null)
             }
-            job.then("out", [json!([first, second.value, second.skipped, step]).to_string()]);
-            Ok(Value::Null)
-        }
-    });
+        });
     client.send_jobs("top", ["{}"]).await.unwrap();
     let finish = async |label: &str| {
         let (lease, result) =
@@ -159,6 +160,26 @@ async fn a_retry_judges_again_without_repeating_a_step_and_a_skipped_child_is_no
     client.retry_with_children("top", &[1], drop).await.unwrap();
     finish("2").await;
     assert_eq!(output(&client).await, json!([[7, null], [7, null], 1, 0]));
+}
+
+#[tokio::test]
+async fn without_the_defaults_a_skipped_child_has_failed_unless_an_earlier_verdict_excused_it() {
+    let (_cluster, client) = start().await;
+    let log = json!([{ "call": "join", "name": "", "failed": 1, "excused": 1 }]);
+    let judged = inherit(&client, "judged", json!({ "flow": 1, "log": log })).await;
+    client.release(&[judged], Release::untried()).await.unwrap();
+    client.send_jobs("top", [NewJob::task("new", json!({}))]).await.unwrap();
+    work(&client, &["top"], async |job: Flow| {
+        if job.task() == Some("new") {
+            job.spawn(Spawn::new("twins", "parts"), 0..2, |n| part(n).key("same")).await?;
+        }
+        job.join::<Option<u64>>().await?;
+        Err(Release::failed("it has passed").dead())
+    });
+    let (lease, result) = (take(&client, "parts").await.lease, json!({ "child": "0", "value": 7 }));
+    client.commit(ftqueue::Commit::default().result(lease, result.to_string())).await.unwrap();
+    has(&death(&client, "top", 1).await, "it has passed");
+    has(&death(&client, "top", 2).await, "1 of its children failed: 1 was skipped");
 }
 
 #[tokio::test]

@@ -26,7 +26,10 @@ export interface Entry {
   got?: number;
   bad?: number;
   skipped?: number;
+  /** It includes skipped children, because a worker of release 0.5.0 takes any further gap for a lost result. */
   failed?: number;
+  /** How many of `failed` are no failure: the skipped ones, if the app had `defaults` at the verdict. */
+  excused?: number;
   sender?: string;
   timed_out?: boolean;
   /** The end of a wait that the cluster has forgotten, in milliseconds since 1970. */

@@ -29,7 +29,7 @@ export interface JoinOptions {
   allowFailures?: boolean;
 }
 
-/** Results in order. Each `null` is a child that has failed, or that was skipped because of its key. */
+/** Results in order. Each `null` is a child that has failed, or was skipped for its key. Without `defaults`, `failed` counts both. */
 export type Joined<R> = (R | null)[] & { readonly failed: number; readonly skipped: number };
 
 export interface Source<A> extends Pick<SpawnOptions<A>, "window" | "results" | "siblings"> {
@@ -88,12 +88,12 @@ export class Children {
         if (own.length < page.length) break;
       }
       if (isNew) await this.#judge(Object.assign(entry, { through }), missing, allowFailures);
-      const { failed = 0 } = entry;
+      const { failed = 0, excused = 0 } = entry;
       const skipped = this.#newlySkipped(entry.skipped);
-      if (missing > failed + skipped) log.mistake("results that an earlier run has joined are lost: see `ftqueue check-bodies`");
+      if (missing > failed) log.mistake("results that an earlier run has joined are lost: see `ftqueue check-bodies`");
       this.#mustKeepResults ||= values.length > 0;
       this.#pass(entry);
-      return Object.defineProperties(values, { failed: { value: failed }, skipped: { value: skipped } });
+      return Object.defineProperties(values, { failed: { value: failed - excused }, skipped: { value: skipped } });
     });
   }
 
@@ -209,9 +209,10 @@ export class Children {
   #forgetsVerdict(entry: Entry): boolean {
     const { live, dead, removed, skipped } = this.log.saver.children;
     const hasChanged = live > 0 || dead + removed + skipped < (entry.bad ?? 0);
-    if (!entry.failed || !hasChanged || this.log.ahead.slice(1).some(({ call }) => call !== "step")) return false;
+    const { failed = 0, excused = 0 } = entry;
+    if (failed === excused || !hasChanged || this.log.ahead.slice(1).some(({ call }) => call !== "step")) return false;
     this.log.setAside();
-    entry.failed = entry.bad = entry.skipped = undefined;
+    entry.failed = entry.excused = entry.bad = entry.skipped = undefined;
     return true;
   }
 
@@ -221,14 +222,17 @@ export class Children {
     if (live) throw new Wait({ wait: 0 });
     const bad = dead + removed + skipped;
     const newlyBad = Math.max(bad - this.#joined.bad, 0);
-    const failed = Math.max(Math.max(missing, newlyBad) - this.#newlySkipped(skipped), 0);
-    if (failed && !allowFailures) {
+    const failed = Math.max(missing, newlyBad);
+    const newlySkipped = Math.min(this.#newlySkipped(skipped), failed);
+    const excused = this.app.isCurrent ? newlySkipped : 0;
+    if (failed > excused && !allowFailures) {
       const counts = `${dead} dead, ${removed} removed, ${skipped} skipped, ${Math.max(missing - newlyBad, 0)} without a result`;
-      const cure = removed ? "; after a removal, retry from the start" : "";
+      const ofSkips = newlySkipped > excused ? '; with defaults: "0.6", a skipped child is no failure' : "";
+      const cure = removed ? "; after a removal, retry from the start" : ofSkips;
       const first = firstFailure ? `; first: ${tell(firstFailure)}` : "";
-      throw new Reject(`${failed} of its children failed: ${counts}${cure}${first}`);
+      throw new Reject(`${failed - excused} of its children failed: ${counts}${cure}${first}`);
     }
-    await this.log.save(Object.assign(entry, { bad, skipped, failed }));
+    await this.log.save(Object.assign(entry, { bad, skipped, failed, excused: excused || undefined }));
   }
 
   #newlySkipped(skipped = 0): number {

@@ -12,7 +12,7 @@ use super::log::FAILED;
 use super::run::{Run, Turn};
 use super::spawn::Spawn;
 use crate::client::worker::results::Labelled;
-use crate::client::{ChildResult, Children, JobFailure, NewJob, Release, Trouble};
+use crate::client::{ChildResult, Children, Defaults, JobFailure, NewJob, Release, Trouble};
 use crate::net::proto::SaveRequest;
 
 /// The outcome of a join or fold that allows failures.
@@ -21,9 +21,9 @@ use crate::net::proto::SaveRequest;
 pub struct Joined<T> {
     /// What the children have returned.
     pub value: T,
-    /// How many children are dead, were removed, or gave no result.
+    /// How many children are dead, were removed, or gave no result. Without [`Defaults::V0_6`], skipped ones count too.
     pub failed: u64,
-    /// How many were skipped, because their keys were taken. That is no failure.
+    /// How many were skipped, because their keys were taken.
     pub skipped: u64,
 }
 
@@ -37,7 +37,8 @@ impl Flow {
     /// Waits for the children since the previous join. Gives their results in the order of the inputs, and then those of
     /// siblings. The results stay in the cluster until this job ends: for very many, use [`Self::fold`].
     ///
-    /// A child that was skipped for its key counts as `null` if `T` accepts that, as an `Option` does. Otherwise it is left out.
+    /// With [`Defaults::V0_6`], a child that was skipped for its key is no failure. It counts as `null` if `T` accepts that, as
+    /// an `Option` does. Otherwise it is left out.
     ///
     /// # Errors
     /// One that ends the run, also in order to wait. Pass it on. The job is dead if a child has failed, or a result is no `T`.
@@ -242,10 +243,14 @@ impl Turn<'_> {
             self.entry.skipped = (self.entry.bad > 0).then_some(children.skipped);
         }
         let skipped = self.log.skipped_by(&self.entry).saturating_sub(self.log.skipped);
-        let failed =
-            *self.entry.failed.get_or_insert_with(|| missing.max(bad).saturating_sub(skipped));
+        let gaps = *self.entry.failed.get_or_insert_with(|| missing.max(bad));
+        if is_new && self.run.saver.worker.defaults >= Defaults::V0_6 {
+            self.entry.excused = skipped.min(gaps);
+        }
+        let failed = gaps.saturating_sub(self.entry.excused);
         if failed > 0 && !allows_failures {
-            let mut causes = Children { skipped: 0, ..children }.failures();
+            let counted = skipped.saturating_sub(self.entry.excused);
+            let mut causes = Children { skipped: counted, ..children }.failures();
             causes.extend((missing > bad).then(|| format!("{} gave no result", missing - bad)));
             let first = self.log.first_failure.as_ref().map(describe).unwrap_or_default();
             return Err(self.run.die(format!("{failed} {FAILED}: {}{first}", causes.join(", "))));

@@ -90,8 +90,12 @@ pub(super) struct Entry {
     pub(super) bad: u64,
     #[serde(skip_serializing_if = "is_default")]
     pub(super) skipped: Option<u64>,
+    /// It includes skipped children, because a worker of 0.5.0 expects that.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) failed: Option<u64>,
+    /// How many of `failed` are no failure: the skipped ones, if the worker had the defaults of 0.6 at the verdict.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) excused: u64,
     /// Set if a signal has ended the wait.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) sender: Option<String>,
@@ -229,11 +233,11 @@ impl Log {
         let Checkpoint { log, kept, .. } = &mut self.checkpoint;
         if let Some([entry, later @ ..]) = log.get_mut(self.cursor..)
             && entry.call == *call
-            && entry.failed > Some(0)
+            && entry.failed > Some(entry.excused)
             && (self.children.live > 0 || self.children.failed() < entry.bad)
             && later.iter().all(|it| it.call.kind == "step")
         {
-            entry.failed = None;
+            (entry.failed, entry.excused) = (None, 0);
             kept.extend(log.drain(self.cursor + 1..));
             log.pop_if(|it| it.call.kind == "join");
         }

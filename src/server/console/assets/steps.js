@@ -21,7 +21,8 @@ function number(amount) {
 function outcomeOf(entry) {
   const done = (/** @type {Content} */ words) => h("span.ok", {}, words);
   const started = `started ${children(number(entry.sent))}${entry.ended ? "" : " so far"}`;
-  const failed = number(entry.failed) > 0 && h("span.critical", {}, `; ${children(number(entry.failed))} failed`);
+  const failures = number(entry.failed) - number(entry.excused);
+  const failed = failures > 0 && h("span.critical", {}, `; ${children(failures)} failed`);
   switch (entry.call) {
     case "step":
       return done("done");

@@ -76,14 +76,14 @@ class Parent(Waiter):
             if is_new:
                 entry["through"] = through
                 yield from self._judge(entry, page, len(labels) - got, allow_failures)
-            skipped = self._newly_skipped(entry.get("skipped", 0))
-            if len(labels) - got > entry["failed"] + skipped:
+            if len(labels) - got > entry["failed"]:
                 raise FlowError("results that an earlier run has joined are lost: see `ftqueue check-bodies`")
             self._needs_results |= bool(labels)
+            skipped = self._newly_skipped(entry.get("skipped", 0))
             self._joined(entry)
             missing = [at for at, label in enumerate(labels) if label not in found]
             return Joined(
-                [*map(found.get, labels), *of_siblings], failed=entry["failed"], missing=missing, skipped=skipped
+                [*map(found.get, labels), *of_siblings], failed=_failures(entry), missing=missing, skipped=skipped
             )
 
     def fold(
@@ -213,8 +213,8 @@ class Parent(Waiter):
     def _reconsider(self, entry: Entry) -> Steps[None]:
         """Forgets a verdict if failed children were retried since."""
         counts = self.saver.children
-        if entry.get("failed") and (counts.live or counts.failed < entry["bad"]) and self._log.reopen():
-            for name in ("failed", "bad", "skipped"):
+        if _failures(entry) and (counts.live or counts.failed < entry["bad"]) and self._log.reopen():
+            for name in ("failed", "excused", "bad", "skipped"):
                 entry.pop(name, None)
             # Otherwise a child that dies again, beside one that succeeds, could bring the old verdict back.
             yield from self._save(entry)
@@ -224,15 +224,20 @@ class Parent(Waiter):
         if counts.live:
             yield from self._wait(Ending(wait=0))
         ended_badly = counts.failed - self._previous["bad"]
-        failed = max(max(missing, ended_badly) - self._newly_skipped(counts.skipped), 0)
-        if failed and not allow_failures:
+        verdict = {"bad": counts.failed, "skipped": counts.skipped, "failed": max(missing, ended_badly, 0)}
+        skipped = min(self._newly_skipped(counts.skipped), verdict["failed"])
+        if skipped and self._task._app._declared.has_new_defaults:
+            verdict["excused"] = skipped
+        if (failed := _failures(verdict)) and not allow_failures:
             why = f"{counts.dead} dead, {counts.removed} removed, {counts.skipped} skipped because of their keys"
             if missing > ended_badly:
                 why += f"; {missing} without a result. If their workers only ack, spawn with results=False"
             if counts.removed:
                 why += "; after a removal, retry from the start"
+            elif skipped and "excused" not in verdict:
+                why += '; with defaults="0.6", a skipped child is no failure'
             raise ChildrenFailed(f"{failed} of its children failed: {why}{_first(last.first_failure)}")
-        entry.update(bad=counts.failed, skipped=counts.skipped, failed=failed)
+        entry.update(verdict)
         yield from self._save(entry)
 
     def _newly_skipped(self, skipped: int) -> int:
@@ -264,6 +269,11 @@ class Parent(Waiter):
                 raise FlowError(str(error)) from None
 
         return make
+
+
+def _failures(entry: Entry) -> int:
+    """The saved `failed` includes skipped children, because a worker of 0.5.0 takes any further gap for a lost result."""
+    return int(entry.get("failed", 0) - entry.get("excused", 0))
 
 
 def _first(failure: Failure | None) -> str:

@@ -77,8 +77,11 @@ def _of(item: Item) -> JobStatus:
 
 def _passed(saved: Saved) -> int:
     """The failed children that joins have allowed."""
-    allowed = sum(failed for entry in parse(saved.checkpoint) or () if type(failed := entry.get("failed")) is int)
-    return max(min(allowed, saved.children.dead + saved.children.removed), 0)
+    children = saved.children
+    for entry in reversed(parse(saved.checkpoint) or []):
+        if type(bad := entry.get("bad")) is int and type(skipped := entry.get("skipped", children.skipped)) is int:
+            return max(min(bad - skipped, children.dead + children.removed), 0)
+    return 0
 
 
 def _unsent(saved: Saved) -> int:
