@@ -214,7 +214,7 @@ func TestMiddlewareLearnsWhetherAStoppedAttemptCounts(t *testing.T) {
 }
 
 func TestAJobThatHasNotBegunCostsNoRate(t *testing.T) {
-	s, _ := onFake(t)
+	s := newSite(t, ftqueuetest.NewWith(t, ftqueue.Config{Defaults: "0.6"}).Client)
 	must(s.client.API.SetQueue(s.ctx, api.SetQueueRequest{Queue: s.queue, Policy: &api.Policy{MaxPerHour: new(uint32(1))}}))
 	s.send(ftqueue.NewResultTask[number, int]("unknown", ftqueue.Queue(s.queue)), 0)
 	known := s.task("square", square)

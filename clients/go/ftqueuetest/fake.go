@@ -17,7 +17,7 @@ import (
 )
 
 // A Fake has every option of a job and every setting of a queue, and refuses the values that a cluster refuses.
-// Its clock moves only with [Fake.Advance]. Its leases never end, and it checks no permissions. Its schedules fire only with Defaults: see [NewWith].
+// Its clock moves only with [Fake.Advance]. Its leases never end, and it checks no permissions. Its schedules and rates work only with Defaults: see [NewWith].
 // Calls that it lacks fail with [ftqueue.ErrUnsupported].
 type Fake struct {
 	// Client calls the fake. For one with other settings, use the fake as Config.Caller.
@@ -37,8 +37,9 @@ type Fake struct {
 	// usedIDs is the highest id of a deleted queue. New queues begin above it, so no id is used twice.
 	usedIDs uint64
 	// onFull gets each refusal of a worker's report because a queue is full.
-	onFull         func(err error, leases []uint64)
-	firesSchedules bool
+	onFull func(err error, leases []uint64)
+	// The tests of a program of 0.5.0 can rely on a fake that ignores schedules and rates.
+	hasDefaults bool
 }
 
 // New returns an empty fake.
@@ -52,7 +53,7 @@ func NewWith(t testing.TB, config ftqueue.Config) *Fake {
 		named: map[api.RequestName]exchange{}, onFull: func(error, []uint64) {},
 	}
 	var err error
-	config.Caller, f.firesSchedules = f, config.Defaults != ""
+	config.Caller, f.hasDefaults = f, config.Defaults != ""
 	if f.Client, err = ftqueue.NewClient(config); err != nil {
 		t.Fatal(err)
 	}

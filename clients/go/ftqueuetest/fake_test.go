@@ -37,8 +37,20 @@ func run(fake *ftqueuetest.Fake, handler func(context.Context, *ftqueue.Job, arg
 	fake.Run(worker)
 }
 
-func TestARatePerGroupFollowsTheClock(t *testing.T) {
+func TestWithoutDefaultsARateHoldsNoJobBack(t *testing.T) {
 	fake := ftqueuetest.New(t)
+	setPolicy(t, fake, "default", api.Policy{Rate: &api.Rate{Count: 1, Period: new(time.Hour)}})
+	for range 3 {
+		must(task.Send(t.Context(), fake.Client, args{}))
+	}
+	run(fake, func(context.Context, *ftqueue.Job, args) error { return nil })
+	if left := fake.Jobs("default"); len(left) != 0 {
+		t.Fatal(left)
+	}
+}
+
+func TestARatePerGroupFollowsTheClock(t *testing.T) {
+	fake := ftqueuetest.NewWith(t, switched)
 	setPolicy(t, fake, "default", api.Policy{RatePerGroup: &api.Rate{Count: 1, Period: new(time.Hour)}})
 	for _, name := range []string{"ada", "ada", "bob"} {
 		must(task.Send(t.Context(), fake.Client, args{name}, ftqueue.Group(name)))

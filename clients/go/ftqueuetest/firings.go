@@ -17,7 +17,7 @@ type firing struct {
 }
 
 func (f *Fake) firingsUntil(end time.Time) (all []firing) {
-	if !f.firesSchedules {
+	if !f.hasDefaults {
 		return nil
 	}
 	for _, q := range byName(f.queues) {

@@ -204,7 +204,8 @@ def test_a_delay_is_not_rounded(fake, app, error):
 
 
 @pytest.mark.parametrize("setting", ["rate", "rate_per_group"])
-def test_a_rate_can_have_a_burst(fake_or_shared, app, setting):
+def test_a_rate_can_have_a_burst(fake_or_shared, setting):
+    app = ftqueue.App(defaults="0.6")
     rate, ran = Rate(500, timedelta(days=1), burst=3), []
     app.queue("default", max_leased_per_group=0, **{setting: rate})
     app.task(lambda job: ran.append(job), group="g").send_many([{}] * 5)

@@ -7,13 +7,22 @@ import { Reject } from "ftqueue";
 import { Fake } from "ftqueue/testing";
 import { newApp } from "./support.ts";
 
-function faked() {
-  const made = newApp();
+function faked(defaults?: "0.6") {
+  const made = newApp({ defaults });
   return { ...made, fake: new Fake(made.app) };
 }
 
-test("a rate per group follows the fake's clock", async () => {
+test("without the defaults, a rate holds no job back", async () => {
   const { app, queue, fake } = faked();
+  let runs = 0;
+  app.queue(queue, { rate: { count: 1, period: "1h" } });
+  await app.task("task", () => runs++).sendMany([{}, {}, {}]);
+  await fake.run();
+  assert.equal(runs, 3);
+});
+
+test("a rate per group follows the fake's clock", async () => {
+  const { app, queue, fake } = faked("0.6");
   const ran: string[] = [];
   app.queue(queue, { ratePerGroup: { count: 1, period: "1h" } });
   const sms = app.task("sms", ({ to }: { to: string }) => void ran.push(to), { group: ({ to }) => to });
@@ -123,7 +132,7 @@ test("a key skips the fake's firings, they have a bound, and without the switch 
 });
 
 test("a burst is saved up, and the rate's count still holds", async () => {
-  const { app, queue, fake } = faked();
+  const { app, queue, fake } = faked("0.6");
   let runs = 0;
   app.queue(queue, { rate: { count: 6, period: "1m", burst: 3 } });
   await app.task("task", () => runs++).sendMany(Array.from({ length: 20 }, () => ({})));

@@ -32,7 +32,7 @@ func main() {
 		response := map[string]any{}
 		switch order.Method {
 		case "reset":
-			fake = ftqueuetest.New(nil)
+			fake = ftqueuetest.NewWith(nil, ftqueue.Config{Defaults: "0.6"})
 		case "advance":
 			fake.Advance(time.Duration(order.Seconds * float64(time.Second)))
 		default:

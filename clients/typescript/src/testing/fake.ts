@@ -16,7 +16,7 @@ const MOST_REFUSALS = 6;
  * Gives an app empty queues in memory, for unit tests. The real worker runs their jobs.
  *
  * It has every option of a job and every setting of a queue, and refuses the values that a cluster refuses. Its clock moves
- * only with `advance`. Its leases never end, and it checks no permissions.
+ * only with `advance`. Its leases never end, and it checks no permissions. Rates hold jobs back only if the app has `defaults`.
  */
 export class Fake {
   readonly #replica = new Replica();
@@ -55,6 +55,8 @@ export class Fake {
   async run({ throwErrors = true, queues }: { throwErrors?: boolean; queues?: string[] } = {}): Promise<void> {
     const stop = new AbortController();
     const { store } = this.#replica;
+    // The tests of an app of 0.5.0 can rely on a fake that ignores rates.
+    store.appliesRates = this.#app.isCurrent;
     const worker = new Worker(this.#app, { queues, concurrency: 1, untilEmpty: true, signal: stop.signal }, (error) => {
       const isAsked = error instanceof Retry || error instanceof Snooze || (error instanceof Stop && error.why === "cancelled");
       if (throwErrors && !isAsked) stop.abort(error);

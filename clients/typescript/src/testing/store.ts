@@ -12,6 +12,7 @@ export class Store {
   readonly leased = new Map<unknown, Stored>();
   readonly cancelled = new Set<unknown>();
   lastLease = 0n;
+  appliesRates = true;
   /** Gets the lease of each running job that is cancelled or removed. */
   readonly watchers = new Set<(lease: bigint, why: "cancelled" | "lost") => void>();
   /** It moves only by `advance`. */
@@ -197,7 +198,8 @@ export class Store {
       // In a group that runs in order, a job that waits for its retry holds up the others.
       const isBlocked = maxLeasedPerGroup === 1 && waiting.some((job) => job.hasRun && !job.hasNoPlace && job.due > this.now);
       if (group && (isBlocked || held >= (maxLeasedPerGroup || Infinity))) continue;
-      for (const job of waiting.filter((it) => this.state(it) === "STATE_READY" && queue.allows(it, this.now))) {
+      for (const job of waiting.filter((it) => this.state(it) === "STATE_READY")) {
+        if (this.appliesRates && !queue.allows(job, this.now)) continue;
         const rank = [-job.item.priority, held, Number(queue.turns.get(group)), ...job.place];
         const difference = rank.map((value, at) => value - (best?.rank[at] ?? Infinity)).find(Boolean) ?? 0;
         if (difference < 0) best = { job, rank };

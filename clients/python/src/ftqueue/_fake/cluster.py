@@ -148,6 +148,8 @@ class FakeCluster:
         if app.client is not self._client:
             raise RuntimeError("the app does not send to this fake cluster: use it inside `with`, and no other cluster")
         app.declare()
+        # The tests of an app of 0.5.0 can rely on a fake that ignores rates.
+        self._store.applies_rates = app._declared.has_new_defaults
         self._caller.flush()
         self._unblock()
         return app

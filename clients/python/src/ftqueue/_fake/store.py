@@ -85,6 +85,7 @@ class Store:
 
     def __init__(self) -> None:
         self.now = 0.0
+        self.applies_rates = True
         self.entries: list[Entry] = []
         self.queues: dict[str, Queue] = {}
         self.last_lease = 0
@@ -219,7 +220,7 @@ class Store:
         return [each for each in found if not self.waits_for_children(each)]
 
     def allowed_at(self, entry: Entry) -> float:
-        by_rate = self.queues[entry.item.queue].allows_at(self._rated_group(entry))
+        by_rate = self.queues[entry.item.queue].allows_at(self._rated_group(entry)) if self.applies_rates else 0
         return max(entry.due, by_rate, entry.deadline if entry.waits_for_signal else 0)
 
     def _rated_group(self, entry: Entry) -> str:
