@@ -17,7 +17,8 @@ import (
 )
 
 func main() {
-	fake := ftqueuetest.New(nil)
+	config := ftqueue.Config{Defaults: "0.6"}
+	fake := ftqueuetest.NewWith(nil, config)
 	for in, out := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout); ; {
 		var order struct {
 			Method  string
@@ -32,7 +33,7 @@ func main() {
 		response := map[string]any{}
 		switch order.Method {
 		case "reset":
-			fake = ftqueuetest.NewWith(nil, ftqueue.Config{Defaults: "0.6"})
+			fake = ftqueuetest.NewWith(nil, config)
 		case "advance":
 			fake.Advance(time.Duration(order.Seconds * float64(time.Second)))
 		default:
