@@ -217,8 +217,8 @@ async fn retry_dead(bulk: &Bulk<'_>, ids: &[u64]) -> io::Result<Exit> {
 /// The arguments of `cancel`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-The jobs become dead, with the error `cancelled`, so `ftqueue retry` can run them again. `ftqueue work` and the workers for \
-Rust and Python notice within about 2 seconds. Other workers notice when they next renew the lease.
+The jobs become dead, with the error `cancelled`, so `ftqueue retry` can run them again. `ftqueue work` and the libraries' \
+workers notice within about 2 seconds. Other workers notice when they next renew the lease.
 
 An id can be that of a running or a waiting job. A filter finds running jobs, unless it has --state or --waiting. It asks first; a script \
 must pass --yes. `ftqueue workers` shows which jobs run longest.
