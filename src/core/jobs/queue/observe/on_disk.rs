@@ -25,6 +25,8 @@ pub(crate) enum Growth {
     None,
     /// It is the first long checkpoint of a job in this queue.
     First(QueueId),
+    /// It replaces a loose checkpoint of about its length, so the next snapshot is no longer for it.
+    Same,
     Further,
 }
 
@@ -67,8 +69,19 @@ impl Queues {
             (0, JobOp::Save(save)) if let Some((queue, _)) = self.leases.get(save.lease) => {
                 Growth::First(queue)
             }
+            (goes, JobOp::Save(save)) if comes <= goes + SHORT && self.is_loose(save.lease) => {
+                Growth::Same
+            }
             _ => Growth::Further,
         })
+    }
+
+    /// Whether the checkpoint of a leased job is long, and in no file.
+    fn is_loose(&self, lease: u64) -> bool {
+        let record =
+            self.leases.get(lease).and_then(|(queue, id)| self.queues.get(&queue)?.record(id));
+        let stub = record.and_then(|it| it.flow()?.checkpoint()?.stub());
+        stub.is_some_and(|stub| self.bodies.loose(stub).is_some())
     }
 
     /// What the kept answers take, in bytes.

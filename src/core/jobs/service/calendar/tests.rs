@@ -394,6 +394,32 @@ fn small_queues_and_other_prefixes_can_use_some_of_the_reserve() {
 }
 
 #[test]
+fn a_job_that_has_begun_can_save_short_steps_on_a_tight_disk() {
+    let mut alone = Alone::start();
+    alone.call(JobOp::Push { queue: "mail".into(), items: vec![Content::new(1, Vec::new(), b"")] });
+    let (queues, extras) = (vec!["mail".into()], ReceiveExtras::default());
+    alone.call(JobOp::Receive { queues, most: 1, lease: None, extras });
+    let mut version = 1;
+    let mut is_saved = |free: u64, bytes: usize| {
+        alone.tell(Event::Space(Space { size: 1 << 40, free: free << 20, ..Space::default() }));
+        let checkpoint = Some(Content::of_body(&vec![7; bytes]));
+        let call =
+            alone.begin(JobOp::Save(Save { lease: 1, version, checkpoint, ..Save::default() }));
+        if matches!(alone.answers.get(&call), Some(Err(Refusal::DisksShort { .. }))) {
+            return false;
+        }
+        alone.end(call);
+        version += 1;
+        true
+    };
+    let (plenty, tight) = (1 << 19, 40);
+    assert!(is_saved(plenty, 10_000));
+    assert!(is_saved(tight, 10_100));
+    assert!(!is_saved(tight, 11_000), "the next snapshot would grow");
+    assert!(!is_saved(20, 10_200), "the last quarter of the reserve is for acks");
+}
+
+#[test]
 fn a_schedule_waits_while_the_disk_is_tight_and_then_fires_once() {
     let mut alone = Alone::start();
     let set = alone.schedule("nightly", "UTC");

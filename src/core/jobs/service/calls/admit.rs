@@ -119,12 +119,10 @@ impl Service {
         operation: &Operation,
     ) -> Option<Refusal> {
         let refusal = self.refusal_for_disks(cluster, now, false)?;
-        let growth = match &operation.command {
-            Command::Job(work) => self.state.queues.growth_by(work),
-            _ => None,
-        };
-        let can_use_reserve = match growth {
+        let can_use_reserve = match self.growth_by(operation) {
             Some(Growth::None) => return None,
+            // If checkpoints have filled the disk, only the jobs that hold them can free it.
+            Some(Growth::Same) if self.has_space_for_snapshot() => return None,
             // Such jobs can go on to wait. They must leave the reserve to those that have begun, and to small queues.
             Some(Growth::First(queue)) => {
                 self.has_space_to_begin()
@@ -134,7 +132,7 @@ impl Service {
                     )
             }
             // A refusal would cost the job its step, and the space comes within seconds. Clients repeat this one.
-            Some(Growth::Further) if self.awaits_snapshot(cluster) => {
+            Some(Growth::Same | Growth::Further) if self.awaits_snapshot(cluster) => {
                 return Some(Refusal::Backlogged { limit: self.space_for_pushes(cluster) });
             }
             _ => self.can_use_reserve(operation),
@@ -143,6 +141,11 @@ impl Service {
             true => self.refusal_for_disks(cluster, now, true),
             false => Some(refusal),
         }
+    }
+
+    fn growth_by(&self, operation: &Operation) -> Option<Growth> {
+        let Command::Job(work) = &operation.command else { return None };
+        self.state.queues.growth_by(work)
     }
 
     /// A push that also acks can use some of the reserve: otherwise, the first stage of a pipeline could never drain its
@@ -173,7 +176,10 @@ impl Service {
     /// The disk's space for pushes in progress, if this one would exceed it. One push alone always fits.
     fn exceeded_space(&self, cluster: &impl Cluster, operation: &Operation) -> Option<usize> {
         let (more, open) = (push_bytes(operation)?, self.calls.push_bytes());
-        Some(self.space_for_pushes(cluster)).filter(|space| open > 0 && open + more > *space)
+        // The free space is known a write later than the state. A burst of first checkpoints must leave some to the next steps.
+        let is_first = matches!(self.growth_by(operation), Some(Growth::First(_)));
+        let space = self.space_for_pushes(cluster) / if is_first { 2 } else { 1 };
+        Some(space).filter(|space| open > 0 && open + more > *space)
     }
 }
 
