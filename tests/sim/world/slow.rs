@@ -25,7 +25,8 @@ impl World {
     pub(super) fn note_other_turns(&mut self, index: usize) {
         let Some(replica) = &self.nodes[index].replica else { return };
         let count = replica.counters().views_proposed_for_turns;
-        if count > 0 && self.other_turns.counted.insert(index, count) != Some(count) {
+        // A restart counts from 0 again.
+        if self.other_turns.counted.insert(index, count) != Some(count) && count > 0 {
             self.other_turns.proposed_at.push(self.now);
         }
     }
