@@ -9,7 +9,7 @@ use super::counters::Counters;
 use super::ring::commit::Acks;
 use super::status::Status;
 use super::view::View;
-use crate::core::jobs::service::{ServiceReport, Usage};
+use crate::core::jobs::service::{ComparisonReport, ServiceReport, Usage};
 use crate::core::messages::entry::DiskState;
 use crate::core::messages::event::Readiness;
 use crate::core::messages::wire::Dropped;
@@ -139,6 +139,11 @@ impl Replica {
             configuration: self.configuration_report(now),
             peers: others.map(|id| self.peer_report(id, now)).collect(),
         }
+    }
+
+    /// One part of that report. The simulator looks at it after each step.
+    pub fn comparison(&self) -> ComparisonReport {
+        ComparisonReport::of(&self.service, self)
     }
 
     fn service_report(&self, now: Instant) -> ServiceReport {

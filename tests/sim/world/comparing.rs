@@ -18,8 +18,7 @@ pub(super) struct Difference {
 
 impl World {
     fn comparison(&self, index: usize) -> Option<ComparisonReport> {
-        let node = &self.nodes[index];
-        Some(node.replica.as_ref()?.report(node.local(self.now)).service.comparison)
+        self.nodes[index].replica.as_ref().map(Replica::comparison)
     }
 
     /// Whether the planted difference is in this replica's memory.

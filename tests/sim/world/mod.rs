@@ -583,11 +583,10 @@ impl World {
 
     /// Whether no replica still works on a call, even one whose caller has gone.
     fn has_no_open_calls(&self) -> bool {
-        self.whole().into_iter().map(|index| &self.nodes[index]).all(|node| {
-            node.replica
-                .as_ref()
-                .is_none_or(|it| it.report(node.local(self.now)).service.open_calls == 0)
-        })
+        let is_idle = |index: usize| {
+            self.nodes[index].replica.as_ref().is_none_or(|it| it.service().open_calls() == 0)
+        };
+        self.whole().into_iter().all(is_idle)
     }
 
     /// Whether the level of operations has risen and the memory is told, if they can be. That takes entries of their own, once

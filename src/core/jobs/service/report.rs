@@ -94,6 +94,11 @@ impl Service {
         &self.state.queues
     }
 
+    /// How many calls are not answered yet.
+    pub fn open_calls(&self) -> usize {
+        self.calls.open()
+    }
+
     /// What happened in the queues since this was asked last.
     pub(crate) fn take_activity(&mut self) -> Activity {
         self.state.queues.take_activity()
