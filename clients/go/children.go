@@ -273,9 +273,10 @@ func (f *flow) newlySkipped(e *entry) int {
 func badOf(counts api.Children) int { return int(counts.Dead + counts.Removed + counts.Skipped) }
 
 // reopen forgets the verdict of a join or fold whose failed children were retried, unless more than steps has built on it.
+// In 0.5.0, a verdict was final.
 func (j *Job) reopen(e *entry) {
 	f, counts := &j.flow, j.saver.counts()
-	if e.failures() == 0 || (counts.Live == 0 && badOf(counts) >= e.Bad) {
+	if !j.Client().hasDefaults() || e.failures() == 0 || (counts.Live == 0 && badOf(counts) >= e.Bad) {
 		return
 	}
 	if later := f.Log[f.cursor+1:]; !slices.ContainsFunc(later, func(e entry) bool { return e.Call != "step" }) {

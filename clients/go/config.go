@@ -27,6 +27,7 @@ type Config struct {
 	//   - Each task and each topic has its own deduplication keys.
 	//   - [MaxAttempts] can exceed the queue's default of 20.
 	//   - A child that is skipped for its key is no failure.
+	//   - After [AllowFailures], a retry of the failed children judges the join again.
 	//   - A worker creates the dead-letter queues that its settings name.
 	//   - A worker with schedules or topics needs App.
 	Defaults string

@@ -294,8 +294,8 @@ def long(job):
 
 
 @pytest.mark.parametrize("folds", [False, True])
-def test_a_retry_judges_a_join_again_and_repeats_no_step(either, app, folds):
-    broken, calls = {1}, []
+def test_a_retry_judges_a_join_again_and_repeats_no_step(either, folds):
+    app, broken, calls = ftqueue.App(defaults="0.6"), {1}, []
 
     @app.task
     def child(job, n):

@@ -9,8 +9,8 @@ import { type App, type api, CallError, type Job, Reject, Retry } from "ftqueue"
 import { Fake } from "ftqueue/testing";
 import { newApp, scratch } from "./support.ts";
 
-function faked() {
-  const made = newApp();
+function faked(defaults?: "0.6") {
+  const made = newApp({ defaults });
   const fake = new Fake(made.app);
   const run = () => {
     fake.advance("1m");
@@ -136,9 +136,9 @@ for (const maxAttempts of [1, 5]) {
   });
 }
 
-for (const kind of ["join", "fold"]) {
-  test(`a retry judges a ${kind} again, and runs no step twice`, async () => {
-    const { app, run } = faked();
+for (const [kind, defaults] of [["join", "0.6"], ["fold", "0.6"], ["join"], ["fold"]] as const) {
+  test(`a retry ${defaults ? "judges" : "without the defaults does not judge"} a ${kind} again, and runs no step twice`, async () => {
+    const { app, run } = faked(defaults);
     const ran: string[] = [];
     const child = app.task("child", () => (ran.length ? 1 : Promise.reject(new Reject("no"))));
     const parent = app.task("parent", async (_, job) => {
@@ -155,7 +155,7 @@ for (const kind of ["join", "fold"]) {
     assert.equal((await parent.status(id)).done, 1);
     await parent.retry(id);
     await run();
-    assert.deepEqual([(await parent.status(id)).state, ran], ["gone", ["alert", "audit"]]);
+    assert.deepEqual([(await parent.status(id)).state, ran], [defaults ? "gone" : "dead", ["alert", "audit"]]);
   });
 }
 

@@ -102,9 +102,9 @@ pub struct Worker {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[non_exhaustive]
 pub enum Defaults {
-    /// A child that is skipped for its key has failed.
+    /// A child that is skipped for its key has failed. A join that allows failures keeps its first outcome.
     V0_5,
-    /// A child that is skipped for its key is no failure.
+    /// A child that is skipped for its key is no failure. A retry of failed children judges their join again.
     V0_6,
 }
 

@@ -183,6 +183,21 @@ async fn without_the_defaults_a_skipped_child_has_failed_unless_an_earlier_verdi
 }
 
 #[tokio::test]
+async fn without_the_defaults_a_join_keeps_its_outcome() {
+    let (_cluster, client) = start().await;
+    // No child is bad any more, as after a retry.
+    let log = json!([{ "call": "join", "name": "", "bad": 1, "failed": 1 }]);
+    let judged = inherit(&client, "judged", json!({ "flow": 1, "log": log })).await;
+    client.release(&[judged], Release::untried()).await.unwrap();
+    work(&client, &["top"], async |job: Flow| {
+        let joined = job.join_allowing_failures::<u64>().await?;
+        job.then("out", [joined.failed.to_string()]);
+        Ok(Value::Null)
+    });
+    assert_eq!(output(&client).await, json!(1));
+}
+
+#[tokio::test]
 async fn in_a_full_cluster_jobs_free_their_slot_and_repeat_no_step() {
     let cluster = Cluster::start_with(1, &[QUICK, ("FTQUEUE_MEMORY", "64MiB")]).await;
     let client = client(&cluster, ClientOptions::default());

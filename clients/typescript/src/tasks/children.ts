@@ -205,8 +205,9 @@ export class Children {
     }
   }
 
-  /** Failed children were retried since the verdict, and no later children depend on it. */
+  /** Failed children were retried since the verdict, and no later children depend on it. In 0.5.0, a verdict was final. */
   #forgetsVerdict(entry: Entry): boolean {
+    if (!this.app.isCurrent) return false;
     const { live, dead, removed, skipped } = this.log.saver.children;
     const hasChanged = live > 0 || dead + removed + skipped < (entry.bad ?? 0);
     const { failed = 0, excused = 0 } = entry;

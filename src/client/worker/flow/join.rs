@@ -50,7 +50,8 @@ impl Flow {
 
     /// As [`Self::join`], with `None` for each child that has failed or was skipped.
     ///
-    /// If a failed child is retried, a later run judges again, unless this job has made further calls than steps.
+    /// A later retry of that child does not change the outcome. With [`Defaults::V0_6`] it does, unless this job has made further
+    /// calls than steps.
     ///
     /// # Errors
     /// As [`Self::join`], except for failed children.

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::inputs::Inputs;
 use crate::client::worker::results::{LONGEST, is_default};
 use crate::client::worker::saver::NO_SPACE;
-use crate::client::{Children, Job, JobFailure, WaitState};
+use crate::client::{Children, Defaults, Job, JobFailure, WaitState};
 
 /// The error of a failed join has these words.
 pub(super) const FAILED: &str = "of its children failed";
@@ -126,6 +126,8 @@ pub(super) struct Log {
     is_foreign: bool,
     /// So is that of a dead letter: its handler is seldom the function that saved it.
     is_letter: bool,
+    /// In 0.5.0, the verdict of a join was final.
+    judges_again: bool,
     cursor: usize,
     names: BTreeSet<String>,
     /// The call that has begun and not succeeded.
@@ -154,7 +156,7 @@ pub(super) struct Log {
 }
 
 impl Log {
-    pub(super) fn of(job: &Job) -> Self {
+    pub(super) fn of(job: &Job, defaults: Defaults) -> Self {
         let mut checkpoint = match job.saved().map_or(&[][..], |it| &it.checkpoint) {
             [] => Some(Checkpoint { flow: FORMAT, ..Checkpoint::default() }),
             bytes => {
@@ -170,6 +172,7 @@ impl Log {
         Self {
             is_foreign: checkpoint.is_none(),
             is_letter: job.source().is_some(),
+            judges_again: defaults >= Defaults::V0_6,
             checkpoint: checkpoint.unwrap_or_default(),
             children: job.children().unwrap_or_default(),
             timed_out: wait
@@ -215,7 +218,9 @@ impl Log {
             }
             _ => {}
         }
-        self.forget_outdated_verdict(&call);
+        if self.judges_again {
+            self.forget_outdated_verdict(&call);
+        }
         let calls = || format!("calls {call}");
         match self.checkpoint.log.get(self.cursor) {
             // It has no place to note a mismatch.

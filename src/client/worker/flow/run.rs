@@ -54,7 +54,8 @@ pub(super) struct Turn<'a> {
 
 impl Run {
     pub(super) fn new(worker: Arc<Worker>, job: &Job, attempt: Arc<Attempt>) -> Self {
-        let (saver, log) = (Arc::new(Saver::new(worker, job)), Log::of(job));
+        let log = Log::of(job, worker.defaults);
+        let saver = Arc::new(Saver::new(worker, job));
         Self {
             saver,
             attempt,

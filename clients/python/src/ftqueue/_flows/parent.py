@@ -211,9 +211,10 @@ class Parent(Waiter):
         return task._return_codec if (task := self._task._app.tasks.get(name)) else None
 
     def _reconsider(self, entry: Entry) -> Steps[None]:
-        """Forgets a verdict if failed children were retried since."""
+        """Forgets a verdict if failed children were retried since. In 0.5.0, a verdict was final."""
         counts = self.saver.children
-        if _failures(entry) and (counts.live or counts.failed < entry["bad"]) and self._log.reopen():
+        is_outdated = _failures(entry) and (counts.live or counts.failed < entry["bad"])
+        if is_outdated and self._task._app._declared.has_new_defaults and self._log.reopen():
             for name in ("failed", "excused", "bad", "skipped"):
                 entry.pop(name, None)
             # Otherwise a child that dies again, beside one that succeeds, could bring the old verdict back.
