@@ -122,7 +122,7 @@ impl Service {
         let can_use_reserve = match self.growth_by(operation) {
             Some(Growth::None) => return None,
             // If checkpoints have filled the disk, only the jobs that hold them can free it.
-            Some(Growth::Same) if self.has_space_for_snapshot() => return None,
+            Some(Growth::Same) if self.is_tight_but_fits_snapshot(cluster) => return None,
             // Such jobs can go on to wait. They must leave the reserve to those that have begun, and to small queues.
             Some(Growth::First(queue)) => {
                 self.has_space_to_begin()

@@ -36,13 +36,17 @@ impl Service {
         self.disk_is_tight(cluster) && !cluster.cannot_spill() && free.saturating_add(log) >= needed
     }
 
-    /// Whether the next snapshot fits, and leaves a quarter of the log's reserve to acks.
-    pub(in crate::core::jobs::service) fn has_space_for_snapshot(&self) -> bool {
+    /// Whether the disk is tight, but the next snapshot leaves a quarter of the log's reserve to acks. A replica with more
+    /// space cannot tell how much the others have left.
+    pub(in crate::core::jobs::service) fn is_tight_but_fits_snapshot(
+        &self,
+        cluster: &impl Cluster,
+    ) -> bool {
         let next = self.state.queues.snapshot_sizes().now;
         let fits = |it: Space| {
             it.free >= next.saturating_sub(it.unfinished) + self.log_reserve(it.size) / 4
         };
-        self.space_usage.space.is_some_and(fits)
+        self.disk_is_tight(cluster) && self.space_usage.space.is_some_and(fits)
     }
 
     /// The next snapshot must fit beside the log's files. Two later ones must fit in their place.
