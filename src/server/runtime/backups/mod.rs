@@ -33,11 +33,11 @@ const SLOWEST_BYTE: Duration = Duration::from_micros(10);
 /// How often to check whether the caller has taken a piece.
 const LOOK: Duration = Duration::from_millis(2);
 /// How long to wait for the log to record that the answered operations are delivered, and how often to read it at least. It
-/// normally takes far less: that record goes with the next write, or within a heartbeat if there is none.
+/// normally takes far less: that record goes with the next write, or within 50 ms if there is none.
 const TIMEOUT: Duration = Duration::from_secs(10);
 const LEAST_READINGS: u32 = 3;
 /// The pause before the first reading. It doubles with each further one.
-const PAUSE: Duration = Duration::from_millis(25);
+const PAUSE: Duration = Duration::from_millis(50);
 
 /// How many bodies are read at a time, and how many bytes of them.
 const BODIES_AT_ONCE: usize = 256;
