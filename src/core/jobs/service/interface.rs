@@ -43,7 +43,7 @@ impl Service {
     ) {
         let id = call.id;
         match self.admit(cluster, now, call) {
-            Ok(call) => self.open_call(cluster, now, call),
+            Ok(call) => self.open_call(cluster, now, call, effects),
             Err(why) => effects.push(Effect::Answer { call: id, result: Err(why), sent: None }),
         }
     }

@@ -17,6 +17,7 @@ impl Service {
         cluster: &impl Cluster,
         now: Instant,
         call: Call,
+        effects: &mut Vec<Effect>,
     ) {
         let Call { id, mut operation, deadline, wait_until } = call;
         self.state.queues.mark(&mut operation);
@@ -28,7 +29,7 @@ impl Service {
         }
         self.calls.begin(now, id, push_bytes(&operation), deadline);
         if self.park_untried(now, id, &operation) {
-            return;
+            return effects.push(Effect::Waits { call: id });
         }
         let awaited = self.queues_that_await(&operation);
         self.send_or_hold(cluster, now, id, operation);
