@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"ftqueue/api"
 	"ftqueue/internal/cron"
@@ -15,8 +16,8 @@ import (
 )
 
 // Drift returns one line for each difference between the worker's declarations and the cluster. It changes nothing.
-// It covers settings and their overrides, schedules, subscriptions, failure handlers and the attempts of tasks.
-// It needs the permission read on the worker's queues.
+// It covers settings and their overrides, schedules, subscriptions, failure handlers, the attempts of tasks, and renamed tasks.
+// It needs the permission read on the worker's queues, and on ftqueue.releases.APP.
 func (w *Worker) Drift(ctx context.Context) (lines []string, _ error) {
 	rules := w.taskRules(true)
 	queues := slices.AppendSeq(w.claims(), maps.Keys(rules))
@@ -44,6 +45,13 @@ func (w *Worker) Drift(ctx context.Context) (lines []string, _ error) {
 		for _, line := range slices.Concat(own, schedules, subscriptions, rules[queue].drift(value(response).Queue)) {
 			lines = append(lines, fmt.Sprintf("queue %q: %s", queue, line))
 		}
+	}
+	for _, queue := range w.notedQueues() {
+		_, _, renamed, err := w.surveyTasks(ctx, queue, time.Now().Unix())
+		if err != nil {
+			return nil, err
+		}
+		lines = append(lines, renamed...)
 	}
 	return lines, nil
 }

@@ -22,7 +22,8 @@ type refusedDeclaration struct {
 }
 
 // declare stores what the worker needs before its first job. The function that it returns goes on with that until the worker stops.
-func (w *Worker) declare() (keep func(), err error) {
+// canNote is false if it declares nothing, or cannot use the register.
+func (w *Worker) declare() (keep func(), canNote bool, err error) {
 	m := &missing{w, map[string]*refusedDeclaration{}}
 	w.update(func() { clear(w.withheld) })
 	all := w.resultsQueues()
@@ -32,14 +33,15 @@ func (w *Worker) declare() (keep func(), err error) {
 	case w.client.config.App != "":
 		r := newRelease(w, m)
 		keep, err = r.keep, w.persist(w.accepting, r.begin)
+		canNote = !r.isAlone && r.failure == ""
 	default:
-		all = append(all, w.allDeclarations()...)
+		all, canNote = append(all, w.allDeclarations()...), true
 	}
 	if err == nil {
 		err = w.persist(w.accepting, func() error { return m.store(w.accepting, all...) })
 	}
 	m.tell()
-	return keep, err
+	return keep, canNote, err
 }
 
 func (w *Worker) allDeclarations() (all []declaration) {

@@ -17,6 +17,7 @@ import (
 //   - worker/…, whose push time is its last sign of life: release
 //   - stored/…, for each queue that a release has stored: queue, release, schedules and patterns
 //   - setting/…, for each declared setting: queue, setting, and the value that it had before
+//   - tasks/…, for each queue: a [taskNote], which read skips
 type register struct {
 	api   api.Client
 	queue string
@@ -43,8 +44,10 @@ func newRegister(client *Client) register {
 }
 
 // item has the note under this key. Without replace, the first note of a key stays.
-func (n note) item(key string, replace bool) api.NewItem {
-	body, _ := marshal(n)
+func (n note) item(key string, replace bool) api.NewItem { return noteItem(n, key, replace) }
+
+func noteItem(fields any, key string, replace bool) api.NewItem {
+	body, _ := marshal(fields)
 	// Ready jobs would set off the alert for jobs that wait.
 	return api.NewItem{Key: shortened(key), Body: body, Replace: replace, Delay: new(365 * 24 * time.Hour)}
 }

@@ -183,10 +183,13 @@ func (w *Worker) run(ctx context.Context, untilEmpty bool) error {
 	helpers.Go(w.watchCancels)
 	helpers.Go(w.sendAcks)
 	flushTracebacks := w.sendTracebacks()
-	keepDeclaring, err := w.declare()
+	keepDeclaring, canNote, err := w.declare()
 	helpers.Go(keepDeclaring)
 	if queues := w.served(); err == nil {
 		helpers.Go(w.declareTaskRules())
+		if canNote {
+			w.noteRenames(accepting, false)
+		}
 		w.warnOfCaps()
 		helpers.Go(w.warnOfOlderCluster)
 		w.config.Logger.Info("worker started", "name", w.config.Name, "queues", slices.Clone(queues), "concurrency", w.config.Concurrency)

@@ -11,6 +11,7 @@ import type { QueueSettings } from "./tasks/settings.js";
 import { type AnyTask, type Handler, Task, type TaskOptions } from "./tasks/task.js";
 import { isInJob } from "./worker/marks.js";
 import { Register } from "./worker/register.js";
+import { findRenames, noteRenames } from "./worker/renames.js";
 import { Worker, type WorkOptions } from "./worker/worker.js";
 
 export interface AppOptions extends ClientOptions {
@@ -98,16 +99,20 @@ export class App {
     return (await this.client.call("Publish", request, { timeout, signal }).catch(withCure(items))).stored;
   }
 
-  /** Stores what the app declares, as a starting worker does. It also turns off failure handlers that are gone, but undoes no more. */
+  /**
+   * Stores what the app declares, as a starting worker does. It also turns off failure handlers that are gone, but undoes no more.
+   * It warns for the last time of a task that seems renamed.
+   */
   async declare(): Promise<void> {
     if (this.name) await new Register(this).rememberAll();
     for (const { store } of declarationsOf(this)) await store();
     await declareTasks(this, this.handled());
+    await noteRenames(this);
   }
 
   /** How the app's queues differ from what it declares. It changes nothing, and needs the permission `read`. Throws `CallError`. */
-  drift(): Promise<Drift[]> {
-    return driftOf(this);
+  async drift(): Promise<Drift[]> {
+    return [...(await driftOf(this)), ...(await findRenames(this))];
   }
 
   /** Runs jobs until SIGTERM or SIGINT. It outlasts outages, but throws `CallError` if the cluster refuses the worker. */

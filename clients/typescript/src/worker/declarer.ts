@@ -8,6 +8,7 @@ import type { AnyTask } from "../tasks/task.js";
 import { millis, sleep } from "../time.js";
 import { Missing } from "./missing.js";
 import { Release } from "./release.js";
+import { noteRenames } from "./renames.js";
 import type { Settler } from "./settler.js";
 
 const DECLARE_EVERY = 30_000;
@@ -45,6 +46,7 @@ export class Declarer {
       if (!this.#release || declaration.kind === "results") await this.#missing.store(declaration);
     }
     await this.#declareTasks();
+    if (this.declares && !this.#release?.hasFailed) await noteRenames(this.app, this.queues);
     for (const task of this.app.handled().filter(({ queue }) => this.queues.includes(queue))) {
       const { queue, options } = task;
       const store = () => this.settler.keepResults(queue, millis(options.keepResult ?? 0));

@@ -5,6 +5,7 @@
 // | `worker/…`  | running worker; its push is its last sign of life | `release`                                           |
 // | `stored/…`  | release that has stored a queue                  | `queue`, `release`, `schedules` by name, `patterns` |
 // | `setting/…` | declared setting                                 | `queue`, `setting`; `value`, which it had before    |
+// | `tasks/…`   | queue; `read` leaves these to renames.ts         | `tasks`; `gone`, with a time for each name          |
 
 import { ignore } from "../client/errors.js";
 import type { Item, NewItemInput } from "../generated/api.js";
@@ -41,12 +42,12 @@ export interface Note {
 
 export type Notes = Record<Kind, Note[]>;
 
-export function keyOf(kind: Kind, name: string): string {
+export function keyOf(kind: Kind | "tasks", name: string): string {
   return shortened(`${kind}/${name}`);
 }
 
 /** Without `replace`, the first note of a name stays. */
-export function newNote(kind: Kind, name: string, fields: Partial<Note>, replace = false): NewItemInput {
+export function newNote(kind: Kind | "tasks", name: string, fields: object, replace = false): NewItemInput {
   // Ready jobs would set off the alert for jobs that wait.
   return { text: JSON.stringify(fields), key: keyOf(kind, name), replace, delay: 365 * DAY };
 }

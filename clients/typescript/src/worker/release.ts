@@ -63,6 +63,11 @@ export class Release {
     this.#id = sha256(`${parts.map((part) => JSON.stringify(part)).sort()}`).slice(0, 16);
   }
 
+  /** Whether the last round could not use the register. */
+  get hasFailed(): boolean {
+    return Boolean(this.#reason);
+  }
+
   /** The first round. If the cluster takes no notes, it only stores the declarations. */
   async begin(): Promise<void> {
     try {

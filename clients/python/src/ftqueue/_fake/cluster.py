@@ -13,7 +13,7 @@ from .._flows.values import Ending
 from .._plain import convert, pb
 from .._plain.replicas import Replicas
 from .._plain.steps import run
-from .._tasks import outcome, results
+from .._tasks import outcome, register, results
 from .._tasks.app import App, redirect_apps
 from .._tasks.events import matches
 from .._tasks.job import FlowError, Job
@@ -78,7 +78,8 @@ class FakeCluster:
         self._caller.flush()
         if getattr(task, "topics", None) or (isinstance(task, Task) and self._may_fire(task)):
             task._app.declare()
-        jobs = [each for each in self._store.entries if not each.item.queue.startswith(results.queue_of(""))]
+        internal = (results.queue_of(""), register.PREFIX)
+        jobs = [each for each in self._store.entries if not each.item.queue.startswith(internal)]
         # A dead letter is listed where it died.
         jobs = [each for each in jobs if not each.item.HasField("source")]
         return [view(each, self._store.state(each), task) for each in jobs if task is None or is_for(task, each)]

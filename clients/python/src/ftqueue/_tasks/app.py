@@ -20,6 +20,7 @@ from .hooks import Hook, Send, around_send
 from .job import Job
 from .keys import TaskKeys
 from .lifespan import Lifespan
+from .renames import Renames
 from .result_task import ResultDecorator, ResultTask
 from .results import Bounds
 from .rules import LONGEST_NAME, rules_of
@@ -226,6 +227,7 @@ class App:
         """Stores the declared settings, schedules, subscriptions, failure handlers and max attempts. Workers do that by themselves.
 
         Only this call turns off a failure handler, or a task's max attempts, that the code no longer has.
+        It also warns for the last time of a task that seems renamed.
 
         Args:
             prune: Also delete, in the app's queues, schedules that any app once declared and this one does not.
@@ -236,6 +238,7 @@ class App:
             run(each.store())
         for rule in rules_of(self.client._session, self._declared, self.tasks, self._queues()):
             run(rule.declare())
+        run(Renames(self.client._session, self._declared, self.tasks, self._queues()).note(accept=True))
         for queue in self._all_queues() if prune else ():
             run(self._declared.prune(self.client._session, queue))
         if self._declared.has_new_defaults:

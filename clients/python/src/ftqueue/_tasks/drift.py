@@ -13,6 +13,7 @@ from . import results
 from .cron import check_cron
 from .declared import Declared, names_of
 from .host import TaskFacts
+from .renames import Renames
 from .rules import rules_of
 from .schedules import MARK, NewSchedule
 from .undo import RATES, rate_value, values_of
@@ -42,6 +43,7 @@ def differences(
             found.append(Difference(name, f"its dead-letter queue {target!r} does not exist"))
         found += yield from _of_schedules(session, name, declared)
         found += yield from _of_subscriptions(session, name, declared.subscriptions(name))
+    found += [Difference(*each) for each in (yield from Renames(session, declared, tasks, served).find())]
     for rule in rules_of(session, declared, tasks, served):
         for name, changes in (yield from rule.changes()).items():
             found += [Difference(name, f"{rule.field} of the task {task!r} differs") for task in sorted(changes)]

@@ -6,6 +6,7 @@
 | `worker/…` | running worker, up to 64 of a release; `push_time` is its last sign of life | `release` |
 | `stored/…` | release that has stored a queue | `queue`, `release`; `schedules`, by name; `patterns` of its subscriptions |
 | `setting/…` | declared setting | `queue`, `setting`; `value`, which it had before |
+| `tasks/…` | queue; `read` leaves these to `renames` | `tasks`; `gone`, with a time for each name |
 """
 
 import contextlib
@@ -21,7 +22,7 @@ from ..errors import Denied, NotFound
 from ..values import Item, NewItem
 from .limits import shortened
 
-_PREFIX = "ftqueue.releases."
+PREFIX = "ftqueue.releases."
 # Ready items would set off the alert for items that wait.
 _DELAY = timedelta(days=365)
 _FIELDS: dict[str, dict[str, type]] = {
@@ -52,7 +53,7 @@ def new_note(kind: str, name: str, fields: Mapping[str, object], *, replace: boo
 class Register:
     def __init__(self, session: Session, app: str) -> None:
         self._session = session
-        self.queue = shortened(_PREFIX + app)
+        self.queue = shortened(PREFIX + app)
 
     def write(self, notes: Iterable[NewItem]) -> Steps[None]:
         yield from items.push(self._session, self.queue, notes)

@@ -59,6 +59,11 @@ class Release:
         # Why the last round has failed, if it has.
         self._reason = ""
 
+    @property
+    def has_failed(self) -> bool:
+        """Whether the last round could not use the register."""
+        return bool(self._reason)
+
     def begin(self) -> Steps[None]:
         """The first round. If the cluster takes no notes, it only stores the declarations."""
         try:

@@ -28,6 +28,7 @@ from .missing import Missing
 from .outcome import CANCELLED, FORCED, LOST, is_suspect
 from .pace import Pace
 from .release import Release
+from .renames import Renames
 from .rules import rules_of
 from .runner import Runner
 from .settle import Settler
@@ -231,6 +232,8 @@ class Worker:
         await self._settler.persist(lambda: run_async(handlers.begin()))
         await self._settler.persist(lambda: run_async(attempts.begin()))
         self._rules = [asyncio.create_task(rule.keep()) for rule in (handlers, attempts)]
+        if self._declared and not (release and release.has_failed):
+            await run_async(Renames(session, code, self._tasks, self._queues).note())
         await self._settler.persist(lambda: run_async(start.check_attempts(session, code, own)))
         if code.has_new_defaults and not self._has_started:
             await run_async(start.check_release(session, self._queues[0]))

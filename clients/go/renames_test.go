@@ -1,0 +1,123 @@
+package ftqueue_test
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ftqueue"
+	"ftqueue/api"
+)
+
+const day = 24 * time.Hour
+
+var lostTask = regexp.MustCompile(`keep the name \\?"(\w+)`)
+
+// having gives the site's worker these tasks, each with a failure handler and 25 attempts.
+func (s *site) having(names ...string) *site {
+	for _, name := range names {
+		s.task(name, square, ftqueue.MaxAttempts(25)).OnFailure(s.worker, func(context.Context, *ftqueue.Job, ftqueue.Failure[number]) error { return nil })
+	}
+	return s
+}
+
+// warnsOf runs the worker, and checks the names that its log tells to keep.
+func (s *site) warnsOf(want ...string) {
+	s.Helper()
+	s.drain()
+	var names []string
+	for _, match := range lostTask.FindAllStringSubmatch(s.log.String(), -1) {
+		names = append(names, match[1])
+	}
+	s.equal(names, want)
+}
+
+func TestWorkersWarnOfARenameWhileItsKeysAreKept(t *testing.T) {
+	for _, policy := range []api.Policy{{KeepKeys: new(30 * day)}, {KeyWindow: new(30 * day)}} {
+		inBubble(t, func(s *site, _ *proxy) {
+			s.set(api.SetQueueRequest{Policy: &policy})
+			s.switched().having("bill", "mail").warnsOf()
+			s.switched().having("invoice", "mail").warnsOf("bill")
+			// An old worker restarts.
+			s.switched().having("bill", "mail").warnsOf()
+			time.Sleep(29 * day)
+			s.switched().having("invoice", "mail").warnsOf("bill")
+			time.Sleep(day)
+			s.switched().having("invoice", "mail").warnsOf()
+		})
+	}
+}
+
+func TestWithoutKeptKeysOnlyTheFirstWorkerWarnsOfARename(t *testing.T) {
+	onBoth(t, func(s *site) {
+		s.switched().having("bill").warnsOf()
+		s.switched().having("invoice").warnsOf("bill")
+		s.switched().having("invoice").warnsOf()
+	})
+}
+
+func TestWhatIsNoRename(t *testing.T) {
+	onBoth(t, func(s *site) {
+		s.set(api.SetQueueRequest{Policy: &api.Policy{KeepKeys: new(day)}})
+		s.switched().having("bill", "mail").warnsOf()
+		s.with(ftqueue.Config{App: "other" + s.queue, Defaults: "0.6"}).having("audit").warnsOf()
+		s.switched().having("bill").warnsOf()
+		s.switched().having("bill", "sms").warnsOf()
+		for _, name := range []string{"paid", "onPaid"} {
+			next := s.switched().having("bill", "sms")
+			next.task(name, square, ftqueue.Topics(s.queue+".paid"))
+			next.warnsOf()
+		}
+	})
+}
+
+func TestARenameIsDriftUntilItIsDeclared(t *testing.T) {
+	onBoth(t, func(s *site) {
+		s.set(api.SetQueueRequest{Policy: &api.Policy{KeepKeys: new(day)}})
+		s.is(s.switched().having("bill").worker.Declare(s.ctx), nil)
+		next := s.switched().having("invoice")
+		for range 2 {
+			s.has(fmt.Sprint(must(next.worker.Drift(s.ctx))), `keep the name "bill"`)
+		}
+		s.is(next.worker.Declare(s.ctx), nil)
+		s.has(next.log.String(), "keep the name")
+		s.equal(len(must(next.worker.Drift(s.ctx))), 0)
+		s.switched().having("invoice").warnsOf()
+	})
+}
+
+func TestTheRulesOfARemovedTaskGoAfterADayUnlessItHasJobs(t *testing.T) {
+	inBubble(t, func(s *site, _ *proxy) {
+		deploy := func(want string, tasks ...string) {
+			s.Helper()
+			s.switched().having(tasks...).warnsOf()
+			q := s.settings()
+			s.equal(fmt.Sprint(slices.Sorted(slices.Values(q.OnFailure)), slices.Sorted(maps.Keys(q.TaskAttempts))), want+" "+want)
+		}
+		deploy("[bill mail sms]", "bill", "mail", "sms")
+		id := s.send(s.task("sms", square), 1, ftqueue.Delay(9*day))
+		deploy("[bill mail sms]", "bill")
+		time.Sleep(day + time.Second)
+		deploy("[bill sms]", "bill")
+		must(s.client.API.RemoveItems(s.ctx, api.RemoveItemsRequest{Queue: s.queue, IDs: []uint64{id}}))
+		deploy("[bill]", "bill")
+		// All libraries have this form.
+		note := must(s.client.API.GetItem(s.ctx, api.GetItemRequest{Queue: "ftqueue.releases.q", Key: new("tasks/q")}))
+		s.equal(string(note.Item.Body), `{"tasks":["bill"],"gone":{}}`)
+	})
+}
+
+func TestAnAppThatKeepsKeysIsToldToHaveAName(t *testing.T) {
+	s, _ := onFake(t)
+	for _, kept := range []time.Duration{0, day} {
+		unnamed := s.with(ftqueue.Config{Defaults: "0.6"}).having("bill")
+		unnamed.worker.SetQueue(api.SetQueueRequest{Queue: s.queue, Policy: &api.Policy{KeepKeys: &kept}})
+		unnamed.drain()
+		s.equal(strings.Contains(unnamed.log.String(), "would lose them unnoticed: set Config.App"), kept > 0)
+	}
+}

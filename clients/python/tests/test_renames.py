@@ -1,0 +1,137 @@
+"""A deploy that renames or removes a task."""
+
+import json
+import time
+from types import SimpleNamespace
+
+import pytest
+from test_pitfalls import command
+
+import ftqueue
+from ftqueue._plain import pb
+from ftqueue._plain.steps import run
+from ftqueue._tasks import renames
+
+DAY = 86_400
+
+
+@pytest.fixture
+def skip(monkeypatch):
+    """Moves the clock that the notes go by."""
+    ahead = []
+    monkeypatch.setattr(renames, "time", SimpleNamespace(time=lambda: time.time() + sum(ahead)))
+    return ahead.append
+
+
+@pytest.fixture
+def start(shared, caplog):
+    """Runs a worker. Returns the names that its warnings tell to keep."""
+
+    def start(app):
+        caplog.clear()
+        app.run(until_empty=True)
+        return [line.split("@app.task(name='")[1].split("'")[0] for line in caplog.messages if "has lost" in line]
+
+    return start
+
+
+def shop(*tasks, name="shop", settings=None, **options):
+    app = ftqueue.App(name=name, defaults="0.6")
+    app.queue("default", **({"keep_keys": 30 * DAY} if settings is None else settings))
+    for task in tasks:
+        app.task(lambda job: None, name=task, **options)
+    return app
+
+
+@pytest.mark.parametrize("setting", ["keep_keys", "key_window"])
+def test_workers_warn_of_a_rename_while_its_keys_are_kept(start, skip, setting):
+    settings = {setting: 30 * DAY}
+    assert start(shop("bill", "mail", settings=settings)) == []
+    assert start(shop("invoice", "mail", settings=settings)) == ["bill"]
+    # An old worker restarts.
+    assert start(shop("bill", "mail", settings=settings)) == []
+    skip(29 * DAY)
+    assert start(shop("invoice", "mail", settings=settings)) == ["bill"]
+    skip(DAY)
+    assert start(shop("invoice", "mail", settings=settings)) == []
+
+
+def test_without_kept_keys_only_the_first_worker_warns(start):
+    assert [start(shop(task, settings={})) for task in ("bill", "invoice", "invoice")] == [[], ["bill"], []]
+
+
+def test_what_is_no_rename(start):
+    assert start(shop("bill", "mail")) == []
+    assert start(shop("audit", name="other")) == []
+    assert start(shop("bill")) == []
+    assert start(shop("bill", "sms")) == []
+    for task in ("paid", "on_paid"):
+        app = shop("bill", "sms")
+        app.task(lambda job: None, name=task, topics="paid")
+        assert start(app) == []
+
+
+def test_the_check_fails_until_the_rename_is_declared(shared, tmp_path):
+    def declare(task, *flags):
+        source = 'app = ftqueue.App(name="shop", defaults="0.6")\napp.queue("default", keep_keys=600)\n'
+        return command(shared, tmp_path, f"{source}@app.task\ndef {task}(job): ...", "--declare", *flags)
+
+    assert declare("bill").returncode == 0
+    checked = declare("invoice", "--check")
+    assert checked.returncode == 1
+    assert "drift: queue 'default': the app has lost the task 'bill'" in checked.stdout
+    assert "@app.task(name='bill')" in declare("invoice").stderr
+    assert declare("invoice", "--check").stdout == "no drift\n"
+
+
+def test_the_check_changes_nothing_and_a_declaration_ends_the_warning(start):
+    start(shop("bill"))
+    app = shop("invoice")
+    for _ in range(2):
+        assert [(it.is_drift, "name='bill'" in it.text) for it in app._differences()] == [(True, True)]
+    assert start(app) == ["bill"]
+    app.declare()
+    assert (app._differences(), start(app)) == ([], [])
+
+
+def test_the_rules_of_a_removed_task_go_after_a_day_unless_it_has_jobs(start, skip):
+    def rules():
+        calls = [app.client._session.call("GetQueue", pb.GetQueueRequest(queue=it)) for it in ("default", "extra")]
+        return [sorted(it.queue.on_failure) + sorted(it.queue.task_attempts) for it in map(run, calls)]
+
+    def deploy(*tasks):
+        app = shop(*tasks, max_attempts=25, on_failure=lambda job, failure, arguments: None)
+        app.queue("extra")
+        start(app)
+        return app
+
+    app = deploy("bill", "mail", "sms")
+    job = app.tasks["sms"].using(delay=3600).send()
+    deploy("bill")
+    assert rules() == [["bill", "mail", "sms"] * 2] * 2
+    skip(DAY + 1)
+    deploy("bill")
+    assert rules() == [["bill", "sms"] * 2, ["bill"] * 2]
+    app.client.remove_items("default", ids=[job])
+    deploy("bill")
+    assert rules() == [["bill"] * 2] * 2
+    # All libraries have this form.
+    note = app.client.get_item("ftqueue.releases.shop", key="tasks/default")
+    assert json.loads(note.body) == {"tasks": ["bill"], "gone": {}}
+
+
+@pytest.mark.parametrize("body", ["", "[]", '{"tasks": 1, "gone": {}}', '{"tasks": [], "gone": {"a": "b"}}'])
+def test_a_note_that_makes_no_sense_is_replaced(start, body):
+    shop().client.send("ftqueue.releases.shop", body, key="tasks/default", replace=True, delay=3600)
+    assert [start(shop(task)) for task in ("bill", "invoice")] == [[], ["bill"]]
+
+
+def test_an_app_that_keeps_keys_is_told_to_have_a_name(start, caplog):
+    for settings in ({}, {"keep_keys": 600}):
+        start(shop("bill", name=None, settings=settings))
+        assert ("would lose them unnoticed: give the app a name" in caplog.text) == bool(settings)
+
+
+def test_the_fake_lists_no_note_as_a_job(ftqueue_fake):
+    ftqueue_fake.run(shop("bill"))
+    assert ftqueue_fake.sent() == []
