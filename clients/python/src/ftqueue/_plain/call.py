@@ -1,6 +1,5 @@
 """What the options in proto/ say about one call. calls.py has the generated table."""
 
-from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from google.protobuf.message import Message
@@ -25,9 +24,8 @@ class Call(NamedTuple):
 
     def new_field(self, request: Any) -> "NewField | None":
         """The newest field of the request that an older replica would silently ignore."""
-        if not self.ignorable:
-            return None
-        return max(_all_set(request, self.ignorable), key=lambda it: [*map(int, it.since.split("."))], default=None)
+        found = _all_set(request, self.ignorable) if self.ignorable else []
+        return max(found, key=lambda it: [*map(int, it.since.split("."))]) if found else None
 
 
 class NewField(NamedTuple):
@@ -35,11 +33,14 @@ class NewField(NamedTuple):
     since: str
 
 
-def _all_set(message: Message, fields: dict[str, Any]) -> Iterator[NewField]:
+def _all_set(message: Message, fields: dict[str, Any]) -> list[NewField]:
+    found = []
     for field, value in message.ListFields():
-        within = fields.get(field.name)
+        if (within := fields.get(field.name)) is None:
+            continue
         if isinstance(within, str):
-            yield NewField(field.name, within)
-        elif within:
+            found.append(NewField(field.name, within))
+        else:
             for each in [value] if isinstance(value, Message) else value:
-                yield from _all_set(each, within)
+                found += _all_set(each, within)
+    return found

@@ -108,7 +108,8 @@ class Session:
         ignorable = CALLS[method].new_field(request)
         wait_ends = time.monotonic() + wait
         deadline = deadline or wait_ends + self.timeout
-        error, maybe_executed = failure.not_sent(), False
+        error: Error | None = None
+        maybe_executed = False
         failures = refusals = 0
         pause = _FIRST_PAUSE
         result: Link | bytes | Error
@@ -160,7 +161,7 @@ class Session:
             if is_final or refusals > len(replicas) or (maybe_executed and not repeatable):
                 error = result
                 break
-            if _vagueness(result) <= _vagueness(error):
+            if error is None or _vagueness(result) <= _vagueness(error):
                 error = result
 
             failures += 1
@@ -171,6 +172,7 @@ class Session:
                 yield Wait(max(min(random.uniform(0, pause), left), 0))
                 pause = min(2 * pause, _LONGEST_PAUSE)
 
+        error = error or failure.not_sent()
         # An invalid request is invalid at every try, so none of them was executed. But proxies can differ in limits.
         is_invalid = error.code == "INVALID_ARGUMENT" and error.reason != "REQUEST_TOO_LARGE"
         if maybe_executed and error.outcome == "not_executed" and not is_invalid:

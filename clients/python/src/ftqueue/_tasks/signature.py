@@ -1,10 +1,11 @@
-"""Which functions can be tasks."""
+"""Which functions can be tasks, and which arguments they take."""
 
 import contextlib
 import inspect
 import logging
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from typing import Any
 
 from .._json.hints import signature_of
 from .job import Job, Reject
@@ -13,6 +14,29 @@ log = logging.getLogger("ftqueue")
 _NAMES_OF_A_JOB = re.compile(r".*job.*|_.*|j|t|self|task|ctx|context|attempt|unused", re.IGNORECASE)
 _ONLY_OF_A_JOB = {"then", "attempts", "item", "cancelled", "follow_ups", "step", "spawn", "progress"}
 _TYPES_OF_ARGUMENTS = re.compile(r"(str|int|float|bool|bytes|list|dict|tuple|set|UUID|Decimal|date|datetime)\b")
+# The names that `**kwargs` takes can differ at each send.
+_MAX_FORMS = 100
+
+
+class Binder:
+    """Names the arguments of a task's sends. `Signature.bind` is slow, so it checks each form of a call only once."""
+
+    def __init__(self, signature: inspect.Signature) -> None:
+        self.signature = signature
+        self.defaults = {name: it.default for name, it in signature.parameters.items() if it.default is not it.empty}
+        # By the count of positional arguments and the names of the others.
+        self._orders: dict[tuple[object, ...], list[str]] = {}
+
+    def by_name(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> dict[str, Any]:
+        """In the order of the parameters, so that equal calls have equal bodies. Raises `TypeError` as a call would."""
+        parameters, form = self.signature.parameters, (len(args), *kwargs)
+        if (order := self._orders.get(form)) is None:
+            bound = self.signature.bind(*args, **kwargs)
+            order = [*list(parameters)[: len(bound.args)], *bound.kwargs]
+            if len(self._orders) < _MAX_FORMS:
+                self._orders[form] = order
+        given = dict(zip(parameters, args, strict=False), **kwargs)
+        return {name: given[name] for name in order}
 
 
 def signature_without_job(function: Callable[..., object], name: str) -> inspect.Signature:
@@ -44,6 +68,8 @@ def warn_of_wrapped_generator(function: Callable[..., object], name: str) -> Non
 
 def check_ran(returned: object, name: str) -> None:
     """Raises `Reject` if a task's function has returned its work undone."""
+    if returned is None:
+        return
     if isinstance(returned, contextlib.ContextDecorator | contextlib.AsyncContextDecorator):
         returned = getattr(returned, "gen", None)
     if (inspect.isgenerator(returned) and returned.gi_frame) or (inspect.isasyncgen(returned) and returned.ag_frame):

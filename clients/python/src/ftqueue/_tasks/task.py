@@ -28,7 +28,7 @@ from .declared import Declared
 from .hooks import Hook, Send, around_send, has_hooks
 from .job import Job
 from .lifespan import Lifespan
-from .signature import check_ran, signature_without_job
+from .signature import Binder, check_ran, signature_without_job
 
 log = logging.getLogger("ftqueue")
 P = ParamSpec("P")
@@ -119,7 +119,7 @@ class Task(Generic[P]):
         self.keep_result = 0.0
         self.__doc__ = function.__doc__
         self._app = app
-        self._signature = signature_without_job(function, self.name)
+        self._binder = Binder(signature_without_job(function, self.name))
         self._strict = options.get("strict", app._strict)
         self._codec = Codec(function, self.name, strict=self._strict)
         self._return_codec = ReturnCodec(function, self.name, strict=self._strict)
@@ -194,7 +194,7 @@ class Task(Generic[P]):
         before = self._batch or batch.Batch([], allow_failures=False)
         children = list(map(Child.of, task if arguments is None else (NewChild(task, (), it) for it in arguments)))
         other = copy.copy(self)
-        other._signature = inspect.Signature([each for name, each in parameters.items() if name != batch.RESULTS])
+        other._binder = Binder(inspect.Signature([it for name, it in parameters.items() if name != batch.RESULTS]))
         other._batch = batch.Batch(before.children + children, before.allow_failures or allow_failures)
         return other
 
@@ -299,6 +299,10 @@ class Task(Generic[P]):
         self._app._declared.add_schedule(
             self.queue, name or self.name, cron, time_zone, self._item((), arguments or {})
         )
+
+    @property
+    def _signature(self) -> inspect.Signature:
+        return self._binder.signature
 
     @property
     def _scope(self) -> str:
@@ -438,28 +442,33 @@ class Task(Generic[P]):
 
     def _item(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> NewItem:
         try:
-            bound = self._signature.bind(*args, **kwargs)
-            body, typed = self._codec.encode(_by_name(bound))
+            arguments = self._binder.by_name(args, kwargs)
+            body, typed = self._codec.encode(arguments)
         except (TypeError, ValueError) as error:
             raise TypeError(f"cannot send {self.name}: {error}") from None
-        if self._templates:
-            bound.apply_defaults()
-        options: dict[str, Any] = {key: text.format_map(_by_name(bound)) for key, text in self._templates.items()}
-        if isinstance(self._templates.get("key"), Scoped):
-            options["key"] = Scoped(options["key"])
-        options |= self._options
-        if (key := options.get("key", "")) and not isinstance(key, Scoped):
-            options["key_scope"] = self._scope
-        options["key"] = key_within(self.name, key)
+        options = (self._filled_templates(arguments) if self._templates else {}) | self._options
+        if key := options.get("key"):
+            options["key"] = limits.shortened(key_within(self.name, key))
+            if not isinstance(key, Scoped):
+                options["key_scope"] = self._scope
+        if group := options.get("group"):
+            options["group"] = limits.shortened(group)
         if self._batch:
             body, typed = batch.write(self._batch, body), typed | {BATCH: "1"}
-        given = passed_on(options.get("headers", {}))
+        given = passed_on(options["headers"]) if "headers" in options else {}
         options["headers"] = {**given, **typed, HEADER: self.name}
-        options |= {name: limits.shortened(options[name]) for name in ("key", "group") if options.get(name)}
         item = NewItem(body, **options)
         if item.delay or item.due_time:
             self._check_delay(item)
         return item
+
+    def _filled_templates(self, arguments: dict[str, Any]) -> dict[str, Any]:
+        filled = {
+            option: text.format_map(self._binder.defaults | arguments) for option, text in self._templates.items()
+        }
+        if isinstance(self._templates.get("key"), Scoped):
+            filled["key"] = Scoped(filled["key"])
+        return filled
 
     def _check_delay(self, item: NewItem) -> None:
         of_queue = self._app._declared.settings.get(self.queue, {}).get("max_age")
@@ -514,7 +523,3 @@ _ITEM_OPTIONS = ItemOptions.__annotations__.keys()
 def _check_options(options: Mapping[str, object], known: type) -> None:
     if unknown := options.keys() - known.__annotations__.keys():
         raise TypeError(f"a task has no option {min(unknown)!r}")
-
-
-def _by_name(bound: inspect.BoundArguments) -> dict[str, Any]:
-    return dict(zip(bound.signature.parameters, bound.args, strict=False)) | bound.kwargs
