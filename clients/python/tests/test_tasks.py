@@ -53,6 +53,29 @@ def test_arguments_become_json_by_name(app):
             mail.item(**wrong)
 
 
+def test_equal_calls_have_equal_bodies_in_any_form(app):
+    @app.task(key="{b}")
+    def task(job, a, b=2, *, c=3, **more):
+        pass
+
+    # The second round finds each form checked already.
+    for n in (1, 2):
+        forms = [task.item(n, 5, c=6, z=7), task.item(n, z=7, c=6, b=5), task.item(c=6, b=5, z=7, a=n)]
+        assert {(it.body, it.key) for it in forms} == {(b'{"a":%d,"b":5,"c":6,"z":7}' % n, "5")}
+        assert (task.item(n, c=6).body, task.item(n, c=6).key) == (b'{"a":%d,"c":6}' % n, "2")
+        for args, kwargs in [((n, 5, 6), {}), ((n,), {"a": n}), ((), {"c": 6})]:
+            with pytest.raises(TypeError, match="cannot send task"):
+                task.item(*args, **kwargs)
+
+
+def test_a_received_item_is_a_frozen_value(client):
+    client.send("q", "body", headers={"a": "b"})
+    [item] = client.receive("q")
+    assert type(item) is ftqueue.Item and item == dataclasses.replace(item) and item.headers == {"a": "b"}
+    with pytest.raises(dataclasses.FrozenInstanceError):
+        item.id = 0
+
+
 def test_mistakes_in_a_declaration_raise_at_once(app):
     app.task(lambda job: None, name="taken")
     for function, options in [

@@ -1,8 +1,10 @@
 """Between the package's values and the messages."""
 
+import dataclasses
+import operator
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
-from typing import Any, get_args
+from typing import Any, cast, get_args
 
 from google.protobuf.duration_pb2 import Duration
 
@@ -11,6 +13,7 @@ from ..values import (
     Failure,
     Filter,
     Item,
+    ItemOptions,
     JobId,
     Key,
     NewItem,
@@ -42,6 +45,17 @@ _WAIT_STATES: dict[int, Any] = {2: "signalled", 3: "timed_out"}
 _DURATIONS = ("retry_delay", "max_retry_delay", "keep_keys", "keep_dead", "max_age", "max_idle", "key_window")
 # The settings that overrides name otherwise.
 _OVERRIDES = {"lease": "lease_duration", "max_per_hour": "rate"}
+_options_of = operator.attrgetter(*(ItemOptions.__annotations__.keys() - {"headers"}))
+_NO_OPTIONS = _options_of(NewItem(b""))
+ITEM_FIELDS = [field.name for field in dataclasses.fields(Item)]
+# A frozen dataclass sets each field by a call. This twin has the same slots, and is made several times as fast.
+ItemDraft = dataclasses.make_dataclass("ItemDraft", ITEM_FIELDS, repr=False, eq=False, slots=True)
+
+
+def frozen(draft: object) -> Item:
+    """Turns an `ItemDraft` into an `Item`."""
+    draft.__class__ = Item
+    return cast(Item, draft)
 
 
 def seconds(time: Seconds) -> float:
@@ -70,7 +84,7 @@ def _length(time: Duration) -> float:
 
 
 def _time(message: Any, field: str) -> datetime | None:
-    return _EPOCH + timedelta(seconds=_length(getattr(message, field))) if message.HasField(field) else None
+    return datetime.fromtimestamp(_length(getattr(message, field)), UTC) if message.HasField(field) else None
 
 
 def state(name: State | None) -> str | None:
@@ -88,10 +102,13 @@ def new_items(items: Iterable[NewItem | bytes | str], topic: str = "") -> list[p
 def new_item(item: NewItem | bytes | str, topic: str = "") -> pb.NewItem:
     if not isinstance(item, NewItem):
         item = NewItem(item)
-    if not isinstance(item.body, bytes | str):
-        raise TypeError(f"a body must be bytes or str, not {type(item.body).__name__}")
+    body = item.body.encode() if isinstance(item.body, str) else item.body
+    if not isinstance(body, bytes):
+        raise TypeError(f"a body must be bytes or str, not {type(body).__name__}")
+    if _options_of(item) == _NO_OPTIONS:
+        return pb.NewItem(body=body, headers=item.headers)
     return pb.NewItem(
-        body=item.body.encode() if isinstance(item.body, str) else item.body,
+        body=body,
         headers=item.headers,
         group=item.group,
         key=key_within(topic, item.key) if topic else item.key,
@@ -179,8 +196,10 @@ def set_queue(name: str, settings: QueueSettings) -> pb.SetQueueRequest:
 
 
 def item(message: pb.Item) -> Item:
-    source, headers = message.source, dict(message.headers)
-    return Item(
+    # `dict` would read the map through Python's abstract classes.
+    given = message.headers
+    headers = {name: given[name] for name in given}
+    draft = ItemDraft(
         id=message.id,
         lease=message.lease,
         queue=message.queue,
@@ -200,7 +219,7 @@ def item(message: pb.Item) -> Item:
         body_lost=message.body_lost,
         waits_for=message.waits_for or None,
         topic=message.topic,
-        source=Source(queue=source.queue, id=source.id, attempts=source.attempts) if source.queue else None,
+        source=_source(message.source) if message.HasField("source") else None,
         move_time=_time(message, "move_time"),
         task=message.task or headers.get("task", ""),
         suspect=message.suspect,
@@ -212,6 +231,11 @@ def item(message: pb.Item) -> Item:
         key_scope=message.key_scope,
         remove_time=_time(message, "remove_time"),
     )
+    return frozen(draft)
+
+
+def _source(message: pb.Source) -> Source | None:
+    return Source(queue=message.queue, id=message.id, attempts=message.attempts) if message.queue else None
 
 
 def failure(message: pb.Failure) -> Failure:

@@ -23,20 +23,21 @@ class Channel:
         self.socket = end
         self.is_closed = False
         self._unread, self._unsent = bytearray(), bytearray()
-        self._posted: list[object] = []
         self._sending = threading.Lock()
 
     def send(self, message: object) -> None:
         """Blocks until the kernel has the message, so that it arrives even if this process dies. For any thread."""
-        _Plain(buffer := io.BytesIO()).dump([message])
+        _Plain(buffer := io.BytesIO()).dump(message)
         with self._sending, contextlib.suppress(OSError):
             self.socket.sendall(_framed(buffer.getvalue()))
 
     def post(self, message: object) -> None:
-        """Never blocks, because the other end may be frozen. The messages of one turn of the loop leave together."""
-        if not self._posted:
-            asyncio.get_running_loop().call_soon(self._flush)
-        self._posted.append(message)
+        """Never blocks, because the other end may be frozen."""
+        # Only the supervisor posts, and it has no values of the application's classes.
+        self._unsent += _framed(pickle.dumps(message))
+        if self._write():
+            loop = asyncio.get_running_loop()
+            loop.add_writer(self.socket, lambda: self._write() or loop.remove_writer(self.socket))
 
     def receive(self) -> Iterator[Any]:
         """All messages that have arrived. It does not wait."""
@@ -50,23 +51,15 @@ class Channel:
             end = _LENGTH.size + _LENGTH.unpack_from(self._unread)[0]
             if len(self._unread) < end:
                 return
-            messages = pickle.loads(self._unread[_LENGTH.size : end])
+            message = pickle.loads(self._unread[_LENGTH.size : end])
             del self._unread[:end]
-            yield from messages
+            yield message
 
     def close(self) -> None:
         loop = asyncio.get_running_loop()
         loop.remove_reader(self.socket)
         loop.remove_writer(self.socket)
         self.socket.close()
-
-    def _flush(self) -> None:
-        posted, self._posted = self._posted, []
-        # Only the supervisor posts, and it has no values of the application's classes.
-        self._unsent += _framed(pickle.dumps(posted))
-        if self._write():
-            loop = asyncio.get_running_loop()
-            loop.add_writer(self.socket, lambda: self._write() or loop.remove_writer(self.socket))
 
     def _write(self) -> bool:
         """Returns whether something is left."""

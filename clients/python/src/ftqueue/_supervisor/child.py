@@ -183,18 +183,20 @@ class _Child:
             signal.signal(number, handle)
 
     def _read(self) -> None:
+        loop = asyncio.get_running_loop()
         for message in self._channel.receive():
             match message:
-                case Run(values, task, deadline, place):
-                    item = messages.unpacked(values)
-                    job, stop = Job(item, task=task), asyncio.Future[str]()
-                    self._jobs[item.lease] = (job, stop, asyncio.create_task(self._run(job, stop, deadline, place)))
+                case Run(jobs):
+                    for values, task, deadline, place in jobs:
+                        job, stop = Job(messages.unpacked(values), task=task), loop.create_future()
+                        running = loop.create_task(self._run(job, stop, deadline, place))
+                        self._jobs[job.item.lease] = (job, stop, running)
                 case Stop(lease, why) if lease in self._jobs:
                     job, stop, _ = self._jobs[lease]
                     job.cancelled = why == CANCELLED
                     stop.set_result(why)
                 case Log(record):
-                    asyncio.get_running_loop().call_soon(self._log, logging.makeLogRecord(record))
+                    loop.call_soon(self._log, logging.makeLogRecord(record))
                 case messages.Drain():
                     self._host.drain()
                 case Exit():

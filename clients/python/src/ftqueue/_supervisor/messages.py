@@ -2,10 +2,11 @@
 
 import operator
 import signal
-from dataclasses import dataclass, fields
+from dataclasses import dataclass
 from typing import Any
 
 from .._flows.values import Ending
+from .._plain import convert
 from .._plain.settings import Settings
 from .._tasks.declared import Declared
 from .._tasks.outcome import GiveBack
@@ -18,16 +19,11 @@ CHANNEL = "_FTQUEUE_CHANNEL"
 BOARD = "_FTQUEUE_BOARD"
 
 # An item travels as a tuple, which pickle writes and reads several times as fast.
-_FIELDS = [field.name for field in fields(Item)]
-_SETTERS = [getattr(Item, name).__set__ for name in _FIELDS]
-packed = operator.attrgetter(*_FIELDS)
+packed = operator.attrgetter(*convert.ITEM_FIELDS)
 
 
 def unpacked(values: tuple[Any, ...]) -> Item:
-    item = Item.__new__(Item)
-    for set_field, value in zip(_SETTERS, values, strict=True):
-        set_field(item, value)
-    return item
+    return convert.frozen(convert.ItemDraft(*values))
 
 
 def dump_signal() -> int:
@@ -37,12 +33,12 @@ def dump_signal() -> int:
 
 @dataclass
 class Run:
-    """From the parent. The job must not begin after `deadline`, because the parent then gives it back."""
+    """From the parent: for each job its packed item, its task, its deadline and its place on the board.
 
-    item: tuple[Any, ...]
-    task: str
-    deadline: float
-    place: int | None
+    A job must not begin after its deadline, because the parent then gives it back.
+    """
+
+    jobs: list[tuple[tuple[Any, ...], str, float, int | None]]
 
 
 @dataclass

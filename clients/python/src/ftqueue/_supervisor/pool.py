@@ -60,7 +60,7 @@ class Pool:
         self._suspects: list[Attempt] = []
         self._aside: Process | None = None
         self._last_takers: list[Process] = []
-        self._is_draining = self._will_arrange = False
+        self._is_draining = self._will_place = False
         self._tick()
 
     def capacity(self) -> int:
@@ -97,10 +97,10 @@ class Pool:
         line, wait = (self._suspects, _TURN_WITHIN) if outcome.is_suspect(job.item) else (self._ordinary, BEGIN_WITHIN)
         line.append(attempt := Attempt(job, deadline=time.monotonic() + wait))
         stop.add_done_callback(lambda stop: self._stop(attempt, stop.result()))
-        if not self._will_arrange:
+        if not self._will_place:
             # Once for all jobs of a Receive.
-            self._will_arrange = True
-            asyncio.get_running_loop().call_soon(self._arrange)
+            self._will_place = True
+            asyncio.get_running_loop().call_soon(self._place_new)
         return await attempt.result
 
     def drain(self) -> None:
@@ -135,8 +135,16 @@ class Pool:
             while line and line[0].deadline < time.monotonic():
                 self._withdraw(line[0])
 
+    def _place_new(self) -> None:
+        """Each change of a child has arranged all else. So ordinary jobs that find a slot need no more."""
+        self._will_place = False
+        is_simple = not (self._is_draining or self._suspects or self._size.recycle_jobs)
+        if is_simple:
+            self._place_ordinary()
+        if self._ordinary or not is_simple:
+            self._arrange()
+
     def _arrange(self) -> None:
-        self._will_arrange = False
         if self._is_draining:
             for attempt in self._ordinary + self._suspects:
                 self._withdraw(attempt)
@@ -293,15 +301,18 @@ class Pool:
             if is_spare or self.children.failures:
                 self._aside = child
         if self._aside and not self._aside.attempts and self._aside.is_sound():
-            self._aside.run(self._suspects.pop(0))
+            self._aside.take(self._suspects.pop(0))
+            self._aside.send_jobs()
 
     def _place_ordinary(self) -> None:
         takers = self._takers()
         while self._ordinary and takers and len((child := min(takers, key=_load)).attempts) < self.concurrency:
-            child.run(self._ordinary.pop(0))
+            child.take(self._ordinary.pop(0))
             if self._size.recycle_jobs:
                 self._recycle(child)
                 takers = self._takers()
+        for child in self.children.all:
+            child.send_jobs()
         if takers != self._last_takers:
             self._last_takers = takers
             self.on_slots()

@@ -76,6 +76,7 @@ class Process:
         self.is_leaving = self.is_retired = self.is_kept = self.is_spared = self.has_cut = False
         self.code: int | None = None
         self._changed = changed
+        self._unsent = Run([])
         self._loop = asyncio.get_running_loop()
         self._heard = time.monotonic()
         self._told_to_exit = math.inf
@@ -116,14 +117,20 @@ class Process:
         """The healthy jobs that a kill would end for good."""
         return [it for it in self.healthy() if outcome.has_single_attempt(it.job)]
 
-    def run(self, attempt: Attempt) -> None:
+    def take(self, attempt: Attempt) -> None:
+        """`send_jobs` must follow in this turn of the loop."""
         attempt.deadline = time.monotonic() + BEGIN_WITHIN
         self.attempts[attempt.job.item.lease] = attempt
         self.jobs_so_far += 1
         item, task = attempt.job.item, attempt.job.task
         # The board has no time limits, so it serves only the tasks that this child has described.
         place = self._board.assign(item.lease) if self.ready and task in self.ready.tasks else None
-        self.channel.post(Run(messages.packed(item), task, attempt.deadline, place))
+        self._unsent.jobs.append((messages.packed(item), task, attempt.deadline, place))
+
+    def send_jobs(self) -> None:
+        if self._unsent.jobs:
+            self.channel.post(self._unsent)
+            self._unsent = Run([])
 
     def stop(self, attempt: Attempt, why: str) -> None:
         self._look_at(attempt)
