@@ -16,8 +16,8 @@ from .values import BATCH, MAX_SAVED, Ending
 log = logging.getLogger("ftqueue")
 
 
-def leave(job: Job, _: object, error: BaseException | None, __: object) -> bool:
-    """The `__exit__` around the function. A wait ends here, so hooks see no exception."""
+def leave(job: Job, error: BaseException | None) -> bool:
+    """The function has ended. Returns whether its error is only a wait, which hooks must not see."""
     # Both refer to the job. Without them, it is freed at once.
     flow, job._flow, job._new_flow = cast(Parent | None, job._flow), None, None
     if not flow:

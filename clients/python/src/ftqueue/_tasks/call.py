@@ -22,7 +22,7 @@ from .causes import leaves, longest_retry, only_retries
 from .hooks import around_job, follow_up_event, has_hooks
 from .job import Job, JobStopped, Reject, Retry, Snooze
 from .misfit import misfit, unfit_arguments
-from .offshoots import Offshoots
+from .offshoots import Offshoots, collect_in
 from .task import Task
 from .threads import Interrupted, Threads, raise_in
 from .time_limit import TimeLimit
@@ -95,17 +95,13 @@ class Call:
         with contextlib.ExitStack() as hooks:
             if has_hooks(task._app._hooks):
                 hooks.enter_context(around_job(task._app._hooks, job))
-            hooks.enter_context(_plain_to_hooks(job))
-            hooks.enter_context(self.offshoots.collecting())
-            job._new_flow = functools.partial(Parent, task, job)
-            hooks.push(functools.partial(leave, job))
-            arguments, jobs = hooks.enter_context(_arguments(task, job))
+            arguments, jobs = hooks.enter_context(self._around_function())
             if jobs and inspect.iscoroutinefunction(task.function):
                 return self._call_after(gather(job, jobs, arguments), arguments), hooks.pop_all()
             if jobs:
                 run(gather(job, jobs, arguments))
             result = task.function(job, **arguments)
-            if inspect.isawaitable(result):
+            if result is not None and inspect.isawaitable(result):
                 return result, hooks.pop_all()
             if self.limit:
                 self.limit.check(time.thread_time() - began)
@@ -114,6 +110,28 @@ class Call:
             else:
                 task._returned(job, result)
         return None
+
+    @contextlib.contextmanager
+    def _around_function(self) -> Iterator[tuple[dict[str, Any], batch.Batch | None]]:
+        """Gives the arguments, and decides what the hooks see of the function's end."""
+        task, job = self.task, self.job
+        collect_in(self.offshoots)
+        job._new_flow = functools.partial(Parent, task, job)
+        try:
+            arguments, jobs = _arguments(task, job)
+            try:
+                yield arguments, jobs
+            except TypeError as error:
+                _raise_if_unfit(task, job, arguments, error)
+                raise
+        except BaseException as error:
+            if not leave(job, error):
+                _raise_plain(job, error)
+                raise
+        else:
+            leave(job, None)
+        finally:
+            collect_in(None)
 
     async def _call_after(self, first: Steps[None], arguments: dict[str, Any]) -> object:
         await run_async(first)
@@ -134,8 +152,7 @@ class Call:
         return None
 
 
-@contextlib.contextmanager
-def _arguments(task: Task[Any], job: Job) -> Iterator[tuple[dict[str, Any], batch.Batch | None]]:
+def _arguments(task: Task[Any], job: Job) -> tuple[dict[str, Any], batch.Batch | None]:
     try:
         plain = json.loads(job.item.body or "{}")
     except (ValueError, RecursionError):
@@ -144,8 +161,7 @@ def _arguments(task: Task[Any], job: Job) -> Iterator[tuple[dict[str, Any], batc
         if not job.item.failure:
             raise Reject("only the cluster can send a failure handler")
         given = job.item.failure, _of_the_dead(task._handles, job, plain)
-        yield dict(zip(task._signature.parameters, given, strict=False)), None
-        return
+        return dict(zip(task._signature.parameters, given, strict=False)), None
     if not isinstance(plain, dict):
         raise Reject("the body is not a JSON object")
     jobs = None
@@ -155,22 +171,23 @@ def _arguments(task: Task[Any], job: Job) -> Iterator[tuple[dict[str, Any], batc
         jobs, plain = batch.read(plain)
         check_queues(task, job, jobs)
     try:
-        arguments = task._codec.decode(task._taken(plain) if job.item.topic else plain, job.item.headers)
+        return task._codec.decode(task._taken(plain) if job.item.topic else plain, job.item.headers), jobs
     except ValueError as error:
         raise misfit(job.item, error) from error.__cause__
+
+
+def _raise_if_unfit(task: Task[Any], job: Job, arguments: dict[str, Any], raised: TypeError) -> None:
+    """Only after the call, because a decorator can take other arguments than the signature shows.
+
+    If the function has begun, the attempt counts.
+    """
+    code = getattr(inspect.unwrap(task.function), "__code__", None)
+    if task._handles or any(frame.f_code is code for frame, _ in traceback.walk_tb(raised.__traceback__)):
+        return
     try:
-        yield arguments, jobs
-    except TypeError as raised:
-        # Only now, because a decorator can take other arguments than the signature shows. If the function has begun,
-        # the attempt counts.
-        code = getattr(inspect.unwrap(task.function), "__code__", None)
-        if any(frame.f_code is code for frame, _ in traceback.walk_tb(raised.__traceback__)):
-            raise
-        try:
-            task._signature.bind(**arguments)
-        except TypeError as error:
-            raise unfit_arguments(job.item, f"the arguments do not fit {task.name}: {error}") from None
-        raise
+        task._signature.bind(**arguments)
+    except TypeError as error:
+        raise unfit_arguments(job.item, f"the arguments do not fit {task.name}: {error}") from None
 
 
 def _of_the_dead(task: Task[Any], job: Job, plain: Any) -> dict[str, Any]:
@@ -186,19 +203,14 @@ def _of_the_dead(task: Task[Any], job: Job, plain: Any) -> dict[str, Any]:
         return plain
 
 
-@contextlib.contextmanager
-def _plain_to_hooks(job: Job) -> Iterator[None]:
+def _raise_plain(job: Job, error: BaseException) -> None:
     """Gives hooks one `Retry` for a group of them, and `JobStopped` for both kinds of stopped job."""
-    try:
-        yield
-    except BaseExceptionGroup as group:
-        retries = leaves(group)
-        if not only_retries(group) or (longest := longest_retry(retries)) is None:
-            raise
+    if isinstance(error, BaseExceptionGroup):
+        retries = leaves(error)
+        if not only_retries(error) or (longest := longest_retry(retries)) is None:
+            return
         if isinstance(longest, Snooze) and not all(isinstance(each, Snooze) for each in retries):
-            raise Retry(delay=longest.delay) from group
+            raise Retry(delay=longest.delay) from error
         raise longest from longest.__cause__
-    except (asyncio.CancelledError, JobStopped) as error:
-        if not job._stopped:
-            raise
+    if isinstance(error, asyncio.CancelledError | JobStopped) and job._stopped:
         raise JobStopped(job._stopped).with_traceback(error.__traceback__) from None

@@ -5,7 +5,6 @@ Python does not record who has started what. So a worker wraps the calls that st
 
 import asyncio
 import concurrent.futures
-import contextlib
 import contextvars
 import functools
 import multiprocessing.process
@@ -13,7 +12,7 @@ import subprocess
 import sys
 import threading
 import weakref
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 from . import waits
@@ -43,14 +42,6 @@ class Offshoots:
         # While it is held, no thread goes on from this job to another.
         self.returning = threading.Lock()
 
-    @contextlib.contextmanager
-    def collecting(self) -> Iterator[None]:
-        _current.set(self)
-        try:
-            yield
-        finally:
-            _current.set(None)
-
     def any_works(self) -> bool:
         """Leaves out threads, asyncio tasks and processes, which are often idle helpers that later jobs use too."""
         return any(isinstance(future, concurrent.futures.Future) for future in self._futures.copy())
@@ -75,14 +66,15 @@ class Offshoots:
         self._borrowed.add(thread := threading.current_thread())
         try:
             try:
-                with self.collecting():
-                    return function(*args, **kwargs)
+                collect_in(self)
+                return function(*args, **kwargs)
             finally:
                 with self.returning:
                     self._borrowed.discard(thread)
         finally:
             # JobStopped can have interrupted the lines above.
             self._borrowed.discard(thread)
+            collect_in(None)
 
     def _add_future(self, future: Any) -> Any:
         self._futures.add(future)
@@ -95,6 +87,11 @@ class Offshoots:
 
 
 _current: contextvars.ContextVar[Offshoots | None] = contextvars.ContextVar("ftqueue_offshoots", default=None)
+
+
+def collect_in(offshoots: Offshoots | None) -> None:
+    """They get what the current context starts from now on."""
+    _current.set(offshoots)
 
 
 def current_lease() -> int | None:

@@ -63,10 +63,12 @@ class Pace:
         self._streaks.clear()
 
     def started(self, job: Job) -> None:
-        self._streak(job).since = time.monotonic()
+        if self._longest:
+            self._streak(job).since = time.monotonic()
 
     def succeeded(self, job: Job) -> None:
-        self._streak(job).failed.clear()
+        if self._longest:
+            self._streak(job).failed.clear()
 
     def failed(self, job: Job) -> None:
         streak = self._streak(job)

@@ -39,6 +39,7 @@ class Runner:
         self._settler = settler
         self._pace = pace
         self._on_error = on_error
+        self._loop = asyncio.get_running_loop()
         # By lease: the job, and a future that is set to the reason when it must stop.
         self._jobs: dict[int, tuple[Job, asyncio.Future[str]]] = {}
         self._in_host: set[tuple[str, int]] = set()
@@ -64,22 +65,23 @@ class Runner:
 
     def start(self, item: Item) -> None:
         task = task_of(self._host.tasks, item)
-        job, stop = Job(item, task=task.name if task else ""), asyncio.Future[str]()
+        job, stop = Job(item, task=task.name if task else ""), self._loop.create_future()
         if task:
             job._max_attempts = task.max_attempts
             self._pace.started(job)
         self._jobs[item.lease] = (job, stop)
         self._in_host.add((item.queue, item.id))
         self._new.add(item.lease)
-        running = asyncio.create_task(self._run(job, stop))
-        self.running.add(running)
-        running.add_done_callback(self._ended)
+        running = self._loop.create_task(self._run(job, stop))
+        # An eager task can have ended already.
+        if not running.done():
+            self.running.add(running)
 
     async def gather(self, timeout: float) -> None:
         """Waits until the functions of the new jobs have ended. It waits for no job twice."""
         if self._new:
             self._gathered.clear()
-            timer = asyncio.get_running_loop().call_later(timeout, self._gathered.set)
+            timer = self._loop.call_later(timeout, self._gathered.set)
             await self._gathered.wait()
             timer.cancel()
             self._new.clear()
@@ -100,11 +102,8 @@ class Runner:
             left.cancel()
         self._host.close()
 
-    def _ended(self, running: asyncio.Task[None]) -> None:
-        self.running.discard(running)
-        self.changed.set()
-
     async def _run(self, job: Job, stop: asyncio.Future[str]) -> None:
+        running = asyncio.current_task(self._loop)
         try:
             back = await self._attempt(job, stop)
             if job.cancelled:
@@ -118,6 +117,8 @@ class Runner:
                 self._on_error(job, refusal)
         finally:
             del self._jobs[job.item.lease]
+            self.running.discard(running)
+            self.changed.set()
             self._keeper.drop([job.item])
 
     async def _attempt(self, job: Job, stop: asyncio.Future[str]) -> GiveBack | None:

@@ -27,14 +27,15 @@ def raise_in(thread: int, kind: type[JobStopped] = JobStopped) -> None:
 
 
 class _Call:
-    def __init__(self, function: Callable[[], object]) -> None:
+    def __init__(self, function: Callable[[], object], ended: asyncio.Future[None]) -> None:
         self._function = function
         self._lock = threading.Lock()
         self._thread: int | None = None
         self._is_stopped = False
         self.spoils_thread = False
         self.ended_thread: threading.Thread | None = None
-        self.ended = asyncio.Event()
+        self.ended = ended
+        self.has_ended = False
         self.result: object = None
         self.error: BaseException | None = None
 
@@ -79,7 +80,7 @@ class Threads:
         self._calls: queue.SimpleQueue[_Call | None] = queue.SimpleQueue()
         self._threads = 0
         self._busy = 0
-        self._ended: deque[asyncio.Event] = deque()
+        self._ended: deque[_Call] = deque()
         self._is_waking = False
         self._owners = 1
         self._names = (f"ftqueue-job-{number}" for number in itertools.count())
@@ -87,18 +88,20 @@ class Threads:
 
     async def run(self, function: Callable[[], T]) -> T:
         """If cancelled, stops the function and waits until it has ended. If cancelled again, leaves it behind."""
+        loop = asyncio.get_running_loop()
         if self._busy == self._threads:
-            loop = asyncio.get_running_loop()
             threading.Thread(target=self._serve, args=(loop,), name=next(self._names), daemon=True).start()
             self._threads += 1
-        call = _Call(function)
+        call = _Call(function, loop.create_future())
         self._busy += 1
         self._calls.put(call)
         try:
-            await call.ended.wait()
+            await call.ended
         except asyncio.CancelledError:
             call.stop()
-            await call.ended.wait()
+            if not call.has_ended:
+                call.ended = loop.create_future()
+                await call.ended
         self._busy -= 1
         self._threads -= bool(call.ended_thread)
         self.is_spoiled |= call.spoils_thread and self.has_run_hook
@@ -127,7 +130,7 @@ class Threads:
             call.run()
             if ends := call.spoils_thread and not self.has_run_hook:
                 call.ended_thread = threading.current_thread()
-            self._ended.append(call.ended)
+            self._ended.append(call)
             # An idle thread must not keep what its last job has raised.
             del call
             # Calls that end together wake the loop once. Each waking is a system call, and hands the GIL over.
@@ -139,4 +142,7 @@ class Threads:
     def _announce(self) -> None:
         self._is_waking = False
         while self._ended:
-            self._ended.popleft().set()
+            call = self._ended.popleft()
+            call.has_ended = True
+            if not call.ended.done():
+                call.ended.set_result(None)
