@@ -97,4 +97,4 @@ def test_jobs_whose_checkpoints_have_filled_the_disk_can_finish(caplog):
     was_full = False
     with replica(FTQUEUE_MEMORY="256MiB", FTQUEUE_DISK_QUOTA="24MiB") as client:
         task.send_many([{}] * 400)
-        work_until(app, is_over, raise_errors=True, concurrency=50)
+        work_until(app, is_over, raise_errors=True, concurrency=100)
