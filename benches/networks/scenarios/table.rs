@@ -1,4 +1,4 @@
-//! Finished jobs a second, beside RabbitMQ's quorum queues.
+//! Finished jobs a second, beside RabbitMQ's quorum queues and perhaps an earlier release.
 
 use std::time::Duration;
 
@@ -17,6 +17,7 @@ const WARM_UP: Duration = Duration::from_millis(500);
 #[derive(Default)]
 struct Row {
     ftqueue: Figures,
+    old: Figures,
     rabbitmq: Figures,
     overloaded: usize,
     view_changes: u64,
@@ -25,19 +26,19 @@ struct Row {
 
 pub(super) async fn measure(options: &Options, zones: &Zones) -> Result {
     heading(
-        "network | body | jobs in a push | FTQueue, jobs/s | RabbitMQ, jobs/s | ratio | `OVERLOADED`",
+        "network | body | jobs in a push | FTQueue, jobs/s | RabbitMQ, jobs/s | ratio | new / old | `OVERLOADED`",
     );
     let (mut jobs, mut view_changes, mut version, mut errors) = (0, 0, String::new(), Vec::new());
     for network in options.networks_or(&[Network::Loopback, Network::Zones]) {
         zones.emulate(network);
         let broker = RabbitMq::start(options, network).await?;
-        let mut cluster = Cluster::start(options, &options.new, network).await?;
+        let mut clusters = start(options, network).await?;
         version.clone_from(&broker.version);
-        compare(&cluster, &broker, Mix::new(options, 2_000, Pushes::Single), 1, WARM_UP).await?;
+        compare(&clusters, &broker, Mix::new(options, 2_000, Pushes::Single), 1, WARM_UP).await?;
         for pushes in options.pushes_or(&[Pushes::Single, Pushes::Batch]) {
             for mix in options.sizes.iter().map(|size| Mix::new(options, *size, pushes)) {
                 let body = size(mix.size);
-                match compare(&cluster, &broker, mix, options.rounds, options.time_or(1.0)).await {
+                match compare(&clusters, &broker, mix, options.rounds, options.time_or(1.0)).await {
                     Ok(it) => {
                         let ratio = it.ftqueue.over(&it.rabbitmq);
                         row(&[
@@ -47,6 +48,7 @@ pub(super) async fn measure(options: &Options, zones: &Zones) -> Result {
                             &it.ftqueue,
                             &it.rabbitmq,
                             &ratio,
+                            &it.ftqueue.over(&it.old),
                             &it.overloaded,
                         ]);
                         jobs += it.jobs;
@@ -54,7 +56,7 @@ pub(super) async fn measure(options: &Options, zones: &Zones) -> Result {
                     }
                     Err(error) => {
                         errors.push(format!("{network}, {body}, {} in a push: {error}", mix.batch));
-                        cluster = Cluster::start(options, &options.new, network).await?;
+                        clusters = start(options, network).await?;
                     }
                 }
             }
@@ -67,33 +69,46 @@ pub(super) async fn measure(options: &Options, zones: &Zones) -> Result {
     if errors.is_empty() { Ok(()) } else { Err(errors.join("\n").into()) }
 }
 
-/// The services take turns, so that a slow minute of the machine hits both.
+/// The new cluster, and the old one if its program is given.
+async fn start(options: &Options, network: Network) -> Result<Vec<Cluster<'_>>> {
+    let mut clusters = Vec::new();
+    for program in std::iter::once(&options.new).chain(&options.old) {
+        clusters.push(Cluster::start(options, program, network).await?);
+    }
+    Ok(clusters)
+}
+
+/// The services take turns, so that a slow minute of the machine hits all.
 async fn compare(
-    cluster: &Cluster<'_>,
+    clusters: &[Cluster<'_>],
     broker: &RabbitMq<'_>,
     mix: Mix,
     rounds: usize,
     time: Duration,
 ) -> Result<Row> {
-    let (mut row, view) = (Row::default(), cluster.view().await?);
+    let (mut row, view) = (Row::default(), clusters[0].view().await?);
     for _ in 0..rounds {
-        let mut ours = FtQueue::load(cluster, mix).await?;
-        settle(cluster, broker).await?;
-        row.ftqueue.add(ours.round(time).await.map_err(|error| format!("FTQueue: {error}"))?);
+        for (cluster, rates) in clusters.iter().zip([&mut row.ftqueue, &mut row.old]) {
+            let (mut ours, name) = (FtQueue::load(cluster, mix).await?, cluster.program.display());
+            settle(clusters, broker).await?;
+            rates.add(ours.round(time).await.map_err(|error| format!("{name}: {error}"))?);
+            row.overloaded += ours.queue.overloaded.get();
+            row.jobs += ours.finished()?;
+        }
         let mut theirs = broker.load(mix).await?;
-        settle(cluster, broker).await?;
+        settle(clusters, broker).await?;
         row.rabbitmq.add(theirs.round(time).await.map_err(|error| format!("RabbitMQ: {error}"))?);
-        row.overloaded += ours.queue.overloaded.get();
-        row.jobs += ours.finished()? + theirs.finished()?;
+        row.jobs += theirs.finished()?;
     }
-    row.view_changes = cluster.view().await? - view;
+    row.view_changes = clusters[0].view().await? - view;
     Ok(row)
 }
 
 /// Waits up to 2 s for the servers to be idle, so that one service's snapshot does not slow the other's round.
-async fn settle(cluster: &Cluster<'_>, broker: &RabbitMq<'_>) -> Result {
+async fn settle(clusters: &[Cluster<'_>], broker: &RabbitMq<'_>) -> Result {
     let used = || -> Result<f64> {
-        let servers = (0..NODES).map(|id| cluster.process(id)).chain(&broker.nodes);
+        let replicas = clusters.iter().flat_map(|it| (0..NODES).map(|id| it.process(id)));
+        let servers = replicas.chain(&broker.nodes);
         servers.map(|it| Usage::of(it.id()).map(|it| it.seconds())).sum()
     };
     for _ in 0..40 {
