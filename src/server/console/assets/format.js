@@ -79,8 +79,8 @@ export function zonedClock(ms) {
  * @param {number} ms since 1970
  * @param {number} now the same
  */
-export function moment(ms, now) {
-  return DAY.format(ms) === DAY.format(now) ? clock(ms) : `${DAY.format(ms)}, ${clock(ms)}`;
+export function moment(ms, now, time = clock) {
+  return DAY.format(ms) === DAY.format(now) ? time(ms) : `${DAY.format(ms)}, ${time(ms)}`;
 }
 
 /**

@@ -5,7 +5,7 @@ import { preview } from "./body.js";
 import { notServing } from "./cluster-findings.js";
 import { announce, failure } from "./dialog.js";
 import { h } from "./dom.js";
-import { count, counted, moment, relative } from "./format.js";
+import { count, counted, moment, relative, zonedClock } from "./format.js";
 import { Loaded } from "./loaded.js";
 import { button, command, empty, entered, none, note, reload, section, table, verdict } from "./parts.js";
 import { link } from "./route.js";
@@ -177,7 +177,7 @@ function summary(schedules, more, now) {
   return {
     level: "ok",
     headline: `${more ? "At least " : ""}${counted(schedules.length, "schedule")}`,
-    advice: next.nextTime && ["The next to run is ", line(next.name), `, at ${moment(due(next), now)}.`],
+    advice: next.nextTime && ["The next to run is ", line(next.name), `, at ${moment(due(next), now, zonedClock)}.`],
   };
 }
 
@@ -187,9 +187,9 @@ function summary(schedules, more, now) {
  * @param {boolean} named whether to name their queues
  */
 function scheduleTable(schedules, now, named) {
-  /** @param {string | undefined} time */
+  /** It names the browser's zone, because a schedule can have another. @param {string | undefined} time */
   const when = (time) =>
-    time ? [relative(Date.parse(time), now), h("div.small.soft.medium", {}, moment(Date.parse(time), now))] : none();
+    time ? [relative(Date.parse(time), now), h("div.small.soft.medium", {}, moment(Date.parse(time), now, zonedClock))] : none();
   /** @param {Schedule} schedule */
   const name = ({ queue = "", name, item }) => {
     const task = item?.headers?.task;
