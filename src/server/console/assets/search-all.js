@@ -6,7 +6,7 @@ import { h } from "./dom.js";
 import { counted, moment } from "./format.js";
 import { entered, figure, itemLink, none, section, table, verdict } from "./parts.js";
 import { link } from "./route.js";
-import { line } from "./text.js";
+import { line, longName } from "./text.js";
 
 const MOST = 1000;
 
@@ -105,7 +105,7 @@ function hitSection(hits, text, now) {
   /** @param {Monitor.SearchHit} hit */
   const target = ({ queue, field, id }) => link("queues", queue, field === "message_id" ? { id: String(id) } : { find: text });
   const rows = table(hits, keyOf, [
-    { title: "queue", style: "names", cell: (hit) => h("a.name", { href: target(hit) }, line(hit.queue)) },
+    { title: "queue", style: "wraps", cell: (hit) => h("a.name", { href: target(hit) }, longName(hit.queue)) },
     { title: "found as", cell: ({ field }) => field.replace("_", " ") },
     { title: "stored jobs", style: "number", cell: ({ stored }) => figure(stored) },
     { title: "newest", style: "number medium", cell: ({ queue, id }) => (id ? itemLink(queue, String(id)) : none()) },

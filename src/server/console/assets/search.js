@@ -154,7 +154,7 @@ function finishedSection(route, finished, now) {
   const rows = table(events, (event) => event.position, [
     { title: "id", style: "tight", cell: (event) => (wasStored(event) ? itemLink(route.name, String(event.id)) : none()) },
     { title: "end", cell: (event) => (event.kind === "skipped" ? skipped(event) : outcome(event)) },
-    optional("task", "names medium"),
+    optional("task", "wraps medium"),
     optional("key", "names"),
     optional("group", "names short wide"),
     optional("worker", "names short medium"),

@@ -95,23 +95,27 @@ export function chartsOfOne(list, row) {
 /** @param {TaskList} list */
 export function chartsOfAll(list) {
   /**
-   * The tasks in trouble, or else those that lead.
-   * @type {(troubled: (row: TaskRow) => unknown, weight: (row: TaskRow) => number, tone: string) => [TaskRow, string][]}
+   * The tasks in trouble, or else those that lead. A task keeps the colour that it has in the other chart.
+   * @type {(troubled: (row: TaskRow) => unknown, weight: (row: TaskRow) => number, tone: string, other?: [TaskRow, string][]) => [TaskRow, string][]}
    */
-  const chosen = (troubled, weight, tone) => {
+  const chosen = (troubled, weight, tone, other = []) => {
     const bad = list.tasks.filter(troubled);
     const rows =
       bad.length > 0
         ? bad
         : list.tasks.filter((row) => row.history.done.length > 0).sort((one, other) => weight(other) - weight(one));
     const tones = bad.length > 0 ? [tone, "accent", "soft"] : ["accent", "soft"];
-    return rows.slice(0, tones.length).map((row, index) => [row, tones[index] ?? tone]);
+    const shown = rows.slice(0, tones.length);
+    const kept = new Map(other.filter(([row]) => shown.includes(row)));
+    const free = tones.filter((one) => ![...kept.values()].includes(one));
+    return shown.map((row) => [row, kept.get(row) ?? free.shift() ?? tone]);
   };
   const failing = chosen(isFailing, (row) => row.figures.failed, "critical");
   const slow = chosen(
     (row) => changeOf(row, "slower"),
     (row) => row.figures.run_median_ms ?? 0,
     "warning",
+    failing,
   );
   return h(
     "div.columns.stacked",
