@@ -126,7 +126,7 @@ def test_a_failure_deep_in_a_flow_is_shown_and_retried_from_below(alone, page, l
     expect(jobs).to_have_count(6)
     press(page, "Children of job 2")
     expect(jobs).to_have_count(9)
-    buttons = ["Send a signal…", "Cancel the flow…", "Cancel only this job…", "Remove…", "Reload"]
+    buttons = ["Cancel the flow…", "Cancel only this job…", "Remove…", "Send a signal…", "Reload"]
     expect(page.locator(".verdict button")).to_have_text(buttons)
     alone.bury(HTML, 1, HTML)
     alone.call("SetQueue", queue=HTML, paused=True)
@@ -228,6 +228,7 @@ def test_a_job_shows_its_wait_and_gets_a_signal(start, page, look, tmp_path, pyt
     page.reload()
     sign_in(page, tokens["ann"])
     expect(page.locator("#signals td:not(:last-child)")).to_have_text(["<b>note</b>", HTML, "ops"])
+    expect(page.locator(".verdict button").first).to_have_text("Send a signal…")
     look("signal")
     press(page, "Send a signal…")
     page.get_by_label("Value").fill("true")

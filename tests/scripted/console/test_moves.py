@@ -28,6 +28,8 @@ def test_a_dead_item_is_followed_to_its_dead_queue_and_back(alone, page, look):
     look("moved")
     page.locator("#story").get_by_role("link", name="1", exact=True).click()
     expect(page.locator("#details")).to_contain_text("Died inmail as job 1, after 1 attempt")
+    expect(page.locator("#details dl div").first).to_have_text("Attempts1")
+    expect(page.locator(".verdict button").first).to_have_text("Retry")
 
     press(page, "Retry")
     expect(page.get_by_text("Retried job 1.")).to_be_visible()
@@ -53,7 +55,13 @@ def test_dead_jobs_are_grouped_and_retried_wherever_they_lie(alone, page, look):
 
     page.goto(alone.url("#/queues/mail"))
     expect(page.locator("#letters-0 tbody tr")).to_have_count(2)
+    expect(page.locator("#letters-0 th")).to_contain_text(["jobs", "first id"])
     look("dead-letters")
+    page.locator(".tabs").get_by_role("link", name="dead letters 2").click()
+    expect(page.locator("#items .matches")).to_contain_text("which died in mail")
+    expect(page.locator("#items tbody tr")).to_have_count(2)
+    page.go_back()
+    expect(page.locator(".crumbs")).to_have_text("Queues / mail")
     press(page.locator("#letters-0 tr", has_text="HTTP 503"), "Retry…")
     press(page, "Retry")
     until("one is back", lambda: ready() == [1, 0])

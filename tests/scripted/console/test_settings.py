@@ -43,6 +43,19 @@ def test_an_override_outlasts_a_starting_worker_and_one_click_clears_it(alone, p
     assert (queue["policy"]["maxLeased"], queue["leaseDuration"], queue.get("overrides")) == (40, "60s", None)
 
 
+def test_the_advice_for_a_limit_names_its_override(alone, page):
+    alone.call("SetQueue", queue="mail", policy={"maxLeased": 1})
+    alone.call("SetQueue", queue="mail", policy={"maxLeased": 1}, asOverride=True)
+    alone.push("mail", "a", "b")
+    alone.receive("mail")
+    for view in ("", "#/queues/mail"):
+        page.goto(alone.url(view))
+        expect(page.locator(".crumbs")).to_have_count(1 if view else 0)
+        expect(page.locator(".verdict")).to_contain_text("at once, clear or raise the override of --max-leased.")
+    press(page, "Clear")
+    expect(page.locator(".verdict")).to_contain_text("at once, raise --max-leased.")
+
+
 def test_resume_ends_a_pause_that_is_an_override(alone, page):
     alone.push("mail", "x")
     alone.call("SetQueue", queue="mail", paused=True, asOverride=True)

@@ -61,6 +61,46 @@ def test_piling_up(cluster, page, look):
     page.reload()
     expect(page.locator("#items tbody tr").first).to_contain_text("user20@example.com")
 
+    page.get_by_role("link", name="Workers", exact=True).click()
+    expect(page.locator(".also")).to_contain_text("1 worker")
+    expect(page.locator("h1")).to_have_text("No worker takes from emails: 1,500 jobs wait")
+    expect(page.locator(".verdict")).to_have_attribute("data-level", "warning")
+
+
+def test_only_a_queue_that_grows_is_said_to_fill_the_memory(alone, page):
+    """Real rates take a minute to fall, so this changes the replica's answer."""
+    rates = {"in_per_second": 0.5}
+
+    def growing(route):
+        status = route.fetch().json()
+        status["fullness"]["seconds_until_full"] = 18 * 86400
+        status["queues"][0] |= rates
+        route.fulfill(json=status)
+
+    alone.push("emails", "x")
+    page.route("**/status.json*", growing)
+    page.goto(alone.url())
+    advice = page.locator(".verdict p")
+    expect(advice).to_contain_text("Lately, 30 jobs a minute came in and nothing went out. At this rate, the memory lasts")
+    rates["in_per_second"] = 0
+    expect(advice).to_contain_text("Nothing came in or went out in the last minute. The replicas are well.")
+    page.unroute_all(behavior="ignoreErrors")
+
+
+def test_failures_rank_above_a_pause_and_lead_to_their_errors(alone, page):
+    alone.call("SetQueue", queue="news", paused=True)
+    alone.push("news", *["x"] * 2000)
+    alone.call("SetQueue", queue="failed")
+    alone.call("SetQueue", queue="charges", policy={"deadQueue": "failed"})
+    alone.keep(lambda: (alone.push("charges", "x"), alone.bury("charges", 1, "HTTP 503")), 0.3)
+    page.goto(alone.url())
+    expect(page.locator("h1")).to_have_text("Jobs fail in charges: 100 % of recent attempts")
+    expect(page.locator(".also")).to_contain_text("news is paused: 2,000 jobs wait")
+    page.locator(".verdict p").get_by_role("link", name="dead letters").click()
+    expect(page.locator("#letters-0")).to_contain_text("HTTP 503")
+    page.locator(".verdict p").get_by_role("link", name="dead letters").click()
+    expect(page.locator("#items .matches")).to_contain_text("which died in charges")
+
 
 def test_failing_jobs(cluster, page, look):
     cluster.push("emails", *[f'{{"to": "user{n}@example.com"}}' for n in range(7)], headers={"content-type": "text/json"})

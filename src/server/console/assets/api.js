@@ -108,3 +108,8 @@ export function stateName(state) {
 export function stateOf(item) {
   return STATES.find((state) => stateName(state) === item.state);
 }
+
+/** A dead letter begins again at 0. Until it runs there, the attempts that it died of say more. @param {Item} item */
+export function attemptsOf({ attempts, source }) {
+  return attempts || source?.attempts || 0;
+}

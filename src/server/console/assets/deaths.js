@@ -74,7 +74,11 @@ function errorTable(queue, errors, filter, retry) {
       cell: ({ pattern, count: items }) =>
         pattern ? h("a.name", { href: link("queues", queue, { ...filter, pattern }) }, count(items)) : count(items),
     },
-    { title: "first", style: "number medium", cell: (group) => group.ids.slice(0, 1).map((id) => itemLink(queue, String(id))) },
+    {
+      title: "first id",
+      style: "number medium",
+      cell: (group) => group.ids.slice(0, 1).map((id) => itemLink(queue, String(id))),
+    },
     retry && { title: "actions", style: "number", cell: buttons },
   ]);
 }

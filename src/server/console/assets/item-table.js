@@ -1,7 +1,7 @@
 // The items of a queue, a page at a time. The page stays as it was loaded, so rows do not run away from the pointer.
 
 import { cancelItem, runNow } from "./actions.js";
-import { call, STATES, stateOf } from "./api.js";
+import { attemptsOf, call, STATES, stateOf } from "./api.js";
 import { preview } from "./body.js";
 import { CHANGES, changeAll, changesFor } from "./bulk.js";
 import { h } from "./dom.js";
@@ -64,11 +64,12 @@ export function itemSearch(queue) {
 
 /**
  * The tabs of a queue's jobs, and what the chosen one has.
- * @param {QueueRow} queue
+ * @param {QueueFacts} known
  * @param {import("./route.js").Route} route
  * @param {import("./dom.js").Content} content
  */
-export function jobSection(queue, route, content) {
+export function jobSection(known, route, content) {
+  const { queue } = known;
   const finished = showsFinished(route);
   const tabs = [undefined, ...STATES].map((one) =>
     h(
@@ -79,11 +80,21 @@ export function jobSection(queue, route, content) {
       !isFiltered(route) && [" ", h("b", {}, count(one ? queue[one] : stored(queue)))],
     ),
   );
+  // The overview counts these as dead too, but they lie in another queue.
+  const place = letterPlaces(known).find(({ source }) => source);
+  const letters =
+    place &&
+    h(
+      "a",
+      { href: changed({ ...route, name: place.queue }, { state: undefined, source: place.source }) },
+      "dead letters",
+      !isFiltered(route) && [" ", h("b", {}, count(queue.dead_letters))],
+    );
   const last = h("a", { href: finishedLink(route), "aria-current": finished && "true" }, "finished");
   return h(
     "section",
     { key: "items", id: "items" },
-    h("div.bar", {}, h("nav.tabs", { "aria-label": "Jobs by state" }, tabs, last), itemSearch(queue.name)),
+    h("div.bar", {}, h("nav.tabs", { "aria-label": "Jobs by state" }, tabs, letters, last), itemSearch(queue.name)),
     content,
   );
 }
@@ -119,7 +130,7 @@ function changeButtons(known, filter, matches) {
 function noJobs(queue, route) {
   const [state, filtered] = [stateIn(route), isFiltered(route)];
   if (filtered || state === "dead" || state === "delayed") return empty(`No ${state ?? ""} jobs${filtered ? " match" : ""}.`);
-  const busy = queue.out_per_second > 0 && `In the last minute, ${pace(queue.out_per_second)} finished. `;
+  const busy = queue.out_per_second > 0 && `Lately, ${pace(queue.out_per_second)} finished. `;
   const finished = h("a", { href: finishedLink(route) }, "See the finished jobs");
   return empty(state ? `No job is ${state} right now. ` : "No job waits or runs right now. ", busy, finished, ".");
 }
@@ -225,7 +236,7 @@ export function itemTable({ name: queue, may }, items, now) {
     },
     jobColumn(rows, "body", (task) => link("queues", queue, { task })),
     namesColumn(rows),
-    { title: "attempts", style: "number medium", cell: (item) => figure(item.attempts ?? 0) },
+    { title: "attempts", style: "number medium", cell: ({ item }) => figure(attemptsOf(item)) },
     {
       title: "pushed",
       style: "number medium",

@@ -1,7 +1,7 @@
 // One job: the item if it is still in its queue, and its story.
 
 import { cancelItem, removeItem, retryItem, retryLetter, runNow } from "./actions.js";
-import { getItem, hasReason, stateOf } from "./api.js";
+import { attemptsOf, getItem, hasReason, stateOf } from "./api.js";
 import { bodySection } from "./body.js";
 import { h } from "./dom.js";
 import { taskLink } from "./filter.js";
@@ -12,7 +12,7 @@ import { itemSearch } from "./item-table.js";
 import { reach } from "./journal.js";
 import { jobLinks } from "./links.js";
 import { button, empty, facts, itemLink, note, queueLink, reload, section, verdict } from "./parts.js";
-import { childrenOf, isHeld, reportedProgress } from "./progress.js";
+import { childrenOf, isHeld, reportedProgress, signalWait } from "./progress.js";
 import { loadResults, resultSection } from "./results.js";
 import { link } from "./route.js";
 import { loadSettings } from "./settings.js";
@@ -262,7 +262,8 @@ function itemView(queue, item, flow, story, links, now) {
   /** @param {string | undefined} time */
   const when = (time) => time && [moment(Date.parse(time), now), h("span.soft", {}, `, ${relative(Date.parse(time), now)}`)];
   const signal = queue.may.signal && stateOf(item) !== "dead" && button("Send a signal…", () => sendSignal(queue.name, item));
-  const buttons = h("div.buttons", {}, signal, queue.may.manage && actions(queue.name, item, flow), reload(now));
+  const changes = queue.may.manage && actions(queue.name, item, flow);
+  const buttons = h("div.buttons", {}, signalWait(item)?.name ? [signal, changes] : [changes, signal], reload(now));
   return [
     verdict(
       signalFinding(item, now) ?? flowFinding(item, flow) ?? finding(queue.name, item),
@@ -289,7 +290,7 @@ function itemView(queue, item, flow, story, links, now) {
         "Details",
         undefined,
         facts([
-          ["Attempts", count(item.attempts)],
+          ["Attempts", count(attemptsOf(item))],
           [
             stateOf(item) === "leased" ? "Worker" : "Last worker",
             item.worker && h("a", { href: link("workers", item.worker) }, line(item.worker)),

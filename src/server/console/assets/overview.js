@@ -8,7 +8,7 @@ import { counted, span } from "./format.js";
 import { Loaded } from "./loaded.js";
 import { loadOverrides, overrideSection } from "./overrides.js";
 import { also, command, gravestFirst, verdict } from "./parts.js";
-import { flow, queueFindings } from "./queue-findings.js";
+import { flow, grows, queueFindings } from "./queue-findings.js";
 import { isFolded, isInternal, queueSection } from "./queue-table.js";
 import { replicaSection, roomSection } from "./replicas.js";
 import { link } from "./route.js";
@@ -36,13 +36,11 @@ export function openOverview(route, redraw) {
       const timeline = await readTimeline("");
       const losses = lossFindings(timeline, status.time_ms).filter(({ level }) => level === "warning");
       const events = status.events.filter(({ queue }) => !isInternal(queue));
-      // The findings are about all queues, whatever the table shows.
-      const [first = allWell(status), ...further] = findings(status, losses);
-      const [listed, troubled] = await Promise.all([
-        prefix || limit !== QUEUES ? read("status.json", { prefix, limit }) : status,
-        first.queue && status.queues.some(({ name }) => name === first.queue) ? factsOf(first.queue) : undefined,
-      ]);
+      const listed = prefix || limit !== QUEUES ? await read("status.json", { prefix, limit }) : status;
       await overrides.ensure(status, () => loadOverrides(prefix, listed.queues), lastChange(timeline));
+      // The findings are about all queues, whatever the table shows.
+      const [first = allWell(status), ...further] = findings(status, losses, overrides.value?.queues ?? []);
+      const troubled = first.queue && status.queues.some(({ name }) => name === first.queue) && (await factsOf(first.queue));
       /** @param {string} name */
       const mayManage = (name) => listed.queues.find((queue) => queue.name === name)?.may.manage ?? true;
       const kind = first.chart ?? "rates";
@@ -68,11 +66,14 @@ function factsOf(name) {
   });
 }
 
-/** @param {Status} status @param {Finding[]} losses @returns {Finding[]} */
-function findings(status, losses) {
+/** @param {Status} status @param {Finding[]} losses @param {Settings[]} overridden @returns {Finding[]} */
+function findings(status, losses, overridden) {
+  const settings = new Map(overridden.map((queue) => [queue.name, queue]));
   // A replica that does not serve has outdated figures of the queues.
   const ofQueues = status.serving
-    ? status.queues.filter((queue) => !isFolded(queue)).flatMap((queue) => queueFindings(queue).slice(0, 1))
+    ? status.queues
+        .filter((queue) => !isFolded(queue))
+        .flatMap((queue) => queueFindings(queue, settings.get(queue.name)).slice(0, 1))
     : [];
   return gravestFirst([...clusterFindings(status).filter(({ level }) => level !== "ok"), ...losses, ...ofQueues]);
 }
@@ -97,8 +98,10 @@ function top(status, first, further) {
   const ofCluster = further.filter(({ queue }) => !queue).map(({ headline, advice }) => [headline, ". ", advice]);
   const ofQueues = further.flatMap(({ headline, queue }) => (queue ? [h("a", { href: link("queues", queue) }, headline)] : []));
   const left = status.fullness.seconds_until_full;
+  // The estimate is for all queues. After the rates of one that does not grow, it would contradict them.
+  const fills = status.queues.some((queue) => queue.name === first.queue && grows(queue));
   const room =
-    first.queue && first.chart === "ready" && left !== undefined && ` At this rate, the memory lasts for about ${span(left)}.`;
+    fills && first.chart === "ready" && left !== undefined && ` At this rate, the memory lasts for about ${span(left)}.`;
   const replicas = first.queue && status.findings.every(({ severity }) => severity === "ok") && " The replicas are well.";
   const unnamed = ofQueues.length - FURTHER_FINDINGS;
   return verdict(

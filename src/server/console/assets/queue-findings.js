@@ -33,11 +33,11 @@ export function pace(perSecond) {
 /** One sentence about what comes in and goes out. @param {Counts} counts */
 export function flow({ in_per_second: pushed, out_per_second: done }) {
   if (!pushed && !done) return "Nothing came in or went out in the last minute.";
-  return `In the last minute, ${pushed ? pace(pushed) : "nothing"} came in and ${done ? pace(done) : "nothing"} went out.`;
+  return `Lately, ${pushed ? pace(pushed) : "nothing"} came in and ${done ? pace(done) : "nothing"} went out.`;
 }
 
 /** @param {QueueRow} queue */
-function grows(queue) {
+export function grows(queue) {
   return queue.in_per_second > 1.05 * queue.out_per_second;
 }
 
@@ -49,8 +49,35 @@ function itemsLink(queue, state) {
   return h("a", { href: link("queues", queue.name, { state }) }, `${state} jobs`);
 }
 
-/** @param {QueueRow} queue @returns {QueueFinding | undefined} */
-function hindrance(queue) {
+/**
+ * Where the errors of a queue's failed attempts are.
+ * @param {QueueRow} queue
+ * @param {Settings} [settings]
+ */
+function errorsLink(queue, settings) {
+  if (queue.dead > 0) return itemsLink(queue, "dead");
+  if (queue.dead_letters > 0) {
+    const place = settings?.policy?.deadQueue;
+    return h("a", { href: place ? link("queues", place, { source: queue.name }) : link("queues", queue.name) }, "dead letters");
+  }
+  return queue.delayed > 0 ? itemsLink(queue, "delayed") : h("a", { href: link("tasks", "", { queue: queue.name }) }, "tasks");
+}
+
+/**
+ * How to lift limits. A flag alone changes nothing while an override holds.
+ * @param {Settings | undefined} settings
+ * @param {string[]} names of the limits
+ */
+function raise(settings, ...names) {
+  return names.map((name, index) => [
+    index > 0 && ", or ",
+    settings?.overrides?.settings?.includes(name) ? "clear or raise the override of " : "raise ",
+    h("code", {}, `--${name.replaceAll("_", "-")}`),
+  ]);
+}
+
+/** @param {QueueRow} queue @param {Settings} [settings] @returns {QueueFinding | undefined} */
+function hindrance(queue, settings) {
   const name = line(queue.name);
   /** @type {(tag: string, headline: Content, advice: Content, level?: Finding["level"]) => QueueFinding} */
   const found = (tag, headline, advice, level = "warning") => ({
@@ -85,21 +112,21 @@ function hindrance(queue) {
       return found(
         "lease limit",
         [name, ` is at its limit of leases: ${waiting(queue)}`],
-        ["To run more jobs at once, raise ", h("code", {}, "--max-leased"), "."],
+        ["To run more jobs at once, ", raise(settings, "max_leased"), "."],
         limited,
       );
     case "rate":
       return found(
         "rate limit",
         [name, ` is at its rate limit: ${waiting(queue)}`],
-        ["To go faster, raise ", h("code", {}, "--rate"), "."],
+        ["To go faster, ", raise(settings, "rate"), "."],
         limited,
       );
     case "rate_per_group":
       return found(
         "rate per group",
         ["Groups of ", name, ` are at their rate limit: ${waiting(queue)}`],
-        ["They delay no other group. To go faster, raise ", h("code", {}, "--rate-per-group"), "."],
+        ["They delay no other group. To go faster, ", raise(settings, "rate_per_group"), "."],
         "note",
       );
     case "groups": {
@@ -164,8 +191,8 @@ function stalled({ name, stall, may }) {
   };
 }
 
-/** The gravest first. @param {QueueRow} queue @returns {QueueFinding[]} */
-export function queueFindings(queue) {
+/** The gravest first. @param {QueueRow} queue @param {Settings} [settings] @returns {QueueFinding[]} */
+export function queueFindings(queue, settings) {
   const name = line(queue.name);
   const failed = queue.failed_per_second / (queue.failed_per_second + queue.out_per_second);
   /** @type {(QueueFinding | false | undefined)[]} */
@@ -175,10 +202,8 @@ export function queueFindings(queue) {
       level: "critical",
       headline: [name, " is at its limit; pushes are refused"],
       advice: [
-        "Jobs count in all states, dead ones too. Start more workers, remove jobs, or raise ",
-        h("code", {}, "--max-items"),
-        " or ",
-        h("code", {}, "--max-bytes"),
+        "Jobs count in all states, dead ones too. Start more workers, remove jobs, ",
+        raise(settings, "max_items", "max_bytes"),
         ".",
       ],
       chart: "ready",
@@ -191,12 +216,12 @@ export function queueFindings(queue) {
         headline: ["Jobs fail in ", name, `: ${Math.round(100 * failed)} % of recent attempts`],
         advice: [
           "Read the errors of the ",
-          itemsLink(queue, queue.dead > 0 ? "dead" : "delayed"),
+          errorsLink(queue, settings),
           ", and correct the cause. Pause the queue meanwhile, so that no job uses up its attempts.",
         ],
         chart: "rates",
       },
-    hindrance(queue),
+    hindrance(queue, settings),
     stalled(queue),
     blockedGroup(queue),
     queue.dead > 0 && {
@@ -209,7 +234,8 @@ export function queueFindings(queue) {
   ];
   // All findings of a queue have the same harm, the number of jobs that suffer. So they keep their order, causes first.
   const comeBack = failed >= FAILING || queue.stall ? queue.delayed + 60 * queue.failed_per_second : 0;
-  const about = { queue: queue.name, harm: queue.ready + comeBack };
+  // Somebody has chosen a pause, so it ranks below trouble that nobody has.
+  const about = { queue: queue.name, harm: queue.paused ? 0 : queue.ready + comeBack };
   return gravestFirst(found.filter((finding) => !!finding).map((finding) => ({ ...finding, ...about })));
 }
 

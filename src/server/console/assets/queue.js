@@ -83,7 +83,7 @@ export function openQueue(route, redraw) {
         queue.may.read && schedules.ensure(status, () => loadSchedules(queue.name)),
         queue.may.read && subscriptions.ensure(status, () => loadSubscriptions(queue.name)),
       ]);
-      const findings = gravestFirst([...lossFindings(timeline, known.time_ms), ...queueFindings(queue)]);
+      const findings = gravestFirst([...lossFindings(timeline, known.time_ms), ...queueFindings(queue, settings.value)]);
       const [first = queueIsWell(queue), ...further] = status.serving ? findings : [notServing(status)];
       /** @type {("ready" | "rates")[]} */
       const charts = first.chart === "ready" ? ["ready", "rates"] : ["rates", "ready"];
@@ -100,7 +100,7 @@ export function openQueue(route, redraw) {
         deathSections(known),
         queue.may.read
           ? jobSection(
-              queue,
+              known,
               route,
               showsFinished(route) ? finishedTab(queue, route, finished, settings.value) : storedTab(known, route, items),
             )

@@ -4,7 +4,9 @@ import { read } from "./api.js";
 import { notServing } from "./cluster-findings.js";
 import { h } from "./dom.js";
 import { count, counted, span } from "./format.js";
-import { also, command, empty, figure, itemLink, none, note, queueLink, section, table, verdict } from "./parts.js";
+import { also, command, empty, figure, gravestFirst, itemLink, none, note, queueLink, section, table, verdict } from "./parts.js";
+import { queueFindings } from "./queue-findings.js";
+import { isInternal } from "./queue-table.js";
 import { link } from "./route.js";
 import { line } from "./text.js";
 
@@ -20,16 +22,13 @@ export function openWorkers(route) {
     async poll(status) {
       const known = await read("workers.json", { queue });
       const workers = known.workers.filter(({ name }) => !route.name || name === route.name);
-      const unserved = status.queues.filter(
-        (row) => row.hindrance === "no_worker" && !route.name && (!queue || row.name === queue),
-      );
-      const lines = unserved
-        .slice(0, 3)
-        .map((row) => [
-          "no worker takes from ",
-          queueLink(row.name),
-          `, where ${count(row.ready)} ${row.ready === 1 ? "is" : "are"} ready`,
-        ]);
+      const unserved = status.queues
+        .filter((row) => !isInternal(row.name) && !route.name && (!queue || row.name === queue))
+        .flatMap((row) => queueFindings(row).filter(({ tag }) => tag === "no worker"))
+        .map((found) => ({ ...found, headline: h("a", { href: link("queues", found.queue) }, found.headline) }));
+      const own = finding(workers, route.name, queue);
+      const [first = own, ...further] = gravestFirst(unserved).slice(0, 3);
+      const lines = [...further.map(({ headline }) => headline), ...(first === own ? [] : [[own.headline, ". ", own.advice]])];
       const scope = route.name || queue;
       return () => [
         scope &&
@@ -40,7 +39,7 @@ export function openWorkers(route) {
             " / ",
             route.name ? line(route.name) : ["of ", queueLink(queue)],
           ),
-        status.serving ? verdict(finding(workers, route.name, queue), also(lines)) : verdict(notServing(status)),
+        status.serving ? verdict(first, also(lines)) : verdict(notServing(status)),
         section(
           "workers",
           ["Workers ", known.partial && note("there are more than are shown")],
@@ -132,9 +131,10 @@ function workerTable(workers, whole) {
     {
       title: "queues",
       style: "wraps",
-      cell: ({ queues }) => queues.map((queue, index) => [index > 0 && ", ", queueLink(queue)]),
+      cell: ({ queues }) =>
+        queues.map((queue, index) => [h("span.whole", {}, queueLink(queue), index < queues.length - 1 && ","), " "]),
     },
-    { title: "holds", style: "wraps", cell: holds },
+    { title: "holds", style: "names", cell: holds },
     { title: "leased", style: "number medium", cell: (worker) => figure(worker.leased) },
     {
       title: "last asked",
