@@ -27,7 +27,9 @@ def test_all_schedules_have_their_runs_and_skips(alone, page, look):
         re.compile(r"\d\d:\d\d"),
     ]
     expect(cells(page, "schedules", "sync")).to_have_text(ran)
-    expect(cells(page, "schedules", "digest")).to_contain_text([f"{RARE} Europe/Berlin", "–", "–", re.compile(r"^in \d.*01:30:00 UTC")])
+    expect(cells(page, "schedules", "digest")).to_contain_text(
+        [f"{RARE} Europe/Berlin", "–", "–", re.compile(r"^in \d.*01:30:00 UTC")]
+    )
     look("schedules")
     page.get_by_role("link", name="an earlier job").click()
     expect(page.locator("h1")).to_have_text("Job 1 is ready")
