@@ -28,7 +28,7 @@ func (w *Worker) SetQueue(request api.SetQueueRequest) {
 }
 
 // Declare stores all that the worker would store at its start, and runs no job. It is the deploy step for workers with NoDeclare.
-// Only this call takes back the attempts that a task no longer asks for. It warns for the last time of a task that seems renamed.
+// Only this call takes back the attempts that a task no longer asks for. It warns for the last time of a task that seems renamed, or has moved.
 // With [Config.App], it also deletes the schedules of its queues that any worker once declared, and this one does not.
 func (w *Worker) Declare(ctx context.Context) error {
 	if err := w.checkName(); err != nil {

@@ -16,7 +16,7 @@ import (
 )
 
 // Drift returns one line for each difference between the worker's declarations and the cluster. It changes nothing.
-// It covers settings and their overrides, schedules, subscriptions, failure handlers, the attempts of tasks, and renamed tasks.
+// It covers settings and their overrides, schedules, subscriptions, failure handlers, the attempts of tasks, and renamed or moved tasks.
 // It needs the permission read on the worker's queues, and on ftqueue.releases.APP.
 func (w *Worker) Drift(ctx context.Context) (lines []string, _ error) {
 	rules := w.taskRules(true)
@@ -53,7 +53,11 @@ func (w *Worker) Drift(ctx context.Context) (lines []string, _ error) {
 		}
 		lines = append(lines, renamed...)
 	}
-	return lines, nil
+	_, moved, err := w.surveyMoves(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	return append(lines, moved...), nil
 }
 
 func (w *Worker) settingsDrift(q api.Queue) (overridden, others []string) {

@@ -18,6 +18,7 @@ import (
 //   - stored/…, for each queue that a release has stored: queue, release, schedules and patterns
 //   - setting/…, for each declared setting: queue, setting, and the value that it had before
 //   - tasks/…, for each queue: a [taskNote], which read skips
+//   - moves/tasks: the app's [places], which read skips too
 type register struct {
 	api   api.Client
 	queue string
@@ -137,6 +138,23 @@ func (r register) remember(ctx context.Context, queue string, declared settings)
 		items = append(items, note{Queue: queue, Setting: name, Value: []byte(plain[name])}.item("setting/"+name+"/"+queue, false))
 	}
 	return r.write(ctx, items...)
+}
+
+// keepsKeys reports whether the note is of a setting that keeps keys.
+func (n note) keepsKeys() bool { return n.Setting == "keep_keys" || n.Setting == "key_window" }
+
+// freesKeys reports whether the queue would keep its keys for a shorter time with the note's value.
+func (r register) freesKeys(ctx context.Context, n note) (bool, error) {
+	var noted, present float64
+	if !n.keepsKeys() || json.Unmarshal(n.Value, &noted) != nil {
+		return false, nil
+	}
+	response, err := r.api.SetQueue(ctx, api.SetQueueRequest{Queue: n.Queue, MustExist: true})
+	if err != nil {
+		return false, err
+	}
+	_, plain := settingsOf(response.Queue)
+	return json.Unmarshal([]byte(plain[n.Setting]), &present) == nil && noted < present, nil
 }
 
 // rememberIfKept is for a deploy step that stores settings before its workers start.

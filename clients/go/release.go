@@ -247,7 +247,8 @@ func (r *release) store(ctx context.Context, queue string, others, earlier []not
 			return nil, err
 		}
 	}
-	outdated := where(earlier, func(n note) bool { return r.settings[queue][n.Setting] == "" })
+	// The release that returns to an unused queue needs its keys, and freed keys never come back.
+	outdated := where(earlier, func(n note) bool { return r.settings[queue][n.Setting] == "" && (r.hasClaim(queue) || !n.keepsKeys()) })
 	if err = r.undo(ctx, own, others, outdated, running); errors.Is(err, ErrDenied) || errors.Is(err, ErrInvalidRequest) {
 		r.config.Logger.Warn("the queue can keep old schedules and settings", "queue", queue, "error", err)
 		err = nil
@@ -301,12 +302,19 @@ func (r *release) undo(ctx context.Context, own note, others, outdated []note, r
 		request, err := settings{n.Setting: string(n.Value)}.request(own.Queue)
 		// As a limit that was set, 20 would cap the attempts of tasks for good.
 		request.DefaultAttempts = value(request.MaxAttempts) == defaultAttempts
+		freesKeys := false
+		if err == nil {
+			freesKeys, err = r.freesKeys(ctx, n)
+		}
 		// A queue that was deleted stays so, and a note that makes no sense changes nothing.
 		if request.MustExist = true; err == nil {
 			_, err = r.api.SetQueue(ctx, request)
 		}
 		if err == nil {
 			log.Info("restored a setting that the app no longer declares", "setting", n.Setting, "value", string(n.Value))
+			if freesKeys {
+				log.Warn("a setting is shorter again: kept keys are freed, so jobs can run twice", "setting", n.Setting)
+			}
 		} else if unless(err, ErrNotFound, ErrInvalidRequest) != nil {
 			return err
 		}

@@ -16,8 +16,8 @@ const taskMemory = 86_400
 
 // A taskNote lets a worker notice a task that was renamed. Its keys and its jobs go by its name, so they would silently stop counting.
 //
-// A rename is a task that goes while a new one comes. A task that returns is not new, so a rollback, an old worker and the cure
-// are no renames. The worker only warns, because the two can be unrelated.
+// A rename is a task that goes while a new one comes. A task that returns, as in a rollback, counts as new only if the queue
+// keeps keys. The worker only warns, because the two can be unrelated.
 type taskNote struct {
 	Tasks []string `json:"tasks"`
 	// The tasks that have gone at some time, and the Unix time at which the warning of each ends.
@@ -45,6 +45,9 @@ func (w *Worker) noteRenames(ctx context.Context, accept bool) {
 		if w.client.hasDefaults() && w.client.config.App == "" && (keepsKeys("keep_keys") || keepsKeys("key_window")) {
 			w.config.Logger.Warn("the queue keeps keys, and a renamed task would lose them unnoticed: set Config.App", "queue", queue)
 		}
+	}
+	if w.noteMoves(ctx, accept) != nil {
+		return
 	}
 	for _, name := range w.notedQueues() {
 		now := time.Now().Unix()
@@ -90,8 +93,8 @@ func (w *Worker) surveyTasks(ctx context.Context, name string, now int64) (queue
 		h, isNoted := w.handlers[task], slices.Contains(before.Tasks, task)
 		// Events go by their topic, and a failure handler goes with its task.
 		isOwn := h.defaults.Queue == name && len(h.topics) == 0 && !h.isOnFailure
-		if _, returns := before.Gone[task]; isOwn && !isNoted && !returns {
-			hasNew, kept = true, max(value(value(queue.Policy).KeepKeys), value(value(queue.Policy).KeyWindow))
+		if _, returns := before.Gone[task]; isOwn && !isNoted {
+			hasNew, kept = hasNew || !returns, keysKeptBy(queue)
 		}
 		// A queue can also have rules for the tasks of other queues.
 		if isOwn || isNoted || hasRules(queue, task) {
@@ -104,11 +107,15 @@ func (w *Worker) surveyTasks(ctx context.Context, name string, now int64) (queue
 	}
 	for _, task := range slices.Sorted(maps.Keys(next.Gone)) {
 		if w.handlers[task] == nil && (next.Gone[task] > now || (hasNew && slices.Contains(lost, task))) {
-			warnings = append(warnings, fmt.Sprintf("queue %q: the app has lost the task %q, and has a new one. If that is a rename, its keys no longer count "+
-				"and its jobs find no worker: keep the name %[2]q. If it was removed on purpose, call Worker.Declare once", name, task))
+			warnings = append(warnings, fmt.Sprintf("queue %q: the app has lost the task %q, and has gained another. If that is a rename or its rollback, "+
+				"its keys no longer count and its jobs find no worker: keep the name %[2]q. To accept the change, call Worker.Declare once", name, task))
 		}
 	}
 	return queue, next, warnings, nil
+}
+
+func keysKeptBy(q api.Queue) time.Duration {
+	return max(value(value(q.Policy).KeepKeys), value(value(q.Policy).KeyWindow))
 }
 
 func hasRules(q api.Queue, task string) bool {

@@ -43,8 +43,6 @@ func TestWorkersWarnOfARenameWhileItsKeysAreKept(t *testing.T) {
 			s.set(api.SetQueueRequest{Policy: &policy})
 			s.switched().having("bill", "mail").warnsOf()
 			s.switched().having("invoice", "mail").warnsOf("bill")
-			// An old worker restarts.
-			s.switched().having("bill", "mail").warnsOf()
 			time.Sleep(29 * day)
 			s.switched().having("invoice", "mail").warnsOf("bill")
 			time.Sleep(day)
@@ -53,11 +51,85 @@ func TestWorkersWarnOfARenameWhileItsKeysAreKept(t *testing.T) {
 	}
 }
 
+func TestTheRollbackOfARenameWarnsWhileKeysAreKept(t *testing.T) {
+	inBubble(t, func(s *site, _ *proxy) {
+		s.set(api.SetQueueRequest{Policy: &api.Policy{KeepKeys: new(30 * day)}})
+		s.switched().having("bill").warnsOf()
+		s.switched().having("invoice").warnsOf("bill")
+		s.has(fmt.Sprint(must(s.switched().having("bill").worker.Drift(s.ctx))), `keep the name "invoice"`)
+		s.switched().having("bill").warnsOf("invoice")
+		time.Sleep(29 * day)
+		s.switched().having("bill").warnsOf("invoice")
+		time.Sleep(day)
+		s.switched().having("bill").warnsOf()
+	})
+}
+
+func TestATaskThatLeavesItsKeptKeysGetsAWarning(t *testing.T) {
+	moved := regexp.MustCompile(`queue \\?"(\w+)\\?": the task \S+ has moved`)
+	inBubble(t, func(s *site, _ *proxy) {
+		billing := func(queue string) *site {
+			next := s.switched()
+			next.task("bill", square, ftqueue.Queue(queue))
+			if queue != "plain" {
+				next.worker.SetQueue(api.SetQueueRequest{Queue: queue, Policy: &api.Policy{KeepKeys: new(30 * day)}})
+			}
+			return next
+		}
+		// The check and a worker must warn of the same queues.
+		deploy := func(queue string, want ...string) {
+			s.Helper()
+			next := billing(queue)
+			checked := fmt.Sprint(must(next.worker.Drift(s.ctx)))
+			next.drain()
+			for _, text := range []string{checked, next.log.String()} {
+				var left []string
+				for _, match := range moved.FindAllStringSubmatch(text, -1) {
+					left = append(left, match[1])
+				}
+				s.equal(left, want)
+			}
+		}
+		deploy("plain")
+		deploy("bills")
+		deploy("invoices", "bills")
+		time.Sleep(29 * day)
+		deploy("invoices", "bills")
+		time.Sleep(day)
+		deploy("invoices")
+		deploy("bills", "invoices")
+		s.is(billing("bills").worker.Declare(s.ctx), nil)
+		deploy("bills")
+		// All libraries have this form.
+		note := must(s.client.API.GetItem(s.ctx, api.GetItemRequest{Queue: "ftqueue.releases.q", Key: new("moves/tasks")}))
+		s.equal(string(note.Item.Body), `{"bill":{"bills":0}}`)
+	})
+}
+
+func TestARollbackFreesKeysOnlyInAQueueThatItUses(t *testing.T) {
+	onBoth(t, func(s *site) {
+		deploy := func(declared *api.Policy, want string) {
+			s.Helper()
+			next := s.switched().having("ping")
+			if declared != nil {
+				next.worker.SetQueue(api.SetQueueRequest{Queue: s.queue + ".bills", Policy: declared})
+			}
+			next.drain()
+			p := must(s.client.API.GetQueue(s.ctx, api.GetQueueRequest{Queue: s.queue + ".bills"})).Queue.Policy
+			s.equal(fmt.Sprint(*p.KeepKeys, *p.KeyWindow, *p.MaxLeased, strings.Count(next.log.String(), "kept keys are freed")), want)
+		}
+		deploy(&api.Policy{KeepKeys: new(day), KeyWindow: new(day), MaxLeased: new(uint32(3))}, "24h0m0s 24h0m0s 3 0")
+		deploy(nil, "24h0m0s 24h0m0s 0 0")
+		deploy(&limited, "0s 0s 4 2")
+	})
+}
+
 func TestWithoutKeptKeysOnlyTheFirstWorkerWarnsOfARename(t *testing.T) {
 	onBoth(t, func(s *site) {
 		s.switched().having("bill").warnsOf()
 		s.switched().having("invoice").warnsOf("bill")
 		s.switched().having("invoice").warnsOf()
+		s.switched().having("bill").warnsOf()
 	})
 }
 

@@ -1,4 +1,4 @@
-"""A deploy that renames or removes a task."""
+"""A deploy that renames, moves or removes a task."""
 
 import json
 import time
@@ -48,16 +48,74 @@ def test_workers_warn_of_a_rename_while_its_keys_are_kept(start, skip, setting):
     settings = {setting: 30 * DAY}
     assert start(shop("bill", "mail", settings=settings)) == []
     assert start(shop("invoice", "mail", settings=settings)) == ["bill"]
-    # An old worker restarts.
-    assert start(shop("bill", "mail", settings=settings)) == []
     skip(29 * DAY)
     assert start(shop("invoice", "mail", settings=settings)) == ["bill"]
     skip(DAY)
     assert start(shop("invoice", "mail", settings=settings)) == []
 
 
+def test_the_rollback_of_a_rename_warns_while_keys_are_kept(start, skip):
+    assert [start(shop(task)) for task in ("bill", "invoice")] == [[], ["bill"]]
+    assert ["name='invoice'" in it.text for it in shop("bill")._differences()] == [True]
+    assert start(shop("bill")) == ["invoice"]
+    skip(29 * DAY)
+    assert start(shop("bill")) == ["invoice"]
+    skip(DAY)
+    assert start(shop("bill")) == []
+
+
+def test_a_task_that_leaves_its_kept_keys_gets_a_warning(start, skip, caplog):
+    def billing(queue):
+        app = ftqueue.App(name="shop", defaults="0.6")
+        app.queue(queue, keep_keys=0 if queue == "plain" else 30 * DAY)
+        app.task(lambda job: None, name="bill", queue=queue)
+        return app
+
+    def left(queue):
+        """The queues that the check warns of. A worker must name the same."""
+        checked = [it.queue for it in billing(queue)._differences() if it.is_drift and "keep its queue" in it.text]
+        start(billing(queue))
+        assert [line.split("'")[1] for line in caplog.messages if "keep its queue" in line] == checked
+        return checked
+
+    assert [left(queue) for queue in ("plain", "bills", "invoices")] == [[], [], ["bills"]]
+    skip(29 * DAY)
+    assert left("invoices") == ["bills"]
+    skip(DAY)
+    assert [left("invoices"), left("bills")] == [[], ["invoices"]]
+    app = billing("bills")
+    app.declare()
+    assert left("bills") == []
+    # All libraries have this form.
+    assert json.loads(app.client.get_item("ftqueue.releases.shop", key="moves/tasks").body) == {"bill": {"bills": 0}}
+
+
+@pytest.mark.parametrize("setting", ["keep_keys", "key_window"])
+def test_a_rollback_frees_keys_only_in_a_queue_that_it_uses(start, caplog, setting):
+    billed = []
+
+    def bill(**settings):
+        app = shop("ping", settings={})
+        app.queue("bills", **settings)
+        task = app.task(lambda job: billed.append(1), name="bill", queue="bills", key="invoice")
+        start(app)
+        is_warned = "kept keys are freed" in caplog.text
+        task.send()
+        start(app)
+        return len(billed), is_warned
+
+    assert bill(**{setting: DAY}, max_leased=3) == (1, False)
+    start(back := shop("ping", settings={}))
+    policy = back.client.get_queue("bills").policy
+    assert (getattr(policy, setting), policy.max_leased) == (DAY, 0)
+    assert bill(**{setting: DAY}) == (1, False)
+    assert bill()[1]
+    assert getattr(back.client.get_queue("bills").policy, setting) == 0
+
+
 def test_without_kept_keys_only_the_first_worker_warns(start):
-    assert [start(shop(task, settings={})) for task in ("bill", "invoice", "invoice")] == [[], ["bill"], []]
+    deploys = ("bill", "invoice", "invoice", "bill")
+    assert [start(shop(task, settings={})) for task in deploys] == [[], ["bill"], [], []]
 
 
 def test_what_is_no_rename(start):
@@ -122,7 +180,8 @@ def test_the_rules_of_a_removed_task_go_after_a_day_unless_it_has_jobs(start, sk
 
 @pytest.mark.parametrize("body", ["", "[]", '{"tasks": 1, "gone": {}}', '{"tasks": [], "gone": {"a": "b"}}'])
 def test_a_note_that_makes_no_sense_is_replaced(start, body):
-    shop().client.send("ftqueue.releases.shop", body, key="tasks/default", replace=True, delay=3600)
+    for key in ("tasks/default", "moves/tasks"):
+        shop().client.send("ftqueue.releases.shop", body, key=key, replace=True, delay=3600)
     assert [start(shop(task)) for task in ("bill", "invoice")] == [[], ["bill"]]
 
 

@@ -1,4 +1,4 @@
-// A deploy that renames or removes a task.
+// A deploy that renames, moves or removes a task.
 
 import assert from "node:assert/strict";
 import { mock, test } from "node:test";
@@ -36,8 +36,6 @@ for (const setting of ["keepKeys", "keyWindow"]) {
     const { start } = shop({ [setting]: "30d" });
     assert.equal(await start("bill", "mail"), "");
     assert.equal(await start("invoice", "mail"), "bill");
-    // An old worker restarts.
-    assert.equal(await start("bill", "mail"), "");
     ahead = 29 * DAY;
     assert.equal(await start("invoice", "mail"), "bill");
     ahead = 30 * DAY;
@@ -45,9 +43,64 @@ for (const setting of ["keepKeys", "keyWindow"]) {
   });
 }
 
+test("the rollback of a rename warns while keys are kept", async () => {
+  const { release, start } = shop();
+  assert.deepEqual([await start("bill"), await start("invoice")], ["", "bill"]);
+  assert.equal(kept((await release(["bill"]).app.drift()).map(({ message }) => message)), "invoice");
+  assert.equal(await start("bill"), "invoice");
+  ahead = 29 * DAY;
+  assert.equal(await start("bill"), "invoice");
+  ahead = 30 * DAY;
+  assert.equal(await start("bill"), "");
+});
+
+test("a task that leaves its kept keys gets a warning", async () => {
+  const { client, queue: name } = shop();
+  const billing = (suffix: string) => {
+    const made = newApp({ ...cluster.options, defaults: "0.6", name, queue: `${name}.${suffix}` });
+    made.app.queue(`${name}.${suffix}`, { keepKeys: suffix === "plain" ? 0 : "30d" });
+    made.app.task("bill", () => {});
+    return made;
+  };
+  const named = (lines: string[]) => lines.flatMap((it) => it.match(/(\w+): the task 'bill' has moved/)?.[1] ?? []).join();
+  /** The queues that the check warns of. A worker must name the same. */
+  const left = async (suffix: string) => {
+    const { app, log } = billing(suffix);
+    const checked = named((await app.drift()).map(({ message }) => message));
+    await app.run({ untilEmpty: true });
+    assert.equal(named(log), checked);
+    return checked;
+  };
+  assert.deepEqual([await left("plain"), await left("bills"), await left("invoices")], ["", "", "bills"]);
+  ahead = 29 * DAY;
+  assert.equal(await left("invoices"), "bills");
+  ahead = 30 * DAY;
+  assert.deepEqual([await left("invoices"), await left("bills")], ["", "invoices"]);
+  await billing("bills").app.declare();
+  assert.equal(await left("bills"), "");
+  // All libraries have this form.
+  const { item } = await client.call("GetItem", { queue: `ftqueue.releases.${name}`, key: "moves/tasks", asText: true });
+  assert.equal(item.text, `{"bill":{"${name}.bills":0}}`);
+});
+
+test("a rollback frees keys only in a queue that it uses", async () => {
+  const { client, queue, release } = shop({});
+  const deploy = async (settings?: QueueSettings) => {
+    const { app, log, start } = release(["ping"]);
+    if (settings) app.queue(`${queue}.bills`, settings);
+    await start();
+    const { policy } = (await client.call("GetQueue", { queue: `${queue}.bills` })).queue;
+    return [policy?.keepKeys, policy?.keyWindow, policy?.maxLeased, log.filter((it) => /kept keys are freed/.test(it)).length];
+  };
+  assert.deepEqual(await deploy({ keepKeys: DAY, keyWindow: DAY, maxLeased: 3 }), [DAY, DAY, 3, 0]);
+  assert.deepEqual(await deploy(), [DAY, DAY, 0, 0]);
+  assert.deepEqual(await deploy({ maxLeased: 3 }), [0, 0, 3, 2]);
+});
+
 test("without kept keys, only the first worker warns", async () => {
   const { start } = shop({});
   assert.deepEqual([await start("bill"), await start("invoice"), await start("invoice")], ["", "bill", ""]);
+  assert.equal(await start("bill"), "");
 });
 
 test("what is no rename", async () => {

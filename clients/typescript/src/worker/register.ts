@@ -6,6 +6,7 @@
 // | `stored/…`  | release that has stored a queue                  | `queue`, `release`, `schedules` by name, `patterns` |
 // | `setting/…` | declared setting                                 | `queue`, `setting`; `value`, which it had before    |
 // | `tasks/…`   | queue; `read` leaves these to renames.ts         | `tasks`; `gone`, with a time for each name          |
+// | `moves/tasks` | app; `read` leaves it to moves.ts              | for each task, its queues, each with a time         |
 
 import { ignore } from "../client/errors.js";
 import type { Item, NewItemInput } from "../generated/api.js";
@@ -17,6 +18,7 @@ import { camelCase, declaredValues, isDuration, requestOf, snakeCase, storedValu
 import { pages } from "../tasks/tree.js";
 import { DAY } from "../time.js";
 
+export const KEEP_KEYS = ["keep_keys", "key_window"];
 const MOST_READ = 20_000;
 const NEEDED = {
   release: ["release", "queues"],
@@ -42,12 +44,12 @@ export interface Note {
 
 export type Notes = Record<Kind, Note[]>;
 
-export function keyOf(kind: Kind | "tasks", name: string): string {
+export function keyOf(kind: Kind | "tasks" | "moves", name: string): string {
   return shortened(`${kind}/${name}`);
 }
 
 /** Without `replace`, the first note of a name stays. */
-export function newNote(kind: Kind | "tasks", name: string, fields: object, replace = false): NewItemInput {
+export function newNote(kind: Kind | "tasks" | "moves", name: string, fields: object, replace = false): NewItemInput {
   // Ready jobs would set off the alert for jobs that wait.
   return { text: JSON.stringify(fields), key: keyOf(kind, name), replace, delay: 365 * DAY };
 }
@@ -131,8 +133,12 @@ export class Register {
       const request = requestOf(queue, { [name]: rate ?? (isDuration(name) ? Number(value) * 1000 : value) });
       // A limit of 20 that was set would cap the attempts of tasks for good.
       const defaultAttempts = request.maxAttempts === DEFAULT_ATTEMPTS || undefined;
+      const before = KEEP_KEYS.includes(setting) && (await this.app.client.call("SetQueue", { queue, mustExist: true })).queue;
       await this.app.client.call("SetQueue", { ...request, defaultAttempts, mustExist: true });
       this.app.logger.info(oneLine(`${name} of ${queue} is ${JSON.stringify(value)} again: the app no longer declares it`));
+      if (before && Number(value) * 1000 < Number(storedValues(before.overrides ?? before)[name])) {
+        this.app.logger.warn(oneLine(`${queue} has a shorter ${name} again: kept keys are freed, so jobs can run twice`));
+      }
     } catch (error) {
       if (!(error instanceof TypeError || error instanceof RangeError)) ignore("NOT_FOUND", "INVALID_ARGUMENT")(error);
     }

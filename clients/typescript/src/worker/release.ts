@@ -16,7 +16,7 @@ import { MINUTE, sleep } from "../time.js";
 import { makeUp } from "./firings.js";
 import type { Missing } from "./missing.js";
 import { Orphans } from "./orphans.js";
-import { keyOf, type Note, type Notes, newNote, Register } from "./register.js";
+import { KEEP_KEYS, keyOf, type Note, type Notes, newNote, Register } from "./register.js";
 
 const ROUND = 10_000;
 // After this silence a worker counts as gone.
@@ -183,7 +183,9 @@ export class Release {
     }
 
     const others = stored.filter((note) => note.release !== release);
-    const outdated = noted.filter(({ setting }) => !settings.includes(setting));
+    // The release that returns to an unused queue needs its keys, and freed keys never come back.
+    const staying = this.#claims.includes(queue) ? settings : KEEP_KEYS;
+    const outdated = noted.filter(({ setting }) => !staying.includes(setting));
     const news = others.filter(({ id }) => !this.#undone.has(id));
     const tell = (what: string) =>
       app.logger.info(oneLine(`deleted the ${what} of ${queue}: the app ${app.name} no longer has it`));

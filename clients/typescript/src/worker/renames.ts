@@ -1,7 +1,7 @@
 // Notices a task that was renamed. Its keys and its jobs go by its name, so they would silently stop counting.
 //
-// The register has a note of each queue's tasks. A rename is a task that goes while a new one comes. A task that returns is
-// not new, so a rollback, an old worker and the cure are no renames. It only warns, because the two can be unrelated.
+// The register has a note of each queue's tasks. A rename is a task that goes while a new one comes. A task that returns, as
+// in a rollback, counts as new only if the queue keeps keys. It only warns, because the two can be unrelated.
 
 import { CallError, ignore } from "../client/errors.js";
 import type { Queue } from "../generated/api.js";
@@ -10,6 +10,7 @@ import { oneLine } from "../tasks/items.js";
 import { readObject } from "../tasks/json.js";
 import type { Registry } from "../tasks/registry.js";
 import { millis } from "../time.js";
+import { findMoves, noteMoves } from "./moves.js";
 import { keyOf, newNote, Register } from "./register.js";
 
 // For how many seconds a task is remembered after its warning. Old workers would store its rules again.
@@ -17,7 +18,7 @@ const MEMORY = 86_400;
 
 /** It only reads. */
 export async function findRenames(app: Registry): Promise<Drift[]> {
-  const found: Drift[] = [];
+  const found = queuesOf(app, []).size ? await findMoves(app) : [];
   for (const queue of queuesOf(app, [])) {
     found.push(...(await survey(app, queue)).warnings.map((message) => ({ queue, kind: "differs" as const, message })));
   }
@@ -31,6 +32,7 @@ export async function noteRenames(app: Registry, worksOn?: readonly string[]): P
     if (millis(keepKeys ?? 0) || millis(keyWindow ?? 0)) app.logger.warn(oneLine(line));
   }
   try {
+    if (queuesOf(app, []).size) await noteMoves(app, !worksOn);
     for (const name of queuesOf(app, worksOn ?? [])) {
       const { queue, now, all, tasks, gone, warnings } = await survey(app, name);
       for (const line of warnings) app.logger.warn(line);
@@ -69,13 +71,14 @@ async function survey(app: Registry, name: string) {
   // Events go by their topic.
   const own = app.handled().flatMap((task) => (task.queue === name && !task.options.topics?.length ? task.name : []));
   const [lost, hasNew] = [before.filter((it) => !all.has(it)), own.some((it) => !before.includes(it) && !gone.has(it))];
-  const kept = hasNew ? Math.max(queue?.policy?.keepKeys ?? 0, queue?.policy?.keyWindow ?? 0) / 1000 : 0;
+  const hasGained = own.some((it) => !before.includes(it));
+  const kept = hasGained ? Math.max(queue?.policy?.keepKeys ?? 0, queue?.policy?.keyWindow ?? 0) / 1000 : 0;
   for (const task of lost) gone.set(task, Math.max(gone.get(task) ?? 0, now + kept));
   const renamed = [...gone].filter(([task, end]) => !all.has(task) && (end > now || (hasNew && lost.includes(task))));
   const warnings = renamed.map(([task]) =>
     oneLine(
-      `${name}: the app has lost the task '${task}', and has a new one. If that is a rename, its keys no longer count and ` +
-        `its jobs find no worker: keep the name '${task}'. If it was removed on purpose, call app.declare() once`,
+      `${name}: the app has lost the task '${task}', and has gained another. If that is a rename or its rollback, its keys ` +
+        `no longer count and its jobs find no worker: keep the name '${task}'. To accept the change, call app.declare() once`,
     ),
   );
   // A queue can also have rules for the tasks of other queues.

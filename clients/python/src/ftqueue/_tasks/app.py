@@ -227,7 +227,7 @@ class App:
         """Stores the declared settings, schedules, subscriptions, failure handlers and max attempts. Workers do that by themselves.
 
         Only this call turns off a failure handler, or a task's max attempts, that the code no longer has.
-        It also warns for the last time of a task that seems renamed.
+        It also warns for the last time of a task that seems renamed, or has moved.
 
         Args:
             prune: Also delete, in the app's queues, schedules that any app once declared and this one does not.

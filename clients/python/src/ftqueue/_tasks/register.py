@@ -7,6 +7,7 @@
 | `stored/…` | release that has stored a queue | `queue`, `release`; `schedules`, by name; `patterns` of its subscriptions |
 | `setting/…` | declared setting | `queue`, `setting`; `value`, which it had before |
 | `tasks/…` | queue; `read` leaves these to `renames` | `tasks`; `gone`, with a time for each name |
+| `moves/tasks` | app; `read` leaves it to `moves` | for each task, its queues, each with a time |
 """
 
 import contextlib

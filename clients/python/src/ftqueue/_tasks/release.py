@@ -178,7 +178,9 @@ class Release:
         others = [note for note in stored if note.fields["release"] != self._id]
         fresh = [note.fields for note in others if note.id not in self._undone]
         app = self._declared.app
-        outdated = [note for name, note in noted.items() if name not in settings]
+        # The release that returns to an unused queue needs its keys, and freed keys never come back.
+        staying = settings if queue in self._claims else undo.KEEP_KEYS
+        outdated = [note for name, note in noted.items() if name not in staying]
         try:
             removed = {name for note in others for name in note.fields["schedules"]}.difference(schedules)
             served = {name for note in others if note.fields["release"] in running for name in note.fields["schedules"]}

@@ -1,7 +1,7 @@
 """Notices a task that was renamed. Its keys and its jobs go by its name, so they would silently stop counting.
 
-The register has a note of each queue's tasks. A rename is a task that goes while a new one comes. A task that returns is
-not new, so a rollback, an old worker and the cure are no renames. It only warns, because the two can be unrelated.
+The register has a note of each queue's tasks. A rename is a task that goes while a new one comes. A task that returns, as
+in a rollback, counts as new only if the queue keeps keys. It only warns, because the two can be unrelated.
 """
 
 import contextlib
@@ -16,6 +16,7 @@ from .._plain import pb, queues
 from .._plain.session import Session
 from .._plain.steps import Steps
 from ..errors import Error, NotFound
+from . import moves
 from .declared import Declared
 from .host import TaskFacts
 from .register import Register, key_of, new_note
@@ -47,7 +48,7 @@ class Renames:
 
     def find(self) -> Steps[list[tuple[str, str]]]:
         """The queue and the warning of each. It only reads."""
-        found = []
+        found = (yield from self._moves(int(time.time()))).warnings if self._queues else []
         for queue in self._queues:
             found += [(queue, _warning(task)) for task in (yield from self._survey(queue, int(time.time()))).renamed]
         return found
@@ -61,8 +62,13 @@ class Renames:
                 log.warning("queue %r keeps keys, and a renamed task would lose them unnoticed: %s", queue, cure)
         # Jobs must run, and a deploy step needs no permission on the register.
         with contextlib.suppress(Error):
+            if self._queues:
+                yield from moves.note(self._register, (yield from self._moves(int(time.time()))), accept)
             for queue in self._queues:
                 yield from self._note(queue, accept)
+
+    def _moves(self, now: int) -> Steps[moves.Survey]:
+        return moves.survey(self._session, self._register, self._tasks.values(), now)
 
     def _note(self, name: str, accept: bool) -> Steps[None]:
         now = int(time.time())
@@ -93,7 +99,7 @@ class Renames:
             if it.queue == name and not (it.topics or it.name.endswith(ON_FAILURE))
         }
         lost, has_new = before - self._tasks.keys(), bool(own - before - gone.keys())
-        kept = max(queue.policy.keep_keys.seconds, queue.policy.key_window.seconds) if has_new else 0
+        kept = max(queue.policy.keep_keys.seconds, queue.policy.key_window.seconds) if own - before else 0
         gone |= {task: max(gone.get(task, 0), now + kept) for task in lost}
         renamed = [it for it in sorted(gone.keys() - self._tasks.keys()) if gone[it] > now or (has_new and it in lost)]
         # A queue can also have rules for the tasks of other queues.
@@ -117,6 +123,7 @@ class Renames:
 
 def _warning(task: str) -> str:
     return (
-        f"the app has lost the task {task!r}, and has a new one. If that is a rename, its keys no longer count and its jobs "
-        f"find no worker: keep its name with @app.task(name={task!r}). If it was removed on purpose, run --declare once"
+        f"the app has lost the task {task!r}, and has gained another. If that is a rename or its rollback, "
+        f"its keys no longer count and its jobs find no worker: keep its name with @app.task(name={task!r}). "
+        "To accept the change, run --declare once"
     )

@@ -16,6 +16,7 @@ from .rules import DEFAULT_ATTEMPTS
 
 log = logging.getLogger("ftqueue")
 RATES = ("rate", "rate_per_group")
+KEEP_KEYS = ("keep_keys", "key_window")
 
 
 def values_of(queue: Queue, *, in_force: bool = False) -> dict[str, Any]:
@@ -56,10 +57,12 @@ def restore(session: Session, note: Note) -> Steps[None]:
     queue, name, value = note.fields["queue"], note.fields["setting"], note.fields["value"]
     # A queue that was deleted stays so, and a note that makes no sense changes nothing.
     with contextlib.suppress(NotFound, InvalidRequest, TypeError, ValueError, OverflowError):
-        yield from queues.get_queue(session, queue)
+        present = values_of((yield from queues.get_queue(session, queue)))
         value = Rate(*value) if name in RATES else value
         request = convert.set_queue(queue, cast(QueueSettings, {name: value}))
         # Otherwise it would cap the max attempts of tasks for good.
         request.default_attempts = name == "max_attempts" and value == DEFAULT_ATTEMPTS
         yield from session.call("SetQueue", request)
         log.info("%s of queue %r is %r again: the app no longer declares it", name, queue, value)
+        if name in KEEP_KEYS and value < present[name]:
+            log.warning("queue %r has a shorter %s again: kept keys are freed, so jobs can run twice", queue, name)

@@ -1,0 +1,52 @@
+// Notices a task that has left a queue that keeps keys. Keys belong to their queue, so they would silently stop counting.
+
+import { ignore } from "../client/errors.js";
+import type { Drift } from "../tasks/drift.js";
+import { oneLine } from "../tasks/items.js";
+import { readObject } from "../tasks/json.js";
+import type { Registry } from "../tasks/registry.js";
+import { keyOf, newNote, Register } from "./register.js";
+
+/** It only reads. */
+export async function findMoves(app: Registry): Promise<Drift[]> {
+  return (await survey(app, false)).found;
+}
+
+/** Warns, and notes the queues. With `accept`, these warnings are the last. */
+export async function noteMoves(app: Registry, accept: boolean): Promise<void> {
+  const { places, found } = await survey(app, accept);
+  for (const { message } of found) app.logger.warn(message);
+  await new Register(app).write([newNote("moves", "tasks", Object.fromEntries(places), true)]);
+}
+
+/** Tasks that the app lacks stay noted, because they can return in another queue. */
+async function survey(app: Registry, accept: boolean) {
+  const now = Math.floor(Date.now() / 1000);
+  const place = { queue: new Register(app).queue, key: keyOf("moves", "tasks") };
+  const item = (await app.client.call("GetItem", place).catch(ignore("NOT_FOUND")))?.item;
+  // The queues of each task: 0 for its present one, and for each earlier one the Unix time at which its warning ends.
+  const places = new Map<string, unknown>(Object.entries((item && readObject(item.body)) ?? {}));
+  const found: Drift[] = [];
+  for (const { name, queue: home } of app.handled()) {
+    const next = new Map([[home, 0]]);
+    for (const [queue, noted] of Object.entries(Object(places.get(name)))) {
+      const end = queue === home ? 0 : Number(noted) || now + (await kept(app, queue));
+      if (end <= now) continue;
+      if (!accept) next.set(queue, end);
+      const message = oneLine(
+        `${queue}: the task '${name}' has moved to the queue ${home}, where its kept keys do not count: ` +
+          "keep its queue until the keys have expired. To accept the change, call app.declare() once",
+      );
+      found.push({ queue, kind: "differs", message });
+    }
+    places.set(name, Object.fromEntries(next));
+  }
+  return { places, found };
+}
+
+/** In seconds. */
+async function kept({ client }: Registry, queue: string): Promise<number> {
+  // The app can have lost its permissions on a queue that it has left.
+  const present = await client.call("GetQueue", { queue }).catch(ignore("NOT_FOUND", "PERMISSION_DENIED", "INVALID_ARGUMENT"));
+  return Math.max(present?.queue.policy?.keepKeys ?? 0, present?.queue.policy?.keyWindow ?? 0) / 1000;
+}
