@@ -11,7 +11,7 @@ use tonic_types::StatusExt as _;
 
 use super::raw;
 use super::victim::target;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, LIMIT};
 
 #[tokio::test]
 async fn deadlines_pass_while_a_majority_is_paused() {
@@ -54,16 +54,27 @@ async fn deadlines_pass_while_a_majority_is_paused() {
 
     cluster.replicas[1].signal(Signal::CONT);
     cluster.replicas[2].signal(Signal::CONT);
-    for replica in &cluster.replicas {
-        replica.until(tonic_health::pb::health_check_response::ServingStatus::Serving).await;
-    }
+    // Health is no promise here: the two have read that the first does not hear them, and can form a view without it.
+    let resumed = Instant::now();
     for (label, outcome) in outcomes {
-        let answer = client.q_id(QIdRequest { label }).await.unwrap().into_inner();
+        let answer = loop {
+            match client.q_id(QIdRequest { label }).await {
+                Ok(answer) => break answer.into_inner(),
+                Err(status) => {
+                    assert_eq!(status.code(), Code::Unavailable, "{status:?}");
+                    assert!(resumed.elapsed() < LIMIT, "it does not serve again: {status:?}");
+                    tokio::time::sleep(Duration::from_millis(10)).await;
+                }
+            }
+        };
         match outcome.as_str() {
             "unknown" => {}
             "not_executed" => assert_eq!(answer.queue_id, -1, "label {label}"),
             other => panic!("another outcome: {other}"),
         }
+    }
+    for replica in &cluster.replicas {
+        replica.until(tonic_health::pb::health_check_response::ServingStatus::Serving).await;
     }
 }
 
