@@ -110,3 +110,27 @@ func TestRunFailsForADeadLetterAndForAQueueThatStaysFull(t *testing.T) {
 		}
 	}
 }
+
+func TestAChildIsNeverReplaced(t *testing.T) {
+	for _, state := range []string{"waiting", "running", "dead"} {
+		fake, index := ftqueuetest.New(t), task.Using(ftqueue.Key("same"), ftqueue.Replace())
+		id := must(task.Send(t.Context(), fake.Client, args{"parent"}))
+		worker := ftqueue.NewWorker(fake.Client, ftqueue.WorkerConfig{Concurrency: 1})
+		task.Handle(worker, func(ctx context.Context, job *ftqueue.Job, a args) error {
+			switch a.Name {
+			case "parent":
+				return ftqueue.Spawn(ctx, job, "all", index.Each([]args{{state}}))
+			case "dead":
+				return ftqueue.Reject(errors.New("broken"))
+			case "running":
+				must(index.Send(ctx, fake.Client, args{}))
+			}
+			return ftqueue.Snooze(time.Hour, "later")
+		})
+		_ = worker.RunUntilEmpty(t.Context())
+		newer := must(index.Send(t.Context(), fake.Client, args{}))
+		if children := must(task.Status(t.Context(), fake.Client, id)).Children; newer == 0 || children.Live+children.Dead != 1 {
+			t.Errorf("%s: the newer job has the id %d, and the children are %+v", state, newer, children)
+		}
+	}
+}

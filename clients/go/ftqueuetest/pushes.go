@@ -153,7 +153,7 @@ func (f *Fake) askKey(p *plan, before []*plan) {
 	case p.Replace && (slices.ContainsFunc(waiting, func(o *job) bool { return o.Replace }) || (earlier != nil && earlier[0].Replace)):
 		p.replaced = filter(waiting, p.replaces)
 		for _, o := range earlier {
-			o.isSkipped = p.replaces(o.job)
+			o.isSkipped = p.follows(o.job)
 		}
 	case earlier != nil || q.keeps(p.job, f.now):
 		p.isSkipped = true
@@ -162,7 +162,10 @@ func (f *Fake) askKey(p *plan, before []*plan) {
 	}
 }
 
-func (j *job) replaces(old *job) bool {
+// replaces leaves out a stored child, because its parent would die.
+func (j *job) replaces(old *job) bool { return !old.Child && j.follows(old) }
+
+func (j *job) follows(old *job) bool {
 	return j.Replace && old.Replace && old.Queue == j.Queue && old.hasKey(j.Key, j.KeyScope) && (j.Topic == "" || j.Topic == old.Topic)
 }
 

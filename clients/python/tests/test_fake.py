@@ -100,6 +100,26 @@ def app(fake):
     return ftqueue.App()
 
 
+@pytest.mark.parametrize("state", ["waiting", "running", "dead"])
+def test_a_child_is_never_replaced(fake, app, state):
+    @app.task(key="same", replace=True, queue="index")
+    def index(job, is_child):
+        if is_child and state == "running":
+            index.send(False)
+            raise ftqueue.Snooze(60)
+        if is_child and state == "dead":
+            raise ftqueue.Reject("broken")
+
+    parent = app.task(lambda job: job.join(job.spawn("all", [index.child(True)])), name="parent")
+    id = parent.send()
+    fake.run_one(app)
+    if state != "waiting":
+        fake.run_one(app, raise_errors=False)
+    assert index.send(False)
+    children = parent.status(id).children
+    assert (children.live + children.dead, children.removed) == (1, 0)
+
+
 def test_skipped_delays_keep_the_order_of_time(fake, app):
     ran = []
 

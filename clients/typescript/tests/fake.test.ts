@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
-import { Reject } from "ftqueue";
+import { Reject, Snooze } from "ftqueue";
 import { Fake } from "ftqueue/testing";
 import { newApp } from "./support.ts";
 
@@ -144,3 +144,22 @@ test("a burst is saved up, and the rate's count still holds", async () => {
   // As on a cluster, each of the three slots is held for half a minute.
   assert.deepEqual(totals, [3, 3, 6, 9]);
 });
+
+for (const state of ["waiting", "running", "dead"]) {
+  test(`a child that is ${state} is never replaced`, async () => {
+    const { app, fake } = faked();
+    const index = app.task<{ isChild?: boolean }>("index", { key: "same", replace: true });
+    index.handle(async ({ isChild }) => {
+      if (!isChild) return;
+      if (state === "dead") throw new Reject("broken");
+      if (state === "running") await index.send({});
+      throw new Snooze("1h");
+    });
+    const parent = app.task("parent", (_, job) => job.spawn("all", index, [{ isChild: true }]));
+    const id = await parent.send({});
+    await fake.run({ throwErrors: false });
+    assert(await index.send({}));
+    const { children } = await parent.status(id);
+    assert.deepEqual([children.live + children.dead, children.removed], [1, 0]);
+  });
+}

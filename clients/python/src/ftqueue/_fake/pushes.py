@@ -155,4 +155,5 @@ class Pushes:
 
 
 def _replaces(new: pb.Item, old: pb.Item) -> bool:
-    return old.replace and new.topic in ("", old.topic)
+    """A child is never replaced, because its parent would die."""
+    return old.replace and not old.child and new.topic in ("", old.topic)
