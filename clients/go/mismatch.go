@@ -67,7 +67,7 @@ func (j *Job) awaitOtherCode(since time.Time, difference error) error {
 }
 
 func forOtherCode(delay time.Duration, difference error) error {
-	return &ending{error: fmt.Errorf("waits for a worker with other code: %w", difference), delay: &delay, untried: true}
+	return &ending{error: fmt.Errorf(otherCode+"%w", difference), delay: &delay, untried: true}
 }
 
 // forgetMismatch follows a run that has not succeeded. If the run fitted, a later mismatch gets a day of its own.

@@ -64,6 +64,17 @@ func (e *PanicError) Error() string { return fmt.Sprintf("panic: %v (at %s)", e.
 // misfit leaves a job that has not begun to another release.
 func (j *Job) misfit(err error) error { return j.leave(err, true) }
 
+// The cluster reports a stall if an error begins with this.
+const otherCode = "waits for a worker with other code: "
+
+// unfit is a misfit for arguments that this code cannot take.
+func (j *Job) unfit(err error) error {
+	if _, waits := j.nextOffer(); waits {
+		err = fmt.Errorf(otherCode+"%w", err)
+	}
+	return j.misfit(err)
+}
+
 // leave offers the job again for up to a day, which costs no attempt.
 func (j *Job) leave(err error, notBegun bool) error {
 	if delay, ok := j.nextOffer(); ok {

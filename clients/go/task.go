@@ -196,7 +196,7 @@ func (j *Job) decode(body []byte, args any) error {
 		decoder.DisallowUnknownFields()
 	}
 	if err := decoder.Decode(args); err != nil {
-		return j.misfit(fmt.Errorf("its arguments do not fit: %w", err))
+		return j.unfit(fmt.Errorf("its arguments do not fit: %w", err))
 	}
 	return nil
 }

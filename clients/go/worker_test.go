@@ -86,6 +86,7 @@ func TestAJobOfAnotherReleaseCostsNoAttempt(t *testing.T) {
 		s.isDead(list, "not a JSON object")
 		s.has(s.job(misfits["no task"]).LastError, "keep an old name until its jobs are done")
 		for text, id := range misfits {
+			s.equal(strings.HasPrefix(s.job(id).LastError, "waits for a worker with other code: "), text != "no task")
 			s.equal([]any{text, s.job(id).Attempts, strings.Contains(s.job(id).LastError, text)}, []any{text, uint32(0), true})
 		}
 	})

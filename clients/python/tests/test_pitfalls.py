@@ -265,6 +265,7 @@ def test_a_job_from_before_a_new_parameter(fake, app):
     app.task(lambda job, cc: None, name="mail")
     job = fake.run_one(app, raise_errors=False)
     assert job.state == "delayed" and "'cc'. Give a new parameter a default" in job.last_error
+    assert job.last_error.startswith("waits for a worker with other code: TypeError: the arguments do not fit")
 
 
 def test_a_job_of_a_renamed_function(fake, app):

@@ -72,7 +72,7 @@ onBoth("jobs that this code cannot run cost no attempt, unless their body is wro
   assert.deepEqual(
     jobs.map(({ item }) => `${item.attempts} ${item.lastError.split(";")[0]}`),
     [
-      "0 the arguments do not fit",
+      "0 waits for a worker with other code: the arguments do not fit",
       "0 this worker has no task 'other': start a worker that has it, and keep a renamed task's old name until its jobs are done",
       "1 the body is not a JSON object",
     ],

@@ -37,10 +37,13 @@ export class Reject extends Error {
 export class Misfit extends Error {
   /** In milliseconds. By default it follows from the job's age. */
   readonly delay?: number;
+  /** Begins the job's last error for as long as it costs no attempt. */
+  readonly lead: string;
 
-  constructor(message: string, options: { delay?: number; cause?: unknown } = {}) {
+  constructor(message: string, options: { delay?: number; lead?: string; cause?: unknown } = {}) {
     super(message, options);
     this.delay = options.delay;
+    this.lead = options.lead ?? "";
   }
 }
 

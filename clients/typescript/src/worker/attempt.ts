@@ -1,5 +1,6 @@
 import type { Item } from "../generated/api.js";
 import { partsOf } from "../tasks/batch.js";
+import { OTHER_CODE } from "../tasks/checkpoint.js";
 import { Misfit, Reject, storable, Wait } from "../tasks/endings.js";
 import { Flow } from "../tasks/flow.js";
 import { argumentsOf, BATCH, LABEL, MAX_BYTES, MAX_SAVED, type Outgoing, oneLine, Parcel, TOO_LARGE } from "../tasks/items.js";
@@ -193,7 +194,7 @@ export class Attempt {
     let args = argumentsOf(this.item);
     if (!args) throw new Reject("the body is not a JSON object");
     if (headers[BATCH] && !this.item.topic) {
-      if (!options.batch) throw new Misfit("the job is a batch, but its task lacks { batch: true }");
+      if (!options.batch) throw new Misfit("the job is a batch, but its task lacks { batch: true }", { lead: OTHER_CODE });
       // The worker pushes with its own permissions. The sender can already push to this queue, and have it run any task.
       const queues = [(this.item.source ?? this.item).queue, ...(options.batchQueues ?? [])];
       const allows = (queue = "", name?: string) =>
@@ -205,7 +206,7 @@ export class Attempt {
     try {
       return options.parse ? options.parse(args) : args;
     } catch (cause) {
-      throw new Misfit("the arguments do not fit", { cause });
+      throw new Misfit("the arguments do not fit", { cause, lead: OTHER_CODE });
     }
   }
 

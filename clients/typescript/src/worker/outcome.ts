@@ -35,8 +35,8 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
   const error = describe(thrown) + (attempt.running ? `; its function ${STILL_RUNS}` : "");
   const offer = thrown instanceof Misfit && (thrown.delay ?? nextOffer(item));
   if (offer) {
-    if (item.lastError !== error) log("warn", `waits for another worker: ${error}`);
-    return { error, delay: offer, untried: true, notBegun: !attempt.hasBegun };
+    if (item.lastError !== thrown.lead + error) log("warn", `waits for another worker: ${error}`);
+    return { error: thrown.lead + error, delay: offer, untried: true, notBegun: !attempt.hasBegun };
   }
   const [ofTask, ofQueue] = [task?.options.maxAttempts || Infinity, item.maxAttempts || Infinity];
   const stop = thrown instanceof Stop ? thrown.why : undefined;

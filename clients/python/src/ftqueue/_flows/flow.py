@@ -13,7 +13,7 @@ from .._tasks import outcome
 from .._tasks.arguments import ReturnCodec
 from .._tasks.causes import leaves
 from .._tasks.job import FlowError, Job, JobStopped, Snooze
-from .._tasks.misfit import next_offer, offer_after
+from .._tasks.misfit import OTHER_CODE, next_offer, offer_after
 from .._tasks.signature import check_ran
 from .._tasks.task import Task
 from ..errors import Denied, Error, Full, InvalidRequest, LeaseLost
@@ -143,7 +143,7 @@ class Flow:
         self._end(FlowError(*error.args).with_traceback(error.__traceback__) if isinstance(error, Mismatch) else error)
 
     def _await_other_code(self, difference: str, delay: float, checkpoint: bytes = b"") -> NoReturn:
-        why = f"waits for a worker with other code: {difference}"
+        why = OTHER_CODE + difference
         log.log(logging.DEBUG if self._job.item.last_error == why else logging.WARNING, "%r %s", self._job, why)
         self._pause(Ending(delay=delay, why=why, checkpoint=checkpoint))
 

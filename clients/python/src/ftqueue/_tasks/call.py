@@ -21,7 +21,7 @@ from .._plain.steps import Steps, run, run_async
 from .causes import leaves, longest_retry, only_retries
 from .hooks import around_job, follow_up_event, has_hooks
 from .job import Job, JobStopped, Reject, Retry, Snooze
-from .misfit import misfit, unfit_arguments
+from .misfit import OTHER_CODE, misfit, unfit_arguments
 from .offshoots import Offshoots, collect_in
 from .task import Task
 from .threads import Interrupted, Threads, raise_in
@@ -167,13 +167,14 @@ def _arguments(task: Task[Any], job: Job) -> tuple[dict[str, Any], batch.Batch |
     jobs = None
     if BATCH in job.item.headers and not job.item.topic:
         if batch.RESULTS not in task._signature.parameters:
-            raise misfit(job.item, TypeError(f"{task.name} has no parameter {batch.RESULTS!r}, so it ends no batch"))
+            why = f"{task.name} has no parameter {batch.RESULTS!r}, so it ends no batch"
+            raise misfit(job.item, TypeError(why), OTHER_CODE)
         jobs, plain = batch.read(plain)
         check_queues(task, job, jobs)
     try:
         return task._codec.decode(task._taken(plain) if job.item.topic else plain, job.item.headers), jobs
     except ValueError as error:
-        raise misfit(job.item, error) from error.__cause__
+        raise misfit(job.item, error, OTHER_CODE) from error.__cause__
 
 
 def _raise_if_unfit(task: Task[Any], job: Job, arguments: dict[str, Any], raised: TypeError) -> None:

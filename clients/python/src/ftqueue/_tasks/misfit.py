@@ -17,14 +17,16 @@ _SHORTEST, _LONGEST = 1, 60
 _PATIENCE_OF_SIGNAL = 3600
 # Each job of Django's backend has this header.
 DJANGO = "django.using"
+# The cluster reports a stall if an error begins with this.
+OTHER_CODE = "waits for a worker with other code: "
 
 
 class Misfit(Retry):
-    """The item goes back untried, for `wait` seconds."""
+    """The item goes back untried, for `wait` seconds. Its last error begins with `lead`."""
 
-    def __init__(self, error: Exception, wait: float) -> None:
+    def __init__(self, error: Exception, wait: float, lead: str = "") -> None:
         super().__init__(f"{type(error).__name__}: {error}")
-        self.wait = wait
+        self.wait, self.lead = wait, lead
 
 
 def unknown_task(item: Item) -> Exception:
@@ -39,12 +41,12 @@ def unknown_task(item: Item) -> Exception:
 
 def unfit_arguments(item: Item, why: str) -> Exception:
     cure = "Give a new parameter a default, and keep an old one until its jobs are done"
-    return misfit(item, TypeError(f"{why}. {cure}"))
+    return misfit(item, TypeError(f"{why}. {cure}"), OTHER_CODE)
 
 
-def misfit(item: Item, error: Exception) -> Exception:
+def misfit(item: Item, error: Exception, lead: str = "") -> Exception:
     """What ends the job: a `Misfit`, or the error itself if the item has waited long enough."""
-    return Misfit(error, delay) if (delay := next_offer(item)) else error
+    return Misfit(error, delay, lead) if (delay := next_offer(item)) else error
 
 
 def next_offer(item: Item) -> float | None:

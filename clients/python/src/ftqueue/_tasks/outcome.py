@@ -61,7 +61,7 @@ def raised(job: Job, error: BaseException) -> GiveBack:
         # Only once for each item: its last error shows that this has happened before.
         level = logging.DEBUG if job.item.last_error else logging.WARNING
         log.log(level, "%r waits for another worker: %s", job, str(error))
-        return GiveBack(str(error), error.wait, untried=True, not_begun=not job._ending)
+        return GiveBack(error.lead + str(error), error.wait, untried=True, not_begun=not job._ending)
     text, inner = describe(error), leaves(error)
     retry = longest_retry(inner)
     delay = None if retry is None or retry.delay is None else seconds(retry.delay)
