@@ -35,6 +35,17 @@ func takesResults(args reflect.Type) bool {
 	return args != nil && has("results") && !has("")
 }
 
+// needsResults reports whether the elements of the field "results" promise a result.
+func needsResults(args reflect.Type) bool {
+	for args.Kind() == reflect.Pointer {
+		args = args.Elem()
+	}
+	return args.Kind() == reflect.Struct && slices.ContainsFunc(reflect.VisibleFields(args), func(field reflect.StructField) bool {
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		return strings.EqualFold(cmp.Or(name, field.Name), "results") && field.Type.Kind() == reflect.Slice && promisesResult(field.Type.Elem())
+	})
+}
+
 type newBatch struct {
 	args     any
 	children []NewJob
@@ -139,7 +150,7 @@ func (j *Job) canStart(headers map[string]string, queue string) bool {
 // runBatch runs the children of a batch, and fills the arguments of its task.
 func (j *Job) runBatch(ctx context.Context, args any) error {
 	if !takesResults(reflect.TypeOf(args)) {
-		return j.misfit(errNoBatch)
+		return j.unfit(errNoBatch)
 	}
 	var body batchBody
 	if err := json.Unmarshal(j.Body, &body); err != nil || body.Jobs == nil {
@@ -159,7 +170,9 @@ func (j *Job) runBatch(ctx context.Context, args any) error {
 	if err := Spawn(ctx, j, batchHeader, body.children, AllowSiblings()); err != nil {
 		return err
 	}
-	results, err := Join[json.RawMessage](ctx, j, func(o *flowOptions) { o.allowFailures = body.AllowFailures })
+	results, err := Join[json.RawMessage](ctx, j, func(o *flowOptions) {
+		o.allowFailures, o.needsResults = body.AllowFailures, needsResults(reflect.TypeOf(args))
+	})
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"iter"
 	"log/slog"
 	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,6 +23,8 @@ type FlowOption func(*flowOptions)
 type flowOptions struct {
 	window                             int
 	noResults, siblings, allowFailures bool
+	// The function cannot do without a child's result, so a skip is a failure.
+	needsResults bool
 }
 
 // Window is how many children a spawn or a fold keeps live: at least 1. The default is 10,000.
@@ -150,7 +153,8 @@ func digest(first, second []byte) []byte {
 // It returns [ErrWaiting] while a child is live.
 //
 // If a child has failed, this job is dead. With [AllowFailures], that child's result is the zero R instead.
-// So is that of a child which was skipped for its key. With [Config.Defaults], that is no failure. See [Job.MissingResults].
+// So is that of a child which was skipped for its key. See [Job.MissingResults].
+// With [Config.Defaults], a skip is no failure if R promises no result: any, struct{} or [json.RawMessage].
 func Join[R any](ctx context.Context, job *Job, options ...FlowOption) (results []R, err error) {
 	f := &job.flow
 	err = job.logged(ctx, "join", "", func(e *entry) error {
@@ -167,9 +171,19 @@ func Join[R any](ctx context.Context, job *Job, options ...FlowOption) (results 
 				values[index], has[index] = result, true
 			}
 		})
+		var gaps []int
+		for index := range labels {
+			if !has[index] {
+				gaps = append(gaps, index)
+			}
+		}
 		if err == nil && e.Failed == nil {
 			e.Through = reading.Through
-			err = job.judgeChildren(ctx, e, counts, labels-reading.Got, optionsOf(options))
+			o, needed := optionsOf(options), 0
+			if o.needsResults || promisesResult(reflect.TypeFor[R]()) {
+				needed = len(gaps)
+			}
+			err = job.judgeChildren(ctx, e, counts, labels-reading.Got, needed, o)
 		}
 		if err == nil && labels-reading.Got > *e.Failed {
 			err = job.mistake("results that an earlier run has joined are lost: see `ftqueue check-bodies`")
@@ -177,15 +191,16 @@ func Join[R any](ctx context.Context, job *Job, options ...FlowOption) (results 
 		if err == nil {
 			results, f.keepsResults = values, f.keepsResults || labels > 0
 			f.pass(e)
-			for index := range labels {
-				if !has[index] {
-					f.missing = append(f.missing, index)
-				}
-			}
+			f.missing = gaps
 		}
 		return job.decide(err)
 	})
 	return results, err
+}
+
+// promisesResult reports whether a zero value would pass for a result. A pointer counts, because callers expect none to be nil without an error.
+func promisesResult(result reflect.Type) bool {
+	return result.Size() > 0 && result.Kind() != reflect.Interface && result != reflect.TypeFor[json.RawMessage]()
 }
 
 // FanOut is a [Spawn] of one child for each element, and its [Join]. So the compiler checks the types of arguments and results.
@@ -238,7 +253,12 @@ func Fold[T, R any](ctx context.Context, job *Job, name string, children iter.Se
 		}
 		if err == nil && e.Failed == nil {
 			counts.Live += uint64(e.Sent - sent)
-			err = job.judgeChildren(ctx, e, counts, e.Sent-e.Got, o)
+			needed := 0
+			// The counts cannot tell a skipped child from a skipped sibling, which is how a crawl avoids repeats.
+			if !o.siblings && promisesResult(reflect.TypeFor[R]()) {
+				needed = e.Sent - e.Got
+			}
+			err = job.judgeChildren(ctx, e, counts, e.Sent-e.Got, needed, o)
 		}
 		if err == nil {
 			f.pass(e)
@@ -333,7 +353,8 @@ func parseResult(body []byte, firstLabel, labels int) (result childResult, index
 }
 
 // judgeChildren saves nothing if the join fails, so that a retry judges again.
-func (j *Job) judgeChildren(ctx context.Context, e *entry, counts api.Children, missing int, o flowOptions) error {
+// The function relies on needed of the missing results. Only AllowFailures excuses those.
+func (j *Job) judgeChildren(ctx context.Context, e *entry, counts api.Children, missing, needed int, o flowOptions) error {
 	if counts.Live > 0 {
 		return waiting{}
 	}
@@ -344,19 +365,28 @@ func (j *Job) judgeChildren(ctx context.Context, e *entry, counts api.Children, 
 	e.Failed, e.Excused = new(max(missing, bad)), 0
 	skipped := min(j.flow.newlySkipped(e), *e.Failed)
 	if j.Client().hasDefaults() {
-		e.Excused = skipped
+		if e.Excused = skipped; !o.allowFailures {
+			e.Excused = min(skipped, max(*e.Failed-needed, 0))
+		}
 	}
 	if e.failures() > 0 && !o.allowFailures {
 		cure := ""
 		if counts.Removed > 0 {
 			cure = "; after a removal, retry from the start"
+		} else if skipped > 0 && !j.Client().hasDefaults() {
+			cure = `; with Defaults "0.6", a skipped child is no failure unless its result is expected`
 		} else if skipped > e.Excused {
-			cure = `; with Defaults "0.6", a skipped child is no failure`
+			cure = "; a child that is skipped for its key has no result: use AllowFailures, or spawn with NoResults"
 		}
 		return Reject(fmt.Errorf("%d%s: %d dead, %d removed, %d skipped; %d without a result%s%s",
 			e.failures(), joinFailed, counts.Dead, counts.Removed, counts.Skipped, max(missing-bad, 0), cure, describe(j.flow.firstFailure)))
 	}
-	return j.record(ctx, e, api.SaveRequest{})
+	err := j.record(ctx, e, api.SaveRequest{})
+	if err == nil && e.Excused > 0 {
+		j.log(slog.LevelWarn, fmt.Sprintf("goes on without %d of its children, which were skipped for their deduplication keys: "+
+			"the jobs that hold those keys may not have ended", e.Excused))
+	}
+	return err
 }
 
 const joinFailed = " of its children failed"

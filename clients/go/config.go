@@ -26,7 +26,7 @@ type Config struct {
 	//
 	//   - Each task and each topic has its own deduplication keys.
 	//   - [MaxAttempts] can exceed the queue's default of 20.
-	//   - A child that is skipped for its key is no failure.
+	//   - A child that is skipped for its key is no failure, unless its result is expected: see [Join].
 	//   - After [AllowFailures], a retry of the failed children judges the join again.
 	//   - A worker creates the dead-letter queues that its settings name.
 	//   - A worker with schedules or topics needs App.

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"iter"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -264,11 +265,14 @@ func (s *site) twins(options ...ftqueue.FlowOption) task {
 	child := s.task("square", square, ftqueue.Key("same"))
 	return s.task("parent", func(ctx context.Context, job *ftqueue.Job, _ int) (failed int, err error) {
 		for _, name := range []string{"first", "second"} {
-			results, err := child.FanOut(ctx, job, name, []number{{2}, {3}}, options...)
+			if err := ftqueue.Spawn(ctx, job, name, child.Each([]number{{2}, {3}})); err != nil {
+				return 0, err
+			}
+			results, err := ftqueue.Join[any](ctx, job, options...)
 			if err != nil {
 				return 0, err
 			}
-			s.equal([]any{results, job.MissingResults(), job.SkippedChildren()}, []any{[]int{4, 0}, []int{1}, 1})
+			s.equal([]any{results, job.MissingResults(), job.SkippedChildren()}, []any{[]any{4.0, nil}, []int{1}, 1})
 			failed = 10*failed + job.FailedChildren()
 			if _, err := awaitAmount(ctx, job, 0); err != nil {
 				return 0, err
@@ -296,7 +300,52 @@ func TestDefaultsMakeASkippedChildNoFailure(t *testing.T) {
 		must(s.client.API.RetryItems(s.ctx, api.RetryItemsRequest{Queue: s.queue}))
 		s.drain()
 		s.equal(must(parent.Result(s.ctx, s.client, id)), 0)
+		s.equal(strings.Count(s.log.String(), "goes on without 1 of its children"), 2)
 	})
+}
+
+func TestDefaultsLetASkippedChildFailOnlyIfItsResultIsExpected(t *testing.T) {
+	onBoth(t, func(old *site) {
+		s := old.switched()
+		child, add := s.task("square", square), func(sum, n int) int { return sum + n }
+		twice := func(key string) iter.Seq[ftqueue.NewJob] { return child.Using(ftqueue.Key(key)).Each(numbers(2)) }
+		flow := func(name string, function func(context.Context, *ftqueue.Job) error) uint64 {
+			return s.send(s.task(name, func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) { return 0, function(ctx, job) }), 0)
+		}
+		join := func(name string, options ...ftqueue.FlowOption) uint64 {
+			return flow(name, func(ctx context.Context, job *ftqueue.Job) error {
+				return failure(child.Using(ftqueue.Key(name)).FanOut(ctx, job, "all", numbers(2), options...))
+			})
+		}
+		fold := func(name string, options ...ftqueue.FlowOption) uint64 {
+			return flow(name, func(ctx context.Context, job *ftqueue.Job) error {
+				return failure(ftqueue.Fold(ctx, job, "all", twice(name), 0, add, options...))
+			})
+		}
+		dead := []uint64{join("join"), fold("fold"), sendBatch[int](s, "batch", twice("batch"))}
+		done := []uint64{
+			join("allowed", ftqueue.AllowFailures()), join("no results", ftqueue.NoResults()), fold("crawl", ftqueue.AllowSiblings()),
+			sendBatch[any](s, "untyped", twice("untyped")),
+			flow("never joined", func(ctx context.Context, job *ftqueue.Job) error {
+				return ftqueue.Spawn(ctx, job, "all", twice("never"))
+			}),
+		}
+		s.drain()
+		for _, id := range dead {
+			s.isDead(id, "skipped for its key has no result: use AllowFailures, or spawn with NoResults")
+		}
+		s.equal(s.settings().Dead, uint64(len(dead)))
+		s.equal(strings.Count(s.log.String(), "may not have ended"), len(done))
+	})
+}
+
+func sendBatch[R any](s *site, name string, children iter.Seq[ftqueue.NewJob]) uint64 {
+	type args struct {
+		All []R `json:"results"`
+	}
+	last := ftqueue.NewTask[args](name, ftqueue.Queue(s.queue))
+	last.Handle(s.worker, func(context.Context, *ftqueue.Job, args) error { return nil })
+	return must(s.client.Send(s.ctx, last.After(children, args{})))[0]
 }
 
 func TestDefaultsLeaveTheVerdictOfAnEarlierJoin(t *testing.T) {

@@ -235,6 +235,7 @@ def test_arguments_follow_their_annotations_also_in_jobs_from_before(ftqueue_fak
     unfit = ftqueue_fake.sent()[1]
     assert got == [(UUID, Size)]
     assert (unfit.state, unfit.attempts) == ("delayed", 0) and "give the task strict=False" in unfit.last_error
+    assert unfit.last_error.startswith("waits for a worker with other code: ValueError: argument")
     lenient = ftqueue.App(**NEW, strict=False)
     lenient.task(take)
     ftqueue_fake.run(lenient, skip_delays=True)
@@ -400,6 +401,64 @@ def test_a_skipped_child_fails_its_join_until_the_switch_is_on(fake_or_shared):
     parent.retry(id)
     fake_or_shared.run(new)
     assert (parent.result(id), seen) == (1, {"first": ([1, None], 0, 1), "second": ([1, None], 0, 1)})
+
+
+@pytest.mark.parametrize("call", ["join", "fold", "batch"])
+def test_a_skipped_child_fails_its_flow_if_its_result_is_expected(fake_or_shared, call):
+    app = ftqueue.App(**NEW)
+
+    @app.task(key="same")
+    def child(job) -> int:
+        return 1
+
+    children = [child.child(), child.child()]
+    ends = {
+        "join": app.task(lambda job: sum(job.join(job.spawn("all", children))), name="join"),
+        "fold": app.task(lambda job: job.fold("all", children, 0, operator.add), name="fold"),
+        "batch": app.task(lambda job, results: sum(results), name="batch"),
+    }
+    id = (ends[call].after(children) if call == "batch" else ends[call]).send()
+    fake_or_shared.run(app, raise_errors=False)
+    status = ends[call].status(id)
+    assert status.state == "dead"
+    assert status.error.startswith("1 of its children failed: 0 dead, 0 removed, 1 skipped")
+    assert "use allow_failures, or spawn with results=False" in status.error
+
+
+def test_a_skipped_child_is_only_logged_if_no_result_is_expected(ftqueue_fake, caplog):
+    app = ftqueue.App(**NEW)
+
+    @app.task(key="{n}")
+    def count(job, n: int) -> int:
+        if n == 5:
+            job.sibling(count, 6)
+            job.sibling(count, 6)
+        return n
+
+    @app.task(key="same")
+    def pay(job) -> None: ...
+
+    @app.task(key="same")
+    def find(job) -> int | None:
+        return 7
+
+    @app.task(keep_result=600)
+    def parent(job):
+        job.spawn("whole", [count.child(1)])
+        job.spawn("ignored", [count.child(2)] * 2, results=False)
+        job.spawn("none", [pay.child()] * 2)
+        job.spawn("optional", [find.child()] * 2)
+        joined = job.join()
+        allowed = job.join(job.spawn("allowed", [count.child(3)] * 2), allow_failures=True)
+        crawled = job.fold("crawl", [count.child(5)], 0, operator.add, siblings=True)
+        job.spawn("never joined", [count.child(4)] * 2)
+        return [list(joined), list(allowed), allowed.failed, crawled]
+
+    id = parent.send()
+    ftqueue_fake.run(app)
+    assert parent.result(id) == [[1, None, None, 7, None], [3, None], 0, 11]
+    warnings = [text for text in caplog.messages if "may not have ended" in text]
+    assert [text.partition(" goes on without ")[2][0] for text in warnings] == ["3", "1", "1", "1"]
 
 
 @both_directions

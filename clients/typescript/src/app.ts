@@ -22,8 +22,8 @@ export interface AppOptions extends ClientOptions {
   name?: string;
   /**
    * Chooses the defaults of that release. With "0.6", each task and each topic has its own deduplication keys, a task's
-   * `maxAttempts` can exceed the queue's default, a child that is skipped for its key is no failure, a retry judges a join
-   * again, and schedules and subscriptions need `name`. A live application can turn it on.
+   * `maxAttempts` can exceed the queue's default, a child that is skipped for its key is no failure unless its result is
+   * read, a retry judges a join again, and schedules and subscriptions need `name`. A live application can turn it on.
    */
   defaults?: "0.6";
   /** The queue of tasks that name none. Default: `default`. */

@@ -240,10 +240,10 @@ function twins(queue: string, defaults: AppOptions["defaults"], allowFailures: b
     for (const name of ["first", "second"]) {
       await job.spawn(name, child, [{}, {}]);
       const joined = await job.join(child, { allowFailures });
-      seen.push([joined, joined.failed, joined.skipped]);
+      seen.push([allowFailures ? joined : [joined[0], null], joined.failed, joined.skipped]);
       await job.waitFor(name);
     }
-    return [...seen, await job.fold("sum", child, [{}, {}], 0, (sum, n) => sum + n, { allowFailures })];
+    return [...seen, await job.fold("sum", child, [{}, {}], 0, (sum, n) => sum + n, { allowFailures: true })];
   };
   return { app, parent: app.task("parent", flow, { keepResult: "1h" }), run: () => app.run({ untilEmpty: true }) };
 }
@@ -259,6 +259,39 @@ test("a skipped child fails its join until the switch is on", async () => {
   await next.parent.retry(id);
   await next.run();
   assert.deepEqual(await next.parent.result(id, NOW), [gap(0), gap(0), 1]);
+});
+
+onBoth("a flow that reads the result of a skipped child is dead at once", async (app, run) => {
+  const child = app.task("child", (_: { n: number }) => 1, { key: ({ n }) => `${n}` });
+  const twice = (n: number) => [{ n }, { n }];
+  const join = app.task("join", async (_, job) => {
+    await job.spawn("all", child, twice(1));
+    return (await job.join(child)).reduce((sum, n) => sum + n);
+  });
+  const fold = app.task("fold", (_, job) => job.fold("all", child, twice(2), 0, (sum, n) => sum + n));
+  const batch = app.task("batch", ({ results }: { results: number[] }) => Math.max(...results), { batch: true });
+  const ids = [await join.send({}), await fold.send({}), await batch.after(child, twice(3)).send({})];
+  await run();
+  for (const id of ids) {
+    const { item } = await app.client.call("GetItem", { queue: child.queue, id: id ?? 0n });
+    assert.equal(item.state, "STATE_DEAD");
+    assert.match(item.lastError, /skipped for its key has no result: use allowFailures, or spawn with results: false/);
+  }
+});
+
+onBoth("a skipped child is only logged if nothing reads its result", async (app, run, log) => {
+  const pay = app.task("pay", () => {}, { key: "same" });
+  const flow = async (_: object, job: Job) => {
+    await job.spawn("read by nothing", pay, [{}, {}, {}]);
+    const { length } = await job.join(pay);
+    await job.spawn("no results", pay, [{}, {}], { results: false });
+    return [length, await job.join(pay), await job.fold("crawl", pay, [{}, {}], 0, (n) => n + 1, { siblings: true })];
+  };
+  const parent = app.task("parent", flow, { keepResult: "1h" });
+  const id = await parent.send({});
+  await run();
+  assert.deepEqual(await parent.result(id, NOW), [3, [], 1]);
+  assert.deepEqual(log.join().match(/(?<=goes on without )\d/g), ["2", "1", "1"]);
 });
 
 for (const [first, second] of [[undefined, "0.6"] as const, ["0.6", undefined] as const]) {

@@ -12,6 +12,7 @@ import { unwrap } from "./values.js";
 
 // In bytes. With the counts before it, it fits into a job's last error.
 const ROOM_FOR_CHILD = 480;
+const NO_RESULT = "a child that is skipped for its key has no result: use allowFailures, or spawn with results: false";
 
 export type Inputs<A> = Iterable<A> | AsyncIterable<A>;
 
@@ -76,7 +77,7 @@ export class Children {
       if (this.#forgetsVerdict(entry)) entry.through = undefined;
       const isNew = entry.failed === undefined;
       if (isNew && log.saver.children.live) throw new Wait({ wait: 0 });
-      const values: unknown[] = new Array(this.#nextLabel - this.#joined.label).fill(null);
+      const values: unknown[] = new Array(this.#nextLabel - this.#joined.label);
       let [missing, through] = [values.length, this.#joined.through];
       for await (const page of log.saver.results(through)) {
         const own = page.filter(({ number }) => number <= (entry.through ?? Infinity));
@@ -91,6 +92,13 @@ export class Children {
       const { failed = 0, excused = 0 } = entry;
       const skipped = this.#newlySkipped(entry.skipped);
       if (missing > failed) log.mistake("results that an earlier run has joined are lost: see `ftqueue check-bodies`");
+      // Types are gone at run time. Only a read shows that the function relies on a skipped child's result.
+      for (const index of values.keys()) {
+        if (index in values) continue;
+        const get = () => log.mistake(`result ${index} of its children was read, but ${NO_RESULT}`);
+        if (excused && !allowFailures) Object.defineProperty(values, index, { get, enumerable: true, configurable: true });
+        else values[index] = null;
+      }
       this.#mustKeepResults ||= values.length > 0;
       this.#pass(entry);
       return Object.defineProperties(values, { failed: { value: failed - excused }, skipped: { value: skipped } });
@@ -128,7 +136,8 @@ export class Children {
         }
       });
       if (entry.sent !== sent) throw new Wait({ wait: 0 });
-      if (failed === undefined) await this.#judge(entry, sent - (entry.got ?? 0), allowFailures);
+      // The counts cannot tell a skipped child from a skipped sibling, which is how a crawl avoids repeats.
+      if (failed === undefined) await this.#judge(entry, sent - (entry.got ?? 0), allowFailures, !source.siblings);
       this.#pass(entry);
       return kept(entry) as T;
     });
@@ -217,7 +226,7 @@ export class Children {
     return true;
   }
 
-  async #judge(entry: Entry, missing: number, allowFailures: boolean): Promise<void> {
+  async #judge(entry: Entry, missing: number, allowFailures: boolean, needsAll = false): Promise<void> {
     const { listed, firstFailure } = this.log.saver;
     const { live, dead, removed, skipped } = listed;
     if (live) throw new Wait({ wait: 0 });
@@ -225,15 +234,21 @@ export class Children {
     const newlyBad = Math.max(bad - this.#joined.bad, 0);
     const failed = Math.max(missing, newlyBad);
     const newlySkipped = Math.min(this.#newlySkipped(skipped), failed);
-    const excused = this.app.isCurrent ? newlySkipped : 0;
+    const excused = this.app.isCurrent && (allowFailures || !needsAll) ? newlySkipped : 0;
     if (failed > excused && !allowFailures) {
       const counts = `${dead} dead, ${removed} removed, ${skipped} skipped, ${Math.max(missing - newlyBad, 0)} without a result`;
-      const ofSkips = newlySkipped > excused ? '; with defaults: "0.6", a skipped child is no failure' : "";
+      const rule = this.app.isCurrent
+        ? NO_RESULT
+        : 'with defaults: "0.6", a skipped child is no failure unless its result is read';
+      const ofSkips = newlySkipped > excused ? `; ${rule}` : "";
       const cure = removed ? "; after a removal, retry from the start" : ofSkips;
       const first = firstFailure ? `; first: ${tell(firstFailure)}` : "";
       throw new Reject(`${failed - excused} of its children failed: ${counts}${cure}${first}`);
     }
     await this.log.save(Object.assign(entry, { bad, skipped, failed, excused: excused || undefined }));
+    if (!excused) return;
+    const why = "which were skipped for their deduplication keys: the jobs that hold those keys may not have ended";
+    this.log.host.warn(`goes on without ${excused} of its children, ${why}`);
   }
 
   #newlySkipped(skipped = 0): number {

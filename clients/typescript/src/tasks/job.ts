@@ -106,7 +106,8 @@ export class Job {
 
   /**
    * The results of the children since the last join, in order. To wait, it ends the function, which later runs again.
-   * Their task gives the type. With options, the type shows the `null` of a child that has failed, or was skipped for its key.
+   * Their task gives the type. With `allowFailures`, a child that has failed or was skipped for its key leaves `null`.
+   * Without it, the job is dead if it reads the result of a skipped child.
    */
   join<A extends object, R>(task: Task<A, R>): Promise<R[]>;
   join<A extends object, R>(task: Task<A, R>, options: JoinOptions): Promise<Joined<R>>;

@@ -47,7 +47,7 @@ export class Log {
 
   constructor(
     app: Registry,
-    private readonly host: Host,
+    readonly host: Host,
   ) {
     this.saver = new Saver(app.client, host.item, host.signal);
     this.#saved = readCheckpoint(host.item.saved?.checkpoint);

@@ -24,6 +24,11 @@ _WINDOW = 10_000
 _OF_A_PARENT = re.compile(r"[0-9]+ of its children failed")
 _LABELS = re.compile(r"([0-9]{1,19})(\+?)")
 
+_SKIPPED = (
+    "%r goes on without %d of its children, which were skipped for their deduplication keys: "
+    "the jobs that hold those keys may not have ended"
+)
+
 
 class ChildrenFailed(FlowError, Reject):
     """The fault is not in the parent's code, so the log has no traceback, and its task is not slowed down."""
@@ -50,7 +55,7 @@ class Parent(Waiter):
             self._codecs += enumerate((self._codec_of(child.task) for child in children), self._labels.stop)
             yield from self._send(entry, self._input(entry, children, lambda child: child, options), options)
 
-    def join(self, allow_failures: bool, spawns: Sequence[Spawned[Any]] = ()) -> Steps[Joined]:
+    def join(self, allow_failures: bool, spawns: Sequence[Spawned[Any]] = (), *, is_read: bool = True) -> Steps[Joined]:
         with self._calling("join", "") as entry:
             if spawns and [getattr(it, "name", None) for it in spawns] != self._spawns:
                 raise FlowError(f"this join covers the spawns {self._spawns}: give it all of them in order, or none")
@@ -75,7 +80,8 @@ class Parent(Waiter):
                     break
             if is_new:
                 entry["through"] = through
-                yield from self._judge(entry, page, len(labels) - got, allow_failures)
+                gaps = sum(self._promises_result(label) for label in labels if is_read and label not in found)
+                yield from self._judge(entry, page, len(labels) - got, gaps, allow_failures)
             if len(labels) - got > entry["failed"]:
                 raise FlowError("results that an earlier run has joined are lost: see `ftqueue check-bodies`")
             self._needs_results |= bool(labels)
@@ -113,7 +119,10 @@ class Parent(Waiter):
             if entry["sent"] > sent:
                 yield from self._wait(Ending(wait=0))
             if last:
-                yield from self._judge(entry, last, sent - entry["got"], allow_failures)
+                missing = sent - entry["got"]
+                # The counts cannot tell a skipped child from a skipped sibling, which is how a crawl avoids repeats.
+                has_gaps = missing > 0 and not options.get("siblings") and self._promises_result(self._labels.start)
+                yield from self._judge(entry, last, missing, missing if has_gaps else 0, allow_failures)
             self._joined(entry)
             return unpack(codec, entry, title(entry))
 
@@ -125,7 +134,7 @@ class Parent(Waiter):
         if self._failed and self._failed["call"] != "step":
             raise self._went_on(self._failed)
         if self._spawns:
-            yield from self.join(allow_failures=False)
+            yield from self.join(allow_failures=False, is_read=False)
         if self._log.is_behind:
             self._fail(self._log.changed("returns"))
         if self.saver.children.total:
@@ -204,8 +213,14 @@ class Parent(Waiter):
             if match[2]:
                 yield None, unpack(self._codec_of(str(fields.get("task"))), fields, f"child {match[0]}"), siblings
             else:
-                _, codec = self._codecs[bisect.bisect_right(self._codecs, label, key=lambda it: it[0]) - 1]
-                yield label, unpack(codec, fields, f"child {label}"), siblings
+                yield label, unpack(self._codec_at(label), fields, f"child {label}"), siblings
+
+    def _codec_at(self, label: int) -> ReturnCodec | None:
+        return self._codecs[bisect.bisect_right(self._codecs, label, key=lambda it: it[0]) - 1][1]
+
+    def _promises_result(self, label: int) -> bool:
+        """A batch can have a task that this app lacks. Nothing says that its result can be None."""
+        return not (codec := self._codec_at(label)) or not codec.admits_none
 
     def _codec_of(self, name: str) -> ReturnCodec | None:
         return task._return_codec if (task := self._task._app.tasks.get(name)) else None
@@ -220,26 +235,33 @@ class Parent(Waiter):
             # Otherwise a child that dies again, beside one that succeeds, could bring the old verdict back.
             yield from self._save(entry)
 
-    def _judge(self, entry: Entry, last: ResultPage, missing: int, allow_failures: bool) -> Steps[None]:
+    def _judge(self, entry: Entry, last: ResultPage, missing: int, gaps: int, allow_failures: bool) -> Steps[None]:
+        """`gaps` counts the missing results that the function relies on. Only `allow_failures` excuses those."""
         counts = last.children
         if counts.live:
             yield from self._wait(Ending(wait=0))
         ended_badly = counts.failed - self._previous["bad"]
         verdict = {"bad": counts.failed, "skipped": counts.skipped, "failed": max(missing, ended_badly, 0)}
         skipped = min(self._newly_skipped(counts.skipped), verdict["failed"])
-        if skipped and self._task._app._declared.has_new_defaults:
-            verdict["excused"] = skipped
+        has_new_defaults = self._task._app._declared.has_new_defaults
+        excused = skipped if allow_failures else min(skipped, max(verdict["failed"] - gaps, 0))
+        if excused and has_new_defaults:
+            verdict["excused"] = excused
         if (failed := _failures(verdict)) and not allow_failures:
             why = f"{counts.dead} dead, {counts.removed} removed, {counts.skipped} skipped because of their keys"
             if missing > ended_badly:
                 why += f"; {missing} without a result. If their workers only ack, spawn with results=False"
             if counts.removed:
                 why += "; after a removal, retry from the start"
-            elif skipped and "excused" not in verdict:
-                why += '; with defaults="0.6", a skipped child is no failure'
+            elif skipped and not has_new_defaults:
+                why += '; with defaults="0.6", a skipped child is no failure unless its result is expected'
+            elif skipped > excused:
+                why += "; a skipped child has no result: use allow_failures, or spawn with results=False"
             raise ChildrenFailed(f"{failed} of its children failed: {why}{_first(last.first_failure)}")
         entry.update(verdict)
         yield from self._save(entry)
+        if "excused" in verdict:
+            log.warning(_SKIPPED, self._job, excused)
 
     def _newly_skipped(self, skipped: int) -> int:
         before = self._previous["skipped"] if "skipped" in self._previous else min(skipped, self._previous["bad"])

@@ -45,8 +45,8 @@ class App:
             of the cluster may have it. Without a name, workers only add and overwrite.
         defaults: Give `"0.6"`. Each task and topic then has its own deduplication keys, a task's `max_attempts` wins over
             its queue's default, `strict` is on, workers leave dead-letter queues alone, a child that is skipped for its
-            key is no failure, a retry judges a join again, and schedules and subscriptions need a `name`. Without it,
-            the app behaves as in 0.5.0.
+            key is no failure unless its result is expected, a retry judges a join again, and schedules and
+            subscriptions need a `name`. Without it, the app behaves as in 0.5.0.
         strict: All arguments and results follow their annotations. Otherwise those that are JSON arrive as JSON: a
             `StrEnum` as text, a tuple as a list. By default it is on with `defaults`.
 

@@ -17,10 +17,10 @@ import json
 import logging
 import math
 from collections.abc import Callable, Mapping
-from typing import Any
+from typing import Any, Literal
 
 from .._flows.values import BATCH, LABEL
-from .._json.hints import ATOMS, exceeds_json, names_of_function, resolve, signature_of
+from .._json.hints import ATOMS, choices, exceeds_json, names_of_function, resolve, signature_of, split
 from .._json.load import MISFITS, expect, load_argument
 from .._json.notes import parse, to_text
 from .._json.read import Reader
@@ -142,6 +142,12 @@ class ReturnCodec(Codec):
     """Converts the return value of one function, under the name `RETURNED`."""
 
     _is_result = True
+
+    @functools.cached_property
+    def admits_none(self) -> bool:
+        """Also true without an annotation."""
+        kinds = map(split, choices([self._hint(RETURNED)]))
+        return any(kind in (Any, type(None)) or (kind is Literal and None in parts) for kind, parts in kinds)
 
 
 def passed_on(headers: Mapping[str, str]) -> dict[str, str]:
