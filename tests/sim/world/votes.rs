@@ -16,9 +16,11 @@ impl World {
                     let quorum = quorum.unwrap_or_else(|| Quorum::of(self.ledger.first()));
                     let members = members.iter().map(|member| member.id).collect::<ReplicaSet>();
                     assert!(
-                        meets(members - *passive, quorum),
+                        meets(members, quorum),
                         "{number} has the promises of {members:?}, of {quorum:?}"
                     );
+                    let takes_turns = meets(members - *passive, Quorum::of(quorum.voters));
+                    assert!(takes_turns, "in {number}, no majority takes turns");
                 }
                 Chunk::Promise { log, .. } => {
                     let entry = log

@@ -11,7 +11,7 @@ use crate::core::messages::wire::Chunk;
 use crate::core::planted::planted;
 use crate::core::replica::Replica;
 use crate::core::replica::view::View;
-use crate::model::types::{Instant, Level, MAX_SLOTS, Quorum, ReplicaId, ReplicaSet};
+use crate::model::types::{Instant, Level, MAX_SLOTS, ReplicaId, ReplicaSet};
 
 /// A replica lags if its delay is more than 1.5 times that of a majority, plus this. Less is not worth a change of view.
 const MARGIN: Duration = Duration::from_millis(4);
@@ -126,7 +126,7 @@ impl Replica {
         &self,
         now: Instant,
         members: ReplicaSet,
-        quorum: Quorum,
+        voters: ReplicaSet,
     ) -> ReplicaSet {
         if !self.all_know_passive_members() || planted!(self, PatientWithSlow) {
             return ReplicaSet::EMPTY;
@@ -141,14 +141,14 @@ impl Replica {
         let passive = members.filter(|id| {
             let accusers = members.filter(|other| says(other).contains(id));
             let one_suffices = before.contains(id) || planted!(self, OneFindsSlow);
-            quorum.voters.has_majority_in(accusers) || one_suffices && !accusers.is_empty()
+            voters.has_majority_in(accusers) || one_suffices && !accusers.is_empty()
         });
-        if quorum.is_met_by(members - passive) { passive } else { ReplicaSet::EMPTY }
+        if voters.has_majority_in(members - passive) { passive } else { ReplicaSet::EMPTY }
     }
 
     /// The passive members that the view should have instead, if a change is worth its cost. It is not while syncs take long.
     pub(super) fn other_passive(&self, now: Instant, view: &View) -> Option<ReplicaSet> {
-        let passive = self.passive_among(now, view.set(), view.quorum);
+        let passive = self.passive_among(now, view.set(), view.quorum.voters);
         (passive != view.passive
             && now.since(self.status_since) > self.config.slowness_period
             && self.log.delivered_through() >= view.start

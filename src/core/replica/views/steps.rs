@@ -149,7 +149,8 @@ impl Replica {
         let (quorum, members) =
             self.voters_and_members(now, &chosen, &promises, proposal.excluded)?;
         let Chosen { source, log, .. } = chosen;
-        let passive = self.passive_among(now, members.iter().map(|it| it.id).collect(), quorum);
+        let passive =
+            self.passive_among(now, members.iter().map(|it| it.id).collect(), quorum.voters);
         let view = View { number, members, start: log.last.next(), quorum, passive };
         let names_voters = log.quorum.is_some() || !quorum.before.is_empty();
         // The boundaries say where each view begins in the log: enough to compare it with another.
