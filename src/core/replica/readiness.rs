@@ -116,8 +116,8 @@ impl Replica {
             }
             Status::Outside(_) if self.counters.impossible_views > 0 => because(
                 Reason::Diverged,
-                "it has operations that the other replicas lack: was a loss accepted without it? see 'ftqueue recover \
-                 --help'",
+                "it has operations that the other replicas lack: was one of them restored from another backup, or were only \
+                 some restored with --paused? was a loss accepted without it? see 'ftqueue recover --help'",
             ),
             Status::Outside(learner) => Some(match self.copies.in_progress() {
                 Some(copying) => (Reason::CatchingUp, copying.describe()),

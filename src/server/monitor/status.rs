@@ -46,8 +46,8 @@ fn stall((stall, item_id): (Stall, u64)) -> proto::Stall {
         Stall::OtherCode => [
             "other_code",
             "a worker with other code",
-            "Their saved steps do not fit the code of the workers that got them. Finish the deploy, or start a worker with \
-             the code that they began with. After a day they are dead. Until then, one without sleeps or signals holds up its group.",
+            "Their arguments or saved steps do not fit the code of the workers that got them. Finish the deploy, or start a \
+             worker with the code that they began with. After a day they fail. Until then, one without sleeps or signals holds up its group.",
         ],
         Stall::UnknownTask => [
             "unknown_task",

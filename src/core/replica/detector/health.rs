@@ -154,6 +154,9 @@ impl Replica {
             return Some(why.to_string());
         }
         let waits = self.kept_out_for(id, now)?.as_secs_f64().ceil();
-        Some(format!("not in the view: its last attempt to join failed; next attempt in {waits} s"))
+        Some(format!(
+            "not in the view: its last attempt to join failed; next attempt in {waits} s; if that repeats, check its CPU \
+             limit, its swapping and its network"
+        ))
     }
 }

@@ -65,7 +65,8 @@ impl Replica {
         if silent.is_empty() {
             let ahead = in_words(&ahead);
             format!(
-                "--wait-for-all: it must catch up with {ahead}, which needs a majority without it"
+                "--wait-for-all: it must catch up with {ahead}, which needs a majority without it; if another \
+                 disk is lost, restart it without that setting"
             )
         } else {
             format!("--wait-for-all: it waits to hear from {}", in_words(&silent))

@@ -76,8 +76,9 @@ impl Trouble {
         };
         match self {
             Self::Settings(what) => Some(format!("start {who} with the {what} of the others")),
+            // One that stands still for long is not heard either.
             Self::CutOff => {
-                Some(format!("check the network between {} and the others (UDP)", named(ids)))
+                Some(format!("check the network (UDP), CPU limit and swapping of {}", named(ids)))
             }
             Self::IdInUse => Some("start each replica with an --id of its own".to_owned()),
             Self::Down | Self::Stopping => Some(format!("start {who}")),

@@ -75,6 +75,13 @@ fn holders(answers: &[Answer]) -> Vec<u32> {
 
 pub(super) fn diagnose(answers: &[Answer]) -> Option<Finding> {
     if let Some(version) = finished(answers) {
+        // Earlier releases say nothing of upgrades.
+        let earlier = told(answers).filter(|it| it.upgrade.is_none()).map(|it| it.replica);
+        if let earlier @ [_, ..] = &Vec::from_iter(earlier)[..] {
+            let headline = format!("An earlier release than {version} runs on {}", named(earlier));
+            let advice = format!("It cannot read the cluster's state. Install {version} there.");
+            return Some(Finding::new(Severity::Warning, KIND, headline, advice));
+        }
         let holders = Some(holders(answers)).filter(|it| !it.is_empty())?;
         return Some(Finding::new(
             Severity::Note,
@@ -127,9 +134,16 @@ mod tests {
     fn no_way_back_is_promised_by_a_new_cluster_or_by_a_replica_that_is_behind() {
         assert_eq!(said("ok ok ok", "", false, &[1]), "");
         assert_eq!(said("behind ok ok", "0.5.0", true, &[0]), "");
-        assert_eq!(said("ok ok ok", "0.6.0", false, &[]), "");
+        assert_eq!(said("ok down down", "0.6.0", false, &[]), "");
         assert!(
-            said("ok ok ok", "0.6.0", true, &[]).starts_with("The hold on replica 0 has no effect")
+            said("ok down down", "0.6.0", true, &[])
+                .starts_with("The hold on replica 0 has no effect")
         );
+    }
+
+    #[test]
+    fn a_replica_of_an_earlier_release_is_named_once_the_upgrade_has_finished() {
+        let said = said("ok behind down", "0.6.0", false, &[]);
+        assert!(said.starts_with("An earlier release than 0.6.0 runs on replica 1."), "{said}");
     }
 }

@@ -193,8 +193,8 @@ fn each_situation_is_told_with_what_works_and_what_to_do() {
         ),
         (
             "ok ok cut",
-            "Replica 2 and the others do not hear each other; calls go on. Check the network between replica 2 and the \
-             others (UDP) before another one fails.",
+            "Replica 2 and the others do not hear each other; calls go on. Check the network (UDP), CPU limit and swapping \
+             of replica 2 before another one fails.",
         ),
         (
             "ok ok far",
