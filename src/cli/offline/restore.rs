@@ -20,7 +20,7 @@ use crate::core::messages::wire::ClusterId;
 use crate::core::replica::Snapshot;
 use crate::core::storage::{self, BackupHeader, BackupReader, Owner, Restore};
 use crate::model::text::shown;
-use crate::model::types::{MAX_REPLICAS, ReplicaId, Stub, ViewNumber};
+use crate::model::types::{Level, MAX_REPLICAS, ReplicaId, Stub, ViewNumber};
 
 /// How many bytes of bodies go into one file.
 const BODY_FILE: u64 = 16 << 20;
@@ -149,6 +149,8 @@ pub(crate) fn run(arguments: &RestoreArguments) -> io::Result<Exit> {
 fn make(arguments: &RestoreArguments) -> Result<(Summary, Option<usize>), NotMade> {
     let RestoreArguments { file, data, id, cluster_name, same_name, paused, output } = arguments;
     let progress = Progress::new("restoring", output.json);
+    // First of all: a bad file fails on every machine, and replicas with unmarked directories would begin an empty cluster.
+    let mut restore = Restore::begin(data)?;
     let (backup, header) = open(file, &progress)?;
     if *cluster_name == header.cluster && !same_name {
         let why = format!(
@@ -157,7 +159,6 @@ fn make(arguments: &RestoreArguments) -> Result<(Summary, Option<usize>), NotMad
         );
         return Err(NotMade { exit: Exit::Usage, why });
     }
-    let mut restore = Restore::of(data);
     let (summary, mut queues) =
         match read_all((backup, header), file, &progress, |bodies| restore.store(bodies)) {
             Ok(read) => read,
@@ -168,6 +169,12 @@ fn make(arguments: &RestoreArguments) -> Result<(Summary, Option<usize>), NotMad
         };
     let owner = Owner { cluster: cluster_name.clone(), replica: ReplicaId(*id) };
     queues.begin_cluster(1 + ClusterId::from_name(cluster_name).0 % 4_096);
+    if *paused && queues.level() < Level::SIGNALS {
+        let warning = "this backup has an earlier format, but --paused needs that of 0.6.0: no earlier release can use the \
+                       directory, and a hold has no effect. To keep the way back, restore without --paused, and keep the \
+                       workers stopped";
+        progress.suspend(|| writeln!(io::stderr(), "warning: {warning}")).ok();
+    }
     let count = match paused.then(|| queues.pause_all()).transpose() {
         Ok(count) => count,
         Err(queue) => {
@@ -315,8 +322,7 @@ mod tests {
         };
         change(&mut header);
         let mut bytes = Vec::new();
-        let mut backup =
-            BackupWriter::begin(&mut bytes, &header, crate::model::types::Level::HIGHEST).unwrap();
+        let mut backup = BackupWriter::begin(&mut bytes, &header, Level::HIGHEST).unwrap();
         queues.encode(&mut |part| backup.part(part)).unwrap();
         backup.end().unwrap();
         bytes

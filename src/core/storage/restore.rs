@@ -21,27 +21,42 @@ const LOST_AND_FOUND: &str = "lost+found";
 const HARMLESS: [&str; 5] =
     [UNFINISHED_RESTORE, LOCK, LOST_AND_FOUND, SERVED_WITH_CALLERS, SERVED_WITH_CLIENT_CA];
 
-/// Makes a data directory in an empty or missing folder. It touches the folder only once there is something to write.
+/// Makes a data directory in an empty or missing folder.
 ///
 /// A crash or an error leaves no usable data directory: [`DataDirectory::open`] refuses it, and the next restore starts
 /// over.
 pub(crate) struct Restore {
     path: PathBuf,
-    directory: Option<DataDirectory>,
+    directory: DataDirectory,
     bodies: BodyFiles,
 }
 
 impl Restore {
-    pub(crate) fn of(path: &Path) -> Self {
-        Self { path: path.to_owned(), directory: None, bodies: BodyFiles::default() }
+    /// Locks the folder, and marks the restore as unfinished.
+    ///
+    /// # Errors
+    /// [`Error::Unusable`] if the folder holds anything, [`Error::Locked`], [`Error::Failed`].
+    pub(crate) fn begin(path: &Path) -> Result<Self, Error> {
+        look_for_foreign(path)?;
+        let directory = DataDirectory::lock(path)?;
+        // Another process may have written here before we took the lock.
+        look_for_foreign(path)?;
+        let restore = Self { path: path.to_owned(), directory, bodies: BodyFiles::default() };
+        if restore.directory.is_half_restored()? {
+            remove_unfinished(path).map_err(restore.failed("emptying"))?;
+        } else {
+            let mut folder = restore.directory.folder();
+            let marked = folder.create(UNFINISHED_RESTORE).and_then(|()| folder.sync_names());
+            marked.map_err(restore.failed("marking"))?;
+        }
+        Ok(restore)
     }
 
     /// Writes a file of bodies.
     ///
     /// # Errors
-    /// [`Error::Unusable`] if the folder holds anything, [`Error::Locked`], [`Error::Failed`].
+    /// [`Error::Failed`].
     pub(crate) fn store(&mut self, bodies: &[(Stub, Bytes)]) -> Result<(), Error> {
-        self.directory = Some(self.begin()?);
         self.written(self.bodies.store(&mut Folder::inside(&self.path, BODIES), bodies)?)
     }
 
@@ -50,12 +65,12 @@ impl Restore {
     /// # Errors
     /// As [`Self::store`].
     pub(crate) fn finish(
-        mut self,
+        self,
         owner: &Owner,
         unix_milliseconds: u64,
         replacement: &Replacement,
     ) -> Result<(), Error> {
-        let directory = self.begin()?;
+        let directory = &self.directory;
         directory.begin_incarnation(
             owner,
             directory.last_incarnation(owner)?,
@@ -72,29 +87,8 @@ impl Restore {
 
     /// Gives the space of what was written back. The mark stays, so no replica takes the folder for a new disk.
     pub(crate) fn abandon(self) {
-        if self.directory.is_some() {
-            // The next restore tries again.
-            remove_unfinished(&self.path).ok();
-        }
-    }
-
-    /// Takes the locked directory. The first call locks it and marks the restore as unfinished.
-    fn begin(&mut self) -> Result<DataDirectory, Error> {
-        if let Some(directory) = self.directory.take() {
-            return Ok(directory);
-        }
-        look_for_foreign(&self.path)?;
-        let directory = DataDirectory::lock(&self.path)?;
-        // Another process may have written here before we took the lock.
-        look_for_foreign(&self.path)?;
-        if directory.is_half_restored()? {
-            remove_unfinished(&self.path).map_err(self.failed("emptying"))?;
-        } else {
-            let mut folder = directory.folder();
-            let marked = folder.create(UNFINISHED_RESTORE).and_then(|()| folder.sync_names());
-            marked.map_err(self.failed("marking"))?;
-        }
-        Ok(directory)
+        // The next restore tries again.
+        remove_unfinished(&self.path).ok();
     }
 
     fn written(&self, append: Append) -> Result<(), Error> {
@@ -157,7 +151,7 @@ mod tests {
     }
 
     fn restore(path: &Path, owner: &Owner, now: u64, log: &Replacement) -> Result<(), Error> {
-        Restore::of(path).finish(owner, now, log)
+        Restore::begin(path)?.finish(owner, now, log)
     }
 
     fn replacement() -> Replacement {

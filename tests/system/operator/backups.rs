@@ -427,13 +427,13 @@ async fn a_restore_takes_a_whole_backup_an_empty_folder_and_another_name() {
         let ran = restore(&damaged, 0, &data, &named);
         assert_eq!((ran.exit, ran.err.as_str()), (DAMAGED, ""), "{ran:?}");
         assert_eq!(ran.object()["damaged"], true);
+        assert!(data.join("restore-unfinished").exists(), "no replica may start there");
     }
     let ran = restore(&directory.path().join("absent"), 0, &data, &named);
     assert_eq!((ran.exit, &ran.object()["damaged"]), (NOT_STARTED, &json!(false)));
     let ran = restore(&file, 0, &data, &["--cluster-name", "ftqueue"]);
     assert_eq!((ran.exit, ran.err.as_str()), (USAGE, ""));
     assert!(ran.object()["error"].as_str().unwrap().contains("--same-name"), "{ran:?}");
-    assert!(!data.exists(), "nothing was made");
 
     let used = &cluster.replicas[0].data;
     let before = names(used);
@@ -444,7 +444,6 @@ async fn a_restore_takes_a_whole_backup_an_empty_folder_and_another_name() {
     }
     assert_eq!(names(used), before);
 
-    fs::create_dir(&data).unwrap();
     assert_eq!(restore(&file, 0, &data, &["--cluster-name", "ftqueue", "--same-name"]).exit, 0);
     let ran = restore(&file, 0, &data, &named);
     assert_eq!(ran.exit, NOT_STARTED, "once: {ran:?}");

@@ -13,6 +13,7 @@ use super::differences::assert_none_ever_differed;
 use super::released::{RESTORED, SETTINGS, released, restore};
 use crate::cluster::Cluster;
 use crate::support::files::copy_folder;
+use crate::tool::run;
 
 async fn start(cluster: &mut Cluster, settings: &[(&str, &str)]) {
     cluster.start_all_with(&[settings, &[("FTQUEUE_MEMORY", "64MiB")]].concat());
@@ -82,4 +83,13 @@ async fn the_backup_is_restored_whole() {
     restore("format-6", &cluster);
     start(&mut cluster, &RESTORED).await;
     holds_all(&cluster).await;
+}
+
+#[test]
+fn a_paused_restore_warns_that_it_ends_the_way_back() {
+    let (backup, data) = (released("format-6/all.backup"), tempfile::tempdir().unwrap());
+    let (backup, data) = (backup.display(), data.path().display());
+    let line = format!("restore {backup} --id 0 --data {data} --cluster-name next --paused");
+    let ran = run(&Vec::from_iter(line.split(' ')));
+    assert!(ran.exit == 0 && ran.err.contains("a hold has no effect"), "{ran:?}");
 }
