@@ -141,3 +141,20 @@ async fn the_metrics_count_each_job_under_a_bounded_number_of_tasks() {
         done.map(|line| line.rsplit_once(' ').unwrap().1.parse().unwrap()).collect();
     assert_eq!((done.len(), done.iter().sum::<u64>()), (201, 403));
 }
+
+#[tokio::test]
+async fn the_age_of_a_dead_job_is_not_the_wait_of_its_failure_handler() {
+    let cluster = Cluster::start(1).await;
+    let client = client_of(&cluster);
+    let update = ftqueue::QueueUpdate::default().on_failure("charge", true);
+    client.update_queue("q", update).await.unwrap();
+    let dead = ftqueue::Release::failed("no").dead();
+    client.release(&begin(&client, "charge", 1).await, dead).await.unwrap();
+    take(&client, "q", "w", 1).await;
+    journal_of(&cluster, 0).await;
+    let has_wait = |id| {
+        json(&cluster, &["events", "q", "--kind", "handed_out", "--id", id])[0]["waited_ms"]
+            .is_u64()
+    };
+    assert_eq!(["1", "2"].map(has_wait), [true, false]);
+}

@@ -234,6 +234,8 @@ impl Recorder {
         if let (HandedOut, 1, Error::None, Value::Content(content)) =
             (kind, record.attempts, &record.error, &record.value)
             && record.saved().is_none()
+            // A failure handler has the push time of the dead job.
+            && record.failure().is_none()
         {
             event.waits_since =
                 content.waits_since().max(record.past().map_or(0, |it| it.move_time));
