@@ -3,7 +3,9 @@
 import asyncio
 import contextlib
 import functools
+import os
 import threading
+import time
 
 import pytest
 from support import TIMEOUT, Fake, Refusal, counts, forward, running, until
@@ -252,6 +254,61 @@ def test_a_time_limit_keeps_the_steps_before_it(cluster, app):
     id = task.send()
     cluster.run(app, raise_errors=False)
     assert "time limit" in task.result(id) and len(calls) > len(set(calls)) == 1
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_time_limit_stands_still_while_a_step_is_saved(cluster, app, is_async):
+    calls, slow = [], [2.5]
+
+    def save(request, send):
+        # Longer than all extensions of the limit together.
+        time.sleep(slow.pop() if slow else 0)
+        return send(request)
+
+    def plain(job):
+        calls.append(job.step("pay", lambda: "paid"))
+        until(lambda: False)
+
+    async def awaiting(job):
+        calls.append(await job.step_async("pay", lambda: "paid"))
+        await asyncio.sleep(TIMEOUT)
+
+    task = app.task(awaiting if is_async else plain, name="task", time_limit=0.5, max_attempts=1)
+    id = task.send()
+    with proxy(cluster, Save=save):
+        app.run(until_empty=True)
+    assert calls == ["paid"] and "time limit" in task.status(id).error
+
+
+BLOCKS = """
+import time, ftqueue
+
+app = ftqueue.App()
+
+@app.task(time_limit=1, max_attempts=1)
+async def pay(job):
+    print(job.step("pay", lambda: "paid"))
+    time.sleep(3600)
+"""
+
+
+def test_a_supervisor_kills_a_blocked_child_only_after_its_save(cluster, client, tmp_path):
+    # Longer than the time limit and the grace period.
+    back = functools.cache(lambda: time.monotonic() + 8)
+
+    def save(request, send):
+        time.sleep(max(back() - time.monotonic(), 0))
+        return send(request)
+
+    (tmp_path / "tasks.py").write_text(BLOCKS)
+    id = client.send("default", "{}", headers={"task": "pay"})
+    with proxy(cluster, Save=save) as replica:
+        environment = os.environ | {"FTQUEUE_ENDPOINTS": replica.endpoint}
+        with running("-m", "ftqueue", "tasks", cwd=tmp_path, env=environment) as worker:
+            until(lambda: counts(client, "default")[3])
+            worker.terminate()
+            assert worker.communicate(timeout=TIMEOUT)[0] == "paid\n"
+    assert "time limit" in client.get_item("default", id=id).last_error
 
 
 def test_progress_from_many_threads_takes_few_saves(cluster, client, app):

@@ -223,7 +223,9 @@ class Flow:
     def _judged(self, call: Steps[Any]) -> Steps[Any]:
         job = self._job
         try:
-            return (yield from call)
+            # A stop at the time limit would lose a finished step, only because the cluster is away.
+            with job._untimed():
+                return (yield from call)
         except LeaseLost:
             with contextlib.suppress(Error):
                 job.cancelled |= bool((yield from items.check_leases(self._session, [job.item])))

@@ -22,6 +22,7 @@ class Attempt:
     Attributes:
         deadline: By when it must begin.
         due: When it must stop, for the reason `why`.
+        is_stopped: The supervisor has told it to stop, so `due` no longer follows its time limit.
         stuck: Set once the child has said that its work goes on.
         locked_since: Since when it waits for a lock without a break, beside a job that must stop.
         is_culprit: It is known to block or burn its process.
@@ -33,6 +34,7 @@ class Attempt:
     result: asyncio.Future[GiveBack | None] = field(default_factory=asyncio.Future)
     due: float = math.inf
     why: str = ""
+    is_stopped: bool = False
     stuck: Stuck | None = None
     locked_since: float = math.inf
     is_culprit: bool = False

@@ -241,6 +241,7 @@ class _Child:
                 self._began[place + 2] = 1
 
         job._on_step = lambda: self._channel.send(messages.Stepped(lease))
+        job._on_move = lambda when: self._channel.send(messages.Due(lease, when))
         try:
             back = await self._host.run(job, stop, may_begin, on_return)
             if back or (has_staged() and not has_told):

@@ -106,6 +106,14 @@ class Stepped:
 
 
 @dataclass
+class Due:
+    """The job's time limit has moved. It is infinite while the job waits for the cluster."""
+
+    lease: int
+    when: float
+
+
+@dataclass
 class Ended:
     """`back` is None for a job that succeeded. `memory` is the child's peak so far, in bytes."""
 

@@ -134,6 +134,7 @@ class Process:
 
     def stop(self, attempt: Attempt, why: str) -> None:
         self._look_at(attempt)
+        attempt.is_stopped = True
         self._is_forced |= why == outcome.FORCED
         if attempt.due > (now := time.monotonic()) or why == outcome.CANCELLED:
             attempt.due, attempt.why = min(attempt.due, now), why
@@ -272,6 +273,10 @@ class Process:
                 attempt.begin(self._heard, limit)
             case messages.Stepped(lease) if attempt := self.attempts.get(lease):
                 attempt.job._stepped()
+            case messages.Due(lease, when) if (attempt := self.attempts.get(lease)) and not attempt.is_stopped:
+                # First, because the start of the job sets `due` too.
+                self._look_at(attempt)
+                attempt.due = when
             case Ended(lease, back) if attempt := self.attempts.get(lease):
                 self.memory = message.memory
                 self._look_at(attempt)

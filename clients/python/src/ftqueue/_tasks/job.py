@@ -1,5 +1,6 @@
 """What a task's function gets, and what it can raise."""
 
+import contextlib
 import dataclasses
 import logging
 import sys
@@ -106,6 +107,9 @@ class Job(FlowMethods):
     # Its host sets these: to learn of a finished step, and to tell that the worker is stopping.
     _on_step: Callable[[], None] | None = None
     _must_leave: Callable[[], bool] | None = None
+    # Its host sets these too: to pause its time limit, and to learn where that moves.
+    _untimed: Callable[[], contextlib.AbstractContextManager[None]] = contextlib.nullcontext
+    _on_move: Callable[[float], None] | None = None
     # It has noted a follow-up or made a step inside `except`.
     _reacts = False
 

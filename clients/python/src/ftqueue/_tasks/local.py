@@ -26,6 +26,8 @@ from .watch import Watch
 log = logging.getLogger("ftqueue")
 # A job can block the process in ways that are not traced to it. So its limit moves only this often.
 _EXTENSIONS = 3
+# The least seconds between two looks at a limit that is paused.
+_PAUSED = 0.05
 # The share of the grace period that a stopped job's processes and connections have. In the rest, it notices their end.
 _PATIENCE = 0.8
 # The most seconds for what a failed job has left running.
@@ -108,7 +110,7 @@ class Local:
         self._started += 1
         if not self._watcher:
             self._watcher = Watch(self._running, self.stopping, self._concurrency, _PATIENCE * GRACE, self.has_cut)
-        call = Call(task, job, self._limit_of(task), may_begin)
+        call = Call(task, job, self._limit_of(task, job), may_begin)
         call.on_return = on_return
         self._running.add(call)
         try:
@@ -137,12 +139,15 @@ class Local:
             self._watcher.close()
         self._threads.close()
 
-    def _limit_of(self, task: Task[Any]) -> TimeLimit | None:
+    def _limit_of(self, task: Task[Any], job: Job) -> TimeLimit | None:
         if not task.time_limit:
             return None
         self._stalls = self._stalls or Stalls()
         has_company, started = bool(self._running), self._started
-        return TimeLimit(task.time_limit, self._stalls, lambda: has_company or self._started > started)
+        on_move = job._on_move or (lambda _: None)
+        limit = TimeLimit(task.time_limit, self._stalls, lambda: has_company or self._started > started, on_move)
+        job._untimed = limit.pause
+        return limit
 
     async def _watch(self, call: Call, stop: asyncio.Future[str]) -> GiveBack | None:
         # Not `asyncio.wait`: that takes one more turn of the event loop, in which another job can end the process.
@@ -163,15 +168,19 @@ class Local:
         running.add_done_callback(wake)
         stop.add_done_callback(wake)
         try:
-            for _ in range(1 + _EXTENSIONS):
+            extensions, paused, has_paused = 0, 0.0, False
+            while extensions <= _EXTENSIONS:
                 left = call.limit.left() if call.limit else None
                 if running.done() or stop.done() or (left is not None and left <= 0):
                     break
                 if left is not None:
                     self._on_limit(job, left + GRACE)
-                    timer = loop.call_later(left, wake)
+                    timer = loop.call_later(max(left, _PAUSED) if has_paused else left, wake)
                 await woken
                 woken = loop.create_future()
+                before, paused = paused, call.limit.paused() if call.limit else 0
+                if not (has_paused := paused > before):
+                    extensions += 1
         finally:
             if timer:
                 timer.cancel()

@@ -1,9 +1,11 @@
-"""A job's time limit. Time in which another job blocks the process does not count."""
+"""A job's time limit. Time in which another job blocks the process, or its flow waits for the cluster, does not count."""
 
 import asyncio
+import contextlib
+import math
 import time
 import types
-from collections.abc import Awaitable, Callable, Generator
+from collections.abc import Awaitable, Callable, Generator, Iterator
 from typing import Any
 
 from .job import JobStopped
@@ -39,19 +41,42 @@ class Stalls:
 
 
 class TimeLimit:
-    """Begins now. `is_shared` says whether another job has run in the process since."""
+    """Begins now.
 
-    def __init__(self, seconds: float, stalls: Stalls, is_shared: Callable[[], bool]) -> None:
-        self._seconds, self._stalls, self._is_shared = seconds, stalls, is_shared
+    Args:
+        is_shared: Says whether another job has run in the process since.
+        on_move: Gets the limit's monotonic time after each pause, and infinity at the start of one.
+    """
+
+    def __init__(
+        self, seconds: float, stalls: Stalls, is_shared: Callable[[], bool], on_move: Callable[[float], None]
+    ) -> None:
+        self._seconds, self._stalls, self._is_shared, self._on_move = seconds, stalls, is_shared, on_move
         self._began, self._stalled = time.monotonic(), stalls.total()
         # For how long the job itself has kept the process busy.
         self._busy = 0.0
         self._step_began: float | None = None
+        # The sum of its pauses, and when the present one began. One value, because other threads read it.
+        self._pauses = (0.0, math.inf)
 
     def left(self) -> float:
         busy = self._busy + (time.monotonic() - began if (began := self._step_began) else 0)
         by_others = max(self._stalls.total() - self._stalled - busy, 0) if self._is_shared() else 0
-        return self._began + self._seconds + by_others - time.monotonic()
+        return self._began + self._seconds + by_others + self.paused() - time.monotonic()
+
+    def paused(self) -> float:
+        total, since = self._pauses
+        return total + max(time.monotonic() - since, 0)
+
+    @contextlib.contextmanager
+    def pause(self) -> Iterator[None]:
+        self._pauses = (self.paused(), time.monotonic())
+        try:
+            self._on_move(math.inf)
+            yield
+        finally:
+            self._pauses = (self.paused(), math.inf)
+            self._on_move(self._began + self._seconds + self.paused())
 
     def check(self, busy: float = 0) -> None:
         """Fails a job that returns too late, because it has blocked what would have stopped it."""
