@@ -68,6 +68,18 @@ describe("a worker", { concurrency: true }, () => {
     assert.deepEqual(await jobs(), { hangs: "DEAD 1" });
   });
 
+  test("does not end for a block within the time limit, however long a save took before", async () => {
+    const slowly = `async (_, job) => {
+      const call = app.client.call.bind(app.client);
+      app.client.call = (method, request) => sleep(method === "Save" ? 14_000 : 0).then(() => call(method, request));
+      await job.step("pay", () => {});
+      block(11_000);
+    }, { timeLimit: '13s', maxAttempts: 1 }`;
+    const { jobs, run } = await prepare({ slowly }, { untilEmpty: true });
+    assert.deepEqual(await run(), [0, null]);
+    assert.deepEqual(await jobs(), {});
+  });
+
   for (const [what, report] of [
     ["a limiter that jobs share", "() => limit(() => block(5000))"],
     ["a callback", "() => new Promise((done) => setTimeout(() => done(block(5000)), 100))"],

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { CallError } from "ftqueue";
 import { Fake } from "ftqueue/testing";
 import { newApp } from "./support.ts";
@@ -32,6 +33,28 @@ for (const [name, code, reason, follow, state] of [
     assert.equal((await parent.status(id)).state, state);
   });
 }
+
+test("a time limit stands still while a step is saved", async () => {
+  const { app } = newApp();
+  const fake = new Fake(app);
+  const call = app.client.call.bind(app.client);
+  let refusals = 3;
+  app.client.call = (method, request) =>
+    method === "Save" && refusals-- > 0 ? Promise.reject(new CallError("no", "UNAVAILABLE", "")) : call(method, request);
+  const values: string[] = [];
+  const task = app.task(
+    "task",
+    async (_, job) => {
+      values.push(await job.step("pay", () => "paid"));
+      await sleep(60_000, null, job);
+    },
+    { timeLimit: 500, maxAttempts: 1 },
+  );
+  const id = await task.send({});
+  await fake.run({ throwErrors: false });
+  assert.deepEqual(values, ["paid"]);
+  assert.match((await task.status(id)).error ?? "", /time limit/);
+});
 
 test("a worker goes on after the cluster had no memory for a lease", async () => {
   const { app } = newApp();

@@ -24,6 +24,8 @@ export interface Host {
   /** Its worker has begun a graceful shutdown. */
   readonly isStopping: boolean;
   warn(text: string): void;
+  /** The wait for this call to the cluster does not count against the job's time limit. */
+  untimed<T>(call: Promise<T>): Promise<T>;
 }
 
 /** The function does not fit a log that other code has written. */
@@ -49,7 +51,7 @@ export class Log {
     app: Registry,
     readonly host: Host,
   ) {
-    this.saver = new Saver(app.client, host.item, host.signal);
+    this.saver = new Saver(app.client, host.item, host.signal, (call) => host.untimed(call));
     this.#saved = readCheckpoint(host.item.saved?.checkpoint);
     // A retry waits again. With the saved timeout, the job would only die again, and fire its failure handler twice.
     if (hasDiedOf(this.#saved.log.at(-1), host.item)) this.#saved.log.pop();
@@ -168,7 +170,7 @@ export class Log {
   async send(what: string, request: SaveRequest, smaller?: Iterator<SaveRequest>): Promise<void> {
     const { item, isSingle } = this.host;
     const soon = Math.min(nextOffer(item) ?? Infinity, LONGEST_SNOOZE);
-    const refusal = await this.saver.save(request, smaller, isSingle).catch((error) => {
+    const refusal = await this.host.untimed(this.saver.save(request, smaller, isSingle)).catch((error) => {
       if (isSingle || !is(error, "RESOURCE_EXHAUSTED")) throw refused(what, error);
       const { length = 0 } = request.checkpoint ?? item.saved?.checkpoint ?? {};
       throw new Snooze(soon, `no space for a checkpoint of ${length} bytes: ${error.message}`);

@@ -28,6 +28,7 @@ export class Saver {
     private readonly client: Caller,
     private readonly item: Item,
     private readonly signal: AbortSignal,
+    private readonly untimed: <T>(call: Promise<T>) => Promise<T>,
   ) {
     this.children = counts(item.saved?.children);
     this.#version = item.saved?.version ?? 0n;
@@ -76,7 +77,8 @@ export class Saver {
 
   async *results(after: number): AsyncGenerator<ChildResult[]> {
     for (let more = true; more; ) {
-      const page = await this.#persist(() => this.client.call("ListResults", { lease: this.item.lease, after, pageSize: 1000 }));
+      const list = () => this.client.call("ListResults", { lease: this.item.lease, after, pageSize: 1000 });
+      const page = await this.untimed(this.#persist(list));
       more = page.more;
       after = Number(page.results.at(-1)?.number ?? after);
       this.children = this.listed = counts(page.children);

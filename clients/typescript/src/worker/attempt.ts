@@ -32,6 +32,14 @@ export class Stop extends Error {
   }
 }
 
+/** A time limit as the watchdog sees it, in milliseconds. The blocks of other jobs put it off too. */
+export interface Limit {
+  left(): number;
+  putOff(ms: number): void;
+}
+
+const UNWATCHED: Limit = { left: () => 0, putOff() {} };
+
 /** One delivery of a job: it runs the hooks and the function, and collects what must be stored with the ack. */
 export class Attempt {
   readonly task?: AnyTask;
@@ -50,6 +58,9 @@ export class Attempt {
   #siblings = 0;
   #hasEnded = false;
   #onStop?: () => void;
+  #limit = UNWATCHED;
+  /** Set while the time limit runs. */
+  #timer?: { due: number; cancel(): void };
 
   constructor(
     readonly app: Registry,
@@ -124,12 +135,26 @@ export class Attempt {
     this.#add(this.app.hooked(storable("a follow-up", encode)));
   }
 
-  /** Returns if the job is done. Throws `Stop`, `Wait`, or the job's error. `timeLeft` can put off the time limit. */
-  async run(timeLeft = () => 0): Promise<void> {
+  /** Pauses the time limit. A stop would lose a finished step, only because the cluster is away. */
+  async untimed<T>(call: Promise<T>): Promise<T> {
+    const [timer, began] = [this.#timer, performance.now()];
+    if (!timer) return call;
+    timer.cancel();
+    this.#timer = undefined;
+    try {
+      return await call;
+    } finally {
+      this.#limit.putOff(performance.now() - began);
+      if (!this.#hasEnded) this.#stopAfter(Math.max(timer.due - began, this.#limit.left()));
+    }
+  }
+
+  /** Returns if the job is done. Throws `Stop`, `Wait`, or the job's error. */
+  async run(limit = UNWATCHED): Promise<void> {
     const ended = Promise.withResolvers<void>();
     const timers: (() => void)[] = [];
-    const limit = (ms: number) => (ms > 0 ? timers.push(after(ms, () => limit(timeLeft()))) : this.stop("limit"));
-    if (this.timeLimit < Infinity) limit(this.timeLimit);
+    this.#limit = limit;
+    if (this.timeLimit < Infinity) this.#stopAfter(this.timeLimit);
     this.#onStop = () => timers.push(after(GRACE, ended.resolve));
     this.running = this.#withHooks()
       .finally(() => {
@@ -145,10 +170,17 @@ export class Attempt {
     } finally {
       this.#hasEnded = true;
       this.#flow?.log.saver.close();
+      this.#timer?.cancel();
       for (const cancel of timers) cancel();
     }
     // A function that returns because of its signal has not done its work.
     if (this.stopped) throw this.stopped;
+  }
+
+  #stopAfter(ms: number): void {
+    this.#timer = undefined;
+    if (ms > 0) this.#timer = { due: performance.now() + ms, cancel: after(ms, () => this.#stopAfter(this.#limit.left())) };
+    else this.stop("limit");
   }
 
   async #withHooks(): Promise<void> {

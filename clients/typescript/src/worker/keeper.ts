@@ -2,6 +2,7 @@ import { Worker as Thread } from "node:worker_threads";
 import { CallError } from "../client/errors.js";
 import type { Settings } from "../client/settings.js";
 import type { ReceiveRequest, ReceiveResponse } from "../generated/api.js";
+import type { Limit } from "./attempt.js";
 import { abortTime, claim, followPromises, GONE, HUNG, LIMIT, type Mark, now, runAs, STATE } from "./marks.js";
 import { THREAD_CODE } from "./thread-code.js";
 import { inspector, type Watch } from "./watchdog.js";
@@ -84,13 +85,19 @@ export class Keeper {
     this.#order({ condition });
   }
 
-  /** Runs a job's function so that the watchdog knows when it blocks. `timeLeft` is that of its limit, in milliseconds. */
-  run<T>(lease: bigint, timeLimit: number, run: (timeLeft: () => number) => T): T {
+  /** Runs a job's function so that the watchdog knows when it blocks. */
+  run<T>(lease: bigint, timeLimit: number, run: (limit?: Limit) => T): T {
     // Jobs that begin in one turn of the event loop let no timer run between them.
     this.#beat();
     const mark = this.#marks.get(lease);
     if (mark) mark[LIMIT] = now() + timeLimit;
-    return runAs(mark, () => run(() => (mark ? abortTime(mark, timeLimit) - now() : 0)));
+    const limit = mark && {
+      left: () => abortTime(mark, timeLimit) - now(),
+      putOff(ms: number) {
+        mark[LIMIT] = (mark[LIMIT] as number) + ms;
+      },
+    };
+    return runAs(mark, () => run(limit));
   }
 
   /** False if the watchdog has given the job back. */

@@ -406,7 +406,7 @@ export class Worker {
         throw new Reject(`${lastError || "no attempt is left"}; ${note}`);
       }
       this.#keeper?.mark(lease, attempt.isSingle ? ONCE : RUNNING);
-      await (this.#keeper?.run(lease, attempt.timeLimit, (timeLeft) => attempt.run(timeLeft)) ?? attempt.run());
+      await (this.#keeper?.run(lease, attempt.timeLimit, (limit) => attempt.run(limit)) ?? attempt.run());
       if (attempt.isPlain) this.#keeper?.mark(lease, DONE);
       this.#pace.succeeded();
       await this.#settler.succeed(attempt);
