@@ -25,7 +25,7 @@ func (w *Worker) newJob(item api.Item) (context.Context, *Job) {
 	job.saver.version, job.saver.children = value(item.Saved).Version, value(value(item.Saved).Children)
 	job.saver.size = len(value(item.Saved).Checkpoint)
 	ctx, stop := context.WithCancelCause(context.WithValue(w.working, jobKey{}, job))
-	job.stop = stop
+	job.untimed, job.stop = ctx, stop
 	w.keeper.hold(job)
 	return ctx, job
 }
@@ -114,14 +114,24 @@ func (j *Job) supervise(ctx context.Context) (err error) {
 	select {
 	case err = <-ended:
 	case <-ctx.Done():
-		select {
-		case err = <-ended:
-		case <-time.After(grace):
-			err = j.abandon()
-			j.log(slog.LevelError, err.Error(), "cause", context.Cause(ctx))
-		}
+		err = j.awaitReturn(ctx, ended)
 	}
 	return j.explain(ctx, err)
+}
+
+// awaitReturn gives the function its grace period. The time in which a step is saved does not count.
+func (j *Job) awaitReturn(ctx context.Context, ended <-chan error) error {
+	began, before := time.Now(), j.flow.saving.total()
+	for left := grace; left > 0; left = grace - time.Since(began) + j.flow.saving.total() - before {
+		select {
+		case err := <-ended:
+			return err
+		case <-time.After(max(left, poll)):
+		}
+	}
+	err := j.abandon()
+	j.log(slog.LevelError, err.Error(), "cause", context.Cause(ctx))
+	return err
 }
 
 // explain adds why the context has ended, and what that costs. Middleware can change the error, so it applies before and after that.

@@ -72,6 +72,8 @@ type flow struct {
 	busy      atomic.Bool
 	// Whether this run has finished a new step, which makes its attempt the first.
 	advanced atomic.Bool
+	// How long it has waited for the saves of its steps.
+	saving stopwatch
 
 	checkpoint
 	cursor     int
@@ -91,6 +93,33 @@ type flow struct {
 	hasMadeSpace bool
 	// When the run began, or finished its latest new step.
 	since time.Time
+}
+
+// A stopwatch adds up periods that do not overlap.
+type stopwatch struct {
+	mu    sync.Mutex
+	sum   time.Duration
+	since time.Time
+}
+
+func (s *stopwatch) start() (stop func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.since = time.Now()
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.sum, s.since = s.sum+time.Since(s.since), time.Time{}
+	}
+}
+
+func (s *stopwatch) total() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.since.IsZero() {
+		return s.sum
+	}
+	return s.sum + time.Since(s.since)
 }
 
 // isReplaying reports whether the checkpoint has calls that this run has not reached yet.
@@ -233,6 +262,7 @@ func readValue[T any](ctx context.Context, job *Job, e *entry) (value T, err err
 
 // Step calls the function and saves its value. Later runs of the job skip the function. All get the value as read from JSON.
 // The function runs again if it fails, or if the worker dies before the save. All values of a job can have 64 KiB together.
+// The function does not begin once ctx has ended. But neither ctx nor the time limit interrupts the save.
 //
 // A finished step resets the job's attempts. In a graceful shutdown, a job that has one leaves before its next step:
 // Step returns [ErrStopped], and another worker goes on. Neither holds for a job with a single attempt.
@@ -259,6 +289,9 @@ func (j *Job) runStep(ctx context.Context, e *entry, function func() (any, error
 	if j.worker.accepting.Err() != nil && hasStep && !j.hasSingleAttempt() {
 		return j.decide(&ending{error: ErrStopped, untried: true, silent: true})
 	}
+	if ctx.Err() != nil {
+		return j.decide(ctx.Err())
+	}
 	if err := j.makeSpace(ctx); err != nil {
 		return j.decide(err)
 	}
@@ -269,7 +302,9 @@ func (j *Job) runStep(ctx context.Context, e *entry, function func() (any, error
 	if err := j.setValue(e, fresh); err != nil {
 		return err
 	}
-	return j.record(ctx, e, api.SaveRequest{FinishedStep: true})
+	// A context's deadline cannot move, so the save outlasts it. Otherwise an outage would lose the finished step.
+	defer f.saving.start()()
+	return j.record(j.untimed, e, api.SaveRequest{FinishedStep: true})
 }
 
 // endFlow follows a function that has succeeded.

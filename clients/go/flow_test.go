@@ -107,6 +107,34 @@ func TestFlowKeepsTheResultsThatShareACommitWithARemovedChild(t *testing.T) {
 	s.equal(must(parent.Result(s.ctx, s.client, id)), 0+1+3)
 }
 
+func TestTimeLimitDuringAnOutageRepeatsNoFinishedStep(t *testing.T) {
+	inBubble(t, func(s *site, fake *proxy) {
+		back := time.Now().Add(time.Minute)
+		fake.intercept(func(request any) error {
+			if _, ok := request.(*api.SaveRequest); ok && time.Now().Before(back) {
+				return &ftqueue.Error{Code: "unavailable"}
+			}
+			return nil
+		})
+		var calls []string
+		task := s.task("pay", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+			for _, name := range []string{"pay", "ship"} {
+				if _, err := ftqueue.Step(ctx, job, name, func() (int, error) { calls = append(calls, name); return 0, ctx.Err() }); err != nil {
+					return 0, err
+				}
+			}
+			return 1, nil
+		}, ftqueue.TimeLimit(8*time.Second))
+		id := s.send(task, 0)
+		s.drain()
+		s.equal(strings.Contains(s.log.String(), "ignores its context"), false)
+		fake.Advance(time.Hour)
+		s.drain()
+		s.equal(calls, []string{"pay", "ship"})
+		s.equal(must(task.Status(s.ctx, s.client, id)).State, "gone")
+	})
+}
+
 func TestFlowOfADeadLetterNeedNotBeResumed(t *testing.T) {
 	s := onCluster(t)
 	letters := s.queue + ".dead"

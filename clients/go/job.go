@@ -20,6 +20,8 @@ type Job struct {
 	worker  *Worker
 	handler *handler
 	stop    context.CancelCauseFunc
+	// The job's context without its time limit.
+	untimed context.Context
 	flow    flow
 	saver   saver
 	// Whether the function has returned or was given up. The worker's mutex guards it.
