@@ -26,7 +26,8 @@ impl Replica {
         if self.status.new_view().is_some_and(|known| known.view.number >= view.number) {
             return true;
         }
-        let impossible = !self.suffices(view.active(), view.quorum)
+        let impossible = !self.suffices(view.set(), view.quorum)
+            || !view.passive.is_empty() && !view.quorum.voters.has_majority_in(view.active())
             || boundaries.last().is_some_and(|last| last.view >= view.number);
         // A joiner's list need not be that of the first start, so it cannot judge a view that names no voters.
         let can_judge = new_view.names_voters || !self.is_joining();
