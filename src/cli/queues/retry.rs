@@ -25,7 +25,7 @@ revives no job that was cancelled or has expired. A filter narrows it down.
 Without --failed, ids or a filter, it takes all dead jobs in the queue, also cancelled and expired ones, but no dead letters. Otherwise \
 it also moves dead letters back: those of NAME, and those in NAME. They get new ids.
 
-With --now, jobs that wait for their retry or their due time become ready too. Unless ids or a filter narrow that down, it asks \
+With --now, jobs that wait for their retry or their due time become ready too, and so do flows that sleep. Unless ids or a filter narrow that down, it asks \
 first; a script must pass --yes.
 
 --with-children and --from-start take ids, or --key for the newest job with that key. With any other filter, --with-children \
@@ -158,8 +158,8 @@ async fn retry_chosen(mut bulk: Bulk<'_>, arguments: &RetryArguments) -> io::Res
             )
             .await;
     }
-    // Without a filter, that includes jobs which were meant for next month.
-    let question: fn(&str) -> String = |items| format!("Run {items} now?");
+    let question: fn(&str) -> String =
+        |items| format!("Run {items} now, even those that sleep or are due much later?");
     bulk.by_filter((filter, states), consent, (now && is_all).then_some(question)).await
 }
 

@@ -229,13 +229,17 @@ Examples:
   ftqueue pause mail
   ftqueue pause --prefix billing")]
 pub(crate) struct PauseArguments {
+    /// Hold the pause even if a starting worker declares `paused` as false, until `set NAME --clear-override paused`
+    #[arg(long = "override", conflicts_with = "queue_prefix")]
+    is_override: bool,
+
     #[command(flatten)]
     target: TargetArguments,
 }
 
 /// Runs `pause`.
 pub(super) async fn pause(arguments: PauseArguments) -> io::Result<Exit> {
-    set_paused(&arguments.target, true).await
+    set_paused(&arguments.target, true, arguments.is_override).await
 }
 
 /// The arguments of `resume`.
@@ -265,16 +269,16 @@ pub(super) async fn resume(arguments: ResumeArguments) -> io::Result<Exit> {
     if arguments.restored {
         return prefix::resume_restored(&arguments.target).await;
     }
-    set_paused(&arguments.target, false).await
+    set_paused(&arguments.target, false, false).await
 }
 
-async fn set_paused(target: &TargetArguments, paused: bool) -> io::Result<Exit> {
+async fn set_paused(target: &TargetArguments, paused: bool, is_override: bool) -> io::Result<Exit> {
     let caller = target.caller();
     let name = match target.get() {
         Target::Queue(name) => name,
         Target::Prefix(many) => return prefix::set_paused(&caller, many, paused).await,
     };
-    let update = QueueUpdate::default().paused(paused);
+    let update = QueueUpdate::default().paused(paused).overriding(is_override);
     let (verb, done) = if paused { ("pause", "paused") } else { ("resume", "resumed") };
     match names::set(&caller.client, name, update).await {
         Ok(queue) if queue.paused != paused && overrides::warn_if_hidden(&queue, &["paused"]) => {

@@ -109,7 +109,11 @@ async fn nothing_changes_without_consent_or_with_a_wrong_filter() {
         (&["purge", "q"], 2, "q holds 6 jobs"),
         (&["cancel", "q"], 2, "Cancel 2 leased jobs of q? Cannot ask"),
         (&["cancel", "q", "--group", "a"], 2, "Cancel 1 leased job of q? Cannot ask"),
-        (&["retry", "q", "--now"], 2, "Run 3 dead or delayed jobs of q now? Cannot ask"),
+        (
+            &["retry", "q", "--now"],
+            2,
+            "Run 3 dead or delayed jobs of q now, even those that sleep or are due much later? Cannot ask",
+        ),
         (&["purge", "q", "--dry-run", "--yes"], 0, "found 6 jobs"),
         (&["purge", "q", "--dry-run", "--yes", "--state", "dead"], 0, "found 2 dead jobs"),
         (&["cancel", "q", "--dry-run", "--yes"], 0, "found 2 leased jobs"),

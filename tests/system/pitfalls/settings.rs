@@ -85,7 +85,9 @@ async fn a_plain_set_prints_what_it_did_and_points_to_the_override() {
 #[tokio::test]
 async fn a_resume_that_an_override_hides_fails_with_the_cure() {
     let (cluster, client) = start().await;
-    client.update_queue("q", QueueUpdate::default().paused(true).overriding(true)).await.unwrap();
+    quietly(&cluster, &["set q --create", "pause q --override"]);
+    // As a starting worker would.
+    client.update_queue("q", QueueUpdate::default().paused(false)).await.unwrap();
     assert_eq!(tells(&cluster, "resume q", 1, &["set q --clear-override paused"]), "");
     assert_eq!(record(&cluster, "set q --clear-override paused")["paused"], false);
 }
