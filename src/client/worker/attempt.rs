@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -42,11 +43,18 @@ pub(super) struct Attempt {
     pub(super) is_first_again: AtomicBool,
     /// Whether the job's failure has cost it a follow-up, or a call in its error path.
     pub(super) has_discarded: AtomicBool,
+    /// Locked while a finished step is saved. A time limit waits for that, or an outage would make the step run again.
+    pub(super) saving: Mutex<()>,
 }
 
 impl Attempt {
     pub(super) fn new(shared: Arc<Shared>) -> Self {
-        Self { shared, is_first_again: false.into(), has_discarded: false.into() }
+        Self {
+            shared,
+            is_first_again: false.into(),
+            has_discarded: false.into(),
+            saving: Mutex::default(),
+        }
     }
 }
 
@@ -68,7 +76,7 @@ impl Worker {
         let result = tokio::select! {
             biased;
             Some(ended) = job.join_next() => ended.unwrap_or_else(|error| Err(place.failure(error).into())),
-            () = sleep(limit) => {
+            _saved = async { sleep(limit).await; attempt.saving.lock().await } => {
                 job.shutdown().await;
                 Err(Release::failed(format!("stopped at the time limit of {limit:?}")).into())
             }

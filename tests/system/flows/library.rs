@@ -194,3 +194,39 @@ fn a_batch_refuses_what_it_would_lose() {
         has(&Batch::new("parts", [job]).then(part(0)).unwrap_err().to_string(), error);
     }
 }
+
+#[tokio::test]
+async fn a_time_limit_during_an_outage_repeats_no_finished_step() {
+    let mut cluster = Cluster::start(1).await;
+    let (client, limit) = (client(&cluster, ClientOptions::default()), Duration::from_secs(2));
+    let (has_begun, is_down) = (watch::Sender::new(false), watch::Sender::new(false));
+    let (payments, has_ended) = (watch::Sender::new(0), watch::Sender::new(false));
+    let shared = (has_begun.clone(), is_down.clone(), payments.clone(), has_ended.clone());
+    run_logged(Worker::new(client.clone(), ["top"]).time_limit(limit), move |job| {
+        let (has_begun, is_down, payments, has_ended) = shared.clone();
+        async move {
+            let pay = async {
+                has_begun.send_replace(true);
+                is_down.subscribe().wait_for(|it| *it).await.map(drop).unwrap();
+                payments.send_modify(|count| *count += 1);
+                Ok(())
+            };
+            job.step("pay", pay).await?;
+            has_ended.send_replace(true);
+            Ok(Value::Null)
+        }
+    });
+    let is_set = async |flag: &watch::Sender<bool>| {
+        let mut flag = flag.subscribe();
+        tokio::time::timeout(LIMIT, flag.wait_for(|it| *it)).await.unwrap().map(drop).unwrap();
+    };
+    client.send_jobs("top", [part(1)]).await.unwrap();
+    is_set(&has_begun).await;
+    cluster.replicas[0].kill().await;
+    is_down.send_replace(true);
+    // This is the outage.
+    tokio::time::sleep(limit * 2).await;
+    cluster.replicas[0].start();
+    is_set(&has_ended).await;
+    assert_eq!(*payments.borrow(), 1);
+}

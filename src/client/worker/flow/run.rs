@@ -257,7 +257,8 @@ impl Turn<'_> {
 
     /// Saves the entry of a step, or the outcome of a wait. This attempt becomes the first.
     pub(super) async fn finish_step(&mut self, read_signal: u64) -> Result<(), Release> {
-        let finished_step = self.run.saver.can_run_twice;
+        let run = self.run;
+        let (finished_step, _saving) = (run.saver.can_run_twice, run.attempt.saving.lock().await);
         self.save(SaveRequest { finished_step, read_signal, ..SaveRequest::default() }).await?;
         self.run.attempt.is_first_again.store(finished_step, Ordering::Relaxed);
         self.run.notes().stepped = Some(Instant::now());
