@@ -962,7 +962,7 @@ type Children struct {
 	Dead uint64 `wire:"3"`
 	// They were removed without an ack, for example by a purge.
 	Removed uint64 `wire:"4"`
-	// They were never stored, because their keys were taken.
+	// Their keys were taken, or later jobs have replaced them.
 	Skipped uint64 `wire:"5"`
 }
 

@@ -251,7 +251,9 @@ func (f *Fake) release(j *job, r *api.ReleaseRequest) {
 		j.wakes = false
 	}
 	switch {
-	case j.isOutdated || f.isTooOld(j):
+	case j.isOutdated:
+		f.remove(j, &j.family().Skipped)
+	case f.isTooOld(j):
 		f.remove(j, &j.family().Removed)
 	case r.Dead || (!r.Untried && q.maxAttempts(j) > 0 && j.Attempts >= q.maxAttempts(j)):
 		f.die(j, api.CauseFailed, f.now, true)

@@ -153,7 +153,7 @@ func (f *Fake) askKey(p *plan, before []*plan) {
 	case p.Replace && (slices.ContainsFunc(waiting, func(o *job) bool { return o.Replace }) || (earlier != nil && earlier[0].Replace)):
 		p.replaced = filter(waiting, p.replaces)
 		for _, o := range earlier {
-			o.isSkipped = p.follows(o.job)
+			o.isSkipped = p.replaces(o.job)
 		}
 	case earlier != nil || q.keeps(p.job, f.now):
 		p.isSkipped = true
@@ -162,10 +162,7 @@ func (f *Fake) askKey(p *plan, before []*plan) {
 	}
 }
 
-// replaces leaves out a stored child, because its parent would die.
-func (j *job) replaces(old *job) bool { return !old.Child && j.follows(old) }
-
-func (j *job) follows(old *job) bool {
+func (j *job) replaces(old *job) bool {
 	return j.Replace && old.Replace && old.Queue == j.Queue && old.hasKey(j.Key, j.KeyScope) && (j.Topic == "" || j.Topic == old.Topic)
 }
 
@@ -187,7 +184,7 @@ func (f *Fake) carryOut(p *plan) {
 		return
 	}
 	for _, old := range p.replaced {
-		f.remove(old, &old.family().Removed)
+		f.remove(old, &old.family().Skipped)
 	}
 	for _, old := range f.leased {
 		old.isOutdated = old.isOutdated || (p.replaces(old) && !old.hasChildren())
@@ -210,7 +207,7 @@ func (f *Fake) removeOutdated(q *queue, newer *job) {
 	for _, old := range append(dead, letters...) {
 		asWaiting := *old
 		if asWaiting.Queue = q.Name; newer.replaces(&asWaiting) && !old.hasSaved() {
-			f.remove(old, &old.family().Removed)
+			f.remove(old, &old.family().Skipped)
 		}
 	}
 }

@@ -108,7 +108,7 @@ func (f *Fake) act(j *job, action api.Action, isHandled bool) bool {
 			delete(f.leased, j.Lease)
 		}
 		if j.LastError = "cancelled"; j.isOutdated {
-			f.remove(j, &j.family().Removed)
+			f.remove(j, &j.family().Skipped)
 		} else {
 			f.die(j, api.CauseCancelled, f.now, isHandled)
 		}

@@ -116,7 +116,7 @@ pub struct Children {
     pub dead: u64,
     /// They were removed without an ack, for example by a purge.
     pub removed: u64,
-    /// They were never stored, because their keys were taken.
+    /// Their keys were taken, or later jobs have replaced them.
     pub skipped: u64,
 }
 

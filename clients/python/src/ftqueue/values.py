@@ -112,7 +112,7 @@ class Children:
     Attributes:
         live: They are ready, leased or delayed.
         removed: They were removed without an ack, for example by a purge.
-        skipped: They were never stored, because their keys were taken.
+        skipped: Their keys were taken, or later jobs have replaced them.
     """
 
     live: int = 0

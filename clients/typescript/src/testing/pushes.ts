@@ -100,8 +100,7 @@ export class Pushes {
     const waiting = same.filter((it) => it.item.state === "STATE_READY" && !hasSaved(it));
     if (item.replace && [...waiting, ...earlier.map(({ job }) => job)].some((it) => it.item.replace)) {
       plan.replaced = waiting.filter((it) => replaces(item, it.item));
-      // Within one request, the last wins also among children: the others were never stored.
-      for (const other of earlier) other.isSkipped = replaces(item, { ...other.job.item, child: false });
+      for (const other of earlier) other.isSkipped = replaces(item, other.job.item);
     } else if (earlier.length || kept.some(holds)) {
       plan.isSkipped = true;
     } else if (queue && !queue.policy.keyWindow) {
@@ -132,7 +131,7 @@ export class Pushes {
       return;
     }
     const queue = store.queue(name);
-    for (const old of replaced) store.remove(old);
+    for (const old of replaced) store.remove(old, "skipped");
     for (const old of item.replace ? store.leased.values() : []) {
       old.isOutdated ||= old.item.queue === name && hasKeyOf(item, old.item) && !old.children && replaces(item, old.item);
     }
@@ -154,7 +153,6 @@ function hasSaved({ children, item }: Stored): boolean {
   return Boolean(children || item.saved?.checkpoint.length);
 }
 
-/** A child is never replaced, because its parent would die. */
 function replaces(item: api.Item, old: api.Item): boolean {
-  return old.replace && !old.child && ["", old.topic].includes(item.topic);
+  return old.replace && ["", old.topic].includes(item.topic);
 }

@@ -71,7 +71,7 @@ export function act(store: Store, job: Stored, action: api.ChangeItemsRequest["a
     if (isDead(job)) return false;
     job.item.lastError = "cancelled";
     store.kill(job, "CAUSE_CANCELLED", store.now, isHandled && !job.isOutdated);
-    if (job.isOutdated) store.remove(job);
+    if (job.isOutdated) store.remove(job, "skipped");
   } else if (isDead(job)) {
     store.restart(job);
   } else {

@@ -125,7 +125,7 @@ export class Store {
     if (untried && notBegun && !snooze) job.refund?.();
     else job.isWoken = false;
     if (job.isOutdated || Number(item.removeTime) <= this.now) {
-      this.remove(job);
+      this.remove(job, job.isOutdated ? "skipped" : "removed");
     } else if (dead || (!untried && item.attempts >= (settings.attemptsOf(item) || Infinity))) {
       this.kill(job, "CAUSE_FAILED");
       this.#moveDead(job, this.queues.get(policy.deadQueue));
@@ -166,7 +166,7 @@ export class Store {
     this.add(queue, { item, pushed: this.now, due: this.now, expiry: Infinity, place: [0, 0], results: [] });
   }
 
-  remove(job: Stored, how: "removed" | "done" = "removed"): void {
+  remove(job: Stored, how: "removed" | "skipped" | "done" = "removed"): void {
     if (!this.existing(job.item.queue).jobs.delete(job)) return;
     this.#revoke(job, "lost");
     count(job, isDead(job) ? "dead" : "live", -1n);

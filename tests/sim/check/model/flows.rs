@@ -123,6 +123,8 @@ impl Model {
             return;
         }
         let acked = Vec::from_iter(self.queues.values_mut().flat_map(|it| it.acked_for.drain(..)));
+        let replaced =
+            Vec::from_iter(self.queues.values_mut().flat_map(|it| it.replaced_for.drain(..)));
         let parents = self.jobs().filter_map(|(link, it)| Some((link, it.children()?)));
         for (link, before) in Vec::from_iter(parents) {
             let stored = || self.jobs().filter(|(_, it)| it.flow.parent == Some(link));
@@ -130,6 +132,8 @@ impl Model {
             now.dead = stored().filter(|(_, it)| it.state == State::Dead).count() as u64;
             now.live = stored().count() as u64 - now.dead;
             now.done += acked.iter().filter(|it| **it == link).count() as u64;
+            now.skipped += replaced.iter().filter(|it| **it == link).count() as u64;
+            self.hit("child_replaced", now.skipped > before.skipped);
             let parent = self.job(link).unwrap();
             now.removed = parent.started - now.live - now.dead - now.done - now.skipped;
             *parent.children_mut() = now;

@@ -432,7 +432,7 @@ impl Model {
         }
         self.ack(acks);
         for (queue, id) in replaced {
-            self.queues.get_mut(&queue).unwrap().remove(id);
+            self.queues.get_mut(&queue).unwrap().replace(id);
         }
         for (name, ..) in batches {
             self.make(name);

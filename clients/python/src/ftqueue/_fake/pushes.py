@@ -134,7 +134,7 @@ class Pushes:
             return
         for old in plan.replaced:
             if old.is_stored:
-                store.remove(old)
+                store.remove(old, is_replaced=True)
         if item.replace:
             self._outdate(plan.queue, item)
         store.add(plan.queue, entry)
@@ -147,7 +147,7 @@ class Pushes:
         for old in [it for it in store.with_key(name, item.key, item.key_scope) if _replaces(item, it.item)]:
             old.is_outdated |= old.status == "leased" and not old.children
             if old.status == "dead" and not old.has_begun_flow:
-                store.remove(old)
+                store.remove(old, is_replaced=True)
         target = store.queue(name).policy.dead_queue
         for letter in store.with_key(target, item.key, item.key_scope) if target else ():
             if letter.item.source.queue == name and letter.status != "leased" and _replaces(item, letter.item):
@@ -155,5 +155,4 @@ class Pushes:
 
 
 def _replaces(new: pb.Item, old: pb.Item) -> bool:
-    """A child is never replaced, because its parent would die."""
-    return old.replace and not old.child and new.topic in ("", old.topic)
+    return old.replace and new.topic in ("", old.topic)

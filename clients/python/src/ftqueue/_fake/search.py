@@ -91,7 +91,7 @@ def change(
             entry.item.last_error = "cancelled"
             store.kill(entry, "cancelled")
             if entry.is_outdated:
-                store.remove(entry)
+                store.remove(entry, is_replaced=True)
         elif action != "cancel" and entry.status == "dead":
             entry.item.attempts, entry.expiry, entry.cause = 0, math.inf, ""
             entry.item.ClearField("expire_time")

@@ -273,7 +273,7 @@ class Store:
         item.last_error = request.error.encode()[:1000].decode(errors="ignore") or item.last_error
         entry.status = "waiting"
         if entry.is_outdated or self._is_too_old(entry):
-            self.remove(entry)
+            self.remove(entry, is_replaced=entry.is_outdated)
         elif request.dead or (not request.untried and 0 < queue.max_attempts(item) <= item.attempts):
             self.kill(entry, "failed")
             self._move_dead(entry, policy.dead_queue)
@@ -314,8 +314,8 @@ class Store:
                 handler.item.failure.CopyFrom(failure)
                 self.add(failure.queue, handler)
 
-    def remove(self, entry: Entry) -> None:
-        entry.status = "removed"
+    def remove(self, entry: Entry, *, is_replaced: bool = False) -> None:
+        entry.status = "skipped" if is_replaced else "removed"
         self.entries.remove(entry)
 
     def _next_of(self, name: str) -> Entry | None:

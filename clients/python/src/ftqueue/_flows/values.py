@@ -43,7 +43,7 @@ class Joined(list[V]):
 
     Attributes:
         failed: How many children have failed, including siblings.
-        skipped: How many were never stored, because their keys were taken. Without `defaults`, they count in `failed` too.
+        skipped: How many were skipped for their keys, or replaced. Without `defaults`, they count in `failed` too.
         missing: The positions of those that returned no result. The list has None there.
     """
 

@@ -511,7 +511,13 @@ impl StoredQueue {
         self.remove_as(id, Fate::Removed, leases)
     }
 
-    fn remove_as(&mut self, id: u64, ending: Fate, leases: &mut Leases) -> Option<Value> {
+    /// The same. A child meets this `ending`.
+    pub(in crate::core::jobs::queue) fn remove_as(
+        &mut self,
+        id: u64,
+        ending: Fate,
+        leases: &mut Leases,
+    ) -> Option<Value> {
         if let Some(record) = self.remove_record(id, ending, leases) {
             self.ready.tasks.shift(id, &record.value, [Some(record.state()), None]);
             return Some(record.value);

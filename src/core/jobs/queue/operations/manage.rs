@@ -76,14 +76,7 @@ impl Queues {
     pub(super) fn remove_items(&mut self, id: QueueId, items: &[u64], why: EventKind) -> usize {
         let saves_runs = self.admission().saves_runs();
         let removed = self.change(id, |queue, shared| {
-            let mut removed = 0;
-            for item in items {
-                shared.recorder.leaving(why, queue, *item);
-                if let Some(value) = queue.remove(*item, shared.leases) {
-                    shared.bodies.leave(value.stub());
-                    removed += 1;
-                }
-            }
+            let removed = items.iter().filter(|item| shared.remove(queue, **item, why)).count();
             items.iter().filter(|_| saves_runs).for_each(|item| queue.dissolve_runs_beside(*item));
             removed
         });

@@ -66,7 +66,7 @@ impl StoredQueue {
         }
         if is_outdated {
             shared.recorder.of_item(event, self, id);
-            self.remove_version(id, shared);
+            shared.remove(self, id, EventKind::Replaced);
         } else {
             shared.recorder.end_of_attempt(event, self, id);
         }
@@ -80,13 +80,6 @@ impl StoredQueue {
 
     fn leased_state(&self, id: u64) -> Option<ItemState> {
         Some(self.work()?.records.leased(id)?.state)
-    }
-
-    fn remove_version(&mut self, id: u64, shared: &mut Shared<'_>) {
-        shared.recorder.leaving(EventKind::Replaced, self, id);
-        if let Some(value) = self.remove(id, shared.leases) {
-            shared.bodies.leave(value.stub());
-        }
     }
 }
 
@@ -114,7 +107,7 @@ impl Queues {
                     let state = ItemState::Leased { until, since, is_outdated: true };
                     queue.with_work(|work, ready| work.put(ready, item, state));
                 }
-                _ => queue.remove_version(item, shared),
+                _ => drop(shared.remove(queue, item, EventKind::Replaced)),
             });
         }
     }

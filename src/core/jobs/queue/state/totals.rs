@@ -6,6 +6,7 @@ use super::Queues;
 use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::events::recorder::Recorder;
 use crate::core::jobs::queue::items::StoredQueue;
+use crate::core::jobs::queue::items::flows::Fate;
 use crate::core::jobs::queue::items::leases::Leases;
 use crate::core::jobs::queue::items::work_state::WorkState;
 use crate::core::jobs::queue::size::Size;
@@ -13,14 +14,35 @@ use crate::core::jobs::queue::tables::holdings::Held;
 use crate::core::jobs::queue::tables::rankings::shift;
 use crate::core::jobs::queue::tables::schedules::Schedules;
 use crate::core::jobs::queue::tables::subscriptions::Subscriptions;
+use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::{Name, QueueId};
 use crate::model::text::shown;
+use crate::model::types::Level;
 
 /// What all queues share, for a change of one of them.
 pub(in crate::core::jobs::queue) struct Shared<'a> {
     pub(in crate::core::jobs::queue) leases: &'a mut Leases,
     pub(in crate::core::jobs::queue) bodies: &'a mut Bodies,
     pub(in crate::core::jobs::queue) recorder: &'a mut Recorder,
+    level: Level,
+}
+
+impl Shared<'_> {
+    /// Removes an item without an ack. False if the queue has none with this id.
+    pub(in crate::core::jobs::queue) fn remove(
+        &mut self,
+        queue: &mut StoredQueue,
+        id: u64,
+        why: EventKind,
+    ) -> bool {
+        self.recorder.leaving(why, queue, id);
+        // As after a skip, another job with its key does a replaced child's work.
+        let is_skipped = why == EventKind::Replaced && self.level >= Level::SIGNALS;
+        let ending = if is_skipped { Fate::Skipped } else { Fate::Removed };
+        let Some(value) = queue.remove_as(id, ending, self.leases) else { return false };
+        self.bodies.leave(value.stub());
+        true
+    }
 }
 
 /// What one queue adds to the totals. The default is that of a queue that does not exist.
@@ -85,7 +107,7 @@ impl Queues {
         let before = Tally::of(queue);
         self.recorder.aim(self.sequence, id);
         let (leases, bodies, recorder) = (&mut self.leases, &mut self.bodies, &mut self.recorder);
-        let changed = change(queue, &mut Shared { leases, bodies, recorder });
+        let changed = change(queue, &mut Shared { leases, bodies, recorder, level: self.level });
         queue.settle_flows(&mut self.bodies, &mut |parent, shift, has| {
             self.untold.add(parent, shift);
             self.untold.note_queue(parent, id, has);

@@ -159,14 +159,21 @@ impl Line {
             if self.items[&id].state == State::Leased {
                 (self.item(id).is_outdated, any_runs) = (true, true);
             } else {
-                self.remove(id);
+                self.replace(id);
             }
         }
         any_runs
     }
 
     pub(super) fn remove_outdated(&mut self, id: u64) -> bool {
-        self.items[&id].is_outdated && self.remove(id)
+        self.items[&id].is_outdated && self.replace(id)
+    }
+
+    /// A later version takes an item's place.
+    pub(crate) fn replace(&mut self, id: u64) -> bool {
+        let parent = self.items.get(&id).and_then(|it| it.flow.parent);
+        self.replaced_for.extend(parent.filter(|_| self.level >= Level::SIGNALS));
+        self.remove(id)
     }
 
     /// An item was pushed.

@@ -182,6 +182,8 @@ pub(super) struct Line {
     pub(super) seen: Vec<&'static str>,
     /// The parents of the children that were acked since the last count.
     pub(super) acked_for: Vec<Link>,
+    /// The same for those that were replaced.
+    pub(super) replaced_for: Vec<Link>,
     /// By parent and number.
     results: BTreeMap<(u64, u64), Content>,
     pub(super) next_id: u64,
@@ -243,6 +245,7 @@ impl Line {
             owed: Vec::new(),
             seen: Vec::new(),
             acked_for: Vec::new(),
+            replaced_for: Vec::new(),
             results: BTreeMap::new(),
             next_id,
             items,
@@ -508,7 +511,7 @@ impl Line {
                     return false;
                 }
                 if item.is_outdated && self.level >= Level::SIGNALS {
-                    return self.remove(id);
+                    return self.replace(id);
                 }
                 (item.error, item.ended) = (Some("cancelled".into()), 0);
                 self.bury(id, clock);
