@@ -111,7 +111,7 @@ func TestRunFailsForADeadLetterAndForAQueueThatStaysFull(t *testing.T) {
 	}
 }
 
-func TestAReplacedChildCountsAsSkipped(t *testing.T) {
+func TestAReplacedChildCountsAsSkippedUnlessItWasDead(t *testing.T) {
 	for _, state := range []string{"waiting", "running", "dead"} {
 		fake, index := ftqueuetest.New(t), task.Using(ftqueue.Key("same"), ftqueue.Replace())
 		id := must(task.Send(t.Context(), fake.Client, args{"parent"}))
@@ -129,7 +129,7 @@ func TestAReplacedChildCountsAsSkipped(t *testing.T) {
 		})
 		_ = worker.RunUntilEmpty(t.Context())
 		newer := must(index.Send(t.Context(), fake.Client, args{}))
-		if children := must(task.Status(t.Context(), fake.Client, id)).Children; newer == 0 || children.Skipped != 1 {
+		if children := must(task.Status(t.Context(), fake.Client, id)).Children; newer == 0 || children.Skipped+children.Removed != 1 || (children.Removed == 1) != (state == "dead") {
 			t.Errorf("%s: the newer job has the id %d, and the children are %+v", state, newer, children)
 		}
 	}

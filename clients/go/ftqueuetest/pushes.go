@@ -207,7 +207,7 @@ func (f *Fake) removeOutdated(q *queue, newer *job) {
 	for _, old := range append(dead, letters...) {
 		asWaiting := *old
 		if asWaiting.Queue = q.Name; newer.replaces(&asWaiting) && !old.hasSaved() {
-			f.remove(old, &old.family().Skipped)
+			f.remove(old, &old.family().Removed)
 		}
 	}
 }

@@ -146,7 +146,7 @@ test("a burst is saved up, and the rate's count still holds", async () => {
 });
 
 for (const state of ["waiting", "running", "dead"]) {
-  test(`a child that is ${state} counts as skipped once it is replaced`, async () => {
+  test(`a child that is ${state} counts as ${state === "dead" ? "removed" : "skipped"} once it is replaced`, async () => {
     const { app, fake } = faked();
     const index = app.task<{ isChild?: boolean }>("index", { key: "same", replace: true });
     index.handle(async ({ isChild }) => {
@@ -160,6 +160,6 @@ for (const state of ["waiting", "running", "dead"]) {
     await fake.run({ throwErrors: false });
     assert(await index.send({}));
     const { children } = await parent.status(id);
-    assert.deepEqual([children.skipped, children.removed], [1, 0]);
+    assert.deepEqual([children.skipped, children.removed], state === "dead" ? [0, 1] : [1, 0]);
   });
 }

@@ -131,7 +131,7 @@ export class Pushes {
       return;
     }
     const queue = store.queue(name);
-    for (const old of replaced) store.remove(old, "skipped");
+    for (const old of replaced) store.remove(old, isDead(old) ? "removed" : "skipped");
     for (const old of item.replace ? store.leased.values() : []) {
       old.isOutdated ||= old.item.queue === name && hasKeyOf(item, old.item) && !old.children && replaces(item, old.item);
     }

@@ -5,12 +5,14 @@
 use std::sync::Arc;
 
 use crate::core::jobs::queue::items::StoredQueue;
+use crate::core::jobs::queue::items::flows::Fate;
 use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState};
 use crate::core::jobs::queue::items::keys::Hold;
 use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::state::Queues;
 use crate::core::jobs::queue::state::totals::Shared;
 use crate::model::operation::QueueId;
+use crate::model::operation::work::State;
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::MAX_TASKS;
 use crate::model::types::Level;
@@ -106,6 +108,10 @@ impl Queues {
                 Some(ItemState::Leased { until, since, .. }) => {
                     let state = ItemState::Leased { until, since, is_outdated: true };
                     queue.with_work(|work, ready| work.put(ready, item, state));
+                }
+                // A join can have judged a dead child already. It would take a new skip for that of a later child.
+                _ if queue.record(item).is_some_and(|it| it.state() == State::Dead) => {
+                    shared.remove_as(queue, item, EventKind::Replaced, Fate::Removed);
                 }
                 _ => drop(shared.remove(queue, item, EventKind::Replaced)),
             });

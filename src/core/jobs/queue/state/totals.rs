@@ -35,10 +35,20 @@ impl Shared<'_> {
         id: u64,
         why: EventKind,
     ) -> bool {
-        self.recorder.leaving(why, queue, id);
         // As after a skip, another job with its key does a replaced child's work.
         let is_skipped = why == EventKind::Replaced && self.level >= Level::SIGNALS;
-        let ending = if is_skipped { Fate::Skipped } else { Fate::Removed };
+        self.remove_as(queue, id, why, if is_skipped { Fate::Skipped } else { Fate::Removed })
+    }
+
+    /// The same. A child meets this `ending`.
+    pub(in crate::core::jobs::queue) fn remove_as(
+        &mut self,
+        queue: &mut StoredQueue,
+        id: u64,
+        why: EventKind,
+        ending: Fate,
+    ) -> bool {
+        self.recorder.leaving(why, queue, id);
         let Some(value) = queue.remove_as(id, ending, self.leases) else { return false };
         self.bodies.leave(value.stub());
         true

@@ -171,7 +171,8 @@ impl Line {
 
     /// A later version takes an item's place.
     pub(crate) fn replace(&mut self, id: u64) -> bool {
-        let parent = self.items.get(&id).and_then(|it| it.flow.parent);
+        let parent =
+            self.items.get(&id).filter(|it| it.state != State::Dead).and_then(|it| it.flow.parent);
         self.replaced_for.extend(parent.filter(|_| self.level >= Level::SIGNALS));
         self.remove(id)
     }

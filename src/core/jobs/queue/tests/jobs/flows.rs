@@ -135,21 +135,22 @@ fn every_ending_of_a_child_counts_once_and_wakes_its_parent() {
 }
 
 #[test]
-fn a_replaced_child_counts_as_skipped() {
-    type Before = (&'static str, fn(&mut Queues));
+fn a_replaced_child_counts_as_skipped_unless_it_was_dead() {
+    type Before = (&'static str, [u64; 5], fn(&mut Queues));
+    let [removed, skipped] = [[0, 0, 0, 1, 0], [0, 0, 0, 0, 1]];
     let states: [Before; 3] = [
-        ("ready", |_| ()),
-        ("leased", |it| drop(next(it, PARTS))),
-        ("dead", |it| change(it, PARTS, ItemAction::Cancel)),
+        ("ready", skipped, |_| ()),
+        ("leased", skipped, |it| drop(next(it, PARTS))),
+        ("dead", removed, |it| change(it, PARTS, ItemAction::Cancel)),
     ];
-    for (name, before) in states {
+    for (name, counts, before) in states {
         let mut queues = lean_at(Level::SIGNALS, 1 << 30);
         spawn(&mut queues, ["flows", PARTS], &[version()]);
         before(&mut queues);
         drop(push_with(&mut queues, PARTS, &[version().options()]));
         // That ends the lease.
         (0..3).for_each(|_| tick(&mut queues));
-        assert_eq!(parent(&mut queues), (State::Ready, [0, 0, 0, 0, 1]), "{name}");
+        assert_eq!(parent(&mut queues), (State::Ready, counts), "{name}");
     }
 }
 
