@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::cancellations::Cancellations;
 use super::finish::Ending;
@@ -20,6 +20,9 @@ use super::saver::Stop;
 use super::tracebacks::Tracebacks;
 use super::{Trouble, Worker};
 use crate::client::{Job, Release};
+
+/// How long a time limit waits for a save. A job that hangs can have stopped polling its step.
+const LONGEST_SAVE: Duration = Duration::from_secs(600);
 
 /// The attempts in progress. An ack can bring the next job, which takes over the slot.
 pub(super) type Attempts = JoinSet<Option<(Job, Asked)>>;
@@ -76,7 +79,7 @@ impl Worker {
         let result = tokio::select! {
             biased;
             Some(ended) = job.join_next() => ended.unwrap_or_else(|error| Err(place.failure(error).into())),
-            _saved = async { sleep(limit).await; attempt.saving.lock().await } => {
+            _saved = async { sleep(limit).await; timeout(LONGEST_SAVE, attempt.saving.lock()).await } => {
                 job.shutdown().await;
                 Err(Release::failed(format!("stopped at the time limit of {limit:?}")).into())
             }

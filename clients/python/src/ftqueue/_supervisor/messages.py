@@ -107,7 +107,7 @@ class Stepped:
 
 @dataclass
 class Due:
-    """The job's time limit has moved. It is infinite while the job waits for the cluster."""
+    """The job's time limit has moved. It is far off while the job waits for the cluster."""
 
     lease: int
     when: float

@@ -10,6 +10,8 @@ from typing import Any
 
 from .job import JobStopped
 
+# In seconds. A process that is blocked during a pause cannot tell its supervisor that the pause has ended.
+_LONGEST_PAUSE = 600
 # In seconds: how often the event loop is probed, and from which delay on it counts as blocked.
 _PROBE = 0.05
 _BLOCKED = 0.1
@@ -45,7 +47,7 @@ class TimeLimit:
 
     Args:
         is_shared: Says whether another job has run in the process since.
-        on_move: Gets the limit's monotonic time after each pause, and infinity at the start of one.
+        on_move: Gets the limit's monotonic time after each pause, and the latest possible one at the start of one.
     """
 
     def __init__(
@@ -72,7 +74,7 @@ class TimeLimit:
     def pause(self) -> Iterator[None]:
         self._pauses = (self.paused(), time.monotonic())
         try:
-            self._on_move(math.inf)
+            self._on_move(self._began + self._seconds + self.paused() + _LONGEST_PAUSE)
             yield
         finally:
             self._pauses = (self.paused(), math.inf)
