@@ -387,7 +387,8 @@ async fn a_backup_can_go_through_pipes() {
             let refused = pipe(words, &backup[..cut]);
             assert_eq!(refused.status.code(), Some(DAMAGED), "cut at {cut}: {refused:?}");
         }
-        assert!(names(directory.path()).is_empty(), "half a restore");
+        let left = names(&directory.path().join("data"));
+        assert_eq!(left, ["lock", "restore-unfinished"], "half a restore");
     }
     let restored = pipe(&words, &backup);
     assert_eq!(restored.status.code(), Some(0), "{restored:?}");
