@@ -163,6 +163,20 @@ async fn a_retry_judges_again_without_repeating_a_step_and_a_skipped_child_is_no
 }
 
 #[tokio::test]
+async fn a_skipped_child_has_failed_if_its_result_is_needed() {
+    let (_cluster, client) = start().await;
+    run_logged(Worker::new(client.clone(), ["top"]).defaults(Defaults::V0_6), async |job: Flow| {
+        job.spawn(Spawn::new("twins", "parts"), 0..2, |n| part(n).key("same")).await?;
+        let sum: u64 = job.join::<u64>().await?.iter().sum();
+        Err(Release::failed(format!("a wrong sum of {sum}")).dead())
+    });
+    client.send_jobs("top", ["{}"]).await.unwrap();
+    let (lease, result) = (take(&client, "parts").await.lease, json!({ "child": "0", "value": 7 }));
+    client.commit(ftqueue::Commit::default().result(lease, result.to_string())).await.unwrap();
+    has(&death(&client, "top", 1).await, "1 of its children failed: 1 was skipped");
+}
+
+#[tokio::test]
 async fn without_the_defaults_a_skipped_child_has_failed_unless_an_earlier_verdict_excused_it() {
     let (_cluster, client) = start().await;
     let log = json!([{ "call": "join", "name": "", "failed": 1, "excused": 1 }]);

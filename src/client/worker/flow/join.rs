@@ -23,7 +23,7 @@ pub struct Joined<T> {
     pub value: T,
     /// How many children are dead, were removed, or gave no result. Without [`Defaults::V0_6`], skipped ones count too.
     pub failed: u64,
-    /// How many were skipped, because their keys were taken.
+    /// How many were skipped, because their keys were taken, or were replaced.
     pub skipped: u64,
 }
 
@@ -37,8 +37,8 @@ impl Flow {
     /// Waits for the children since the previous join. Gives their results in the order of the inputs, and then those of
     /// siblings. The results stay in the cluster until this job ends: for very many, use [`Self::fold`].
     ///
-    /// With [`Defaults::V0_6`], a child that was skipped for its key is no failure. It counts as `null` if `T` accepts that, as
-    /// an `Option` does. Otherwise it is left out.
+    /// With [`Defaults::V0_6`], a child that was skipped for its key is no failure if `T` accepts `null` for it, as an `Option` or
+    /// `()` does.
     ///
     /// # Errors
     /// One that ends the run, also in order to wait. Pass it on. The job is dead if a child has failed, or a result is no `T`.
@@ -131,9 +131,15 @@ impl Flow {
             return Err(self.run.wait(0));
         }
         turn.log.children = children;
-        let verdict = turn.judge(allows_failures).await?;
+        // The counts do not tell a skipped child from a skipped sibling.
+        let needs_all = !options.unlabelled && !options.siblings && !accepts_null::<T>();
+        let verdict = turn.judge(allows_failures, if needs_all { u64::MAX } else { 0 }).await?;
         turn.value().map(|value| verdict.with(value)).inspect(|_| turn.end())
     }
+}
+
+fn accepts_null<T: DeserializeOwned>() -> bool {
+    T::deserialize(Value::Null).is_ok()
 }
 
 impl Run {
@@ -170,7 +176,9 @@ impl Run {
             ));
         }
         turn.log.keeps_results |= !labels.is_empty();
-        let verdict = turn.judge(allows_failures).await?;
+        let gaps = labels.end - labels.start - values.len() as u64;
+        let needed = if accepts_null::<T>() { 0 } else { gaps };
+        let verdict = turn.judge(allows_failures, needed).await?;
         turn.end();
         Ok(verdict.with(labels.map(|label| values.remove(&label)).chain(siblings).collect()))
     }
@@ -231,7 +239,8 @@ impl Turn<'_> {
     }
 
     /// Gives how many children have failed. Saves that, unless it makes the job dead: a retry then judges again.
-    async fn judge(&mut self, allows_failures: bool) -> Result<Joined<()>, Release> {
+    /// No skip excuses the `needed` results that are missing, unless failures are allowed.
+    async fn judge(&mut self, allows_failures: bool, needed: u64) -> Result<Joined<()>, Release> {
         let (children, is_new) = (self.log.children, self.entry.failed.is_none());
         if is_new && children.live > 0 {
             return Err(self.run.wait(0));
@@ -246,7 +255,8 @@ impl Turn<'_> {
         let skipped = self.log.skipped_by(&self.entry).saturating_sub(self.log.skipped);
         let gaps = *self.entry.failed.get_or_insert_with(|| missing.max(bad));
         if is_new && self.run.saver.worker.defaults >= Defaults::V0_6 {
-            self.entry.excused = skipped.min(gaps);
+            let needed = if allows_failures { 0 } else { needed };
+            self.entry.excused = skipped.min(gaps.saturating_sub(needed));
         }
         let failed = gaps.saturating_sub(self.entry.excused);
         if failed > 0 && !allows_failures {

@@ -18,8 +18,8 @@ pub struct Spawn {
     pub(super) name: String,
     pub(super) queue: String,
     window: u64,
-    unlabelled: bool,
-    siblings: bool,
+    pub(super) unlabelled: bool,
+    pub(super) siblings: bool,
 }
 
 impl Spawn {
