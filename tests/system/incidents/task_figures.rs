@@ -148,7 +148,7 @@ async fn the_age_of_a_dead_job_is_not_the_wait_of_its_failure_handler() {
     let client = client_of(&cluster);
     let update = ftqueue::QueueUpdate::default().on_failure("charge", true);
     client.update_queue("q", update).await.unwrap();
-    let dead = ftqueue::Release::failed("no").dead();
+    let dead = Release::failed("no").dead();
     client.release(&begin(&client, "charge", 1).await, dead).await.unwrap();
     take(&client, "q", "w", 1).await;
     journal_of(&cluster, 0).await;
