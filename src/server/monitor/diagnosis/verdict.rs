@@ -101,8 +101,12 @@ fn goes_on(cluster: &Cluster<'_>, troubles: &Troubles) -> Finding {
         (None, 0) => "Wait until all serve before you stop another one.".to_owned(),
         (None, _) => "Nothing needs to be done.".to_owned(),
     };
+    // One that keeps pausing for long drops out again and again, and mostly looks like this.
+    let if_it_repeats = (troubles.count(Trouble::Behind) > 0).then_some(
+        "If a replica keeps falling behind, check its CPU limit, its swapping and its network, or replace it.",
+    );
     let headline = format!("{}; calls go on", sentence(&troubles.matter()));
-    Finding::new(Severity::Warning, KIND, headline, what_to_do)
+    Finding::new(Severity::Warning, KIND, headline, what_to_do).and(if_it_repeats)
 }
 
 /// No replica that answered serves.

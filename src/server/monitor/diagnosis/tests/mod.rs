@@ -134,9 +134,14 @@ fn each_situation_is_told_with_what_works_and_what_to_do() {
         // It goes on by itself.
         (
             "ok behind ok",
-            "Replica 1 is catching up; calls go on. Wait until all serve before you stop another one.",
+            "Replica 1 is catching up; calls go on. Wait until all serve before you stop another one. If a replica keeps \
+             falling behind, check its CPU limit, its swapping and its network, or replace it.",
         ),
-        ("ok behind ok ok ok", "Replica 1 is catching up; calls go on. Nothing needs to be done."),
+        (
+            "ok behind ok ok ok",
+            "Replica 1 is catching up; calls go on. Nothing needs to be done. If a replica keeps \
+             falling behind, check its CPU limit, its swapping and its network, or replace it.",
+        ),
         (
             "ok ok small",
             "Replica 2 has too little memory for the queues; calls go on. Restart it with more --memory before another one \
