@@ -115,6 +115,10 @@ impl Cluster for Replica {
         self.replicas().map(|id| (id, self.level_of(id)))
     }
 
+    fn has_told_level(&self, id: ReplicaId) -> bool {
+        Self::has_told_level(self, id)
+    }
+
     fn cannot_answer(&self, now: Instant) -> Option<(Unavailable, String)> {
         Self::cannot_answer(self, now)
     }

@@ -25,6 +25,8 @@ pub(crate) trait Cluster {
     fn is_caught_up(&self) -> bool;
     /// Each replica, with the highest level that it is known to know.
     fn levels(&self) -> impl Iterator<Item = (ReplicaId, Level)>;
+    /// Whether a replica has told its level since it last started. Until then, it may know a higher one than it has shown.
+    fn has_told_level(&self, id: ReplicaId) -> bool;
 
     /// Why calls are refused on arrival, if they are.
     fn cannot_answer(&self, now: Instant) -> Option<(Unavailable, String)>;

@@ -53,7 +53,9 @@ impl Service {
 
     /// Puts the level and the limit ahead of this replica's first calls, once the members have told theirs.
     pub(super) fn open_cluster(&mut self, cluster: &impl Cluster, now: Instant) {
-        let has_told = |id| self.known_space_report(cluster, id).is_some();
+        // A report of space outlives a restart of its replica, and a level does not.
+        let has_told =
+            |id| cluster.has_told_level(id) && self.known_space_report(cluster, id).is_some();
         if self.awaits_opening()
             && cluster.is_caught_up()
             && cluster.members().iter().all(has_told)

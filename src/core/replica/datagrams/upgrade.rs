@@ -22,6 +22,8 @@ pub(super) struct Upgrade {
 struct Known {
     incarnation: Option<Incarnation>,
     level: Level,
+    /// Whether the level is from `CAPACITY`. The version of a datagram shows only a lower bound.
+    is_told: bool,
     /// How many heartbeats it sent before it showed a supported level.
     heartbeats: u32,
     is_too_old: bool,
@@ -35,6 +37,16 @@ impl Replica {
             *known = Known { incarnation: Some(sender.incarnation), ..Known::default() };
         }
         known.level = known.level.max(level);
+    }
+
+    /// A replica has said which level it knows.
+    pub(in crate::core::replica) fn note_told_level(&mut self, sender: Member, level: Level) {
+        self.note_level(sender, level);
+        self.datagrams.upgrade.known[sender.id.index()].is_told = true;
+    }
+
+    pub(in crate::core::replica) fn has_told_level(&self, id: ReplicaId) -> bool {
+        id == self.me.id || self.datagrams.upgrade.known[id.index()].is_told
     }
 
     /// The highest level to which a replica lets the state rise. The service asks this, so it cannot look at the state.

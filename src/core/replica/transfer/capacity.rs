@@ -59,7 +59,7 @@ impl Replica {
         self.incoming_bodies.note_round_trip(from.id, self.peers.round_trip_to(from.id));
         self.note_space_report(now, from.id, Some(capacity.space));
         self.note_clock(now, from.id, capacity.clock);
-        self.note_level(from, capacity.level);
+        self.note_told_level(from, capacity.level);
         self.note_throttle(from.id, capacity.throttle);
     }
 

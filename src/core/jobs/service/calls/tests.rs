@@ -54,6 +54,9 @@ impl Cluster for Alone {
     fn levels(&self) -> impl Iterator<Item = (ReplicaId, Level)> {
         [(ME.id, self.0), (ReplicaId(1), Level::INTEGERS)].into_iter()
     }
+    fn has_told_level(&self, id: ReplicaId) -> bool {
+        id == ME.id
+    }
     fn cannot_answer(&self, _: Instant) -> Option<(Unavailable, String)> {
         None
     }
