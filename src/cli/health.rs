@@ -87,6 +87,15 @@ pub(crate) async fn run(arguments: HealthArguments) -> io::Result<Exit> {
     };
     match answer {
         Ok(line) => {
+            // In an outage, nobody has checked that the others have all data.
+            if require_spare.is_some()
+                && serving_with(endpoint, &credentials, timeout).await.is_err()
+            {
+                complain(&format!(
+                    "warning: {endpoint} does not serve. You can stop it, but keep its disk until `ftqueue status` shows \
+                     that the others serve"
+                ));
+            }
             writeln!(io::stdout(), "{line}")?;
             Ok(Exit::Ok)
         }

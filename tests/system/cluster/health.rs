@@ -85,3 +85,20 @@ async fn a_stop_waits_while_the_majority_rests_on_the_replica() {
     cluster.replicas[0].start();
     assert_eq!(wait(2, "1m"), (0, "SPARE".to_owned()));
 }
+
+#[tokio::test]
+async fn a_replica_that_is_spare_in_an_outage_must_keep_its_disk() {
+    let mut cluster = Cluster::start(3).await;
+    let endpoint = cluster.replicas[2].grpc.to_string();
+    let wait = || run(&["health", "--endpoint", &endpoint, "--require-spare", "1m"]);
+    assert!(!wait().err.contains("keep its disk"));
+
+    cluster.replicas[0].kill().await;
+    cluster.replicas[1].kill().await;
+    let is_down =
+        async { while cluster.replicas[2].health("").await != Some(ServingStatus::NotServing) {} };
+    tokio::time::timeout(crate::cluster::LIMIT, is_down).await.unwrap();
+    let ran = wait();
+    assert_eq!((ran.exit, ran.out.as_str()), (0, "SPARE\n"));
+    assert!(ran.err.contains("keep its disk"), "{}", ran.err);
+}
