@@ -4,7 +4,7 @@ import json
 import operator
 import time
 import uuid
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, make_dataclass
 from datetime import UTC, datetime
 from decimal import Decimal
 from pathlib import Path
@@ -177,6 +177,43 @@ def test_a_wait_keeps_its_deadline_when_the_job_meets_other_code(ftqueue_fake, d
     ftqueue_fake.run_one(*release_that_waits(7200))
     # The signal has ended this wait too, so only the saved state has its deadline.
     assert abs(old.client.get_item("default", id=id).saved.wait_for.end_time - deadline).total_seconds() < 60
+
+
+def release_that_scores(how, steps, **more_fields):
+    app, score = ftqueue.App(defaults="0.6"), make_dataclass("Score", ["risk", *more_fields])
+
+    @app.task(queue="children")
+    def child(job) -> score:
+        return score(risk=1, **more_fields)
+
+    @app.task(keep_result=60)
+    def parent(job) -> int:
+        if how == "fold":
+            return job.fold("scores", [child.child()], 0, lambda total, it: total + it.risk)
+        spawned = job.spawn("scores", [child.child()])
+        if job.item.saved:
+            job.step("in the run that meets the result", steps.append, "step")
+        return job.join(spawned)[0].risk
+
+    return app, parent
+
+
+@pytest.mark.parametrize("how", ["join", "fold"])
+def test_a_parent_waits_for_the_code_that_has_added_a_field_to_a_result(ftqueue_fake, deploy, how):
+    steps = []
+    (old, parent), (new, _) = release_that_scores(how, steps), release_that_scores(how, steps, model="m2")
+    id = parent.send()
+    ftqueue_fake.run_one(old, parent)
+    deploy("new")
+    ftqueue_fake.run(new, queues=["children"])
+    deploy("old")
+    for _ in range(2):
+        job = ftqueue_fake.run_one(old, parent)
+        assert (job.state, job.attempts) == ("delayed", 0)
+        assert job.last_error.startswith("waits for a worker with other code: the value of child 0")
+    deploy("new")
+    ftqueue_fake.run_one(new, parent)
+    assert (parent.result(id), steps) == (1, ["step"] if how == "join" else [])
 
 
 @pytest.mark.parametrize("fits_in_between", [False, True])

@@ -6,6 +6,7 @@ import hashlib
 import json
 import pickle
 from concurrent.futures import ThreadPoolExecutor
+from datetime import date
 from decimal import Decimal
 
 import pytest
@@ -270,3 +271,22 @@ def test_the_rights_of_the_page_are_enough(cluster, client):
 def test_a_wrong_time_fails_at_the_decorator(keep_result):
     with pytest.raises(ValueError, match="1 s to 366 days"):
         echoing(keep_result)
+
+
+def test_older_code_reads_a_result_that_has_a_new_field(ftqueue_fake):
+    def release(**fields):
+        app = ftqueue.App(defaults="0.6")
+        kind = dataclasses.make_dataclass("Quote", [(it, type(fields[it])) for it in fields])
+
+        @app.task(keep_result=60)
+        def quote(job) -> list[kind]:
+            return [kind(**fields)]
+
+        return app, quote
+
+    new, quote = release(price=Decimal("9.90"), until=date(2027, 1, 1))
+    id = quote.send()
+    ftqueue_fake.run(new)
+    assert [vars(it) for it in release(price=Decimal(0))[1].result(id)] == [{"price": Decimal("9.90")}]
+    with pytest.raises(ValueError, match="currency"):
+        release(price=Decimal(0), currency="EUR")[1].result(id)

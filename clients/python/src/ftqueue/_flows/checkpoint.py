@@ -24,6 +24,10 @@ class Mismatch(FlowError):
     """The run does not fit the checkpoint. That is a mistake only if the same code has written it."""
 
 
+class UnfitResult(Mismatch):
+    """The result of a child does not fit. Other code can have written it, whichever wrote the checkpoint."""
+
+
 class Log:
     """The entries of earlier runs, and how far this run has come in them. `code` gives this program's fingerprint.
 
@@ -96,11 +100,11 @@ class Log:
             cure = "return less from steps, make one for each chunk instead of each row, or use job.spawn"
             raise FlowError(f"with {what} the checkpoint has {len(checkpoint):,} bytes, but it can have 64 KiB: {cure}")
         checkpoint = checkpoint.ljust(min(least, MAX_SAVED))
-        self.size = len(checkpoint)
+        self._checkpoint, self.size = checkpoint, len(checkpoint)
         return checkpoint
 
     def with_mismatch(self, wait: SignalWait | None) -> bytes | None:
-        """The checkpoint as it came, with the present time. None if it has no room for that."""
+        """The latest checkpoint, with the present time. None if it has no room for that."""
         whole = to_object(self._checkpoint)
         match whole:
             case {"log": [*_, {"call": "wait" | "sleep"} as last]} if wait and "value" not in last:

@@ -19,7 +19,7 @@ from .._tasks.task import Task
 from ..errors import Denied, Error, Full, InvalidRequest, LeaseLost
 from ..values import Progress
 from . import values
-from .checkpoint import Entry, Log, Mismatch, keep, title, unpack
+from .checkpoint import Entry, Log, Mismatch, UnfitResult, keep, title, unpack
 from .fingerprint import fingerprint
 from .pause import no_space, snooze_for_turn, space_needed
 from .saver import Saver
@@ -134,7 +134,7 @@ class Flow:
 
     def _fail(self, error: FlowError) -> NoReturn:
         """A job that has met code of another version waits for a worker that fits."""
-        if isinstance(error, Mismatch) and not self._log.is_own:
+        if isinstance(error, UnfitResult) or (isinstance(error, Mismatch) and not self._log.is_own):
             item, since = self._job.item, self._log.mismatch
             marked = None if since else self._log.with_mismatch(item.saved.wait_for if item.saved else None)
             if delay := offer_after(time.time() - since) if since else offer_after(0) if marked else next_offer(item):

@@ -13,7 +13,7 @@ from .._tasks.hooks import Send, around_send
 from .._tasks.job import FlowError, Job, Reject
 from .._tasks.task import Task
 from ..values import ChildResult, Failure, NewItem, ResultPage
-from .checkpoint import Entry, Mismatch, keep, title, to_object, unpack
+from .checkpoint import Entry, Mismatch, UnfitResult, keep, title, to_object, unpack
 from .inputs import Child, Input, counted
 from .protocols import NewChild, Spawnable, Spawned
 from .values import LABEL, Ending, Joined, SpawnOptions
@@ -210,10 +210,12 @@ class Parent(Waiter):
             match, siblings = _LABELS.fullmatch(str(fields.get("child"))), fields.get("siblings", 0)
             if not match or (label := int(match[1])) not in labels or type(siblings) is not int or siblings < 0:
                 continue
-            if match[2]:
-                yield None, unpack(self._codec_of(str(fields.get("task"))), fields, f"child {match[0]}"), siblings
-            else:
-                yield label, unpack(self._codec_at(label), fields, f"child {label}"), siblings
+            codec = self._codec_of(str(fields.get("task"))) if match[2] else self._codec_at(label)
+            try:
+                value = unpack(codec, fields, f"child {match[0]}")
+            except Mismatch as error:
+                raise UnfitResult(*error.args) from error.__cause__
+            yield None if match[2] else label, value, siblings
 
     def _codec_at(self, label: int) -> ReturnCodec | None:
         return self._codecs[bisect.bisect_right(self._codecs, label, key=lambda it: it[0]) - 1][1]

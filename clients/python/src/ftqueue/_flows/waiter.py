@@ -1,6 +1,5 @@
 """A run's waits for signals and for times."""
 
-import dataclasses
 import json
 import logging
 import time
@@ -8,7 +7,7 @@ from datetime import datetime
 from types import NoneType
 from typing import Any, Literal
 
-from .._json.hints import ARRAYS, OBJECTS, choices, init_hints, split
+from .._json.hints import choices, split, without_unknown
 from .._json.notes import parse, to_text
 from .._json.read import Reader
 from .._json.write import write
@@ -112,21 +111,6 @@ def _takes_null(choice: Any) -> bool:
     return kind in (Any, NoneType) or (kind is Literal and None in parts)
 
 
-def _without_unknown(plain: Any, hint: Any) -> Any:
-    """A dataclass ignores further fields, as a model does. A webhook or a newer sender can add some at any time."""
-    kinds = [split(choice) for choice in choices([hint]) if choice is not NoneType]
-    # In a union, the fields choose the class.
-    kind, parts = kinds[0] if len(kinds) == 1 else (Any, ())
-    if type(plain) is dict and dataclasses.is_dataclass(kind):
-        known = init_hints(kind)
-        return {name: _without_unknown(each, known[name]) for name, each in plain.items() if name in known}
-    if type(plain) is dict and kind in OBJECTS and parts:
-        return {name: _without_unknown(each, parts[-1]) for name, each in plain.items()}
-    if type(plain) is list and kind in ARRAYS and parts and parts[1:] in ((), (...,)):
-        return [_without_unknown(each, parts[0]) for each in plain]
-    return plain
-
-
 def _converted(plain: Any, hint: Any, of: str) -> Any:
     # A copy, so that a change that the function makes does not reach the next checkpoint.
     plain = json.loads(to_text(plain))
@@ -134,7 +118,7 @@ def _converted(plain: Any, hint: Any, of: str) -> Any:
     if hint is Any:
         return plain
     try:
-        value = Reader(follow=True).read(_without_unknown(plain, hint), [hint], None)
+        value = Reader(follow=True).read(without_unknown(plain, hint), [hint], None)
         # That converts what it can. This refuses the rest.
         plain, note = write(value)
         if value is None and not any(map(_takes_null, choices([hint]))):

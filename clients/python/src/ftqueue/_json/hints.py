@@ -132,6 +132,21 @@ def init_hints(kind: Any) -> dict[str, Any]:
     return hints
 
 
+def without_unknown(plain: Any, hint: Any) -> Any:
+    """A dataclass ignores further fields, as a model does. A webhook or a newer sender can add some at any time."""
+    kinds = [split(choice) for choice in choices([hint]) if choice is not types.NoneType]
+    # In a union, the fields choose the class.
+    kind, parts = kinds[0] if len(kinds) == 1 else (Any, ())
+    if type(plain) is dict and dataclasses.is_dataclass(kind):
+        known = init_hints(kind)
+        return {name: without_unknown(each, known[name]) for name, each in plain.items() if name in known}
+    if type(plain) is dict and kind in OBJECTS and parts:
+        return {name: without_unknown(each, parts[-1]) for name, each in plain.items()}
+    if type(plain) is list and kind in ARRAYS and parts and parts[1:] in ((), (...,)):
+        return [without_unknown(each, parts[0]) for each in plain]
+    return plain
+
+
 def signature_of(function: Callable[..., object], *, follow_wrapped: bool = True) -> inspect.Signature:
     """`inspect.signature`, but no annotation makes it fail. `resolve` evaluates them."""
     read = functools.partial(inspect.signature, follow_wrapped=follow_wrapped)

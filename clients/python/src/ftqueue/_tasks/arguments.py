@@ -20,7 +20,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, Literal
 
 from .._flows.values import BATCH, LABEL
-from .._json.hints import ATOMS, choices, exceeds_json, names_of_function, resolve, signature_of, split
+from .._json.hints import ATOMS, choices, exceeds_json, names_of_function, resolve, signature_of, split, without_unknown
 from .._json.load import MISFITS, expect, load_argument
 from .._json.notes import parse, to_text
 from .._json.read import Reader
@@ -148,6 +148,13 @@ class ReturnCodec(Codec):
         """Also true without an annotation."""
         kinds = map(split, choices([self._hint(RETURNED)]))
         return any(kind in (Any, type(None)) or (kind is Literal and None in parts) for kind, parts in kinds)
+
+    def decode_known(self, plain: Any, headers: Mapping[str, str]) -> Any:
+        """For a reader that cannot wait for newer code: it leaves out the fields that its own dataclasses lack."""
+        try:
+            return self.decode({RETURNED: plain}, headers)[RETURNED]
+        except ValueError:
+            return self.decode({RETURNED: without_unknown(plain, self._hint(RETURNED))}, headers)[RETURNED]
 
 
 def passed_on(headers: Mapping[str, str]) -> dict[str, str]:

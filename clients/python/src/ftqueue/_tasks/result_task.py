@@ -80,10 +80,10 @@ class ResultTask(TypedTask[P, R], Generic[P, R]):
         if found.queue == self.queue:
             raise results.JobFailed(found)
         try:
-            plain = {RETURNED: json.loads(found.body)[RETURNED]}
+            plain = json.loads(found.body)[RETURNED]
         except (ValueError, TypeError, KeyError, RecursionError):
             raise ValueError(f"the result of {self.name} is not a JSON object with {RETURNED!r}") from None
-        return cast(R, self._return_codec.decode(plain, found.headers)[RETURNED])
+        return cast(R, self._return_codec.decode_known(plain, found.headers))
 
     def _is_own(self, item: Item | None) -> bool:
         return bool(item and (item.topic or item.headers.get(HEADER, self.name) == self.name))
