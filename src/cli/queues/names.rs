@@ -62,7 +62,7 @@ pub(super) async fn tell_if_missing(client: &Client, queue: &str, tell: impl Fn(
     }
 }
 
-fn is_missing(error: &CallError) -> bool {
+pub(super) fn is_missing(error: &CallError) -> bool {
     error.reason() == "QUEUE_NOT_FOUND"
 }
 

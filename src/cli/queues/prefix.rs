@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 
 use super::bulk::refused;
 use super::schedule::AT_ONCE;
-use super::{Caller, interruptible, jobs, named, print, queue_name, tell};
+use super::{Caller, interruptible, jobs, named, print, queue_name, tell, workers};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::client::{CallError, Client, QueueInfo, QueueUpdate};
@@ -125,6 +125,18 @@ impl Prefix {
         }
         Ok(found.into_iter().map(|((_, name), held)| (name, held)).collect())
     }
+
+    /// Its queues. It creates those that have a worker but have had no job, because a pause must hold their first one too.
+    async fn find_or_create(&self, client: &Client) -> Result<Vec<Found>, CallError> {
+        let mut found = self.find(client, false).await?;
+        for queue in workers::awaited(client).await {
+            if self.has(&queue) && found.iter().all(|(name, _)| *name != queue) {
+                client.update_queue(&queue, QueueUpdate::default().paused(true)).await?;
+                found.push((queue, 0));
+            }
+        }
+        Ok(found)
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -165,8 +177,11 @@ impl Action {
 
 /// Runs `pause` or `resume`.
 pub(super) async fn set_paused(caller: &Caller, prefix: &Prefix, paused: bool) -> io::Result<Exit> {
-    let action = if paused { Action::Pause } else { Action::Resume };
-    match prefix.find(&caller.client, false).await {
+    let (action, found) = match paused {
+        true => (Action::Pause, prefix.find_or_create(&caller.client).await),
+        false => (Action::Resume, prefix.find(&caller.client, false).await),
+    };
+    match found {
         Ok(found) => apply(caller, prefix, action, found).await,
         Err(error) => caller.failed(action.words()[0], &error),
     }

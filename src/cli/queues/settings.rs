@@ -11,7 +11,7 @@ use super::options::{format_length, header, short_text};
 use super::overrides::{self, OverrideArguments};
 use super::policy::{PolicyArguments, phrases};
 use super::prefix::{self, Target, TargetArguments};
-use super::{Caller, named, names, tell};
+use super::{Caller, named, names, tell, workers};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::positive_duration;
 use crate::client::{QueueInfo, QueueSettings, QueueUpdate};
@@ -223,7 +223,7 @@ fn settings_of(queue: &QueueInfo) -> String {
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Workers finish the jobs that they have, and get no new ones until `ftqueue resume`. Jobs can still be sent. --prefix pauses the \
-queues that exist now, but not the queues of their results.
+queues that exist now or have a worker, but not the queues of their results.
 
 Examples:
   ftqueue pause mail
@@ -280,7 +280,15 @@ async fn set_paused(target: &TargetArguments, paused: bool, is_override: bool) -
     };
     let update = QueueUpdate::default().paused(paused).overriding(is_override);
     let (verb, done) = if paused { ("pause", "paused") } else { ("resume", "resumed") };
-    match names::set(&caller.client, name, update).await {
+    let mut set = names::set(&caller.client, name, update.clone()).await;
+    // A name that workers ask for is no misspelling.
+    if paused
+        && set.as_ref().is_err_and(names::is_missing)
+        && workers::awaited(&caller.client).await.contains(name)
+    {
+        set = caller.client.update_queue(name, update).await.map(|set| set.answer);
+    }
+    match set {
         Ok(queue) if queue.paused != paused && overrides::warn_if_hidden(&queue, &["paused"]) => {
             Ok(Exit::Refused)
         }

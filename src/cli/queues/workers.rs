@@ -1,5 +1,6 @@
 //! `ftqueue workers`: who holds which jobs, and who waits for some.
 
+use std::collections::BTreeSet;
 use std::io::{self, Write as _};
 
 use clap::Args;
@@ -10,6 +11,7 @@ use super::tables::table;
 use super::{Caller, named, print, queue_name, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
+use crate::client::Client;
 use crate::net::proto::{HeldItem, ListWorkersRequest, WorkerStatus};
 
 /// The arguments of `workers`.
@@ -58,6 +60,12 @@ pub(super) async fn run(arguments: WorkersArguments) -> io::Result<Exit> {
         );
     }
     Ok(Exit::Ok)
+}
+
+/// The queues that workers ask for, also those that do not exist yet. None if the caller may not know.
+pub(super) async fn awaited(client: &Client) -> BTreeSet<String> {
+    let list = client.read(ListWorkersRequest::default()).await.unwrap_or_default();
+    list.workers.into_iter().flat_map(|worker| worker.queues).collect()
 }
 
 fn row(worker: &WorkerStatus) -> [String; 5] {

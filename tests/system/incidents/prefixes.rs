@@ -4,7 +4,7 @@ use serde_json::json;
 use tokio::task::JoinSet;
 
 use super::*;
-use crate::tool::words;
+use crate::tool::{until, words};
 
 const RESULTS: &str = "ftqueue.results.billing.0";
 const NEIGHBOURS: [&str; 2] = ["billing2.mail", "ftqueue.results.billing2.mail"];
@@ -45,4 +45,22 @@ async fn a_prefix_takes_more_than_a_page_of_queues_and_no_neighbour() {
     let (exit, _, err) = run(cluster, &words("pause --prefix billing"));
     assert!(exit == 1 && err.contains("no queue with the prefix billing"), "{err}");
     assert_eq!((names(false), names(true)), (json!(NEIGHBOURS), json!([])));
+}
+
+#[tokio::test]
+async fn a_pause_holds_the_first_job_of_a_queue_that_only_has_a_worker() {
+    let cluster = &Cluster::start_with(1, &[QUICK]).await;
+    let client = client_of(cluster);
+    let options = ReceiveOptions::default().wait(LIMIT).worker("ada");
+    let queues = ["billing.charge", "billing2.mail", "sms"];
+    let _waits = tokio::spawn(async move { client.receive_jobs(&queues, options).await });
+    until("the worker is listed", || !json(cluster, &["workers"]).is_empty()).await;
+
+    let paused = ok(cluster, &words("pause --prefix billing"));
+    assert_eq!(paused, "paused 1 queue with the prefix billing, with 0 jobs\n");
+    assert_eq!(ok(cluster, &words("pause sms")), "paused sms: 0 ready, 0 leased\n");
+    assert_eq!(run(cluster, &words("pause smss")).0, 1);
+    let queues = json(cluster, &["queues"]);
+    assert_eq!(each(&queues, "name"), json!(["billing.charge", "sms"]));
+    assert_eq!(each(&queues, "paused"), json!([true, true]));
 }
