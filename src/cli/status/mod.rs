@@ -86,8 +86,9 @@ pub(crate) struct StatusArguments {
 /// # Errors
 /// When its output cannot be written.
 pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
-    let (asked, has_balancer) =
+    let (mut asked, has_balancer) =
         balancers::ask(arguments.endpoints, &arguments.credentials.get()).await;
+    security::blame_replicas_without_tls(&mut asked);
     let obstacle = asked.iter().find_map(obstacle);
     let is_proxied = asked.iter().all(|(_, it)| it.as_ref().is_err_and(Failure::is_foreign));
     let source = asked.iter().find(|(_, answer)| answer.as_ref().is_ok_and(|it| it.serving));

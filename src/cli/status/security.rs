@@ -1,10 +1,25 @@
 //! How the replicas are protected, and where they differ.
 
+use super::Asked;
 use crate::cli::output::utc::utc;
 use crate::model::text::shown;
 use crate::model::types::{ReplicaId, in_words};
 use crate::net::proto::Security;
+use crate::net::tls::NO_TLS;
 use crate::server::monitor::diagnosis::Answer;
+
+const LEFT_OPEN: &str = "it runs without TLS, unlike the other replicas, and can be open to everybody: restart it with \
+--tls-cert, --tls-key and --callers";
+
+/// If other replicas require TLS, the mistake is that of the one without, and not the caller's.
+pub(super) fn blame_replicas_without_tls(asked: &mut [Asked]) {
+    let mut told = asked.iter().filter_map(|(_, answer)| answer.as_ref().ok()?.security.as_ref());
+    if told.any(|security| security.tls == "required") {
+        for failure in asked.iter_mut().filter_map(|(_, answer)| answer.as_mut().err()) {
+            failure.message = failure.message.replace(NO_TLS, LEFT_OPEN);
+        }
+    }
+}
 
 /// Lines for people. A cluster on loopback without TLS and callers has none, unless `verbose` asks for its key.
 pub(super) fn remarks(answers: &[Answer], verbose: bool) -> Vec<String> {

@@ -65,10 +65,13 @@ pub(crate) fn server_name(name: &str) -> Result<ServerName<'static>, String> {
         .map_err(|_| format!("`{}` is neither a DNS name nor an IP address", shown(name)))
 }
 
+/// Why no connection is made to a server without TLS.
+pub(crate) const NO_TLS: &str = "it does not speak TLS: leave out --tls-ca";
+
 fn why(error: &io::Error, name: &str) -> String {
     use CertificateError as Bad;
     match error.get_ref().and_then(|error| error.downcast_ref()) {
-        Some(Error::InvalidMessage(_)) => "it does not speak TLS: leave out --tls-ca".to_owned(),
+        Some(Error::InvalidMessage(_)) => NO_TLS.to_owned(),
         Some(Error::AlertReceived(rustls::AlertDescription::NoApplicationProtocol)) => {
             "it does not speak HTTP/2: name a gRPC port, or turn HTTP/2 on in the proxy; see docs/operations/proxies.md".to_owned()
         }

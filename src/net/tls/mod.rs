@@ -30,6 +30,8 @@ mod stream;
 pub(crate) use acceptor::{Acceptor, HANDSHAKE};
 #[cfg(feature = "server")]
 pub(crate) use client_ca::{Chain, ClientCa};
+#[cfg(feature = "server")]
+pub(crate) use connector::NO_TLS;
 pub(crate) use connector::{Connector, server_name};
 #[cfg(feature = "server")]
 pub(crate) use dates::Dates;

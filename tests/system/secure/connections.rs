@@ -16,6 +16,8 @@ async fn a_caller_is_told_what_is_wrong_with_its_tls() {
     let site = Site::new();
     let (secured, plain) = (site.start(1, &[]).await, Cluster::start(1).await);
     let (at, token) = (endpoints(&secured), site.path("admin.token"));
+    let (both, ca) = (format!("{at},{}", endpoints(&plain)), site.path("ca.pem"));
+    let mixed = ["status", "--endpoints", &both, "--tls-ca", &ca, "--token-file", &token];
     for (ran, words) in [
         (site.run(&plain, "admin", &["health"]), "does not speak TLS: leave out --tls-ca"),
         (site.run(&plain, "admin", &["size", "1", "--timeout", "2s"]), "try      check --tls-ca"),
@@ -24,6 +26,7 @@ async fn a_caller_is_told_what_is_wrong_with_its_tls() {
         (site.run(&secured, "admin", &["health", "--tls-name", "q9"]), "does not name q9"),
         (run(&["id", "7", "--endpoints", &at, "--token-file", &token]), "sent unencrypted"),
         (run(&["status", "--endpoints", &at]), "A replica runs, but refuses"),
+        (run(&mixed), "restart it with --tls-cert"),
     ] {
         assert!(ran.exit != 0 && format!("{ran:?}").contains(words), "{ran:?}");
     }

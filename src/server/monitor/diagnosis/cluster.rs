@@ -57,9 +57,7 @@ impl<'a> Cluster<'a> {
             (_, "leaving" | "left") => Some(Trouble::Stopping),
             ("ID_IN_USE", _) => Some(Trouble::IdInUse),
             _ if !connected(status, self.hub) => {
-                let both = [status, self.hub].into_iter();
-                let mut settings = both.filter_map(|one| differing(&one.rejects));
-                Some(settings.next().map_or(Trouble::CutOff, Trouble::Settings))
+                Some(setting_between(status, self.hub).unwrap_or(Trouble::CutOff))
             }
             ("STORAGE_FULL", _) => Some(Trouble::DiskFull),
             ("MEMORY_FULL", _) => Some(Trouble::MemoryFull),
@@ -72,7 +70,13 @@ impl<'a> Cluster<'a> {
             (_, "recovering") => Some(Trouble::DiskLost),
             (_, "new") => Some(Trouble::New),
             // Where nobody serves it can do no more than wait for the others.
-            _ => self.works().then_some(Trouble::Behind),
+            _ if !self.works() => None,
+            // In a rotation of keys, it can hear one member and reject another.
+            _ => {
+                let members = self.told.values().flatten().filter(|other| other.serving);
+                let mut settings = members.filter_map(|other| setting_between(status, other));
+                Some(settings.next().unwrap_or(Trouble::Behind))
+            }
         }
     }
 
@@ -106,6 +110,12 @@ impl<'a> Cluster<'a> {
 /// Whether two replicas hear each other.
 fn connected(one: &StatusResponse, other: &StatusResponse) -> bool {
     one.replica == other.replica || hears(one, other.replica) && hears(other, one.replica)
+}
+
+/// The setting that keeps two replicas from hearing each other, if one does.
+fn setting_between(one: &StatusResponse, other: &StatusResponse) -> Option<Trouble> {
+    let setting = differing(&one.rejects).or_else(|| differing(&other.rejects));
+    setting.filter(|_| !connected(one, other)).map(Trouble::Settings)
 }
 
 /// Which setting differs between replicas that reject each other's datagrams, by the reason that one of them gives.

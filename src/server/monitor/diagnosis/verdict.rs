@@ -9,6 +9,8 @@ use super::words::{named, sentence};
 use crate::net::proto::StatusResponse;
 
 const KIND: &str = "replicas";
+const AFTER_A_RESTORE: &str = "Right after a restore, this means that the replicas got different backups, or that only some got \
+--paused. Compare what `restore` printed, and restore the replica that differs like the others.";
 
 fn critical(headline: impl Into<String>, advice: impl Into<String>) -> Finding {
     Finding::new(Severity::Critical, KIND, headline, advice)
@@ -137,7 +139,9 @@ fn stands_still(cluster: &Cluster<'_>, troubles: &Troubles) -> Finding {
     match (needed, cluster.is_partly_asked()) {
         (0, false) if troubles.is_empty() => critical(agreeing, ask_again),
         (0, false) => critical(matter, format!("{agreeing}. {ask_again}")),
-        (_, false) => critical(format!("{matter}; no call is answered"), "").and(remedy),
+        (_, false) => critical(format!("{matter}; no call is answered"), "")
+            .and(remedy)
+            .and((troubles.count(Trouble::Diverged) > 0).then_some(AFTER_A_RESTORE)),
         (0, true) => does_not_serve(cluster.hub)
             .and((!troubles.is_empty()).then(|| format!("{matter}.")))
             .and(remedy)

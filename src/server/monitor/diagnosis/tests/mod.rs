@@ -327,3 +327,20 @@ fn a_change_names_the_new_replica_that_it_waits_for() {
         );
     }
 }
+
+#[test]
+fn a_replica_that_rejects_only_one_member_is_not_taken_to_be_catching_up() {
+    let mut answers = cluster("ok ok behind");
+    let left_out = answers[2].1.as_mut().unwrap();
+    // A stranger's datagrams alone prove nothing.
+    left_out.rejects = "unknown_key".to_owned();
+    assert!(verdict(&answers).starts_with("Replica 2 is catching up"));
+    answers[2].1.as_mut().unwrap().peers[0].unheard_ms = Some(9_000);
+    assert!(verdict(&answers).starts_with("Replica 2 has another cluster key than the others"));
+}
+
+#[test]
+fn a_cluster_that_stands_still_with_other_operations_may_be_restored_unevenly() {
+    assert!(verdict(&cluster("ok diverged diverged")).contains("only some got --paused"));
+    assert!(!verdict(&cluster("ok ok diverged")).contains("restore"));
+}
