@@ -193,12 +193,12 @@ def release_that_scores(how, steps, **more_fields):
         spawned = job.spawn("scores", [child.child()])
         if job.item.saved:
             job.step("in the run that meets the result", steps.append, "step")
-        return job.join(spawned)[0].risk
+        return job.join(spawned)[0].risk if how == "join" else 1
 
     return app, parent
 
 
-@pytest.mark.parametrize("how", ["join", "fold"])
+@pytest.mark.parametrize("how", ["join", "fold", "unread"])
 def test_a_parent_waits_for_the_code_that_has_added_a_field_to_a_result(ftqueue_fake, deploy, how):
     steps = []
     (old, parent), (new, _) = release_that_scores(how, steps), release_that_scores(how, steps, model="m2")
@@ -207,6 +207,9 @@ def test_a_parent_waits_for_the_code_that_has_added_a_field_to_a_result(ftqueue_
     deploy("new")
     ftqueue_fake.run(new, queues=["children"])
     deploy("old")
+    if how == "unread":
+        assert ftqueue_fake.run_one(old, parent).state == "done"
+        return
     for _ in range(2):
         job = ftqueue_fake.run_one(old, parent)
         assert (job.state, job.attempts) == ("delayed", 0)

@@ -69,7 +69,7 @@ class Parent(Waiter):
             while is_new or through < entry["through"]:
                 page = yield from self._judged(self.saver.results(through))
                 results = [each for each in page.results if is_new or each.number <= entry["through"]]
-                for label, value, siblings in self._read(results, labels):
+                for label, value, siblings in self._read(results, labels, is_read=is_read):
                     got += 1 - siblings
                     if label is None:
                         of_siblings.append(value)
@@ -203,7 +203,9 @@ class Parent(Waiter):
                 last: ResultPage = page
                 return last
 
-    def _read(self, results: Iterable[ChildResult], labels: range) -> Iterator[tuple[int | None, Any, int]]:
+    def _read(
+        self, results: Iterable[ChildResult], labels: range, *, is_read: bool = True
+    ) -> Iterator[tuple[int | None, Any, int]]:
         """For each result of these children: its label or None for a sibling, its value, and its count of siblings."""
         for result in results:
             fields = to_object(result.body)
@@ -212,7 +214,7 @@ class Parent(Waiter):
                 continue
             codec = self._codec_of(str(fields.get("task"))) if match[2] else self._codec_at(label)
             try:
-                value = unpack(codec, fields, f"child {match[0]}")
+                value = unpack(codec, fields, f"child {match[0]}") if is_read else None
             except Mismatch as error:
                 raise UnfitResult(*error.args) from error.__cause__
             yield None if match[2] else label, value, siblings
