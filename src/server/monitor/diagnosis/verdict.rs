@@ -10,7 +10,7 @@ use crate::net::proto::StatusResponse;
 
 const KIND: &str = "replicas";
 const AFTER_A_RESTORE: &str = "Right after a restore, this means that the replicas got different backups, or that only some got \
---paused. Compare what `restore` printed, and restore the replica that differs like the others.";
+--paused. Compare what `restore` printed, save the directory of the replica that differs, and restore it like the others.";
 
 fn critical(headline: impl Into<String>, advice: impl Into<String>) -> Finding {
     Finding::new(Severity::Critical, KIND, headline, advice)
