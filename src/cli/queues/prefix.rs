@@ -131,8 +131,15 @@ impl Prefix {
         let mut found = self.find(client, false).await?;
         for queue in workers::awaited(client).await {
             if self.has(&queue) && found.iter().all(|(name, _)| *name != queue) {
-                client.update_queue(&queue, QueueUpdate::default().paused(true)).await?;
-                found.push((queue, 0));
+                // A quota can refuse a new queue, and the others must still be paused.
+                match client.update_queue(&queue, QueueUpdate::default().paused(true)).await {
+                    Ok(_) => found.push((queue, 0)),
+                    Err(error) => tell(&format!(
+                        "warning: {} has a worker, but cannot be created to pause it: {}",
+                        named(&queue),
+                        error.reason()
+                    )),
+                }
             }
         }
         Ok(found)

@@ -223,7 +223,7 @@ fn settings_of(queue: &QueueInfo) -> String {
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Workers finish the jobs that they have, and get no new ones until `ftqueue resume`. Jobs can still be sent. --prefix pauses the \
-queues that exist now or have a worker, but not the queues of their results.
+queues that exist now or that `ftqueue workers` lists, but not the queues of their results.
 
 Examples:
   ftqueue pause mail

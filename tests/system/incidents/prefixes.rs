@@ -52,12 +52,14 @@ async fn a_pause_holds_the_first_job_of_a_queue_that_only_has_a_worker() {
     let cluster = &Cluster::start_with(1, &[QUICK]).await;
     let client = client_of(cluster);
     let options = ReceiveOptions::default().wait(LIMIT).worker("ada");
-    let queues = ["billing.charge", "billing2.mail", "sms"];
+    let queues = ["billing.charge", "billing.over_quota", "billing2.mail", "sms"];
     let _waits = tokio::spawn(async move { client.receive_jobs(&queues, options).await });
     until("the worker is listed", || !json(cluster, &["workers"]).is_empty()).await;
+    ok(cluster, &words("quota billing --queues 1"));
 
-    let paused = ok(cluster, &words("pause --prefix billing"));
-    assert_eq!(paused, "paused 1 queue with the prefix billing, with 0 jobs\n");
+    let (exit, out, err) = run(cluster, &words("pause --prefix billing"));
+    assert_eq!((exit, &*out), (0, "paused 1 queue with the prefix billing, with 0 jobs\n"));
+    assert!(err.contains("billing.over_quota has a worker, but cannot be created"), "{err}");
     assert_eq!(ok(cluster, &words("pause sms")), "paused sms: 0 ready, 0 leased\n");
     assert_eq!(run(cluster, &words("pause smss")).0, 1);
     let queues = json(cluster, &["queues"]);
