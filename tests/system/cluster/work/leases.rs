@@ -42,6 +42,8 @@ async fn a_log_that_stalls_loses_nothing_of_a_job() {
 async fn a_paused_worker_starts_no_job_that_another_has_finished() {
     let cluster = with_items(0).await;
     let worker = Running::work(&cluster, &["q", "--lease", "1s"], "cat; echo");
+    // Between the pauses below it hardly runs, so a slow start would never end.
+    until("the worker asks", || !json(&cluster, &["workers"]).is_empty());
     // It must be paused while its call waits at the replica, and only a leased item shows that.
     until("the paused worker gets an item", || {
         worker.signal(Signal::STOP);
