@@ -55,7 +55,7 @@ async fn a_pause_holds_the_first_job_of_a_queue_that_only_has_a_worker() {
     let queues = ["billing.charge", "billing.over_quota", "billing2.mail", "sms"];
     let _waits = tokio::spawn(async move { client.receive_jobs(&queues, options).await });
     until("the worker is listed", || !json(cluster, &["workers"]).is_empty()).await;
-    ok(cluster, &words("quota billing --queues 1"));
+    assert_eq!(run(cluster, &words("quota billing --queues 1")).0, 0);
 
     let (exit, out, err) = run(cluster, &words("pause --prefix billing"));
     assert_eq!((exit, &*out), (0, "paused 1 queue with the prefix billing, with 0 jobs\n"));
