@@ -81,7 +81,7 @@ def upgrade_and_purge(checks, release, machine):
 def three_machines(checks, release):
     machines = by_dpkg, by_tar, by_apt = [Machine(id, release) for id in range(3)]
     by_dpkg.run(f"dpkg --install /release/{release.deb.name}")
-    by_tar.run("cd /release\n" + release.block("tar -xzf"))
+    by_tar.run("cd /release\n" + release.block("sudo tar -xzf"))
     by_apt.run("cd /release\n" + release.block("apt install"))
     has_its_files(checks, by_dpkg, "the package", "/usr")
     has_its_files(checks, by_tar, "the tarball", "/usr/local")
