@@ -41,6 +41,12 @@ pub(crate) fn memory(id: u32, kind: &str) -> Option<u64> {
     Some(line.split_whitespace().nth(1)?.parse::<u64>().ok()? << 10)
 }
 
+/// How many bytes a process has read from files. None once it has ended.
+pub(crate) fn bytes_read(id: u32) -> Option<u64> {
+    let counts = std::fs::read_to_string(format!("/proc/{id}/io")).ok()?;
+    counts.lines().find_map(|line| line.strip_prefix("rchar: "))?.parse().ok()
+}
+
 /// The program with these arguments.
 pub(crate) fn ftqueue(arguments: &[&str]) -> Command {
     let mut command = without_settings(PROGRAM);

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use tonic_health::pb::health_check_response::ServingStatus;
 
 use super::super::cluster::{Cluster, LIMIT, bare_command, ftqueue};
-use super::super::process::{Owned, memory};
+use super::super::process::{Owned, bytes_read, memory};
 use super::super::tool::until_settled;
 use super::calls::Calls;
 
@@ -109,12 +109,13 @@ impl Site {
         self.cluster.replicas[id].health("").await == Some(ServingStatus::Serving)
     }
 
-    /// Waits for as long as the replica's data grows.
+    /// Waits for as long as the replica's data grows, or it has more of that to read.
     pub(crate) async fn until_serves(&mut self, id: usize) {
         let mut most = 0;
         until(&format!("r{id} serves"), async || {
             most = most.max(bytes_in(self.data(id)) >> 20);
-            if self.serves(id).await { Ok(()) } else { Err(most) }
+            let read = bytes_read(self.cluster.replicas[id].process_id()).unwrap_or(0) >> 20;
+            if self.serves(id).await { Ok(()) } else { Err((most, read.min(most))) }
         })
         .await;
     }
