@@ -175,6 +175,20 @@ def test_a_name_leads_past_an_address_that_is_silent(cluster: Cluster, monkeypat
         assert cluster.client(failover_after=60, timeout=20).send("q", "x") == 1
 
 
+def test_a_client_that_gets_the_port_of_a_stopped_replica_leaves_it_free(monkeypatch: pytest.MonkeyPatch) -> None:
+    class Unlucky(socket.socket):
+        def connect(self, to: Any) -> None:
+            self.bind(to)
+            super().connect(to)
+
+    with socket.create_server(("127.0.0.1", 0)) as stopped:
+        place = stopped.getsockname()
+    monkeypatch.setattr(socket, "socket", Unlucky)
+    with pytest.raises(ftqueue.Error, match="refused"):
+        Client(f"127.0.0.1:{place[1]}", timeout=0.5).send("q", "x")
+    socket.create_server(place).close()
+
+
 def test_a_reconnect_follows_the_name_and_outlasts_an_outage_of_dns(monkeypatch: pytest.MonkeyPatch) -> None:
     def resolve(_: str) -> list[dialer.Address]:
         if not listed:

@@ -1,10 +1,13 @@
 """Opens connections to one address, and finds out what it speaks. Only health checks are sent for that."""
 
 import contextlib
+import errno
 import math
+import os
 import random
 import socket
 import ssl
+import struct
 import time
 from collections.abc import Callable
 from typing import Any
@@ -18,6 +21,8 @@ from .probe import HEALTH
 
 # A proxy gives these if it does not pass the health check's path, but can still pass the calls.
 _NOT_ROUTED = (401, 403, 404)
+# A `struct linger` that makes `close` reset the connection. Windows has shorter fields.
+_RESET = struct.pack("HH" if os.name == "nt" else "ii", 1, 0)
 Address = tuple[socket.AddressFamily, Any]
 
 
@@ -131,8 +136,17 @@ class Dialer:
             plain.settimeout(self.settings.failover_after)
             plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             plain.connect(address)
+            _refuse_itself(plain)
             name = self.settings.tls_name or _host(self.endpoint).partition("%")[0]
             return tls.wrap_socket(plain, server_hostname=name.rstrip(".")) if tls else plain
         except BaseException:
             plain.close()
             raise
+
+
+def _refuse_itself(connected: socket.socket) -> None:
+    """While a local replica is down, the system can give a client that very port. TCP then connects it to itself."""
+    if connected.getsockname() == connected.getpeername():
+        # An orderly close would keep the replica from its port for a minute.
+        connected.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _RESET)
+        raise ConnectionRefusedError(errno.ECONNREFUSED, os.strerror(errno.ECONNREFUSED))
