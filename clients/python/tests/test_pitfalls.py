@@ -189,6 +189,11 @@ def test_a_waiter_drops_a_result_that_an_older_worker_has_kept_for_too_long(shar
     assert ftqueue.App().task(lambda job: 1, name="brief", keep_result=600).result(id) == 1
 
 
+def test_a_snooze_for_a_header_that_is_missing():
+    with pytest.raises(TypeError, match="a delay is a number of seconds or a timedelta, not None"):
+        ftqueue.Snooze({}.get("Retry-After"))
+
+
 @pytest.mark.parametrize("error", [ftqueue.Retry(delay=0.25), ftqueue.Snooze(0.25)])
 def test_a_delay_is_not_rounded(fake, app, error):
     def wait(job):
@@ -535,7 +540,7 @@ def test_each_retry_says_that_a_job_stays_dead_for_its_key(client, app, caplog, 
 
     with pytest.raises(ftqueue.Error, match=said) as raised:
         task.retry(id)
-    assert raised.value.reason == "KEY_USED"
+    assert (raised.value.reason, raised.value.outcome) == ("KEY_USED", "executed")
     assert client.retry_flow("default", id) == client.change_items("default", "retry", [id]) == 0
     if dead_queue:
         assert client.move_items("failed") == ftqueue.Moved(moved=0, stayed=1, skipped=1)

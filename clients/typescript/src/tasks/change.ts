@@ -23,7 +23,7 @@ export async function changeFlow(client: Caller, target: Target, action: ChangeF
     for (const each of await idsOf(client, target)) changed += await cancelFlow(client, { queue, id: each });
     return changed;
   }
-  if (skipped) throw keyUsed(target.queue, skipped);
+  if (skipped) throw keyUsed(target.queue, skipped, changed);
   if (!unreached) return changed;
   const message = `${unreached} descendants of the job in ${target.queue} are beyond the caller's permissions`;
   throw new CallError(message, "PERMISSION_DENIED", "RIGHT_MISSING", "unknown");
@@ -40,7 +40,7 @@ export async function retry(client: Caller, target: Target): Promise<number> {
     if (!letter) throw error;
     if (letter.state !== "STATE_READY") return 0;
     const { moved, skipped } = await client.call("MoveItemsById", { queue: letter.queue, ids: [letter.id] });
-    if (skipped) throw keyUsed(queue, skipped);
+    if (skipped) throw keyUsed(queue, skipped, moved);
     return moved;
   }
 }
@@ -65,8 +65,8 @@ async function idsOf(client: Caller, { queue, id, key, keyScope }: Target): Prom
   return ids;
 }
 
-function keyUsed(queue: string, skipped: number): CallError {
+function keyUsed(queue: string, skipped: number, changed: number): CallError {
   const cure = "to retry them anyway, free the keys with `ftqueue key QUEUE KEY --free`";
   const message = `${skipped} jobs of this retry in ${queue} stay dead, because other jobs have used their keys since: ${cure}`;
-  return new CallError(message, "FAILED_PRECONDITION", "KEY_USED", "unknown");
+  return new CallError(message, "FAILED_PRECONDITION", "KEY_USED", changed ? "unknown" : "executed");
 }

@@ -48,7 +48,11 @@ class Snooze(Retry):
 
 
 def _checked(delay: Seconds) -> Seconds:
-    if not (length := convert.seconds(delay)) <= _LONGEST_DELAY:
+    try:
+        length = convert.seconds(delay)
+    except TypeError:
+        raise TypeError(f"a delay is a number of seconds or a timedelta, not {delay!r}") from None
+    if not length <= _LONGEST_DELAY:
         # An ordinary failure would run the job again after a second, which is the opposite of what it asks.
         raise Refused(f"a job can wait for up to 366 days, not for {delay!r}")
     return delay if length >= 0 else 0

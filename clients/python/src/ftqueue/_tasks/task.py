@@ -335,7 +335,10 @@ class Task(Generic[P]):
         session, key, scope = self._app.client._session, self._stored(key), self._scope_to_find
         retried, skipped = yield from flows.retry(session, self.queue, flows.which(id, key, scope), from_start)
         if skipped:
-            raise Error(queues.why_skipped(self.queue, skipped), code="FAILED_PRECONDITION", reason="KEY_USED")
+            why = queues.why_skipped(self.queue, skipped)
+            raise Error(
+                why, code="FAILED_PRECONDITION", reason="KEY_USED", outcome="unknown" if retried else "executed"
+            )
         return retried
 
     def _signal(self, job: int | str | None, name: str, value: object, request_id: str | None) -> Steps[bool]:
