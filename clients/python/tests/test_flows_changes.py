@@ -236,6 +236,7 @@ def test_a_parent_waits_for_the_code_that_has_added_a_field_to_a_result(ftqueue_
         job = ftqueue_fake.run_one(old, parent)
         assert (job.state, job.attempts) == ("delayed", 0)
         assert job.last_error.startswith("waits for a worker with other code: the value of child 0")
+        assert job.last_error.endswith("keep the old one too until its jobs are done")
     deploy("new")
     ftqueue_fake.run_one(new, parent)
     assert (parent.result(id), steps) == (1, ["step"] if how == "join" else [])

@@ -205,6 +205,36 @@ def test_each_death_gets_one_handler_with_its_arguments(either, app):
     assert [job.id for job in app.client.list_items("default") if job.task == "child.on_failure"] == [forged]
 
 
+@dataclass
+class NewBid(Bid):
+    is_sealed: bool = False
+
+
+def test_a_handler_gets_its_dataclass_without_the_fields_of_other_code(either, app):
+    seen = []
+
+    @app.task(on_failure=lambda job, failure, arguments: seen.append(arguments))
+    def buy(job, bid: Bid):
+        pass
+
+    app.declare()
+    headers = {"task": "buy", "ftqueue-typed": '["bid"]'}
+    buy.cancel(app.client.send("default", '{"bid": {"amount": "2", "is_sealed": true}}', headers=headers))
+    either.run(app)
+    assert seen == [{"bid": Bid(Decimal(2))}]
+
+
+def test_the_log_says_once_that_fields_of_a_signal_are_ignored(ftqueue_fake, app, caplog):
+    @app.task
+    def sell(job):
+        job.wait_for("bid", expect=Bid)
+
+    for bid, warnings in [(Bid(Decimal(1)), 0), (NewBid(Decimal(2)), 1), (NewBid(Decimal(3)), 1)]:
+        sell.signal(id := sell.send(), "bid", bid)
+        ftqueue_fake.run(app)
+        assert (sell.status(id).state, caplog.text.count("ignores fields of the signal 'bid'")) == ("gone", warnings)
+
+
 def test_a_worker_of_an_older_deploy_leaves_a_handler_on(ftqueue_cluster, app):
     app.task(lambda job: None, name="charge", on_failure=lambda job, failure, arguments: None)
     app.declare()

@@ -71,6 +71,10 @@ class Waiter(Flow):
                 sender = signal.sender and f" from {signal.sender}"
                 misfits.append((signal, f"the signal {name!r}{sender} does not fit: {error.__context__}"))
             else:
+                if without_unknown(value, hint) != value:
+                    self._task._warn(
+                        "%r ignores fields of the signal %r, because its class lacks them", self._job, name
+                    )
                 self._unread.remove(signal)
                 entry.update(value=value, sender=signal.sender)
                 return (yield from self._save_step(entry, read_signal=signal.number))

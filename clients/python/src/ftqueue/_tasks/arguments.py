@@ -12,6 +12,7 @@ as text expect text. So the header names the arguments that were converted. It h
 Beside the notes of an event stands `"event": true`. docs/reference/python-arguments.md has the rules for users.
 """
 
+import contextlib
 import functools
 import json
 import logging
@@ -79,10 +80,22 @@ class Codec:
                 elif self._is_watched(name) and not _fits(plain, self._hint(name)):
                     self._warn(name, _AS_JSON)
             except MISFITS as error:
-                is_plain = name not in notes and name not in names
-                cure = ". To take it as plain JSON, give the task strict=False" if is_plain else ""
+                cure = self._cure(name, plain, is_typed=name in notes or name in names)
                 raise ValueError(f"argument {name!r}: {error}{cure}") from error
         return converted
+
+    def decode_known(self, arguments: Mapping[str, Any], headers: Mapping[str, str]) -> dict[str, Any]:
+        """For a reader that cannot wait for other code: it leaves out the fields that its own dataclasses lack."""
+        try:
+            return self.decode(arguments, headers)
+        except ValueError:
+            return self.decode({name: without_unknown(it, self._hint(name)) for name, it in arguments.items()}, headers)
+
+    def _cure(self, name: str, plain: Any, *, is_typed: bool) -> str:
+        with contextlib.suppress(*MISFITS):
+            if without_unknown(plain, self._hint(name)) != plain:
+                return ". If a deploy has removed or renamed a field, keep the old one too until its jobs are done"
+        return "" if is_typed else ". To take it as plain JSON, give the task strict=False"
 
     def _write(self, name: str, value: Any, is_json: bool) -> Written | None:
         if is_json and not self._strict:
@@ -148,13 +161,6 @@ class ReturnCodec(Codec):
         """Also true without an annotation."""
         kinds = map(split, choices([self._hint(RETURNED)]))
         return any(kind in (Any, type(None)) or (kind is Literal and None in parts) for kind, parts in kinds)
-
-    def decode_known(self, plain: Any, headers: Mapping[str, str]) -> Any:
-        """For a reader that cannot wait for newer code: it leaves out the fields that its own dataclasses lack."""
-        try:
-            return self.decode({RETURNED: plain}, headers)[RETURNED]
-        except ValueError:
-            return self.decode({RETURNED: without_unknown(plain, self._hint(RETURNED))}, headers)[RETURNED]
 
 
 def passed_on(headers: Mapping[str, str]) -> dict[str, str]:

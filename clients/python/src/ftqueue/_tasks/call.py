@@ -198,7 +198,7 @@ def _of_the_dead(task: Task[Any], job: Job, plain: Any) -> dict[str, Any]:
     if not isinstance(plain, dict):
         return {}
     try:
-        return task._codec.decode(plain, job.item.headers)
+        return task._codec.decode_known(plain, job.item.headers)
     except Exception as error:  # noqa: BLE001 - a constructor can raise anything
         log.warning("%r gets the arguments as plain JSON: %r", job, str(error))
         return plain

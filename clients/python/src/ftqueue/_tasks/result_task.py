@@ -83,7 +83,7 @@ class ResultTask(TypedTask[P, R], Generic[P, R]):
             plain = json.loads(found.body)[RETURNED]
         except (ValueError, TypeError, KeyError, RecursionError):
             raise ValueError(f"the result of {self.name} is not a JSON object with {RETURNED!r}") from None
-        return cast(R, self._return_codec.decode_known(plain, found.headers))
+        return cast(R, self._return_codec.decode_known({RETURNED: plain}, found.headers)[RETURNED])
 
     def _is_own(self, item: Item | None) -> bool:
         return bool(item and (item.topic or item.headers.get(HEADER, self.name) == self.name))
