@@ -63,13 +63,15 @@ async fn one_that_is_told_to_stop_while_it_reads_its_log_stops() {
 
 /// Waits until the replica serves. The limit is on its processor time, because other tests can take most of the machine.
 async fn until_long_log_is_read(replica: &Replica) {
+    // The 16 million calls take up to 30 s of a slow core in the tests' build, and half of that in a release build.
+    const MOST_WORK: Duration = Duration::from_secs(90);
     let (mut used, mut used_at) = (Duration::ZERO, Instant::now());
     while replica.health("").await != Some(ServingStatus::Serving) {
         let so_far = replica.processor_time();
         if so_far > used {
             (used, used_at) = (so_far, Instant::now());
         }
-        assert!(used < LIMIT, "the start takes too much work");
+        assert!(used < MOST_WORK, "the start takes too much work");
         assert!(used_at.elapsed() < LIMIT, "the start hangs");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
