@@ -108,28 +108,6 @@ def test_a_default_that_is_later_given_to_one_child_kills_no_flow(ftqueue_fake, 
     assert parent.status(id).state == "gone"
 
 
-@pytest.mark.parametrize(("given", "state"), [({}, "gone"), ({"quality": 1}, "dead")])
-def test_a_changed_default_of_a_dataclass_kills_no_flow(ftqueue_fake, given, state):
-    def with_default(quality):
-        app, video = ftqueue.App(), make_dataclass("Video", ["id", ("quality", int, quality)])
-
-        @app.task
-        def child(job, it: video):
-            pass
-
-        @app.task
-        def parent(job):
-            job.spawn("parts", [child.child(video(7, **{name: it + quality for name, it in given.items()}))])
-
-        return app, parent
-
-    (old, parent), (new, _) = with_default(23), with_default(20)
-    id = parent.send()
-    ftqueue_fake.run_one(old, parent)
-    ftqueue_fake.run(new, raise_errors=False)
-    assert parent.status(id).state == state
-
-
 def test_a_real_difference_is_named_and_the_hashes_are_bounded():
     def fields(*bodies):
         made = Fields()

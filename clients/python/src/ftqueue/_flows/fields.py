@@ -2,7 +2,7 @@
 
 The order of keys and of the members of arrays does not count: JSON cannot tell which arrays were sets. A path that only
 one of two runs has is a new or a removed field, and does not count either. Nor does a field that was left
-to its default, which a deploy can change, or which is a new UUID in each run.
+to its default, which can be a new UUID in each run.
 """
 
 import base64
@@ -72,16 +72,12 @@ def defaulted(value: Any, path: str = "") -> Iterator[str]:
         if is_model(kind) and (field := kind.model_fields.get(name)):
             is_default, name = name not in value.model_fields_set, field.serialization_alias or name
         elif dataclasses.is_dataclass(kind):
-            is_default = _may_be_default(kind.__dataclass_fields__[name], each)
+            # It does not record which fields were given, so this takes each that may have been made.
+            factory = kind.__dataclass_fields__[name].default_factory
+            is_default = factory not in (dataclasses.MISSING, list, dict, set)
         else:
             is_default = False
         yield from [f"{path}.{name}"] if is_default else defaulted(each, f"{path}.{name}")
-
-
-def _may_be_default(field: dataclasses.Field[Any], value: Any) -> bool:
-    """A dataclass does not record which fields were given."""
-    is_same = type(value) is type(field.default) and value == field.default
-    return is_same or field.default_factory not in (dataclasses.MISSING, list, dict, set)
 
 
 def _leaves(arguments: Any) -> Iterator[tuple[str, list[Any]]]:
