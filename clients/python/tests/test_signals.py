@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import json
 from dataclasses import dataclass
 from decimal import Decimal
 from typing import Literal
@@ -222,6 +223,24 @@ def test_a_handler_gets_its_dataclass_without_the_fields_of_other_code(either, a
     buy.cancel(app.client.send("default", '{"bid": {"amount": "2", "is_sealed": true}}', headers=headers))
     either.run(app)
     assert seen == [{"bid": Bid(Decimal(2))}]
+
+
+def test_a_handler_loses_no_field_that_its_code_knows(ftqueue_fake, app):
+    seen = []
+
+    @app.task(on_failure=lambda job, failure, arguments: seen.append(arguments))
+    def buy(job, bid: Bid, earlier: Bid):
+        pass
+
+    app.declare()
+    sealed = {"amount": "2", "is_sealed": True}
+    for bid in (sealed, NewBid(Decimal(2), is_sealed=True)):
+        body, headers = buy._codec.encode({"bid": bid, "earlier": Bid(Decimal(1))})
+        newer = json.loads(body)
+        newer["earlier" if bid is sealed else "bid"]["new"] = 1
+        buy.cancel(app.client.send("default", json.dumps(newer), headers={"task": "buy", **headers}))
+    ftqueue_fake.run(app)
+    assert [it["bid"] for it in seen] == [sealed, sealed | {"new": 1}]
 
 
 def test_the_log_says_once_that_fields_of_a_signal_are_ignored(ftqueue_fake, app, caplog):

@@ -86,10 +86,16 @@ class Codec:
 
     def decode_known(self, arguments: Mapping[str, Any], headers: Mapping[str, str]) -> dict[str, Any]:
         """For a reader that cannot wait for other code: it leaves out the fields that its own dataclasses lack."""
-        try:
-            return self.decode(arguments, headers)
-        except ValueError:
-            return self.decode({name: without_unknown(it, self._hint(name)) for name, it in arguments.items()}, headers)
+        converted: dict[str, Any] = {}
+        for name, plain in arguments.items():
+            try:
+                converted |= self.decode({name: plain}, headers)
+            except ValueError:
+                # With this form of the header, a value can be of a subclass, whose own fields the annotation lacks.
+                if headers.get(TYPED, "").startswith("{"):
+                    raise
+                converted |= self.decode({name: without_unknown(plain, self._hint(name))}, headers)
+        return converted
 
     def _cure(self, name: str, plain: Any, *, is_typed: bool) -> str:
         with contextlib.suppress(*MISFITS):
