@@ -23,7 +23,8 @@ impl EarlyEnd {
         let per_mille = match self {
             Self::LostWriteWithoutWitness => 10,
             Self::OutdatedDiskNotWarned => 1,
-            Self::NothingLeftToAccept => 10,
+            // Only one test has this cause, and nearly each of its runs loses a majority.
+            Self::NothingLeftToAccept => 100,
         };
         BY_CHANCE + runs * per_mille / 1_000
     }
