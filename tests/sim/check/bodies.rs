@@ -60,6 +60,12 @@ impl Bodies {
         self.state.state().queues().bodies().is_garbage(stub.number)
     }
 
+    /// The bytes of the bodies of lost entries whose numbers were not given out again. No sweep can take them yet (B4).
+    pub(crate) fn bytes_ahead(&self) -> u64 {
+        let last = self.state.state().queues().bodies().last();
+        self.seen.iter().filter(|stub| stub.number > last).map(|stub| u64::from(stub.length)).sum()
+    }
+
     /// All that were ever live.
     pub(crate) fn all(&self) -> Vec<Stub> {
         self.seen.iter().copied().collect()

@@ -173,6 +173,9 @@ impl World {
             return false;
         }
         self.next_settle_check = self.now + SETTLE_INTERVAL;
+        if self.has_lost_work {
+            self.bodies.follow(self.ledger.entries());
+        }
         self.whole().into_iter().all(|index| self.unsettled(index).is_none())
     }
 
@@ -188,7 +191,8 @@ impl World {
         // of a merge until the next snapshot.
         let tolerated = self.options.keeping.log_bytes + usage.disk_reserve
             - self.options.keeping.log_bytes.min(usage.disk_size / 8);
-        let bodies = 2 * (usage.body_bytes + tolerated + self.options.keeping.loose_bytes);
+        let kept = usage.body_bytes + self.bodies.bytes_ahead();
+        let bodies = 2 * (kept + tolerated + self.options.keeping.loose_bytes);
         let (shortest, overhead) = SHORTEST_BODY_OVERHEAD;
         let folder = node.disk.bodies();
         let names = folder.list().expect("the disk works");
