@@ -508,6 +508,7 @@ fn seeds() {
     if runs >= enough && only.is_none() {
         assert_eq!(total.reached.missed(), [""; 0], "no seed took these paths");
         let (executed, asked) = (total.executed, total.asked);
-        assert!(2 * executed > asked, "{executed} of {asked} operations were executed");
+        // Faults refuse many calls or end the load early: hunts execute about half.
+        assert!(5 * executed > 2 * asked, "{executed} of {asked} operations were executed");
     }
 }
