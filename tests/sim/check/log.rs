@@ -185,7 +185,12 @@ impl DiskLog {
     /// The same, or what was durable on a disk that was lost, if that is more.
     pub(crate) fn acked_entries(&self) -> u64 {
         let lost = self.lost.as_ref().map_or(0, |lost| lost.acked_entries());
-        self.durable_entries().max(lost)
+        let durable = match self.durable_entries() {
+            // Until a copy is durable, the disk still has the log that it replaces.
+            0 => self.first(self.durable).durable_entries(),
+            entries => entries,
+        };
+        durable.max(lost)
     }
 
     /// The view and number of the last entry.
