@@ -236,7 +236,8 @@ impl Replay<'_> {
         }
     }
 
-    pub(super) fn release(&mut self, at: At, item: usize, back: Back) {
+    /// A delay counts from when a replica took the call. That can be long before its turn in the order, but not before `invoked`.
+    pub(super) fn release(&mut self, at: At, invoked: u64, item: usize, back: Back) {
         let ready = self.mark(at);
         let known = &mut self.items[item];
         let Some(handed) = &mut known.handed else {
@@ -247,7 +248,7 @@ impl Replay<'_> {
             Back::Failed(delay) | Back::Untried(delay) => delay,
             Back::Dead => 0,
         };
-        handed.until = at.earliest.saturating_add(surely(delay));
+        handed.until = invoked.saturating_add(surely(delay));
         // Others may be dead by now.
         if back == Back::Untried(0) {
             known.ready = Some(ready);

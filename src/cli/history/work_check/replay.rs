@@ -182,7 +182,7 @@ impl<'a> Replay<'a> {
             (Asked::Release { leases, back }, Told::Lost(lost)) => {
                 for lease in leases {
                     if let Some(item) = self.claim(at, *lease, lost.contains(lease)) {
-                        self.release(at, item, *back);
+                        self.release(at, call.invoked, item, *back);
                     }
                 }
             }

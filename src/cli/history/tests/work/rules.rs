@@ -81,6 +81,24 @@ fn check(table: &[(&str, Change, &[Class])]) {
 }
 
 #[test]
+fn a_delay_counts_from_its_call_and_not_from_its_turn() {
+    for (second, expected) in [(6, &[Class::Duplicated][..]), (7, &[])] {
+        let release = Asked::Release { leases: vec![1], back: Back::Failed(5 * SECOND) };
+        let story = [
+            (0, push(&[1])),
+            (1, receive(&[(1, 1, 1)])),
+            (4, counts([0, 1, 0, 0])),
+            (4, (release, Told::Lost(Vec::new()))),
+            (second, receive(&[(1, 2, 2)])),
+        ];
+        let mut calls = calls(story.map(|(second, (asked, told))| (second, asked, told)).into());
+        calls[3].invoked = 2 * SECOND;
+        let found = classes(&History::new(Vec::new(), calls), Checks::default());
+        assert_eq!(found, expected, "it came again at second {second}");
+    }
+}
+
+#[test]
 fn h1_each_item_ends_once_or_is_still_there() {
     check(&[
         ("as it is", |_| {}, &[]),
