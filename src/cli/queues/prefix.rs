@@ -8,6 +8,7 @@ use serde_json::json;
 use tokio::task::JoinSet;
 
 use super::bulk::refused;
+use super::overrides::warn_if_hidden;
 use super::schedule::AT_ONCE;
 use super::{Caller, interruptible, jobs, named, print, queue_name, tell, workers};
 use crate::cli::exit::Exit;
@@ -164,7 +165,8 @@ impl Action {
         }
     }
 
-    async fn call(self, client: Client, (queue, held): Found) -> Result<u64, CallError> {
+    /// Returns the queue's jobs, or nothing if an override hides the change.
+    async fn call(self, client: Client, (queue, held): Found) -> Result<Option<u64>, CallError> {
         if self == Self::Delete {
             client.delete_queue(&queue).await?;
         } else if self == Self::ClearPause {
@@ -174,11 +176,11 @@ impl Action {
             // Somebody can have deleted the queue since it was listed.
             let update = QueueUpdate::default().paused(self == Self::Pause).must_exist(true);
             let set = client.update_queue(&queue, update).await?.answer;
-            if set.paused != (self == Self::Pause) {
-                super::overrides::warn_if_hidden(&set, &[PAUSED]);
+            if set.paused != (self == Self::Pause) && warn_if_hidden(&set, &[PAUSED]) {
+                return Ok(None);
             }
         }
-        Ok(held)
+        Ok(Some(held))
     }
 }
 
@@ -224,7 +226,7 @@ pub(super) async fn resume_restored(target: &TargetArguments) -> io::Result<Exit
     if found.is_empty() && !start.is_empty() {
         return nothing_found(&caller, "no such queue is paused by a restore");
     }
-    let (count, _, failure) = call_each(&caller, Action::ClearPause, found).await;
+    let Changed { count, failure, .. } = call_each(&caller, Action::ClearPause, found).await;
     if let Some(error) = failure {
         // Another run finds those that are left.
         return caller.failed("resume", &error);
@@ -271,11 +273,17 @@ async fn apply(
         let hint = if prefix.is_whole { "; add * for all names that begin so" } else { "" };
         return nothing_found(caller, &format!("there is no queue {}{hint}", prefix.in_words()));
     }
-    let (count, held, failure) = call_each(caller, action, found).await;
+    let Changed { count, held, hidden, failure } = call_each(caller, action, found).await;
     let text = format!("{done} {} {}, with {}", queues(count), prefix.in_words(), jobs(held));
     let Some(error) = failure else {
         let key = format!("{done}_queues");
-        return caller.done(&text, &json!({ key: count, "jobs": held }));
+        let exit = caller.done(&text, &json!({ key: count, "jobs": held }))?;
+        if hidden == 0 {
+            return Ok(exit);
+        }
+        let cure = if action == Action::Resume { ": add --restored to end it" } else { "" };
+        tell(&format!("error: an override keeps {} from being {done}{cure}", queues(hidden)));
+        return Ok(Exit::Refused);
     };
     let exit = caller.failed(command, &error)?;
     if count > 0 {
@@ -284,29 +292,39 @@ async fn apply(
     Ok(exit)
 }
 
-/// Returns how many queues it has changed, their jobs, and the first failure. After that it begins no further call, but waits
-/// for those in flight, so that its count is true.
-async fn call_each(
-    caller: &Caller,
-    action: Action,
-    found: Vec<Found>,
-) -> (usize, u64, Option<CallError>) {
+/// What the calls for many queues have done.
+#[derive(Default)]
+struct Changed {
+    /// How many queues have changed, and how many jobs they have.
+    count: usize,
+    held: u64,
+    /// In how many others an override hides the change.
+    hidden: usize,
+    failure: Option<CallError>,
+}
+
+/// After the first failure it begins no further call, but waits for those in flight, so that its count is true.
+async fn call_each(caller: &Caller, action: Action, found: Vec<Found>) -> Changed {
     let (mut found, mut calls) = (found.into_iter(), JoinSet::new());
-    let (mut count, mut held, mut failure) = (0_usize, 0_u64, None::<CallError>);
+    let mut changed = Changed::default();
     loop {
-        let free = if failure.is_none() { AT_ONCE - calls.len() } else { 0 };
+        let free = if changed.failure.is_none() { AT_ONCE - calls.len() } else { 0 };
         for queue in found.by_ref().take(free) {
             calls.spawn(action.call(caller.client.clone(), queue));
         }
         let Some(ended) = calls.join_next().await else { break };
         match ended.expect("a call does not panic") {
-            Ok(more) => (count, held) = (count + 1, held + more),
+            Ok(Some(held)) => {
+                changed.count += 1;
+                changed.held += held;
+            }
+            Ok(None) => changed.hidden += 1,
             // It was deleted meanwhile.
             Err(error) if error.reason() == "QUEUE_NOT_FOUND" => {}
-            Err(error) => failure = failure.or(Some(error)),
+            Err(error) => changed.failure = changed.failure.or(Some(error)),
         }
     }
-    (count, held, failure)
+    changed
 }
 
 /// It is most likely a misspelling, so it fails like the name of a queue that does not exist.
