@@ -2,10 +2,10 @@
 
 mod balancers;
 pub(super) mod json;
+mod queues;
 pub(super) mod resources;
 mod security;
 mod space;
-mod stalls;
 pub(super) mod table;
 
 use std::io::{self, Write as _};
@@ -46,7 +46,7 @@ answer at slightly different moments.
 
 It warns from 80% of any other limit or quota too, and names the prefix or caller that holds the most. `ftqueue usage` shows all.
 
-It also names the queues whose jobs wait for other code, for a worker that has their task, or for space.
+It also names full queues, and those whose jobs wait for a pause to end, other code, a worker with their task, or space.
 
 --verbose adds sizes, views, log positions and suspicions. `delivered`, `committed` and `durable` are numbers of log entries, \
 each of which is a view or many operations. `sequence` is the number of the last operation that was executed.
@@ -92,8 +92,8 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
     let obstacle = asked.iter().find_map(obstacle);
     let is_proxied = asked.iter().all(|(_, it)| it.as_ref().is_err_and(Failure::is_foreign));
     let source = asked.iter().find(|(_, answer)| answer.as_ref().is_ok_and(|it| it.serving));
-    let stalls = match source {
-        Some((endpoint, _)) => stalls::ask(endpoint.clone(), arguments.credentials.get()).await,
+    let queues = match source {
+        Some((endpoint, _)) => queues::ask(endpoint.clone(), arguments.credentials.get()).await,
         None => Vec::new(),
     };
     let answers: Vec<Answer> =
@@ -105,11 +105,12 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
     let mut out = io::stdout().lock();
     if arguments.json {
         let replicas: Vec<_> = answers.iter().map(json::object).collect();
-        let stalls: Vec<_> = stalls.iter().map(stalls::object).collect();
         let all = json!({
             "majority_serves": majority,
             "replicas": replicas,
-            "stalls": stalls,
+            "stalls": queues::stall_objects(&queues),
+            "full_queues": queues::names(&queues, queues::is_full),
+            "paused_queues": queues::names(&queues, queues::holds_jobs_back),
             "upgrade": json::upgrade(&answers),
         });
         writeln!(out, "{}", shown_json(all.to_string()))?;
@@ -122,7 +123,7 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
             // Unless another replica knows better, the first finding takes this one for down.
             paragraphs.splice(..usize::from(told(&answers).next().is_none()), [obstacle]);
         }
-        paragraphs.extend(stalls::paragraphs(&stalls));
+        paragraphs.extend(queues::paragraphs(&queues));
         paragraphs.iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
         let table = if arguments.verbose { table::wide(&answers) } else { table::narrow(&answers) };
         let table = table.trim_fmt();

@@ -48,6 +48,27 @@ async fn a_prefix_takes_more_than_a_page_of_queues_and_no_neighbour() {
 }
 
 #[tokio::test]
+async fn status_names_full_queues_and_pauses_that_hold_jobs_back() {
+    let cluster = &Cluster::start_with(1, &[QUICK]).await;
+    for line in ["send full a", "send held a", "send sound a", "set idle --create"] {
+        ok(cluster, &words(line));
+    }
+    let named = || {
+        let status = json(cluster, &["status"]).remove(0);
+        json!([status["full_queues"], status["paused_queues"]])
+    };
+    assert_eq!(named(), json!([[], []]));
+    for line in ["set full --max-items 1", "pause held", "pause idle"] {
+        ok(cluster, &words(line));
+    }
+    assert_eq!(named(), json!([["full"], ["held"]]));
+    let text = ok(cluster, &["status"]).replace('\n', " ");
+    for told in ["New jobs do not fit into full", "Jobs of held wait for a pause to end"] {
+        assert!(text.contains(told), "{text}");
+    }
+}
+
+#[tokio::test]
 async fn a_pause_holds_the_first_job_of_a_queue_that_only_has_a_worker() {
     let cluster = &Cluster::start_with(1, &[QUICK]).await;
     let client = client_of(cluster);

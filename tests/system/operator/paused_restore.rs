@@ -76,6 +76,13 @@ async fn nothing_runs_until_the_operator_resumes_and_earlier_pauses_stay() {
     assert_eq!(delivering(), [""; 0]);
     assert_none_ever_differed(&new);
 
+    let status = done(&new, "status").out.replace('\n', " ");
+    let told = "Jobs of held and 6 other queues wait for a pause to end.";
+    assert!(status.contains(told) && status.contains("--restored"), "{status}");
+    let plain = at(&new, "resume --prefix shop");
+    assert_eq!(plain.exit, 1, "{plain:?}");
+    assert!(plain.out.starts_with("resumed 0 queues") && plain.err.contains("add --restored"));
+
     done(&new, "pause kept");
     done(&new, "resume --restored --prefix shop");
     done(&new, "resume --restored mail");

@@ -1,0 +1,90 @@
+//! The queues that need an operator. The replicas' own statuses say nothing of single queues.
+
+use serde_json::{Value, json};
+
+use super::TIMEOUT;
+use crate::cli::output::paste::quoted_visibly;
+use crate::client::{Client, ClientOptions, Credentials, Endpoint};
+use crate::model::text::shown_apart;
+use crate::net::proto::{ListQueueStatusesRequest, QueueStatus, Stall};
+
+/// How many pages of queues are looked at, of 1,000 each.
+const PAGES: usize = 10;
+
+/// By the queues' names. What this replica does not tell in time is left out.
+pub(super) async fn ask(endpoint: Endpoint, credentials: Credentials) -> Vec<QueueStatus> {
+    let options = ClientOptions::default().timeout(TIMEOUT).credentials(credentials);
+    let (client, mut queues) = (Client::new(vec![endpoint], options), Vec::new());
+    let mut request = ListQueueStatusesRequest { page_size: 1_000, ..Default::default() };
+    for _ in 0..PAGES {
+        let Ok(page) = client.read(request.clone()).await else { break };
+        queues.extend(page.queues);
+        request.after = page.next_after;
+        if request.after.is_empty() {
+            break;
+        }
+    }
+    queues
+}
+
+pub(super) const fn is_full(queue: &QueueStatus) -> bool {
+    queue.at_limit
+}
+
+pub(super) const fn holds_jobs_back(queue: &QueueStatus) -> bool {
+    queue.paused && queue.ready > 0
+}
+
+pub(super) fn names(queues: &[QueueStatus], is_meant: fn(&QueueStatus) -> bool) -> Vec<&str> {
+    queues.iter().filter(|it| is_meant(it)).map(|it| it.name.as_str()).collect()
+}
+
+fn stalls(queues: &[QueueStatus]) -> Vec<(&str, &Stall)> {
+    queues.iter().filter_map(|it| Some((it.name.as_str(), it.stall.as_ref()?))).collect()
+}
+
+pub(super) fn stall_objects(queues: &[QueueStatus]) -> Vec<Value> {
+    let object = |(queue, Stall { cause, item_id, .. }): (&str, &Stall)| json!({ "queue": queue, "cause": cause, "item_id": item_id });
+    stalls(queues).into_iter().map(object).collect()
+}
+
+/// One for each cause.
+pub(super) fn paragraphs(queues: &[QueueStatus]) -> Vec<String> {
+    let mut paragraphs = Vec::new();
+    if let [first, others @ ..] = &names(queues, is_full)[..] {
+        paragraphs.push(format!(
+            "New jobs do not fit into {}, or did not in the last minute. Dead jobs count too. \
+             `ftqueue set {}` shows the limits.",
+            first_of(first, others.len()),
+            quoted_visibly(first)
+        ));
+    }
+    if let [first, others @ ..] = &names(queues, holds_jobs_back)[..] {
+        paragraphs.push(format!(
+            "Jobs of {} wait for a pause to end. `ftqueue resume {}` ends it. \
+             After `restore --paused` or `pause --override`, also run it with --restored.",
+            first_of(first, others.len()),
+            quoted_visibly(first)
+        ));
+    }
+    let mut stalls = stalls(queues);
+    stalls.sort_by_key(|(_, stall)| &stall.cause);
+    for same in stalls.chunk_by(|one, next| one.1.cause == next.1.cause) {
+        let (queue, Stall { waits_for, advice, item_id, .. }) = same[0];
+        paragraphs.push(format!(
+            "Jobs of {} wait for {waits_for}. {advice} See `ftqueue peek {} --id {item_id}`.",
+            first_of(queue, same.len() - 1),
+            quoted_visibly(queue)
+        ));
+    }
+    paragraphs
+}
+
+fn first_of(queue: &str, others: usize) -> String {
+    let name = shown_apart(queue);
+    match others {
+        0 => name,
+        1 => format!("{name} and 1 other queue"),
+        _ => format!("{name} and {others} other queues"),
+    }
+}
