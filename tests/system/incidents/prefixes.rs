@@ -58,7 +58,7 @@ async fn status_names_full_queues_and_pauses_that_hold_jobs_back() {
         json!([status["full_queues"], status["paused_queues"]])
     };
     assert_eq!(named(), json!([[], []]));
-    for line in ["set full --max-items 1", "pause held", "pause idle"] {
+    for line in ["set full --create --max-items 1", "pause held", "pause idle"] {
         ok(cluster, &words(line));
     }
     assert_eq!(named(), json!([["full"], ["held"]]));
