@@ -411,6 +411,14 @@ fn jobs_that_once_failed() {
     }
 }
 
+/// A job saves its first long checkpoint at a replica whose file system does not tell its size.
+#[test]
+fn a_first_checkpoint_fits_a_disk_of_unknown_size() {
+    let options = Options::of_flows(202_701_020_062_892);
+    assert!(options.keeping.tells_space && !options.keeping.knows_size);
+    assert!(World::new(options, None).run().probes.of("saved") > 0);
+}
+
 /// Without faults, what is due waits for little more than the pace of `Due`.
 #[test]
 fn timers_are_punctual() {

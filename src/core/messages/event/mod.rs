@@ -192,9 +192,9 @@ pub struct Copied {
 /// How much space a replica's disk has, in bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Space {
-    /// The size of the file system.
+    /// The size of the file system. `u64::MAX` if it does not tell, as some network and FUSE file systems.
     pub size: u64,
-    /// What the replica can still use of it.
+    /// What the replica can still use of it. `u64::MAX` if the size is.
     pub free: u64,
     /// The bodies in files that a sweep would look at.
     pub stored: u64,

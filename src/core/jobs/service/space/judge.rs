@@ -84,8 +84,9 @@ impl Service {
 
     /// Whether a job can save its first long checkpoint. That can use an eighth of the log's reserve.
     pub(in crate::core::jobs::service) fn has_space_to_begin(&self) -> bool {
-        let has_space =
-            |it: Space| it.free + self.log_reserve(it.size) / 8 >= self.reserve_to_drain();
+        let has_space = |it: Space| {
+            it.free.saturating_add(self.log_reserve(it.size) / 8) >= self.reserve_to_drain()
+        };
         self.space_usage.space.is_none_or(has_space)
     }
 
