@@ -62,6 +62,8 @@ pub(crate) struct Total {
     seeds: u64,
     /// Whether they were enough to reach the rare paths.
     is_full: bool,
+    /// Whether each seed was picked for its crash or its lost disk.
+    is_picked: bool,
     /// The seeds that ended early, and why.
     early_ends: Vec<(EarlyEnd, u64)>,
     asked: usize,
@@ -109,10 +111,16 @@ impl Total {
         self.early_ends.iter().filter(|(its, _)| *its == cause).map(|(_, seed)| *seed).collect()
     }
 
+    fn ceiling(&self, cause: EarlyEnd) -> u64 {
+        // Among picked seeds, over twice as many have a disk that loses its last write.
+        let is_likelier = self.is_picked && cause == EarlyEnd::LostWriteWithoutWitness;
+        cause.ceiling(if is_likelier { 2 * self.seeds } else { self.seeds })
+    }
+
     fn assert_few_ended_early(&self) {
         for cause in EarlyEnd::ALL {
             let (seeds, runs) = (self.ended_by(cause), self.seeds);
-            let are_few = seeds.len() as u64 <= cause.ceiling(runs);
+            let are_few = seeds.len() as u64 <= self.ceiling(cause);
             assert!(are_few, "too many of {runs} seeds ended early by {cause:?}: {seeds:?}");
         }
     }
@@ -126,7 +134,7 @@ impl Total {
             println!("seed {seed} recovered in {took} ms, {share} thousandths of what is allowed");
         }
         for cause in EarlyEnd::ALL {
-            let (seeds, ceiling) = (self.ended_by(cause), cause.ceiling(self.seeds));
+            let (seeds, ceiling) = (self.ended_by(cause), self.ceiling(cause));
             let (count, some) = (seeds.len(), &seeds[..seeds.len().min(TOLD)]);
             println!("{count} seeds ended early by {cause:?}, of at most {ceiling}: {some:?}");
         }
@@ -142,9 +150,13 @@ impl Total {
 
 /// Runs `FTQ_RUNS` seeds of some kind, or else the [`share_of`] `full`. None must fail; `run` gives nothing for a seed that does not fit.
 pub(crate) fn run_all(full: u64, run: impl Fn(u64) -> Option<Report> + Sync) -> Total {
+    run_into(Total::default(), full, run)
+}
+
+fn run_into(total: Total, full: u64, run: impl Fn(u64) -> Option<Report> + Sync) -> Total {
     let runs = from_environment("FTQ_RUNS").unwrap_or_else(|| share_of(full));
     let first = from_environment("FTQ_FIRST_SEED").unwrap_or(1);
-    let total = Mutex::new(Total::default());
+    let total = Mutex::new(total);
     each_on_all_cores(runs, |number| {
         let seed = first + number;
         let result = panic_of(|| run(seed));
@@ -350,7 +362,9 @@ fn flows() {
     println!(
         "repeat a seed with: FTQ_FLOWS=1 FTQ_SEED=… cargo test --profile optimised --test sim -- replay"
     );
-    let total = run_all(FLOWS, |seed| Some(World::new(Options::of_flows(seed), None).run()));
+    let picked = Total { is_picked: true, ..Total::default() };
+    let total =
+        run_into(picked, FLOWS, |seed| Some(World::new(Options::of_flows(seed), None).run()));
     assert_eq!(total.reached.forbidden(), [""; 0], "what never is to happen");
     let paths = [
         "flow_finished",
