@@ -96,7 +96,7 @@ fn of_prefixes(
     let usage = &report.service.usage;
     let limit = match resource {
         Resource::Disk if usage.disk_size > 0 => {
-            used + usage.disk_free.saturating_sub(usage.disk_reserve)
+            used.saturating_add(usage.disk_free.saturating_sub(usage.disk_reserve))
         }
         _ => *limit,
     };
