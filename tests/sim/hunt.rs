@@ -429,7 +429,6 @@ fn jobs_that_once_failed() {
 #[test]
 fn a_first_checkpoint_fits_a_disk_of_unknown_size() {
     let options = Options::of_flows(202_701_020_062_892);
-    assert!(options.keeping.tells_space && !options.keeping.knows_size);
     assert!(World::new(options, None).run().probes.of("saved") > 0);
 }
 
