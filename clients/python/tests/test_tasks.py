@@ -1,6 +1,7 @@
 """Tasks, and workers in this process."""
 
 import asyncio
+import contextvars
 import dataclasses
 import functools
 import json
@@ -193,6 +194,40 @@ def test_failures_are_recorded(app, client):
         ("delayed", f"LookupError: this worker has no task 'newer'. {cure}"),
         ("dead", "the body is not a JSON object"),
     ]
+
+
+def test_an_exit_in_a_subtask_fails_only_its_job(app, client):
+    app.queue("default", max_attempts=1)
+    has_failed = asyncio.Event()
+
+    async def tool():
+        sys.exit(2)
+
+    @app.task
+    async def bystander(job):
+        await has_failed.wait()
+
+    @app.task
+    async def culprit(job):
+        try:
+            await asyncio.gather(asyncio.wait_for(tool(), TIMEOUT))
+        finally:
+            has_failed.set()
+
+    bystander.send()
+    culprit.send()
+    app.run(until_empty=True)
+    assert [it.last_error.partition(" (at ")[0] for it in client.list_items("default")] == ["SystemExit: 2"]
+
+
+def test_an_exit_outside_a_job_ends_the_worker(app):
+    @app.task
+    async def start_watchdog(job):
+        asyncio.get_running_loop().call_soon(sys.exit, 7, context=contextvars.Context())
+
+    start_watchdog.send()
+    with pytest.raises(SystemExit, match="7"):
+        app.run()
 
 
 def test_an_exception_that_is_false_fails_its_job(app, client):

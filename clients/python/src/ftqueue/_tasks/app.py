@@ -16,6 +16,7 @@ from ..values import ItemOptions, NewItem, Published, QueueSettings, Seconds
 from .declared import Declared
 from .drift import Difference, differences
 from .events import new_event
+from .exits import run_past_exits
 from .hooks import Hook, Send, around_send
 from .job import Job
 from .keys import TaskKeys
@@ -267,7 +268,7 @@ class App:
 
     def run(self, **options: Unpack[WorkOptions]) -> None:
         """`work` for a program without an event loop."""
-        asyncio.run(self.work(**options))
+        run_past_exits(self.work(**options))
 
     def _handler(self, task: Task[Any], function: Callable[..., object]) -> Task[Any]:
         if len(task.name.encode()) > LONGEST_NAME:
