@@ -52,6 +52,10 @@ impl Bloom {
             self.set(queue, Term::Kind(event.kind));
             self.set(queue, Term::Id(event.id));
         }
+        // A search for an error skips the blocks without a failure, which are most.
+        if event.kind == EventKind::Done && !event.error.is_empty() {
+            self.set(queue, Term::Kind(EventKind::Failed));
+        }
         if !event.group.is_empty() {
             self.set(queue, Term::Group(event.group));
         }

@@ -98,9 +98,11 @@ impl Search {
         use EventKind::{Cancelled, Dead, Expired, Failed, Removed};
         let has = |term| bloom.may_have(self.queue.id, term);
         let fits = |kind: &EventKind| {
-            self.kind.is_none_or(|wanted| wanted == *kind)
-                && (self.filter.error.is_none()
-                    || matches!(kind, Failed | Dead | Expired | Cancelled | Removed))
+            let can_have_error = matches!(kind, Failed | Dead | Expired | Cancelled | Removed);
+            match self.kind {
+                Some(wanted) => wanted == *kind,
+                None => self.filter.error.is_none() || can_have_error,
+            }
         };
         EventKind::NAMED.into_iter().map(|(kind, _)| kind).filter(fits).map(Term::Kind).any(has)
             && self.id.map(Term::Id).is_none_or(has)

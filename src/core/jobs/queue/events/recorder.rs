@@ -137,7 +137,9 @@ impl Recorder {
             let arguments = keeps.then(|| arguments(&record.value, bodies)).flatten();
             let preview = arguments.as_ref().map(Content::bytes).unwrap_or_default();
             let event = named_by(JobEvent::new(EventKind::Done, id, None), queue, record);
-            self.write(&queue.name, &JobEvent { preview, ..with_attempt(event, record) });
+            let unread = unread_signals(record);
+            let error = unread.as_bytes();
+            self.write(&queue.name, &JobEvent { preview, error, ..with_attempt(event, record) });
         }
     }
 
@@ -335,6 +337,18 @@ fn named<'a>(event: JobEvent<'a>, task: &'a [u8], details: Option<&'a Details>) 
     let event = JobEvent { task: bounded(task), ..event };
     let Some(Details { group, key, .. }) = details else { return event };
     JobEvent { group: bytes_of(group.as_ref()), key: bytes_of(key.as_ref()), ..event }
+}
+
+/// Their senders were told that the job keeps them, so they must not vanish without a trace. Empty if there are none.
+fn unread_signals(record: &ItemRecord) -> String {
+    let mailbox = record.saved().and_then(|saved| saved.mailbox.as_deref());
+    match mailbox.map_or(&[][..], |it| &it.signals) {
+        [] => String::new(),
+        [only] => format!("it has not read the signal {}", only.name),
+        [first, more @ ..] => {
+            format!("it has not read the signal {}, and {} more", first.name, more.len())
+        }
+    }
 }
 
 fn with_attempt<'a>(event: JobEvent<'a>, record: &'a ItemRecord) -> JobEvent<'a> {
