@@ -1254,7 +1254,7 @@ type SendSignalRequest struct {
 	Body []byte `wire:"5"`
 	// The value as text, instead of body.
 	Text string `wire:"6"`
-	// An idempotency key, as in PushRequest: a signal with the same one, job, name and value counts once.
+	// An idempotency key, as in PushRequest: a signal with the same one, job and name counts once, whatever its value.
 	OneTimeName string `wire:"7"`
 	// With key: jobs of other scopes are left out. See NewItem.key_scope.
 	KeyScope string `wire:"8"`

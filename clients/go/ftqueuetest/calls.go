@@ -42,6 +42,9 @@ func (f *Fake) Call(ctx context.Context, call api.Call, response any) error {
 	}
 
 	if signal, ok := request.(*api.SendSignalRequest); ok && signal.OneTimeName != "" {
+		bare := *signal
+		bare.Body, bare.Text = nil, ""
+		sent = wire.Marshal(&bare)
 		name.Client = string(sent)
 	}
 

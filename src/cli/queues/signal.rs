@@ -45,7 +45,7 @@ pub(crate) struct SignalArguments {
     #[arg(long, value_name = "SCOPE", value_parser = short_text, requires = "key")]
     key_scope: Option<String>,
 
-    /// A signal with the same idempotency key, job, name and value counts once
+    /// A signal with the same idempotency key, job and name counts once
     #[arg(long, value_name = "KEY", value_parser = short_text)]
     idempotency_key: Option<String>,
 }

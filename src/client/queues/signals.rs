@@ -24,7 +24,7 @@ impl NewSignal {
         self
     }
 
-    /// A signal with the same key, job, name and value counts once, also if another program sends it: up to 100 bytes. By
+    /// A signal with the same key, job and name counts once, also if another program sends it: up to 100 bytes. By
     /// default each call has a random one, for its own retries.
     #[must_use]
     pub fn idempotency_key(mut self, key: impl Into<String>) -> Self {

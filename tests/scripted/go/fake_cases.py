@@ -721,7 +721,7 @@ CASES: dict[str, list[Step]] = {
     ],
     "a signal ends a wait, and an early one is kept": [
         push(KEY),
-        *[signal("early", text="1", one_time_name=Q)] * 2,
+        *[signal("early", text=text, one_time_name=Q) for text in "112"],
         receive({"saved": {"signals": [{"number": 1, "name": "early", "body": "MQ=="}]}}),
         expect(save(1, 1, wait_for={"name": "go", "timeout": AN_HOUR}), {"waits": True}),
         shows(delayed=1, waiting_for_signals=1),

@@ -3,6 +3,7 @@
 use std::fs;
 
 use super::*;
+use crate::cluster::work;
 use crate::secure::site::Site;
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -20,7 +21,7 @@ async fn a_signal_from_the_shell_counts_once_and_names_its_sender() {
 
     for (caller, line, exit, said) in [
         ("ann", "signal orders 1 note -5 --idempotency-key a", 0, "keeps the signal"),
-        ("ann", "signal orders 1 note -5 --idempotency-key a", 0, "it was sent before"),
+        ("ann", "signal orders 1 note -6 --idempotency-key a", 0, "it was sent before"),
         ("ann", "signal orders o-1 approval", 2, "give a job's id or --key"),
         ("ann", "signal orders --key o-2 approval", 1, "ITEM_NOT_FOUND"),
         ("admin", "peek orders", 0, "waits for signal approval until 20"),
@@ -35,6 +36,24 @@ async fn a_signal_from_the_shell_counts_once_and_names_its_sender() {
     let job = take(&admin, "orders").await;
     let signals = Vec::from_iter(job.signals().iter().map(|it| (&*it.name, &*it.body)));
     assert_eq!(signals, [("note", &b"-5"[..]), ("approval", &b"true"[..])]);
+}
+
+#[tokio::test]
+async fn the_history_names_the_signals_that_a_job_has_not_read() {
+    let (cluster, client) = start().await;
+    client.send_jobs("q", ["none", "one", "two"].map(NewJob::new)).await.unwrap();
+    for line in ["signal q 2 paid", "signal q 3 paid", "signal q 3 sent"] {
+        ok(&cluster, &words(line));
+    }
+    for _ in 0..3 {
+        client.ack(&[take(&client, "q").await.lease]).await.unwrap();
+    }
+    let events = |flags| run(&cluster, &words(&format!("events q {flags}"))).1;
+    work::until("the history has all", || events("--kind done").matches("done").count() == 3);
+    for unread in ["--error read", "--error read --kind done"].map(events) {
+        assert_eq!(unread.matches("it has not read the signal paid").count(), 2, "{unread}");
+        has(&unread, "the signal paid, and 1 more");
+    }
 }
 
 #[tokio::test]

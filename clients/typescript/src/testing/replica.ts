@@ -27,7 +27,9 @@ export class Replica implements Caller {
     if (!execute) throw unsupported(`call ${method}`);
     const request = copy<api.PushRequest>(CALLS[method].input, given);
     // A repeat can come from code that does not know these fields.
-    const compared = encode(CALLS[method].input, request, ["NewItem.keyScope", "NewItem.maxAge"]);
+    const unknown = ["NewItem.keyScope", "NewItem.maxAge"];
+    // A signal counts once, whatever its value.
+    const compared = encode(CALLS[method].input, request, [...unknown, "SendSignalRequest.body", "SendSignalRequest.text"]);
     // With the same one-time name, another request is another call.
     const once = request.oneTimeName && JSON.stringify(compared);
     const name = request.request ? `${request.request.number} ${request.request.client}` : once;

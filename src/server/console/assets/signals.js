@@ -58,7 +58,8 @@ export function sendSignal(queue, item) {
   const oneTimeName = `page-${crypto.getRandomValues(new Uint32Array(4)).join("-")}`;
   ask({ title: [`Send a signal to job ${id} of `, line(queue)], content, verb: "Send" }, async ({ form }) => {
     const signal = { name: entered(form, "name"), text: entered(form, "value") };
-    const { endedWait } = await call("SendSignal", { queue, id, oneTimeName, ...signal });
+    const { endedWait, duplicate } = await call("SendSignal", { queue, id, oneTimeName, ...signal });
+    if (duplicate) return `Job ${id} has got this signal already, with the value of your first try.`;
     return endedWait
       ? `The signal has ended the wait of job ${id}.`
       : `Job ${id} does not wait for that now, and keeps the signal.`;

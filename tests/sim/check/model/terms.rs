@@ -27,11 +27,9 @@ impl Model {
             (Some(name), JobOp::Push { queue, items }) => {
                 (name, queue, Vec::from_iter(items.iter().map(|it| it.body().to_vec())))
             }
-            (Some(name), JobOp::Signal { queue, by, signal }) => (
-                name,
-                queue,
-                vec![format!("{by:?} {}", signal.name).into_bytes(), signal.value.to_vec()],
-            ),
+            (Some(name), JobOp::Signal { queue, by, signal }) => {
+                (name, queue, vec![format!("{by:?} {}", signal.name).into_bytes()])
+            }
             _ => return (self.counted(|it| it.work(work, terms.condition)), None),
         };
         let is_same = |it: &&Stored| it.name == name && it.queue == *queue && it.bodies == bodies;

@@ -86,6 +86,8 @@ class Replica:
     def _once(self, method: str, request: Any) -> Any:
         if hasattr(request, "request") and request.HasField("request"):
             name = (request.request.client, request.request.number)
+        elif method == "SendSignal" and request.one_time_name:
+            name = (str(_essence(request)), 0)
         elif getattr(request, "one_time_name", ""):
             name = (request.one_time_name, 0)
         else:
@@ -226,6 +228,8 @@ class Replica:
 def _essence(request: Any) -> Any:
     """What the repeat of a request must have too. A sender of another release can differ in the rest."""
     same = copy.deepcopy(request)
+    if isinstance(same, pb.SendSignalRequest):
+        same.body, same.text = b"", ""
     for batch in getattr(same, "pushes", [same]):
         for item in getattr(batch, "items", ()):
             item.ClearField("key_scope")

@@ -119,7 +119,7 @@ def send_signal(
         id: None to name the job by `key`. With `key_scope`, jobs of other scopes are left out.
         name: 1 to 100 bytes.
         body: Up to 16 KiB. A task reads it as JSON.
-        request_id: An idempotency key: with the same one, the same signal counts once.
+        request_id: An idempotency key: a signal with the same one, job and name counts once, whatever its value.
 
     Raises:
         NotFound: There is no such job.

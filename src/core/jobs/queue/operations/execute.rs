@@ -74,7 +74,8 @@ impl Queues {
 
     /// Executes a push or a signal, unless one with the same one-time name, queue and bodies is still known to have been stored.
     ///
-    /// Headers and options do not count: a proxy or a tracer can give each try a trace header of its own.
+    /// Headers and options do not count: a proxy or a tracer can give each try a trace header of its own. Nor does the value of
+    /// a signal: a webhook that is delivered again can have another time in it.
     fn apply_once(&mut self, name: [u64; 2], operation: &Operation) -> Executed {
         let Command::Job(work) = &operation.command else { return self.execute(operation) };
         let mut digest = Digest::new();
@@ -92,7 +93,6 @@ impl Queues {
                 [queue, key, &signal.name]
                     .into_iter()
                     .for_each(|it| digest.add_bytes(it.as_bytes()));
-                digest.add_bytes(&signal.value);
                 scope.into_iter().for_each(|it| digest.add_bytes(it.as_bytes()));
             }
             _ => return self.execute(operation),
