@@ -9,7 +9,7 @@ use super::options::format_length;
 use super::rate::Rate;
 use super::{named, tell};
 use crate::cli::output::paste::quoted_visibly;
-use crate::client::{Policy, QueueInfo, QueueUpdate};
+use crate::client::{CallError, Client, Policy, QueueInfo, QueueUpdate};
 use crate::model::text::shown;
 
 /// The limits that operators change in an incident, and that workers can declare.
@@ -160,4 +160,17 @@ pub(super) fn warn_if_hidden(queue: &QueueInfo, changed: &[&str]) -> bool {
         ));
     }
     !hidden.is_empty()
+}
+
+/// A setting has one override, so a pause on top of that of a restore ends with it.
+pub(super) async fn warn_if_paused_by_one(client: &Client, name: &str) -> Result<(), CallError> {
+    let found = client.describe_queue(name).await?.filter(|it| it.paused);
+    let beneath = found.as_ref().and_then(QueueInfo::overrides);
+    if beneath.is_some_and(|it| !it.paused && it.settings.iter().any(|it| it == "paused")) {
+        tell(&format!(
+            "warning: an override pauses it already, and `resume --restored` would end both: to outlast that, run `ftqueue pause {}`",
+            quoted_visibly(name)
+        ));
+    }
+    Ok(())
 }

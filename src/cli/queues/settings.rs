@@ -248,7 +248,7 @@ pub(super) async fn pause(arguments: PauseArguments) -> io::Result<Exit> {
 --prefix resumes all its queues, also those that were paused one by one.
 
 --restored ends the pause of `ftqueue restore --paused`, and any other pause that is an override. Queues that were paused in the \
-backup stay paused, and so do those that you have paused since. Without NAME or --prefix, it takes all queues.
+backup stay paused, and so do those that you have paused since without --override. Without NAME or --prefix, it takes all queues.
 
 Examples:
   ftqueue resume mail
@@ -280,6 +280,10 @@ async fn set_paused(target: &TargetArguments, paused: bool, is_override: bool) -
     };
     let update = QueueUpdate::default().paused(paused).overriding(is_override);
     let (verb, done) = if paused { ("pause", "paused") } else { ("resume", "resumed") };
+    if is_override && let Err(error) = overrides::warn_if_paused_by_one(&caller.client, name).await
+    {
+        return names::failed(&caller, verb, name, &error).await;
+    }
     let mut set = names::set(&caller.client, name, update.clone()).await;
     // A name that workers ask for is no misspelling.
     if paused

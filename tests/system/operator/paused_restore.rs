@@ -83,7 +83,9 @@ async fn nothing_runs_until_the_operator_resumes_and_earlier_pauses_stay() {
     assert_eq!(plain.exit, 1, "{plain:?}");
     assert!(plain.out.starts_with("resumed 0 queues") && plain.err.contains("add --restored"));
 
+    assert!(done(&new, "pause kept --override").err.contains("run `ftqueue pause kept`"));
     done(&new, "pause kept");
+    assert_eq!(done(&new, "pause kept --override").err, "");
     done(&new, "resume --restored --prefix shop");
     done(&new, "resume --restored mail");
     assert_eq!(at(&new, "resume --restored nowhere").exit, 1);
