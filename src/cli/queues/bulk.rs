@@ -157,6 +157,9 @@ impl Bulk<'_> {
         if count > 0 {
             tell(&format!("  before   {done} {}", jobs(count)));
         }
+        if letters::is_at_limit(error) && letters::count(&self.letters) > 0 {
+            self.caller.hint("  hint     the other dead letters stay, and take no room in their source: repeat this once workers have made room");
+        }
         Ok(exit)
     }
 }

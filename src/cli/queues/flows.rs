@@ -101,6 +101,9 @@ async fn change(
     if is_restart && roots < ids.len().max(1) as u64 {
         caller.hint("only a dead job can start again: first cancel it with --with-children");
     }
+    if is_restart && roots > 0 {
+        caller.hint("any signals are gone too: send them again, with new idempotency keys");
+    }
     if gone > 0 {
         caller.hint(&format!("a job that was removed cannot be retried, and this flow has {}: send the flow again, or use --from-start", grouped(gone)));
     }
@@ -115,7 +118,7 @@ async fn change(
     Ok(Exit::Ok)
 }
 
-/// [`change`] for ids or a key, or else for the parents in these states that the filter finds.
+/// [`change`] for ids or a key, or else for the jobs in these states that the filter finds. A retry takes only parents.
 pub(super) async fn change_chosen(
     bulk: &Bulk<'_>,
     (action, states): (FlowAction, &[ItemState]),
@@ -132,13 +135,20 @@ pub(super) async fn change_chosen(
         tell(why);
         return Ok(Exit::Usage);
     }
-    let ids = match parents(bulk, filter.for_items(states)).await {
+    let (is_cancel, wanted) = (action == FlowAction::Cancel, filter.for_items(states));
+    let ids = match is_cancel {
+        // A job without children can be about to start some.
+        true => {
+            bulk.caller.client.select_jobs(bulk.queue, &wanted).await.map(|it| it.ids().to_vec())
+        }
+        false => parents(bulk, wanted).await,
+    };
+    let ids = match ids {
         Ok(ids) => ids,
         Err(error) => return bulk.failed(0, &error).await,
     };
-    let found = format!("{} of {}", counted(ids.len() as u64, "flow", "flows"), named(bulk.queue));
+    let found = format!("{} of {} with all descendants", jobs(ids.len() as u64), named(bulk.queue));
     // A script's empty variable must not revive all flows.
-    let is_cancel = action == FlowAction::Cancel;
     let ([.., done], verb) = (bulk.words(), if is_cancel { "Cancel" } else { "Retry" });
     if (is_cancel || matches!(filter.simple(), Some(Simple::All)))
         && !consent.yes
@@ -212,7 +222,7 @@ pub(super) async fn are_in(caller: &Caller, queue: &str) -> bool {
 }
 
 /// A hint must not put a refusal into the audit log.
-async fn may_read(caller: &Caller, queue: &str) -> bool {
+pub(super) async fn may_read(caller: &Caller, queue: &str) -> bool {
     let report = caller.client.read(GetQueueReportRequest { name: queue.to_owned() }).await;
     report.ok().and_then(|it| it.queue?.may).is_some_and(|may| may.read)
 }

@@ -115,25 +115,33 @@ pub(super) fn count(letters: &Letters) -> u64 {
     letters.iter().map(|(_, selected)| selected.ids().len() as u64).sum()
 }
 
-/// Moves letters back to their sources. `progress` gets how many more have moved.
+/// Moves letters back to their sources, as many as fit. `progress` gets how many more have moved.
 pub(super) async fn retry(
     caller: &Caller,
     letters: &Letters,
     mut progress: impl FnMut(u64),
 ) -> Result<(), CallError> {
     for (queue, selected) in letters {
-        let mut before = 0;
-        caller
-            .client
-            .move_selected(queue, None, selected, |it| {
-                progress(it.moved - std::mem::replace(&mut before, it.moved))
-            })
-            .await?;
+        let (mut rest, mut most) = (selected.ids(), MAX_TOUCHED);
+        while !rest.is_empty() {
+            let (ids, later) = rest.split_at(most.min(rest.len()));
+            let step = Selection::from_iter(ids.iter().copied());
+            match caller.client.move_selected(queue, None, &step, |it| progress(it.moved)).await {
+                Ok(_) => (rest, most) = (later, MAX_TOUCHED.min(2 * most)),
+                // A step moves whole or not at all, so a small queue would never get its letters back.
+                Err(error) if is_at_limit(&error) && ids.len() > 1 => most = ids.len() / 2,
+                Err(error) => return Err(error),
+            }
+        }
     }
     Ok(())
 }
 
-/// The same to remove them.
+pub(super) fn is_at_limit(error: &CallError) -> bool {
+    error.reason() == "QUEUE_AT_LIMIT"
+}
+
+/// As [`retry`], to remove them.
 pub(super) async fn remove(
     caller: &Caller,
     letters: &Letters,

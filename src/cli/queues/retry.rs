@@ -8,6 +8,7 @@ use super::bulk::{Bulk, ConsentArguments, jobs_in};
 use super::filter::{FILTER, FilterArguments, Simple};
 use super::letters::{self, Places, left_in};
 use super::manage::QueueArguments;
+use super::retry_clashes::warn_of_handlers;
 use super::{flows, interruptible, jobs, retry_failed, tell};
 use crate::cli::exit::Exit;
 use crate::client::{CallError, Cause, Change, Client, Filter, FlowAction, ItemState, Selection};
@@ -58,7 +59,7 @@ pub(crate) struct RetryArguments {
     #[arg(long, conflicts_with_all = ["dry_run", "now"])]
     with_children: bool,
 
-    /// Remove the children, checkpoints and results of these dead jobs, so that all their steps run again
+    /// Remove the children, checkpoints, signals and results of these dead jobs, so that all their steps run again
     #[arg(long, conflicts_with_all = ["dry_run", "now"])]
     from_start: bool,
 
@@ -104,6 +105,12 @@ async fn retry_chosen(mut bulk: Bulk<'_>, arguments: &RetryArguments) -> io::Res
             return Ok(Exit::Usage);
         }
         return retry_failed::run(bulk, filter.for_items(states), consent.dry_run).await;
+    }
+    if filter.state() != Some(Delayed)
+        && filter.contradiction().is_none()
+        && let Err(error) = warn_of_handlers(&bulk, named.ids()).await
+    {
+        return bulk.failed(0, &error).await;
     }
     if with_children || from_start {
         let action = if from_start { FlowAction::Restart } else { FlowAction::Retry };
@@ -223,8 +230,8 @@ workers notice within about 2 seconds. Other workers notice when they next renew
 An id can be that of a running or a waiting job. A filter finds running jobs, unless it has --state or --waiting. It asks first; a script \
 must pass --yes. `ftqueue workers` shows which jobs run longest.
 
---with-children takes ids, or --key for all jobs with that key, and then does not ask. With any other filter, it cancels the flows \
-of the running and waiting parents that it finds, and no other job.
+--with-children takes ids, or --key for all jobs with that key, and then does not ask. With any other filter, it cancels the \
+running and waiting jobs that it finds, with their descendants.
 
 Examples:
   ftqueue cancel reports 17
@@ -244,7 +251,7 @@ pub(crate) struct CancelArguments {
     waiting: bool,
 
     /// Also cancel the children of these jobs, at any depth and in any queue
-    #[arg(long, conflicts_with_all = ["dry_run", "waiting"])]
+    #[arg(long, conflicts_with = "dry_run")]
     with_children: bool,
 
     #[command(flatten)]

@@ -1,9 +1,118 @@
-//! Which failure handlers `retry --failed` leaves out, because they would undo the work of another job.
+//! A failure handler must not run beside the retry of its job, or after it: it would undo that job's work.
 
 use std::collections::HashSet;
 
 use super::bulk::Bulk;
+use super::{flows, jobs, tell};
+use crate::cli::output::paste::quoted_visibly;
 use crate::client::{CallError, Client, Filter, ItemState, Job, QueueInfo, Selection};
+use crate::model::operation::work::limits::HANDLER;
+use crate::net::proto::ListTasksRequest;
+
+/// How many ids a suggested command has at most.
+const NAMED: usize = 20;
+
+/// A failure handler that waits or runs.
+struct Handler {
+    id: u64,
+    /// The id that its job had when it died.
+    death: u64,
+}
+
+async fn unfinished(client: &Client, info: &QueueInfo) -> Result<Vec<Handler>, CallError> {
+    use ItemState::{Delayed, Leased, Ready};
+    let (queue, mut found) = (&info.name, Vec::new());
+    if info.on_failure().is_empty() {
+        return Ok(found);
+    }
+    // The counts spare most retries a search through the whole backlog.
+    let request = ListTasksRequest { queue: queue.clone(), ..Default::default() };
+    for row in client.read(request).await?.tasks {
+        if row.task.ends_with(HANDLER) && row.ready + row.leased + row.delayed > 0 {
+            let live = Filter::default().task(row.task).state(Ready).state(Leased).state(Delayed);
+            let note = |job: &Job| {
+                let death = job.failure().filter(|it| it.queue == *queue);
+                found.extend(death.map(|it| Handler { id: job.id, death: it.id }));
+            };
+            visit_all(client, queue, &live, note).await?;
+        }
+    }
+    Ok(found)
+}
+
+/// Such as `2 jobs whose failure handlers have not finished`, and the command that ends those. None without a handler.
+fn in_words(queue: &str, handlers: &[Handler]) -> Option<(String, String)> {
+    let whose = match HashSet::<u64>::from_iter(handlers.iter().map(|it| it.death)).len() {
+        0 => return None,
+        1 => "1 job whose failure handler has".to_owned(),
+        count => format!("{} whose failure handlers have", jobs(count as u64)),
+    };
+    let which: String = match handlers.len() {
+        ..=NAMED => handlers.iter().map(|it| format!(" {}", it.id)).collect(),
+        _ => format!(" --task TASK{HANDLER} --waiting"),
+    };
+    Some((
+        format!("{whose} not finished"),
+        format!("`ftqueue cancel {}{which}`", quoted_visibly(queue)),
+    ))
+}
+
+/// Leaves out the jobs and letters whose handlers have not finished, and says so.
+pub(super) async fn leave_out_unhandled(
+    bulk: &mut Bulk<'_>,
+    info: &QueueInfo,
+    chosen: &mut Selection,
+) -> Result<(), CallError> {
+    let client = &bulk.caller.client;
+    let mut handlers = unfinished(client, info).await?;
+    if handlers.is_empty() {
+        return Ok(());
+    }
+    let deaths: HashSet<u64> = handlers.iter().map(|it| it.death).collect();
+    let mut left_out: HashSet<u64> =
+        chosen.ids().iter().copied().filter(|id| deaths.contains(id)).collect();
+    chosen.leave_out(&left_out.iter().copied().collect());
+    for (place, letters) in &mut bulk.letters {
+        let mut unhandled = Vec::new();
+        let note = |job: &Job| {
+            if let Some(source) = job.source().filter(|it| deaths.contains(&it.id)) {
+                left_out.insert(source.id);
+                unhandled.push(job.id);
+            }
+        };
+        visit(client, (place, letters), &Filter::default().source(bulk.queue), note).await?;
+        letters.leave_out(&unhandled.into_iter().collect());
+    }
+    handlers.retain(|it| left_out.contains(&it.death));
+    if let Some((which, cure)) = in_words(bulk.queue, &handlers) {
+        tell(&format!(
+            "this leaves out {which}: a handler could undo the retry\n\
+             wait for that, or run {cure}, and then repeat this"
+        ));
+    }
+    Ok(())
+}
+
+/// Warns if a handler of one of these jobs has not finished. Without `ids`, any handler of the queue counts.
+///
+/// # Errors
+/// Only if the queue cannot be looked up. The retry would then wait as long again, and fail too.
+pub(super) async fn warn_of_handlers(bulk: &Bulk<'_>, ids: &[u64]) -> Result<(), CallError> {
+    let Bulk { caller, queue, .. } = bulk;
+    let found = caller.client.describe_queue(queue).await?;
+    if let Some(info) = found.filter(|it| !it.on_failure().is_empty())
+        && flows::may_read(caller, queue).await
+        && let Ok(mut handlers) = unfinished(&caller.client, &info).await
+    {
+        handlers.retain(|it| ids.is_empty() || ids.binary_search(&it.death).is_ok());
+        if let Some((which, cure)) = in_words(queue, &handlers) {
+            tell(&format!(
+                "warning: this can include {which}: a handler could undo the retry, unless you run {cure}"
+            ));
+        }
+    }
+    Ok(())
+}
 
 /// Finds the jobs that have died in `queue`, and lie in `place`.
 fn dead_of(queue: &str, place: &str) -> Filter {
@@ -52,11 +161,24 @@ async fn visit(
     filter: &Filter,
     mut note: impl FnMut(&Job),
 ) -> Result<(), CallError> {
+    let if_selected = |job: &Job| {
+        if selected.ids().binary_search(&job.id).is_ok() {
+            note(job);
+        }
+    };
+    visit_all(client, queue, filter, if_selected).await
+}
+
+async fn visit_all(
+    client: &Client,
+    queue: &str,
+    filter: &Filter,
+    mut note: impl FnMut(&Job),
+) -> Result<(), CallError> {
     let mut after = None;
     loop {
         let page = client.find_jobs(queue, filter, 1_000, after.as_deref()).await?.answer;
-        let is_selected = |job: &&Job| selected.ids().binary_search(&job.id).is_ok();
-        page.entries.iter().filter(is_selected).for_each(&mut note);
+        page.entries.iter().for_each(&mut note);
         after = page.next;
         if after.is_none() {
             return Ok(());

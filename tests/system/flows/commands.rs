@@ -145,10 +145,9 @@ async fn a_flow_is_cancelled_retried_and_restarted_by_its_key() {
     ok(&cluster, &words("retry top --key atlas --with-children"));
     assert_eq!(counts(&client, "parts").await, [3, 0, 0]);
     ok(&cluster, &cancel);
-    assert_eq!(
-        ok(&cluster, &words("retry top --key atlas --from-start")),
-        "retried 1 job of top from the start, and removed 3 descendants\n"
-    );
+    let (_, out, err) = run(&cluster, &words("retry top --key atlas --from-start"));
+    assert_eq!(out, "retried 1 job of top from the start, and removed 3 descendants\n");
+    has(&err, "signals are gone too");
     assert_eq!(counts(&client, "parts").await, [0, 0, 0]);
     let again = take(&client, "top").await;
     assert!(again.saved().is_none_or(|it| it.checkpoint.is_empty()), "{again:?}");

@@ -134,6 +134,68 @@ async fn failed_runs_no_handler_beside_the_retry_of_its_job() {
 }
 
 #[tokio::test]
+async fn failed_retries_no_job_before_its_handler_has_finished() {
+    let (cluster, client) = start().await;
+    quietly(&cluster, &["set letters --create"]);
+    for (queue, flags) in [("q", ""), ("r", " --dead-queue letters")] {
+        let set = format!("set {queue} --create --on-failure pay{flags}");
+        quietly(&cluster, &[&set, &format!("send {queue} handled waits --header task=pay")]);
+        bury(&client, queue, 2, "no").await;
+        client.ack(&leases(&take(&client, queue, "w", 1).await)).await.unwrap();
+
+        let cure = format!("cancel {queue} 4");
+        let retry = format!("retry {queue} --failed");
+        tells(&cluster, &retry, 0, &["leaves out 1 job whose failure handler", &cure]);
+        let retried = || bodies(&cluster, &format!("{queue} --task pay --state ready"));
+        assert_eq!(retried(), json!(["handled"]));
+        quietly(&cluster, &[&cure]);
+        quietly(&cluster, &[&retry]);
+        assert_eq!(retried(), json!(["handled", "waits"]));
+    }
+}
+
+#[tokio::test]
+async fn other_retries_warn_of_a_handler_that_has_not_finished() {
+    let (cluster, client) = start().await;
+    quietly(&cluster, &["set q --create --on-failure pay", "send q a b c --header task=pay"]);
+    bury(&client, "q", 3, "no").await;
+    client.ack(&leases(&take(&client, "q", "w", 1).await)).await.unwrap();
+    quietly(&cluster, &["retry q 1"]);
+    tells(
+        &cluster,
+        "retry q 2",
+        0,
+        &["1 job whose failure handler has not finished", "`ftqueue cancel q 5`"],
+    );
+    tells(&cluster, "retry q", 0, &["2 jobs whose", "`ftqueue cancel q 5 6`"]);
+}
+
+#[tokio::test]
+async fn as_many_dead_letters_go_back_as_fit() {
+    let (cluster, client) = start().await;
+    let set = "set q --create --dead-queue letters";
+    quietly(&cluster, &["set letters --create", set, "send q 1 2 3 4 5"]);
+    bury(&client, "q", 5, "503").await;
+    quietly(&cluster, &["set q --override --max-items 3"]);
+    let told = ["QUEUE_AT_LIMIT", "retried 3 jobs", "the other dead letters stay"];
+    tells(&cluster, "retry q --failed", 1, &told);
+    assert_eq!(bodies(&cluster, "q"), json!(["1", "2", "3"]));
+    client.ack(&leases(&take(&client, "q", "w", 3).await)).await.unwrap();
+    assert_eq!(ok(&cluster, &words("retry q --failed")), "retried 2 jobs of q\n");
+}
+
+#[tokio::test]
+async fn a_cancel_with_children_also_takes_the_jobs_that_have_none_yet() {
+    let (cluster, client) = start().await;
+    quietly(&cluster, &["send q --group g parent running ready", "send q other"]);
+    branch(&client, "q", "parts", &["1", "2"], true).await;
+    take(&client, "q", "w", 1).await;
+    let cancel = words("cancel q --group g --waiting --with-children --yes");
+    assert_eq!(ok(&cluster, &cancel), "cancelled 3 jobs of q and 2 descendants\n");
+    assert_eq!(bodies(&cluster, "q --state dead"), json!(["parent", "running", "ready"]));
+}
+
+#[tokio::test]
 async fn a_cancel_names_the_flags_for_waiting_jobs_and_for_children() {
     let (cluster, client) = start().await;
     quietly(&cluster, &["send q --group g parent b c"]);
