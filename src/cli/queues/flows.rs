@@ -7,12 +7,14 @@ use serde_json::json;
 use super::bulk::{Bulk, ConsentArguments, refused};
 use super::filter::{FilterArguments, Simple};
 use super::json::{cause_name, since_1970};
+use super::retry_clashes::visit_all;
 use super::{Caller, interruptible, jobs, named, tell};
 use crate::cli::exit::Exit;
 use crate::cli::output::progress::Progress;
 use crate::cli::output::utc::utc;
 use crate::client::{
-    CallError, Change, Filter, FlowAction, FlowChange, ItemState, Job, Signal, Target, grouped,
+    CallError, Cause, Change, Filter, FlowAction, FlowChange, ItemState, Job, Signal, Target,
+    grouped,
 };
 use crate::model::text::{shown, shown_apart};
 use crate::net::proto::GetQueueReportRequest;
@@ -135,13 +137,10 @@ pub(super) async fn change_chosen(
         tell(why);
         return Ok(Exit::Usage);
     }
-    let (is_cancel, wanted) = (action == FlowAction::Cancel, filter.for_items(states));
+    let is_cancel = action == FlowAction::Cancel;
     let ids = match is_cancel {
-        // A job without children can be about to start some.
-        true => {
-            bulk.caller.client.select_jobs(bulk.queue, &wanted).await.map(|it| it.ids().to_vec())
-        }
-        false => parents(bulk, wanted).await,
+        true => to_cancel(bulk, filter, states).await,
+        false => parents(bulk, filter.for_items(states)).await,
     };
     let ids = match ids {
         Ok(ids) => ids,
@@ -160,18 +159,28 @@ pub(super) async fn change_chosen(
     interruptible(change(bulk, action, &ids, filter)).await
 }
 
+/// A job without children can be about to start some, and a parent that was cancelled alone can have left some.
+async fn to_cancel(
+    bulk: &Bulk<'_>,
+    filter: &FilterArguments,
+    states: &[ItemState],
+) -> Result<Vec<u64>, CallError> {
+    let live = bulk.caller.client.select_jobs(bulk.queue, &filter.for_items(states)).await?;
+    let mut ids = live.ids().to_vec();
+    if filter.state().is_none() && !filter.is_about_death() {
+        let dead = filter.for_items(&[ItemState::Dead]).cause(Cause::Cancelled).has_children();
+        let note = |job: &Job| ids.extend(job.children().filter(|it| it.live > 0).map(|_| job.id));
+        visit_all(&bulk.caller.client, bulk.queue, &dead, note).await?;
+    }
+    Ok(ids)
+}
+
 /// Without failure handlers. One that ran beside the retry of its job would undo that job's work.
 pub(super) async fn parents(bulk: &Bulk<'_>, filter: Filter) -> Result<Vec<u64>, CallError> {
-    let (filter, mut ids, mut after) = (filter.has_children(), Vec::new(), None);
-    loop {
-        let found = bulk.caller.client.find_jobs(bulk.queue, &filter, 1_000, after.as_deref());
-        let page = found.await?.answer;
-        ids.extend(page.entries.iter().filter(|job| job.failure().is_none()).map(|job| job.id));
-        after = page.next;
-        if after.is_none() {
-            return Ok(ids);
-        }
-    }
+    let mut ids = Vec::new();
+    let note = |job: &Job| ids.extend(job.failure().is_none().then_some(job.id));
+    visit_all(&bulk.caller.client, bulk.queue, &filter.has_children(), note).await?;
+    Ok(ids)
 }
 
 /// Tells a person that a change by this filter leaves out the children that it does not find.
@@ -223,6 +232,11 @@ pub(super) async fn are_in(caller: &Caller, queue: &str) -> bool {
 
 /// A hint must not put a refusal into the audit log.
 pub(super) async fn may_read(caller: &Caller, queue: &str) -> bool {
-    let report = caller.client.read(GetQueueReportRequest { name: queue.to_owned() }).await;
-    report.ok().and_then(|it| it.queue?.may).is_some_and(|may| may.read)
+    is_readable(caller, queue).await.unwrap_or(false)
+}
+
+/// It needs no particular right.
+pub(super) async fn is_readable(caller: &Caller, queue: &str) -> Result<bool, CallError> {
+    let report = caller.client.read(GetQueueReportRequest { name: queue.to_owned() }).await?;
+    Ok(report.queue.and_then(|it| it.may).is_some_and(|may| may.read))
 }

@@ -24,6 +24,7 @@ mod rate;
 mod retry;
 mod retry_clashes;
 mod retry_failed;
+mod retry_flows;
 mod schedule;
 mod schedule_body;
 mod search;

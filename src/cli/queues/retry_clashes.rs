@@ -3,58 +3,82 @@
 use std::collections::HashSet;
 
 use super::bulk::Bulk;
-use super::{flows, jobs, tell};
+use super::{Caller, flows, jobs, tell};
 use crate::cli::output::paste::quoted_visibly;
 use crate::client::{CallError, Client, Filter, ItemState, Job, QueueInfo, Selection};
 use crate::model::operation::work::limits::HANDLER;
-use crate::net::proto::ListTasksRequest;
+use crate::net::proto::{ListTasksRequest, TaskStatus};
 
 /// How many ids a suggested command has at most.
 const NAMED: usize = 20;
 
 /// A failure handler that waits or runs.
-struct Handler {
+pub(super) struct Handler {
+    pub(super) queue: String,
     id: u64,
-    /// The id that its job had when it died.
-    death: u64,
+    /// The id that its job had there when it died.
+    pub(super) death: u64,
 }
 
-async fn unfinished(client: &Client, info: &QueueInfo) -> Result<Vec<Handler>, CallError> {
-    use ItemState::{Delayed, Leased, Ready};
-    let (queue, mut found) = (&info.name, Vec::new());
-    if info.on_failure().is_empty() {
-        return Ok(found);
+async fn unfinished(caller: &Caller, info: &QueueInfo) -> Result<Vec<Handler>, CallError> {
+    match info.on_failure().is_empty() {
+        true => Ok(Vec::new()),
+        false => unfinished_in(caller, &info.name).await,
     }
+}
+
+/// Those of one queue, or of all that the caller may read if the name is empty.
+pub(super) async fn unfinished_in(caller: &Caller, name: &str) -> Result<Vec<Handler>, CallError> {
+    use ItemState::{Delayed, Leased, Ready};
     // The counts spare most retries a search through the whole backlog.
-    let request = ListTasksRequest { queue: queue.clone(), ..Default::default() };
-    for row in client.read(request).await?.tasks {
-        if row.task.ends_with(HANDLER) && row.ready + row.leased + row.delayed > 0 {
-            let live = Filter::default().task(row.task).state(Ready).state(Leased).state(Delayed);
+    let request = ListTasksRequest { queue: name.to_owned(), ..Default::default() };
+    let rows = match caller.client.read(request).await {
+        Err(error) if error.failure().is_unknown_method() => return Ok(Vec::new()),
+        list => list?.tasks,
+    };
+    let mut found = Vec::new();
+    for TaskStatus { queue, task, ready, leased, delayed, .. } in rows {
+        if task.ends_with(HANDLER)
+            && ready + leased + delayed > 0
+            && (queue == name || flows::is_readable(caller, &queue).await?)
+        {
+            let live = Filter::default().task(task).state(Ready).state(Leased).state(Delayed);
             let note = |job: &Job| {
-                let death = job.failure().filter(|it| it.queue == *queue);
-                found.extend(death.map(|it| Handler { id: job.id, death: it.id }));
+                let death = job.failure().filter(|it| it.queue == queue);
+                found.extend(death.map(|it| Handler {
+                    queue: queue.clone(),
+                    id: job.id,
+                    death: it.id,
+                }));
             };
-            visit_all(client, queue, &live, note).await?;
+            visit_all(&caller.client, &queue, &live, note).await?;
         }
     }
     Ok(found)
 }
 
-/// Such as `2 jobs whose failure handlers have not finished`, and the command that ends those. None without a handler.
-fn in_words(queue: &str, handlers: &[Handler]) -> Option<(String, String)> {
+/// The commands that end these handlers.
+pub(super) fn cure(handlers: &mut [Handler]) -> String {
+    handlers.sort_by(|one, other| one.queue.cmp(&other.queue));
+    let command = |same: &[Handler]| {
+        let which: String = match same.len() {
+            ..=NAMED => same.iter().map(|it| format!(" {}", it.id)).collect(),
+            _ => format!(" --task TASK{HANDLER} --waiting"),
+        };
+        format!("`ftqueue cancel {}{which}`", quoted_visibly(&same[0].queue))
+    };
+    Vec::from_iter(handlers.chunk_by(|one, next| one.queue == next.queue).map(command))
+        .join(" and ")
+}
+
+/// Such as `2 jobs whose failure handlers have not finished`, and the [`cure`]. None without a handler.
+fn in_words(handlers: &mut [Handler]) -> Option<(String, String)> {
     let whose = match HashSet::<u64>::from_iter(handlers.iter().map(|it| it.death)).len() {
         0 => return None,
         1 => "1 job whose failure handler has".to_owned(),
         count => format!("{} whose failure handlers have", jobs(count as u64)),
     };
-    let which: String = match handlers.len() {
-        ..=NAMED => handlers.iter().map(|it| format!(" {}", it.id)).collect(),
-        _ => format!(" --task TASK{HANDLER} --waiting"),
-    };
-    Some((
-        format!("{whose} not finished"),
-        format!("`ftqueue cancel {}{which}`", quoted_visibly(queue)),
-    ))
+    Some((format!("{whose} not finished"), cure(handlers)))
 }
 
 /// Leaves out the jobs and letters whose handlers have not finished, and says so.
@@ -64,7 +88,7 @@ pub(super) async fn leave_out_unhandled(
     chosen: &mut Selection,
 ) -> Result<(), CallError> {
     let client = &bulk.caller.client;
-    let mut handlers = unfinished(client, info).await?;
+    let mut handlers = unfinished(&bulk.caller, info).await?;
     if handlers.is_empty() {
         return Ok(());
     }
@@ -84,7 +108,7 @@ pub(super) async fn leave_out_unhandled(
         letters.leave_out(&unhandled.into_iter().collect());
     }
     handlers.retain(|it| left_out.contains(&it.death));
-    if let Some((which, cure)) = in_words(bulk.queue, &handlers) {
+    if let Some((which, cure)) = in_words(&mut handlers) {
         tell(&format!(
             "this leaves out {which}: a handler could undo the retry\n\
              wait for that, or run {cure}, and then repeat this"
@@ -102,10 +126,10 @@ pub(super) async fn warn_of_handlers(bulk: &Bulk<'_>, ids: &[u64]) -> Result<(),
     let found = caller.client.describe_queue(queue).await?;
     if let Some(info) = found.filter(|it| !it.on_failure().is_empty())
         && flows::may_read(caller, queue).await
-        && let Ok(mut handlers) = unfinished(&caller.client, &info).await
+        && let Ok(mut handlers) = unfinished(caller, &info).await
     {
         handlers.retain(|it| ids.is_empty() || ids.binary_search(&it.death).is_ok());
-        if let Some((which, cure)) = in_words(queue, &handlers) {
+        if let Some((which, cure)) = in_words(&mut handlers) {
             tell(&format!(
                 "warning: this can include {which}: a handler could undo the retry, unless you run {cure}"
             ));
@@ -155,7 +179,7 @@ pub(super) async fn leave_out_handlers(
 }
 
 /// Shows `note` each selected job of a queue that matches the filter.
-async fn visit(
+pub(super) async fn visit(
     client: &Client,
     (queue, selected): (&str, &Selection),
     filter: &Filter,
@@ -169,7 +193,7 @@ async fn visit(
     visit_all(client, queue, filter, if_selected).await
 }
 
-async fn visit_all(
+pub(super) async fn visit_all(
     client: &Client,
     queue: &str,
     filter: &Filter,

@@ -7,6 +7,7 @@ use serde_json::json;
 use super::bulk::Bulk;
 use super::letters::{self, Places};
 use super::retry_clashes::{leave_out_handlers, leave_out_unhandled};
+use super::retry_flows::{leave_out_cancelled, leave_out_unhandled_flows};
 use super::{flows, interruptible, jobs, named};
 use crate::cli::exit::Exit;
 use crate::client::{CallError, Cause, Filter, FlowChange, ItemState, Selection};
@@ -82,10 +83,14 @@ async fn find(bulk: &mut Bulk<'_>, filter: &Filter) -> Result<Found, CallError> 
     let places = Places::of(&bulk.caller, bulk.queue).await?;
     bulk.letters = places.select(&bulk.caller, filter, &[]).await?;
     let mut jobs = bulk.caller.client.select_jobs(bulk.queue, filter).await?;
-    let parents = flows::parents(bulk, filter.clone()).await?.into_iter();
+    let parents = flows::parents(bulk, filter.clone()).await?;
     let queue = bulk.caller.client.get_queue(bulk.queue).await?.answer;
+    leave_out_cancelled(bulk, (&queue, filter), &mut jobs).await?;
     leave_out_unhandled(bulk, &queue, &mut jobs).await?;
-    let parents = parents.filter(|id| jobs.ids().binary_search(id).is_ok()).collect();
+    if !parents.is_empty() {
+        leave_out_unhandled_flows(bulk, &mut jobs).await?;
+    }
+    let parents = parents.into_iter().filter(|id| jobs.ids().binary_search(id).is_ok()).collect();
     let handlers = leave_out_handlers(bulk, &queue, &mut jobs).await?;
     Ok(Found { jobs, parents, handlers })
 }

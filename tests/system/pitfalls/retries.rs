@@ -1,6 +1,6 @@
 //! Which jobs `retry` and `cancel` take, and what they say of the others.
 
-use ftqueue::Release;
+use ftqueue::{NewJob, Release};
 
 use super::*;
 
@@ -152,6 +152,47 @@ async fn failed_retries_no_job_before_its_handler_has_finished() {
         quietly(&cluster, &[&retry]);
         assert_eq!(retried(), json!(["handled", "waits"]));
     }
+}
+
+#[tokio::test]
+async fn failed_retries_no_flow_before_the_handlers_of_its_descendants_have_finished() {
+    let (cluster, client) = start().await;
+    quietly(&cluster, &["set leaves --create --on-failure pay", "send q root alone"]);
+    let root = branch(&client, "q", "parts", &["middle"], false).await;
+    let middle = take(&client, "parts", "w", 1).await[0].lease;
+    let leaf = NewJob::task("pay", json!({}));
+    client.save(Save::new(middle, 1).children("leaves", [leaf])).await.unwrap();
+    bury(&client, "leaves", 1, "503").await;
+    client.release(&[middle, root], Release::failed("a child").dead()).await.unwrap();
+    bury(&client, "q", 1, "503").await;
+
+    let told = ["leaves out 1 parent with a descendant", "`ftqueue cancel leaves 2`"];
+    assert_eq!(tells(&cluster, "retry q --failed", 0, &told), "retried 1 job of q\n");
+    assert_eq!(bodies(&cluster, "q --state dead"), json!(["root"]));
+    client.ack(&leases(&take(&client, "leaves", "w", 1).await)).await.unwrap();
+    assert_eq!(ok(&cluster, &words("retry q --failed")), "retried 1 job of q and 2 descendants\n");
+}
+
+#[tokio::test]
+async fn failed_retries_no_child_of_a_cancelled_flow() {
+    let (cluster, client) = start().await;
+    quietly(&cluster, &["send q cancelled waits"]);
+    branch(&client, "q", "parts", &["unwanted"], false).await;
+    branch(&client, "q", "parts", &["wanted"], false).await;
+    bury(&client, "parts", 2, "503").await;
+    quietly(&cluster, &["cancel q 1 --with-children"]);
+    tells(&cluster, "retry parts --failed", 0, &["leaves out 1 job of cancelled flows"]);
+    assert_eq!(bodies(&cluster, "parts --state dead"), json!(["unwanted"]));
+}
+
+#[tokio::test]
+async fn a_cancel_with_children_reaches_those_that_a_plain_cancel_has_left() {
+    let (cluster, client) = start().await;
+    quietly(&cluster, &["send q --group g parent"]);
+    branch(&client, "q", "parts", &["1", "2"], true).await;
+    tells(&cluster, "cancel q --group g --waiting --yes", 0, &["add --with-children"]);
+    let cancel = words("cancel q --group g --waiting --yes --with-children");
+    assert_eq!(ok(&cluster, &cancel), "cancelled 0 jobs of q and 2 descendants\n");
 }
 
 #[tokio::test]

@@ -1,0 +1,115 @@
+//! The parts of flows that `retry --failed` leaves out, because of another job of their flow.
+
+use std::collections::{HashMap, HashSet};
+
+use super::bulk::Bulk;
+use super::flows::counted;
+use super::retry_clashes::{cure, unfinished_in, visit};
+use super::{jobs, tell};
+use crate::client::{CallError, Client, Filter, ItemState, Job, QueueInfo, Selection};
+
+/// A job's queue and id.
+type Place = (String, u64);
+
+#[derive(Default)]
+struct Node {
+    parent: Option<Place>,
+    is_cancelled: bool,
+}
+
+/// The jobs that were looked up so far. Siblings share their ancestors.
+#[derive(Default)]
+struct Lineage(HashMap<Place, Node>);
+
+fn parent_of(job: &Job) -> Option<Place> {
+    job.parent().map(|it| (it.queue.clone(), it.id))
+}
+
+impl Lineage {
+    /// Whether `is_wanted` holds for this job or one above it. It sees all of them that the caller may read.
+    async fn any_from(
+        &mut self,
+        client: &Client,
+        first: Place,
+        mut is_wanted: impl FnMut(&Place, &Node) -> bool,
+    ) -> Result<bool, CallError> {
+        let (mut next, mut has_found) = (Some(first), false);
+        while let Some(place) = next {
+            if !self.0.contains_key(&place) {
+                self.0.insert(place.clone(), look_up(client, &place).await?);
+            }
+            let node = &self.0[&place];
+            has_found |= is_wanted(&place, node);
+            next = node.parent.clone();
+        }
+        Ok(has_found)
+    }
+}
+
+async fn look_up(client: &Client, (queue, id): &Place) -> Result<Node, CallError> {
+    let job = match client.get_job(queue, *id).await {
+        Err(error) if ["ITEM_NOT_FOUND", "QUEUE_NOT_FOUND"].contains(&error.reason()) => {
+            return Ok(Node::default());
+        }
+        found => found?.answer,
+    };
+    let is_cancelled = job.state == ItemState::Dead && job.last_error == "cancelled";
+    Ok(Node { parent: parent_of(&job), is_cancelled })
+}
+
+/// Leaves out the children below a cancelled job. Nothing would use their work, or undo it.
+pub(super) async fn leave_out_cancelled(
+    bulk: &Bulk<'_>,
+    (info, filter): (&QueueInfo, &Filter),
+    chosen: &mut Selection,
+) -> Result<(), CallError> {
+    let (client, mut children) = (&bulk.caller.client, Vec::new());
+    if info.children() > 0 {
+        let note = |job: &Job| children.extend(parent_of(job).map(|parent| (job.id, parent)));
+        visit(client, (bulk.queue, chosen), filter, note).await?;
+    }
+    let (mut lineage, mut left_out) = (Lineage::default(), Vec::new());
+    for (id, parent) in children {
+        if lineage.any_from(client, parent, |_, it| it.is_cancelled).await? {
+            left_out.push(id);
+        }
+    }
+    if !left_out.is_empty() {
+        let count = jobs(left_out.len() as u64);
+        tell(&format!(
+            "this leaves out {count} of cancelled flows: to revive a flow, retry its top job with --with-children"
+        ));
+    }
+    chosen.leave_out(&left_out.into_iter().collect());
+    Ok(())
+}
+
+/// Leaves out the parents above a job whose failure handler has not finished. Their retry would take that job too.
+pub(super) async fn leave_out_unhandled_flows(
+    bulk: &Bulk<'_>,
+    chosen: &mut Selection,
+) -> Result<(), CallError> {
+    let (mut lineage, mut left_out) = (Lineage::default(), HashSet::new());
+    let mut blocking = Vec::new();
+    for handler in unfinished_in(&bulk.caller, "").await? {
+        let note_if_chosen = |(queue, id): &Place, _: &Node| {
+            let is_chosen = queue == bulk.queue && chosen.ids().binary_search(id).is_ok();
+            left_out.extend(is_chosen.then_some(*id));
+            is_chosen
+        };
+        let dead = (handler.queue.clone(), handler.death);
+        if lineage.any_from(&bulk.caller.client, dead, note_if_chosen).await? {
+            blocking.push(handler);
+        }
+    }
+    if !blocking.is_empty() {
+        tell(&format!(
+            "this leaves out {} with a descendant whose failure handler has not finished: a handler could undo the retry\n\
+             wait for that, or run {}, and then repeat this",
+            counted(left_out.len() as u64, "parent", "parents"),
+            cure(&mut blocking)
+        ));
+    }
+    chosen.leave_out(&left_out.into_iter().collect());
+    Ok(())
+}
