@@ -123,8 +123,10 @@ pub(super) async fn leave_out_unhandled(
 /// Only if the queue cannot be looked up. The retry would then wait as long again, and fail too.
 pub(super) async fn warn_of_handlers(bulk: &Bulk<'_>, ids: &[u64]) -> Result<(), CallError> {
     let Bulk { caller, queue, .. } = bulk;
-    let found = caller.client.describe_queue(queue).await?;
-    if let Some(info) = found.filter(|it| !it.on_failure().is_empty())
+    // A list of queues needs no right, but lacks their handlers.
+    if caller.client.describe_queue(queue).await?.is_some()
+        && let Ok(info) = caller.client.get_queue(queue).await.map(|it| it.answer)
+        && !info.on_failure().is_empty()
         && flows::may_read(caller, queue).await
         && let Ok(mut handlers) = unfinished(caller, &info).await
     {

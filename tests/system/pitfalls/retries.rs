@@ -228,9 +228,10 @@ async fn as_many_dead_letters_go_back_as_fit() {
 #[tokio::test]
 async fn a_cancel_with_children_also_takes_the_jobs_that_have_none_yet() {
     let (cluster, client) = start().await;
-    quietly(&cluster, &["send q --group g parent running ready", "send q other"]);
+    quietly(&cluster, &["send q --group g parent running ready"]);
     branch(&client, "q", "parts", &["1", "2"], true).await;
     take(&client, "q", "w", 1).await;
+    quietly(&cluster, &["send q other"]);
     let cancel = words("cancel q --group g --waiting --with-children --yes");
     assert_eq!(ok(&cluster, &cancel), "cancelled 3 jobs of q and 2 descendants\n");
     assert_eq!(bodies(&cluster, "q --state dead"), json!(["parent", "running", "ready"]));
