@@ -7,7 +7,7 @@ use serde_json::json;
 use super::bulk::{Bulk, ConsentArguments, refused};
 use super::filter::{FilterArguments, Simple};
 use super::json::{cause_name, since_1970};
-use super::retry_clashes::visit_all;
+use super::visits::visit_all;
 use super::{Caller, interruptible, jobs, named, tell};
 use crate::cli::exit::Exit;
 use crate::cli::output::progress::Progress;

@@ -38,6 +38,7 @@ mod tasks;
 mod timeline;
 mod usage;
 mod variables;
+mod visits;
 mod work;
 mod workers;
 

@@ -3,9 +3,10 @@
 use std::collections::HashSet;
 
 use super::bulk::Bulk;
+use super::visits::{visit, visit_all};
 use super::{Caller, flows, jobs, tell};
 use crate::cli::output::paste::quoted_visibly;
-use crate::client::{CallError, Client, Filter, ItemState, Job, QueueInfo, Selection};
+use crate::client::{CallError, Filter, ItemState, Job, QueueInfo, Selection};
 use crate::model::operation::work::limits::HANDLER;
 use crate::net::proto::{ListTasksRequest, TaskStatus};
 
@@ -178,36 +179,4 @@ pub(super) async fn leave_out_handlers(
         }
     }
     Ok(count)
-}
-
-/// Shows `note` each selected job of a queue that matches the filter.
-pub(super) async fn visit(
-    client: &Client,
-    (queue, selected): (&str, &Selection),
-    filter: &Filter,
-    mut note: impl FnMut(&Job),
-) -> Result<(), CallError> {
-    let if_selected = |job: &Job| {
-        if selected.ids().binary_search(&job.id).is_ok() {
-            note(job);
-        }
-    };
-    visit_all(client, queue, filter, if_selected).await
-}
-
-pub(super) async fn visit_all(
-    client: &Client,
-    queue: &str,
-    filter: &Filter,
-    mut note: impl FnMut(&Job),
-) -> Result<(), CallError> {
-    let mut after = None;
-    loop {
-        let page = client.find_jobs(queue, filter, 1_000, after.as_deref()).await?.answer;
-        page.entries.iter().for_each(&mut note);
-        after = page.next;
-        if after.is_none() {
-            return Ok(());
-        }
-    }
 }

@@ -4,7 +4,8 @@ use std::collections::{HashMap, HashSet};
 
 use super::bulk::Bulk;
 use super::flows::counted;
-use super::retry_clashes::{cure, unfinished_in, visit};
+use super::retry_clashes::{cure, unfinished_in};
+use super::visits::visit;
 use super::{jobs, tell};
 use crate::client::{CallError, Client, Filter, ItemState, Job, QueueInfo, Selection};
 
