@@ -1,4 +1,4 @@
-"""Workers for which the cluster has no room: for a declaration, for a receive that waits, or for a connection."""
+"""Workers for which the cluster has no room: for a declaration, a follow-up, a receive that waits, or a connection."""
 
 import contextlib
 import http.client
@@ -58,6 +58,23 @@ def test_a_worker_whose_declaration_is_refused_works_and_says_so(bench):
     bench.until("it has tried again", lambda: "now in force" in bench.log())
     assert [it.pattern for it in bench.client.list_subscriptions(queue="team.events")] == ["sold"]
     assert bench.log().count("not in force") == 1
+
+
+@only("supervisor", "python", "go", "typescript")
+def test_jobs_whose_follow_ups_find_no_space_hold_up_no_other_queue(bench):
+    bench.client.set_queue("other", max_items=1)
+    bench.client.push("other", ["first"])
+    ids = bench.send("forward", 40)
+    bench.start(topic="sold", concurrency=2)
+    bench.until("each slot has had a job", lambda: len(bench.done()) >= 2)
+    for _ in range(10):
+        bench.client.publish("sold", "{}")
+        bench.until("the event is done", lambda: not list(bench.client.list_items("team.events")))
+    assert len(bench.begun()) < 10
+
+    bench.client.set_queue("other", max_items=0)
+    assert bench.until_settled() == []
+    assert sorted(bench.begun()) == ids and bench.client.get_queue("other").ready == 41
 
 
 def test_a_worker_without_a_place_to_wait_polls_slowly_and_says_so_once(bench):

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 
 	"ftqueue"
 )
@@ -49,6 +50,10 @@ func handleFlows() {
 			job.Sibling(ctx, sibling)
 		}
 		return args.N, nil
+	})
+	task("forward", func(ctx context.Context, job *ftqueue.Job, _ struct{}) (any, error) {
+		job.Then(ctx, slices.Collect(numbers("square", "other", 0, 1))...)
+		return nil, nil
 	})
 	task("parent", parent)
 	task("fold", func(ctx context.Context, job *ftqueue.Job, args family) (any, error) {

@@ -59,6 +59,7 @@ const handlers = {
     if (n > 0) job.sibling(tasks.grow, { n: n - 1 });
     return n;
   },
+  forward: (_, job) => job.followUp(tasks.square, { n: 0 }, { queue: "other" }),
   async parent({ task, queue, count, window, rounds, allow_failures }, job) {
     const joins = [];
     for (let round = 0; round < rounds; round++) {

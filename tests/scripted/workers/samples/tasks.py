@@ -153,6 +153,11 @@ def grow(job, n):
 
 
 @flow_task
+def forward(job):
+    job.then(square.using(queue="other"), 0)
+
+
+@flow_task
 def parent(job, task, queue, count, window, rounds, allow_failures):
     child, joins = app.tasks[task].using(queue=queue), []
     for number in range(rounds):

@@ -7,7 +7,7 @@ import logging
 import os
 import socket
 import time
-from collections.abc import Awaitable, Mapping, Sequence
+from collections.abc import Awaitable, Iterable, Mapping, Sequence
 from typing import Any, TypedDict
 
 from .._plain.convert import MAX_ITEMS, seconds
@@ -272,13 +272,16 @@ class Worker:
             self._runner.changed.clear()
             rests = {queue: self._rest_of(queue) for queue in self._queues}
             queues = [queue for queue, rest in rests.items() if not rest]
+            free = self._runner.free() + len(self._piggyback)
+            if free <= 0 and (waiting := self._settler.waiting):
+                # A job that waits for space lends its slot to other queues.
+                queues, free = _borrowers(queues, waiting.values()), free + len(waiting)
             one_by_one = self._had_suspect or all(map(self._pace.is_slow, queues))
-            free = min(self._runner.free() + len(self._piggyback), 1 if one_by_one else MAX_ITEMS)
+            free = min(free, 1 if one_by_one else MAX_ITEMS)
             if free <= 0 or not queues:
                 if self._piggyback:
                     self._piggyback.close()
-                if not queues or not await self._free_space():
-                    await self._changed(min(rests.values()) or _POLL)
+                await self._changed(min(rests.values()) or _POLL)
                 continue
             was_idle = not self._runner.running
             # A backlog of a slowed task is passed in growing steps.
@@ -299,18 +302,6 @@ class Worker:
     def _rest_of(self, queue: str) -> float:
         """Seconds in which the worker does not receive from a queue."""
         return _POLL if queue in self._missing.held else self._pace.rest_of_queue(queue)
-
-    async def _free_space(self) -> bool:
-        """If all jobs wait for space, starts one job of a full queue: this may be that queue's only worker."""
-        waiting = self._settler.waiting.values()
-        # Skip the queues that already have a waiting job, so that each queue gets at most one extra job.
-        full = {target for _, targets in waiting for target in targets} - {source for source, _ in waiting}
-        queues = [queue for queue in self._queues if queue in full and not self._rest_of(queue)][:_MAX_QUEUES]
-        if not queues or len(waiting) < len(self._runner.running):
-            return False
-        if items := await self._settler.persist(lambda: self._receive_from(queues, 1, 0)):
-            await self._take(items, 1)
-        return bool(items)
 
     async def _changed(self, timeout: float) -> None:
         with contextlib.suppress(TimeoutError):
@@ -441,6 +432,15 @@ class Worker:
     def _cancelled(self, lease: int) -> None:
         with contextlib.suppress(RuntimeError):
             self._loop.call_soon_threadsafe(self._runner.stop, lease, CANCELLED)
+
+
+def _borrowers(queues: list[str], waiting: Iterable[tuple[str, list[str]]]) -> list[str]:
+    """The queues without a job that waits for space. A full one takes the turn of the queue that waits for it."""
+    awaited: dict[str, list[str]] = {}
+    for source, targets in waiting:
+        awaited.setdefault(source, []).extend(targets)
+    order = dict.fromkeys(each for queue in queues for each in awaited.get(queue, [queue]))
+    return [queue for queue in order if queue in queues and queue not in awaited]
 
 
 async def _first(task: asyncio.Task[Any], *events: asyncio.Event) -> None:
