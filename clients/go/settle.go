@@ -98,13 +98,17 @@ func (w *Worker) succeed(job *Job) error {
 		w.update(func() { w.blocked[job.Queue]++ })
 		defer w.update(func() { w.blocked[job.Queue]-- })
 	}
+	var leave time.Time
 	for since := time.Now(); errors.Is(err, ErrFull); err = w.persist(w.reporting, commit) {
 		// A flow can hold the very space that it waits for. A full queue of ordinary follow-ups is only backpressure.
 		canDeadlock := job.siblings > 0 || (job.result != nil && reason(err) != "QUEUE_AT_LIMIT")
 		if canDeadlock && time.Since(since) > spacePatience {
 			return Reject(fmt.Errorf("its result or siblings found no space: %w", err))
 		}
-		if !w.pause(w.accepting, err) {
+		if w.accepting.Err() != nil && (leave.IsZero() || w.isServed(err)) {
+			leave = time.Now().Add(unserved)
+		}
+		if (!leave.IsZero() && time.Now().After(leave)) || !w.pause(w.working, err) {
 			return job.excused(fmt.Errorf("its result or follow-ups found no space: %w", err))
 		}
 	}
@@ -112,6 +116,22 @@ func (w *Worker) succeed(job *Job) error {
 		return refused(fmt.Errorf("its result or follow-ups were refused: %w", err))
 	}
 	return nil
+}
+
+// How long a stopping worker waits for space in a queue of which no worker holds a job.
+const unserved = 5 * time.Second
+
+// isServed reports whether a worker holds a job of the queue that has refused. Those that wait for space here free none.
+func (w *Worker) isServed(err error) bool {
+	refusal, ok := errors.AsType[*Error](err)
+	if !ok || refusal.Metadata["queue"] == "" {
+		return false
+	}
+	queue := refusal.Metadata["queue"]
+	response, err := w.client.API.GetQueue(w.working, api.GetQueueRequest{Queue: queue})
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return err == nil && int(response.Queue.Leased) > w.blocked[queue]
 }
 
 var errShared = errors.New("a shared call was refused")

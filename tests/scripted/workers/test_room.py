@@ -3,13 +3,16 @@
 import contextlib
 import http.client
 import json
+import subprocess
 import threading
 import time
 
 import ftqueue
+import pytest
 from bench import PATIENCE, only
 
 CALLER = "127.0.0.1"
+libraries = only("supervisor", "python", "go", "typescript")
 
 
 def call(bench, method, **request):
@@ -44,7 +47,7 @@ def use_up(bench, resource):
     bench.until("it is in force", lambda: any(int(it.get("quota", 0)) for it in usage(bench, resource)["holders"]))
 
 
-@only("supervisor", "python", "go", "typescript")
+@libraries
 def test_a_worker_whose_declaration_is_refused_works_and_says_so(bench):
     bench.client.set_queue("team.other")
     set_quota(bench, "queues", "team", 1)
@@ -60,7 +63,7 @@ def test_a_worker_whose_declaration_is_refused_works_and_says_so(bench):
     assert bench.log().count("not in force") == 1
 
 
-@only("supervisor", "python", "go", "typescript")
+@libraries
 def test_jobs_whose_follow_ups_find_no_space_hold_up_no_other_queue(bench):
     bench.client.set_queue("other", max_items=1)
     bench.client.push("other", ["first"])
@@ -75,6 +78,47 @@ def test_jobs_whose_follow_ups_find_no_space_hold_up_no_other_queue(bench):
     bench.client.set_queue("other", max_items=0)
     assert bench.until_settled() == []
     assert sorted(bench.begun()) == ids and bench.client.get_queue("other").ready == 41
+
+
+def block_two_jobs(bench):
+    """Their follow-ups wait for space in `other`, whose only job is ready."""
+    bench.client.set_queue("other", max_items=1)
+    bench.client.push("other", ["first"])
+    ids = bench.send("forward", 2)
+    bench.start()
+    bench.until("both wait", lambda: len(bench.done()) == 2 and "max_items" in bench.log())
+    return ids
+
+
+@libraries
+def test_a_stopping_worker_waits_for_space_while_another_serves_the_full_queue(bench):
+    ids = block_two_jobs(bench)
+    held = bench.client.receive("other", lease=600)
+    bench.worker.terminate()
+    # Longer than it waits for a queue that nobody serves.
+    with pytest.raises(subprocess.TimeoutExpired):
+        bench.worker.wait(8)
+    for _ in ids:
+        bench.client.ack(held)
+        held = bench.client.receive("other", lease=600, wait=20)
+    assert bench.worker.wait(PATIENCE) == 0
+    assert (sorted(bench.begun()), bench.jobs()) == (ids, [])
+
+
+@libraries
+def test_a_stopping_worker_soon_gives_up_on_a_full_queue_that_nobody_serves(bench):
+    block_two_jobs(bench)
+    bench.worker.terminate()
+    assert bench.worker.wait(PATIENCE) == 0
+    assert [(job.state, job.attempts) for job in bench.jobs()] == [("ready", 0)] * 2
+
+
+@libraries
+def test_a_forced_stop_ends_the_wait_for_space(bench):
+    block_two_jobs(bench)
+    bench.client.receive("other", lease=600)
+    bench.force_stop()
+    assert [(job.state, job.attempts) for job in bench.jobs()] == [("ready", 0)] * 2
 
 
 def test_a_worker_without_a_place_to_wait_polls_slowly_and_says_so_once(bench):

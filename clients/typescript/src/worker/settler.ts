@@ -1,4 +1,5 @@
-import { is, isOutage } from "../client/errors.js";
+import { Client } from "../client/client.js";
+import { type CallError, is, isOutage } from "../client/errors.js";
 import type { CommitRequest, ReceiveResponse, ReleaseRequest } from "../generated/api.js";
 import { Reject, refused, Wait } from "../tasks/endings.js";
 import { MAX_BYTES, MAX_JOBS, oneLine } from "../tasks/items.js";
@@ -9,6 +10,8 @@ import { type Attempt, Stop } from "./attempt.js";
 
 const PAUSE = 500;
 const WARN_EVERY = 10_000;
+// How long a stopping worker waits for space in a queue of which no worker holds a job.
+const UNSERVED = 5000;
 
 /** A finished job that shares a call with others. It is told whether that call has acked it. */
 interface Done {
@@ -122,10 +125,17 @@ export class Settler {
     return this.persist(() => this.app.client.call("Commit", request, { signal: this.ended }));
   }
 
+  /** Whether a worker holds a job of the queue that has refused. Those that wait for space here free none. */
+  async #isServed({ metadata: { queue } }: CallError): Promise<boolean> {
+    if (!queue) return false;
+    const response = await this.app.client.call("GetQueue", { queue }, { signal: this.ended }).catch(() => undefined);
+    return Number(response?.queue.leased) > [...this.blocked].filter(({ item }) => item.queue === queue).length;
+  }
+
   async #commit(attempt: Attempt): Promise<void> {
     const maxAge = millis(attempt.task?.options.keepResult ?? 0);
     try {
-      for (let refusals = 0; ; await sleep(PAUSE)) {
+      for (let refusals = 0, leave = Infinity; ; await sleep(PAUSE)) {
         try {
           await this.persist(() => this.keepResults(attempt.item.queue, maxAge));
           return void (await this.#send([attempt]));
@@ -136,7 +146,12 @@ export class Settler {
           // The next call has a new name.
           if (is(error, "REQUEST_FORGOTTEN")) continue;
           if (!is(error, "RESOURCE_EXHAUSTED")) throw refused("the ack, result or follow-ups", error);
-          if (this.draining.aborted) throw Object.assign(new Stop("forced"), { cause: error });
+          if (this.draining.aborted) {
+            if (leave === Infinity || (await this.#isServed(error as CallError))) leave = performance.now() + UNSERVED;
+            // The fake has no other worker.
+            if (attempt.stopped || performance.now() > leave || !(this.app.client instanceof Client))
+              throw Object.assign(new Stop("forced"), { cause: error });
+          }
           // A flow can hold the very space that it waits for. A full queue of ordinary follow-ups is only backpressure.
           const canDeadlock =
             attempt.followUps.batches.some((it) => it.siblings) || (attempt.result && !is(error, "QUEUE_AT_LIMIT"));

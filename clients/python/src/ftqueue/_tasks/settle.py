@@ -28,7 +28,10 @@ log = logging.getLogger("ftqueue")
 T = TypeVar("T")
 # In seconds.
 _PAUSE = 0.5
+_LOOK = 2.0
 _WARN_EVERY = 10
+# How long a stopping worker waits for space in a queue of which no worker holds a job.
+_UNSERVED = 5.0
 _LONGEST_OLD_DELAY = 12 * 3600
 # So that a test ends even if its queue allows any number of attempts.
 _MOST_AT_ONCE = 100
@@ -37,7 +40,13 @@ _FINAL = ("TOO_MANY_COPIES", "SIBLINGS_NOT_ALLOWED")
 
 class Settler:
     def __init__(
-        self, client: AsyncClient, declared: Declared, draining: asyncio.Event, *, retry_at_once: bool
+        self,
+        client: AsyncClient,
+        declared: Declared,
+        draining: asyncio.Event,
+        aborting: asyncio.Event,
+        *,
+        retry_at_once: bool,
     ) -> None:
         self.declared = declared
         self._retry_at_once = retry_at_once
@@ -45,7 +54,7 @@ class Settler:
         self._client = client
         self.bounds = Bounds(client._session)
         self.tracebacks = Tracebacks(client._session)
-        self._draining = draining
+        self._draining, self._aborting = draining, aborting
         self._warned = -math.inf
         self._acks = Together[int, list[int]](lambda leases: self.persist(lambda: client.ack(leases)))
         self.piggyback = Piggyback()
@@ -58,10 +67,18 @@ class Settler:
         self.waiting: dict[int, tuple[str, list[str]]] = {}
 
     async def persist(
-        self, call: Callable[[], Awaitable[T]], *, for_space: float = math.inf, even_in_queue: bool = False
+        self,
+        call: Callable[[], Awaitable[T]],
+        *,
+        for_space: float = math.inf,
+        even_in_queue: bool = False,
+        ends_job: bool = False,
     ) -> T:
-        """Repeats a call while its error is temporary, but waits only `for_space` seconds for space."""
-        give_up = math.inf
+        """Repeats a call while its error is temporary, but waits only `for_space` seconds for space.
+
+        A stopping worker waits for space only if the call `ends_job`, which would otherwise run again.
+        """
+        give_up = leave = math.inf
         while True:
             try:
                 result = await call()
@@ -75,12 +92,25 @@ class Settler:
                     # A queue at its own limit is ordinary backpressure, which its workers end.
                     if error.reason != "QUEUE_AT_LIMIT" or even_in_queue:
                         give_up = min(give_up, time.monotonic() + for_space)
-                    if self._draining.is_set() or time.monotonic() >= give_up:
+                    if self._draining.is_set():
+                        if not ends_job or self._aborting.is_set():
+                            raise
+                        if leave == math.inf or await self._is_served(error.metadata.get("queue")):
+                            leave = time.monotonic() + _UNSERVED
+                    if time.monotonic() >= min(give_up, leave):
                         raise
                 if time.monotonic() > self._warned + _WARN_EVERY:
                     self._warned = time.monotonic()
                     log.warning("%s; trying again", error)
             await asyncio.sleep(_PAUSE)
+
+    async def _is_served(self, queue: str | None) -> bool:
+        """Whether a worker holds a job of the queue. Those that wait for space here free none."""
+        own = sum(source == queue for source, _ in self.waiting.values())
+        try:
+            return queue is not None and (await self._client.with_timeout(_LOOK).get_queue(queue)).leased > own
+        except Error:
+            return False
 
     async def succeeded(self, job: Job) -> Error | None:
         """Returns the cluster's refusal, if any."""
@@ -204,7 +234,7 @@ class Settler:
         try:
             # After a try that was executed the lease is gone, so a repeated call cannot push again.
             patience = values.SPACE_PATIENCE if result or job._siblings else math.inf
-            await self.persist(commit, for_space=patience, even_in_queue=bool(job._siblings))
+            await self.persist(commit, for_space=patience, even_in_queue=bool(job._siblings), ends_job=True)
         finally:
             self.waiting.pop(job.item.lease, None)
 
