@@ -1,7 +1,7 @@
 // Each of these runs on a replica and on the fake, so that the two cannot drift apart.
 
 import assert from "node:assert/strict";
-import { isWait, type Job, JobFailed, NoResult, Reject, Retry, type Task } from "ftqueue";
+import { isWait, type Job, JobFailed, NoResult, Reject, Retry, Snooze, type Task } from "ftqueue";
 import { bothWays, startCluster } from "./support.ts";
 
 const onBoth = bothWays((await startCluster(1)).options);
@@ -146,4 +146,16 @@ onBoth("mistakes in a flow make the job dead, and leave the process alive", asyn
   for (const [at, [message]] of mistakes.entries()) {
     await assert.rejects(parent.result(ids[at] ?? null, { timeout: 0 }), { name: "JobFailed", message });
   }
+});
+
+onBoth("a delay that has passed means now", async (app, run) => {
+  const endings = [new Snooze(-5000), new Retry("busy", { delay: -1 })];
+  const attempts: number[] = [];
+  const task = app.task("task", (_, job) => {
+    attempts.push(job.attempt);
+    if (endings.length) throw endings.shift();
+  });
+  await task.send({});
+  await run();
+  assert.deepEqual(attempts, [1, 1, 2]);
 });
