@@ -167,7 +167,7 @@ def test_errors_carry_reason_and_outcome(client):
         client.push("q", ["fits", bytes(2 << 20)])
     assert (caught.value.outcome, caught.value.ids) == ("not_executed", [1])
     client.set_queue("q", max_items=1)
-    with pytest.raises(ftqueue.Full, match="QUEUE_AT_LIMIT"):
+    with pytest.raises(ftqueue.Full, match=r"\(reason QUEUE_AT_LIMIT\)$"):
         client.send("q", "x")
 
 

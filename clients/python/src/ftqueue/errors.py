@@ -42,7 +42,9 @@ class Error(Exception):
         return isinstance(self, Unavailable | Full)
 
     def __str__(self) -> str:
-        return f"{self.message} (reason {self.reason}, outcome {self.outcome})"
+        # In a log, "executed" would read as if the refused call had worked.
+        outcome = "" if self.outcome == "executed" else f", outcome {self.outcome}"
+        return f"{self.message} (reason {self.reason}{outcome})"
 
 
 class Unavailable(Error):
