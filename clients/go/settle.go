@@ -1,6 +1,7 @@
 package ftqueue
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,17 +99,21 @@ func (w *Worker) succeed(job *Job) error {
 		w.update(func() { w.blocked[job.Queue]++ })
 		defer w.update(func() { w.blocked[job.Queue]-- })
 	}
-	var leave time.Time
+	var stopped, leave time.Time
 	for since := time.Now(); errors.Is(err, ErrFull); err = w.persist(w.reporting, commit) {
 		// A flow can hold the very space that it waits for. A full queue of ordinary follow-ups is only backpressure.
 		canDeadlock := job.siblings > 0 || (job.result != nil && reason(err) != "QUEUE_AT_LIMIT")
-		if canDeadlock && time.Since(since) > spacePatience {
+		if canDeadlock && w.accepting.Err() == nil && time.Since(since) > spacePatience {
 			return Reject(fmt.Errorf("its result or siblings found no space: %w", err))
 		}
-		if w.accepting.Err() != nil && (leave.IsZero() || w.isServed(err)) {
-			leave = time.Now().Add(unserved)
+		isLate := false
+		if w.accepting.Err() != nil {
+			if stopped = cmp.Or(stopped, time.Now()); leave.IsZero() || w.isServed(err) {
+				leave = time.Now().Add(unserved)
+			}
+			isLate = time.Now().After(leave) || time.Since(stopped) > served
 		}
-		if (!leave.IsZero() && time.Now().After(leave)) || !w.pause(w.working, err) {
+		if isLate || !w.pause(w.working, err) {
 			return job.excused(fmt.Errorf("its result or follow-ups found no space: %w", err))
 		}
 	}
@@ -118,8 +123,9 @@ func (w *Worker) succeed(job *Job) error {
 	return nil
 }
 
-// How long a stopping worker waits for space in a queue of which no worker holds a job.
-const unserved = 5 * time.Second
+// How long a stopping worker waits for space if no worker holds a job of the full queue, and at most.
+// Those that do can be waiting for space themselves.
+const unserved, served = 5 * time.Second, time.Minute
 
 // isServed reports whether a worker holds a job of the queue that has refused. Those that wait for space here free none.
 func (w *Worker) isServed(err error) bool {

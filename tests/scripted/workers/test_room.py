@@ -106,10 +106,13 @@ def test_a_stopping_worker_waits_for_space_while_another_serves_the_full_queue(b
 
 
 @libraries
-def test_a_stopping_worker_soon_gives_up_on_a_full_queue_that_nobody_serves(bench):
+@pytest.mark.parametrize("is_held", [False, True], ids=["unserved", "stalled"])
+def test_a_stopping_worker_gives_up_on_a_full_queue_that_does_not_move(bench, is_held):
     block_two_jobs(bench)
+    if is_held:
+        bench.client.receive("other", lease=600)
     bench.worker.terminate()
-    assert bench.worker.wait(PATIENCE) == 0
+    assert bench.worker.wait(60 + PATIENCE if is_held else 50) == 0
     assert [(job.state, job.attempts) for job in bench.jobs()] == [("ready", 0)] * 2
 
 

@@ -10,8 +10,10 @@ import { type Attempt, Stop } from "./attempt.js";
 
 const PAUSE = 500;
 const WARN_EVERY = 10_000;
-// How long a stopping worker waits for space in a queue of which no worker holds a job.
+// How long a stopping worker waits for space if no worker holds a job of the full queue, and at most.
+// Those that do can be waiting for space themselves.
 const UNSERVED = 5000;
+const SERVED = MINUTE;
 
 /** A finished job that shares a call with others. It is told whether that call has acked it. */
 interface Done {
@@ -135,7 +137,7 @@ export class Settler {
   async #commit(attempt: Attempt): Promise<void> {
     const maxAge = millis(attempt.task?.options.keepResult ?? 0);
     try {
-      for (let refusals = 0, leave = Infinity; ; await sleep(PAUSE)) {
+      for (let refusals = 0, leave = Infinity, latest = Infinity; ; await sleep(PAUSE)) {
         try {
           await this.persist(() => this.keepResults(attempt.item.queue, maxAge));
           return void (await this.#send([attempt]));
@@ -147,15 +149,16 @@ export class Settler {
           if (is(error, "REQUEST_FORGOTTEN")) continue;
           if (!is(error, "RESOURCE_EXHAUSTED")) throw refused("the ack, result or follow-ups", error);
           if (this.draining.aborted) {
+            latest = Math.min(latest, performance.now() + SERVED);
             if (leave === Infinity || (await this.#isServed(error as CallError))) leave = performance.now() + UNSERVED;
             // The fake has no other worker.
-            if (attempt.stopped || performance.now() > leave || !(this.app.client instanceof Client))
+            if (attempt.stopped || performance.now() > Math.min(leave, latest) || !(this.app.client instanceof Client))
               throw Object.assign(new Stop("forced"), { cause: error });
           }
           // A flow can hold the very space that it waits for. A full queue of ordinary follow-ups is only backpressure.
           const canDeadlock =
             attempt.followUps.batches.some((it) => it.siblings) || (attempt.result && !is(error, "QUEUE_AT_LIMIT"));
-          if (canDeadlock && ++refusals > MINUTE / PAUSE)
+          if (canDeadlock && !this.draining.aborted && ++refusals > MINUTE / PAUSE)
             throw new Reject("its result or siblings found no space", { cause: error });
           this.warn(error);
           this.blocked.add(attempt);

@@ -30,8 +30,9 @@ T = TypeVar("T")
 _PAUSE = 0.5
 _LOOK = 2.0
 _WARN_EVERY = 10
-# How long a stopping worker waits for space in a queue of which no worker holds a job.
-_UNSERVED = 5.0
+# How long a stopping worker waits for space if no worker holds a job of the full queue, and at most. Those that do can
+# be waiting for space themselves.
+_UNSERVED, _SERVED = 5.0, 60.0
 _LONGEST_OLD_DELAY = 12 * 3600
 # So that a test ends even if its queue allows any number of attempts.
 _MOST_AT_ONCE = 100
@@ -95,6 +96,7 @@ class Settler:
                     if self._draining.is_set():
                         if not ends_job or self._aborting.is_set():
                             raise
+                        give_up = min(give_up, time.monotonic() + _SERVED)
                         if leave == math.inf or await self._is_served(error.metadata.get("queue")):
                             leave = time.monotonic() + _UNSERVED
                     if time.monotonic() >= min(give_up, leave):
@@ -221,9 +223,9 @@ class Settler:
         results = {job.item.lease: result} if result else {}
 
         async def commit() -> None:
-            if job._keep_result:
-                await run_async(self.bounds.check(job.item.queue, job._keep_result))
             try:
+                if job._keep_result:
+                    await run_async(self.bounds.check(job.item.queue, job._keep_result))
                 await self._client.commit(
                     [job.item], job.follow_ups, publishes=job.events, siblings=job._siblings, results=results
                 )
