@@ -62,6 +62,7 @@ async fn simple_task(job: &Flow) -> Result<(), Release> {
             job.set_progress(2, 3);
             hold(job).await?;
         }
+        "forward" => job.then("other", [task("square")(0)]),
         "fail" => Err(Undelivered(io::Error::other("HTTP 503")))?,
         "crash" => {
             sleep(time).await;

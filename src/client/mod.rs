@@ -176,6 +176,7 @@ struct Inner {
     names: Names,
     /// See [`Client::skipped_retries`].
     skipped: AtomicU64,
+    unanswered: queues::Unanswered,
 }
 
 impl Client {
@@ -199,8 +200,8 @@ impl Client {
         let given = |(client, next)| Names::given(client, next, timeout);
         let names = name.map_or_else(Names::random, given);
         let replicas = Arc::new(Replicas::new(endpoints, resolve, credentials));
-        let (learner, skipped) = Default::default();
-        let inner = Inner { replicas, learner, timeout, names, skipped };
+        let (learner, skipped, unanswered) = Default::default();
+        let inner = Inner { replicas, learner, timeout, names, skipped, unanswered };
         Self { inner: Arc::new(inner), unreached: None }
     }
 

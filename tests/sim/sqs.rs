@@ -92,7 +92,7 @@ impl Sqs {
         let terms = Terms {
             condition: self.random.per_mille(500).then_some(Condition::Exists),
             one_time_name: self.random.per_mille(800).then(|| [self.random.next(), 0]),
-            timing: None,
+            ..Terms::default()
         };
         if terms.one_time_name.is_some() {
             self.last_push = Some((work.clone(), terms));

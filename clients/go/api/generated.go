@@ -740,6 +740,9 @@ type CommitRequest struct {
 	// What acked children return to their parents: at most one for each ack. They count towards the 1 MiB. The result of a
 	// job that has no parent, or no longer has one, is discarded.
 	Results []NewResult `wire:"5"`
+	// With acks, for a worker that is stopping and cannot wait: a queue takes the items up to 1,000 above its max_items,
+	// and 16 MiB above its max_bytes. It has no effect until all replicas run 0.6.0.
+	ExceedLimits bool `wire:"6"`
 }
 
 // Items for one queue, or for one topic.
@@ -803,6 +806,12 @@ type ReceiveRequest struct {
 	Runs bool `wire:"9"`
 	// Whether the items keep the time of their first hand-out, as Item.first_time.
 	KeepFirstTime bool `wire:"10"`
+	// A random number that names this try; 0 for none. A retry needs a new one. See unanswered.
+	TryID uint64 `wire:"11"`
+	// Up to 16 earlier tries whose responses the caller has not got, and no longer waits for. Their items are first given
+	// back, at no cost of an attempt. Without this, they return only when their leases end. It is best effort: a replica
+	// remembers the last 16,384 tries that got items.
+	Unanswered []uint64 `wire:"12"`
 }
 
 // The answer of Receive.
@@ -1372,6 +1381,7 @@ type SetQueueRequest struct {
 // Unless a field says otherwise, 0 turns it off and is the default. Durations are rounded up to seconds.
 type Policy struct {
 	// The most items, in all states. Pushes beyond it are refused with QUEUE_AT_LIMIT. Lowering it removes nothing.
+	// From 0.6.0 on, dead items do not count for a Commit with acks, or for a Save.
 	MaxItems *uint64 `wire:"1"`
 	// The same for Queue.bytes.
 	MaxBytes *uint64 `wire:"2"`

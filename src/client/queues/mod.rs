@@ -31,6 +31,7 @@ pub use self::keys::KeyInfo;
 pub use self::leases::Leases;
 pub use self::moves::Moved;
 pub use self::overrides::Overrides;
+pub(super) use self::receive::Unanswered;
 pub use self::release::Release;
 pub use self::save::{ChildResult, Results, ResultsOf, Save};
 pub(crate) use self::saved::grouped;

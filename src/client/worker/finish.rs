@@ -62,7 +62,7 @@ impl Worker {
     /// meanwhile.
     ///
     /// # Errors
-    /// If the commit is refused for good, a flow finds no space, or the worker stops while a queue is full.
+    /// If the commit is refused for good, a flow finds no space, or the worker stops while the cluster is full.
     pub(super) async fn finish(
         &self,
         item: &Job,
@@ -70,7 +70,7 @@ impl Worker {
         committer: &Committer,
         is_stopping: &AtomicBool,
     ) -> Result<(), Stop> {
-        let (commit, parent) = match ending {
+        let (mut commit, parent) = match ending {
             Ending::Done(follow_ups, parent) => (follow_ups.ack(item.lease), parent),
             Ending::Waits(wait, saver) => return saver.wait(wait).await,
         };
@@ -92,8 +92,12 @@ impl Worker {
                 }
                 _ => {}
             }
+            maybe_done |= error.outcome() == Outcome::Unknown;
             if is_full(&error) {
                 if is_stopping.load(Ordering::Relaxed) {
+                    if !std::mem::replace(&mut commit.0.exceed_limits, true) {
+                        continue;
+                    }
                     let why = "the worker was stopped while the follow-ups waited for room";
                     return Err(Release::interrupted(item, why).into());
                 }
@@ -113,7 +117,6 @@ impl Worker {
                     return Err(refused("its follow-ups were refused", &error).into());
                 }
             }
-            maybe_done |= error.outcome() == Outcome::Unknown;
             sleep(pause).await;
             pause = PAUSE.min(2 * pause);
         }

@@ -255,8 +255,8 @@ impl Worker {
     /// As [`Self::run_jobs`], for a stage of a pipeline: a job gives its follow-ups, and the worker commits them with its ack.
     /// So they are sent exactly once, even if the job runs twice.
     ///
-    /// While a queue has no capacity for them, the worker keeps the lease and tries again. If it is stopped meanwhile, it
-    /// gives the item back as [`Self::force_stop`] does. If they are refused for another reason, such as a missing right, the
+    /// While a queue has no capacity for them, the worker keeps the lease and tries again. If it is stopped meanwhile, they
+    /// can exceed that queue's limits. If they still do not fit, it gives the item back as [`Self::force_stop`] does. If they are refused for another reason, such as a missing right, the
     /// attempt has failed.
     ///
     /// ```no_run

@@ -388,6 +388,11 @@ impl Operation {
         self.change_rare(|rare| rare.terms.timing = timing);
     }
 
+    /// Takes away the terms that it can do without.
+    pub(crate) fn drop_optional_terms(&mut self) {
+        self.change_rare(|rare| (rare.terms.try_id, rare.terms.exceeds_limits) = (None, false));
+    }
+
     /// Who asked for it.
     pub(crate) fn actor(&self) -> Option<&Actor> {
         self.rare.as_ref()?.actor.as_deref()
@@ -451,7 +456,7 @@ impl Operation {
             Command::Internal(internal) => internal.level(),
             Command::Configure(_) | Command::InForce(_) => Level::WIDE,
         };
-        if self.has_caller_of_0_6() || self.terms().timing.is_some() {
+        if self.has_caller_of_0_6() || self.terms().has_those_of_0_6() {
             return level.max(Level::SIGNALS);
         }
         if self.actor().is_some() { level.max(Level::SNOOZE) } else { level }

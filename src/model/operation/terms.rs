@@ -1,5 +1,7 @@
 //! What a call of `Queues` can require besides its own work. Each term is a tag of its own, before the operation's.
 
+use std::num::NonZeroU64;
+
 use super::work::{JobOp, Released, time};
 use crate::model::codec::{Malformed, Reader, Writer, varint_len};
 
@@ -7,6 +9,8 @@ const EXISTS: u8 = 72;
 const IS_NEW: u8 = 73;
 const ONE_TIME_NAME: u8 = 74;
 const TIMING: u8 = 86;
+const TRY_ID: u8 = 89;
+const EXCEEDS_LIMITS: u8 = 90;
 
 /// The terms of a call. The default has none, and takes no bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -17,6 +21,10 @@ pub struct Terms {
     pub one_time_name: Option<[u64; 2]>,
     /// Only a release with a delay can have one.
     pub timing: Option<Timing>,
+    /// The caller's name for this try. Only a receive can have one.
+    pub try_id: Option<NonZeroU64>,
+    /// Whether queues take its jobs somewhat beyond their own limits. Only a commit with acks can ask for that.
+    pub exceeds_limits: bool,
 }
 
 /// The calendar ends the delay of a release, and not a tick.
@@ -50,6 +58,11 @@ impl Terms {
         *self == Self::default()
     }
 
+    /// Whether it has any that release 0.5.0 does not know.
+    pub(super) fn has_those_of_0_6(&self) -> bool {
+        self.timing.is_some() || self.try_id.is_some() || self.exceeds_limits
+    }
+
     /// Whether this call can have them, with a request name or without.
     pub(super) fn suit(&self, work: &JobOp, is_named: bool) -> bool {
         let suits_condition = match self.condition {
@@ -57,7 +70,11 @@ impl Terms {
             Some(Condition::Exists) => work.queues().next().is_some(),
             Some(Condition::IsNew) => matches!(work, JobOp::Set { .. }),
         };
+        let is_commit =
+            matches!(work, JobOp::Commit { .. } | JobOp::Publish { .. } | JobOp::Finish { .. });
         suits_condition
+            && (self.try_id.is_none() || matches!(work, JobOp::Receive { .. }))
+            && (!self.exceeds_limits || is_commit && !work.leases().is_empty())
             && (self.timing.is_none() || work.released().is_some_and(Released::has_delay))
             && (self.one_time_name.is_none()
                 || matches!(work, JobOp::Push { .. } | JobOp::Signal { .. }) && !is_named)
@@ -68,6 +85,8 @@ impl Terms {
         usize::from(self.condition.is_some())
             + self.one_time_name.map_or(0, |it| 1 + size_of_val(&it))
             + self.timing.map_or(0, |it| 1 + varint_len(it.time) + varint_len(it.surplus))
+            + self.try_id.map_or(0, |it| 1 + size_of_val(&it))
+            + usize::from(self.exceeds_limits)
     }
 
     pub(super) fn encode(&self, writer: &mut Writer<'_>) {
@@ -83,6 +102,13 @@ impl Terms {
         if let Some(Timing { time, surplus }) = self.timing {
             writer.u8(TIMING);
             [time, surplus].into_iter().for_each(|number| writer.varint(number));
+        }
+        if let Some(id) = self.try_id {
+            writer.u8(TRY_ID);
+            writer.u64(id.get());
+        }
+        if self.exceeds_limits {
+            writer.u8(EXCEEDS_LIMITS);
         }
     }
 
@@ -105,6 +131,14 @@ impl Terms {
             }
             terms.timing = Some(timing);
             tag = reader.u8()?;
+        }
+        if tag == TRY_ID {
+            terms.try_id =
+                Some(NonZeroU64::new(reader.u64()?).ok_or(Malformed("a try's id is 0"))?);
+            tag = reader.u8()?;
+        }
+        if tag == EXCEEDS_LIMITS {
+            (terms.exceeds_limits, tag) = (true, reader.u8()?);
         }
         Ok((terms, tag))
     }

@@ -17,6 +17,7 @@ use super::errors::Failure;
 use super::no_space::Explainer;
 use super::queues::times::now;
 use super::transport::origin::Origin;
+use crate::core::jobs::queue::{Lookup, Queues};
 use crate::model::operation::{
     Actor, Command, Condition, Executed, IntegerOp, Operation, Rejection, Reply, RequestName,
     Sender, Terms,
@@ -172,6 +173,31 @@ impl Executor {
     /// See [`Handle::give_back`].
     pub(super) fn give_back(&self, leases: Vec<u64>) {
         self.replica.give_back(leases);
+    }
+
+    /// Gives back what these earlier tries of a receive got. The time for that comes off the call's.
+    ///
+    /// # Errors
+    /// If the replica refuses.
+    pub(super) async fn give_back_unanswered(
+        &self,
+        call: &mut Call,
+        tries: Vec<u64>,
+    ) -> Result<(), Failure> {
+        let begun = Instant::now();
+        // This replica may not have executed them yet.
+        self.catch_up(call.timeout).await?;
+        let viewer = call.viewer();
+        let read = move |queues: &Queues| {
+            let mut leases = queues.leases_of_tries(&tries);
+            leases.retain(|lease| matches!(queues.look_up_lease(*lease), Lookup::Queue(it) if viewer.has(Right::Work, it)));
+            leases
+        };
+        let leases = self.replica.read(read).await.map_err(Failure::Refused)?;
+        self.replica.give_back_first(leases).await.map_err(Failure::Refused)?;
+        call.timeout = call.timeout.saturating_sub(begun.elapsed());
+        call.wait.iter_mut().for_each(|wait| wait.most = wait.most.min(call.timeout * 9 / 10));
+        Ok(())
     }
 
     /// Decides what the operation alone can decide. Gives the check that is left for the replica, if any.

@@ -62,7 +62,7 @@ fn stall((stall, item_id): (Stall, u64)) -> proto::Stall {
         Stall::Children => [
             "children_space",
             "space for their children",
-            "They go on once the children's queue has room. Check that it has workers, and that dead jobs do not fill it: retry those, or raise its limit.",
+            "They go on once the children's queue has room. Check that it has workers, or raise its limit.",
         ],
     };
     let [cause, waits_for, advice] = texts.map(str::to_owned);

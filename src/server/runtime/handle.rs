@@ -272,6 +272,16 @@ impl Handle {
         }
     }
 
+    /// The same, ahead of any operation that is submitted afterwards.
+    ///
+    /// # Errors
+    /// If the replica stops.
+    pub(crate) async fn give_back_first(&self, leases: Vec<u64>) -> Result<(), Refusal> {
+        drop(self.queries.send(Query::GiveBack(leases)).await);
+        // Queries are answered in their order.
+        self.read(|_| ()).await
+    }
+
     /// Sends a query, and waits if the channel is full. None if the replica stops.
     pub(super) async fn ask_in_turn<T>(
         &self,

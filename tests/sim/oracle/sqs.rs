@@ -1,6 +1,7 @@
 //! Draws what was added for SQS: terms, texts, windows of keys, runs, first times, reports by id and moves.
 
 use std::collections::BTreeSet;
+use std::num::NonZeroU64;
 
 use ftqueue::testing::work::{
     Content, JobOp, JobReply, ReceiveExtras, Released, Report, SettingChanges, TextChanges,
@@ -34,6 +35,17 @@ impl Run {
     /// Executes a command, in some runs with terms. An earlier push with a one-time name may be sent again first.
     pub(super) fn execute_with_any_terms(&mut self, command: Command) {
         let mut terms = Terms { timing: self.timing(&command), ..Terms::default() };
+        if self.has_signals()
+            && let Command::Job(work) = &command
+        {
+            match **work {
+                JobOp::Receive { .. } => terms.try_id = NonZeroU64::new(self.random.below(3)),
+                JobOp::Commit { .. } | JobOp::Publish { .. } | JobOp::Finish { .. } => {
+                    terms.exceeds_limits = !work.leases().is_empty() && self.random.per_mille(300)
+                }
+                _ => {}
+            }
+        }
         if self.has_sqs()
             && let Command::Job(work) = &command
         {

@@ -81,6 +81,7 @@ export interface CommitRequest {
   request?: RequestNameInput;
   mustExist?: boolean;
   results?: NewResultInput[];
+  exceedLimits?: boolean;
 }
 
 export interface BatchInput {
@@ -106,6 +107,8 @@ export interface ReceiveRequest {
   mustExist?: boolean;
   runs?: boolean;
   keepFirstTime?: boolean;
+  tryId?: bigint | number;
+  unanswered?: (bigint | number)[];
 }
 
 export interface AckRequest {

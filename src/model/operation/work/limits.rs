@@ -95,3 +95,6 @@ pub const LONGEST_DEFAULT_DELAY: u32 = 600;
 pub const FIFO: &str = ".fifo";
 /// How long such a queue remembers a deduplication id, in seconds.
 pub const FIFO_WINDOW: u32 = 300;
+
+/// How many unanswered tries a receive can name.
+pub const MAX_UNANSWERED: usize = 16;

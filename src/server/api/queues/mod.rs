@@ -148,8 +148,13 @@ impl Queues for QueuesService {
     ) -> Result<Response<CommitResponse>, Status> {
         let mut call = Call::of(&request);
         let mut check = Check::default();
-        let CommitRequest { acks, pushes, request, must_exist, results } = request.into_inner();
+        let CommitRequest { acks, pushes, request, must_exist, results, exceed_limits } =
+            request.into_inner();
         call.request = check.request(request);
+        if exceed_limits && acks.is_empty() {
+            check.wrong("exceed_limits", "is set, but needs acks");
+        }
+        call.terms.exceeds_limits = exceed_limits;
         let work = check.commit(acks, pushes, results);
         call.must_exist(must_exist && work.queues().next().is_some());
         let answered = self.execute(call, check, work).await?;

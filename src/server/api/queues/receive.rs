@@ -1,11 +1,14 @@
 //! The call `Receive`.
 
+use std::num::NonZeroU64;
+
 use tonic::{Request, Response, Status};
 
 use super::answered::{Answered, unanswerable};
 use super::memory::Reservation;
 use super::request::wait_of;
 use super::{Check, QueuesService, response, times};
+use crate::model::operation::work::limits::MAX_UNANSWERED;
 use crate::model::operation::work::{JobOp, JobReply, ReceiveExtras};
 use crate::net::proto::{ReceiveRequest, ReceiveResponse};
 use crate::server::api::errors::Failure;
@@ -38,15 +41,31 @@ impl QueuesService {
             must_exist,
             runs,
             keep_first_time,
+            try_id,
+            unanswered,
         } = request.into_inner();
         call.must_exist(must_exist);
+        call.terms.try_id = NonZeroU64::new(try_id);
+        if unanswered.len() > MAX_UNANSWERED {
+            let count = unanswered.len();
+            check.wrong(
+                "unanswered",
+                format!("has {count} tries, but may have up to {MAX_UNANSWERED}"),
+            );
+        }
         let queues = check.queues(queues);
         let most = check.most_items(max_items);
         let lease = check.lease(lease_duration);
         let time = if keep_first_time { times::now() } else { 0 };
         let extras = ReceiveExtras { runs, time, ..check.extras(acks, worker) };
-        let answered =
-            self.execute(call, check, JobOp::Receive { queues, most, lease, extras }).await?;
+        let work = JobOp::Receive { queues, most, lease, extras };
+        if !unanswered.is_empty() {
+            std::mem::take(&mut check).finish().map_err(Failure::Invalid)?;
+            self.executor.require(&call, work.clone().into())?;
+            // Boxed, so that the future of every other receive stays small.
+            Box::pin(self.executor.give_back_unanswered(&mut call, unanswered)).await?;
+        }
+        let answered = self.execute(call, check, work).await?;
         let (lost, acks_done) = (answered.lost(), matches!(answered.done, JobReply::Exchanged(..)));
         let Answered {
             done: JobReply::Received(mut items) | JobReply::Exchanged(_, mut items),

@@ -39,6 +39,8 @@ pub(crate) struct Model {
     last_version: u64,
     level: Level,
     stored: Vec<terms::Stored>,
+    /// That of the present call: see `Line::admit`.
+    leeway: Option<[u64; 2]>,
     /// How often rare things happened.
     pub(crate) seen: BTreeMap<&'static str, u64>,
 }
@@ -66,7 +68,7 @@ impl Model {
         let item = first.map(|id| line.items[&id].integer().ok_or(Rejection::NotInteger { queue }));
         Ok(match action {
             IntegerOp::Push { item, .. } => {
-                line.admit([1, 8], [0, 0], 0)?;
+                line.admit([1, 8], [0, 0], (0, None))?;
                 line.add_integer(item);
                 Answer::Pushed
             }
@@ -260,6 +262,7 @@ impl Model {
     }
 
     pub(crate) fn internal(&mut self, internal: &InternalOp) {
+        self.leeway = None;
         match internal {
             InternalOp::Tick { from } if *from == self.clock => {
                 self.clock += 1;
@@ -378,6 +381,8 @@ impl Model {
 
     /// All or nothing. Gives the ids of each batch's items; 0 for one that is skipped.
     fn store(&mut self, acks: &[u64], batches: &[Batch<'_>]) -> Result<Vec<Vec<u64>>, Rejection> {
+        // Lossy copies come later, and have none.
+        let leeway = self.leeway.take();
         let mut holders = self.holders_to_ack(acks)?;
         // Each item that is stored, with its batch and its place; and the item that it replaces.
         let (mut stored, mut goes) = (Vec::<(usize, &Content, usize)>::new(), BTreeMap::new());
@@ -428,7 +433,8 @@ impl Model {
             let goes =
                 holders.iter().filter(|(of, _)| *of == id).map(|(_, it)| line.items[it].bytes);
             let total = |[items, all]: [u64; 2], bytes| [items + 1, all + bytes];
-            line.admit(comes.fold([0, 0], total), goes.fold([0, 0], total), *batch)?;
+            let (comes, goes) = (comes.fold([0, 0], total), goes.fold([0, 0], total));
+            self.at(id).admit(comes, goes, (*batch, leeway))?;
         }
         self.ack(acks);
         for (queue, id) in replaced {

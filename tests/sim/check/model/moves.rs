@@ -96,7 +96,7 @@ impl Model {
         is_trusted: bool,
     ) -> Result<(), Rejection> {
         let bytes = items.iter().map(|(_, item)| item.load()).sum();
-        self.queues[&to].admit([items.len() as u64, bytes], [0, 0], 0)?;
+        self.at(to).admit([items.len() as u64, bytes], [0, 0], (0, None))?;
         for (id, mut item) in items {
             if self.level >= Level::SIGNALS {
                 let source =

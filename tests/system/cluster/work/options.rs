@@ -234,9 +234,9 @@ async fn a_worker_keeps_its_lease_while_the_next_queue_is_full() {
     ok(&cluster, &words("purge next --id 1"));
     worker.complains("the output of job 3 of q waits for room");
     assert_eq!(worker.end(Signal::TERM), Some(0));
-    let left = &peek(&cluster)[0];
-    assert_eq!(json!([left["id"], left["state"], left["attempts"]]), json!([3, "ready", 0]));
-    assert_eq!(json(&cluster, &words("peek next"))[0]["body"], "2");
+    assert!(peek(&cluster).is_empty(), "a stopping worker's follow-up exceeds the limit");
+    let next = json(&cluster, &words("peek next"));
+    assert_eq!(Vec::from_iter(next.iter().map(|it| &it["body"])), ["2", "3"]);
 }
 
 #[tokio::test]

@@ -811,18 +811,20 @@ class Batch(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., items: _Optional[_Iterable[_Union[NewItem, _Mapping]]] = ..., topic: _Optional[str] = ..., siblings: _Optional[bool] = ...) -> None: ...
 
 class CommitRequest(_message.Message):
-    __slots__ = ("acks", "pushes", "request", "must_exist", "results")
+    __slots__ = ("acks", "pushes", "request", "must_exist", "results", "exceed_limits")
     ACKS_FIELD_NUMBER: _ClassVar[int]
     PUSHES_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FIELD_NUMBER: _ClassVar[int]
     MUST_EXIST_FIELD_NUMBER: _ClassVar[int]
     RESULTS_FIELD_NUMBER: _ClassVar[int]
+    EXCEED_LIMITS_FIELD_NUMBER: _ClassVar[int]
     acks: _containers.RepeatedScalarFieldContainer[int]
     pushes: _containers.RepeatedCompositeFieldContainer[Batch]
     request: RequestName
     must_exist: bool
     results: _containers.RepeatedCompositeFieldContainer[NewResult]
-    def __init__(self, acks: _Optional[_Iterable[int]] = ..., pushes: _Optional[_Iterable[_Union[Batch, _Mapping]]] = ..., request: _Optional[_Union[RequestName, _Mapping]] = ..., must_exist: _Optional[bool] = ..., results: _Optional[_Iterable[_Union[NewResult, _Mapping]]] = ...) -> None: ...
+    exceed_limits: bool
+    def __init__(self, acks: _Optional[_Iterable[int]] = ..., pushes: _Optional[_Iterable[_Union[Batch, _Mapping]]] = ..., request: _Optional[_Union[RequestName, _Mapping]] = ..., must_exist: _Optional[bool] = ..., results: _Optional[_Iterable[_Union[NewResult, _Mapping]]] = ..., exceed_limits: _Optional[bool] = ...) -> None: ...
 
 class NewResult(_message.Message):
     __slots__ = ("lease", "body")
@@ -849,7 +851,7 @@ class CommitResponse(_message.Message):
     def __init__(self, skipped: _Optional[int] = ..., duplicate: _Optional[bool] = ..., sequence: _Optional[int] = ..., ids: _Optional[_Iterable[int]] = ..., stored: _Optional[int] = ..., dropped: _Optional[int] = ...) -> None: ...
 
 class ReceiveRequest(_message.Message):
-    __slots__ = ("queues", "max_items", "lease_duration", "wait", "acks", "worker", "as_text", "must_exist", "runs", "keep_first_time")
+    __slots__ = ("queues", "max_items", "lease_duration", "wait", "acks", "worker", "as_text", "must_exist", "runs", "keep_first_time", "try_id", "unanswered")
     QUEUES_FIELD_NUMBER: _ClassVar[int]
     MAX_ITEMS_FIELD_NUMBER: _ClassVar[int]
     LEASE_DURATION_FIELD_NUMBER: _ClassVar[int]
@@ -860,6 +862,8 @@ class ReceiveRequest(_message.Message):
     MUST_EXIST_FIELD_NUMBER: _ClassVar[int]
     RUNS_FIELD_NUMBER: _ClassVar[int]
     KEEP_FIRST_TIME_FIELD_NUMBER: _ClassVar[int]
+    TRY_ID_FIELD_NUMBER: _ClassVar[int]
+    UNANSWERED_FIELD_NUMBER: _ClassVar[int]
     queues: _containers.RepeatedScalarFieldContainer[str]
     max_items: int
     lease_duration: _duration_pb2.Duration
@@ -870,7 +874,9 @@ class ReceiveRequest(_message.Message):
     must_exist: bool
     runs: bool
     keep_first_time: bool
-    def __init__(self, queues: _Optional[_Iterable[str]] = ..., max_items: _Optional[int] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., acks: _Optional[_Iterable[int]] = ..., worker: _Optional[str] = ..., as_text: _Optional[bool] = ..., must_exist: _Optional[bool] = ..., runs: _Optional[bool] = ..., keep_first_time: _Optional[bool] = ...) -> None: ...
+    try_id: int
+    unanswered: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, queues: _Optional[_Iterable[str]] = ..., max_items: _Optional[int] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., acks: _Optional[_Iterable[int]] = ..., worker: _Optional[str] = ..., as_text: _Optional[bool] = ..., must_exist: _Optional[bool] = ..., runs: _Optional[bool] = ..., keep_first_time: _Optional[bool] = ..., try_id: _Optional[int] = ..., unanswered: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class ReceiveResponse(_message.Message):
     __slots__ = ("items", "sequence", "lost", "acks_done")

@@ -9,6 +9,10 @@ use super::flows::{Spawner, Stage};
 use super::overdraft::Credit;
 use crate::core::jobs::queue::size::Size;
 use crate::model::operation::{QueueId, Rejection, Resource, prefix_of};
+use crate::model::types::Level;
+
+/// By how many jobs and bytes the workers that stop can exceed a queue's own limits.
+const AT_STOP: [u64; 2] = [1_000, 16 << 20];
 
 /// A number of items, and what they count for.
 #[derive(Clone, Copy, Default)]
@@ -43,6 +47,26 @@ pub(in crate::core::jobs::queue) struct Beside {
     pub(in crate::core::jobs::queue) spawner: Option<Spawner>,
 }
 
+/// How far a call can go beyond the `max_items` and `max_bytes` of a queue.
+#[derive(Clone, Copy)]
+pub(in crate::core::jobs::queue) enum Leeway {
+    None,
+    /// Dead jobs do not count. A running job would wait for their space for ever, because no worker frees it.
+    ForWork,
+    /// The same, and [`AT_STOP`] more. A refusal would make a finished job run again.
+    ForStop,
+}
+
+impl Leeway {
+    pub(in crate::core::jobs::queue) fn of(has_lease: bool, exceeds: bool, level: Level) -> Self {
+        match has_lease && level >= Level::SIGNALS {
+            false => Self::None,
+            true if exceeds => Self::ForStop,
+            true => Self::ForWork,
+        }
+    }
+}
+
 /// What a push or a commit would change.
 pub(in crate::core::jobs::queue) struct Commit<'a> {
     /// The new items of all queues.
@@ -64,16 +88,22 @@ impl Admission<'_> {
         &self,
         queue: QueueId,
         [comes, goes]: [Load; 2],
-        batch: u8,
+        (batch, leeway): (u8, Leeway),
     ) -> Result<(), Rejection> {
         let Some(queue) = self.contents.queues.get(&queue) else { return Ok(()) };
         let (items, bytes) = (queue.settings().max_items, queue.settings().max_bytes);
-        if items > 0 && grows_beyond(queue.counts().iter().sum(), comes.items, goes.items, items) {
+        let dead = queue.work().map_or([0; 2], |it| [it.indexes.dead.len(), it.dead_payload]);
+        let [more_items, more_bytes] = match (leeway, dead) {
+            (Leeway::None, _) => [0; 2],
+            (Leeway::ForWork, dead) => dead,
+            (Leeway::ForStop, [items, bytes]) => [items + AT_STOP[0], bytes + AT_STOP[1]],
+        };
+        let count = || queue.counts().iter().sum();
+        if items > 0 && grows_beyond(count(), comes.items, goes.items, items + more_items) {
             return Err(Rejection::QueueAtLimit { batch, of_bytes: false, limit: items });
         }
-        if bytes > 0
-            && grows_beyond(queue.size().payload, comes.size.payload, goes.size.payload, bytes)
-        {
+        let (comes, goes) = (comes.size.payload, goes.size.payload);
+        if bytes > 0 && grows_beyond(queue.size().payload, comes, goes, bytes + more_bytes) {
             return Err(Rejection::QueueAtLimit { batch, of_bytes: true, limit: bytes });
         }
         Ok(())
@@ -170,7 +200,7 @@ impl Admission<'_> {
         comes: Load,
         freed: Size,
     ) -> Result<(), Rejection> {
-        self.admit_to_queue(to, [comes, Load::default()], 0)?;
+        self.admit_to_queue(to, [comes, Load::default()], (0, Leeway::None))?;
         // As in a commit, the last tenth must not go from small queues into a large one.
         let counts_as_freed = self.is_large(from) || !self.is_large(to);
         let more = if counts_as_freed { comes.size.beyond(freed) } else { comes.size };

@@ -30,7 +30,7 @@ impl StoredQueue {
 
         if let Some(work) = self.work() {
             let (mut indexes, mut flows) = (Indexes::default(), Flows::default());
-            let mut size = Size::default();
+            let (mut size, mut dead_payload) = (Size::default(), 0);
             for (id, record) in work.records.iter() {
                 assert!(given_out.contains(&id), "a record's id was given out");
                 record.check_invariants();
@@ -40,8 +40,10 @@ impl StoredQueue {
                 flows.shift(id, [None, Standing::of(&record)], Fate::Removed);
                 line.tasks.shift(id, &record.value, [None, Some(record.state())]);
                 (count, size) = (count + 1, size + record.size());
+                dead_payload += record.dead_payload();
             }
             assert_eq!(work.size_of_records(), size, "a queue counts the size of its records");
+            assert_eq!(work.dead_payload, dead_payload, "a queue counts the payload of its dead");
             work.indexes.check_against(&indexes);
             let none = Flows::default();
             work.flows.as_deref().unwrap_or(&none).check_against(flows);

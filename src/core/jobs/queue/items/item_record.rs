@@ -83,6 +83,11 @@ impl ItemRecord {
         self.pushed_size() + record + self.changing_size()
     }
 
+    /// What it counts for towards `max_bytes` if it is dead; otherwise 0.
+    pub(super) fn dead_payload(&self) -> u64 {
+        if self.state() == State::Dead { self.size().payload } else { 0 }
+    }
+
     /// What it counted for when it was pushed, or moved here.
     pub(in crate::core::jobs::queue) fn pushed_size(&self) -> Size {
         let Some(details) = &self.details else { return self.value.size() };

@@ -8,7 +8,7 @@ use super::flows::{Fate, Flows, Standing};
 use super::group_slots::GroupRate;
 use super::groups::Turns;
 use super::indexes::{Indexes, Position};
-use super::item_record::{BY_CALENDAR, ItemRecord, ItemState, end_of};
+use super::item_record::{BY_CALENDAR, ItemRecord, ItemState, calendar_time, end_of};
 use super::rate::Debt;
 use super::rate_limit::Rate;
 use super::ready_list::{NO_PLACE, ReadyList, is_begun};
@@ -41,6 +41,8 @@ pub(in crate::core::jobs::queue) struct WorkState {
     /// The tick at which a worker last used it, or its settings were changed; 0 without `max_idle`.
     pub(in crate::core::jobs::queue) used_at: u64,
     size: Size,
+    /// The part of its payload that dead items have.
+    pub(in crate::core::jobs::queue) dead_payload: u64,
 }
 
 /// Who pays for a delivery, besides the queue.
@@ -156,6 +158,7 @@ impl WorkState {
         record: ItemRecord,
     ) -> bool {
         self.size += record.size();
+        self.dead_payload += record.dead_payload();
         shift_flows(&mut self.flows, id, [None, Standing::of(&record)], Fate::Removed);
         let has_place =
             self.indexes.shift(ready, (id, &record), [None, Some(Position::of(&record))]);
@@ -171,6 +174,7 @@ impl WorkState {
     ) -> Option<ItemRecord> {
         let record = self.records.take(id)?;
         self.size -= record.size();
+        self.dead_payload -= record.dead_payload();
         shift_flows(&mut self.flows, id, [Standing::of(&record), None], ending);
         self.indexes.shift(ready, (id, &record), [Some(Position::of(&record)), None]);
         Some(record)
@@ -199,7 +203,9 @@ impl WorkState {
         self.records.change(id, |record| {
             let (before, size) = (Position::of(record), record.changing_size());
             let (state, standing) = (record.state(), Standing::of(record));
+            self.dead_payload -= record.dead_payload();
             change(record);
+            self.dead_payload += record.dead_payload();
             // Each way into the line passes here, so none lets a parent run early.
             if matches!(record.state, ItemState::Ready { .. }) && record.must_wait() {
                 (record.state, record.place) = (ItemState::Waiting, NO_PLACE);
@@ -330,8 +336,8 @@ impl WorkState {
         self.change(ready, id, |record| record.attempts = record.attempts.saturating_sub(1));
         match delay {
             _ if has_expired => self.bury_expired(ready, id, now),
-            0 => self.put_back(ready, id, Wait::Not { claimed: false }, keeps_place),
-            _ => self.put_back(ready, id, after(delay), keeps_place),
+            0 => self.put_back(ready, id, Wait::Not { claimed: false }, keeps_place, now),
+            _ => self.put_back(ready, id, after(delay), keeps_place, now),
         }
     }
 
@@ -350,13 +356,25 @@ impl WorkState {
         } else if most > 0 && record.attempts >= most {
             self.bury(ready, id, now.clock);
         } else {
-            self.put_back(ready, id, wait, keeps_place);
+            self.put_back(ready, id, wait, keeps_place, now);
         }
     }
 
     /// An item waits for its next attempt: in its old place, or at the end of its line.
-    fn put_back(&mut self, ready: &mut ReadyList, id: u64, wait: Wait, keeps_place: bool) {
+    fn put_back(
+        &mut self,
+        ready: &mut ReadyList,
+        id: u64,
+        wait: Wait,
+        keeps_place: bool,
+        now: Now,
+    ) {
         match wait {
+            // It could never run again. Until its expiry it would only hold up its group, and swallow sends with its key.
+            Wait::Until(until) if self.expires_by(id, until) => {
+                self.change(ready, id, |it| it.details.get_or_insert_default().has_expired = true);
+                self.bury_expired(ready, id, now);
+            }
             Wait::Until(until) => self.change(ready, id, |record| {
                 record.state = ItemState::Delayed { until };
                 record.place = if keeps_place { record.place } else { NO_PLACE };
@@ -366,6 +384,12 @@ impl WorkState {
             }
             Wait::Not { claimed } => self.join(ready, id, claimed),
         }
+    }
+
+    /// Whether an item's time to live ends before a delay that the calendar ends. Those exist from level 5 on.
+    fn expires_by(&self, id: u64, until: u64) -> bool {
+        let expiry = || self.records.get(id)?.details.as_ref()?.expires;
+        calendar_time(until).is_some_and(|end| expiry().is_some_and(|it| it <= end))
     }
 
     pub(in crate::core::jobs::queue) fn bury_expired(

@@ -46,6 +46,12 @@ impl Queues {
         }
     }
 
+    /// The leases that these tries of receives got, as far as they are known and still count.
+    pub(crate) fn leases_of_tries(&self, ids: &[u64]) -> Vec<u64> {
+        let leases = ids.iter().flat_map(|id| self.tries.leases_of(*id));
+        leases.filter(|lease| !self.is_lost(*lease)).collect()
+    }
+
     /// Whether a queue lets only its readers start children in it.
     pub(crate) fn has_private_results(&self, name: &str) -> bool {
         self.named_queue(name).is_ok_and(|(_, queue)| queue.settings().private_results)

@@ -12,7 +12,7 @@
 //! held     the oldest lease of a queue
 //! holders  the queue that holds the most memory or disk
 //! shares   what each prefix holds
-//! lookup   the queue of an id or a lease
+//! lookup   the queue of an id or a lease, and the leases of a try
 //! on_disk  what the state takes in a snapshot, and the limit that follows from a disk
 //! effects  the running hash of what operations did
 //! ```

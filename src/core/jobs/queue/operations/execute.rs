@@ -1,11 +1,12 @@
 //! Executes one operation. A push goes through `deliver`, `apply`, `execute` and `work`, and then to `store.rs`.
 
+use crate::core::jobs::queue::admission::arrivals::Leeway;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::requests::{Asked, Judgement};
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::{By, ForParents, JobOp, JobReply};
 use crate::model::operation::{
-    Command, Condition, Executed, InternalOp, Name, Operation, Rejection, Reply, Timing,
+    Command, Condition, Executed, InternalOp, Name, Operation, Rejection, Reply, Terms,
     decode_operations,
 };
 use crate::model::types::{Level, Member};
@@ -119,7 +120,7 @@ impl Queues {
                 }
                 self.steps += self.listed_by(work);
                 self.check(operation.terms().condition, work)
-                    .and_then(|()| self.work(work, operation.terms().timing))
+                    .and_then(|()| self.work(work, operation.terms()))
                     .map(Reply::Job)
             }
             Command::Internal(_) | Command::Configure(_) | Command::InForce(_) => {
@@ -146,20 +147,26 @@ impl Queues {
         }
     }
 
-    fn work(&mut self, work: &JobOp, timing: Option<Timing>) -> Result<JobReply, Rejection> {
+    fn work(&mut self, work: &JobOp, terms: Terms) -> Result<JobReply, Rejection> {
+        let Terms { timing, try_id, exceeds_limits, .. } = terms;
+        let leeway = Leeway::of(!work.leases().is_empty(), exceeds_limits, self.level);
         match work {
-            JobOp::Push { .. } | JobOp::Commit { .. } => self.store(work.leases(), work.batches()),
+            JobOp::Push { .. } | JobOp::Commit { .. } => {
+                self.store(work.leases(), work.batches(), leeway)
+            }
             JobOp::Publish { acks, pushes, publications } => {
-                self.publish(acks, pushes, publications, &ForParents::default())
+                self.publish((acks, leeway), pushes, publications, &ForParents::default())
             }
             JobOp::Finish { acks, pushes, publications, for_parents } => {
-                self.publish(acks, pushes, publications, for_parents)
+                self.publish((acks, leeway), pushes, publications, for_parents)
             }
-            JobOp::Save(save) => self.save(save),
+            JobOp::Save(save) => self.save(save, leeway),
             JobOp::Signal { queue, by, signal } => self.signal(queue, by, signal),
             JobOp::ListResults { whose, after, most } => self.list_results(whose, *after, *most),
             JobOp::Receive { queues, most, lease, extras } => {
-                self.receive(queues, (*most, *lease), extras)
+                let reply = self.receive(queues, (*most, *lease), extras)?;
+                try_id.into_iter().for_each(|id| self.tries.note(id, reply.handed_out()));
+                Ok(reply)
             }
             JobOp::Ack { leases } => Ok(JobReply::Lost(self.ack(leases))),
             JobOp::Renew { leases, lease } => Ok(JobReply::Lost(self.renew(leases, *lease))),

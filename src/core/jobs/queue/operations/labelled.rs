@@ -1,6 +1,6 @@
 //! The seven calls of `FTQueue`: queues by label and id, items that are integers.
 
-use crate::core::jobs::queue::admission::arrivals::Load;
+use crate::core::jobs::queue::admission::arrivals::{Leeway, Load};
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::value::Value;
 use crate::core::jobs::queue::size::Size;
@@ -32,7 +32,9 @@ impl Queues {
         let load = Load { items: 1, size: Size::INTEGER };
         let prefix = self.queue(id)?.name.prefix();
         let admission = self.admission();
-        if let Err(refusal) = admission.admit_to_queue(id, [load, Load::default()], 0) {
+        if let Err(refusal) =
+            admission.admit_to_queue(id, [load, Load::default()], (0, Leeway::None))
+        {
             self.note(id, |events| events.refused += 1);
             return Err(refusal);
         }

@@ -6,7 +6,7 @@ use crate::core::jobs::queue::state::totals::Shared;
 use crate::core::planted::{planted, planted_panic};
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::MAX_ANSWER;
-use crate::model::operation::work::{Item, JobReply, ReceiveExtras, Released, State};
+use crate::model::operation::work::{Cause, Item, JobReply, ReceiveExtras, Released, State};
 use crate::model::operation::{QueueId, Rejection, Timing};
 use crate::model::types::Level;
 
@@ -207,6 +207,10 @@ impl Queues {
                     queue.release((item, lease), (as_what, timing), (error, room), now)
                 })
             })?;
+            let cause = || state.queues.get(&id)?.record(item)?.cause();
+            if released && timing.is_some() && cause() == Some(Cause::Expired) {
+                state.note(id, |events| events.expired += 1);
+            }
             if released && has_failed {
                 state.note(id, |events| events.failed += 1);
                 state.pass_on_dead(id, item);

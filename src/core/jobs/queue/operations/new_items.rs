@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use twox_hash::XxHash3_64;
 
 use super::versions::Version;
+use crate::core::jobs::queue::admission::arrivals::Leeway;
 use crate::core::jobs::queue::items::details::Details;
 use crate::core::jobs::queue::items::keys::Hold;
 use crate::core::jobs::queue::items::scopes::Key;
@@ -24,6 +25,7 @@ pub(super) struct Target<'a> {
     pub(super) shared: Option<&'a [Content]>,
     /// Whether the call goes on if they do not fit.
     pub(super) is_lossy: bool,
+    pub(super) leeway: Leeway,
     /// Whose children they become.
     pub(super) parent: Option<Link>,
 }
@@ -31,7 +33,8 @@ pub(super) struct Target<'a> {
 impl<'a> Target<'a> {
     /// Those of a push.
     pub(super) fn of(place: u8, name: &'a str, pushed: &'a [Content]) -> Self {
-        Self { place, name, pushed, shared: None, is_lossy: false, parent: None }
+        let leeway = Leeway::None;
+        Self { place, name, pushed, shared: None, is_lossy: false, leeway, parent: None }
     }
 }
 

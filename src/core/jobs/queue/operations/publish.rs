@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use super::new_items::Target;
 use super::store::Outcome;
+use crate::core::jobs::queue::admission::arrivals::Leeway;
 use crate::core::jobs::queue::state::Queues;
 use crate::core::planted::planted;
 use crate::model::operation::work::limits::MAX_COPIES;
@@ -25,7 +26,7 @@ impl Queues {
     /// A commit in its widest form.
     pub(super) fn publish(
         &mut self,
-        acks: &[u64],
+        (acks, leeway): (&[u64], Leeway),
         pushes: &[Batch],
         publications: &[Publication],
         ForParents { results, siblings }: &ForParents,
@@ -50,8 +51,8 @@ impl Queues {
             parent: parent.filter(|_| siblings >> place & 1 == 1),
             ..Target::of(place, &it.queue, &it.items)
         });
-        let plan =
-            self.plan(acked, own.chain(strict.iter().filter_map(target)), last_body, &beside)?;
+        let all = own.chain(strict.iter().filter_map(target)).map(|it| Target { leeway, ..it });
+        let plan = self.plan(acked, all, last_body, &beside)?;
         self.store_results(results);
         let Outcome { mut ids, stored } = self.carry_out(acks, plan);
         let mut copies: Vec<_> =
@@ -104,12 +105,5 @@ type Shared<'a> = (u8, (&'a Publication, &'a Vec<Content>));
 
 fn target_of<'a>(route: &'a Route, shared: &[Shared<'a>]) -> Option<Target<'a>> {
     let (place, (publication, kept)) = *shared.get(route.index)?;
-    Some(Target {
-        place,
-        name: &route.name,
-        pushed: &publication.items,
-        shared: Some(kept),
-        is_lossy: false,
-        parent: None,
-    })
+    Some(Target { shared: Some(kept), ..Target::of(place, &route.name, &publication.items) })
 }

@@ -1,7 +1,7 @@
 //! A running job saves its place, starts children, and waits for them or for a signal.
 
 use super::new_items::Target;
-use crate::core::jobs::queue::admission::arrivals::Beside;
+use crate::core::jobs::queue::admission::arrivals::{Beside, Leeway};
 use crate::core::jobs::queue::admission::flows::{Spawner, Stage};
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::error::Error;
@@ -18,7 +18,7 @@ const LOST: Rejection = Rejection::LeaseLost { place: 0 };
 
 impl Queues {
     /// See [`Save`].
-    pub(super) fn save(&mut self, save: &Save) -> Result<JobReply, Rejection> {
+    pub(super) fn save(&mut self, save: &Save, leeway: Leeway) -> Result<JobReply, Rejection> {
         let (job, queue, record) = self.last_leased(save.lease).ok_or(LOST)?;
         let before = record.saved();
         if before.is_some_and(|it| (it.lease, it.version) == (save.lease, save.version)) {
@@ -53,6 +53,7 @@ impl Queues {
         }
         let children = (0..).zip(&save.children).map(|(place, batch)| Target {
             parent: Some(job),
+            leeway,
             ..Target::of(place, &batch.queue, &batch.items)
         });
         let live = record.children().map_or(0, |children| children.live);

@@ -1,5 +1,6 @@
 //! Schedules. Replicas find their times and send them in `Fire`; the state only makes sure that each time fires once.
 
+use crate::core::jobs::queue::admission::arrivals::Leeway;
 use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
@@ -80,7 +81,9 @@ impl Queues {
             let options = ItemOptions { due_time: Some(at), ..item.options() };
             let items = [Content::with_options(now, &options, item.headers(), item.body())];
             let overlaps = key_of(&options).is_some_and(|key| self.has_flow_with(id, &key));
-            match (!overlaps).then(|| self.store(&[], std::iter::once((&*queue, &items[..])))) {
+            match (!overlaps)
+                .then(|| self.store(&[], std::iter::once((&*queue, &items[..])), Leeway::None))
+            {
                 Some(Err(_)) => {
                     let latest = if schedule.is_interval() { next.time } else { u64::MAX };
                     return self.schedules.put(id, schedule, latest.min(now + TRY_AGAIN));

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::new_items::{NewBatch, Target};
-use crate::core::jobs::queue::admission::arrivals::{Beside, Commit, Load};
+use crate::core::jobs::queue::admission::arrivals::{Beside, Commit, Leeway, Load};
 use crate::core::jobs::queue::admission::quotas::Arrival;
 use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::items::StoredQueue;
@@ -63,10 +63,12 @@ impl Queues {
         &mut self,
         acks: &[u64],
         batches: impl Iterator<Item = (&'a str, &'a [Content])> + Clone,
+        leeway: Leeway,
     ) -> Result<JobReply, Rejection> {
         let count = batches.clone().count();
-        let targets =
-            (0..).zip(batches).map(|(place, (name, items))| Target::of(place, name, items));
+        let targets = (0..)
+            .zip(batches)
+            .map(|(place, (name, items))| Target { leeway, ..Target::of(place, name, items) });
         let Outcome { ids, .. } = self.store_all(acks, targets, self.bodies.last())?;
         Ok(JobReply::of_ids(ids, count))
     }
@@ -274,8 +276,8 @@ impl Queues {
         let refused = plan.iter().filter(|_| !loads.is_empty()).find_map(|batch| {
             let (id, _) = limited(batch)?;
             let [comes, goes] = *loads.get(id)?;
-            let admitted =
-                self.admission().admit_to_queue(*id, [comes, goes], batch.new.target.place);
+            let Target { place, leeway, .. } = batch.new.target;
+            let admitted = self.admission().admit_to_queue(*id, [comes, goes], (place, leeway));
             Some((*id, comes, admitted.err()?))
         });
         let Some((id, comes, refusal)) = refused else { return Ok(()) };

@@ -40,6 +40,7 @@ use super::tables::quotas::Quotas;
 use super::tables::rankings::{Ranking, Rankings};
 use super::tables::schedules::Schedules;
 use super::tables::subscriptions::Subscriptions;
+use super::tables::tries::Tries;
 use super::tables::untold::Untold;
 use super::tables::uploads::Uploads;
 use crate::core::jobs::tree::Tree;
@@ -116,6 +117,8 @@ pub struct Queues {
     pub(super) recorder: Recorder,
     /// The slots of rates that the last call took. No part of the state.
     pub(super) taken: Vec<Taken>,
+    /// No part of the state.
+    pub(super) tries: Tries,
     /// How many of all items are ready, leased, delayed and dead.
     pub(super) by_state: [u64; 4],
 
@@ -168,6 +171,7 @@ impl Queues {
             noted: None,
             recorder: Recorder::default(),
             taken: Vec::new(),
+            tries: Tries::default(),
             by_state: [0; 4],
             announced: [0; 4],
             requests: Requests::new(limits),
@@ -203,6 +207,7 @@ impl Queues {
             noted: None,
             recorder: Recorder::default(),
             taken: Vec::new(),
+            tries: Tries::default(),
             ..*self
         }
     }

@@ -7,6 +7,7 @@
 //! rankings       which queues hold the most, or are due next
 //! schedules      the schedules
 //! subscriptions  which queues subscribe to which topics
+//! tries          which leases the latest receives got
 //! untold         what parents have yet to learn about their children
 //! uploads        operations that come in pieces
 //! ```
@@ -17,5 +18,6 @@ pub(super) mod quotas;
 pub(super) mod rankings;
 pub(super) mod schedules;
 pub(super) mod subscriptions;
+pub(super) mod tries;
 pub(super) mod untold;
 pub(super) mod uploads;

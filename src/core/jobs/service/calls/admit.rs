@@ -33,6 +33,10 @@ impl Service {
     ) -> Result<Call, Refusal> {
         self.time_release(cluster, now, &mut call.operation);
         self.strip_unknown_caller(cluster, &mut call.operation);
+        // Like a caller's name, these neither wait for an upgrade nor raise the level.
+        if self.state.level() < Level::SIGNALS {
+            call.operation.drop_optional_terms();
+        }
         self.strip_unknown_extras(cluster, &mut call);
         self.strip_unknown_details(cluster, &mut call.operation);
         if let Some(refusal) = self.refusal_of(cluster, now, &call) {

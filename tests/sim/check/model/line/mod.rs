@@ -276,12 +276,12 @@ impl Line {
         (self.settings, self.used_at) = (settings, clock);
     }
 
-    /// `comes` and `goes` are items and bytes.
+    /// `comes` and `goes` are items and bytes. With a `leeway`, so much more fits, and dead jobs do not count.
     pub(super) fn admit(
-        &self,
+        &mut self,
         comes: [u64; 2],
         goes: [u64; 2],
-        batch: u8,
+        (batch, leeway): (u8, Option<[u64; 2]>),
     ) -> Result<(), Rejection> {
         // Counting the bytes for each push would take most of the time of a long run.
         let bytes = if self.settings.max_bytes > 0 { self.report(0).bytes } else { goes[1] };
@@ -291,7 +291,12 @@ impl Line {
         {
             let after = totals[measure] + comes[measure] - goes[measure];
             if limit > 0 && after > totals[measure] && after > limit {
-                return Err(Rejection::QueueAtLimit { batch, of_bytes: measure == 1, limit });
+                let dead = self.items.values().filter(|it| it.state == State::Dead);
+                let live = after - dead.map(|it| [1, it.load()][measure]).sum::<u64>();
+                if leeway.is_none_or(|more| live > limit + more[measure]) {
+                    return Err(Rejection::QueueAtLimit { batch, of_bytes: measure == 1, limit });
+                }
+                self.seen.push(if live > limit { "limit_exceeded" } else { "dead_left_out" });
             }
         }
         Ok(())
@@ -713,6 +718,12 @@ impl Line {
 
     fn take_back(&mut self, id: u64, delay: u32, clock: u64) {
         let (keeps_error, timing) = (self.level >= Level::RATES, self.timing);
+        let ends = timing.filter(|_| delay > 0);
+        let ends = ends.map(|it| it.time + u64::from(delay) * 1_000 - it.surplus);
+        if self.items[&id].expires.zip(ends).is_some_and(|(expiry, end)| expiry <= end) {
+            self.item(id).has_expired = true;
+            self.seen.push("expired_before_retry");
+        }
         let item = self.item(id);
         if item.has_expired {
             item.ended = 0;
@@ -724,7 +735,7 @@ impl Line {
         } else if delay == 0 {
             self.make_ready(id);
         } else {
-            item.ends = timing.map(|it| it.time + u64::from(delay) * 1_000 - it.surplus);
+            item.ends = ends;
             let tick = if item.ends.is_some() { u64::MAX } else { clock + u64::from(delay) + 1 };
             (item.state, item.tick) = (State::Delayed, tick);
         }

@@ -50,3 +50,28 @@ fn only_a_release_with_a_delay_has_a_timing() {
     assert!(!decodes("56 09 00  0c 01 01 01 00 00"));
     assert!(!decodes("56 09 00  0a 01 01"));
 }
+
+#[test]
+fn a_job_that_would_expire_during_its_delay_is_dead_at_once_and_frees_its_key() {
+    for (surplus, state) in [(0, State::Dead), (1, State::Delayed)] {
+        let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+        let options = [ItemOptions { key: Some("k".into()), ttl: Some(5_000), ..in_group("g") }];
+        push_with(queues, "q", &options);
+        let job = receive(queues, "q", 1, None).remove(0);
+        release_at(
+            queues,
+            job.lease,
+            Released::Failed(Some(5)),
+            job.expires.unwrap() - 5_000,
+            surplus,
+        );
+        *queues = again(queues);
+        let job = listed(queues, "q").remove(0);
+        assert_eq!(job.state, state);
+        if state == State::Dead {
+            assert_eq!(job.last_error.as_deref(), Some("expired; last error: broken"));
+        }
+        push_with(queues, "q", &options);
+        assert_eq!(receive(queues, "q", 1, None).len(), usize::from(state == State::Dead));
+    }
+}

@@ -1,9 +1,12 @@
-//! Conditions, one-time names and annotations.
+//! Conditions, one-time names, tries, leeway and annotations.
 
-use super::lean::lean;
+use std::num::NonZeroU64;
+
+use super::lean::{lean, lean_at};
 use super::*;
 use crate::model::operation::work::limits::{MAX_ANNOTATION_BYTES, MAX_ANNOTATIONS};
 use crate::model::operation::{Condition, Executed, Terms};
+use crate::model::types::Level;
 
 fn ask(queues: &mut Queues, work: JobOp, terms: Terms, request: Option<RequestName>) -> Executed {
     let mut operation = Operation::new(work, request).with_terms(terms);
@@ -85,6 +88,86 @@ fn one_time_names_and_clients_do_not_push_each_other_out() {
         is_duplicate(&mut queues, Terms::default(), named(&client.to_string(), 1));
     }
     assert!((900..1_000).all(|name| is_duplicate(&mut queues, once(name), None)));
+}
+
+#[test]
+fn a_try_is_known_by_its_leases_that_still_count_until_many_others_have_come() {
+    let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+    let receive_as = |queues: &mut Queues, id, most| {
+        let work = JobOp::Receive {
+            queues: vec!["q".into()],
+            most,
+            lease: None,
+            extras: Default::default(),
+        };
+        ask(queues, work, Terms { try_id: NonZeroU64::new(id), ..Terms::default() }, None);
+    };
+    push(queues, "q", &["a", "b", "c", "d", "e"]);
+    [(7, 1), (8, 3), (0, 1), (9, 1)]
+        .into_iter()
+        .for_each(|(id, most)| receive_as(queues, id, most));
+    let first = queues.leases_of_tries(&[7])[0];
+    call(queues, JobOp::Ack { leases: vec![first + 2] }).unwrap();
+    assert_eq!(queues.leases_of_tries(&[0, 8, 9, 10]), [first + 1, first + 3]);
+    for id in 100..100 + (1 << 14) - 1 {
+        push(queues, "q", &[""]);
+        receive_as(queues, id, 1);
+    }
+    assert_eq!(queues.leases_of_tries(&[7, 8]), [first + 1, first + 3]);
+}
+
+/// Acks a job of another queue, and sends these to `q`. Gives whether they fit.
+fn pass_on(queues: &mut Queues, items: Vec<Content>, exceeds_limits: bool) -> bool {
+    push(queues, "first", &[""]);
+    let acks = vec![receive(queues, "first", 1, None)[0].lease];
+    let work = JobOp::Commit { acks, pushes: vec![Batch { queue: "q".into(), items }] };
+    let result = ask(queues, work, Terms { exceeds_limits, ..Terms::default() }, None).result;
+    assert!(matches!(result, Ok(_) | Err(Rejection::QueueAtLimit { .. })), "{result:?}");
+    result.is_ok()
+}
+
+#[test]
+fn dead_jobs_refuse_a_send_but_hold_up_no_follow_up() {
+    let by_items = SettingChanges { max_items: Some(2), ..Default::default() };
+    let by_bytes = SettingChanges { max_bytes: Some(8), ..Default::default() };
+    for (level, fit) in [(Level::SNOOZE, 0), (Level::SIGNALS, 2)] {
+        for limit in [&by_items, &by_bytes] {
+            let queues = &mut lean_at(level, 1 << 30);
+            configure(queues, "q", *limit);
+            push(queues, "q", &["dead", "dead"]);
+            for job in receive(queues, "q", 2, None) {
+                release(queues, job.lease, Released::Dead, "").unwrap();
+            }
+            *queues = again(queues);
+            assert!(call(queues, one("live")).is_err());
+            assert_eq!(
+                (0..3).filter(|_| pass_on(queues, vec![content("live")], false)).count(),
+                fit
+            );
+        }
+    }
+}
+
+#[test]
+fn workers_that_stop_can_exceed_a_limit_but_not_without_end() {
+    let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+    configure(queues, "q", SettingChanges { max_items: Some(100), ..Default::default() });
+    let mut fit =
+        |exceeds| (0..12).filter(|_| pass_on(queues, vec![content(""); 100], exceeds)).count();
+    assert_eq!([fit(false), fit(true)], [1, 10]);
+}
+
+#[test]
+fn a_try_and_a_leeway_suit_only_their_calls() {
+    use crate::model::operation::decode_operations;
+    let level = |hex| Some(decode_operations(&crate::test_tools::unhex(hex)).ok()?[0].level());
+    assert_eq!(level("59 0101010101010101  09 01 0171 01 00"), Some(Level::SIGNALS));
+    assert_eq!(level("5a  15 01 07 00"), Some(Level::SIGNALS));
+    for hex in
+        ["59 0000000000000000  09 01 0171 01 00", "59 0101010101010101  0a 01 07", "5a  0a 01 07"]
+    {
+        assert_eq!(level(hex), None, "{hex}");
+    }
 }
 
 #[test]

@@ -179,4 +179,6 @@ pub(super) const APART: &[&str] = &[
     // These change no job.
     "SetQueue.must_exist SetQueue.must_be_new SetQueue.annotations SetQueue.remove_annotations",
     "Receive.wait Receive.as_text Receive.must_exist Commit.must_exist DeleteSchedule Unsubscribe AddTracebacks",
+    // The first two only lead to the ending `not-begun`, and the last only admits more.
+    "Receive.try_id Receive.unanswered Commit.exceed_limits",
 ];
