@@ -61,10 +61,10 @@ pub(super) fn paragraphs(queues: &[QueueStatus]) -> Vec<String> {
     }
     if let [first, others @ ..] = &names(queues, holds_jobs_back)[..] {
         paragraphs.push(format!(
-            "Jobs of {} wait for a pause to end. `ftqueue resume {}` ends it. \
-             After `restore --paused` or `pause --override`, also run it with --restored.",
+            "Jobs of {} wait for a pause to end. If it is that of `restore --paused` or `pause --override`, \
+             `ftqueue resume {name} --restored` ends it. `ftqueue resume {name}` ends any other.",
             first_of(first, others.len()),
-            quoted_visibly(first)
+            name = quoted_visibly(first)
         ));
     }
     let mut stalls = stalls(queues);

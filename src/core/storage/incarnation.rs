@@ -80,7 +80,8 @@ impl DataDirectory {
     /// The error for a directory whose owner is not the expected one.
     pub(crate) fn of_another(&self, stored: &Owner, taken_for: &Owner) -> Error {
         let detail = format!(
-            "the data directory belongs to replica {} of cluster '{}', not to replica {} of '{}'",
+            "the data directory belongs to replica {} of cluster '{}', not to replica {} of '{}'. \
+             It keeps the --id and --cluster-name of its first start. If those were a mistake, and it has never served, use an empty one",
             stored.replica.0, stored.cluster, taken_for.replica.0, taken_for.cluster
         );
         Error::Foreign { path: self.path_of(FILE), detail }

@@ -75,6 +75,10 @@ impl Trouble {
             _ => "them".to_owned(),
         };
         match self {
+            // A data directory refuses any name but its first.
+            Self::Settings(what @ "--cluster-name") => Some(format!(
+                "start {who} with the {what} of the others and another data directory"
+            )),
             Self::Settings(what) => Some(format!("start {who} with the {what} of the others")),
             // One that stands still for long is not heard either.
             Self::CutOff => {

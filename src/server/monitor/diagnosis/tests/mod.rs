@@ -194,7 +194,7 @@ fn each_situation_is_told_with_what_works_and_what_to_do() {
         (
             "name ok ok",
             "Replica 0 has another --cluster-name than the others; calls go on. Start it with the --cluster-name of the \
-             others before another one fails.",
+             others and another data directory before another one fails.",
         ),
         (
             "ok ok cut",
