@@ -30,8 +30,9 @@ type session struct {
 	replicas
 	cancel context.CancelFunc
 	// Each name has one request in flight, which meets the replicas' rules for numbers.
-	named     chan struct{}
-	idleNames chan api.RequestName
+	named      chan struct{}
+	idleNames  chan api.RequestName
+	unanswered unanswered
 }
 
 func newSession(config *Config) *session {
@@ -170,7 +171,9 @@ func (s *session) tryOne(ctx context.Context, call api.Call, response any) *Erro
 		// The replicas share the time, with one share spare, so that a stalled one cannot use it all.
 		timeout = min(timeout, wait+max((timeout-wait)/time.Duration(min(len(s.known()), 3)+1), shortestTry))
 	}
+	end := s.unanswered.begin(call)
 	err = l.try(ctx, call, response, timeout)
+	end(err)
 	if err != nil && (lacksPlace(err, "waits") || lacksPlace(err, "connections")) && s.stays(l) {
 		err.stays = true
 		return err

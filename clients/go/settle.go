@@ -1,7 +1,6 @@
 package ftqueue
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -91,7 +90,11 @@ func (w *Worker) succeed(job *Job) error {
 			return err
 		}
 		// After a call that was executed the lease is gone, so another one cannot push again.
-		_, err := w.client.API.Commit(w.reporting, request)
+		response, err := w.client.API.Commit(w.reporting, request)
+		if err == nil && job.skipsOwnKey(response.IDs) && !w.hasToldOfKey.Swap(true) {
+			job.log(slog.LevelWarn, "its follow-up with its own key was skipped. With KeepKeys or KeyWindow a job cannot send itself again: "+
+				"snooze it, or give the follow-up another key")
+		}
 		return err
 	}
 	err := w.persist(w.reporting, commit)
@@ -99,23 +102,17 @@ func (w *Worker) succeed(job *Job) error {
 		w.update(func() { w.blocked[job.Queue]++ })
 		defer w.update(func() { w.blocked[job.Queue]-- })
 	}
-	var stopped, leave time.Time
 	for since := time.Now(); errors.Is(err, ErrFull); err = w.persist(w.reporting, commit) {
 		// A flow can hold the very space that it waits for. A full queue of ordinary follow-ups is only backpressure.
 		canDeadlock := job.siblings > 0 || (job.result != nil && reason(err) != "QUEUE_AT_LIMIT")
+		if request.ExceedLimits {
+			return job.excused(fmt.Errorf("its result or follow-ups found no space: %w", err))
+		}
 		if canDeadlock && w.accepting.Err() == nil && time.Since(since) > spacePatience {
 			return Reject(fmt.Errorf("its result or siblings found no space: %w", err))
 		}
-		isLate := false
-		if w.accepting.Err() != nil {
-			if stopped = cmp.Or(stopped, time.Now()); leave.IsZero() || w.isServed(err) {
-				leave = time.Now().Add(unserved)
-			}
-			isLate = time.Now().After(leave) || time.Since(stopped) > served
-		}
-		if isLate || !w.pause(w.working, err) {
-			return job.excused(fmt.Errorf("its result or follow-ups found no space: %w", err))
-		}
+		// A worker that is stopping cannot wait, and the job would run again.
+		request.ExceedLimits = !w.pause(w.accepting, err)
 	}
 	if err != nil {
 		return refused(fmt.Errorf("its result or follow-ups were refused: %w", err))
@@ -123,21 +120,20 @@ func (w *Worker) succeed(job *Job) error {
 	return nil
 }
 
-// How long a stopping worker waits for space if no worker holds a job of the full queue, and at most.
-// Those that do can be waiting for space themselves.
-const unserved, served = 5 * time.Second, time.Minute
-
-// isServed reports whether a worker holds a job of the queue that has refused. Those that wait for space here free none.
-func (w *Worker) isServed(err error) bool {
-	refusal, ok := errors.AsType[*Error](err)
-	if !ok || refusal.Metadata["queue"] == "" {
-		return false
+// skipsOwnKey takes the ids that the job's follow-ups have got.
+func (j *Job) skipsOwnKey(ids []uint64) bool {
+	for _, batch := range j.followUps.batches {
+		for _, item := range batch.Items {
+			if batch.Topic != "" || len(ids) == 0 {
+				break
+			}
+			if ids[0] == 0 && batch.Queue == j.Queue && item.Key == j.Key {
+				return true
+			}
+			ids = ids[1:]
+		}
 	}
-	queue := refusal.Metadata["queue"]
-	response, err := w.client.API.GetQueue(w.working, api.GetQueueRequest{Queue: queue})
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return err == nil && int(response.Queue.Leased) > w.blocked[queue]
+	return false
 }
 
 var errShared = errors.New("a shared call was refused")

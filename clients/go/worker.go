@@ -68,6 +68,7 @@ type Worker struct {
 	crowded time.Time
 	// For the probe.
 	hasStarted, isCutOff atomic.Bool
+	hasToldOfKey         atomic.Bool
 	// At a stop, these end in this order.
 	accepting, receiving, working, reporting context.Context
 

@@ -100,13 +100,14 @@ func (f *Fake) add(q *queue, j *job) {
 	j.Queue, j.ID, j.joined, j.place = q.Name, q.lastID, j.due, f.nextPlace()
 	q.jobs = append(q.jobs, j)
 	j.family().Live++
-	f.expire(j)
+	f.expire(j, f.now)
 }
 
-func (f *Fake) expire(j *job) {
-	if j.State == api.StateReady && !j.expiry.IsZero() && !j.expiry.After(f.now) {
+// expire ends a job that cannot run before this time.
+func (f *Fake) expire(j *job, earliest time.Time) {
+	if j.State == api.StateReady && !j.expiry.IsZero() && !j.expiry.After(earliest) {
 		j.LastError = strings.TrimSuffix("expired; last error: "+j.LastError, "; last error: ")
-		f.die(j, api.CauseExpired, later(j.expiry, j.PushTime), true)
+		f.die(j, api.CauseExpired, slices.MinFunc([]time.Time{later(j.expiry, j.PushTime), f.now}, time.Time.Compare), true)
 	}
 }
 
@@ -120,7 +121,7 @@ func (f *Fake) sweep() {
 	for name, q := range f.queues {
 		isIdle := isOver(q.used, q.Policy.MaxIdle) && !slices.ContainsFunc(q.jobs, func(j *job) bool { return j.State == api.StateLeased })
 		for _, j := range slices.Clone(q.jobs) {
-			f.expire(j)
+			f.expire(j, f.now)
 			f.endWait(j)
 			// In production the workers have declared their handlers long ago, but a test runs its worker last.
 			f.handleDeath(j)
@@ -264,7 +265,7 @@ func (f *Fake) release(j *job, r *api.ReleaseRequest) {
 		if j.hasNoPlace || (j.Group == "" && (r.Snooze || !r.Untried)) {
 			j.joined, j.place = j.due, f.nextPlace()
 		}
-		f.expire(j)
+		f.expire(j, j.due)
 	}
 }
 

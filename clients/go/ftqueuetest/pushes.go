@@ -175,7 +175,15 @@ func (f *Fake) overflows(plans []*plan, acks []*job) bool {
 			come, leave = append(come, p.job), append(leave, p.replaced...)
 		}
 	}
-	return f.queues[name] != nil && f.queues[name].exceeds(come, leave)
+	if f.queues[name] == nil {
+		return false
+	}
+	// Dead jobs hold up no follow-up and no child.
+	q := *f.queues[name]
+	if (len(acks) > 0 || plans[0].Child) && !plans[0].isLossy {
+		q.jobs = filter(q.jobs, func(j *job) bool { return j.State != api.StateDead })
+	}
+	return q.exceeds(come, leave)
 }
 
 func (f *Fake) carryOut(p *plan) {

@@ -135,6 +135,13 @@ CASES: dict[str, list[Step]] = {
         receive(2, {"id": 1, "expire_time": None}),
         *bad_options("ttl", "0s", TOO_LONG),
     ],
+    "NewItem.ttl: a job that would expire before its retry frees its key": [
+        push({"ttl": AN_HOUR, **KEY}),
+        receive(1),
+        fail(1, delay=f"{2 * HOUR}s"),
+        job(1, state=DEAD, last_error="expired; last error: no"),
+        push(KEY, ids=[2]),
+    ],
     "NewItem.replace": [
         push(REPLACE, ids=[1]),
         push(REPLACE, REPLACE, ids=[0, 2]),
@@ -331,6 +338,18 @@ CASES: dict[str, list[Step]] = {
         Call("Commit", {"acks": [1], "pushes": [{"queue": Q, "items": [{}, {}]}]}, FULL),
         Call("Commit", {"acks": [1], "pushes": [{"queue": Q, "items": [{}]}]}, {"ids": [4]}),
         *bad_policies("max_items", 1 << 48),
+    ],
+    "Policy.max_items: dead jobs hold up no follow-up and no child": [
+        policy(max_items=3),
+        push({}, {}, {}),
+        receive(1, 2, 3),
+        fail(1, dead=True),
+        fail(2, dead=True),
+        expect(push({}), FULL),
+        save(3, 1, children=[{"queue": Q, "items": [{}]}]),
+        receive(4),
+        Call("Commit", {"acks": [4], "pushes": [{"queue": Q, "items": [{}, {}, {}]}]}, FULL),
+        Call("Commit", {"acks": [4], "pushes": [{"queue": Q, "items": [{}, {}]}]}, {"ids": [5, 6]}),
     ],
     "Policy.max_bytes": [
         policy(max_bytes=210),

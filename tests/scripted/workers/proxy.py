@@ -1,4 +1,4 @@
-"""Stands between a worker and its replica, to see its requests and to hold back its tracebacks.
+"""Stands between a worker and its replica, to see its requests, hold back its tracebacks and lose its responses.
 
 Rust speaks gRPC. The others send plain protobuf or JSON, Python over HTTP/1.1.
 """
@@ -63,6 +63,8 @@ class Proxy:
         self.passes.set()
         # Whether AddTracebacks gets a name that the replica does not know, as if that were older.
         self.is_old = False
+        # The next response with these bytes is lost, together with its connection.
+        self.loses: list[bytes] = []
         self._calls: list[Call] = []
         host, port = replica.split(":")
         self._replica = (host, int(port))
@@ -97,6 +99,9 @@ class Proxy:
 
     def _pass_responses(self, worker: socket.socket, replica: socket.socket) -> None:
         while data := replica.recv(1 << 16):
+            if any(part in data for part in self.loses):
+                self.loses = []
+                break
             worker.sendall(data)
         worker.shutdown(socket.SHUT_RDWR)
 

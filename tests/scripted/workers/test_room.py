@@ -3,16 +3,15 @@
 import contextlib
 import http.client
 import json
-import subprocess
 import threading
 import time
 
 import ftqueue
-import pytest
 from bench import PATIENCE, only
 
 CALLER = "127.0.0.1"
 libraries = only("supervisor", "python", "go", "typescript")
+forwarding = only("supervisor", "python", "go", "typescript", "rust")
 
 
 def call(bench, method, **request):
@@ -80,48 +79,43 @@ def test_jobs_whose_follow_ups_find_no_space_hold_up_no_other_queue(bench):
     assert sorted(bench.begun()) == ids and bench.client.get_queue("other").ready == 41
 
 
-def block_two_jobs(bench):
-    """Their follow-ups wait for space in `other`, whose only job is ready."""
+def block_two_jobs(bench, backlog):
+    """Their follow-ups wait for space in `other`, which has so many jobs and a limit of one."""
+    bench.client.push("other", ["earlier"] * backlog)
     bench.client.set_queue("other", max_items=1)
-    bench.client.push("other", ["first"])
     ids = bench.send("forward", 2)
     bench.start()
     bench.until("both wait", lambda: len(bench.done()) == 2 and "max_items" in bench.log())
     return ids
 
 
-@libraries
-def test_a_stopping_worker_waits_for_space_while_another_serves_the_full_queue(bench):
-    ids = block_two_jobs(bench)
-    held = bench.client.receive("other", lease=600)
+@forwarding
+def test_the_follow_ups_of_a_stopping_worker_exceed_the_limit_of_their_queue(bench):
+    bench.set(max_attempts=1)
+    ids = block_two_jobs(bench, 1)
     bench.worker.terminate()
-    # Longer than it waits for a queue that nobody serves.
-    with pytest.raises(subprocess.TimeoutExpired):
-        bench.worker.wait(8)
-    for _ in ids:
-        bench.client.ack(held)
-        held = bench.client.receive("other", lease=600, wait=20)
     assert bench.worker.wait(PATIENCE) == 0
-    assert (sorted(bench.begun()), bench.jobs()) == (ids, [])
+    assert (sorted(bench.begun()), bench.jobs(), bench.client.get_queue("other").ready) == (ids, [], 3)
 
 
-@libraries
-@pytest.mark.parametrize("is_held", [False, True], ids=["unserved", "stalled"])
-def test_a_stopping_worker_gives_up_on_a_full_queue_that_does_not_move(bench, is_held):
-    block_two_jobs(bench)
-    if is_held:
-        bench.client.receive("other", lease=600)
+@forwarding
+def test_a_stopping_worker_gives_up_on_a_queue_that_is_far_above_its_limit(bench):
+    block_two_jobs(bench, 1_001)
     bench.worker.terminate()
-    assert bench.worker.wait(60 + PATIENCE if is_held else 50) == 0
+    assert bench.worker.wait(PATIENCE) == 0
     assert [(job.state, job.attempts) for job in bench.jobs()] == [("ready", 0)] * 2
+    assert bench.client.get_queue("other").ready == 1_001
 
 
-@libraries
-def test_a_forced_stop_ends_the_wait_for_space(bench):
-    block_two_jobs(bench)
-    bench.client.receive("other", lease=600)
-    bench.force_stop()
-    assert [(job.state, job.attempts) for job in bench.jobs()] == [("ready", 0)] * 2
+@forwarding
+def test_dead_jobs_hold_up_no_follow_up(bench):
+    bench.client.set_queue("other", max_items=1)
+    bench.client.push("other", ["poison"])
+    bench.client.release(bench.client.receive("other"), dead=True)
+    bench.send("forward")
+    bench.start()
+    assert bench.until_settled() == []
+    assert bench.client.get_queue("other").ready == 1
 
 
 def test_a_worker_without_a_place_to_wait_polls_slowly_and_says_so_once(bench):

@@ -55,6 +55,10 @@ func handleFlows() {
 		job.Then(ctx, slices.Collect(numbers("square", "other", 0, 1))...)
 		return nil, nil
 	})
+	task("again", func(ctx context.Context, job *ftqueue.Job, _ struct{}) (any, error) {
+		job.Then(ctx, ftqueue.NewTask[struct{}]("again", ftqueue.Queue("jobs")).With(struct{}{}, ftqueue.Key(job.Key)))
+		return nil, nil
+	})
 	task("parent", parent)
 	task("fold", func(ctx context.Context, job *ftqueue.Job, args family) (any, error) {
 		add := func(sum, square int) int { return sum + square }

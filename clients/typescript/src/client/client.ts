@@ -10,6 +10,7 @@ import { type Name, Names, newName } from "./names.js";
 import { explained, OlderReplicas } from "./older.js";
 import { Replicas } from "./replicas.js";
 import { type ClientOptions, type Settings, settingsOf, warnOfPlainToken } from "./settings.js";
+import { Unanswered } from "./unanswered.js";
 
 // A shorter try would usually fail, and only add load.
 const SHORTEST_TRY = 250;
@@ -36,6 +37,7 @@ export class Client implements Caller {
   readonly #replicas: Replicas;
   readonly #names = new Names();
   readonly #older = new OlderReplicas();
+  readonly #unanswered = new Unanswered();
   readonly #merger = new Merger(
     this.#names,
     (name, request, ...limits) => this.#callAs(name, CALLS.Push, { ...request }, ...limits) as Promise<PushResponse>,
@@ -114,8 +116,12 @@ export class Client implements Caller {
       const began = performance.now();
       let link: Link | undefined;
       try {
-        link = replicas.link();
-        const response = await link.call(call, JSON.stringify(message), Math.min(wait + share, MINUTE), signal);
+        const chosen = replicas.link();
+        link = chosen;
+        const send = (fields: unknown) => chosen.call(call, JSON.stringify(fields), Math.min(wait + share, MINUTE), signal);
+        const response = await (call === CALLS.Receive
+          ? this.#unanswered.attempt((more) => send({ ...message, ...(encode(call.input, more, leftOut) as Fields) }))
+          : send(message));
         replicas.learn(link);
         return response;
       } catch (error) {

@@ -6,11 +6,14 @@ import { CallError, is } from "./errors.js";
 
 /** The fields with IF_UNKNOWN_HARMLESS that release 0.5.0 lacks. */
 const HARMLESS = [
+  "CommitRequest.exceedLimits",
   "FreeKeyRequest.keyScope",
   "GetItemRequest.keyScope",
   "GetKeyRequest.keyScope",
   "NewItem.keyScope",
   "NewItem.maxAge",
+  "ReceiveRequest.tryId",
+  "ReceiveRequest.unanswered",
   "ReleaseRequest.notBegun",
   "SaveRequest.finishedStep",
   "SaveRequest.readSignal",

@@ -120,7 +120,9 @@ export class Pushes {
     const stored = plans.filter((plan) => !plan.isSkipped);
     const come = stored.map(({ job }) => job);
     const go = new Set([...stored.flatMap(({ replaced = [] }) => replaced), ...acks].filter(({ item }) => item.queue === queue));
-    return Boolean(this.store.queues.get(queue)?.exceeds(come, [...go]));
+    // Dead jobs hold up no follow-up and no child.
+    const isOfJob = (acks.length || plans[0]?.job.parent) && !plans[0]?.isLossy;
+    return Boolean(this.store.queues.get(queue)?.exceeds(come, [...go], (job) => !(isOfJob && isDead(job))));
   }
 
   #add({ queue: name, job, isSkipped, replaced = [] }: Plan): void {

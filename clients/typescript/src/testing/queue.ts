@@ -91,12 +91,13 @@ export class Queue {
   }
 
   /** Whether it would grow by these changes, and end above a limit. */
-  exceeds(come: Stored[], go: Stored[] = []): boolean {
+  exceeds(come: Stored[], go: Stored[] = [], counts = (_: Stored) => true): boolean {
     const { maxItems, maxBytes } = this.policy;
+    const jobs = maxItems || maxBytes ? [...this.jobs].filter(counts) : [];
     const more = come.length - go.length;
-    if (maxItems && more > 0 && this.jobs.size + more > maxItems) return true;
+    if (maxItems && more > 0 && jobs.length + more > maxItems) return true;
     const moreBytes = maxBytes ? bytesOf(come) - bytesOf(go) : 0;
-    return moreBytes > 0 && bytesOf(this.jobs) + moreBytes > maxBytes;
+    return moreBytes > 0 && bytesOf(jobs) + moreBytes > maxBytes;
   }
 
   #pacesOf({ item, isWoken }: Stored): Pace[] {

@@ -136,7 +136,7 @@ export class Store {
       job.due = this.now + Number(delay ?? usual);
       job.hasNoPlace = Boolean(item.group && job.hasWaited && untried && !snooze && !notBegun && Number(delay));
       if (job.hasNoPlace || (!item.group && (snooze || !untried))) job.place = [job.due, ++this.#lastPlace];
-      this.#expire(job);
+      this.#expire(job, job.due);
     }
   }
 
@@ -208,13 +208,14 @@ export class Store {
     return best?.job;
   }
 
-  #expire(job: Stored): void {
+  /** A job that would expire before its `earliest` next attempt is dead at once. */
+  #expire(job: Stored, earliest = this.now): void {
     const { item } = job;
     const wait = item.saved?.waitFor;
     if (wait?.state === "STATE_WAITING" && Number(wait.endTime) <= this.now) wait.state = "STATE_TIMED_OUT";
-    if (item.state !== "STATE_READY" || job.expiry > this.now) return;
+    if (item.state !== "STATE_READY" || job.expiry > earliest) return;
     item.lastError = item.lastError ? `expired; last error: ${item.lastError}` : "expired";
-    this.kill(job, "CAUSE_EXPIRED", Math.max(job.expiry, job.pushed));
+    this.kill(job, "CAUSE_EXPIRED", Math.max(Math.min(job.expiry, this.now), job.pushed));
   }
 
   #moveDead(job: Stored, target?: Queue): void {

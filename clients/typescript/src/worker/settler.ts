@@ -1,6 +1,5 @@
-import { Client } from "../client/client.js";
-import { type CallError, is, isOutage } from "../client/errors.js";
-import type { CommitRequest, ReceiveResponse, ReleaseRequest } from "../generated/api.js";
+import { is, isOutage } from "../client/errors.js";
+import type { CommitRequest, CommitResponse, ReceiveResponse, ReleaseRequest } from "../generated/api.js";
 import { Reject, refused, Wait } from "../tasks/endings.js";
 import { MAX_BYTES, MAX_JOBS, oneLine } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
@@ -10,10 +9,9 @@ import { type Attempt, Stop } from "./attempt.js";
 
 const PAUSE = 500;
 const WARN_EVERY = 10_000;
-// How long a stopping worker waits for space if no worker holds a job of the full queue, and at most.
-// Those that do can be waiting for space themselves.
-const UNSERVED = 5000;
-const SERVED = MINUTE;
+const OWN_KEY =
+  "its follow-up with its own key was skipped. With keepKeys or keyWindow a job cannot send itself again: " +
+  "snooze it, or give the follow-up another key";
 
 /** A finished job that shares a call with others. It is told whether that call has acked it. */
 interface Done {
@@ -31,6 +29,7 @@ export class Settler {
   readonly #kept = new Map<string, { maxAge: number; until: number }>();
   #timer?: NodeJS.Timeout;
   #warned = -Infinity;
+  #hasToldOfKey = false;
 
   constructor(
     private readonly app: Registry,
@@ -118,29 +117,33 @@ export class Settler {
   }
 
   /** A repeat cannot push twice, because the first execution has ended the leases. */
-  #send(attempts: Attempt[]): Promise<unknown> {
+  #send(attempts: Attempt[], exceedLimits?: true): Promise<CommitResponse> {
     const request: CommitRequest = {
       acks: attempts.map(({ item }) => item.lease),
       results: attempts.flatMap(({ item, result }) => (result ? { lease: item.lease, body: result } : [])),
       pushes: attempts.flatMap(({ followUps }) => followUps.batches),
+      exceedLimits,
     };
     return this.persist(() => this.app.client.call("Commit", request, { signal: this.ended }));
   }
 
-  /** Whether a worker holds a job of the queue that has refused. Those that wait for space here free none. */
-  async #isServed({ metadata: { queue } }: CallError): Promise<boolean> {
-    if (!queue) return false;
-    const response = await this.app.client.call("GetQueue", { queue }, { signal: this.ended }).catch(() => undefined);
-    return Number(response?.queue.leased) > [...this.blocked].filter(({ item }) => item.queue === queue).length;
+  #checkOwnKey(attempt: Attempt, { ids }: CommitResponse): void {
+    const { item, followUps } = attempt;
+    const sent = followUps.batches.flatMap(({ queue, items = [] }) => (queue ? items.map(({ key }) => ({ queue, key })) : []));
+    if (this.#hasToldOfKey || !sent.some(({ queue, key }, at) => !ids[at] && queue === item.queue && key === item.key)) return;
+    this.#hasToldOfKey = true;
+    this.app.logger.warn(oneLine(`${attempt}: ${OWN_KEY}`));
   }
 
   async #commit(attempt: Attempt): Promise<void> {
     const maxAge = millis(attempt.task?.options.keepResult ?? 0);
     try {
-      for (let refusals = 0, leave = Infinity, latest = Infinity; ; await sleep(PAUSE)) {
+      for (let refusals = 0; ; await sleep(PAUSE)) {
+        // A worker that is stopping cannot wait, and the job would run again.
+        const exceedLimits = this.draining.aborted || undefined;
         try {
           await this.persist(() => this.keepResults(attempt.item.queue, maxAge));
-          return void (await this.#send([attempt]));
+          return this.#checkOwnKey(attempt, await this.#send([attempt], exceedLimits));
         } catch (error) {
           if (is(error, "LEASE_LOST"))
             return this.app.logger.warn(oneLine(`${attempt} is done, but its lease was gone: it may run again`));
@@ -148,17 +151,12 @@ export class Settler {
           // The next call has a new name.
           if (is(error, "REQUEST_FORGOTTEN")) continue;
           if (!is(error, "RESOURCE_EXHAUSTED")) throw refused("the ack, result or follow-ups", error);
-          if (this.draining.aborted) {
-            latest = Math.min(latest, performance.now() + SERVED);
-            if (leave === Infinity || (await this.#isServed(error as CallError))) leave = performance.now() + UNSERVED;
-            // The fake has no other worker.
-            if (attempt.stopped || performance.now() > Math.min(leave, latest) || !(this.app.client instanceof Client))
-              throw Object.assign(new Stop("forced"), { cause: error });
-          }
+          if (exceedLimits) throw Object.assign(new Stop("forced"), { cause: error });
+          if (this.draining.aborted) continue;
           // A flow can hold the very space that it waits for. A full queue of ordinary follow-ups is only backpressure.
           const canDeadlock =
             attempt.followUps.batches.some((it) => it.siblings) || (attempt.result && !is(error, "QUEUE_AT_LIMIT"));
-          if (canDeadlock && !this.draining.aborted && ++refusals > MINUTE / PAUSE)
+          if (canDeadlock && ++refusals > MINUTE / PAUSE)
             throw new Reject("its result or siblings found no space", { cause: error });
           this.warn(error);
           this.blocked.add(attempt);

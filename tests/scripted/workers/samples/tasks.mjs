@@ -60,6 +60,7 @@ const handlers = {
     return n;
   },
   forward: (_, job) => job.followUp(tasks.square, { n: 0 }, { queue: "other" }),
+  again: (_, job) => job.followUp(tasks.again, {}, { key: job.item.key }),
   async parent({ task, queue, count, window, rounds, allow_failures }, job) {
     const joins = [];
     for (let round = 0; round < rounds; round++) {

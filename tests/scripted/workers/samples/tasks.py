@@ -158,6 +158,11 @@ def forward(job):
 
 
 @flow_task
+def again(job):
+    job.then(again.using(key=job.item.key))
+
+
+@flow_task
 def parent(job, task, queue, count, window, rounds, allow_failures):
     child, joins = app.tasks[task].using(queue=queue), []
     for number in range(rounds):

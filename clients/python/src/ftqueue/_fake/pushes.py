@@ -122,7 +122,10 @@ class Pushes:
         come = [plan.entry.size for plan in plans if plan.is_stored]
         leaving = {it for plan in plans if plan.is_stored for it in plan.replaced}
         go = [it.size for it in leaving.union(acks) if it.item.queue == name]
-        return queue.exceeds([it.size for it in self._store.of_queue(name)], len(come) - len(go), sum(come) - sum(go))
+        # Dead jobs hold up no follow-up and no child.
+        is_of_job = (acks or plans[0].entry.parent) and not plans[0].is_lossy
+        sizes = [it.size for it in self._store.of_queue(name) if not (is_of_job and it.status == "dead")]
+        return queue.exceeds(sizes, len(come) - len(go), sum(come) - sum(go))
 
     def _add(self, plan: _Plan) -> None:
         store, entry, item = self._store, plan.entry, plan.entry.item

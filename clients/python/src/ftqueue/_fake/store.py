@@ -287,7 +287,7 @@ class Store:
             entry.has_place = not (item.group and entry.has_waited and is_offered and delay)
             if not entry.has_place or (not item.group and (request.snooze or not request.untried)):
                 entry.place = (entry.due, next(self._places))
-            self._expire(entry)
+            self._expire(entry, entry.due)
 
     def make_ready(self, entry: Entry) -> None:
         """At the end of its queue or group."""
@@ -339,12 +339,13 @@ class Store:
     def _is_too_old(self, entry: Entry) -> bool:
         return entry.status != "leased" and 0 < convert._length(entry.new.max_age) <= self.now - entry.pushed
 
-    def _expire(self, entry: Entry) -> None:
-        if entry.status == "waiting" and entry.expiry <= self.now:
+    def _expire(self, entry: Entry, due: float = 0) -> None:
+        """`due` is the end of a release's delay. A job that would expire before that is dead at once."""
+        if entry.status == "waiting" and entry.expiry <= max(self.now, due):
             last = entry.item.last_error
             entry.item.last_error = f"expired; last error: {last}" if last else "expired"
             self.kill(entry, "expired")
-            entry.died = max(entry.expiry, entry.pushed)
+            entry.died = max(min(entry.expiry, self.now), entry.pushed)
 
     def _move_dead(self, entry: Entry, target: str) -> None:
         if target not in self.queues or entry.parent or entry.children:

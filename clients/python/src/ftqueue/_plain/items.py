@@ -69,6 +69,7 @@ def commit(
     publishes: Mapping[str, Iterable[NewItem | bytes | str]] | None = None,
     siblings: Mapping[str, Iterable[NewItem | bytes | str]] | None = None,
     results: Mapping[int, bytes | str] | None = None,
+    exceed_limits: bool = False,
     request_id: str | None = None,
 ) -> Steps[list[int | None]]:
     """Acks up to 100 leases and adds up to 100 items and 1 MiB to up to 8 queues and topics, all or nothing.
@@ -78,6 +79,8 @@ def commit(
         publishes: Items by topic, as for `publish`.
         siblings: Items by queue, which get the parent of the one job that is acked. That parent must allow it.
         results: By lease, what acked children return to their parents: up to 64 KiB each.
+        exceed_limits: With `acks`, for a worker that is stopping: a queue takes up to 1,000 items and 16 MiB more than
+            its own limits allow.
 
     Returns:
         The ids of the items of `pushes` and then of `siblings`, as `push` does.
@@ -90,6 +93,7 @@ def commit(
         pb.Batch(topic=topic, items=convert.new_items(items, topic)) for topic, items in (publishes or {}).items()
     ]
     request = pb.CommitRequest(acks=_numbers(acks), pushes=[batch for batch in batches if batch.items])
+    request.exceed_limits = exceed_limits
     for lease, body in (results or {}).items():
         request.results.add(lease=lease, body=body.encode() if isinstance(body, str) else body)
     if not (request.acks or request.pushes or request.results):

@@ -14,6 +14,7 @@ from .replicas import Replicas
 from .settings import Settings
 from .steps import Steps, Wait
 from .transport.link import Link
+from .unanswered import Unanswered
 
 # In seconds. A shorter try would usually fail, and only add load.
 _SHORTEST_TRY = 0.25
@@ -29,6 +30,7 @@ class Connections:
     def __init__(self, settings: Settings) -> None:
         self.replicas = Replicas(settings)
         self.names = Names()
+        self.unanswered = Unanswered()
 
 
 class Shared:
@@ -103,6 +105,7 @@ class Session:
             lacks: Given an answer, names the part of the request that an old replica has ignored, if any.
         """
         replicas = self.shared.connections().replicas
+        unanswered = self.shared.connections().unanswered if method == "Receive" else None
         path, answer_class = pb.METHODS[method]
         repeatable = repeatable or CALLS[method].is_repeatable(request)
         ignorable = CALLS[method].new_field(request)
@@ -128,8 +131,12 @@ class Session:
                     request.wait.FromNanoseconds(int(rest * 1e9))
                 share = _share(deadline - now - rest, replicas)
                 try_timeout = min(rest + share, deadline - now) if repeatable else deadline - now
+                if unanswered:
+                    unanswered.begin(request)
                 call = link.call(path, request.SerializeToString(), try_timeout)
                 result = yield from replicas.waiting_for(link, call, rest)
+                if unanswered:
+                    unanswered.end(request, result)
                 if isinstance(result, bytes):
                     if (answer := failure.decode(answer_class, result)) is None:
                         result = failure.undecodable(link.endpoint)

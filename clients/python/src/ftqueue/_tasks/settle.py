@@ -28,26 +28,20 @@ log = logging.getLogger("ftqueue")
 T = TypeVar("T")
 # In seconds.
 _PAUSE = 0.5
-_LOOK = 2.0
 _WARN_EVERY = 10
-# How long a stopping worker waits for space if no worker holds a job of the full queue, and at most. Those that do can
-# be waiting for space themselves.
-_UNSERVED, _SERVED = 5.0, 60.0
 _LONGEST_OLD_DELAY = 12 * 3600
 # So that a test ends even if its queue allows any number of attempts.
 _MOST_AT_ONCE = 100
 _FINAL = ("TOO_MANY_COPIES", "SIBLINGS_NOT_ALLOWED")
+_OWN_KEY = (
+    "its follow-up with its own key was skipped. With keep_keys or key_window a job cannot send itself again: "
+    "snooze it, or give the follow-up another key"
+)
 
 
 class Settler:
     def __init__(
-        self,
-        client: AsyncClient,
-        declared: Declared,
-        draining: asyncio.Event,
-        aborting: asyncio.Event,
-        *,
-        retry_at_once: bool,
+        self, client: AsyncClient, declared: Declared, draining: asyncio.Event, *, retry_at_once: bool
     ) -> None:
         self.declared = declared
         self._retry_at_once = retry_at_once
@@ -55,8 +49,9 @@ class Settler:
         self._client = client
         self.bounds = Bounds(client._session)
         self.tracebacks = Tracebacks(client._session)
-        self._draining, self._aborting = draining, aborting
+        self._draining = draining
         self._warned = -math.inf
+        self._has_told_of_key = False
         self._acks = Together[int, list[int]](lambda leases: self.persist(lambda: client.ack(leases)))
         self.piggyback = Piggyback()
         self._results = Together(self._commit_results)
@@ -68,18 +63,10 @@ class Settler:
         self.waiting: dict[int, tuple[str, list[str]]] = {}
 
     async def persist(
-        self,
-        call: Callable[[], Awaitable[T]],
-        *,
-        for_space: float = math.inf,
-        even_in_queue: bool = False,
-        ends_job: bool = False,
+        self, call: Callable[[], Awaitable[T]], *, for_space: float = math.inf, even_in_queue: bool = False
     ) -> T:
-        """Repeats a call while its error is temporary, but waits only `for_space` seconds for space.
-
-        A stopping worker waits for space only if the call `ends_job`, which would otherwise run again.
-        """
-        give_up = leave = math.inf
+        """Repeats a call while its error is temporary, but waits only `for_space` seconds for space."""
+        give_up = math.inf
         while True:
             try:
                 result = await call()
@@ -93,26 +80,12 @@ class Settler:
                     # A queue at its own limit is ordinary backpressure, which its workers end.
                     if error.reason != "QUEUE_AT_LIMIT" or even_in_queue:
                         give_up = min(give_up, time.monotonic() + for_space)
-                    if self._draining.is_set():
-                        if not ends_job or self._aborting.is_set():
-                            raise
-                        give_up = min(give_up, time.monotonic() + _SERVED)
-                        if leave == math.inf or await self._is_served(error.metadata.get("queue")):
-                            leave = time.monotonic() + _UNSERVED
-                    if time.monotonic() >= min(give_up, leave):
+                    if self._draining.is_set() or time.monotonic() >= give_up:
                         raise
                 if time.monotonic() > self._warned + _WARN_EVERY:
                     self._warned = time.monotonic()
                     log.warning("%s; trying again", error)
             await asyncio.sleep(_PAUSE)
-
-    async def _is_served(self, queue: str | None) -> bool:
-        """Whether a worker holds a job of the queue. Those that wait for space here free none."""
-        own = sum(source == queue for source, _ in self.waiting.values())
-        try:
-            return queue is not None and (await self._client.with_timeout(_LOOK).get_queue(queue)).leased > own
-        except Error:
-            return False
 
     async def succeeded(self, job: Job) -> Error | None:
         """Returns the cluster's refusal, if any."""
@@ -222,23 +195,36 @@ class Settler:
     async def _commit(self, job: Job, result: bytes | None = None) -> None:
         results = {job.item.lease: result} if result else {}
 
-        async def commit() -> None:
+        async def commit() -> list[int | None]:
+            is_stopping = self._draining.is_set()
             try:
                 if job._keep_result:
                     await run_async(self.bounds.check(job.item.queue, job._keep_result))
-                await self._client.commit(
-                    [job.item], job.follow_ups, publishes=job.events, siblings=job._siblings, results=results
+                return await self._client.commit(
+                    [job.item],
+                    job.follow_ups,
+                    publishes=job.events,
+                    siblings=job._siblings,
+                    results=results,
+                    exceed_limits=is_stopping,
                 )
             except Full as error:
+                if self._draining.is_set() and not is_stopping:
+                    return await commit()
                 self.waiting[job.item.lease] = (job.item.queue, self._full_queues(job, error))
                 raise
 
         try:
             # After a try that was executed the lease is gone, so a repeated call cannot push again.
             patience = values.SPACE_PATIENCE if result or job._siblings else math.inf
-            await self.persist(commit, for_space=patience, even_in_queue=bool(job._siblings), ends_job=True)
+            ids = await self.persist(commit, for_space=patience, even_in_queue=bool(job._siblings))
         finally:
             self.waiting.pop(job.item.lease, None)
+        keys = [(queue, item.key) for queue, items in job.follow_ups.items() for item in items]
+        skipped = {key for key, id in zip(keys, ids, strict=False) if id is None}
+        if job.item.key and (job.item.queue, job.item.key) in skipped and not self._has_told_of_key:
+            self._has_told_of_key = True
+            log.warning("%r: %s", job, _OWN_KEY)
 
     def _full_queues(self, job: Job, error: Full) -> list[str]:
         if "queue" in error.metadata:

@@ -110,8 +110,7 @@ class Worker:
             if isinstance(runs, Mapping)
             else (runs, ThreadKeeper(clients[0], self._lost, self._cancelled))
         )
-        retry_at_once = options.get("retry_at_once", False)
-        self._settler = Settler(client, declared, self._draining, self._aborting, retry_at_once=retry_at_once)
+        self._settler = Settler(client, declared, self._draining, retry_at_once=options.get("retry_at_once", False))
         self._piggyback = self._settler.piggyback
         self._runner = Runner(self._host, self._keeper, self._settler, self._pace, self._job_failed)
         self._first_error: BaseException | None = None

@@ -1,0 +1,29 @@
+"""Jobs that would otherwise never run, with nobody told."""
+
+from bench import only
+
+
+def test_a_job_whose_response_is_lost_runs_at_once_and_loses_no_attempt(bench, proxy):
+    bench.set(max_attempts=1, lease=3600)
+    [held] = bench.send("hold")
+    bench.start(ftqueue_endpoints=proxy.endpoint)
+    bench.until("the bystander runs", bench.begun)
+    proxy.loses = [b"lost-on-its-way"]
+    [id] = bench.send("sleep", group="lost-on-its-way")
+    bench.until("the job is done", lambda: id in bench.done())
+    assert not proxy.loses
+
+    bench.open()
+    assert bench.until_settled() == []
+    assert [(note.id, note.attempt) for note in bench.notes("begin")] == [(held, 1), (id, 1)]
+
+
+@only("supervisor", "python", "go", "typescript")
+def test_a_worker_says_that_a_job_cannot_send_itself_again_while_its_key_is_kept(bench):
+    bench.set(keep_keys=3600)
+    ids = bench.send("again", key="a") + bench.send("again", key="b")
+    bench.start()
+    assert bench.until_settled() == []
+    bench.worker.terminate()
+    bench.worker.wait()
+    assert (sorted(bench.begun()), bench.log().count("with its own key was skipped")) == (ids, 1)
