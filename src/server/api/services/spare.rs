@@ -5,14 +5,17 @@ use crate::model::types::{ReplicaId, ReplicaSet};
 
 /// Whether calls would stop, or could lack bodies, if replica `me` stopped now.
 ///
-/// It goes by what each replica has, not by the view, so that a change of view does not let a needed replica go.
+/// It goes by what each replica has, so that a change of view does not let a needed replica go. But one that stays outside a
+/// view replaces no member: a wrong address or a cut can keep it from ever joining.
 pub(super) fn is_needed(me: ReplicaId, slots: &[SlotReport]) -> bool {
     let voters_that = |test: fn(Progress) -> bool| -> ReplicaSet {
         slots.iter().filter(|slot| slot.votes && test(slot.progress)).map(|slot| slot.id).collect()
     };
     let voters = voters_that(|_| true);
-    let complete = voters_that(|it| matches!(it, Progress::Ready | Progress::Member));
-    let able = complete | voters_that(|it| matches!(it, Progress::FetchingBodies { .. }));
+    let ready = voters_that(|it| it == Progress::Ready);
+    let members = voters_that(|it| it == Progress::Member);
+    let able = members | ready | voters_that(|it| matches!(it, Progress::FetchingBodies { .. }));
+    let complete = if members.is_empty() { ready } else { members };
     // For the only replica, and without a majority, waiting would gain nothing.
     voters.len() > 1
         && able.contains(me)
@@ -46,10 +49,13 @@ mod tests {
 
     #[test]
     fn a_replica_is_needed_if_the_majority_rests_on_it() {
-        for letters in ["mm-", "rr-", "mmc", "mmb", "mb-", "bm-", "mmm--", "mm-nn"] {
+        for letters in ["mm-", "rr-", "mmc", "mmb", "mb-", "bm-", "mmm--", "mm-nn", "mmr", "mmmrr"]
+        {
             assert!(is_first_needed(letters), "{letters}");
         }
-        for letters in ["m", "mmm", "rrr", "cmm", "bmm", "cm-", "m--", "mmmm-", "mm---", "nmm-"] {
+        for letters in
+            ["m", "mmm", "rrr", "cmm", "bmm", "cm-", "m--", "mmmm-", "mm---", "nmm-", "rmm"]
+        {
             assert!(!is_first_needed(letters), "{letters}");
         }
     }

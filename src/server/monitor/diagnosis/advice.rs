@@ -39,7 +39,9 @@ pub(crate) fn disk_advice(usage: &Usage) -> String {
     let holder = usage.disk_holder.as_ref();
     let queues = of_queues(holder, largest(usage, "disk"));
     let Some(little) = holder.filter(|holder| holder.total_bytes < taken / LITTLE) else {
-        return format!("{queues} Or free space outside the data directory.");
+        return format!(
+            "{queues} Or free space outside the data directory, or enlarge the disk or its --disk-quota."
+        );
     };
     let (total, taken) = (ByteSize(little.total_bytes), ByteSize(taken));
     let others = format!(

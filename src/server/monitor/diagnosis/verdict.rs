@@ -38,12 +38,34 @@ pub(super) fn diagnose(answers: &[Answer]) -> Finding {
         true => goes_on(&cluster, &troubles),
         false => stands_still(&cluster, &troubles),
     };
-    finding.and((!far.is_empty()).then(|| {
+    finding.and(other_address(&cluster)).and((!far.is_empty()).then(|| {
         format!(
             "The other replicas hear {}, but from here there is no answer: check --endpoints and the network.",
             named(&far)
         )
     }))
+}
+
+/// Lists can differ on purpose, as behind NAT. So this only speaks of the list and the address of a replica that does not get in.
+fn other_address(cluster: &Cluster<'_>) -> Option<String> {
+    let (hub, list) = (cluster.hub.replica, cluster.hub.configuration.as_ref()?);
+    let is_out = |id| {
+        cluster.told.contains_key(&id)
+            && matches!(cluster.trouble_of(id), Some(Trouble::CutOff | Trouble::Behind))
+    };
+    cluster.told.values().flatten().find_map(|status| {
+        let its = status.configuration.as_ref().filter(|it| it.number == list.number)?;
+        let (own, usual) = its.places.iter().zip(&list.places).find(|(own, usual)| {
+            own.replica == usual.replica
+                && own.address != usual.address
+                && (is_out(status.replica) || is_out(own.replica))
+        })?;
+        Some(format!(
+            "Replica {} has the address {} for replica {}, but replica {hub} has {}. If one is a mistake, correct that --cluster. \
+             A replica that does not serve can restart at once.",
+            status.replica, own.address, own.replica, usual.address
+        ))
+    })
 }
 
 /// Two processes that were started as the same replica, or endpoints of two clusters.

@@ -344,3 +344,25 @@ fn a_cluster_that_stands_still_with_other_operations_may_be_restored_unevenly() 
     assert!(verdict(&cluster("ok diverged diverged")).contains("only some got --paused"));
     assert!(!verdict(&cluster("ok ok diverged")).contains("restore"));
 }
+
+#[test]
+fn another_address_is_named_only_if_its_replica_does_not_get_in() {
+    for (words, is_named) in [("ok ok behind", true), ("ok ok cut", true), ("ok ok ok", false)] {
+        let mut answers = cluster(words);
+        for status in answers.iter_mut().flat_map(|(_, answer)| answer) {
+            let place = |replica| Place {
+                replica,
+                address: format!(
+                    "q{replica}:{}",
+                    if (status.replica, replica) == (2, 0) { 711 } else { 7101 }
+                ),
+                role: "voter".to_owned(),
+                ..Place::default()
+            };
+            let places = (0..3).map(place).collect();
+            status.configuration = Some(Configuration { number: 1, in_force: true, places });
+        }
+        let told = "Replica 2 has the address q0:711 for replica 0, but replica 0 has q0:7101.";
+        assert_eq!(verdict(&answers).contains(told), is_named, "{}", verdict(&answers));
+    }
+}
