@@ -175,7 +175,9 @@ func (f *Fake) overflows(plans []*plan, acks []*job) bool {
 			come, leave = append(come, p.job), append(leave, p.replaced...)
 		}
 	}
-	if f.queues[name] == nil {
+	parent := plans[0].parent
+	isOnlyChild := parent != nil && len(acks) == 0 && len(plans) == 1 && parent.Queue == name && plans[0].family().Live == 0
+	if f.queues[name] == nil || isOnlyChild {
 		return false
 	}
 	// Dead jobs hold up no follow-up and no child.

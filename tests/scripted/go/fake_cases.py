@@ -351,6 +351,14 @@ CASES: dict[str, list[Step]] = {
         Call("Commit", {"acks": [4], "pushes": [{"queue": Q, "items": [{}, {}, {}]}]}, FULL),
         Call("Commit", {"acks": [4], "pushes": [{"queue": Q, "items": [{}, {}]}]}, {"ids": [5, 6]}),
     ],
+    "Policy.max_items: a parent that fills its queue starts one child at a time": [
+        policy(max_items=1),
+        push({}),
+        receive(1),
+        expect(save(1, 1, children=[{"queue": Q, "items": [{}, {}]}]), FULL),
+        save(1, 1, children=[{"queue": Q, "items": [{}]}]),
+        expect(save(1, 2, children=[{"queue": Q, "items": [{}]}]), FULL),
+    ],
     "Policy.max_bytes": [
         policy(max_bytes=210),
         push({"text": "123", "headers": {"a": "b" * 200}}),

@@ -19,11 +19,11 @@ impl Run {
             2..5 => {
                 let jobs = self.delivered_jobs(&queue);
                 let leases = jobs.iter().map(|it| it.lease).chain([0]).collect();
-                JobOp::Release {
-                    leases,
-                    as_what: Released::NotBegun(self.random.below(2) as u32),
-                    error: "".into(),
-                }
+                let not_begun = Released::NotBegun(self.random.below(2) as u32);
+                // A job that has waited is rarely delivered, and only such a one can leave its group's order.
+                let has_waited = jobs.iter().filter_map(flows::saved).any(|it| it.has_waited);
+                let as_what = if has_waited { Released::Untried(1) } else { not_begun };
+                JobOp::Release { leases, as_what, error: "".into() }
             }
             5..8 => {
                 use ItemAction::{Cancel, CancelQuietly, Restart, RetryNow};

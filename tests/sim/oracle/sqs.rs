@@ -38,10 +38,11 @@ impl Run {
         if self.has_signals()
             && let Command::Job(work) = &command
         {
+            let turn = self.unbroken.sequence() % 3;
             match **work {
-                JobOp::Receive { .. } => terms.try_id = NonZeroU64::new(self.random.below(3)),
+                JobOp::Receive { .. } => terms.try_id = NonZeroU64::new(turn),
                 JobOp::Commit { .. } | JobOp::Publish { .. } | JobOp::Finish { .. } => {
-                    terms.exceeds_limits = !work.leases().is_empty() && self.random.per_mille(300)
+                    terms.exceeds_limits = !work.leases().is_empty() && turn == 0
                 }
                 _ => {}
             }

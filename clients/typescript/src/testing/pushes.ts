@@ -117,6 +117,8 @@ export class Pushes {
   }
 
   #overflows(queue: string, plans: Plan[], acks: Stored[]): boolean {
+    const parent = plans[0]?.job.parent;
+    if (!acks.length && plans.length === 1 && parent?.item.queue === queue && !parent.children?.live) return false;
     const stored = plans.filter((plan) => !plan.isSkipped);
     const come = stored.map(({ job }) => job);
     const go = new Set([...stored.flatMap(({ replaced = [] }) => replaced), ...acks].filter(({ item }) => item.queue === queue));

@@ -4,6 +4,7 @@ use ftqueue::testing::work::{JobOp, JobReply, Link, Save, State, Whose};
 use ftqueue::testing::{Level, Rejection};
 
 use super::line::{Known, Line};
+use super::terms::BEYOND;
 use super::{Batch, Model};
 
 const LEASE_LOST: Rejection = Rejection::LeaseLost { place: 0 };
@@ -38,6 +39,12 @@ impl Model {
             // From here on, not even its own children can replace it.
             self.job(link).unwrap().children_mut();
             self.has_parents = true;
+        }
+        if let [(queue, [_], _)] = batches
+            && self.find(queue) == Some(link.queue)
+            && job.live_children() == 0
+        {
+            self.leeway = self.leeway.map(|_| BEYOND);
         }
         let ids = self.store(&[], batches).inspect_err(|_| {
             *self.job(link).unwrap() = job.clone();

@@ -5,6 +5,9 @@ use ftqueue::testing::{Condition, Level, Rejection, Terms};
 
 use super::Model;
 
+/// How many more jobs and bytes a queue takes from work that cannot wait.
+pub(super) const BEYOND: [u64; 2] = [1_000, 16 << 20];
+
 /// A push or a signal with a one-time name that was not rejected.
 pub(super) struct Stored {
     name: [u64; 2],
@@ -23,7 +26,7 @@ impl Model {
         sequence: u64,
     ) -> (Result<JobReply, Rejection>, Option<u64>) {
         self.queues.values_mut().for_each(|line| line.timing = terms.timing);
-        let more = if terms.exceeds_limits { [1_000, 16 << 20] } else { [0, 0] };
+        let more = if terms.exceeds_limits { BEYOND } else { [0, 0] };
         self.leeway = (!work.leases().is_empty() && self.level >= Level::SIGNALS).then_some(more);
         let (name, queue, bodies) = match (terms.one_time_name, work) {
             (Some(name), JobOp::Push { queue, items }) => {

@@ -56,7 +56,7 @@ async fn a_stop_at_a_full_queue_does_not_repeat_a_single_attempt() {
     said(&cluster, "set q --max-attempts 1");
     // More than even a stopping worker can exceed the limit by.
     ok(&cluster, &[&["send", "next"][..], &["x"; 1_001]].concat());
-    ok(&cluster, &["set", "next", "--max-items", "1"]);
+    said(&cluster, "set next --max-items 1");
     let worker = Running::work(&cluster, &["q", "--then", "next"], "cat");
     worker.complains("waits for room");
     assert_eq!(worker.end(Signal::TERM), Some(0));

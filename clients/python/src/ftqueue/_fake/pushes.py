@@ -119,6 +119,10 @@ class Pushes:
         name = plans[0].queue
         if not (queue := self._store.queues.get(name)) or not (queue.policy.max_items or queue.policy.max_bytes):
             return False
+        parent = plans[0].entry.parent
+        is_stuck = parent and parent.item.queue == name and not self._store.children(parent).live
+        if is_stuck and not acks and len(plans) == 1:
+            return False
         come = [plan.entry.size for plan in plans if plan.is_stored]
         leaving = {it for plan in plans if plan.is_stored for it in plan.replaced}
         go = [it.size for it in leaving.union(acks) if it.item.queue == name]

@@ -11,8 +11,8 @@ use crate::core::jobs::queue::size::Size;
 use crate::model::operation::{QueueId, Rejection, Resource, prefix_of};
 use crate::model::types::Level;
 
-/// By how many jobs and bytes the workers that stop can exceed a queue's own limits.
-const AT_STOP: [u64; 2] = [1_000, 16 << 20];
+/// By how many jobs and bytes work that cannot wait can exceed a queue's own limits.
+const BEYOND: [u64; 2] = [1_000, 16 << 20];
 
 /// A number of items, and what they count for.
 #[derive(Clone, Copy, Default)]
@@ -53,15 +53,15 @@ pub(in crate::core::jobs::queue) enum Leeway {
     None,
     /// Dead jobs do not count. A running job would wait for their space for ever, because no worker frees it.
     ForWork,
-    /// The same, and [`AT_STOP`] more. A refusal would make a finished job run again.
-    ForStop,
+    /// The same, and [`BEYOND`] more. Waiting is no cure: the worker is stopping, or the job itself holds the space.
+    Beyond,
 }
 
 impl Leeway {
     pub(in crate::core::jobs::queue) fn of(has_lease: bool, exceeds: bool, level: Level) -> Self {
         match has_lease && level >= Level::SIGNALS {
             false => Self::None,
-            true if exceeds => Self::ForStop,
+            true if exceeds => Self::Beyond,
             true => Self::ForWork,
         }
     }
@@ -96,7 +96,7 @@ impl Admission<'_> {
         let [more_items, more_bytes] = match (leeway, dead) {
             (Leeway::None, _) => [0; 2],
             (Leeway::ForWork, dead) => dead,
-            (Leeway::ForStop, [items, bytes]) => [items + AT_STOP[0], bytes + AT_STOP[1]],
+            (Leeway::Beyond, [items, bytes]) => [items + BEYOND[0], bytes + BEYOND[1]],
         };
         let count = || queue.counts().iter().sum();
         if items > 0 && grows_beyond(count(), comes.items, goes.items, items + more_items) {

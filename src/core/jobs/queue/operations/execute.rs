@@ -160,7 +160,7 @@ impl Queues {
             JobOp::Finish { acks, pushes, publications, for_parents } => {
                 self.publish((acks, leeway), pushes, publications, for_parents)
             }
-            JobOp::Save(save) => self.save(save, leeway),
+            JobOp::Save(save) => self.save(save),
             JobOp::Signal { queue, by, signal } => self.signal(queue, by, signal),
             JobOp::ListResults { whose, after, most } => self.list_results(whose, *after, *most),
             JobOp::Receive { queues, most, lease, extras } => {

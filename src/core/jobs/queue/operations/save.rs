@@ -18,7 +18,7 @@ const LOST: Rejection = Rejection::LeaseLost { place: 0 };
 
 impl Queues {
     /// See [`Save`].
-    pub(super) fn save(&mut self, save: &Save, leeway: Leeway) -> Result<JobReply, Rejection> {
+    pub(super) fn save(&mut self, save: &Save) -> Result<JobReply, Rejection> {
         let (job, queue, record) = self.last_leased(save.lease).ok_or(LOST)?;
         let before = record.saved();
         if before.is_some_and(|it| (it.lease, it.version) == (save.lease, save.version)) {
@@ -51,12 +51,16 @@ impl Queues {
             let stage = if before.is_some() || is_child { Stage::Begun } else { Stage::New };
             self.admission().admit_saved(more, job.queue, stage)?;
         }
+        let live = record.children().map_or(0, |children| children.live);
+        // Parents can fill the queue of their own children. Each can then go on with one child at a time.
+        let is_stuck = live == 0
+            && matches!(&*save.children, [it] if it.items.len() == 1 && self.find(&it.queue) == Some(job.queue));
+        let leeway = Leeway::of(true, is_stuck, self.level);
         let children = (0..).zip(&save.children).map(|(place, batch)| Target {
             parent: Some(job),
             leeway,
             ..Target::of(place, &batch.queue, &batch.items)
         });
-        let live = record.children().map_or(0, |children| children.live);
         let holds_up_group = record.group().is_some() && queue.ordered_groups().is_some();
         let is_parent = record.children().is_some();
         let spawner = Some(Spawner { job, is_child, is_parent, holds_up_group, live });
