@@ -1381,7 +1381,8 @@ type SetQueueRequest struct {
 // Unless a field says otherwise, 0 turns it off and is the default. Durations are rounded up to seconds.
 type Policy struct {
 	// The most items, in all states. Pushes beyond it are refused with QUEUE_AT_LIMIT. Lowering it removes nothing.
-	// From 0.6.0 on, dead items do not count for a Commit with acks, or for a Save.
+	// From 0.6.0 on, dead items do not count for a Commit with acks, or for a Save. And a parent without live children can
+	// start one child in its own queue, even if that is full.
 	MaxItems *uint64 `wire:"1"`
 	// The same for Queue.bytes.
 	MaxBytes *uint64 `wire:"2"`

@@ -88,6 +88,7 @@ impl Motion {
             ("no_worker", _) => "no worker",
             ("dead_letters", _) => "dead letters",
             ("workers_busy", _) => "workers busy",
+            ("next_queue_full", _) => "next queue full",
             ("max_leased", _) => "max-leased",
             ("rate", _) => "rate limit",
             ("rate_per_group", _) => "rate per group",

@@ -130,6 +130,7 @@ pub(super) fn of_events(events: &ItemEvents, families: &mut Families<'_>) -> fmt
         refused,
         dropped,
         fired,
+        held_up: _,
     } = *events;
     let pushed_help = "Jobs pushed through this replica. Of this and the other counts of jobs, use the sum over replicas";
     families.counter("items_pushed", pushed_help, pushed)?;
@@ -179,7 +180,7 @@ pub(super) fn of_events_by_queue(
         "queue_events",
         "What happened to the jobs of 100 queues, the busiest of each prefix, whichever replica was called: use max over replicas, not sum",
         queues.iter().flat_map(|(name, events)| {
-            let ItemEvents { pushed, done, failed, leases_ended, died, expired, skipped, refused, dropped, fired } = *events;
+            let ItemEvents { pushed, done, failed, leases_ended, died, expired, skipped, refused, dropped, fired, held_up: _ } = *events;
             let counts = [
                 ("pushed", pushed),
                 ("done", done),

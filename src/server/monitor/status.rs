@@ -34,6 +34,7 @@ fn word(obstacle: Obstacle) -> &'static str {
         Obstacle::NoWorker => "no_worker",
         Obstacle::DeadLetters => "dead_letters",
         Obstacle::WorkersBusy => "workers_busy",
+        Obstacle::NextQueueFull => "next_queue_full",
         Obstacle::MaxLeased => "max_leased",
         Obstacle::Rate => "rate",
         Obstacle::RatePerGroup => "rate_per_group",
@@ -136,6 +137,7 @@ impl Watch {
         let has_workers = leased > 0 || self.unasked_for(name, now).is_some_and(|it| it < LATELY);
         match age(facts) {
             Some(age) if age < WAKING => None,
+            _ if leased > 0 && self.traffic.is_held_up(name) => Some(Obstacle::NextQueueFull),
             // Among many groups, nearly always one has just got a slot back.
             _ if has_workers && facts.is_mostly_throttled => Some(Obstacle::RatePerGroup),
             age if has_workers => (age? > LATE).then_some(Obstacle::WorkersBusy),

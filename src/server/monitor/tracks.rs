@@ -27,6 +27,8 @@ pub(super) enum Obstacle {
     /// They wait for an operator, not for a worker.
     DeadLetters,
     WorkersBusy,
+    /// Its finished jobs wait for space for their follow-ups.
+    NextQueueFull,
     MaxLeased,
     Rate,
     RatePerGroup,

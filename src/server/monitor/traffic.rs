@@ -18,6 +18,8 @@ pub(super) struct Flow {
     pub failed: u32,
     /// Whether a push was refused at the queue's limit.
     pub refused: bool,
+    /// Whether a finished job had to wait, because another queue was at its limit.
+    pub is_held_up: bool,
 }
 
 /// The flows of the last minute.
@@ -43,6 +45,7 @@ impl From<&ItemEvents> for Flow {
             done: short(events.done),
             failed: short(events.failed + events.leases_ended),
             refused: events.refused + events.dropped > 0,
+            is_held_up: events.held_up > 0,
         }
     }
 }
@@ -56,6 +59,7 @@ impl Add for Flow {
             done: self.done.saturating_add(other.done),
             failed: self.failed.saturating_add(other.failed),
             refused: self.refused || other.refused,
+            is_held_up: self.is_held_up || other.is_held_up,
         }
     }
 }
@@ -134,6 +138,11 @@ impl Traffic {
     /// The flow of a queue, or of all, within [`Self::time`].
     pub(super) fn of(&self, queue: Option<&Name>) -> Flow {
         self.past.iter().map(|step| step.of(queue)).fold(self.present.of(queue), Add::add)
+    }
+
+    /// Whether a queue's jobs wait for space. Their workers try again each second, so the last two steps tell.
+    pub(super) fn is_held_up(&self, queue: &Name) -> bool {
+        (self.present.of(Some(queue)) + self.of_last_step(Some(queue))).is_held_up
     }
 
     /// How far back the flows go.

@@ -94,6 +94,24 @@ async fn a_queue_says_why_it_does_not_move() {
 }
 
 #[tokio::test]
+async fn a_stage_that_waits_for_the_next_is_not_said_to_lack_workers() {
+    let (cluster, ports) = start(1, &[QUICK]).await;
+    let port = &ports[0];
+    port.call("Queues/SetQueue", json!({ "queue": "next", "policy": { "maxItems": 1 } }));
+    push(port, "next", 1, json!({}));
+    push(port, "first", 2, json!({}));
+    let acks = receive(port, "first", "w", 1);
+    let commit = json!({ "acks": acks, "pushes": [{ "queue": "next", "items": [{}] }] });
+    wait_for("the note", || {
+        let refused = port.post("Queues/Commit", &commit.to_string());
+        assert_eq!(refused.refusal(), "429 QUEUE_AT_LIMIT");
+        let table = run(&["queues", "first", "--endpoints", &endpoints(&cluster)]).out;
+        if table.trim_end().ends_with("next queue full") { Ok(()) } else { Err(table) }
+    });
+    until(port, "/queue.json?name=first", |it| it["queue"]["hindrance"] != "next_queue_full");
+}
+
+#[tokio::test]
 async fn the_demand_of_a_queue_with_a_rate_grows_while_its_jobs_run() {
     let (_cluster, ports) = start(1, &[]).await;
     let port = &ports[0];

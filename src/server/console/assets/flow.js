@@ -17,6 +17,7 @@ const HINDRANCES = new Map([
   ["no_worker", "has no worker"],
   ["dead_letters", "has no worker"],
   ["workers_busy", "has no free worker"],
+  ["next_queue_full", "waits for space in the next queue"],
   ["max_leased", "is at its limit of leases"],
   ["rate", "is at its rate limit"],
   ["rate_per_group", "has groups at their rate limit"],

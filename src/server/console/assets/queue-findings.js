@@ -108,6 +108,13 @@ function hindrance(queue, settings) {
         "They died in other queues. Read their errors, correct the cause, and retry them.",
         "note",
       );
+    case "next_queue_full":
+      return found(
+        "next queue full",
+        ["Finished jobs of ", name, ` wait for space for their follow-ups: ${waiting(queue)}`],
+        "More workers here do not help. Look at the queues that are at their limit, from the last stage backwards.",
+        limited,
+      );
     case "max_leased":
       return found(
         "lease limit",

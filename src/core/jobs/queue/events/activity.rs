@@ -32,6 +32,8 @@ pub struct ItemEvents {
     pub dropped: u64,
     /// A schedule pushed them.
     pub fired: u64,
+    /// Their acks were refused, because a queue of their follow-ups was at a limit.
+    pub held_up: u64,
 }
 
 impl ItemEvents {
@@ -48,6 +50,7 @@ impl ItemEvents {
             refused,
             dropped,
             fired,
+            held_up,
         } = since;
         self.pushed += pushed;
         self.done += done;
@@ -59,6 +62,7 @@ impl ItemEvents {
         self.refused += refused;
         self.dropped += dropped;
         self.fired += fired;
+        self.held_up += held_up;
     }
 }
 
