@@ -99,6 +99,10 @@ async fn flow_task(job: &Flow, arguments: Arguments) -> Result<Value, Release> {
             let value = job.step("first", async { Ok(note("step", job).map(|()| 7)?) }).await?;
             if is_open() { json!(value) } else { return Err(Release::failed("busy")) }
         }
+        "stages" => {
+            job.step("first", async { Ok(hold(job).await?) }).await?;
+            job.step("second", async { Ok(Value::Null) }).await?
+        }
         "square" => json!(n * n),
         "grow" => {
             job.siblings("jobs", n.checked_sub(1).map(task("grow")));

@@ -266,6 +266,7 @@ func readValue[T any](ctx context.Context, job *Job, e *entry) (value T, err err
 //
 // A finished step resets the job's attempts. In a graceful shutdown, a job that has one leaves before its next step:
 // Step returns [ErrStopped], and another worker goes on. Neither holds for a job with a single attempt.
+// A job that expires within an hour stays too.
 func Step[T any](ctx context.Context, job *Job, name string, function func() (T, error)) (result T, err error) {
 	err = job.logged(ctx, "step", name, func(e *entry) error {
 		if e.Value == nil {
@@ -286,7 +287,9 @@ func (j *Job) runStep(ctx context.Context, e *entry, function func() (any, error
 		return j.record(ctx, e, api.SaveRequest{})
 	}
 	hasStep := slices.ContainsFunc(f.Log, func(e entry) bool { return e.Call == "step" })
-	if j.worker.accepting.Err() != nil && hasStep && !j.hasSingleAttempt() {
+	// It could be dead before another worker gets it.
+	expiresSoon := !j.ExpireTime.IsZero() && time.Until(j.ExpireTime) < time.Hour
+	if j.worker.accepting.Err() != nil && hasStep && !j.hasSingleAttempt() && !expiresSoon {
 		return j.decide(&ending{error: ErrStopped, untried: true, silent: true})
 	}
 	if ctx.Err() != nil {

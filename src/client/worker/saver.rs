@@ -50,6 +50,7 @@ pub(super) struct Saver {
     pub(super) worker: Arc<Worker>,
     pub(super) due: Option<SystemTime>,
     pub(super) can_run_twice: bool,
+    pub(super) expiry: Option<SystemTime>,
     lease: u64,
     sent: Mutex<Sent>,
     /// What no save has taken yet.
@@ -75,6 +76,7 @@ impl Saver {
             worker,
             due: first_due(job),
             can_run_twice: job.can_run_twice(),
+            expiry: job.expire_time(),
             lease: job.lease,
             sent: Mutex::new(Sent { version, pending: None, length, children, waits: false }),
             progress: watch::Sender::new(None),

@@ -200,3 +200,25 @@ def test_a_change_between_runs_is_loud(library, kind, text):
     library.open()
     flow.finish(*children)
     assert text in flow.error()
+
+
+def test_at_a_stop_a_job_leaves_before_its_next_step_unless_it_could_expire(library):
+    jobs = [ftqueue.NewItem("{}", headers={"task": "stages"}, ttl=ttl) for ttl in (None, 600, 86_400)]
+    ids = library.client.push(QUEUE, jobs)
+    library.start()
+    library.until("all are in their first step", lambda: len({note.id for note in library.notes("tick")}) == 3)
+    library.worker.terminate()
+    library.until("it has the signal", lambda: library.sample.stopping in library.log())
+    library.open()
+    assert library.worker.wait(PATIENCE) == 0
+    assert library.done() == [ids[1]]
+    assert [(job.id, job.state) for job in library.jobs()] == [(ids[0], "ready"), (ids[2], "ready")]
+
+
+def test_parents_that_fill_the_queue_of_their_children_finish(library):
+    library.set(max_items=3)
+    arguments = {"task": "square", "queue": QUEUE, "count": 3, "window": 100, "rounds": 1, "allow_failures": False}
+    library.client.push(QUEUE, [ftqueue.NewItem(json.dumps(arguments), headers={"task": "parent"})] * 3)
+    library.start()
+    assert library.until_settled() == []
+    assert len(library.done()) == 3 + 9

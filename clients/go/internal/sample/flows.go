@@ -51,6 +51,12 @@ func handleFlows() {
 		}
 		return args.N, nil
 	})
+	task("stages", func(ctx context.Context, job *ftqueue.Job, _ struct{}) (any, error) {
+		if _, err := ftqueue.Step(ctx, job, "first", func() (int, error) { return 0, hold(ctx, job, 0) }); err != nil {
+			return nil, err
+		}
+		return ftqueue.Step(ctx, job, "second", func() (any, error) { return nil, nil })
+	})
 	task("forward", func(ctx context.Context, job *ftqueue.Job, _ struct{}) (any, error) {
 		job.Then(ctx, slices.Collect(numbers("square", "other", 0, 1))...)
 		return nil, nil

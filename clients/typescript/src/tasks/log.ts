@@ -3,6 +3,7 @@
 
 import { is } from "../client/errors.js";
 import type { Item, SaveRequest } from "../generated/api.js";
+import { MINUTE } from "../time.js";
 import { type Checkpoint, type Entry, OTHER_CODE, readCheckpoint, title, writeCheckpoint } from "./checkpoint.js";
 import { codeVersion } from "./code.js";
 import { isWait, Misfit, nextOffer, nextTurn, offerAfter, Reject, refused, Snooze, Wait } from "./endings.js";
@@ -132,8 +133,10 @@ export class Log {
 
   /** Call it before a new step. It throws if the step must not run now. */
   async beginStep(entry: Entry): Promise<void> {
-    const { isStopping, isSingle } = this.host;
-    if (isStopping && !isSingle && this.#saved.log.some(({ call }) => call === "step")) throw new Wait();
+    const { isStopping, isSingle, item } = this.host;
+    // It could be dead before another worker gets it.
+    const expiresSoon = Number(item.expireTime) < Date.now() + 60 * MINUTE;
+    if (isStopping && !isSingle && !expiresSoon && this.#saved.log.some(({ call }) => call === "step")) throw new Wait();
     const needed = this.#needed;
     this.#needed = 0;
     if (!needed && this.#saved.mismatch === undefined) return;

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{self, Arc, PoisonError};
-use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -33,6 +33,9 @@ pub(super) struct Run {
     began: Instant,
     notes: sync::Mutex<Notes>,
 }
+
+/// A job that expires within this time finishes at a stop. It could be dead before another worker gets it.
+const HAND_OVER: Duration = Duration::from_secs(3_600);
 
 #[derive(Default)]
 struct Notes {
@@ -244,7 +247,8 @@ impl Turn<'_> {
     pub(super) async fn prepare_step(&mut self) -> Result<(), Release> {
         let Run { saver, attempt, .. } = self.run;
         let is_stopping = attempt.shared.is_stopping.load(Ordering::Relaxed);
-        if is_stopping && saver.can_run_twice && self.log.has_finished_step() {
+        let expires_soon = saver.expiry.is_some_and(|it| it < SystemTime::now() + HAND_OVER);
+        if is_stopping && saver.can_run_twice && !expires_soon && self.log.has_finished_step() {
             return Err(self.run.stop(Release::untried().into()));
         }
         // Otherwise the step would run again and again until its value fits.

@@ -54,6 +54,10 @@ const handlers = {
     if (!isOpen()) throw new Error("busy");
     return value;
   },
+  async stages(args, job) {
+    await job.step("first", () => handlers.hold(args, job));
+    await job.step("second", () => {});
+  },
   square: ({ n }) => n * n,
   grow({ n }, job) {
     if (n > 0) job.sibling(tasks.grow, { n: n - 1 });

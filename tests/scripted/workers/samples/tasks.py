@@ -141,6 +141,12 @@ def steps(job):
 
 
 @flow_task
+def stages(job):
+    job.step("first", hold, job, 0)
+    job.step("second", lambda: None)
+
+
+@flow_task
 def square(job, n):
     return n * n
 

@@ -26,6 +26,8 @@ from .saver import Saver
 from .values import Ending, Waiting
 
 log = logging.getLogger("ftqueue")
+# A job that expires within so many seconds finishes at a stop. It could be dead before another worker gets it.
+_HAND_OVER = 3600
 # These calls can repeat.
 _WITHOUT_OWN_NAME = ("join", "wait", "sleep")
 _CAUGHT = (
@@ -92,7 +94,9 @@ class Flow:
     def _before_step(self) -> Steps[None]:
         job, needed, self._space_needed = self._job, self._space_needed, 0
         job._watch_handling()
-        if job._must_leave and job._must_leave() and self._log.has_step and not outcome.has_single_attempt(job):
+        expires_soon = job.item.expire_time and job.item.expire_time.timestamp() < time.time() + _HAND_OVER
+        can_leave = self._log.has_step and not outcome.has_single_attempt(job) and not expires_soon
+        if can_leave and job._must_leave and job._must_leave():
             log.info("%r leaves before its next step, because its worker is stopping", job)
             self._pause(Ending(delay=0))
         if needed > self._log.size or self._log.mismatch:
