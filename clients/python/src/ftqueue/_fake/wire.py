@@ -6,6 +6,7 @@ from typing import Any, NoReturn, Self, cast
 from .._plain.names import Names
 from .._plain.session import Session
 from .._plain.steps import Steps, T, Wait
+from .._plain.unanswered import Unanswered
 from ..client import Client
 from ..errors import Error
 from .replica import Replica
@@ -44,6 +45,7 @@ class _Wire:
     def __init__(self, replica: Replica) -> None:
         self._replica = replica
         self.names = Names()
+        self.unanswered = Unanswered()
         self.replicas = self
 
     @property
