@@ -51,6 +51,20 @@ impl Rate {
         }
     }
 
+    /// The slot for the fraction counts as given back, if the next one would get its tick.
+    pub(super) fn set_of_queue(&mut self, old: &Settings, new: &Settings, now: (u64, Level)) {
+        let last = self.held.iter().copied().find(|it| it.0 && burst_of(old) == 0);
+        self.set(old, new, now.0);
+        let rest = new.max_per_period % new.rate_period;
+        if now.1 >= Level::SIGNALS && rest > 0 && burst_of(new) == 0 {
+            let next = (true, now.0 + 1 + u64::from(new.rate_period.div_ceil(rest)));
+            if last == Some(next) && !self.held.contains(&next) {
+                self.held.push(next);
+                self.holder = Some((0, true));
+            }
+        }
+    }
+
     pub(super) fn allows(&self, settings: &Settings) -> bool {
         let count = u64::from(settings.max_per_period);
         count == 0 || self.debt < count && self.free_slot(settings).is_some()

@@ -51,6 +51,14 @@ impl Rate {
         (if is_short { short } else { self.burst - short }, time)
     }
 
+    /// For how long a slot is held: a whole or long one, or else the fraction's or a short one.
+    pub(in crate::core::jobs::queue) fn time_of_slot(self, is_fraction: bool) -> Duration {
+        Duration::from_millis(match self.has_burst() {
+            true => self.slots_of_burst(is_fraction).1,
+            false => self.time_of_fraction().filter(|_| is_fraction).unwrap_or(1_000),
+        })
+    }
+
     pub(super) fn whole_slots(self) -> u64 {
         (self.count / self.period).into()
     }

@@ -1,4 +1,4 @@
-//! A queue's rate, from [`Level::RATES`](crate::model::types::Level::RATES) on: each hand-out holds a slot for a time.
+//! A queue's rate, from [`Level::RATES`] on: each hand-out holds a slot for a time.
 //!
 //! A rate of 2.5 a second has two slots that are held for a second, and one for the fraction, which is held for two seconds.
 //! So any k seconds have at most k times the rate, rounded up, wherever they begin.
@@ -12,6 +12,7 @@
 
 use std::time::Duration;
 
+use super::Now;
 use super::burst::{Burst, MOST_BATCHES};
 use super::item_record::end_of;
 use super::rate_limit::{LONGEST_REFILL, Rate};
@@ -20,6 +21,7 @@ use crate::core::jobs::queue::size::Size;
 use crate::model::codec::Malformed;
 use crate::model::operation::work::Settings;
 use crate::model::operation::{QueueId, RatedGroup, SlotBatch};
+use crate::model::types::Level;
 
 /// The slots that are held. The default is none.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -69,6 +71,11 @@ impl Rate {
     }
 }
 
+/// The tick that frees a slot that is held for `time` milliseconds.
+fn end_of_fraction(clock: u64, time: u64) -> u64 {
+    end_of(clock, 0) + time.div_ceil(1_000)
+}
+
 impl Slots {
     /// How many items can be handed out now.
     pub(in crate::core::jobs::queue) fn allowance(&self, rate: Rate) -> u64 {
@@ -103,7 +110,7 @@ impl Slots {
             let count = if held.until == until { held.count + 1 } else { 1 };
             *held = HeldSlots { count, until, holder: 0 };
         } else if let Some(time) = rate.time_of_fraction() {
-            let mut until = end_of(clock, 0) + time.div_ceil(1_000);
+            let mut until = end_of_fraction(clock, time);
             // The `Refill` of the delivery before must not free this one's slot.
             if self.fraction.holder == RETURNED && Duration::from_millis(time) <= LONGEST_REFILL {
                 until = until.max(self.fraction.until + 1);
@@ -132,11 +139,7 @@ impl Slots {
             let held =
                 before.batches_of(rate.has_burst()).find(|it| (it.0, it.1) == (is_fraction, until));
             let count = count.checked_sub(held.map_or(0, |it| it.2)).filter(|it| *it > 0)?;
-            let time = match rate.has_burst() {
-                true => rate.slots_of_burst(is_fraction).1,
-                false => rate.time_of_fraction().filter(|_| is_fraction).unwrap_or(1_000),
-            };
-            Some(Taken { group: None, batch, count, time: Duration::from_millis(time) })
+            Some(Taken { group: None, batch, count, time: rate.time_of_slot(is_fraction) })
         })
     }
 
@@ -148,6 +151,18 @@ impl Slots {
         } else if new.has_burst() {
             (self.even, self.odd) = Default::default();
             self.burst.carry_over(new, clock);
+        }
+    }
+
+    /// The same for a whole queue. Its `Refill` names no era, so the next slot for the fraction must not get the last one's tick.
+    pub(super) fn change_rate_of_queue(&mut self, new: Rate, now: Now) {
+        let last = self.fraction;
+        self.change_rate(new, now.clock);
+        let time = new.time_of_fraction().filter(|_| !new.has_burst());
+        if now.level >= Level::SIGNALS
+            && time.is_some_and(|it| end_of_fraction(now.clock, it) == last.until)
+        {
+            self.fraction = HeldSlots { holder: RETURNED, ..last };
         }
     }
 

@@ -94,7 +94,7 @@ impl WorkState {
         let (clock, group_rate) = (now.clock, Rate::of_group(&self.settings));
         if Rate::of_queue(&settings) != Rate::of_queue(&self.settings) {
             self.debt = Debt::default();
-            self.slots.change_rate(Rate::of_queue(&settings), clock);
+            self.slots.change_rate_of_queue(Rate::of_queue(&settings), now);
         }
         match (self.settings.keep_dead, settings.keep_dead) {
             (_, 0) => self.keeps_dead_since = 0,

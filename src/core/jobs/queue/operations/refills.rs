@@ -1,5 +1,7 @@
 //! Tells the replica which slots of rates a call has taken, and frees them when it says so.
 
+use std::time::Duration;
+
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::rate_limit::Rate;
 use crate::core::jobs::queue::items::slots::{Slots, Taken};
@@ -37,9 +39,12 @@ impl Queues {
         self.taken.drain(..)
     }
 
-    /// Whether any of these slots are still held.
-    pub(crate) fn holds(&self, batch: SlotBatch) -> bool {
-        self.queues.get(&batch.queue).is_some_and(|queue| queue.slots().count_of(batch) > 0)
+    /// Whether any of these slots are still held. Those of a rate with another `time` can only have the same tick by chance.
+    pub(crate) fn holds(&self, batch: SlotBatch, time: Duration) -> bool {
+        self.queues.get(&batch.queue).is_some_and(|queue| {
+            queue.slots().count_of(batch) > 0
+                && Rate::of_queue(queue.settings()).time_of_slot(batch.is_fraction) == time
+        })
     }
 
     /// See `InternalOp::RefillGroup`.

@@ -23,8 +23,8 @@ const MOST_OF_GROUPS: usize = 16_384;
 pub(crate) struct Refills {
     /// Those whose time is not counted yet.
     new: Vec<Taken>,
-    /// How many slots to free at each time.
-    due: BTreeMap<(Instant, SlotBatch), u64>,
+    /// How many slots to free at each time, and for how long they were taken.
+    due: BTreeMap<(Instant, SlotBatch, Duration), u64>,
     due_of_groups: BTreeMap<(Instant, SlotBatch, RatedGroup), u64>,
 }
 
@@ -37,7 +37,7 @@ impl Refills {
     /// When the next ones are freed.
     pub(in crate::core::jobs::service) fn due(&self) -> Option<Instant> {
         let of_group = self.due_of_groups.first_key_value().map(|((at, ..), _)| *at);
-        self.due.first_key_value().map(|((at, _), _)| *at).into_iter().chain(of_group).min()
+        self.due.first_key_value().map(|((at, ..), _)| *at).into_iter().chain(of_group).min()
     }
 }
 
@@ -50,7 +50,7 @@ impl Service {
             let at = now + if is_hasty { time / 2 } else { time + MARGIN };
             let at = Instant(at.0.next_multiple_of(STEP));
             match group {
-                None => *due.entry((at, batch)).or_default() += count,
+                None => *due.entry((at, batch, time)).or_default() += count,
                 Some(group) => *due_of_groups.entry((at, batch, group)).or_default() += count,
             }
             if due_of_groups.len() > MOST_OF_GROUPS {
@@ -64,8 +64,8 @@ impl Service {
             }
         }
         while let Some(first) = due.first_entry().filter(|it| it.key().0 <= now) {
-            let ((_, batch), count) = first.remove_entry();
-            if self.state.queues.holds(batch) && !cluster.is_leaving() {
+            let ((_, batch, time), count) = first.remove_entry();
+            if self.state.queues.holds(batch, time) && !cluster.is_leaving() {
                 self.calls.unsent.add_timed(InternalOp::Refill { batch, count });
             }
         }

@@ -269,7 +269,7 @@ impl Line {
 
     pub(super) fn set(&mut self, settings: Settings, clock: u64) {
         self.group_rates.set(&settings, (clock, self.level));
-        self.rate.set(&self.settings, &settings, clock);
+        self.rate.set_of_queue(&self.settings, &settings, (clock, self.level));
         if self.settings.keep_dead == 0 {
             self.keeps_dead_since = clock;
         }

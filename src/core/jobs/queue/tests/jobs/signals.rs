@@ -161,6 +161,29 @@ fn the_refill_of_a_delivery_that_never_began_frees_no_later_one() {
     }
 }
 
+/// Seed 202701020400418 of `hunt::jobs` found this.
+#[test]
+fn the_refill_of_an_earlier_rate_frees_no_slot_of_the_next() {
+    let rate = |count, seconds| SettingChanges {
+        max_per_period: Some(count),
+        rate_period: Some(seconds),
+        ..Default::default()
+    };
+    let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+    push(&mut queues, "q", &["a", "b", "c"]);
+    let [first, second] = [rate(2, 3), rate(1, 2)].map(|rate| {
+        configure(&mut queues, "q", rate);
+        queues = again(&queues);
+        assert_eq!(receive(&mut queues, "q", 9, None).len(), 1);
+        queues.drain_taken().next().unwrap()
+    });
+    assert!(queues.holds(second.batch, second.time) && !queues.holds(second.batch, first.time));
+    for (taken, expected) in [(first, 0), (second, 1)] {
+        internal(&mut queues, InternalOp::Refill { batch: taken.batch, count: taken.count });
+        assert_eq!(receive(&mut queues, "q", 9, None).len(), expected);
+    }
+}
+
 #[test]
 fn a_failure_handler_moves_only_for_a_caller_that_can_work_there() {
     let mut queues = lean_at(Level::HIGHEST, 1 << 30);
