@@ -85,10 +85,16 @@ impl Watch {
         let attempt = |name: &Name| Some(self.tracks.get(name)?.pace.as_ref()?.attempt());
         let mut demands = Vec::new();
         for page in queues.chunks(DEMANDS) {
-            let page =
-                Vec::from_iter(page.iter().map(|it| (it.clone(), attempt(it).unwrap_or_default())));
+            let facts = |it: &Name| {
+                (it.clone(), attempt(it).unwrap_or_default(), self.traffic.is_held_up(it))
+            };
+            let page = Vec::from_iter(page.iter().map(facts));
             let read = move |it: &Queues| {
-                Vec::from_iter(page.iter().map(|(name, attempt)| it.demand(name, *attempt)))
+                Vec::from_iter(page.iter().map(|(name, attempt, is_held_up)| {
+                    let demand = it.demand(name, *attempt);
+                    // More workers would only finish more jobs that wait for the next queue.
+                    if *is_held_up { demand.min(it.leased_in(name).max(1)) } else { demand }
+                }))
             };
             demands.extend(self.replica.read(read).await?);
         }

@@ -95,6 +95,7 @@ impl EventLoop {
             full: false,
             unreadable: 0,
             images: (0, 0),
+            keeps_pace: false,
             records: Vec::new(),
             write_by: None,
             effects: Vec::new(),

@@ -222,6 +222,7 @@ pub(crate) async fn start(
         full: false,
         unreadable: 0,
         images: (0, 0),
+        keeps_pace: false,
         records: Vec::new(),
         write_by: None,
         queries,

@@ -398,7 +398,7 @@ fn rejected(rejection: Rejection, sequence: u64, duplicate: bool) -> Row {
                 if of_bytes { ("limit_bytes", "max_bytes") } else { ("limit", "max_items") };
             metadata.push((key, limit.to_string()));
             let message = format!(
-                "the queue would exceed its {setting} of {limit}, and dead jobs count too: add workers, purge jobs, set keep_dead, or raise the limit"
+                "the queue would exceed its {setting} of {limit}, and dead jobs count against sends: add workers, purge jobs, set keep_dead, or raise the limit"
             );
             (Code::ResourceExhausted, "QUEUE_AT_LIMIT", message)
         }

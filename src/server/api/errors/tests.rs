@@ -50,12 +50,12 @@ fn every_failure() -> Vec<Expected> {
         (
             rejected(Rejection::QueueAtLimit { batch: 0, of_bytes: false, limit: 5 }),
             (Code::ResourceExhausted, "QUEUE_AT_LIMIT", "limit=5 sequence=12"),
-            "the queue would exceed its max_items of 5, and dead jobs count too: add workers, purge jobs, set keep_dead, or raise the limit",
+            "the queue would exceed its max_items of 5, and dead jobs count against sends: add workers, purge jobs, set keep_dead, or raise the limit",
         ),
         (
             rejected(Rejection::QueueAtLimit { batch: 0, of_bytes: true, limit: 5 }),
             (Code::ResourceExhausted, "QUEUE_AT_LIMIT", "limit_bytes=5 sequence=12"),
-            "the queue would exceed its max_bytes of 5, and dead jobs count too: add workers, purge jobs, set keep_dead, or raise the limit",
+            "the queue would exceed its max_bytes of 5, and dead jobs count against sends: add workers, purge jobs, set keep_dead, or raise the limit",
         ),
         (
             rejected(Rejection::LeaseLost { place: 0 }),
@@ -550,7 +550,10 @@ fn a_refusal_says_what_to_do() {
     let full = |duplicate| Failure::Rejected { rejection, sequence: 12, duplicate };
     let topic = || Some(("topic", "news".to_owned()));
     for (status, cure) in [
-        (full(false).into(), "dead jobs count too: add workers, purge jobs, set keep_dead"),
+        (
+            full(false).into(),
+            "dead jobs count against sends: add workers, purge jobs, set keep_dead",
+        ),
         (full(true).into(), "try again with a new key"),
         (full(false).about(topic(), None), "with a lossy subscription"),
         (full(false).about(topic(), Some("small".into())), "the queue small that subscribes"),

@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use tracing::{debug, warn};
 
-use super::{EventLoop, Failure, keeps_pace};
+use super::{EventLoop, Failure};
 use crate::core::replica::Event;
 use crate::model::types::{Instant, ReplicaId};
 use crate::server::runtime::clock::wall_clock;
@@ -148,7 +148,7 @@ impl EventLoop {
             }
             Some(Query::Activity(answer)) => {
                 let activity = Some(self.replica.service_mut().take_activity());
-                let present = activity.filter(|_| keeps_pace(self.replica.readiness()));
+                let present = activity.filter(|_| self.keeps_pace);
                 answer.send(present.unwrap_or_default()).ok();
             }
             Some(Query::Bodies(stubs, answer)) => {

@@ -82,6 +82,9 @@ pub(crate) struct EventLoop {
     /// Queries, such as those for the replica's status.
     pub(super) queries: mpsc::Receiver<Query>,
     pub(super) readiness: watch::Sender<Readiness>,
+    /// Whether the replica executes operations as they happen. One that catches up, or joins a view after that, executes
+    /// hours in seconds, and the monitor must not mistake that for current traffic.
+    pub(super) keeps_pace: bool,
     /// True once the replica must stop.
     pub(super) stop: watch::Receiver<bool>,
     pub(super) service_log: ServiceLog,
@@ -251,28 +254,25 @@ impl EventLoop {
         let stopping =
             self.stopped_by.map(|_| Readiness::NotReady(Reason::Stopping, "stopping".to_owned()));
         let readiness = stopping.as_ref().unwrap_or_else(|| self.replica.readiness());
-        let mut was_behind = false;
+        let kept_pace = self.keeps_pace;
+        self.keeps_pace = match readiness {
+            Readiness::NotReady(reason, _) => kept_pace && *reason == Reason::ChangingView,
+            Readiness::Ready => true,
+        };
         self.readiness.send_if_modified(|published| {
             let changed = published != readiness;
             if changed {
-                was_behind = !keeps_pace(published);
                 published.clone_from(readiness);
             }
             changed
         });
-        if was_behind {
+        if self.keeps_pace && !kept_pace {
             self.replica.service_mut().take_activity();
         }
         if stopping.is_none() {
             self.service_log.tell(self.clock.now(), &self.replica);
         }
     }
-}
-
-/// Whether the replica executes operations as they happen. A replica that catches up executes hours in seconds, and the
-/// monitor must not mistake that for current traffic.
-fn keeps_pace(readiness: &Readiness) -> bool {
-    matches!(readiness, Readiness::Ready | Readiness::NotReady(Reason::ChangingView, _))
 }
 
 async fn stopped(stop: &mut watch::Receiver<bool>) {
