@@ -39,10 +39,14 @@ func (f *Fake) fire(one firing) {
 	s := q.schedules[one.name]
 	item := value(s.Item)
 	item.Delay = new(time.Duration)
-	// A flow frees its key for sends, but not for schedules.
-	isSkipped := item.Key != "" && slices.ContainsFunc(q.jobs, func(j *job) bool {
-		return j.hasKey(item.Key, item.KeyScope) && j.State != api.StateDead && j.hasSaved()
+	live := filter(q.jobs, func(j *job) bool {
+		return item.Key != "" && j.hasKey(item.Key, item.KeyScope) && j.State != api.StateDead
 	})
+	if len(live) == 0 {
+		q.kept[item.Key] = filter(q.kept[item.Key], func(k keptKey) bool { return !overlap(k.scope, item.KeyScope) })
+	}
+	// A flow frees its key for sends, but not for schedules.
+	isSkipped := slices.ContainsFunc(live, (*job).hasSaved)
 	if !isSkipped {
 		done, err := f.push([]api.Batch{{Queue: q.Name, Items: []api.NewItem{item}}}, nil, nil)
 		if err != nil {

@@ -32,6 +32,22 @@ func TestTheClockFiresSchedulesOnlyWithDefaults(t *testing.T) {
 	}
 }
 
+func TestAKeptKeySkipsNoFiringOnceItsJobHasEnded(t *testing.T) {
+	fake, runs := ftqueuetest.NewWith(t, switched), 0
+	worker := ftqueue.NewWorker(fake.Client, ftqueue.WorkerConfig{Concurrency: 1})
+	task.Handle(worker, func(context.Context, *ftqueue.Job, args) error { runs++; return nil })
+	worker.SetQueue(api.SetQueueRequest{Queue: "default", Policy: &api.Policy{KeepKeys: new(24 * time.Hour)}})
+	worker.Schedule("often", "@every 10s", task.With(args{}, ftqueue.Key("k"), ftqueue.Queue("default")))
+	fake.Run(worker)
+	for range 3 {
+		fake.Advance(time.Minute)
+		fake.Run(worker)
+	}
+	if runs != 3 {
+		t.Error(runs)
+	}
+}
+
 func TestALongAdvanceFiresOnlyTheLastTimes(t *testing.T) {
 	for _, cron := range []string{"@every 1s", "* * * * *"} {
 		fake := ftqueuetest.NewWith(t, switched)

@@ -364,6 +364,17 @@ def test_a_fake_fires_schedules_when_its_clock_advances(ftqueue_fake, options, f
     assert all(time.minute == 30 for time in times)
 
 
+@pytest.mark.parametrize("setting", ["keep_keys", "key_window"])
+def test_a_kept_key_skips_no_firing_of_a_fake_once_its_job_has_ended(ftqueue_fake, setting):
+    app, runs = ftqueue.App(**NEW), []
+    app.queue("default", **{setting: 86_400})
+    app.task(lambda job: runs.append(1), name="keyed", cron="* * * * *", key="one")
+    for _ in range(3):
+        ftqueue_fake.advance(120)
+        ftqueue_fake.run(app)
+    assert len(runs) == 3
+
+
 def test_a_handler_of_events_is_told_how_to_get_its_attempts(shared, caplog):
     app = ftqueue.App(name="shop", defaults="0.6")
     app.task(lambda job: None, name="audit", topics="order.*", max_attempts=25)

@@ -387,14 +387,6 @@ def test_max_backoff_slows_down_a_task_that_fails(app):
     assert starts[4] - starts[2] >= 1.4
 
 
-def test_a_schedule_whose_key_is_kept_gets_a_warning(app, caplog):
-    app.task(lambda job: None, name="keyed", cron="0 3 * * *", key="k")
-    app.task(lambda job: None, name="plain", cron="0 3 * * *")
-    app.queue("default", keep_keys=30 * 86_400)
-    app.declare()
-    assert [message.partition(",")[0] for message in caplog.messages] == ["schedule 'keyed' has a key"]
-
-
 def test_schedules_are_declared_and_pruned(client):
     before, after = ftqueue.App(), ftqueue.App()
     for app in (before, after):

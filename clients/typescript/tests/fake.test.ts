@@ -131,6 +131,19 @@ test("a key skips the fake's firings, they have a bound, and without the switch 
   }
 });
 
+test("a kept key skips no firing of the fake once its job has ended", async () => {
+  const { app } = newApp({ defaults: "0.6" });
+  const [fake, times] = [new Fake(app), [] as unknown[]];
+  const task = app.task("keyed", (_, job) => times.push(job.item.dueTime), { key: "7" });
+  task.schedule("@every 1m", {});
+  app.queue(task.queue, { keepKeys: "1d" });
+  for (let round = 0; round < 3; round++) {
+    fake.advance("2m");
+    await fake.run();
+  }
+  assert.equal(times.length, 3);
+});
+
 test("a burst is saved up, and the rate's count still holds", async () => {
   const { app, queue, fake } = faked("0.6");
   let runs = 0;

@@ -31,7 +31,6 @@ mod search;
 mod send;
 mod settings;
 mod signal;
-mod skips;
 mod subscriptions;
 mod tables;
 mod tasks;

@@ -117,10 +117,6 @@ pub(super) struct PolicyArguments {
 }
 
 impl PolicyArguments {
-    pub(super) fn keeps_keys(&self) -> bool {
-        self.keep_keys.is_some() || self.key_window.is_some()
-    }
-
     /// Whether it sets a rate without saying what becomes of its burst.
     pub(super) fn omits_burst(&self) -> bool {
         let omits = |rate: Option<Rate>, burst: Option<u32>| {

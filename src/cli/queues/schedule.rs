@@ -155,7 +155,6 @@ async fn set(arguments: SetArguments) -> io::Result<Exit> {
     let schedule = NewSchedule::new(cron, job).time_zone(time_zone.unwrap_or_default());
     match caller.client.set_schedule(&of.queue, &name, schedule).await {
         Ok(set) => {
-            super::skips::warn_for_schedule(&caller.client, &set.answer).await;
             let next = local(set.answer.next_time, &set.answer);
             let text = format!("{} of {}: next {next}", shown_apart(&name), named(&of.queue));
             show_set(&caller, text, &set.answer)
@@ -223,7 +222,7 @@ async fn list(ListArguments { queue, connection, output }: &ListArguments) -> io
             table.add_row(&row[hidden..]);
         }
         writeln!(io::stdout(), "{}", table.trim_fmt())?;
-        schedules.iter().for_each(|it| super::skips::tell_of(it, |time| local(time, it)));
+        schedules.iter().for_each(|it| tell_of_skips(it, |time| local(time, it)));
     }
     Ok(Exit::Ok)
 }
@@ -341,4 +340,18 @@ fn local(time: Option<SystemTime>, schedule: &Schedule) -> String {
     let form =
         if is_interval(&schedule.cron) { "%Y-%m-%d %H:%M:%S %Z" } else { "%Y-%m-%d %H:%M %Z" };
     time.to_zoned_datetime(zone).strftime(form).to_string()
+}
+
+/// Tells how often a schedule was skipped, if it was. `local` writes a time.
+fn tell_of_skips(schedule: &Schedule, local: impl Fn(Option<SystemTime>) -> String) {
+    let times = match schedule.skipped {
+        0 => return,
+        1 => "once".to_owned(),
+        count => format!("{count} times"),
+    };
+    let (name, last) = (shown_apart(&schedule.name), local(schedule.last_skipped_time));
+    let queue = named(&schedule.queue);
+    tell(&format!(
+        "{name} of {queue} was skipped {times} because its key was taken, last at {last}"
+    ));
 }

@@ -142,10 +142,6 @@ pub(super) async fn set(arguments: SetArguments) -> io::Result<Exit> {
     };
     match set {
         Ok(queue) => {
-            if policy.keeps_keys() {
-                let schedules = super::schedule::all(&caller.client, &queue.name).await;
-                super::skips::warn_for_queue(&queue, &schedules.unwrap_or_default());
-            }
             if let Some(dead_queue) = &policy.dead_queue {
                 warn_if_missing(&caller, dead_queue).await;
             }

@@ -55,14 +55,17 @@ export class Pushes {
     return { ids, skipped: ids.filter((id) => !id).length, stored: copies.filter((it) => !it.isSkipped).length, dropped };
   }
 
-  /** Pushes a schedule's job, unless its key is taken or its queue is full. */
+  /** Pushes a schedule's job, unless a live job has taken its key or its queue is full. */
   fire({ queue = "", item = {} }: api.ScheduleInput): void {
     const plan: Plan = { queue, job: this.#newJob(item, "") };
     plan.job.item.dueTime = new Date(this.store.now);
-    if (item.key) this.#askKey(plan, []);
-    const isFlow = (it: Stored) => !isDead(it) && hasSaved(it);
-    const hasFlow = item.key && withKey(this.store.queues.get(queue), plan.job.item).some(isFlow);
-    if (!hasFlow && !this.#overflows(queue, [plan], [])) this.#add(plan);
+    const { key, keyScope } = plan.job.item;
+    const stored = this.store.queues.get(queue);
+    const live = key ? withKey(stored, plan.job.item).filter((it) => !isDead(it)) : [];
+    const others = stored?.kept.get(key)?.filter((it) => !sharesKey(keyScope, it.keyScope));
+    if (others && !live.length) stored?.kept.set(key, others);
+    if (key) this.#askKey(plan, []);
+    if (!live.some(hasSaved) && !this.#overflows(queue, [plan], [])) this.#add(plan);
   }
 
   #newJob({ delay, ttl, maxAge, text, ...fields }: api.NewItemInput, topic: string, parent?: Stored): Stored {

@@ -30,6 +30,9 @@ impl Model {
         let item =
             Content::with_options(now, &options, schedule.item.headers(), schedule.item.body());
         let line = self.line(&queue).unwrap();
+        if let Some(key) = key_of(&options).filter(|_| at > schedule.last) {
+            line.free_for_firing(key);
+        }
         let is_taken = line.skips(&options);
         let overlaps =
             at > schedule.last && key_of(&options).is_some_and(|key| line.has_flow_with(key));

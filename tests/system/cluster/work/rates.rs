@@ -1,4 +1,4 @@
-//! Rates, expiry after a failure, and schedules whose keys are kept.
+//! Rates, and expiry after a failure.
 
 use ftqueue::testing::proto::queues_client::QueuesClient;
 use ftqueue::testing::proto::{Policy, Rate, ReceiveRequest, SetQueueRequest};
@@ -114,22 +114,4 @@ async fn an_item_that_expires_keeps_its_last_error() {
     ok(&cluster, &["release", &item["lease"].to_string(), "--error", "no route"]);
     until("it is dead", || peek(&cluster).iter().all(|item| item["state"] == "dead"));
     assert_eq!(peek(&cluster).pop().unwrap()["last_error"], "expired; last error: no route");
-}
-
-#[tokio::test]
-async fn keys_that_are_kept_past_the_next_firing_get_a_warning() {
-    let cluster = with_items(0).await;
-    let schedule =
-        |name, more| [&["schedule", "set", "q", name, "0,5 0 29 2 *"][..], more].concat();
-    let warns = |line: &[&str]| {
-        let (exit, _, said) = run(&cluster, line);
-        let expected = "warning: the schedule keyed will skip firings: they can be 5m apart, but q keeps its key for 30d";
-        assert!(exit == 0 && said.starts_with(expected) && said.lines().count() == 1, "{said}");
-    };
-    ok(&cluster, &schedule("keyed", &["--key", "k"]));
-    ok(&cluster, &schedule("plain", &[]));
-    ok(&cluster, &words("set q --keep-keys 4m"));
-    warns(&words("set q --keep-keys 30d"));
-    warns(&schedule("keyed", &["--key", "k"]));
-    ok(&cluster, &schedule("plain", &[]));
 }

@@ -60,10 +60,11 @@ class Calendar:
 
     def _push(self, schedule: pb.Schedule, at: float) -> None:
         store, last_id = self._store, self._store.queues[schedule.queue].last_id
-        holders = (
-            store.with_key(schedule.queue, schedule.item.key, schedule.item.key_scope) if schedule.item.key else ()
-        )
-        if not any(it.status != "dead" and it.has_begun_flow for it in holders):
+        key, scope = schedule.item.key, schedule.item.key_scope
+        live = [it for it in store.with_key(schedule.queue, key, scope) if it.status != "dead"] if key else []
+        if not live:
+            store.queues[schedule.queue].free(key, scope)
+        if not any(it.has_begun_flow for it in live):
             with contextlib.suppress(Full):
                 self._pushes.push([pb.Batch(queue=schedule.queue, items=[schedule.item])])
         if store.queues[schedule.queue].last_id == last_id:

@@ -100,6 +100,9 @@ class Queue:
     def keep(self, item: pb.Item, until: float) -> None:
         self._kept.setdefault(item.key, {})[item.key_scope] = (until, item.replace)
 
+    def free(self, key: str, scope: str) -> None:
+        self._kept[key] = {its: kept for its, kept in self._kept.get(key, {}).items() if not share_key(its, scope)}
+
     def is_kept(self, item: pb.Item, now: float) -> bool:
         """Whether a job that is gone, or a window, skips this one."""
         return any(

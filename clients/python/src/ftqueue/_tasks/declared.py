@@ -122,14 +122,11 @@ class Declared:
         self, session: Session, queue: str, before_settings: Callable[[], Steps[None]] | None = None
     ) -> list[Declaration]:
         """Its settings, subscriptions and schedules, in that order."""
-        keep_keys = 0.0
 
         def set_queue() -> Steps[None]:
-            nonlocal keep_keys
             if before_settings:
                 yield from before_settings()
             stored = yield from queues.set_queue(session, queue, **self.settings[queue])
-            keep_keys = (stored.policy.key_window or stored.policy.keep_keys) if stored.policy else 0
             for name in sorted(names_of(self.settings[queue])) if stored.overrides else ():
                 if stored.overrides and name in stored.overrides.settings:
                     log.info("%s of queue %r is overridden: the app's value returns when that is cleared", name, queue)
@@ -138,13 +135,6 @@ class Declared:
             # A worker that has never needed a permission there must still start.
             with contextlib.suppress(Denied):
                 yield from queues.set_queue(session, target)
-
-        def set_schedule(schedule: NewSchedule) -> Steps[None]:
-            yield from schedule.store(session, self.tasks)
-            # No two firings of a cron with five fields are closer than a minute.
-            if schedule.item.key and keep_keys >= (check_cron(schedule.cron).every or 60):
-                message = "schedule %r has a key, so it skips each firing within %d s after a job: queue %r keeps keys"
-                log.warning(message, schedule.name, keep_keys, queue)
 
         found = []
         if queue in self.settings:
@@ -155,7 +145,7 @@ class Declared:
             subscribe = partial(topics.subscribe, session, queue, pattern, lossy=lossy)
             found.append(Declaration(queue, f"the subscription {pattern!r}", subscribe))
         for name, schedule in self.schedules(queue).items():
-            found.append(Declaration(queue, f"the schedule {name!r}", partial(set_schedule, schedule)))
+            found.append(Declaration(queue, f"the schedule {name!r}", partial(schedule.store, session, self.tasks)))
         return found
 
     def prune(self, session: Session, queue: str) -> Steps[None]:

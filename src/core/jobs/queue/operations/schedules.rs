@@ -80,6 +80,7 @@ impl Queues {
             let item = &schedule.item;
             let options = ItemOptions { due_time: Some(at), ..item.options() };
             let items = [Content::with_options(now, &options, item.headers(), item.body())];
+            key_of(&options).into_iter().for_each(|key| self.free_for_firing(id, &key));
             let overlaps = key_of(&options).is_some_and(|key| self.has_flow_with(id, &key));
             match (!overlaps)
                 .then(|| self.store(&[], std::iter::once((&*queue, &items[..])), Leeway::None))
@@ -101,6 +102,16 @@ impl Queues {
             Schedule { next, last: schedule.last.max(at), ..schedule },
             next.time,
         );
+    }
+
+    /// All firings have one key. If it stayed kept once its job has ended, the schedule would fire only once in that time.
+    fn free_for_firing(&mut self, id: QueueId, key: &Key) {
+        let queue = self.queues.get(&id).filter(|it| it.settings().key_time() > 0);
+        if self.level >= Level::SIGNALS
+            && queue.is_some_and(|it| it.live_with(key).next().is_none())
+        {
+            self.change(id, |queue, _| queue.with_work(|work, _| work.indexes.free_key(key)));
+        }
     }
 
     /// Whether a flow has begun with this key. It frees its group while it waits, so only this keeps a schedule's flows apart.

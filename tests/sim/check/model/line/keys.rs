@@ -112,6 +112,14 @@ impl Line {
         (before - self.kept_keys.len()) as u32
     }
 
+    /// A kept key skips a firing only while a job with it lives.
+    pub(crate) fn free_for_firing(&mut self, key: Key<'_>) {
+        let has_ended = self.with_key(key).iter().all(|id| self.items[id].state == State::Dead);
+        if self.level >= Level::SIGNALS && self.key_seconds() > 0 && has_ended {
+            self.free_key(key);
+        }
+    }
+
     /// Gives how many. A run has fewer than one operation frees.
     pub(crate) fn free_keys(&mut self) -> u32 {
         std::mem::take(&mut self.kept_keys).len() as u32

@@ -115,20 +115,44 @@ fn a_dead_job_stays_until_its_handler_fits_and_each_gets_one() {
     );
 }
 
-#[test]
-fn the_flows_of_a_schedule_with_a_key_never_overlap() {
-    let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+fn with_keyed_schedule(level: Level) -> Queues {
+    let mut queues = lean_at(level, 1 << 30);
     let options = ItemOptions { key: Some("k".into()), ..in_group("g") };
     let ([name, cron, zone], next) = (["s", "c", "z"].map(Into::into), Occurrence::default());
     let item = Content::with_options(1, &options, Vec::new(), b"");
     let schedule = Schedule { name, cron, zone, item, next, last: 0, skips: Skips::default() };
     call(&mut queues, JobOp::SetSchedule { queue: "q".into(), schedule }).unwrap();
-    let fire = |queues: &mut Queues, at| {
-        let (_, version, _) = queues.firings().next().unwrap();
-        internal(queues, InternalOp::Fire { version, now: at, at, next });
-        internal(queues, InternalOp::Due { now: at });
-        receive(queues, "q", 9, None)
-    };
+    queues
+}
+
+/// Gives the jobs that can then be received.
+fn fire(queues: &mut Queues, at: u64) -> Vec<Item> {
+    let (_, version, _) = queues.firings().next().unwrap();
+    internal(queues, InternalOp::Fire { version, now: at, at, next: Occurrence::default() });
+    internal(queues, InternalOp::Due { now: at });
+    receive(queues, "q", 9, None)
+}
+
+#[test]
+fn a_kept_key_skips_a_firing_only_while_its_job_lives() {
+    let day = Some(86_400);
+    for (keep_keys, key_window) in [(day, None), (None, day)] {
+        for (level, later) in [(Level::SNOOZE, 0), (Level::SIGNALS, 1)] {
+            let mut queues = with_keyed_schedule(level);
+            let changes = SettingChanges { keep_keys, key_window, ..Default::default() };
+            configure(&mut queues, "q", changes);
+            let leases = vec![fire(&mut queues, 10)[0].lease];
+            fire(&mut queues, 20);
+            assert_eq!(call(&mut queues, JobOp::Ack { leases }), NONE_LOST);
+            assert_eq!(listed(&mut queues, "q"), []);
+            assert_eq!(fire(&mut queues, 30).len(), later);
+        }
+    }
+}
+
+#[test]
+fn the_flows_of_a_schedule_with_a_key_never_overlap() {
+    let mut queues = with_keyed_schedule(Level::HIGHEST);
     let first = fire(&mut queues, 10).remove(0);
     // This one is stored, because nothing shows yet that the first is a flow.
     assert_eq!(fire(&mut queues, 20), []);
