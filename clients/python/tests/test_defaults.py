@@ -242,6 +242,26 @@ def test_arguments_follow_their_annotations_also_in_jobs_from_before(ftqueue_fak
     assert got[1:] == [(UUID, str)]
 
 
+@pytest.mark.parametrize(("options", "work", "left"), [(NEW, None, 1), (NEW, True, 0), ({}, None, 0)])
+def test_a_worker_acks_no_job_of_another_language(shared, options, work, left):
+    app = ftqueue.App(**options)
+    client = app.client
+    app.queue("pdf", work=work)
+
+    @app.task(queue="pdf")
+    def render(job, page):
+        """A worker in Go has this task."""
+        ...
+
+    @app.task
+    def order(job):
+        render.send(page=7)
+
+    order.send()
+    app.run(until_empty=True)
+    assert (counts(client, "default"), counts(client, "pdf")) == ((0, 0, 0, 0), (left, 0, 0, 0))
+
+
 @pytest.mark.parametrize(("settings", "attempts"), [(None, 1), ({}, 1), ({"work": True}, 2)])
 def test_dead_letters_are_not_worked_on(fake_or_shared, caplog, settings, attempts):
     app, runs = ftqueue.App(**NEW), []

@@ -165,7 +165,7 @@ class _Child:
             for name, it in app.tasks.items()
         }
         settings, takes_hangup = app.client._session.shared.settings, signal.getsignal(signal.SIGHUP) != signal.SIG_DFL
-        return Ready(settings, tasks, app._queues(), app._declared, self._options, takes_hangup)
+        return Ready(settings, tasks, app._served(self._options), app._declared, self._options, takes_hangup)
 
     def _handle_signals(self, loop: asyncio.AbstractEventLoop) -> None:
         """systemd signals all processes of a service, so a signal must not end the jobs."""

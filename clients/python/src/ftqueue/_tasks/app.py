@@ -26,6 +26,7 @@ from .result_task import ResultDecorator, ResultTask
 from .results import Bounds
 from .rules import LONGEST_NAME, rules_of
 from .signals import handle_signals
+from .stubs import queues_of_stubs
 from .task import Task, TaskDecorator, TaskOptions, TypedTask
 from .undo import remember_all
 from .worker import Worker, WorkOptions
@@ -218,7 +219,7 @@ class App:
 
         Args:
             work: Whether workers without the option `queues` run its jobs, as they do by default. With `defaults`,
-                they leave a dead-letter queue alone unless a task names it.
+                they leave a dead-letter queue alone unless a task names it, and one whose tasks have the body `...`.
         """
         self._declared.add_queue(name, settings)
         if work is not None:
@@ -293,7 +294,18 @@ class App:
         return run(differences(self.client._session, self._declared, self.tasks, self._all_queues(), self._queues()))
 
     def _worker(self, options: WorkOptions) -> Worker:
-        return Worker((self.client, self.async_client), self.tasks, self._queues(), self._declared, options)
+        return Worker((self.client, self.async_client), self.tasks, self._served(options), self._declared, options)
+
+    def _served(self, options: WorkOptions) -> list[str]:
+        """`_queues` for a real worker. The fake runs stubs too, because it has no other program."""
+        declared = self._declared
+        if not declared.has_new_defaults or options.get("queues") is not None:
+            return self._queues()
+        foreign = queues_of_stubs(self.tasks.values()) - declared.works.keys()
+        for queue in sorted(foreign):
+            message = "queue %r is left to other workers: its tasks have the body `...`. To work on it, give work=True"
+            log.info(message, queue)
+        return [queue for queue in self._queues() if queue not in foreign]
 
     def _queues(self) -> list[str]:
         """Those that a worker serves by default."""
