@@ -248,10 +248,8 @@ def test_a_worker_acks_no_job_of_another_language(shared, options, work, left):
     client = app.client
     app.queue("pdf", work=work)
 
-    @app.task(queue="pdf")
-    def render(job, page):
-        """A worker in Go has this task."""
-        ...
+    @app.task(queue="pdf", on_failure=lambda job, failure, arguments: None)
+    def render(job, page): ...
 
     @app.task
     def order(job):
