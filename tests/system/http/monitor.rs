@@ -110,10 +110,10 @@ async fn a_stage_that_waits_for_the_next_is_not_said_to_lack_workers() {
     });
     until(port, "/queue.json?name=first", |it| {
         port.post("Queues/Commit", &commit.to_string());
-        it["queue"]["demand"] == "1"
+        it["queue"]["demand"] == 1
     });
     until(port, "/queue.json?name=first", |it| it["queue"]["hindrance"] != "next_queue_full");
-    until(port, "/queue.json?name=first", |it| it["queue"]["demand"] == "2");
+    until(port, "/queue.json?name=first", |it| it["queue"]["demand"] == 2);
 }
 
 #[tokio::test]
