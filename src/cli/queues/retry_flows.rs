@@ -1,12 +1,12 @@
 //! The parts of flows that `retry --failed` leaves out, because of another job of their flow.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use super::bulk::Bulk;
 use super::flows::counted;
 use super::retry_clashes::{cure, unfinished_in};
 use super::visits::visit;
-use super::{jobs, tell};
+use super::{jobs, named, tell};
 use crate::client::{CallError, Client, Filter, ItemState, Job, QueueInfo, Selection};
 
 /// A job's queue and id.
@@ -15,6 +15,7 @@ type Place = (String, u64);
 #[derive(Default)]
 struct Node {
     parent: Option<Place>,
+    is_dead: bool,
     is_cancelled: bool,
 }
 
@@ -54,11 +55,12 @@ async fn look_up(client: &Client, (queue, id): &Place) -> Result<Node, CallError
         }
         found => found?.answer,
     };
-    let is_cancelled = job.state == ItemState::Dead && job.last_error == "cancelled";
-    Ok(Node { parent: parent_of(&job), is_cancelled })
+    let is_dead = job.state == ItemState::Dead;
+    let is_cancelled = is_dead && job.last_error == "cancelled";
+    Ok(Node { parent: parent_of(&job), is_dead, is_cancelled })
 }
 
-/// Leaves out the children below a cancelled job. Nothing would use their work, or undo it.
+/// Leaves out the children below a cancelled job. Nothing would use their work, or undo it. Tells of other flows that stay dead.
 pub(super) async fn leave_out_cancelled(
     bulk: &Bulk<'_>,
     (info, filter): (&QueueInfo, &Filter),
@@ -70,10 +72,24 @@ pub(super) async fn leave_out_cancelled(
         visit(client, (bulk.queue, chosen), filter, note).await?;
     }
     let (mut lineage, mut left_out) = (Lineage::default(), Vec::new());
+    let mut tops = BTreeSet::new();
     for (id, parent) in children {
-        if lineage.any_from(client, parent, |_, it| it.is_cancelled).await? {
-            left_out.push(id);
+        let mut top = None;
+        let is_cancelled = |place: &Place, it: &Node| {
+            top = it.is_dead.then(|| place.clone()).or(top.take());
+            it.is_cancelled
+        };
+        match lineage.any_from(client, parent, is_cancelled).await? {
+            true => left_out.push(id),
+            false => tops.extend(top),
         }
+    }
+    tops.retain(|(queue, id)| queue != bulk.queue || chosen.ids().binary_search(id).is_err());
+    if let Some((queue, id)) = tops.first() {
+        let (flows, queue) = (counted(tops.len() as u64, "flow", "flows"), named(queue));
+        bulk.caller.hint(&format!(
+            "this leaves {flows} dead: retry the parents too, with `ftqueue retry {queue} --failed` or `ftqueue retry {queue} {id} --with-children`"
+        ));
     }
     if !left_out.is_empty() {
         let count = jobs(left_out.len() as u64);

@@ -186,6 +186,22 @@ async fn failed_retries_no_child_of_a_cancelled_flow() {
 }
 
 #[tokio::test]
+async fn a_retry_of_failed_children_tells_of_their_dead_parent() {
+    let (cluster, client) = start().await;
+    quietly(&cluster, &["send q root"]);
+    let root = branch(&client, "q", "parts", &["1", "2"], false).await;
+    bury(&client, "parts", 2, "503").await;
+    client.release(&[root], Release::failed("a child").dead()).await.unwrap();
+    tells(
+        &cluster,
+        "retry parts --failed",
+        0,
+        &["leaves 1 flow dead", "`ftqueue retry q --failed`"],
+    );
+    assert_eq!(ok(&cluster, &words("retry q --failed")), "retried 1 job of q\n");
+}
+
+#[tokio::test]
 async fn a_cancel_with_children_reaches_those_that_a_plain_cancel_has_left() {
     let (cluster, client) = start().await;
     quietly(&cluster, &["send q --group g parent"]);
