@@ -28,6 +28,13 @@ func (w *Worker) makeUp(ctx context.Context, last api.Schedule, stored map[strin
 		// All workers of the release do this, and the name makes it count once.
 		once := chosenName(fmt.Sprintf("firing/%s/%s/%d", last.Queue, name, last.LastTime.UnixMilli()), 0)
 		item.DueTime = last.LastTime
+		// As at a firing, the key that an earlier one has kept must not skip it.
+		if item.Key != "" {
+			_, err := w.client.API.FreeKey(ctx, api.FreeKeyRequest{Queue: last.Queue, Key: item.Key, KeyScope: item.KeyScope})
+			if unless(err, ErrDenied, ErrUnsupported) != nil {
+				return err
+			}
+		}
 		if _, err := w.client.store(ctx, api.Batch{Queue: last.Queue, Items: []api.NewItem{item}}, once); err != nil {
 			return err
 		}

@@ -299,6 +299,11 @@ func TestARollbackMakesUpTheFiringThatARenamedTaskHasMissed(t *testing.T) {
 			schedule := api.Schedule{Queue: s.queue, Name: "cleanup", Cron: cron, Item: s.schedules()[0].Item}
 			return must(s.client.API.SetSchedule(s.ctx, api.SetScheduleRequest{Schedule: &schedule})).Schedule
 		}
+		deploy("sweep")
+		s.set(api.SetQueueRequest{Policy: &api.Policy{KeepKeys: new(time.Hour)}})
+		must(s.client.API.Push(s.ctx, api.PushRequest{Queue: s.queue, Items: []api.NewItem{*s.schedules()[0].Item}}))
+		deploy("sweep")
+		runs = nil
 		deploy("cleanup")
 		setCron("@every 1s")
 		for s.settings().Ready == 0 {

@@ -167,6 +167,9 @@ def test_a_rollback_makes_up_the_firing_that_a_renamed_task_has_missed(client, c
         return Worker(app)
 
     deploy("sweep", cron).leave()
+    client.set_queue("default", keep_keys=3600)
+    client.push("default", [client.list_schedules("default")[0].item])
+    client.ack(client.receive("default"))
     ahead = deploy("cleanup", "0 3 29 2 *")
     back = [deploy("sweep", cron), deploy("sweep", cron)]
     # The schedule fires before the old release has taken over.

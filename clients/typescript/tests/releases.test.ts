@@ -196,6 +196,10 @@ for (const hasRun of [false, true]) {
     const { operator, name: queue, release } = shop();
     const { client } = operator;
     const jobs = async () => (await client.call("ListItems", { queue })).items;
+    await release("old").once();
+    await client.call("SetQueue", { queue, policy: { keepKeys: "1h" } });
+    await release("old").task.send({});
+    await release("old").once();
     await release("new").once();
     const [schedule] = (await client.call("ListSchedules", { queue })).schedules;
     const setCron = (cron: string) =>

@@ -238,10 +238,13 @@ async fn fire(NamedSchedule { of, name }: &NamedSchedule) -> io::Result<Exit> {
         return Ok(Exit::Refused);
     };
     let Schedule { body, headers, group, priority, key, key_scope, ttl, max_age, .. } = schedule;
-    let key = key.unwrap_or_default();
+    let (key, scope) = (key.unwrap_or_default(), key_scope.unwrap_or_default());
+    if !key.is_empty() {
+        // The last firing's kept key must not skip this one. Without the right for that, the send tells of a skip.
+        caller.client.free_scoped_key(queue, &key, &scope).await.ok();
+    }
     let job = NewJob::new(body).group(group.unwrap_or_default()).priority(priority).key(&key);
-    let job =
-        max_age.into_iter().fold(job.key_scope(key_scope.unwrap_or_default()), NewJob::max_age);
+    let job = max_age.into_iter().fold(job.key_scope(scope), NewJob::max_age);
     let job = headers.into_iter().fold(job, |job, (key, value)| job.header(key, value));
     // A schedule's jobs expect a due time. The shortest delay takes it from the cluster's clock, not from this machine's.
     let job = ttl.into_iter().fold(job, NewJob::ttl).delay(Duration::from_millis(1));

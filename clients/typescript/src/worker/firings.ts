@@ -1,6 +1,6 @@
 // A deploy or a rollback that renames a cron task can come between a firing and its job's start.
 
-import { is, isOutage } from "../client/errors.js";
+import { ignore, is, isOutage } from "../client/errors.js";
 import { chosenName } from "../client/names.js";
 import type { Schedule } from "../generated/api.js";
 import { oneLine } from "../tasks/items.js";
@@ -26,6 +26,11 @@ export async function makeUp(app: Registry, queue: string, old: string[], own: s
       for (const { name, item } of alike) {
         // All workers of the release do this, and the name makes it count once.
         const request = chosenName(`firing/${queue}/${name}/${Number(last.lastTime)}`);
+        // As at a firing, the key that an earlier one has kept must not skip it.
+        if (item?.key) {
+          const kept = { queue, key: item.key, keyScope: item.keyScope };
+          await app.client.call("FreeKey", kept).catch(ignore("PERMISSION_DENIED", "UNIMPLEMENTED"));
+        }
         await app.client.call("Push", { queue, items: [{ ...item, dueTime: last.lastTime }], request });
         app.logger.info(oneLine(`the schedule ${name} of ${queue} makes up the last firing of ${last.name}`));
       }

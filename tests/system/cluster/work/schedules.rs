@@ -122,6 +122,9 @@ async fn a_schedule_is_fired_by_hand_and_keeps_its_times() {
     let time = |key: &str| item[key].as_u64().unwrap();
     assert_eq!(time("expire_time_ms") - time("due_time_ms"), 3_600_000);
     assert_eq!(json(&cluster, &["schedule", "list", "q"]), before);
+    ok(&cluster, &["set", "q", "--keep-keys", "1d"]);
+    ok(&cluster, &["ack", &item["lease"].to_string()]);
+    assert_eq!(ok(&cluster, &fire), "2\n");
     let missing = (1, String::new(), "q has no schedule t\n".to_owned());
     assert_eq!(run(&cluster, &["schedule", "fire", "q", "t"]), missing);
 }

@@ -1,13 +1,14 @@
 """A deploy or a rollback that renames a cron task can come between a firing and its job's start."""
 
+import contextlib
 import dataclasses
 import logging
 from collections.abc import Collection
 
-from .._plain import find, items, queues
+from .._plain import find, items, pb, queues
 from .._plain.session import Session
 from .._plain.steps import Steps
-from ..errors import Denied, Full, InvalidRequest, NotFound
+from ..errors import Denied, Full, InvalidRequest, NotFound, Unsupported
 from ..values import Filter, Schedule
 from .arguments import HEADER
 
@@ -32,6 +33,11 @@ def make_up(
                 # All workers of the release do this, and the name makes it count once.
                 name = f"firing/{queue}/{each.name}/{round(last.last_time.timestamp() * 1000)}"
                 item = dataclasses.replace(each.item, due_time=last.last_time)
+                if item.key:
+                    # As at a firing, the key that an earlier one has kept must not skip it.
+                    request = pb.FreeKeyRequest(queue=queue, key=item.key, key_scope=item.key_scope)
+                    with contextlib.suppress(Denied, Unsupported, NotImplementedError):
+                        yield from session.call("FreeKey", request)
                 yield from items.push(session, queue, [item], request_id=name)
                 log.info("schedule %r of queue %r makes up the last firing of %r", each.name, queue, last.name)
     except NotFound:
