@@ -251,13 +251,14 @@ def test_a_worker_acks_no_job_of_another_language(shared, options, work, left):
     @app.task(queue="pdf", on_failure=lambda job, failure, arguments: None)
     def render(job, page): ...
 
-    @app.task
+    @app.task(on_failure=lambda job, failure, arguments: None)
     def order(job):
         render.send(page=7)
 
     order.send()
     app.run(until_empty=True)
     assert (counts(client, "default"), counts(client, "pdf")) == ((0, 0, 0, 0), (left, 0, 0, 0))
+    assert not [it for it in app._differences() if it.is_drift]
 
 
 @pytest.mark.parametrize(("settings", "attempts"), [(None, 1), ({}, 1), ({"work": True}, 2)])

@@ -119,7 +119,8 @@ class FakeCluster:
         if unknown := options.keys() - RunOptions.__annotations__.keys():
             raise TypeError(f"the fake cluster has no option {min(unknown)!r}")
         app = await self._caller.run(lambda: self._prepare(app))
-        queues, limit, attempts = options.get("queues") or app._queues(), options.get("limit", 1000), 0
+        queues = options.get("queues") or app._queues(with_stubs=True)
+        limit, attempts = options.get("limit", 1000), 0
         async with app._lifespan.running(self._caller):
             while entry := self._next(queues, options.get("skip_delays", False)):
                 if (attempts := attempts + 1) > limit:
@@ -134,7 +135,7 @@ class FakeCluster:
         app = await self._caller.run(lambda: self._prepare(app))
         queues = [name for name in self._store.queues if not name.startswith(results.queue_of(""))]
         of_task = (each for each in self._store.waiting(queues) if is_for(task, each))
-        if not (entry := next(of_task, None) if task else self._store.next_ready(app._queues())):
+        if not (entry := next(of_task, None) if task else self._store.next_ready(app._queues(with_stubs=True))):
             raise LookupError(f"no job of {task.name} waits" if task else "no job of this app is ready")
         async with app._lifespan.running(self._caller):
             await self._attempt(app, entry, raise_errors, retry_at_once=False)

@@ -296,22 +296,23 @@ class App:
     def _worker(self, options: WorkOptions) -> Worker:
         return Worker((self.client, self.async_client), self.tasks, self._served(options), self._declared, options)
 
-    def _served(self, options: WorkOptions) -> list[str]:
-        """`_queues` for a real worker. The fake runs stubs too, because it has no other program."""
-        declared = self._declared
-        if not declared.has_new_defaults or options.get("queues") is not None:
-            return self._queues()
-        foreign = queues_of_stubs(self.tasks.values()) - declared.works.keys()
-        for queue in sorted(foreign):
-            message = "queue %r is left to other workers: its tasks have the body `...`. To work on it, give work=True"
-            log.info(message, queue)
-        return [queue for queue in self._queues() if queue not in foreign]
-
-    def _queues(self) -> list[str]:
-        """Those that a worker serves by default."""
+    def _queues(self, *, with_stubs: bool = False) -> list[str]:
+        """Those that a worker serves by default. The fake runs stubs too, because it has no other program."""
         declared, of_tasks = self._declared, {task.queue for task in self.tasks.values()}
-        spared = declared.only_for_dead_letters(of_tasks) if declared.has_new_defaults else ()
+        spared: set[str] = set()
+        if declared.has_new_defaults:
+            spared.update(declared.only_for_dead_letters(of_tasks))
+            spared.update(() if with_stubs else queues_of_stubs(self.tasks.values()))
         return [queue for queue in self._all_queues() if declared.works.get(queue, queue not in spared)]
+
+    def _served(self, options: WorkOptions) -> list[str]:
+        """The same for a worker that starts. It says what it leaves out."""
+        served = self._queues()
+        for queue in self._queues(with_stubs=True) if options.get("queues") is None else ():
+            if queue not in served:
+                message = "queue %r is left to other workers: its tasks have the body `...`. Else give it work=True"
+                log.info(message, queue)
+        return served
 
     def _all_queues(self) -> list[str]:
         return list(dict.fromkeys([*(task.queue for task in self.tasks.values()), *self._declared.queue_names()]))
