@@ -13,6 +13,12 @@ import { newApp, startCluster, until } from "./support.ts";
 const cluster = await startCluster(3);
 const push = { queue: "plain", items: [{ text: "hi" }] };
 
+test("half a character in a key fails no push", async () => {
+  const { app, queue } = newApp(cluster.options);
+  const { ids } = await app.client.call("Push", { queue, items: [{ key: "a😀".slice(0, 2) }] });
+  assert.equal(ids.length, 1);
+});
+
 async function listen(server: Server, port = 0, host = "127.0.0.1"): Promise<string> {
   await once(server.listen(port, host), "listening");
   return `${host}:${(server.address() as AddressInfo).port}`;

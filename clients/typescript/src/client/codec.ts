@@ -17,6 +17,8 @@ export function encode(kind: string, value: unknown, leftOut?: readonly string[]
   if (kind === "Timestamp") return (value as Date).toISOString();
   // JSON would have null, which means that the field is not set.
   if (kind === "number" && !Number.isFinite(value)) return String(value);
+  // `slice` can leave half a character, which the server would refuse. UTF-8 replaces it in the same way.
+  if (kind === "string" && typeof value === "string") return value.toWellFormed();
   const fields = MESSAGES[kind];
   if (!fields) return value;
   const message: Fields = {};
