@@ -76,7 +76,9 @@ pub(super) async fn leave_out_cancelled(
     for (id, parent) in children {
         let mut top = None;
         let is_cancelled = |place: &Place, it: &Node| {
-            top = it.is_dead.then(|| place.clone()).or(top.take());
+            if it.is_dead {
+                top = Some(place.clone());
+            }
             it.is_cancelled
         };
         match lineage.any_from(client, parent, is_cancelled).await? {
