@@ -40,6 +40,20 @@ fn suits(route: &str, setup: &Setup, ending: &str) -> bool {
     !(has(route, "SetSchedule") && setup.job.key.is_some() && is_flow)
 }
 
+/// No kept key skips a firing once its job has ended. So job 3 always runs, and so does a job 2 that is sent after a death.
+fn by_route(usual: &str, route: &str, setup: &Setup, ending: &str) -> String {
+    let has_window = setup.queue.key_window.is_some();
+    let keeps_keys = has_window || setup.queue.keep_keys.is_some();
+    let mut jobs = Vec::from_iter(usual.split_whitespace());
+    if has(route, "SetSchedule") && keeps_keys && !jobs.contains(&"3") {
+        jobs.insert(jobs.iter().take_while(|it| !it.contains(':')).count(), "3");
+        if has_window && ending == "resend" {
+            jobs.insert(0, "2");
+        }
+    }
+    jobs.join(" ")
+}
+
 #[test]
 fn each_pair_ends_as_users_expect() {
     let neutral = || FEATURES.iter().filter(|(.., differences)| differences.is_empty());
@@ -59,7 +73,8 @@ fn each_pair_ends_as_users_expect() {
                     |route| {
                         let pair = format!("{name} ({mix}), {ending}, by {route}");
                         let outcome = Story::play(&pair, Setup::of(features), route, *end);
-                        (normal(&outcome) != normal(expected))
+                        let expected = by_route(expected, route, &setup, ending);
+                        (normal(&outcome) != normal(&expected))
                             .then(|| format!("{pair}: {outcome:?}, not {expected:?}"))
                     },
                 ));

@@ -151,7 +151,7 @@ pub(super) const FEATURES: &[Feature] = &[
     ("NewItem.replace Policy.key_window", |it| it.debounced().queue.key_window = Some(300), LATEST_WINS),
 ];
 
-/// How jobs come, and how workers call. No route changes an outcome. The last two call as the SQS port does.
+/// How jobs come, and how workers call. No route changes an outcome, except that a schedule ignores kept keys. The last two call as the SQS port does.
 pub(super) const ROUTES: &[&str] = &[
     "Push Release.leases Receive.worker",
     // The calendar ends its delays.
