@@ -20,7 +20,8 @@ const text = (most = 6) => some(() => ['"', "\\", "\n", "é", "😀", "\ud800", 
 
 test("seeded messages survive the codec", () => {
   const scalars: Record<string, () => unknown> = {
-    string: text,
+    // Half a character cannot be sent: client.test.ts has that case.
+    string: () => text().toWellFormed(),
     number: () => below(19) - 9,
     boolean: () => below(2) > 0,
     bigint: () => 2n ** BigInt(below(65)) - 1n,
