@@ -74,10 +74,6 @@ pub(super) enum Simple<'a> {
 }
 
 impl FilterArguments {
-    pub(super) fn has_key_or_error(&self) -> bool {
-        self.key.is_some() || self.error.is_some()
-    }
-
     pub(super) fn state(&self) -> Option<ItemState> {
         ItemState::ALL.into_iter().find(|state| Some(state.name()) == self.state.as_deref())
     }

@@ -1,6 +1,6 @@
 //! `ftqueue retry` and `cancel`: jobs get another attempt, or none.
 
-use std::io::{self, IsTerminal as _};
+use std::io;
 
 use clap::Args;
 
@@ -26,8 +26,8 @@ revives no job that was cancelled or has expired. A filter narrows it down.
 Without --failed, ids or a filter, it takes all dead jobs in the queue, also cancelled and expired ones, but no dead letters. Otherwise \
 it also moves dead letters back: those of NAME, and those in NAME. They get new ids.
 
-With --now, jobs that wait for their retry or their due time become ready too, and so do flows that sleep. Without ids, --key or --error, it asks \
-first. A script needs --yes only if it has no filter but --state.
+With --now, jobs that wait for their retry or their due time become ready too, and so do flows that sleep. Unless ids or a filter narrow that down, it asks \
+first; a script must pass --yes.
 
 --with-children and --from-start take ids, or --key for the newest job with that key. With any other filter, --with-children \
 retries the flows of the dead parents that it finds, and no other job.
@@ -167,9 +167,7 @@ async fn retry_chosen(mut bulk: Bulk<'_>, arguments: &RetryArguments) -> io::Res
     }
     let question: fn(&str) -> String =
         |items| format!("Run {items} now, even those that sleep or are due much later?");
-    // Released scripts pass any filter without --yes.
-    let asks = is_all || io::stdin().is_terminal() && !filter.has_key_or_error();
-    bulk.by_filter((filter, states), consent, (now && asks).then_some(question)).await
+    bulk.by_filter((filter, states), consent, (now && is_all).then_some(question)).await
 }
 
 /// Says how many of the dead jobs that match have not failed.

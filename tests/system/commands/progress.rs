@@ -38,29 +38,3 @@ fn backups_and_restores_show_bars_only_to_people() {
         assert_eq!((exit, complaints.as_str()), (0, ""));
     }
 }
-
-#[test]
-fn a_person_is_asked_before_a_retry_runs_jobs_that_have_not_failed() {
-    let cluster = DevCluster::start(1, &[]);
-    let endpoint = cluster.endpoint(0);
-    let send = [
-        "send",
-        "q",
-        "x",
-        "--group",
-        "g",
-        "--key",
-        "k",
-        "--delay",
-        "30d",
-        "--endpoints",
-        &endpoint,
-    ];
-    assert_eq!(run(&send).0, 0);
-    let retry =
-        |filter| on_a_terminal(&format!("retry q --now {filter} --endpoints {endpoint} || true"));
-    let shown = retry("--group g");
-    assert!(shown.contains("due much later?") && shown.contains("nothing was retried"), "{shown}");
-    let shown = retry("--key k");
-    assert!(shown.contains("retried 1 job"), "{shown}");
-}
