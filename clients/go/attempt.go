@@ -20,7 +20,7 @@ const grace = 5 * time.Second
 
 // newJob holds the item's lease from now on, and returns the job's context.
 func (w *Worker) newJob(item api.Item) (context.Context, *Job) {
-	job := &Job{Item: item, worker: w, handler: w.handlerOf(&item)}
+	job := &Job{Item: item, worker: w, handler: w.handlerOf(&item), ended: make(chan struct{})}
 	job.Task = cmp.Or(job.handler.defaults.Task, shortened(item.Headers[taskHeader]))
 	job.saver.version, job.saver.children = value(item.Saved).Version, value(value(item.Saved).Children)
 	job.saver.size = len(value(item.Saved).Checkpoint)
@@ -65,8 +65,13 @@ func (w *Worker) start(ctx context.Context, job *Job) {
 		defer w.update(func() { w.held--; w.settled++ })
 		defer w.keeper.drop(job)
 		defer job.stop(nil)
+		// Two attempts must not overlap. The earlier one is stopped, so this takes its grace period at most.
+		if job.earlier != nil {
+			<-job.earlier
+		}
 		err := job.supervise(ctx)
 		w.update(func() { job.hasEnded = true })
+		close(job.ended)
 		w.settle(ctx, job, err)
 	}()
 }
@@ -100,6 +105,9 @@ func (j *Job) supervise(ctx context.Context) (err error) {
 			ended <- err
 		}()
 		err = recovering(func() error {
+			if j.earlier != nil && ctx.Err() != nil {
+				return &ending{error: context.Cause(ctx), untried: true, notBegun: true, silent: true}
+			}
 			if j.handler.isSpent(j.Attempts) {
 				// The cluster counts the delivery of each job that a worker rejects, so the error must explain that number.
 				last := cmp.Or(j.LastError, "no attempt is left")

@@ -28,6 +28,8 @@ type Job struct {
 	hasEnded bool
 	// Whether the function has returned. The same mutex guards it.
 	hasReturned bool
+	// ended is closed when hasEnded is set. earlier is that of the job's previous attempt, if this worker still held it.
+	ended, earlier chan struct{}
 
 	mu sync.Mutex
 	// How the run ends, whatever the function returns.

@@ -29,6 +29,7 @@ func (k *keeper) hold(job *Job) {
 	// A job has one lease at a time. After a cancel and a quick retry, nothing else shows the loss before the next renewal.
 	if earlier := k.latest[id]; earlier != nil {
 		earlier.stop(ErrLeaseLost)
+		job.earlier = earlier.ended
 	}
 	k.latest[id] = job
 	k.leases[job.Lease] = &lease{job, max(value(job.TimeLeft), time.Second), now, now}

@@ -87,6 +87,21 @@ def test_a_cancel_ends_the_job_and_the_worker_goes_on(bench):
     assert runs_in_turn(bench) == [(cancelled, 1), (other, 1)]
 
 
+# Python's workers wait for the earlier attempt without a limit, and those of Rust and the shell end it.
+@only("go", "typescript")
+def test_a_retry_right_after_a_cancel_begins_only_after_the_grace_period_of_the_earlier_attempt(bench):
+    bench.set(lease=3600)
+    [id] = bench.send("deaf")
+    bench.start()
+    bench.until("it runs", bench.begun)
+    for action in ("cancel", "retry"):
+        bench.client.change_items(QUEUE, action, [id])
+    bench.until("it begins again", lambda: bench.begun() == [id, id])
+    assert "and still runs" in bench.log()
+    bench.open()
+    assert bench.until_settled() == []
+
+
 @only("go", "typescript")
 def test_a_signal_that_a_wrapper_repeats_does_not_force_the_stop(bench):
     [id] = bench.send("hold")

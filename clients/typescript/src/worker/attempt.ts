@@ -51,6 +51,8 @@ export class Attempt {
   /** Ends with the function, which can ignore its signal. */
   running?: Promise<void>;
   stopped?: Stop;
+  /** That of the job's previous attempt, if its function still ran in this worker at the delivery. */
+  earlierLease?: bigint;
   /** Whether the job's function was called. */
   hasBegun = false;
   readonly #abort = new AbortController();

@@ -263,8 +263,8 @@ export class Worker {
       const receiving = this.#receive(queues, suspect || this.#pace.pause ? 1 : Math.min(free, MAX_JOBS));
       this.#receiving = receiving.catch(() => {});
       const items = await receiving;
-      this.#stopEarlier(items ?? []);
       let attempts = (items ?? []).map((item) => new Attempt(this.app, item, this.#draining.signal));
+      this.#stopEarlier(attempts);
       for (const attempt of attempts) this.#held.set(attempt.item.lease, attempt);
       if (this.#hasSuspect) attempts = await this.#passOnFragile(attempts);
       suspect = attempts.find(({ item, isSpent }) => isSuspect(item) && !isSpent);
@@ -329,9 +329,14 @@ export class Worker {
   }
 
   /** A job has one lease at a time. After a cancel and a quick retry, nothing else shows the loss before the next renewal. */
-  #stopEarlier(items: Item[]): void {
-    const ids = new Set(items.map(({ id }) => id));
-    for (const held of this.#held.values()) if (ids.has(held.item.id) && items.some((item) => held.isOf(item))) held.stop("lost");
+  #stopEarlier(received: Attempt[]): void {
+    const ids = new Set(received.map(({ item }) => item.id));
+    for (const held of this.#held.values()) {
+      const next = ids.has(held.item.id) && received.find(({ item }) => held.isOf(item));
+      if (!next) continue;
+      held.stop("lost");
+      if (held.running) next.earlierLease = held.item.lease;
+    }
   }
 
   /** A crash costs an attempt of each job that the process holds. So it holds no other, and asks for none. */
@@ -368,6 +373,9 @@ export class Worker {
 
   async #start(attempt: Attempt): Promise<void> {
     this.#pace.started();
+    const { earlierLease } = attempt;
+    // Two attempts must not overlap. The earlier one is stopped, so this takes its grace period at most.
+    if (earlierLease) await this.#until(() => !this.#held.has(earlierLease));
     // Each job begins in a turn of its own, so that a blocking one does not use up the time limit of the next.
     await nextTurn();
     if (this.#isDraining || this.#isStuck || attempt.stopped || this.#keeper?.claim(attempt.item.lease) === false)
