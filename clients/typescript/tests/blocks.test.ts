@@ -111,6 +111,23 @@ describe("a worker", { concurrency: true }, () => {
     assert.deepEqual(await run(), [1, null]);
   });
 
+  test("outlasts a wait, its timeout and a mistake in promises that the job has not awaited yet", async () => {
+    const later = (call: string) =>
+      `async (_, job) => { const done = ${call}.then(() => {}); await sleep(200); await done; }, { maxAttempts: 1 }`;
+    const { jobs, run } = await prepare(
+      {
+        waits: later("job.waitFor('go')"),
+        late: later("job.waitFor('go', { timeout: 0 })"),
+        loop: "(_, job) => ['a', 'b'].forEach(async (name) => await job.step(name, () => 1))",
+        neighbour: "() => sleep(1500)",
+      },
+      { untilEmpty: true },
+    );
+    assert.deepEqual(await run(), [0, null]);
+    const states = Object.entries(await jobs()).map(([task, state]) => `${task} ${state.split(" ")[0]}`);
+    assert.deepEqual(states.sort(), ["late DEAD", "loop DEAD", "waits DELAYED"]);
+  });
+
   const child = "new Promise((done) => spawn('sleep', ['30'], { signal: job.signal }).on('close', done))";
   const bug = "setImmediate(() => { throw new Error('bug'); })";
   const fed = (options: string) => `((c) => (c.stdin.end(Buffer.alloc(2e6)), c))(spawn('sleep', ['20'], ${options}))`;

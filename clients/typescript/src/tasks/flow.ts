@@ -70,7 +70,7 @@ export class Flow {
       if (!got) throw new WaitTimeout(tooLate(signal.name));
       return got.value;
     });
-    outcome.catch(() => {});
+    outcome.catch((error) => this.host.tolerate(error));
     return outcome;
   }
 

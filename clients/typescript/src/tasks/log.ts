@@ -25,6 +25,8 @@ export interface Host {
   /** Its worker has begun a graceful shutdown. */
   readonly isStopping: boolean;
   warn(text: string): void;
+  /** Keeps this error from ending the process, although the function has not awaited a promise that it rejects. */
+  tolerate(error: unknown): void;
   /** The wait for this call to the cluster does not count against the job's time limit. */
   untimed<T>(call: Promise<T>): Promise<T>;
 }
@@ -87,7 +89,9 @@ export class Log {
     };
     const promise = call();
     // A missing `await` must fail the job, and not end the process.
-    promise.catch(() => {});
+    promise.catch((error) => {
+      if (error === this.#ending || !this.failedStep) this.host.tolerate(error);
+    });
     return promise;
   }
 

@@ -122,11 +122,15 @@ export class Attempt {
     this.app.logger.warn(oneLine(`${this} ${text}`));
   }
 
+  tolerate(error: unknown): void {
+    if (error instanceof Error) tolerate(error, GRACE);
+  }
+
   stop(why: Stop["why"]): void {
     // Once the function has ended, its own ack or wait can be what ended the lease.
     if (this.stopped || (this.#hasEnded && why !== "forced")) return;
     this.stopped = new Stop(why);
-    tolerate(this.stopped, GRACE);
+    this.tolerate(this.stopped);
     quietPipes(() => this.#abort.abort(this.stopped));
     if (!this.#hasEnded) this.#onStop?.();
   }
