@@ -18,10 +18,11 @@ import socketserver
 import sqlite3
 import struct
 import subprocess
+import sys
 import threading
 import time
 import urllib.request
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from datetime import datetime, timedelta, tzinfo
 from pathlib import Path
 
@@ -121,6 +122,44 @@ async def async_command(job):
     process = await asyncio.create_subprocess_exec("sleep", "600", pass_fds=[lock := locked("lock")])
     os.close(lock)
     await process.wait()
+
+
+@app.task(time_limit=2)
+def own_pool(job):
+    with ProcessPoolExecutor(1) as pool:
+        pool.submit(time.sleep, 600).result()
+
+
+@app.task(time_limit=2)
+async def async_own_pool(job):
+    with ProcessPoolExecutor(1) as pool:
+        await asyncio.get_running_loop().run_in_executor(pool, time.sleep, 600)
+
+
+@functools.cache
+def cached_pool():
+    return ProcessPoolExecutor(2)
+
+
+@app.task
+def in_cached_pool(job):
+    waiting = cached_pool().submit(wait_until, "go")
+    note("neighbour", job.attempts)
+    waiting.result()
+    note("done", job.attempts)
+
+
+@app.task
+def fork(job, code):
+    if pid := os.fork():
+        note("exit", os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
+    elif code is not None:
+        sys.exit(code)
+
+
+@app.task
+async def async_fork(job, code):
+    fork.function(job, code)
 
 
 @app.task(time_limit=0.5)

@@ -90,6 +90,40 @@ def test_a_time_limit_ends_the_subprocesses_of_a_job_and_costs_no_child(site, ta
     assert re.search(r"is stopped, so this ends too: .*process \d+ \('sleep'\)", site.log())
 
 
+@pytest.mark.parametrize("task", ["own_pool", "async_own_pool"])
+def test_a_time_limit_ends_the_process_pool_that_a_job_has_made_for_itself(site, task):
+    site.send("neighbour")
+    site.send(task)
+    with site.worker():
+        until(lambda: counts(site.client, "default")[3] or "does not stop" in site.log())
+        assert "does not stop" not in site.log()
+        site.touch("go")
+        assert site.settle() == [("dead", 2, "stopped at its time limit of 2 s")]
+    assert site.noted("neighbour") == [1]
+
+
+def test_a_cancel_spares_a_process_pool_that_the_job_has_cached(site):
+    maker = site.send("in_cached_pool")
+    with site.worker():
+        until(lambda: site.noted("neighbour"))
+        site.send("in_cached_pool")
+        until(lambda: len(site.noted("neighbour")) == 2)
+        site.client.change_items("default", "cancel", [maker])
+        until(lambda: "does not stop" in site.log() or "this ends too" in site.log())
+        site.touch("go")
+        assert site.settle() == [("dead", 1, "cancelled")]
+    assert site.noted("neighbour") == [1, 1]
+
+
+@pytest.mark.parametrize("task", ["fork", "async_fork"])
+def test_a_process_that_a_job_has_forked_ends_when_it_leaves_the_function(site, task):
+    for code in (None, 0, 7, "why"):
+        site.send(task, group="in turn", code=code)
+    with site.worker():
+        assert site.settle() == []
+    assert site.noted("exit") == [0, 0, 7, 1]
+
+
 def test_no_attempt_overlaps_the_thread_that_a_failed_one_has_left(site):
     site.send("own_timeout")
     with site.worker():

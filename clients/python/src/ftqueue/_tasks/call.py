@@ -7,6 +7,7 @@ import functools
 import inspect
 import json
 import logging
+import os
 import threading
 import time
 import traceback
@@ -19,6 +20,7 @@ from .._flows.parent import Parent
 from .._flows.values import BATCH
 from .._plain.steps import Steps, run, run_async
 from .causes import leaves, longest_retry, only_retries
+from .exits import exit_if_forked
 from .hooks import around_job, follow_up_event, has_hooks
 from .job import Job, JobStopped, Reject, Retry, Snooze
 from .misfit import OTHER_CODE, misfit, unfit_arguments
@@ -114,7 +116,7 @@ class Call:
     @contextlib.contextmanager
     def _around_function(self) -> Iterator[tuple[dict[str, Any], batch.Batch | None]]:
         """Gives the arguments, and decides what the hooks see of the function's end."""
-        task, job = self.task, self.job
+        task, job, worker = self.task, self.job, os.getpid()
         collect_in(self.offshoots)
         job._new_flow = functools.partial(Parent, task, job)
         try:
@@ -125,10 +127,12 @@ class Call:
                 _raise_if_unfit(task, job, arguments, error)
                 raise
         except BaseException as error:
+            exit_if_forked(worker, job.item.lease, error)
             if not leave(job, error):
                 _raise_plain(job, error)
                 raise
         else:
+            exit_if_forked(worker, job.item.lease, None)
             leave(job, None)
         finally:
             collect_in(None)

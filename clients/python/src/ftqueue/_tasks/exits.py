@@ -1,10 +1,10 @@
-"""An event loop that outlives `sys.exit` in a job's asyncio task, as in `gather` or `wait_for`.
-
-asyncio hands that exception to whoever awaits the task, but also raises it out of the loop. That would end all other jobs.
-"""
+"""What `sys.exit` in a job ends: a process that the job has forked, but never the worker."""
 
 import asyncio
+import contextlib
 import logging
+import os
+import sys
 import traceback
 from collections.abc import Coroutine
 from typing import Any
@@ -15,7 +15,10 @@ log = logging.getLogger("ftqueue")
 
 
 def run_past_exits(main: Coroutine[Any, Any, None]) -> None:
-    """As `asyncio.run`. An exit that is no job's still ends it."""
+    """As `asyncio.run`, but it outlives `sys.exit` in a job's asyncio task. An exit that is no job's still ends it.
+
+    asyncio hands that exception to whoever awaits the task, but also raises it out of the loop.
+    """
     if asyncio._get_running_loop():
         # That refuses, unless a notebook has patched it.
         return asyncio.run(main)
@@ -32,6 +35,19 @@ def run_past_exits(main: Coroutine[Any, Any, None]) -> None:
                 if task.done() or not _is_of_a_job(error):
                     raise
                 log.warning("work that a job has started raised %r: the worker goes on", error)
+
+
+def exit_if_forked(worker: int, lease: int, error: BaseException | None) -> None:
+    """A job's function has ended. In a process other than `worker`, the rest of the stack would act as a second worker."""
+    # A fork can also collect the frames of other jobs as garbage.
+    if os.getpid() == worker or current_lease() != lease:
+        return
+    code = error.code if isinstance(error, SystemExit) else error
+    with contextlib.suppress(OSError, ValueError):
+        if code is not None and not isinstance(code, int):
+            traceback.print_exception(error)
+        sys.stdout.flush()
+    os._exit(code & 0xFF if isinstance(code, int) else int(code is not None))
 
 
 def _is_of_a_job(error: SystemExit) -> bool:

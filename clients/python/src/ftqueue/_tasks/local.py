@@ -211,6 +211,7 @@ class Local:
 
     async def _stopped(self, call: Call, running: asyncio.Task[BaseException | None]) -> GiveBack:
         job, helpers = call.job, self.helpers_of(call)
+        remains.end_pools(call, helpers)
         ending = asyncio.create_task(
             remains.end(call, running, _PATIENCE * GRACE, helpers, lambda: len(self._running) > len(self.stopping))
         )

@@ -16,11 +16,13 @@ from collections.abc import Callable
 from typing import Any
 
 from . import waits
-from .helpers import is_helper_task, is_helper_thread
+from .helpers import is_held_by_app, is_helper_task, is_helper_thread
 from .subprocesses import Subprocesses
 
 # `env` is the next parameter of `Popen`.
 _BEFORE_ENV = 10
+# The search for what holds a pool blocks the event loop.
+_MOST_POOLS = 8
 
 
 class Offshoots:
@@ -39,6 +41,7 @@ class Offshoots:
         self._futures: set[Any] = set()
         self._threads: set[weakref.ref[threading.Thread]] = set()
         self._borrowed: set[threading.Thread] = set()
+        self._pools: set[weakref.ref[concurrent.futures.ProcessPoolExecutor]] = set()
         # While it is held, no thread goes on from this job to another.
         self.returning = threading.Lock()
 
@@ -61,6 +64,16 @@ class Offshoots:
 
     def tasks(self) -> list[asyncio.Task[Any]]:
         return [future for future in self._futures.copy() if isinstance(future, asyncio.Task)]
+
+    def adopt_pools(self) -> bool:
+        """Adds the processes of the pools that it has made only for itself. Returns whether there are any."""
+        found: list[object] = []
+        for reference in list(self._pools.copy())[:_MOST_POOLS]:
+            if (pool := reference()) and (processes := pool._processes) and not is_held_by_app(pool):
+                found += dict(processes).values()
+        for process in found:
+            self._subprocesses().add(process)
+        return bool(found)
 
     def _run_in_pool(self, function: Callable[..., object], /, *args: object, **kwargs: object) -> object:
         self._borrowed.add(thread := threading.current_thread())
@@ -127,6 +140,7 @@ def follow_all() -> None:
     _follow(threading.Thread, "start", _start_thread)
     _follow(subprocess.Popen, "__init__", _open_process)
     _follow(multiprocessing.process.BaseProcess, "start", _start_process)
+    _follow(concurrent.futures.ProcessPoolExecutor, "__init__", _make_pool)
 
 
 def _follow(owner: type, name: str, in_job: Callable[..., object]) -> None:
@@ -142,7 +156,7 @@ def _follow(owner: type, name: str, in_job: Callable[..., object]) -> None:
 
 
 def _submit(offshoots: Offshoots, submit: Any, /, *args: object, **kwargs: object) -> object:
-    # The threads and processes of a pool belong to no job.
+    # The threads and processes of a pool can serve other jobs too.
     token = _current.set(None)
     try:
         return offshoots._add_future(submit(*args, **kwargs))
@@ -155,6 +169,11 @@ def _submit_to_thread(offshoots: Offshoots, submit: Any, pool: Any, call: Any, /
     if type(pool) is concurrent.futures.ThreadPoolExecutor:
         call = functools.partial(offshoots._run_in_pool, call)
     return _submit(offshoots, submit, pool, call, *args, **kwargs)
+
+
+def _make_pool(offshoots: Offshoots, make: Any, pool: Any, /, *args: object, **kwargs: object) -> None:
+    make(pool, *args, **kwargs)
+    offshoots._pools.add(weakref.ref(pool, offshoots._pools.discard))
 
 
 def _create_task(offshoots: Offshoots, create: Any, loop: object, /, coro: object, **kwargs: object) -> object:

@@ -59,6 +59,12 @@ async def end(
         await _collect()
 
 
+def end_pools(call: Call, helpers: set[int]) -> None:
+    """Call it before a stopped job runs again: `with` would block the event loop until its pool's work is done."""
+    if call.offshoots.adopt_pools():
+        _signal(call, signal.SIGTERM, helpers)
+
+
 async def _collect() -> None:
     """A connection of an ended thread can be in a cycle, as SQLite's is, and keep its locks. Jobs that end together share this."""
     before = gc.get_stats()[-1]["collections"]
