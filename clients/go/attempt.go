@@ -105,8 +105,8 @@ func (j *Job) supervise(ctx context.Context) (err error) {
 			ended <- err
 		}()
 		err = recovering(func() error {
-			if j.earlier != nil && ctx.Err() != nil {
-				return &ending{error: context.Cause(ctx), untried: true, notBegun: true, silent: true}
+			if j.earlier != nil && cmp.Or(ctx.Err(), w.accepting.Err(), w.whyStuck()) != nil {
+				return &ending{error: cmp.Or(context.Cause(ctx), ErrStopped), untried: true, notBegun: true, silent: true}
 			}
 			if j.handler.isSpent(j.Attempts) {
 				// The cluster counts the delivery of each job that a worker rejects, so the error must explain that number.
