@@ -22,6 +22,7 @@ import sys
 import threading
 import time
 import urllib.request
+import weakref
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from datetime import datetime, timedelta, tzinfo
 from pathlib import Path
@@ -41,6 +42,7 @@ kept = []
 turn = threading.Lock()
 of_thread = threading.local()
 one_thread = ThreadPoolExecutor(1)
+pools, weak_pools = {}, weakref.WeakValueDictionary()
 
 
 def note(what, number=None):
@@ -127,7 +129,9 @@ async def async_command(job):
 @app.task(time_limit=2)
 def own_pool(job):
     with ProcessPoolExecutor(1) as pool:
-        pool.submit(time.sleep, 600).result()
+        calls = [pool.submit(time.sleep, 600) for _ in range(8)]
+        calls[5].cancel()
+        calls[0].result()
 
 
 @app.task(time_limit=2)
@@ -136,14 +140,11 @@ async def async_own_pool(job):
         await asyncio.get_running_loop().run_in_executor(pool, time.sleep, 600)
 
 
-@functools.cache
-def cached_pool():
-    return ProcessPoolExecutor(2)
-
-
 @app.task
-def in_cached_pool(job):
-    waiting = cached_pool().submit(wait_until, "go")
+def in_cached_pool(job, is_weak):
+    cache = weak_pools if is_weak else pools
+    pool = cache.get("pool") or cache.setdefault("pool", ProcessPoolExecutor(2))
+    waiting = pool.submit(wait_until, "go")
     note("neighbour", job.attempts)
     waiting.result()
     note("done", job.attempts)

@@ -102,11 +102,12 @@ def test_a_time_limit_ends_the_process_pool_that_a_job_has_made_for_itself(site,
     assert site.noted("neighbour") == [1]
 
 
-def test_a_cancel_spares_a_process_pool_that_the_job_has_cached(site):
-    maker = site.send("in_cached_pool")
+@pytest.mark.parametrize("is_weak", [False, True])
+def test_a_cancel_spares_a_process_pool_that_the_job_has_cached(site, is_weak):
+    maker = site.send("in_cached_pool", is_weak=is_weak)
     with site.worker():
         until(lambda: site.noted("neighbour"))
-        site.send("in_cached_pool")
+        site.send("in_cached_pool", is_weak=is_weak)
         until(lambda: len(site.noted("neighbour")) == 2)
         site.client.change_items("default", "cancel", [maker])
         until(lambda: "does not stop" in site.log() or "this ends too" in site.log())

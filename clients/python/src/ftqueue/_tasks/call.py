@@ -39,6 +39,7 @@ class Call:
         self.task, self.job, self.limit, self._may_begin = task, job, limit, may_begin
         self.offshoots = Offshoots(job.item.lease, getattr(task.function, "__module__", None) or "")
         self.thread: threading.Thread | None = None
+        self._worker = os.getpid()
         # The peer and the place, if the stop had to end a connection.
         self.waited_for = ""
         # Where it was when it was stopped.
@@ -105,6 +106,7 @@ class Call:
             result = task.function(job, **arguments)
             if result is not None and inspect.isawaitable(result):
                 return result, hooks.pop_all()
+            exit_if_forked(self._worker, job.item.lease, None)
             if self.limit:
                 self.limit.check(time.thread_time() - began)
             if is_in_flow(job):
@@ -116,7 +118,7 @@ class Call:
     @contextlib.contextmanager
     def _around_function(self) -> Iterator[tuple[dict[str, Any], batch.Batch | None]]:
         """Gives the arguments, and decides what the hooks see of the function's end."""
-        task, job, worker = self.task, self.job, os.getpid()
+        task, job = self.task, self.job
         collect_in(self.offshoots)
         job._new_flow = functools.partial(Parent, task, job)
         try:
@@ -127,12 +129,11 @@ class Call:
                 _raise_if_unfit(task, job, arguments, error)
                 raise
         except BaseException as error:
-            exit_if_forked(worker, job.item.lease, error)
+            exit_if_forked(self._worker, job.item.lease, error)
             if not leave(job, error):
                 _raise_plain(job, error)
                 raise
         else:
-            exit_if_forked(worker, job.item.lease, None)
             leave(job, None)
         finally:
             collect_in(None)
@@ -145,6 +146,7 @@ class Call:
         try:
             with hooks:
                 result = await (self.limit.watch(work) if self.limit else work)
+                exit_if_forked(self._worker, self.job.item.lease, None)
                 if self.limit:
                     self.limit.check()
                 if is_in_flow(self.job):

@@ -1,7 +1,6 @@
 """What `sys.exit` in a job ends: a process that the job has forked, but never the worker."""
 
 import asyncio
-import contextlib
 import logging
 import os
 import sys
@@ -43,11 +42,12 @@ def exit_if_forked(worker: int, lease: int, error: BaseException | None) -> None
     if os.getpid() == worker or current_lease() != lease:
         return
     code = error.code if isinstance(error, SystemExit) else error
-    with contextlib.suppress(OSError, ValueError):
+    try:
         if code is not None and not isinstance(code, int):
             traceback.print_exception(error)
         sys.stdout.flush()
-    os._exit(code & 0xFF if isinstance(code, int) else int(code is not None))
+    finally:
+        os._exit(code & 0xFF if isinstance(code, int) else int(code is not None))
 
 
 def _is_of_a_job(error: SystemExit) -> bool:

@@ -16,13 +16,12 @@ from collections.abc import Callable
 from typing import Any
 
 from . import waits
-from .helpers import is_held_by_app, is_helper_task, is_helper_thread
+from .helpers import is_helper_task, is_helper_thread
+from .pools import Pools
 from .subprocesses import Subprocesses
 
 # `env` is the next parameter of `Popen`.
 _BEFORE_ENV = 10
-# The search for what holds a pool blocks the event loop.
-_MOST_POOLS = 8
 
 
 class Offshoots:
@@ -41,7 +40,7 @@ class Offshoots:
         self._futures: set[Any] = set()
         self._threads: set[weakref.ref[threading.Thread]] = set()
         self._borrowed: set[threading.Thread] = set()
-        self._pools: set[weakref.ref[concurrent.futures.ProcessPoolExecutor]] = set()
+        self._pools = Pools(lease)
         # While it is held, no thread goes on from this job to another.
         self.returning = threading.Lock()
 
@@ -67,10 +66,7 @@ class Offshoots:
 
     def adopt_pools(self) -> bool:
         """Adds the processes of the pools that it has made only for itself. Returns whether there are any."""
-        found: list[object] = []
-        for reference in list(self._pools.copy())[:_MOST_POOLS]:
-            if (pool := reference()) and (processes := pool._processes) and not is_held_by_app(pool):
-                found += dict(processes).values()
+        found = self._pools.give_up()
         for process in found:
             self._subprocesses().add(process)
         return bool(found)
@@ -116,7 +112,7 @@ def current_lease() -> int | None:
 def follow_pools() -> None:
     """Follows calls in pools of threads or processes. Such a call is always work of the job that makes it."""
     _follow(concurrent.futures.ThreadPoolExecutor, "submit", _submit_to_thread)
-    _follow(concurrent.futures.ProcessPoolExecutor, "submit", _submit)
+    _follow(concurrent.futures.ProcessPoolExecutor, "submit", _submit_to_process)
 
 
 @functools.cache
@@ -171,9 +167,14 @@ def _submit_to_thread(offshoots: Offshoots, submit: Any, pool: Any, call: Any, /
     return _submit(offshoots, submit, pool, call, *args, **kwargs)
 
 
+def _submit_to_process(offshoots: Offshoots, submit: Any, pool: Any, /, *args: object, **kwargs: object) -> object:
+    offshoots._pools.use(pool)
+    return _submit(offshoots, submit, pool, *args, **kwargs)
+
+
 def _make_pool(offshoots: Offshoots, make: Any, pool: Any, /, *args: object, **kwargs: object) -> None:
     make(pool, *args, **kwargs)
-    offshoots._pools.add(weakref.ref(pool, offshoots._pools.discard))
+    offshoots._pools.add(pool)
 
 
 def _create_task(offshoots: Offshoots, create: Any, loop: object, /, coro: object, **kwargs: object) -> object:

@@ -1,0 +1,47 @@
+"""The process pools that one job has made. Those that serve no other job end with it."""
+
+import contextlib
+import functools
+import sys
+import weakref
+from concurrent.futures import Future, InvalidStateError, ProcessPoolExecutor
+from typing import Any
+
+from .helpers import is_held_by_app
+
+# The search for what holds a pool blocks the event loop.
+_MOST = 8
+# The lease of the job that has made each pool, until another job uses it.
+_only_users = weakref.WeakKeyDictionary[ProcessPoolExecutor, int]()
+
+
+class Pools:
+    def __init__(self, lease: int) -> None:
+        self._lease = lease
+        self._made: set[weakref.ref[ProcessPoolExecutor]] = set()
+
+    def add(self, pool: ProcessPoolExecutor) -> None:
+        _only_users[pool] = self._lease
+        self._made.add(weakref.ref(pool, self._made.discard))
+
+    def use(self, pool: ProcessPoolExecutor) -> None:
+        if _only_users.get(pool) != self._lease:
+            _only_users.pop(pool, None)
+
+    def give_up(self) -> list[object]:
+        """Returns the processes of the pools that only this job needs. The caller must end them."""
+        found: list[object] = []
+        for reference in list(self._made.copy())[:_MOST]:
+            pool = reference()
+            if pool and pool in _only_users and (processes := pool._processes) and not is_held_by_app(pool):
+                found += dict(processes).values()
+                if sys.version_info < (3, 12):
+                    # There, a pool that breaks with a cancelled call never fails its other calls.
+                    for item in dict(pool._pending_work_items).values():
+                        vars(item.future)["set_exception"] = functools.partial(_fail_unless_cancelled, item.future)
+        return found
+
+
+def _fail_unless_cancelled(future: Future[Any], error: BaseException) -> None:
+    with contextlib.suppress(InvalidStateError):
+        Future.set_exception(future, error)
