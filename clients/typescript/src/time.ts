@@ -16,6 +16,11 @@ export function millis(duration: Duration): number {
   return value;
 }
 
+/** A wait is often the time until a deadline, which can have passed. */
+export function millisLeft(duration: Duration): number {
+  return millis(typeof duration === "number" ? Math.max(duration, 0) : duration);
+}
+
 export function clamp(value: number, least: number, most: number): number {
   return Math.min(Math.max(value, least), most);
 }

@@ -4,7 +4,7 @@ import json
 
 import ftqueue
 import pytest
-from bench import PATIENCE, QUEUE
+from bench import PATIENCE, QUEUE, only
 
 LABEL = "ftqueue-child"
 
@@ -162,6 +162,12 @@ def test_a_return_joins_first_and_a_missing_result_is_a_failure(library):
     flow = Flow(library, "forget")
     flow.client.ack(flow.children(1))
     assert "1 of its children failed" in flow.error()
+
+
+@only("supervisor", "python", "go", "typescript")
+def test_a_sleep_or_a_wait_until_a_past_deadline_ends_at_once(bench):
+    bench.set(max_attempts=1)
+    assert Flow(bench, "overdue").value() == "timeout"
 
 
 def test_a_join_waits_for_siblings(library):

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"time"
 
 	"ftqueue"
 )
@@ -64,6 +65,16 @@ func handleFlows() {
 	task("again", func(ctx context.Context, job *ftqueue.Job, _ struct{}) (any, error) {
 		job.Then(ctx, ftqueue.NewTask[struct{}]("again", ftqueue.Queue("jobs")).With(struct{}{}, ftqueue.Key(job.Key)))
 		return nil, nil
+	})
+	task("overdue", func(ctx context.Context, job *ftqueue.Job, _ struct{}) (any, error) {
+		if err := ftqueue.Sleep(ctx, job, -time.Second); err != nil {
+			return nil, err
+		}
+		answer, err := ftqueue.NewSignal[string]("answer").Wait(ctx, job, -time.Second)
+		if errors.Is(err, ftqueue.ErrNoSignal) {
+			return "timeout", nil
+		}
+		return answer, err
 	})
 	task("parent", parent)
 	task("fold", func(ctx context.Context, job *ftqueue.Job, args family) (any, error) {

@@ -2,12 +2,7 @@
 
 import { is } from "../client/errors.js";
 import type { Item, SaveRequest } from "../generated/api.js";
-import { clamp, DAY, type Duration, MINUTE, millis } from "../time.js";
-
-/** A delay is often the time until a provider's reset, which can have passed. */
-function delayOf(delay: Duration): number {
-  return millis(typeof delay === "number" ? Math.max(delay, 0) : delay);
-}
+import { clamp, DAY, type Duration, MINUTE, millisLeft } from "../time.js";
 
 /** Fails the attempt. The next one begins after `delay`, up to 366 days; by default as the queue says. */
 export class Retry extends Error {
@@ -17,7 +12,7 @@ export class Retry extends Error {
 
   constructor(message: string, options: { delay?: Duration; cause?: unknown } = {}) {
     super(message, options);
-    if (options.delay !== undefined) this.delay = delayOf(options.delay);
+    if (options.delay !== undefined) this.delay = millisLeft(options.delay);
   }
 }
 
@@ -29,7 +24,7 @@ export class Snooze extends Error {
 
   constructor(delay: Duration, reason = "") {
     super(reason);
-    this.delay = delayOf(delay);
+    this.delay = millisLeft(delay);
   }
 }
 

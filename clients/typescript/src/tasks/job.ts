@@ -1,6 +1,6 @@
 import { checkOptions } from "../client/settings.js";
 import type { Item } from "../generated/api.js";
-import { type Duration, millis } from "../time.js";
+import { type Duration, millisLeft } from "../time.js";
 import type { Inputs, Joined, JoinOptions, Source, SpawnOptions } from "./children.js";
 import { Reject } from "./endings.js";
 import type { Flow } from "./flow.js";
@@ -81,7 +81,7 @@ export class Job {
    */
   waitFor<T = unknown>(signal: Signal<T> | string, options: WaitOptions = {}): Promise<T> {
     checkOptions(options, ["timeout"]);
-    return this.#run.flow.waitFor(asSignal(signal), options.timeout === undefined ? undefined : millis(options.timeout));
+    return this.#run.flow.waitFor(asSignal(signal), options.timeout === undefined ? undefined : millisLeft(options.timeout));
   }
 
   /** The caller that sent the signal which `waitFor` has last returned. Empty if the cluster has no callers file. */
@@ -91,7 +91,7 @@ export class Job {
 
   /** Waits for up to 366 days, like `waitFor`. */
   sleep(duration: Duration): Promise<void> {
-    return this.#run.flow.sleep(millis(duration));
+    return this.#run.flow.sleep(millisLeft(duration));
   }
 
   /** Starts a child for each input, exactly once. The inputs must be the same in each run. */

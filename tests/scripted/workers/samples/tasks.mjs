@@ -2,7 +2,7 @@
 
 import { appendFileSync, existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { App, Retry, Snooze } from "../../../../clients/typescript/dist/index.js";
+import { App, Retry, Snooze, WaitTimeout } from "../../../../clients/typescript/dist/index.js";
 
 const app = new App({ queue: "jobs" });
 const tasks = {};
@@ -75,6 +75,13 @@ const handlers = {
   },
   fold: ({ count, window }, job) => job.fold("sum", tasks.square, numbers(count), 0, (sum, n) => sum + n, { window }),
   forget: (_, job) => job.spawn("parts", tasks.square, numbers(1), { queue: "other" }),
+  async overdue(_, job) {
+    await job.sleep(-1000);
+    return job.waitFor("answer", { timeout: -1000 }).catch((error) => {
+      if (error instanceof WaitTimeout) return "timeout";
+      throw error;
+    });
+  },
   total: ({ results, plus }) => results.reduce((sum, n) => sum + n, plus),
   async mistake({ kind }, job) {
     for (const name of { twice: ["a", "a"], code: [isOpen() ? "new" : "old"] }[kind] ?? []) await job.step(name, () => 0);

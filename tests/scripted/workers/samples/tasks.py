@@ -188,6 +188,15 @@ def forget(job):
 
 
 @flow_task
+def overdue(job):
+    job.sleep(-1)
+    try:
+        return job.wait_for("answer", timeout=-1)
+    except ftqueue.WaitTimeout:
+        return "timeout"
+
+
+@flow_task
 def total(job, results, plus):
     return sum(results) + plus
 
