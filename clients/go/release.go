@@ -3,7 +3,6 @@ package ftqueue
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -169,9 +168,9 @@ func (r *release) apply(ctx context.Context, notes map[string][]note) error {
 		stored[n.Queue], needed[n.Release] = append(stored[n.Queue], n), true
 	}
 
+	var due []string
 	for _, queue := range slices.Sorted(maps.Keys(stored)) {
-		others := where(stored[queue], func(n note) bool { return n.Release != r.id })
-		isDue := newest[queue] == r.id && (r.pending[queue] || len(others) > 0 || len(stored[queue]) == 0)
+		isDue := newest[queue] == r.id && (r.pending[queue] || slices.ContainsFunc(stored[queue], r.isOfOther) || len(stored[queue]) == 0)
 		if newest[queue] == "" {
 			// A release that shares no queue with this one may be of another app with the same name.
 			isDue = !slices.ContainsFunc(stored[queue], func(n note) bool { return !slices.ContainsFunc(claims[n.Release], r.hasClaim) })
@@ -180,20 +179,14 @@ func (r *release) apply(ctx context.Context, notes map[string][]note) error {
 			r.missing.forget(queue)
 		}
 		if isDue {
-			r.pending[queue] = true
-			undone, err := r.store(ctx, queue, others, where(notes["setting"], func(n note) bool { return n.Queue == queue }), running)
-			if err == nil {
-				// A worker of another release may be storing at this moment. So its notes stay for one more round.
-				r.undone = append(r.undone, where(undone, r.isNews)...)
-				err = r.remove(ctx, where(undone, func(n note) bool { return len(running) == 1 || r.seen[n.id] }))
-			}
-			if err != nil {
-				return err
-			}
+			r.pending[queue], due = true, append(due, queue)
 		} else if r.pending[queue] {
 			r.config.Logger.Info("the queue keeps the settings and schedules of a newer release that runs", "queue", queue)
+			delete(r.pending, queue)
 		}
-		delete(r.pending, queue)
+	}
+	if err := r.takeOver(ctx, due, notes, running); err != nil {
+		return err
 	}
 
 	r.seen = map[uint64]bool{}
@@ -204,6 +197,8 @@ func (r *release) apply(ctx context.Context, notes map[string][]note) error {
 	unneeded := where(notes["release"], func(n note) bool { return !needed[n.Release] })
 	return r.remove(ctx, unneeded[:max(len(unneeded)-rememberedReleases, 0)])
 }
+
+func (r *release) isOfOther(n note) bool { return n.Release != r.id }
 
 func (r *release) isNews(n note) bool {
 	return !slices.ContainsFunc(r.undone, func(old note) bool { return old.id == n.id })
@@ -229,97 +224,6 @@ func (r *release) running(workers []note) (releases map[string]bool, silent []no
 		}
 	}
 	return releases, silent
-}
-
-// store makes the queue as this release declares it, which can be not at all. It returns the notes that it has undone.
-func (r *release) store(ctx context.Context, queue string, others, earlier []note, running map[string]bool) (undone []note, err error) {
-	own := note{Queue: queue, Release: r.id, Schedules: r.scheduleNames(queue), Patterns: r.patterns(queue)}
-	if r.hasClaim(queue) {
-		unnoted := maps.Clone(r.settings[queue])
-		for _, n := range earlier {
-			delete(unnoted, n.Setting)
-		}
-		// The notes come first, so that whatever is stored can be undone after a crash.
-		if err = r.write(ctx, own.item("stored/"+r.id+"/"+queue, true)); err == nil {
-			err = r.missing.store(ctx, r.declarationsOf(queue, func(ctx context.Context) error { return r.remember(ctx, queue, unnoted) })...)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	// The release that returns to an unused queue needs its keys, and freed keys never come back.
-	outdated := where(earlier, func(n note) bool { return r.settings[queue][n.Setting] == "" && (r.hasClaim(queue) || !n.keepsKeys()) })
-	if err = r.undo(ctx, own, others, outdated, running); errors.Is(err, ErrDenied) || errors.Is(err, ErrInvalidRequest) {
-		r.config.Logger.Warn("the queue can keep old schedules and settings", "queue", queue, "error", err)
-		err = nil
-	} else if err == nil && len(others) > 0 {
-		r.cancelOrphans(ctx, r.orphans)
-		err = r.missing.store(ctx, r.keyedSchedules(queue)...)
-	}
-	return slices.Concat(others, outdated), err
-}
-
-func (r *release) undo(ctx context.Context, own note, others, outdated []note, running map[string]bool) error {
-	log := r.config.Logger.With("app", r.client.config.App, "queue", own.Queue)
-	// Several releases can have declared the same.
-	told := map[[2]string]bool{}
-	tell := func(n note, message, kind, name string) {
-		if what := [2]string{kind, name}; r.isNews(n) && !told[what] {
-			told[what] = true
-			log.Info(message, kind, name)
-		}
-	}
-	var stored map[string]api.Schedule
-	for _, n := range others {
-		for _, name := range where(n.Schedules, func(name string) bool { return !slices.Contains(own.Schedules, name) }) {
-			if stored == nil {
-				var err error
-				if stored, err = r.storedSchedules(ctx, own.Queue); unless(err, ErrDenied) != nil {
-					return err
-				}
-			}
-			if !slices.ContainsFunc(others, func(n note) bool { return running[n.Release] && slices.Contains(n.Schedules, name) }) {
-				if err := r.makeUp(ctx, stored[name], stored); unless(err, ErrDenied, ErrFull, ErrInvalidRequest, ErrNotFound) != nil {
-					return err
-				} else if err != nil {
-					log.Warn("a renamed schedule can have missed a firing", "schedule", name, "error", err)
-				}
-			}
-			r.noteOrphans(r.orphans, stored[name])
-			if _, err := r.api.DeleteSchedule(ctx, api.DeleteScheduleRequest{Queue: own.Queue, Name: name}); unless(err, ErrNotFound) != nil {
-				return err
-			}
-			tell(n, "deleted a schedule that the app no longer has", "schedule", name)
-		}
-		for _, pattern := range where(n.Patterns, func(pattern string) bool { return !slices.Contains(own.Patterns, pattern) }) {
-			if _, err := r.api.Unsubscribe(ctx, api.UnsubscribeRequest{Queue: own.Queue, Pattern: pattern}); unless(err, ErrNotFound) != nil {
-				return err
-			}
-			tell(n, "unsubscribed from a topic that the app no longer handles", "pattern", pattern)
-		}
-	}
-	for _, n := range outdated {
-		request, err := settings{n.Setting: string(n.Value)}.request(own.Queue)
-		// As a limit that was set, 20 would cap the attempts of tasks for good.
-		request.DefaultAttempts = value(request.MaxAttempts) == defaultAttempts
-		freesKeys := false
-		if err == nil {
-			freesKeys, err = r.freesKeys(ctx, n)
-		}
-		// A queue that was deleted stays so, and a note that makes no sense changes nothing.
-		if request.MustExist = true; err == nil {
-			_, err = r.api.SetQueue(ctx, request)
-		}
-		if err == nil {
-			log.Info("restored a setting that the app no longer declares", "setting", n.Setting, "value", string(n.Value))
-			if freesKeys {
-				log.Warn("a setting is shorter again: kept keys are freed, so jobs can run twice", "setting", n.Setting)
-			}
-		} else if unless(err, ErrNotFound, ErrInvalidRequest) != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // where returns the elements that match, in a new slice.

@@ -2,6 +2,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +18,7 @@ import (
 var worker *ftqueue.Worker
 
 func main() {
-	client, err := ftqueue.NewClient(ftqueue.Config{})
+	client, err := ftqueue.NewClient(ftqueue.Config{App: os.Getenv("APP")})
 	must(err)
 	concurrency, _ := strconv.Atoi(os.Getenv("CONCURRENCY"))
 	worker = ftqueue.NewWorker(client, ftqueue.WorkerConfig{
@@ -64,7 +65,7 @@ func main() {
 		return hold(ctx, job, 0)
 	})
 	if topic := os.Getenv("TOPIC"); topic != "" {
-		event := ftqueue.NewTask[struct{}]("event", ftqueue.Queue("team.events"), ftqueue.Topics(topic))
+		event := ftqueue.NewTask[struct{}]("event", ftqueue.Queue(cmp.Or(os.Getenv("TOPIC_QUEUE"), "team.events")), ftqueue.Topics(topic))
 		event.Handle(worker, func(context.Context, *ftqueue.Job, struct{}) error { return nil })
 	}
 	handleFlows()

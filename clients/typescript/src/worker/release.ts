@@ -132,6 +132,7 @@ export class Release {
     this.#orphans.forget((queue) => (newest.get(queue) ?? this.#id) !== this.#id);
     await this.#orphans.cancel();
     const byQueue = Map.groupBy(notes.stored, ({ queue }) => queue);
+    const due = new Set<string>();
     for (const queue of new Set([...this.#claims, ...byQueue.keys()])) {
       const stored = byQueue.get(queue) ?? [];
       const isOwn = newest.get(queue) === this.#id;
@@ -141,13 +142,19 @@ export class Release {
       if (!isOwn) this.missing.forget(queue);
       if (newest.has(queue) ? isOwn && !isStored : stored.every(isKin)) {
         this.#pending.add(queue);
-        const undone = await this.#store(queue, stored, notes.setting, running);
-        for (const { id } of undone) this.#undone.add(id);
-        // A worker of another release may be storing at this moment. So its notes stay for one more round.
-        await this.#register.remove(undone.filter(({ id }) => running.size === 1 || this.#seen.has(id)));
-      } else if (this.#pending.has(queue)) {
+        due.add(queue);
+      } else if (this.#pending.delete(queue)) {
         this.app.logger.info(oneLine(`${queue} keeps the settings and schedules of a newer release that runs`));
       }
+    }
+    const staying = notes.stored.filter(({ queue }) => !due.has(queue) && !this.#claims.includes(queue));
+    // A task can have moved between two queues. Its events would be lost if the old one unsubscribed first.
+    for (const queue of this.#claims) if (due.has(queue)) await this.#store(queue, notes.setting, staying);
+    for (const queue of due) {
+      const undone = await this.#undo(queue, byQueue.get(queue) ?? [], notes.setting, running);
+      for (const { id } of undone) this.#undone.add(id);
+      // A worker of another release may be storing at this moment. So its notes stay for one more round.
+      await this.#register.remove(undone.filter(({ id }) => running.size === 1 || this.#seen.has(id)));
       this.#pending.delete(queue);
     }
     this.#seen = new Set([...notes.stored, ...notes.setting].map(({ id }) => id));
@@ -166,22 +173,37 @@ export class Release {
     return new Set([this.#id, ...workers.filter((note) => !isSilent(note)).map(({ release }) => release)]);
   }
 
-  /** Makes the queue as this release declares it, which can be not at all. Returns the notes that it has undone. */
-  async #store(queue: string, stored: Note[], earlier: Note[], running: Set<string>): Promise<Note[]> {
-    const [{ app }, register, release] = [this, this.#register, this.#id];
-    const schedules = app.schedules.flatMap((it) => (it.queue === queue ? `${it.name}` : []));
-    const patterns = subscriptionsOf(app).flatMap((it) => (it.queue === queue ? `${it.pattern}` : []));
-    const [settings, noted] = [register.settingsOf(queue), earlier.filter((note) => note.queue === queue)];
-    if (this.#claims.includes(queue)) {
-      // The notes come first, so that whatever is stored can be undone after a crash.
-      await register.write([newNote("stored", `${release}/${queue}`, { queue, release, schedules, patterns }, true)]);
-      const fresh = settings.filter((name) => !noted.some(({ setting }) => setting === name));
-      for (const each of this.#declarations.filter((it) => it.queue === queue)) {
-        const store = () => register.remember(queue, each.kind === "settings" ? fresh : []).then(each.store);
-        await this.missing.store({ ...each, store });
-      }
-    }
+  #namesIn(queue: string): Pick<Note, "schedules" | "patterns"> {
+    return {
+      schedules: this.app.schedules.flatMap((it) => (it.queue === queue ? `${it.name}` : [])),
+      patterns: subscriptionsOf(this.app).flatMap((it) => (it.queue === queue ? `${it.pattern}` : [])),
+    };
+  }
 
+  /** Stores what this release declares for the queue. `staying` are the notes of queues that it leaves alone. */
+  async #store(queue: string, earlier: Note[], staying: Note[]): Promise<void> {
+    const [register, release, own] = [this.#register, this.#id, this.#namesIn(queue)];
+    // The notes come first, so that whatever is stored can be undone after a crash.
+    await register.write([newNote("stored", `${release}/${queue}`, { queue, release, ...own }, true)]);
+    const fresh = register.settingsOf(queue).filter((name) => !earlier.some((it) => it.queue === queue && it.setting === name));
+    for (const each of this.#declarations.filter((it) => it.queue === queue)) {
+      const store = () => register.remember(queue, each.kind === "settings" ? fresh : []).then(each.store);
+      await this.missing.store({ ...each, store });
+    }
+    const cure = `If that task has moved to ${queue}, its jobs are sent twice: keep the old queue, with app.queue(name, {})`;
+    for (const note of staying) {
+      const warn = (what: string) =>
+        this.app.logger.warn(oneLine(`${note.queue} also has the ${what}, from another release. ${cure}`));
+      for (const name of own.schedules) if (note.schedules.includes(name)) warn(`schedule ${name}`);
+      for (const pattern of own.patterns) if (note.patterns.includes(pattern)) warn(`subscription ${pattern}`);
+    }
+  }
+
+  /** Removes what only other releases have declared for the queue. Returns the notes that it has undone. */
+  async #undo(queue: string, stored: Note[], earlier: Note[], running: Set<string>): Promise<Note[]> {
+    const [{ app }, register, release] = [this, this.#register, this.#id];
+    const { schedules, patterns } = this.#namesIn(queue);
+    const [settings, noted] = [register.settingsOf(queue), earlier.filter((note) => note.queue === queue)];
     const others = stored.filter((note) => note.release !== release);
     // The release that returns to an unused queue needs its keys, and freed keys never come back.
     const staying = this.#claims.includes(queue) ? settings : KEEP_KEYS;

@@ -4,7 +4,7 @@ import { appendFileSync, existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { App, Retry, Snooze, WaitTimeout } from "../../../../clients/typescript/dist/index.js";
 
-const app = new App({ queue: "jobs" });
+const app = new App({ queue: "jobs", name: process.env.APP });
 const tasks = {};
 const setting = (name) => process.env[name] && `${process.env[name]}s`;
 const note = (what, job) => appendFileSync("notes", `${what} ${job.id} ${job.attempt}\n`);
@@ -104,7 +104,8 @@ for (const [name, handler] of Object.entries(handlers)) {
     batch: name === "total",
   });
 }
-if (process.env.TOPIC) app.task("event", () => {}, { queue: "team.events", topics: [process.env.TOPIC] });
+const { TOPIC, TOPIC_QUEUE = "team.events" } = process.env;
+if (TOPIC) app.task("event", () => {}, { queue: TOPIC_QUEUE, topics: [TOPIC] });
 await app.run({
   concurrency: Number(process.env.CONCURRENCY),
   maxBackoff: setting("MAX_BACKOFF"),

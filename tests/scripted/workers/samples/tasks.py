@@ -12,7 +12,7 @@ import time
 
 import ftqueue
 
-app = ftqueue.App(queue="jobs")
+app = ftqueue.App(queue="jobs", name=os.environ.get("APP", ""))
 
 
 def setting(name):
@@ -212,7 +212,8 @@ def mistake(job, kind):
 
 
 if "TOPIC" in os.environ:
-    app.task(lambda job: None, name="event", queue="team.events", topics=[os.environ["TOPIC"]])
+    queue = os.environ.get("TOPIC_QUEUE", "team.events")
+    app.task(lambda job: None, name="event", queue=queue, topics=[os.environ["TOPIC"]])
 
 if __name__ == "__main__":
     logging.basicConfig(level=logging.INFO)

@@ -31,6 +31,10 @@ SILENCE = timedelta(seconds=60)
 # Further workers share notes, so that a round costs the same with any number of workers.
 _WORKER_NOTES = 64
 _REMEMBERED = 100
+_TWICE = (
+    "queue %r also has the %s %r, from another release. If that task has moved to %r, its jobs are sent twice: "
+    "keep the old queue in the app, with app.queue"
+)
 
 _Notes = dict[str, list[Note]]
 
@@ -129,6 +133,7 @@ class Release:
         for note in notes["stored"]:
             stored.setdefault(note.fields["queue"], []).append(note)
 
+        due = []
         for queue, of_queue in stored.items():
             releases = {note.fields["release"] for note in of_queue}
             if queue not in newest:
@@ -140,12 +145,21 @@ class Release:
                 self._missing.forget(queue)
             if is_due:
                 self._pending.add(queue)
-                undone = yield from self._store(queue, of_queue, notes["setting"], running)
-                self._undone.update(note.id for note in undone)
-                # A worker of another release may be storing at this moment. So its notes stay for one more round.
-                yield from self._register.remove(it for it in undone if len(running) == 1 or it.id in self._seen)
+                due.append(queue)
             elif queue in self._pending:
                 log.info("queue %r keeps the settings and schedules of a newer release that runs", queue)
+                self._pending.discard(queue)
+
+        staying = [note for queue in stored.keys() - {*due, *self._claims} for note in stored[queue]]
+        # A task can have moved between two queues. Its events would be lost if the old one unsubscribed first.
+        for queue in due:
+            if queue in self._claims:
+                yield from self._store(queue, notes["setting"], staying)
+        for queue in due:
+            undone = yield from self._undo(queue, stored[queue], notes["setting"], running)
+            self._undone.update(note.id for note in undone)
+            # A worker of another release may be storing at this moment. So its notes stay for one more round.
+            yield from self._register.remove(it for it in undone if len(running) == 1 or it.id in self._seen)
             self._pending.discard(queue)
 
         self._seen = {note.id for note in notes["stored"] + notes["setting"]}
@@ -162,19 +176,27 @@ class Release:
         yield from self._register.remove(silent)
         return {self._id, *(note.fields["release"] for note in workers if note not in silent)}
 
-    def _store(self, queue: str, stored: list[Note], earlier: list[Note], running: set[str]) -> Steps[list[Note]]:
-        """Makes the queue as this release declares it, which can be not at all. Returns the notes that it has undone."""
+    def _store(self, queue: str, earlier: list[Note], staying: list[Note]) -> Steps[None]:
+        """Stores what this release declares for the queue. `staying` are the notes of queues that it leaves alone."""
+        names = {"schedules": list(self._declared.schedules(queue)), "patterns": self._declared.patterns(queue)}
+        noted = {note.fields["setting"] for note in earlier if note.fields["queue"] == queue}
+        unnoted = names_of(self._declared.settings.get(queue, {})) - noted
+        # The notes come first, so that whatever is stored can be undone after a crash.
+        fields = {"queue": queue, "release": self._id, **names}
+        yield from self._register.write([new_note("stored", f"{self._id}/{queue}", fields, replace=True)])
+        remember = functools.partial(undo.remember, self._session, self._register, queue, unnoted)
+        yield from self._missing.store(*self._declared.of_queue(self._session, queue, remember))
+        for note in staying:
+            for kind, field in (("schedule", "schedules"), ("subscription", "patterns")):
+                for name in set(names[field]).intersection(note.fields.get(field, ())):
+                    log.warning(_TWICE, note.fields["queue"], kind, name, queue)
+
+    def _undo(self, queue: str, stored: list[Note], earlier: list[Note], running: set[str]) -> Steps[list[Note]]:
+        """Removes what only other releases have declared for the queue. Returns the notes that it has undone."""
         session, schedules = self._session, list(self._declared.schedules(queue))
         patterns = self._declared.patterns(queue)
         settings = names_of(self._declared.settings.get(queue, {}))
         noted = {note.fields["setting"]: note for note in earlier if note.fields["queue"] == queue}
-        if queue in self._claims:
-            # The notes come first, so that whatever is stored can be undone after a crash.
-            fields = {"queue": queue, "release": self._id, "schedules": schedules, "patterns": patterns}
-            yield from self._register.write([new_note("stored", f"{self._id}/{queue}", fields, replace=True)])
-            remember = functools.partial(undo.remember, session, self._register, queue, settings - noted.keys())
-            yield from self._missing.store(*self._declared.of_queue(session, queue, remember))
-
         others = [note for note in stored if note.fields["release"] != self._id]
         fresh = [note.fields for note in others if note.id not in self._undone]
         app = self._declared.app

@@ -1,0 +1,145 @@
+package ftqueue
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"ftqueue/api"
+)
+
+// takeOver makes the queues as this release declares them, which can be not at all.
+func (r *release) takeOver(ctx context.Context, due []string, notes map[string][]note, running map[string]bool) error {
+	of := func(kind, queue string) []note {
+		return where(notes[kind], func(n note) bool { return n.Queue == queue })
+	}
+	staying := where(notes["stored"], func(n note) bool { return !slices.Contains(due, n.Queue) && !r.hasClaim(n.Queue) })
+	// A task can have moved between two queues. Its events would be lost if the old one unsubscribed first.
+	for _, queue := range where(due, r.hasClaim) {
+		if err := r.store(ctx, queue, of("setting", queue)); err != nil {
+			return err
+		}
+		r.warnOfTwins(r.noteOf(queue), staying)
+	}
+	for _, queue := range due {
+		undone, err := r.clear(ctx, queue, where(of("stored", queue), r.isOfOther), of("setting", queue), running)
+		if err == nil {
+			// A worker of another release may be storing at this moment. So its notes stay for one more round.
+			r.undone = append(r.undone, where(undone, r.isNews)...)
+			err = r.remove(ctx, where(undone, func(n note) bool { return len(running) == 1 || r.seen[n.id] }))
+		}
+		if err != nil {
+			return err
+		}
+		delete(r.pending, queue)
+	}
+	return nil
+}
+
+func (r *release) warnOfTwins(own note, staying []note) {
+	const cure = ", from another release. If that task has moved, its jobs are sent twice: keep the old queue in the app, with SetQueue"
+	for _, n := range staying {
+		warn := func(kind string, ours, theirs []string) {
+			for _, name := range where(ours, func(name string) bool { return slices.Contains(theirs, name) }) {
+				r.config.Logger.Warn("another queue also has the "+kind+cure, "queue", own.Queue, "other", n.Queue, kind, name)
+			}
+		}
+		warn("schedule", own.Schedules, n.Schedules)
+		warn("subscription", own.Patterns, n.Patterns)
+	}
+}
+
+func (r *release) noteOf(queue string) note {
+	return note{Queue: queue, Release: r.id, Schedules: r.scheduleNames(queue), Patterns: r.patterns(queue)}
+}
+
+// store stores what this release declares for the queue.
+func (r *release) store(ctx context.Context, queue string, earlier []note) error {
+	unnoted := maps.Clone(r.settings[queue])
+	for _, n := range earlier {
+		delete(unnoted, n.Setting)
+	}
+	// The notes come first, so that whatever is stored can be undone after a crash.
+	if err := r.write(ctx, r.noteOf(queue).item("stored/"+r.id+"/"+queue, true)); err != nil {
+		return err
+	}
+	return r.missing.store(ctx, r.declarationsOf(queue, func(ctx context.Context) error { return r.remember(ctx, queue, unnoted) })...)
+}
+
+// clear removes what only other releases have declared for the queue. It returns the notes that it has undone.
+func (r *release) clear(ctx context.Context, queue string, others, earlier []note, running map[string]bool) (undone []note, err error) {
+	// The release that returns to an unused queue needs its keys, and freed keys never come back.
+	outdated := where(earlier, func(n note) bool { return r.settings[queue][n.Setting] == "" && (r.hasClaim(queue) || !n.keepsKeys()) })
+	if err = r.undo(ctx, r.noteOf(queue), others, outdated, running); errors.Is(err, ErrDenied) || errors.Is(err, ErrInvalidRequest) {
+		r.config.Logger.Warn("the queue can keep old schedules and settings", "queue", queue, "error", err)
+		err = nil
+	} else if err == nil && len(others) > 0 {
+		r.cancelOrphans(ctx, r.orphans)
+		err = r.missing.store(ctx, r.keyedSchedules(queue)...)
+	}
+	return slices.Concat(others, outdated), err
+}
+
+func (r *release) undo(ctx context.Context, own note, others, outdated []note, running map[string]bool) error {
+	log := r.config.Logger.With("app", r.client.config.App, "queue", own.Queue)
+	// Several releases can have declared the same.
+	told := map[[2]string]bool{}
+	tell := func(n note, message, kind, name string) {
+		if what := [2]string{kind, name}; r.isNews(n) && !told[what] {
+			told[what] = true
+			log.Info(message, kind, name)
+		}
+	}
+	var stored map[string]api.Schedule
+	for _, n := range others {
+		for _, name := range where(n.Schedules, func(name string) bool { return !slices.Contains(own.Schedules, name) }) {
+			if stored == nil {
+				var err error
+				if stored, err = r.storedSchedules(ctx, own.Queue); unless(err, ErrDenied) != nil {
+					return err
+				}
+			}
+			if !slices.ContainsFunc(others, func(n note) bool { return running[n.Release] && slices.Contains(n.Schedules, name) }) {
+				if err := r.makeUp(ctx, stored[name], stored); unless(err, ErrDenied, ErrFull, ErrInvalidRequest, ErrNotFound) != nil {
+					return err
+				} else if err != nil {
+					log.Warn("a renamed schedule can have missed a firing", "schedule", name, "error", err)
+				}
+			}
+			r.noteOrphans(r.orphans, stored[name])
+			if _, err := r.api.DeleteSchedule(ctx, api.DeleteScheduleRequest{Queue: own.Queue, Name: name}); unless(err, ErrNotFound) != nil {
+				return err
+			}
+			tell(n, "deleted a schedule that the app no longer has", "schedule", name)
+		}
+		for _, pattern := range where(n.Patterns, func(pattern string) bool { return !slices.Contains(own.Patterns, pattern) }) {
+			if _, err := r.api.Unsubscribe(ctx, api.UnsubscribeRequest{Queue: own.Queue, Pattern: pattern}); unless(err, ErrNotFound) != nil {
+				return err
+			}
+			tell(n, "unsubscribed from a topic that the app no longer handles", "pattern", pattern)
+		}
+	}
+	for _, n := range outdated {
+		request, err := settings{n.Setting: string(n.Value)}.request(own.Queue)
+		// As a limit that was set, 20 would cap the attempts of tasks for good.
+		request.DefaultAttempts = value(request.MaxAttempts) == defaultAttempts
+		freesKeys := false
+		if err == nil {
+			freesKeys, err = r.freesKeys(ctx, n)
+		}
+		// A queue that was deleted stays so, and a note that makes no sense changes nothing.
+		if request.MustExist = true; err == nil {
+			_, err = r.api.SetQueue(ctx, request)
+		}
+		if err == nil {
+			log.Info("restored a setting that the app no longer declares", "setting", n.Setting, "value", string(n.Value))
+			if freesKeys {
+				log.Warn("a setting is shorter again: kept keys are freed, so jobs can run twice", "setting", n.Setting)
+			}
+		} else if unless(err, ErrNotFound, ErrInvalidRequest) != nil {
+			return err
+		}
+	}
+	return nil
+}
