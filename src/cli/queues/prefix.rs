@@ -13,7 +13,7 @@ use super::schedule::AT_ONCE;
 use super::{Caller, interruptible, jobs, named, print, queue_name, tell, workers};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
-use crate::client::{CallError, Client, QueueInfo, QueueUpdate};
+use crate::client::{CallError, Client, Queue, QueueInfo, QueueUpdate};
 use crate::model::operation::work::limits::MAX_NAME;
 use crate::model::operation::{RESULTS, is_internal, prefix_of};
 
@@ -72,6 +72,10 @@ pub(super) struct Prefix {
 /// A queue's name, and how many jobs it has.
 type Found = (String, u64);
 
+fn with_jobs(queues: Vec<Queue>) -> Vec<Found> {
+    queues.into_iter().map(|it| (it.name, it.ready + it.leased + it.delayed + it.dead)).collect()
+}
+
 impl Prefix {
     fn parse(text: &str) -> Result<Self, String> {
         let start = text.strip_suffix('*').unwrap_or(text);
@@ -103,7 +107,7 @@ impl Prefix {
     }
 
     /// Its queues by name. Those of results come last, because a caller can lack the permission to delete them.
-    async fn find(&self, client: &Client, with_results: bool) -> Result<Vec<Found>, CallError> {
+    async fn find(&self, client: &Client, with_results: bool) -> Result<Vec<Queue>, CallError> {
         let of_results = format!("{RESULTS}{}", self.start);
         let of_results = (with_results && of_results.len() <= MAX_NAME).then_some(of_results);
         let mut found = BTreeMap::new();
@@ -114,8 +118,7 @@ impl Prefix {
                 for it in page.entries {
                     let is_own = self.has(&it.name);
                     if is_own || with_results && self.has_source_of(&it.name) {
-                        let held = it.ready + it.leased + it.delayed + it.dead;
-                        found.insert((!is_own, it.name), held);
+                        found.insert((!is_own, it.name.clone()), it);
                     }
                 }
                 next = page.next;
@@ -124,12 +127,19 @@ impl Prefix {
                 }
             }
         }
-        Ok(found.into_iter().map(|((_, name), held)| (name, held)).collect())
+        Ok(found.into_values().collect())
     }
 
     /// Its queues. It creates those that have a worker but have had no job, because a pause must hold their first one too.
     async fn find_or_create(&self, client: &Client) -> Result<Vec<Found>, CallError> {
-        let mut found = self.find(client, false).await?;
+        let existing = self.find(client, false).await?;
+        for Queue { name, .. } in existing.iter().filter(|it| it.paused) {
+            tell(&format!(
+                "warning: {} is paused already, and `resume --prefix` also resumes it",
+                named(name)
+            ));
+        }
+        let mut found = with_jobs(existing);
         for queue in workers::awaited(client).await {
             if self.has(&queue) && found.iter().all(|(name, _)| *name != queue) {
                 // A quota can refuse a new queue, and the others must still be paused.
@@ -188,7 +198,7 @@ impl Action {
 pub(super) async fn set_paused(caller: &Caller, prefix: &Prefix, paused: bool) -> io::Result<Exit> {
     let (action, found) = match paused {
         true => (Action::Pause, prefix.find_or_create(&caller.client).await),
-        false => (Action::Resume, prefix.find(&caller.client, false).await),
+        false => (Action::Resume, prefix.find(&caller.client, false).await.map(with_jobs)),
     };
     match found {
         Ok(found) => apply(caller, prefix, action, found).await,
@@ -242,7 +252,7 @@ pub(super) async fn resume_restored(target: &TargetArguments) -> io::Result<Exit
 pub(super) async fn delete(caller: &Caller, prefix: &Prefix, yes: bool) -> io::Result<Exit> {
     // This removes nothing, so a signal may end the process.
     let found = match prefix.find(&caller.client, true).await {
-        Ok(found) => found,
+        Ok(found) => with_jobs(found),
         Err(error) => return caller.failed("delete", &error),
     };
     if !yes && !found.is_empty() {

@@ -48,6 +48,17 @@ async fn a_prefix_takes_more_than_a_page_of_queues_and_no_neighbour() {
 }
 
 #[tokio::test]
+async fn a_pause_of_a_prefix_names_earlier_pauses() {
+    let cluster = &Cluster::start_with(1, &[QUICK]).await;
+    for line in ["send team.broken a", "send team.sound a", "pause team.broken"] {
+        ok(cluster, &words(line));
+    }
+    let (exit, _, err) = run(cluster, &words("pause --prefix team"));
+    assert!(exit == 0 && err.contains("team.broken is paused already"), "{err}");
+    assert!(!err.contains("team.sound"), "{err}");
+}
+
+#[tokio::test]
 async fn status_names_full_queues_and_pauses_that_hold_jobs_back() {
     let cluster = &Cluster::start_with(1, &[QUICK]).await;
     for line in ["send full a", "send held a", "send sound a", "set idle --create"] {
