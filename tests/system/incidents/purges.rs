@@ -203,3 +203,18 @@ async fn purged_jobs_are_back_in_three_steps_with_a_replica_down() {
     let back = Vec::from_iter(step("peek mail --limit 2000 --json").lines().map(body));
     assert_eq!(back, Vec::from_iter((100..1_200).map(|number| format!("to {number}"))));
 }
+
+#[tokio::test]
+async fn the_way_back_from_a_deletion_includes_the_settings() {
+    let cluster = Cluster::start_with(1, &[QUICK]).await;
+    for (line, lacks_settings) in [("purge a --yes", false), ("delete b --yes", true)] {
+        let queue = words(line)[1];
+        ok(&cluster, &["send", queue, "job"]);
+        ok(&cluster, &words(line));
+        let hint = wait_for(line, || {
+            let (_, err) = said(&cluster, &format!("timeline {queue}"));
+            if err.contains("back from a backup") { Ok(err) } else { Err(err) }
+        });
+        assert_eq!(hint.contains("first restart a worker"), lacks_settings, "{hint}");
+    }
+}
