@@ -96,7 +96,7 @@ pub(super) struct DueArguments {
     #[arg(long, value_name = "DATE", value_parser = time, conflicts_with = "delay")]
     at: Option<SystemTime>,
 
-    /// Remove the job this long after it is sent, unless a worker has it then: from 1s to 366d
+    /// Remove the job this long after it is sent, unless a worker has it then: from 1s to 365d
     #[arg(long, value_name = "TIME", value_parser = positive_duration, conflicts_with = "ttl")]
     pub(super) max_age: Option<Duration>,
 }
