@@ -94,7 +94,7 @@ fn no_voter(answers: &[Answer]) -> Finding {
         [(at, _)] => critical(format!("No replica answers at {at}"), format!("Start it, {or_say}")),
         _ if told(answers).next().is_some() => critical(
             "Only replicas answer that wait to be added, or were removed",
-            "Say with --endpoints where the cluster is.",
+            "Say with --endpoints where the cluster is. A new or restored cluster starts only without --join, and if the ids in --cluster count from 0 without a gap.",
         ),
         _ => critical("No replica answers", format!("Start them, {or_say}")),
     }
