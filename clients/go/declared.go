@@ -146,7 +146,7 @@ func (w *Worker) declarationsOf(queue string, beforeSettings func(context.Contex
 		}, wanted.hasLimit()})
 	}
 	for _, pattern := range w.patterns(queue) {
-		all = append(all, declaration{queue: queue, what: fmt.Sprintf("the subscription %s of %s", pattern, queue), store: func(ctx context.Context) error {
+		all = append(all, declaration{queue: queue, what: subscriptionName(queue, pattern), store: func(ctx context.Context) error {
 			subscribed, err := w.client.API.Subscribe(ctx, api.SubscribeRequest{Subscription: &api.Subscription{Queue: queue, Pattern: pattern}})
 			if err == nil && subscribed.Warning != "" {
 				w.config.Logger.Warn("doubtful topic pattern", "queue", queue, "warning", subscribed.Warning)
@@ -155,6 +155,10 @@ func (w *Worker) declarationsOf(queue string, beforeSettings func(context.Contex
 		}})
 	}
 	return append(all, w.scheduleDeclarations(queue, w.schedules[queue])...)
+}
+
+func subscriptionName(queue, pattern string) string {
+	return fmt.Sprintf("the subscription %s of %s", pattern, queue)
 }
 
 func (w *Worker) storeSettings(ctx context.Context, queue string) error {

@@ -15,26 +15,49 @@ func (r *release) takeOver(ctx context.Context, due []string, notes map[string][
 		return where(notes[kind], func(n note) bool { return n.Queue == queue })
 	}
 	staying := where(notes["stored"], func(n note) bool { return !slices.Contains(due, n.Queue) && !r.hasClaim(n.Queue) })
-	// A task can have moved between two queues. Its events would be lost if the old one unsubscribed first.
+	changes := func(queue string) bool {
+		return !slices.Equal(namesIn(where(of("stored", queue), r.isOfOther)...), namesIn(r.noteOf(queue)))
+	}
+	// A task can have moved between two queues. Its events would be lost if the old one unsubscribed first, and are doubled
+	// until it has. So the queues that change are stored last, and undone first.
+	due = slices.Concat(slices.DeleteFunc(slices.Clone(due), changes), where(due, changes))
 	for _, queue := range where(due, r.hasClaim) {
 		if err := r.store(ctx, queue, of("setting", queue)); err != nil {
 			return err
 		}
 		r.warnOfTwins(r.noteOf(queue), staying)
 	}
-	for _, queue := range due {
+	for _, queue := range slices.Backward(due) {
 		undone, err := r.clear(ctx, queue, where(of("stored", queue), r.isOfOther), of("setting", queue), running)
 		if err == nil {
-			// A worker of another release may be storing at this moment. So its notes stay for one more round.
 			r.undone = append(r.undone, where(undone, r.isNews)...)
-			err = r.remove(ctx, where(undone, func(n note) bool { return len(running) == 1 || r.seen[n.id] }))
+			// A subscription stays while its successor is refused, so a later round needs its note.
+			over := where(undone, func(n note) bool { return !slices.ContainsFunc(n.Patterns, r.isRefused) })
+			// A worker of another release may be storing at this moment. So its notes stay for one more round.
+			err = r.remove(ctx, where(over, func(n note) bool { return len(running) == 1 || r.seen[n.id] }))
 		}
 		if err != nil {
 			return err
 		}
 		delete(r.pending, queue)
+		if len(undone) > 0 && changes(queue) {
+			// That can have made room.
+			r.missing.retry(ctx)
+		}
 	}
 	return nil
+}
+
+func namesIn(notes ...note) (names []string) {
+	for _, n := range notes {
+		names = slices.Concat(names, n.Schedules, n.Patterns)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func (r *release) isRefused(pattern string) bool {
+	return slices.ContainsFunc(r.claimed, func(queue string) bool { return r.missing.refused[subscriptionName(queue, pattern)] != nil })
 }
 
 func (r *release) warnOfTwins(own note, staying []note) {
@@ -113,7 +136,7 @@ func (r *release) undo(ctx context.Context, own note, others, outdated []note, r
 			}
 			tell(n, "deleted a schedule that the app no longer has", "schedule", name)
 		}
-		for _, pattern := range where(n.Patterns, func(pattern string) bool { return !slices.Contains(own.Patterns, pattern) }) {
+		for _, pattern := range where(n.Patterns, func(pattern string) bool { return !slices.Contains(own.Patterns, pattern) && !r.isRefused(pattern) }) {
 			if _, err := r.api.Unsubscribe(ctx, api.UnsubscribeRequest{Queue: own.Queue, Pattern: pattern}); unless(err, ErrNotFound) != nil {
 				return err
 			}

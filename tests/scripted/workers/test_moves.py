@@ -1,14 +1,18 @@
-"""A deploy of a named app moves a subscriber to another queue."""
+"""A deploy of a named app moves a subscriber or a cron task to another queue."""
 
 import json
 
 from bench import only
+from test_room import set_quota
 
 pytestmark = only("supervisor", "python", "go", "typescript")
 TWICE = "also has the subscription"
 
 
 def deploy(bench, **settings):
+    if bench.worker:
+        bench.worker.terminate()
+        bench.worker.wait()
     bench.start(app="shop", topic="paid", **settings)
     [id] = bench.send("sleep")
     bench.until("it works", lambda: id in bench.done())
@@ -20,13 +24,34 @@ def subscribers(bench):
 
 def test_the_new_queue_subscribes_before_the_old_one_leaves(bench, proxy):
     deploy(bench, topic_queue="jobs")
-    bench.worker.terminate()
-    bench.worker.wait()
     # The old queue sorts first, and is still served.
     deploy(bench, topic_queue="mail", ftqueue_endpoints=proxy.endpoint)
     assert subscribers(bench) == ["mail"]
     assert proxy.times("Subscribe")[0] < proxy.times("Unsubscribe")[0]
     assert TWICE not in bench.log()
+
+
+def test_no_unchanged_queue_prolongs_the_time_in_which_both_subscribe(bench, proxy):
+    deploy(bench, topic_queue="jobs", cron_queue="other")
+    deploy(bench, topic_queue="mail", cron_queue="other", ftqueue_endpoints=proxy.endpoint)
+    assert not proxy.times("Subscribe")[0] < proxy.times("SetSchedule")[0] < proxy.times("Unsubscribe")[0]
+
+
+def test_the_old_queue_stays_subscribed_until_the_new_one_has_room(bench):
+    deploy(bench, topic_queue="team.a")
+    set_quota(bench, "queues", "team", 1)
+    deploy(bench, topic_queue="team.b")
+    assert subscribers(bench) == ["team.a"]
+    set_quota(bench, "queues", "team", 0)
+    bench.until("it has moved", lambda: subscribers(bench) == ["team.b"])
+
+
+def test_a_schedule_takes_the_room_of_the_one_that_it_replaces(bench):
+    deploy(bench, cron_queue="team.a")
+    set_quota(bench, "schedules", "team", 1)
+    deploy(bench, cron_queue="team.b")
+    assert "not in force" not in bench.log()
+    assert [len(list(bench.client.list_schedules(it))) for it in ("team.a", "team.b")] == [0, 1]
 
 
 def test_a_worker_warns_if_the_old_queue_stays_subscribed(bench):

@@ -68,6 +68,9 @@ func main() {
 		event := ftqueue.NewTask[struct{}]("event", ftqueue.Queue(cmp.Or(os.Getenv("TOPIC_QUEUE"), "team.events")), ftqueue.Topics(topic))
 		event.Handle(worker, func(context.Context, *ftqueue.Job, struct{}) error { return nil })
 	}
+	if queue := os.Getenv("CRON_QUEUE"); queue != "" {
+		worker.Schedule("report", "@yearly", ftqueue.NewTask[struct{}]("report", ftqueue.Queue(queue)).With(struct{}{}))
+	}
 	handleFlows()
 	must(worker.RunUntilSignal(context.Background()))
 }

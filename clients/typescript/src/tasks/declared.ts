@@ -16,6 +16,8 @@ export interface Declaration {
   readonly queue: string;
   /** A results queue is only ever raised, so it belongs to no release. */
   readonly kind: "settings" | "subscription" | "schedule" | "results";
+  /** That of a schedule, or the pattern of a subscription. */
+  readonly name?: string;
   /** Its name, with its queue. */
   readonly what: string;
   /** Whether jobs could run too fast or too often without it. */
@@ -33,7 +35,7 @@ export function subscriptionsOf(app: Registry): SubscriptionInput[] {
 export function declarationsOf(app: Registry): Declaration[] {
   const all: Declaration[] = [];
   const add = (queue = "", kind: Declaration["kind"], name: string, store: Declaration["store"], isLimit = false) =>
-    all.push({ queue, kind, what: `the ${kind}${name && ` ${name}`} of ${queue}`, store, isLimit });
+    all.push({ queue, kind, name, what: `the ${kind}${name && ` ${name}`} of ${queue}`, store, isLimit });
   for (const [queue, settings] of app.settings) {
     const { paused, maxAttempts, maxLeased, maxPerHour, rate, ratePerGroup } = settings;
     const limits = [paused, maxAttempts === 1, maxLeased, maxPerHour, rate?.count, ratePerGroup?.count];

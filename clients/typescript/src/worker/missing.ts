@@ -41,6 +41,11 @@ export class Missing {
     return heldBy([...this.#refused.values()]);
   }
 
+  /** Those of the refused subscriptions. */
+  get patterns(): string[] {
+    return [...this.#refused.values()].flatMap(({ kind, name }) => (kind === "subscription" ? `${name}` : []));
+  }
+
   /** Warns once for each reason, and tries until all are stored. Call it again after `store`. Throws the signal's reason. */
   async keep(signal: AbortSignal, onStored: () => void): Promise<void> {
     const news = [...this.#refused.values()].filter(({ what }) => !this.#told.has(what));
@@ -56,19 +61,24 @@ export class Missing {
     this.#isTrying = true;
     for (let pause = 1000; this.#refused.size; pause = Math.min(2 * pause, LONGEST_PAUSE)) {
       await sleep(pause, signal);
-      for (const all of Map.groupBy(this.#refused.values(), ({ queue, why }) => `${queue} ${why}`).values()) {
-        for (const declaration of all) {
-          signal.throwIfAborted();
-          if (!this.#refused.has(declaration.what)) continue;
-          await this.store(declaration).catch(() => {});
-          // One refusal stands for the rest of its kind, so that a thousand schedules do not cost a thousand calls.
-          if (this.#refused.has(declaration.what)) break;
-          this.logger.info(oneLine(`now in force: ${declaration.what}`));
-          onStored();
-        }
-      }
+      await this.retry(signal, onStored);
     }
     this.#isTrying = false;
+  }
+
+  async retry(signal?: AbortSignal, onStored?: () => void): Promise<void> {
+    for (const all of Map.groupBy(this.#refused.values(), ({ queue, why }) => `${queue} ${why}`).values()) {
+      for (const declaration of all) {
+        signal?.throwIfAborted();
+        if (!this.#refused.has(declaration.what)) continue;
+        const isTold = this.#told.has(declaration.what);
+        await this.store(declaration).catch(() => {});
+        // One refusal stands for the rest of its kind, so that a thousand schedules do not cost a thousand calls.
+        if (this.#refused.has(declaration.what)) break;
+        if (isTold) this.logger.info(oneLine(`now in force: ${declaration.what}`));
+        onStored?.();
+      }
+    }
   }
 }
 

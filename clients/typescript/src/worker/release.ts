@@ -25,6 +25,8 @@ const SILENCE = MINUTE;
 const WORKER_NOTES = 64;
 const REMEMBERED = 100;
 
+type Names = Pick<Note, "schedules" | "patterns">;
+
 /** One worker's part in this. */
 export class Release {
   readonly #register: Register;
@@ -132,7 +134,7 @@ export class Release {
     this.#orphans.forget((queue) => (newest.get(queue) ?? this.#id) !== this.#id);
     await this.#orphans.cancel();
     const byQueue = Map.groupBy(notes.stored, ({ queue }) => queue);
-    const due = new Set<string>();
+    const due: string[] = [];
     for (const queue of new Set([...this.#claims, ...byQueue.keys()])) {
       const stored = byQueue.get(queue) ?? [];
       const isOwn = newest.get(queue) === this.#id;
@@ -142,21 +144,12 @@ export class Release {
       if (!isOwn) this.missing.forget(queue);
       if (newest.has(queue) ? isOwn && !isStored : stored.every(isKin)) {
         this.#pending.add(queue);
-        due.add(queue);
+        due.push(queue);
       } else if (this.#pending.delete(queue)) {
         this.app.logger.info(oneLine(`${queue} keeps the settings and schedules of a newer release that runs`));
       }
     }
-    const staying = notes.stored.filter(({ queue }) => !due.has(queue) && !this.#claims.includes(queue));
-    // A task can have moved between two queues. Its events would be lost if the old one unsubscribed first.
-    for (const queue of this.#claims) if (due.has(queue)) await this.#store(queue, notes.setting, staying);
-    for (const queue of due) {
-      const undone = await this.#undo(queue, byQueue.get(queue) ?? [], notes.setting, running);
-      for (const { id } of undone) this.#undone.add(id);
-      // A worker of another release may be storing at this moment. So its notes stay for one more round.
-      await this.#register.remove(undone.filter(({ id }) => running.size === 1 || this.#seen.has(id)));
-      this.#pending.delete(queue);
-    }
+    await this.#takeOver(due, notes, running);
     this.#seen = new Set([...notes.stored, ...notes.setting].map(({ id }) => id));
     for (const id of this.#undone) if (!this.#seen.has(id)) this.#undone.delete(id);
     const needed = new Set([...running, ...notes.stored.map(({ release }) => release)]);
@@ -173,7 +166,32 @@ export class Release {
     return new Set([this.#id, ...workers.filter((note) => !isSilent(note)).map(({ release }) => release)]);
   }
 
-  #namesIn(queue: string): Pick<Note, "schedules" | "patterns"> {
+  /**
+   * Makes the queues as this release declares them, which can be not at all. A task can have moved between two. Its events would be
+   * lost if the old one unsubscribed first, and are doubled until it has. So the queues that change are stored last, and undone first.
+   */
+  async #takeOver(due: string[], notes: Notes, running: Set<string>): Promise<void> {
+    const othersOf = (queue: string) => notes.stored.filter((it) => it.queue === queue && it.release !== this.#id);
+    const listed = (all: Names[]) => `${[...new Set(all.flatMap((it) => [...it.schedules, ...it.patterns]))].sort()}`;
+    const changing = due.filter((queue) => listed(othersOf(queue)) !== listed([this.#namesIn(queue)]));
+    const order = [...due.filter((queue) => !changing.includes(queue)), ...changing];
+    const staying = notes.stored.filter(({ queue }) => !due.includes(queue) && !this.#claims.includes(queue));
+    for (const queue of order) if (this.#claims.includes(queue)) await this.#store(queue, notes.setting, staying);
+    for (const queue of order.reverse()) {
+      // A subscription stays while its successor is refused, so a later round needs its note.
+      const spared = this.missing.patterns;
+      const undone = await this.#undo(queue, othersOf(queue), notes.setting, running, spared);
+      for (const { id } of undone) this.#undone.add(id);
+      const over = undone.filter(({ patterns }) => !patterns.some((it) => spared.includes(it)));
+      // A worker of another release may be storing at this moment. So its notes stay for one more round.
+      await this.#register.remove(over.filter(({ id }) => running.size === 1 || this.#seen.has(id)));
+      this.#pending.delete(queue);
+      // That can have made room.
+      if (undone.length && changing.includes(queue)) await this.missing.retry();
+    }
+  }
+
+  #namesIn(queue: string): Names {
     return {
       schedules: this.app.schedules.flatMap((it) => (it.queue === queue ? `${it.name}` : [])),
       patterns: subscriptionsOf(this.app).flatMap((it) => (it.queue === queue ? `${it.pattern}` : [])),
@@ -200,11 +218,10 @@ export class Release {
   }
 
   /** Removes what only other releases have declared for the queue. Returns the notes that it has undone. */
-  async #undo(queue: string, stored: Note[], earlier: Note[], running: Set<string>): Promise<Note[]> {
-    const [{ app }, register, release] = [this, this.#register, this.#id];
+  async #undo(queue: string, others: Note[], earlier: Note[], running: Set<string>, spared: string[]): Promise<Note[]> {
+    const [{ app }, register] = [this, this.#register];
     const { schedules, patterns } = this.#namesIn(queue);
     const [settings, noted] = [register.settingsOf(queue), earlier.filter((note) => note.queue === queue)];
-    const others = stored.filter((note) => note.release !== release);
     // The release that returns to an unused queue needs its keys, and freed keys never come back.
     const staying = this.#claims.includes(queue) ? settings : KEEP_KEYS;
     const outdated = noted.filter(({ setting }) => !staying.includes(setting));
@@ -227,6 +244,7 @@ export class Release {
       const keyed = app.schedules.filter((it) => it.queue === queue && it.item?.key && deleted.size);
       for (const schedule of keyed) await storeSchedule(app, schedule).catch(ignore("RESOURCE_EXHAUSTED"));
       for (const pattern of new Set(others.flatMap((note) => note.patterns).filter((it) => !patterns.includes(it)))) {
+        if (spared.includes(pattern)) continue;
         await app.client.call("Unsubscribe", { queue, pattern }).catch(ignore("NOT_FOUND"));
         if (news.some((note) => note.patterns.includes(pattern))) tell(`subscription ${pattern}`);
       }

@@ -106,6 +106,7 @@ for (const [name, handler] of Object.entries(handlers)) {
 }
 const { TOPIC, TOPIC_QUEUE = "team.events" } = process.env;
 if (TOPIC) app.task("event", () => {}, { queue: TOPIC_QUEUE, topics: [TOPIC] });
+if (process.env.CRON_QUEUE) app.task("report", () => {}, { queue: process.env.CRON_QUEUE }).schedule("@yearly", {});
 await app.run({
   concurrency: Number(process.env.CONCURRENCY),
   maxBackoff: setting("MAX_BACKOFF"),

@@ -214,6 +214,8 @@ def mistake(job, kind):
 if "TOPIC" in os.environ:
     queue = os.environ.get("TOPIC_QUEUE", "team.events")
     app.task(lambda job: None, name="event", queue=queue, topics=[os.environ["TOPIC"]])
+if "CRON_QUEUE" in os.environ:
+    app.task(lambda job: None, name="report", queue=os.environ["CRON_QUEUE"], cron="@yearly")
 
 if __name__ == "__main__":
     logging.basicConfig(level=logging.INFO)

@@ -143,7 +143,7 @@ class Declared:
             found.append(Declaration(queue, f"the dead-letter queue {target!r}", partial(create, target)))
         for pattern, lossy in self.subscriptions(queue).items():
             subscribe = partial(topics.subscribe, session, queue, pattern, lossy=lossy)
-            found.append(Declaration(queue, f"the subscription {pattern!r}", subscribe))
+            found.append(Declaration(queue, f"the subscription {pattern!r}", subscribe, pattern=pattern))
         for name, schedule in self.schedules(queue).items():
             found.append(Declaration(queue, f"the schedule {name!r}", partial(schedule.store, session, self.tasks)))
         return found

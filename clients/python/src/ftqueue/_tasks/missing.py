@@ -23,6 +23,8 @@ class Declaration:
     what: str
     store: Callable[[], Steps[object]]
     is_limit: bool = False
+    # That of a subscription.
+    pattern: str = ""
 
     def __str__(self) -> str:
         return f"{self.what} of queue {self.queue!r}"
@@ -51,6 +53,10 @@ class Missing:
                 self._drop(each)
                 if each.is_limit:
                     self.held.discard(each.queue)
+
+    def patterns(self) -> set[str]:
+        """Those of the refused subscriptions."""
+        return {each.pattern for each, _ in self._refused.values() if each.pattern}
 
     def tell(self) -> None:
         """Warns of new refusals, once for each reason."""

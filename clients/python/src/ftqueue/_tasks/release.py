@@ -149,18 +149,7 @@ class Release:
             elif queue in self._pending:
                 log.info("queue %r keeps the settings and schedules of a newer release that runs", queue)
                 self._pending.discard(queue)
-
-        staying = [note for queue in stored.keys() - {*due, *self._claims} for note in stored[queue]]
-        # A task can have moved between two queues. Its events would be lost if the old one unsubscribed first.
-        for queue in due:
-            if queue in self._claims:
-                yield from self._store(queue, notes["setting"], staying)
-        for queue in due:
-            undone = yield from self._undo(queue, stored[queue], notes["setting"], running)
-            self._undone.update(note.id for note in undone)
-            # A worker of another release may be storing at this moment. So its notes stay for one more round.
-            yield from self._register.remove(it for it in undone if len(running) == 1 or it.id in self._seen)
-            self._pending.discard(queue)
+        yield from self._take_over(due, stored, notes["setting"], running)
 
         self._seen = {note.id for note in notes["stored"] + notes["setting"]}
         self._undone &= self._seen
@@ -175,6 +164,35 @@ class Release:
         silent = [note for note in workers if since and note.time < since - SILENCE]
         yield from self._register.remove(silent)
         return {self._id, *(note.fields["release"] for note in workers if note not in silent)}
+
+    def _take_over(self, due: list[str], stored: _Notes, earlier: list[Note], running: set[str]) -> Steps[None]:
+        """Makes the queues as this release declares them, which can be not at all.
+
+        A task can have moved between two. Its events would be lost if the old one unsubscribed first, and are doubled
+        until it has. So the queues that change are stored last, and undone first.
+        """
+
+        def changes(queue: str) -> bool:
+            others = [note.fields for note in stored[queue] if note.fields["release"] != self._id]
+            before = {name for it in others for name in (*it["schedules"], *it.get("patterns", ()))}
+            return before != {*self._declared.schedules(queue), *self._declared.patterns(queue)}
+
+        due = sorted(due, key=changes)
+        staying = [note for queue in stored.keys() - {*due, *self._claims} for note in stored[queue]]
+        for queue in due:
+            if queue in self._claims:
+                yield from self._store(queue, earlier, staying)
+        for queue in reversed(due):
+            undone = yield from self._undo(queue, stored[queue], earlier, running)
+            self._undone.update(note.id for note in undone)
+            # A subscription stays while its successor is refused, so a later round needs its note.
+            over = [it for it in undone if self._missing.patterns().isdisjoint(it.fields.get("patterns", ()))]
+            # A worker of another release may be storing at this moment. So its notes stay for one more round.
+            yield from self._register.remove(it for it in over if len(running) == 1 or it.id in self._seen)
+            self._pending.discard(queue)
+            if undone and changes(queue):
+                # That can have made room.
+                yield from self._missing.retry()
 
     def _store(self, queue: str, earlier: list[Note], staying: list[Note]) -> Steps[None]:
         """Stores what this release declares for the queue. `staying` are the notes of queues that it leaves alone."""
@@ -194,7 +212,7 @@ class Release:
     def _undo(self, queue: str, stored: list[Note], earlier: list[Note], running: set[str]) -> Steps[list[Note]]:
         """Removes what only other releases have declared for the queue. Returns the notes that it has undone."""
         session, schedules = self._session, list(self._declared.schedules(queue))
-        patterns = self._declared.patterns(queue)
+        patterns = {*self._declared.patterns(queue), *self._missing.patterns()}
         settings = names_of(self._declared.settings.get(queue, {}))
         noted = {note.fields["setting"]: note for note in earlier if note.fields["queue"] == queue}
         others = [note for note in stored if note.fields["release"] != self._id]
