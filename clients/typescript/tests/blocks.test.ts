@@ -124,7 +124,7 @@ describe("a worker", { concurrency: true }, () => {
       { untilEmpty: true },
     );
     assert.deepEqual(await run(), [0, null]);
-    const states = Object.entries(await jobs()).map(([task, state]) => `${task} ${state.split(" ")[0]}`);
+    const states = Object.entries<string>(await jobs()).map(([task, state]) => `${task} ${state.split(" ")[0]}`);
     assert.deepEqual(states.sort(), ["late DEAD", "loop DEAD", "waits DELAYED"]);
   });
 
