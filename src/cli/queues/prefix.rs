@@ -135,7 +135,7 @@ impl Prefix {
         let existing = self.find(client, false).await?;
         for Queue { name, .. } in existing.iter().filter(|it| it.paused) {
             tell(&format!(
-                "warning: {} is paused already, and `resume --prefix` also resumes it",
+                "warning: {} is paused already, and `resume --prefix` also resumes it, unless an override pauses it",
                 named(name)
             ));
         }
