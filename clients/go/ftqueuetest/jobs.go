@@ -46,8 +46,18 @@ func (j *job) waitsForSignal() bool {
 	return j.State == api.StateReady && value(value(j.Saved).WaitFor).State == api.WaitStateWaiting
 }
 
+// isBehindFlow is true while a job waits for an earlier flow with its key and group.
+func (f *Fake) isBehindFlow(j *job) bool {
+	q := f.queues[j.Queue]
+	return j.Lease == 0 && j.parent == nil && j.Key != "" && j.Group != "" && q != nil && *q.Policy.MaxLeasedPerGroup == 1 &&
+		slices.ContainsFunc(q.parents[j.Key], func(o *job) bool {
+			return o.hasChildren() && o.Group == j.Group && overlap(o.KeyScope, j.KeyScope) &&
+				o.State != api.StateDead && !o.waitsForSignal() && slices.Contains(q.jobs, o)
+		})
+}
+
 func (f *Fake) state(j *job) api.State {
-	if j.State == api.StateReady && (j.due.After(f.now) || j.waits() || j.waitsForSignal()) {
+	if j.State == api.StateReady && (j.due.After(f.now) || j.waits() || j.waitsForSignal() || f.isBehindFlow(j)) {
 		return api.StateDelayed
 	}
 	return j.State
@@ -272,6 +282,9 @@ func (f *Fake) release(j *job, r *api.ReleaseRequest) {
 // restart lets a dead job, or a parent that begins to wait, join the end of its queue or group without attempts.
 func (f *Fake) restart(j *job) {
 	delete(f.leased, j.Lease)
+	if q := f.queues[j.Queue]; j.Key != "" && j.hasChildren() {
+		q.parents[j.Key] = append(q.parents[j.Key], j)
+	}
 	if j.State == api.StateDead {
 		j.family().Dead--
 		j.family().Live++

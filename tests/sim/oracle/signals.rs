@@ -172,6 +172,8 @@ fn signals_and_failure_handlers_are_those_of_the_model_beside_all_other_features
         "flow_frees_group",
         "handler_long",
         "handler_of_cancel",
+        "handler_after_stop",
+        "behind_flow",
         "handler_of_crash",
         "handler_of_expiry",
         "handler_of_failure",

@@ -2,7 +2,7 @@ import { decode } from "../client/codec.js";
 import { CallError } from "../client/errors.js";
 import type * as api from "../generated/api.js";
 import { ON_FAILURE } from "../tasks/failure.js";
-import { cut } from "../tasks/items.js";
+import { cut, sharesKey } from "../tasks/items.js";
 import { wholeSeconds } from "./pace.js";
 import { Queue, type Stored } from "./queue.js";
 
@@ -17,6 +17,8 @@ export class Store {
   readonly watchers = new Set<(lease: bigint, why: "cancelled" | "lost") => void>();
   /** It moves only by `advance`. */
   now = Date.now();
+  /** The parents that have waited, by their keys. */
+  readonly #parents = new Map<string, Set<Stored>>();
   #advanced = 0;
   #lastPlace = 0;
   /** The highest id of a deleted queue. New queues begin above it, so no id is used twice. */
@@ -56,8 +58,16 @@ export class Store {
   }
 
   state(job: Stored): api.Item["state"] {
-    const isHeld = job.due > this.now || waitsForChildren(job) || waitsForSignal(job);
+    const isHeld = job.due > this.now || waitsForChildren(job) || waitsForSignal(job) || this.#isBehindFlow(job);
     return job.item.state === "STATE_READY" && isHeld ? "STATE_DELAYED" : job.item.state;
+  }
+
+  /** Whether it waits for an earlier flow with its key and group. */
+  #isBehindFlow({ item, parent }: Stored): boolean {
+    const queue = this.queues.get(item.queue);
+    if (item.lease || parent || !item.key || !item.group || queue?.policy.maxLeasedPerGroup !== 1) return false;
+    const flows = [...(this.#parents.get(item.key) ?? [])].filter((it) => queue.jobs.has(it) && it.children && !isDead(it));
+    return flows.some((it) => it.item.group === item.group && sharesKey(it.item.keyScope, item.keyScope) && !waitsForSignal(it));
   }
 
   show(job: Stored): api.Item {
@@ -143,6 +153,7 @@ export class Store {
   /** A dead job, or a parent that begins to wait, joins the end of its queue or group without attempts. */
   restart(job: Stored): void {
     this.leased.delete(job.item.lease);
+    if (job.children) this.#parents.set(job.item.key, (this.#parents.get(job.item.key) ?? new Set<Stored>()).add(job));
     if (isDead(job)) {
       count(job, "dead", -1n);
       count(job, "live", 1n);

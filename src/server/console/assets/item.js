@@ -196,6 +196,13 @@ function finding(queue, item) {
         advice: `Its lease ends in ${left}, unless the worker renews it.`,
       };
     case "delayed":
+      if (item.lastError?.startsWith("waits for the earlier flow")) {
+        return {
+          level: "note",
+          headline: `Job ${item.id} waits for an earlier flow`,
+          advice: "That has the same key and group. This job begins once that has ended.",
+        };
+      }
       return {
         level: item.lastError ? "warning" : "note",
         headline: `Job ${item.id} is delayed for ${left}`,

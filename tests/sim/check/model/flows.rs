@@ -46,6 +46,7 @@ impl Model {
         {
             self.leeway = self.leeway.map(|_| BEYOND);
         }
+        self.child_batches = u8::MAX;
         let ids = self.store(&[], batches).inspect_err(|_| {
             *self.job(link).unwrap() = job.clone();
             self.hit("children_refused", true);
@@ -97,6 +98,7 @@ impl Model {
         {
             return Err(Rejection::SiblingsNotAllowed);
         }
+        self.child_batches = for_parents.siblings;
         let ids = self.store(acks, batches)?;
         for place in (0..pushes.len()).filter(|place| for_parents.siblings >> place & 1 == 1) {
             self.adopt(parents[0].unwrap(), &pushes[place].queue, &ids[place]);

@@ -41,6 +41,8 @@ pub(crate) struct Model {
     stored: Vec<terms::Stored>,
     /// That of the present call: see `Line::admit`.
     leeway: Option<[u64; 2]>,
+    /// A bit for each batch of the present call that has children.
+    child_batches: u8,
     /// How often rare things happened.
     pub(crate) seen: BTreeMap<&'static str, u64>,
 }
@@ -139,7 +141,7 @@ impl Model {
             }
             JobOp::Ack { leases } => JobReply::Lost(self.ack(leases)),
             JobOp::Renew { leases, lease } => {
-                JobReply::Lost(self.each(leases, |line, id| line.renew(id, *lease, clock)))
+                JobReply::Lost(self.each(leases, false, |line, id| line.renew(id, *lease, clock)))
             }
             JobOp::Release { leases, as_what, error } => {
                 JobReply::Lost(self.release(leases, *as_what, error))
@@ -382,7 +384,7 @@ impl Model {
     /// All or nothing. Gives the ids of each batch's items; 0 for one that is skipped.
     fn store(&mut self, acks: &[u64], batches: &[Batch<'_>]) -> Result<Vec<Vec<u64>>, Rejection> {
         // Lossy copies come later, and have none.
-        let leeway = self.leeway.take();
+        let (leeway, child_batches) = (self.leeway.take(), std::mem::take(&mut self.child_batches));
         let mut holders = self.holders_to_ack(acks)?;
         // Each item that is stored, with its batch and its place; and the item that it replaces.
         let (mut stored, mut goes) = (Vec::<(usize, &Content, usize)>::new(), BTreeMap::new());
@@ -458,6 +460,9 @@ impl Model {
             let (clock, line) = (self.clock, self.line(batches[batch].0)?);
             ids[batch][place] = line.append(Known::new(item.clone(), bytes_of(item)));
             line.open_window(ids[batch][place], clock);
+            if child_batches >> batches[batch].2 & 1 == 0 {
+                line.hold_behind_flow(ids[batch][place], clock);
+            }
         }
         for ((name, ..), ids) in batches.iter().zip(&ids) {
             let has_window = self.line(name)?.settings.key_window > 0;
@@ -510,12 +515,12 @@ impl Model {
 
     fn ack(&mut self, leases: &[u64]) -> u128 {
         let clock = self.clock;
-        self.each(leases, |line, id| line.finish(id, clock))
+        self.each(leases, true, |line, id| line.ack(id, clock))
     }
 
     fn release(&mut self, leases: &[u64], as_what: Released, error: &str) -> u128 {
         let clock = self.clock;
-        let lost = self.each(leases, |line, id| {
+        let lost = self.each(leases, true, |line, id| {
             line.release(id, as_what, error, clock);
             true
         });
@@ -527,10 +532,18 @@ impl Model {
     }
 
     /// Does something with the item of each lease that counts. Gives the others, and those for which that fails.
-    fn each(&mut self, leases: &[u64], mut each: impl FnMut(&mut Line, u64) -> bool) -> u128 {
+    fn each(
+        &mut self,
+        leases: &[u64],
+        ends_attempt: bool,
+        mut each: impl FnMut(&mut Line, u64) -> bool,
+    ) -> u128 {
         let mut lost = 0;
         for (place, lease) in leases.iter().enumerate() {
             let holder = self.holder(*lease);
+            if ends_attempt && holder.is_none() {
+                self.queues.values_mut().for_each(|line| line.report_late(*lease));
+            }
             let counts =
                 holder.is_some_and(|(queue, id)| each(self.queues.get_mut(&queue).unwrap(), id));
             lost |= u128::from(!counts) << place;

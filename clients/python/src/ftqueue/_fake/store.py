@@ -88,6 +88,8 @@ class Store:
         self.applies_rates = True
         self.entries: list[Entry] = []
         self.queues: dict[str, Queue] = {}
+        # The jobs that have waited, by queue, group and key.
+        self.parents: dict[tuple[str, str, str], set[Entry]] = {}
         self.last_lease = 0
         self.cancelled: set[int] = set()
         # The highest id of a deleted queue. New queues begin above it, so no id is used twice.
@@ -159,9 +161,7 @@ class Store:
     def state(self, entry: Entry) -> str:
         if entry.status != "waiting":
             return "dead" if entry.status == "moved" else entry.status
-        return (
-            "delayed" if entry.due > self.now or entry.waits_for_signal or self.waits_for_children(entry) else "ready"
-        )
+        return "delayed" if entry.due > self.now or entry.waits_for_signal or self._waits_for_jobs(entry) else "ready"
 
     def show(self, entry: Entry) -> pb.Item:
         item = pb.Item(state=convert.state(self.state(entry)), task=entry.item.headers.get("task"))  # type: ignore[arg-type]
@@ -181,6 +181,20 @@ class Store:
     def waits_for_children(self, entry: Entry) -> bool:
         saved = entry.item.saved
         return bool(entry.children) and saved.HasField("wait") and self.children(entry).live > saved.wait
+
+    def _waits_for_jobs(self, entry: Entry) -> bool:
+        """For its children, or for an earlier flow with its key and group."""
+        item = entry.item
+        if item.lease or entry.parent or not (item.key and item.group):
+            return self.waits_for_children(entry)
+        queue = self.queues[item.queue]
+        return queue.policy.max_leased_per_group == 1 and any(
+            it.children
+            and it.status in ("waiting", "leased")
+            and not it.waits_for_signal
+            and share_key(it.item.key_scope, item.key_scope)
+            for it in self.parents.get((item.queue, item.group, item.key), ())
+        )
 
     def advance(self, to: float, polled: Collection[str] = ()) -> None:
         """Moves the clock, while a worker waits at the queues in `polled`. Call it also after a change of settings."""
@@ -217,7 +231,7 @@ class Store:
         """The jobs that wait only for their turn, for a time, or for a signal."""
         served = {name for name, queue in self.queues.items() if name in queues and not queue.settings.paused}
         found = [each for each in self.entries if each.status == "waiting" and each.item.queue in served]
-        return [each for each in found if not self.waits_for_children(each)]
+        return [each for each in found if not self._waits_for_jobs(each)]
 
     def allowed_at(self, entry: Entry) -> float:
         by_rate = self.queues[entry.item.queue].allows_at(self._rated_group(entry)) if self.applies_rates else 0
@@ -252,6 +266,7 @@ class Store:
     def wait(self, entry: Entry) -> None:
         entry.item.attempts, entry.item.last_error, place = 0, "", entry.place
         self.make_ready(entry)
+        self.parents.setdefault((entry.item.queue, entry.item.group, entry.item.key), set()).add(entry)
         # In a group, it returns to its position.
         entry.is_woken, entry.place = True, place if entry.item.group else entry.place
         self.advance(self.now)

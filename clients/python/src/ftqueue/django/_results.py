@@ -111,7 +111,7 @@ def _read(item: Item, id: str, backend: str, *, is_done: bool) -> TaskResult:
         update(result, _return_value=fields["return_value"], task=_using.apply(result.task, fields.get("using", "{}")))
     else:
         update_from_item(result, item)
-        if item.last_error:
+        if item.last_error and not item.last_error.startswith("waits for the earlier flow"):
             result.errors.append(TaskError(exception_class_path="ftqueue.JobFailed", traceback=item.last_error))
     return result
 

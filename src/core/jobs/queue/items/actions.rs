@@ -1,8 +1,8 @@
 //! What an operator does to one item: retries or restarts it, runs it now, or cancels it. Each says whether it changed the item.
 
-use super::StoredQueue;
-use super::item_record::ItemState;
+use super::item_record::{ItemState, Stop};
 use super::value::Value;
+use super::{Now, StoredQueue};
 use crate::model::operation::work::{Mailbox, State};
 
 impl StoredQueue {
@@ -14,7 +14,8 @@ impl StoredQueue {
 
     /// A dead item gets ready. Its attempts count from 0 again, and it no longer expires.
     pub(in crate::core::jobs::queue) fn retry(&mut self, id: u64) -> bool {
-        let is_dead = matches!(self.state_of(id), Some((State::Dead, _)));
+        let is_dead = matches!(self.state_of(id), Some((State::Dead, _)))
+            && self.stop_of(id) != Some(Stop::Outdated);
         if let Some(work) = self.work.as_mut().filter(|_| is_dead) {
             work.change(&mut self.ready, id, |record| {
                 record.attempts = 0;
@@ -23,7 +24,7 @@ impl StoredQueue {
                     (details.expires, details.has_expired) = (None, false);
                 }
             });
-            work.join(&mut self.ready, id, false);
+            work.revive(&mut self.ready, id);
         }
         is_dead
     }
@@ -34,7 +35,9 @@ impl StoredQueue {
         let Some(record) = self.record(id).filter(|it| it.state() == State::Dead) else {
             return false;
         };
-        if record.children().is_some_and(|it| it.live + it.dead > 0) {
+        if record.children().is_some_and(|it| it.live + it.dead > 0)
+            || self.stop_of(id) == Some(Stop::Outdated)
+        {
             return false;
         }
         let is_clean = record.saved().is_none()
@@ -80,9 +83,9 @@ impl StoredQueue {
     }
 
     /// An item becomes dead, unless it is an integer in a run.
-    pub(in crate::core::jobs::queue) fn cancel(&mut self, id: u64, clock: u64) -> bool {
+    pub(in crate::core::jobs::queue) fn cancel(&mut self, id: u64, now: Now) -> bool {
         self.give_record(id);
         self.record(id).is_some_and(|record| record.state() != State::Dead)
-            && self.with_work(|work, ready| work.cancel(ready, id, clock)).is_some()
+            && self.with_work(|work, ready| work.cancel(ready, id, now)).is_some()
     }
 }

@@ -9,8 +9,16 @@ pub(in crate::core::jobs::queue) struct Dead {
     undated: Table<u64>,
     dated: Table<u64>,
     by_tick: Table<(u64, u64)>,
-    /// Those that wait to move to the dead queue. Few queues ever have any.
-    letters: Option<Box<Table<u64>>>,
+    /// Few queues ever have any.
+    unsettled: Option<Box<Unsettled>>,
+}
+
+#[derive(Clone, PartialEq, Debug, Default)]
+struct Unsettled {
+    /// Those that wait to move to the dead queue.
+    letters: Table<u64>,
+    /// Those that are stopping, by tick.
+    stopping: Table<(u64, u64)>,
 }
 
 impl Dead {
@@ -18,9 +26,17 @@ impl Dead {
         self.undated.len() + self.dated.len()
     }
 
-    pub(in crate::core::jobs::queue) fn insert(&mut self, tick: u64, id: u64, waits: bool) -> bool {
+    pub(in crate::core::jobs::queue) fn insert(
+        &mut self,
+        tick: u64,
+        id: u64,
+        [waits, is_stopping]: [bool; 2],
+    ) -> bool {
+        if is_stopping {
+            self.unsettled.get_or_insert_default().stopping.insert(&(tick, id), &());
+        }
         if waits {
-            self.letters.get_or_insert_default().insert(&id, &());
+            self.unsettled.get_or_insert_default().letters.insert(&id, &());
         }
         match tick {
             0 => self.undated.insert(&id, &()),
@@ -29,7 +45,11 @@ impl Dead {
     }
 
     pub(in crate::core::jobs::queue) fn remove(&mut self, tick: u64, id: u64) -> bool {
-        self.letters.take_if(|letters| letters.remove(&id) && letters.is_empty());
+        self.unsettled.take_if(|it| {
+            it.letters.remove(&id);
+            it.stopping.remove(&(tick, id));
+            it.letters.is_empty() && it.stopping.is_empty()
+        });
         match tick {
             0 => self.undated.remove(&id),
             _ => self.dated.remove(&id) && self.by_tick.remove(&(tick, id)),
@@ -38,7 +58,12 @@ impl Dead {
 
     /// The lowest id of those that wait, from this one on.
     pub(in crate::core::jobs::queue) fn letter_from(&self, id: u64) -> Option<u64> {
-        Some(self.letters.as_ref()?.iter_from(&id).next()?.0)
+        Some(self.unsettled.as_ref()?.letters.iter_from(&id).next()?.0)
+    }
+
+    /// The tick and the id of the item that has been stopping longest.
+    pub(super) fn first_stopping(&self) -> Option<(u64, u64)> {
+        Some(self.unsettled.as_ref()?.stopping.first()?.0)
     }
 
     /// The tick and the id of the item that died first.

@@ -2,6 +2,7 @@
 
 use super::item_record::{BY_CALENDAR, calendar_time, end_of};
 use super::ready_list::ReadyList;
+use super::stops::STOP_TIME;
 use super::work_state::{Wait, WorkState};
 use super::{Now, StoredQueue};
 use crate::model::operation::work::job_event::EventKind;
@@ -11,6 +12,7 @@ use crate::model::operation::work::job_event::EventKind;
 pub(in crate::core::jobs::queue) enum End {
     Lease(u64),
     Delay(u64),
+    Stop(u64),
     Debt,
     Slots,
     /// A result whose parent has left.
@@ -41,6 +43,10 @@ impl WorkState {
         let ends = [
             indexes.leased.first().map(|&(until, id)| (until, End::Lease(id))),
             delay.map(|((until, id), ())| (until, End::Delay(id))),
+            indexes
+                .dead
+                .first_stopping()
+                .map(|(tick, id)| (end_of(tick, STOP_TIME), End::Stop(id))),
             self.debt.next_payment(settings.max_per_period).map(|tick| (tick, End::Debt)),
             self.slots.next_end().map(|tick| (tick, End::Slots)),
             self.next_group_end().map(|(tick, _)| (tick, End::GroupSlots)),
@@ -74,7 +80,7 @@ impl WorkState {
         (seconds > 0).then(|| (end_of(self.used_at, seconds), End::Idle))
     }
 
-    /// Ends what is due, unless that removes results, a dead item or the queue: the caller does that.
+    /// Ends what is due, unless that can remove results, a dead item or the queue: the caller does that.
     pub(in crate::core::jobs::queue) fn end(
         &mut self,
         ready: &mut ReadyList,
@@ -86,13 +92,16 @@ impl WorkState {
                 self.change(ready, id, |record| record.error = record.error.after_lease(now.level));
                 self.fail(ready, id, Wait::Not { claimed: true }, now);
             }
-            End::Delay(id) => self.end_delay(ready, id),
+            End::Delay(id) => {
+                self.end_delay(ready, id);
+                self.hold_behind_flow(ready, id, now);
+            }
             End::Debt => self.debt.pay(self.settings.max_per_period, tick),
             End::Slots => self.slots.end(tick),
             End::GroupSlots => self.end_group_slots(),
             End::EarlierEra => self.carry_over_oldest(now),
             End::KeptKey => drop(self.indexes.forget_key()),
-            End::Result | End::Dead(_) => {}
+            End::Stop(_) | End::Result | End::Dead(_) => {}
             End::Idle => self.used_at = now.clock,
         }
     }
@@ -125,6 +134,7 @@ impl WorkState {
         }
         if timer == Timer::Due {
             self.end_delay(ready, id);
+            self.hold_behind_flow(ready, id, now);
             return None;
         }
         self.change(ready, id, |record| record.details.get_or_insert_default().has_expired = true);

@@ -20,6 +20,8 @@ pub(in crate::core::jobs::queue) enum Error {
     /// It expired after an attempt of which this was told.
     ExpiredAfter(Arc<str>),
     Cancelled,
+    /// No error, but why a job has not begun.
+    BehindFlow,
 }
 
 /// How many attempts in a row have ended with their leases. Below [`Level::SNOOZE`] it is always one.
@@ -92,6 +94,7 @@ impl Error {
             Self::NotKept => NOT_KEPT.into(),
             Self::Expired => EXPIRED.into(),
             Self::Cancelled => "cancelled".into(),
+            Self::BehindFlow => "waits for the earlier flow with its key and group".into(),
             Self::ExpiredAfterLease => expired_after(LEASE_ENDED),
             Self::ExpiredAfter(error) => expired_after(error),
         })
@@ -127,6 +130,7 @@ impl Error {
             Self::Cancelled => 7,
             Self::LeaseEnded(Streak::Several) => 8,
             Self::LeaseEnded(Streak::Zero) => 9,
+            Self::BehindFlow => 10,
         });
         if let Some(text) = self.told_text() {
             writer.count(text.len());
@@ -151,6 +155,7 @@ impl Error {
             7 => Self::Cancelled,
             8 => Self::LeaseEnded(Streak::Several),
             9 => Self::LeaseEnded(Streak::Zero),
+            10 => Self::BehindFlow,
             _ => return Err(Malformed("an item's error is unknown")),
         })
     }

@@ -28,6 +28,7 @@ const THROTTLED: u32 = u32::MAX;
 pub(in crate::core::jobs::queue) enum Role {
     Ready(Place),
     Leased,
+    /// It waits for its retry, or is stopping after a cancel.
     Retry,
     /// It is not due yet, is dead, or has no place in the group while it waits.
     Idle,

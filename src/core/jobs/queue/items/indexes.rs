@@ -74,7 +74,11 @@ impl Position {
         match self.state {
             ItemState::Ready { .. } => Role::Ready(self.place),
             ItemState::Leased { .. } => Role::Leased,
-            ItemState::Delayed { .. } if self.place != NO_PLACE => Role::Retry,
+            ItemState::Delayed { .. } | ItemState::Dead { stop: Some(_), .. }
+                if self.place != NO_PLACE =>
+            {
+                Role::Retry
+            }
             ItemState::Delayed { .. }
             | ItemState::NotDue { .. }
             | ItemState::Waiting
@@ -129,7 +133,9 @@ impl Indexes {
                 self.leased.insert((until, id))
             }
             Some((ItemState::Delayed { until }, _)) => self.delayed.insert(&(until, id), &()),
-            Some((ItemState::Dead { since, waits }, _)) => self.dead.insert(since, id, waits),
+            Some((ItemState::Dead { since, waits, stop }, _)) => {
+                self.dead.insert(since, id, [waits, stop.is_some()])
+            }
             _ => true,
         }
     }

@@ -63,6 +63,9 @@ impl ItemRecord {
             ItemState::Leased { .. } => assert!(self.lease > 0, "a leased item has a lease"),
             ItemState::Waiting => assert!(self.must_wait(), "a waiting job has a cause"),
             ItemState::NotDue { .. } => assert!(self.has_options(), "a due time is an option"),
+            ItemState::Dead { stop: Some(_), .. } => {
+                assert!(self.lease > 0, "a stopping job was handed out")
+            }
             ItemState::Delayed { .. } | ItemState::Dead { .. } => {}
         }
     }

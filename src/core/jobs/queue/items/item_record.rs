@@ -52,7 +52,29 @@ pub(in crate::core::jobs::queue) enum ItemState {
     Waiting,
     /// It stays until it is retried or removed. `since` is the tick at which it died, or 0 if its queue then kept dead items
     /// for ever. If it `waits`, it gets its handler and moves to the dead queue once there is memory, and its group allows that.
-    Dead { since: u64, waits: bool },
+    ///
+    /// It has a `stop` if it was cancelled, and can still run. `since` is then always its tick.
+    Dead { since: u64, waits: bool, stop: Option<Stop> },
+}
+
+/// What follows when a cancelled job has stopped.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(in crate::core::jobs::queue) enum Stop {
+    /// It stays dead.
+    Plain = 1,
+    /// It is removed, because a later version was pushed.
+    Outdated = 2,
+}
+
+impl Stop {
+    /// The state of its job in snapshots and digests, from 14 to 17.
+    pub(in crate::core::jobs::queue) fn kind(self, waits: bool) -> u8 {
+        12 + 2 * self as u8 + u8::from(waits)
+    }
+
+    pub(in crate::core::jobs::queue) fn of(number: u64) -> Option<Self> {
+        [Self::Plain, Self::Outdated].into_iter().find(|it| *it as u64 == number)
+    }
 }
 
 impl ItemState {
@@ -320,7 +342,10 @@ impl ItemRecord {
             ItemState::Leased { until, is_outdated: true, .. } => (13, *until),
             ItemState::Leased { until, .. } => (2, *until),
             ItemState::Delayed { until } => (3, *until),
-            ItemState::Dead { since, waits } => (if *waits { 6 } else { 4 }, *since),
+            ItemState::Dead { since, waits, stop: Some(stop) } => {
+                (stop.kind(*waits).into(), *since)
+            }
+            ItemState::Dead { since, waits, .. } => (if *waits { 6 } else { 4 }, *since),
             ItemState::NotDue { due } => (5, *due),
             ItemState::Waiting => (8, 0),
         };
@@ -336,6 +361,7 @@ impl ItemRecord {
             Error::Cancelled => digest.add(6),
             Error::LeaseEnded(Streak::Several) => digest.add(7),
             Error::LeaseEnded(Streak::Zero) => digest.add(8),
+            Error::BehindFlow => digest.add(9),
             Error::ExpiredAfter(error) => {
                 digest.add(5);
                 digest.add_bytes(error.as_bytes());

@@ -18,7 +18,7 @@
 //!
 //! The other files answer one question about a queue each: `order` which item is next, `deadlines` what ends next, `search`
 //! where an item is, `key_holders` who has a key, `attempts` how many an item gets. `actions` has what operators do to one item.
-//! `invariants` says what holds between two operations.
+//! `stops` and `succession` keep jobs from overlapping a cancelled job and a flow. `invariants` says what holds between two operations.
 
 mod actions;
 mod attempts;
@@ -47,6 +47,8 @@ mod results;
 pub(super) mod scopes;
 pub(super) mod search;
 pub(super) mod slots;
+mod stops;
+mod succession;
 pub(super) mod tasks;
 pub(super) mod value;
 mod waits;
@@ -423,6 +425,9 @@ impl StoredQueue {
         // The name of a task leaves with its last job, so the event comes first.
         note(self, &record);
         self.ready.tasks.shift(id, &record.value, [Some(record.state()), None]);
+        if let Some(key) = record.children().and_then(|_| record.scoped_key()) {
+            self.with_work(|work, ready| work.review_successors(ready, &key, now));
+        }
         Some(record)
     }
 

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use super::details::Details;
 use super::error::Error;
-use super::item_record::{ItemRecord, ItemState};
+use super::item_record::{ItemRecord, ItemState, Stop};
 use super::value::Value;
 use crate::core::jobs::packed::{Pages, packed, split_key, unpacked};
 use crate::core::jobs::tree::Tree;
@@ -214,7 +214,9 @@ fn encode(record: &ItemRecord) -> Vec<u8> {
         ItemState::Ready { claimed } => (u8::from(claimed), None),
         ItemState::Delayed { until } => (2, Some(until)),
         ItemState::NotDue { due } => (3, Some(due)),
-        ItemState::Dead { since, waits } => (4 + u8::from(waits), Some(since)),
+        ItemState::Dead { since, waits, stop } => {
+            (4 + u8::from(waits), Some(since << 2 | stop.map_or(0, |it| it as u64)))
+        }
         ItemState::Waiting => (6, None),
         ItemState::Leased { .. } => unreachable!("a leased record is not packed"),
     };
@@ -292,7 +294,10 @@ impl<'a> Row<'a> {
         let state = match flags & STATE {
             2 => ItemState::Delayed { until: reader.varint()? },
             3 => ItemState::NotDue { due: reader.varint()? },
-            kind @ (4 | 5) => ItemState::Dead { since: reader.varint()?, waits: kind == 5 },
+            kind @ (4 | 5) => {
+                let time = reader.varint()?;
+                ItemState::Dead { since: time >> 2, waits: kind == 5, stop: Stop::of(time & 3) }
+            }
             6 => ItemState::Waiting,
             claimed => ItemState::Ready { claimed: claimed == 1 },
         };

@@ -28,6 +28,11 @@ impl WorkState {
             true => self.bury_expired(ready, id, now),
             false => self.wake(ready, id),
         }
+        if let Some(key) =
+            self.records.get(id).and_then(|it| it.children().and_then(|_| it.scoped_key()))
+        {
+            self.review_successors(ready, &key, now);
+        }
     }
 
     /// A job returns ahead of later ones. At the end of the line, no flow of a backlog would end before all had begun.

@@ -8,7 +8,7 @@ use super::flows::{Fate, Flows, Standing};
 use super::group_slots::GroupRate;
 use super::groups::Turns;
 use super::indexes::{Indexes, Position};
-use super::item_record::{BY_CALENDAR, ItemRecord, ItemState, calendar_time, end_of};
+use super::item_record::{BY_CALENDAR, ItemRecord, ItemState, Stop, calendar_time, end_of};
 use super::rate::Debt;
 use super::rate_limit::Rate;
 use super::ready_list::{NO_PLACE, ReadyList, is_begun};
@@ -246,7 +246,10 @@ impl WorkState {
     ) {
         let place = ready.place_at_end();
         self.change(ready, id, |record| {
-            (record.state, record.place) = (ItemState::Ready { claimed }, place)
+            (record.state, record.place) = (ItemState::Ready { claimed }, place);
+            if record.error == Error::BehindFlow {
+                record.error = Error::None;
+            }
         });
     }
 
@@ -402,21 +405,21 @@ impl WorkState {
         self.bury(ready, id, now.clock);
     }
 
-    pub(in crate::core::jobs::queue) fn cancel(
+    fn bury(&mut self, ready: &mut ReadyList, id: u64, clock: u64) {
+        self.bury_as(ready, id, clock, None);
+    }
+
+    pub(super) fn bury_as(
         &mut self,
         ready: &mut ReadyList,
         id: u64,
         clock: u64,
+        stop: Option<Stop>,
     ) {
-        self.change(ready, id, |record| record.error = Error::Cancelled);
-        self.bury(ready, id, clock);
-    }
-
-    fn bury(&mut self, ready: &mut ReadyList, id: u64, clock: u64) {
-        let since = if self.settings.keep_dead > 0 { clock } else { 0 };
+        let since = if stop.is_some() || self.settings.keep_dead > 0 { clock } else { 0 };
         let waits = self.handled_task(ready, id).is_some();
         self.change(ready, id, |record| {
-            record.state = ItemState::Dead { since, waits };
+            record.state = ItemState::Dead { since, waits, stop };
             if waits {
                 record.flow_mut().owes_handler = true;
             }

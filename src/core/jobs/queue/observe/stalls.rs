@@ -1,6 +1,7 @@
 //! Jobs that workers give back again and again at no cost of an attempt. Only their errors show it.
 
 use crate::core::jobs::queue::items::StoredQueue;
+use crate::core::jobs::queue::items::item_record::BY_CALENDAR;
 
 /// How many of a queue's delayed jobs are looked at. Stalled ones have short delays, so they are among the first.
 const SAMPLE: usize = 16;
@@ -35,6 +36,9 @@ impl StoredQueue {
             };
             TEXTS.into_iter().find(|(_, text)| leads(text)).map(|(stall, _)| (stall, id))
         };
-        self.work()?.indexes.delayed.keys().take(SAMPLE).filter_map(stall_of).min()
+        // The delays that ticks end come first, such as those of the jobs behind a stalled flow.
+        let delayed = &self.work()?.indexes.delayed;
+        let sample = |from| delayed.iter_from(&(from, 0)).take(SAMPLE).map(|(key, ())| key);
+        sample(0).chain(sample(BY_CALENDAR)).filter_map(stall_of).min()
     }
 }

@@ -47,6 +47,11 @@ impl Queues {
                     );
                 }
                 queue.push_record(handler, new_id);
+                if let Some(until) = queue.record(item).and_then(|dead| dead.stop_end()) {
+                    queue.with_work(|work, ready| {
+                        work.put(ready, new_id, ItemState::Delayed { until })
+                    });
+                }
                 shared.recorder.arrived(queue, new_id);
             });
         }

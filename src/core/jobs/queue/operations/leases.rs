@@ -50,7 +50,10 @@ impl Queues {
                             shared.bodies.leave(record.value.stub());
                             done += 1;
                         }
-                        _ => lost |= 1 << place,
+                        _ => {
+                            queue.note_late_report(item, shared);
+                            lost |= 1 << place;
+                        }
                     }
                     looked += 1;
                     let its = rest.peek().and_then(|(_, lease)| shared.leases.get(*lease));
@@ -202,6 +205,7 @@ impl Queues {
             let awaits_turn =
                 matches!(as_what, Released::Snoozed(1..)) && state.admission().has_many_flows();
             let released = state.change(id, |queue, shared| {
+                queue.note_late_report(item, shared);
                 let kind = if has_failed { EventKind::Failed } else { EventKind::Released };
                 queue.end_attempt((item, kind), shared, |queue| {
                     queue.release((item, lease), (as_what, timing), (error, room), now)

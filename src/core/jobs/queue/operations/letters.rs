@@ -105,8 +105,8 @@ impl Queues {
 
     fn set_waiting(&mut self, id: QueueId, item: u64, waits: bool) {
         let set = |record: &mut ItemRecord| {
-            if let ItemState::Dead { since, .. } = record.state {
-                record.state = ItemState::Dead { since, waits };
+            if let ItemState::Dead { waits: its, .. } = &mut record.state {
+                *its = waits;
             }
         };
         self.change(id, |queue, _| queue.with_work(|work, ready| work.change(ready, item, set)));

@@ -99,7 +99,7 @@ impl Queues {
         action: ItemAction,
         Selection { ids, states, before_lease }: &Selection,
     ) -> Result<JobReply, Rejection> {
-        let ((id, queue), clock) = (self.named_queue(name)?, self.clock);
+        let ((id, queue), now) = (self.named_queue(name)?, self.now());
         let holds =
             |(state, lease)| states.allows(state) && (*before_lease == 0 || lease < *before_lease);
         let mut chosen: Vec<u64> =
@@ -110,7 +110,7 @@ impl Queues {
         chosen.retain(|item| !skipped.contains(item));
         let is_outdated =
             |item: &u64| cancels && self.level >= Level::SIGNALS && queue.is_outdated(*item);
-        let outdated: Vec<u64> = chosen.iter().copied().filter(is_outdated).collect();
+        let mut outdated: Vec<u64> = chosen.iter().copied().filter(is_outdated).collect();
         self.steps += (ids.len() - chosen.len()) as u64;
         let reply = match action {
             ItemAction::Retry => {
@@ -131,7 +131,7 @@ impl Queues {
             }
             ItemAction::Cancel | ItemAction::CancelQuietly => {
                 let changed = self.change_each(id, &chosen, EventKind::Cancelled, |queue, item| {
-                    let is_cancelled = queue.cancel(item, clock);
+                    let is_cancelled = queue.cancel(item, now);
                     if is_cancelled && action == ItemAction::CancelQuietly {
                         queue.forget_handler(item);
                     }
@@ -139,6 +139,10 @@ impl Queues {
                 });
                 // A retry would run their old data after the new.
                 if !outdated.is_empty() {
+                    self.change(id, |queue, _| {
+                        outdated.iter().for_each(|item| queue.forget_handler(*item));
+                        outdated.retain(|item| !queue.defer_replacement(*item));
+                    });
                     self.remove_items(id, &outdated, EventKind::Replaced);
                 }
                 for item in chosen {

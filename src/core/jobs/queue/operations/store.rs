@@ -311,7 +311,7 @@ impl Queues {
         let id = new.queue.or_else(|| self.find(new.target.name));
         let id = id.unwrap_or_else(|| self.make(Name::from(new.target.name)));
         self.note(id, |events| events.pushed += load.items);
-        let (how, clock) = ((self.least_id, self.admission().saves_runs()), self.clock);
+        let (how, now) = ((self.least_id, self.admission().saves_runs()), self.now());
         let is_of_0_6 = self.level >= Level::SIGNALS;
         let first = self.change(id, |queue, shared| {
             let items = new.items.into_iter().filter(|item| !item.is_skipped());
@@ -332,7 +332,7 @@ impl Queues {
                 {
                     queue.open_window(Kept {
                         key,
-                        tick: clock,
+                        tick: now.clock,
                         id,
                         replaces: replaces && is_of_0_6,
                     });
@@ -342,7 +342,12 @@ impl Queues {
                     let flow = details.flow.get_or_insert_default();
                     (flow.parent, flow.is_prepaid) = (Some(parent), is_of_0_6);
                 }
-                queue.push_content(kept, item.options, how)
+                let can_follow = item.options.as_ref().is_some_and(|(it, _)| it.key.is_some());
+                let id = queue.push_content(kept, item.options, how);
+                if can_follow {
+                    queue.with_work(|work, ready| work.hold_behind_flow(ready, id, now));
+                }
+                id
             });
             ids.min()
         });

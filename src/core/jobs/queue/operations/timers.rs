@@ -81,6 +81,8 @@ impl Queues {
             let Some(work) = self.queues.get(&id).and_then(StoredQueue::work) else { return };
             if let (_, End::Dead(item)) = next {
                 self.remove_dead(id, item);
+            } else if let (_, End::Stop(item)) = next {
+                self.change(id, |queue, shared| queue.end_stop(item, shared));
             } else if let (_, End::Result) = next {
                 // The budget has paid for the first one.
                 let sweep = |work: &mut WorkState, _: &mut ReadyList| {
@@ -121,7 +123,7 @@ impl Queues {
     /// `keep_dead` is over for a job. It begins again if the job's handler still waits for memory.
     fn remove_dead(&mut self, id: QueueId, item: u64) {
         if self.send_handler(id, item).is_err() {
-            let state = ItemState::Dead { since: self.clock, waits: true };
+            let state = ItemState::Dead { since: self.clock, waits: true, stop: None };
             self.change(id, |queue, _| queue.with_work(|work, ready| work.put(ready, item, state)));
             return;
         }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::flows::Fate;
-use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState};
+use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState, Stop};
 use crate::core::jobs::queue::items::keys::Hold;
 use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::state::Queues;
@@ -75,6 +75,21 @@ impl StoredQueue {
         true
     }
 
+    /// An ack or a release names a job's last lease, which may no longer count.
+    pub(super) fn note_late_report(&mut self, id: u64, shared: &mut Shared<'_>) {
+        if self.accept_late_report(id) {
+            self.end_stop(id, shared);
+        }
+    }
+
+    /// A cancelled job has stopped. It is then removed if it was outdated.
+    pub(super) fn end_stop(&mut self, id: u64, shared: &mut Shared<'_>) {
+        match self.stop_of(id) {
+            Some(Stop::Outdated) => drop(shared.remove(self, id, EventKind::Replaced)),
+            _ => self.set_stop(id, None),
+        }
+    }
+
     /// Whether a later version was pushed during its present attempt.
     pub(super) fn is_outdated(&self, id: u64) -> bool {
         matches!(self.leased_state(id), Some(ItemState::Leased { is_outdated: true, .. }))
@@ -111,7 +126,9 @@ impl Queues {
                 }
                 // A join can have judged a dead child already. It would take a new skip for that of a later child.
                 _ if queue.record(item).is_some_and(|it| it.state() == State::Dead) => {
-                    shared.remove_as(queue, item, EventKind::Replaced, Fate::Removed);
+                    if !queue.defer_replacement(item) {
+                        shared.remove_as(queue, item, EventKind::Replaced, Fate::Removed);
+                    }
                 }
                 _ => drop(shared.remove(queue, item, EventKind::Replaced)),
             });

@@ -6,7 +6,7 @@ use super::{
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::details::Details;
 use crate::core::jobs::queue::items::error::Error;
-use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState, short};
+use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState, Stop, short};
 use crate::core::jobs::queue::items::plain_runs::{Run, Values};
 use crate::core::jobs::queue::items::ready_list::ReadyList;
 use crate::core::jobs::queue::items::slots::Slots;
@@ -209,7 +209,10 @@ fn encode_record(id: u64, record: &ItemRecord, turn: u64, writer: &mut Writer<'_
         ItemState::Leased { until, is_outdated: true, .. } => unsigned(13, *until, writer),
         ItemState::Leased { until, .. } => unsigned(2, *until, writer),
         ItemState::Delayed { until } => unsigned(3, *until, writer),
-        ItemState::Dead { since, waits: true } => unsigned(7, *since, writer),
+        ItemState::Dead { since, waits, stop: Some(stop) } => {
+            unsigned(stop.kind(*waits), *since, writer)
+        }
+        ItemState::Dead { since, waits: true, .. } => unsigned(7, *since, writer),
         ItemState::Dead { since: 0, .. } => writer.u8(4),
         ItemState::Dead { since, .. } => unsigned(5, *since, writer),
         ItemState::NotDue { due } => unsigned(6, *due, writer),
@@ -279,8 +282,12 @@ pub(super) fn decode_record(
             is_outdated: kind == 13,
         },
         3 => ItemState::Delayed { until: reader.varint()? },
-        4 => ItemState::Dead { since: 0, waits: false },
-        kind @ (5 | 7) => ItemState::Dead { since: counted(reader)?, waits: kind == 7 },
+        4 => ItemState::Dead { since: 0, waits: false, stop: None },
+        kind @ (5 | 7 | 14..=17) => ItemState::Dead {
+            since: counted(reader)?,
+            waits: matches!(kind, 7 | 15 | 17),
+            stop: Stop::of((kind.saturating_sub(12) / 2).into()),
+        },
         6 => ItemState::NotDue { due: reader.varint()? },
         8 => ItemState::Waiting,
         _ => return Err(Malformed("an item's state is unknown")),

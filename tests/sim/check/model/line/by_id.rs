@@ -15,7 +15,7 @@ impl Line {
         let stands_in = !runs && !keeps_keys && self.items[&id].key.is_some();
         let counts = match report {
             Report::Ack | Report::Renew(_) if stands_in => false,
-            Report::Ack => self.finish(id, clock),
+            Report::Ack => self.ack(id, clock),
             Report::Renew(seconds) => state != State::Delayed && self.renew(id, *seconds, clock),
             Report::Release(..) if !runs => return true,
             Report::Release(as_what, error) => {

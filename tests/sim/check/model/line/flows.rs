@@ -70,6 +70,7 @@ impl Line {
             (saved.wait, saved.has_waited) = (most, is_noted);
             (item.attempts, item.error, item.ended, item.place) = (0, None, 0, place);
             self.take_back(id, 0, clock);
+            self.review_successors(&self.items[&id].clone(), clock);
         }
     }
 
@@ -125,7 +126,10 @@ impl Line {
     /// A run has fewer results than one restart drops.
     pub(super) fn restart(&mut self, id: u64) -> bool {
         let item = self.item(id);
-        if item.state != State::Dead || item.children().is_some_and(|it| it.live + it.dead > 0) {
+        if item.state != State::Dead
+            || item.is_outdated
+            || item.children().is_some_and(|it| it.live + it.dead > 0)
+        {
             return false;
         }
         item.started = 0;

@@ -164,7 +164,7 @@ impl Line {
         for id in Vec::from_iter(holds.flat_map(|runs| self.versions(new, runs, source))) {
             self.seen.extend(source.map(|_| "letter_replaced"));
             self.seen.extend((self.items[&id].state == State::Dead).then_some("dead_replaced"));
-            if self.items[&id].state == State::Leased {
+            if self.items[&id].state == State::Leased || self.outlasts_replacement(id) {
                 (self.item(id).is_outdated, any_runs) = (true, true);
             } else {
                 self.replace(id);

@@ -4,6 +4,7 @@ mod by_id;
 mod flows;
 mod keys;
 mod moves;
+mod overlaps;
 mod signals;
 
 use std::cmp::Reverse;
@@ -19,6 +20,7 @@ use ftqueue::testing::{Level, Name, QueueId, Rejection, Timing};
 
 use self::keys::{Kept, Key};
 pub(super) use self::keys::{key_of, meet};
+use self::overlaps::BEHIND_FLOW;
 use super::group_rate::GroupRates;
 use super::rate::{Rate, burst_of};
 use super::settings::Layers;
@@ -75,6 +77,8 @@ pub(super) struct Known {
     claimed: bool,
     /// While it is dead: whether it moves to the dead queue with a later tick.
     pub(super) waits: bool,
+    /// After a cancel: the tick by which it has stopped.
+    stops_at: Option<u64>,
     error: Option<Arc<str>>,
     /// How many leases have ended since it had another error, up to 2.
     ended: u8,
@@ -116,6 +120,7 @@ impl Known {
             is_outdated: false,
             claimed: false,
             waits: false,
+            stops_at: None,
             error: None,
             ended: 0,
             worker: None,
@@ -162,7 +167,7 @@ impl Known {
 
     /// Whether it keeps its place in its group meanwhile.
     fn holds_up_group(&self) -> bool {
-        self.awaits_retry() && self.place > 0
+        (self.awaits_retry() || self.stops_at.is_some()) && self.place > 0
     }
 }
 
@@ -427,6 +432,13 @@ impl Line {
         counts
     }
 
+    pub(super) fn ack(&mut self, id: u64, clock: u64) -> bool {
+        let parent = Some(&self.items[&id]).filter(|it| it.children().is_some()).cloned();
+        let is_done = self.finish(id, clock);
+        parent.iter().filter(|_| is_done).for_each(|it| self.review_successors(it, clock));
+        is_done
+    }
+
     pub(super) fn finish(&mut self, id: u64, clock: u64) -> bool {
         if self.items[&id].live_children() > 0 {
             return false;
@@ -485,11 +497,16 @@ impl Line {
     }
 
     pub(super) fn retry(&mut self, id: u64) -> bool {
-        let Some(item) = self.items.get_mut(&id).filter(|item| item.state == State::Dead) else {
+        if self.items.get(&id).is_none_or(|item| item.state != State::Dead || item.is_outdated) {
             return false;
-        };
+        }
+        let (is_handled, item) = (self.is_handled(id), self.item(id));
         (item.attempts, item.place, item.expires, item.has_expired) = (0, 0, None, false);
-        self.make_ready(id);
+        match item.stops_at.take().filter(|_| is_handled) {
+            Some(end) => (item.state, item.tick, item.ends) = (State::Delayed, end + 2, None),
+            None => self.make_ready(id),
+        }
+        self.drop_if_empty(&self.items[&id].group.clone());
         true
     }
 
@@ -515,12 +532,15 @@ impl Line {
                 if state == State::Dead || item.is_integer && item.lease == 0 {
                     return false;
                 }
-                if item.is_outdated && self.level >= Level::SIGNALS {
+                let is_outdated = item.is_outdated && self.level >= Level::SIGNALS;
+                (item.error, item.ended) = (Some("cancelled".into()), 0);
+                self.begin_stop(id, clock);
+                if is_outdated && !self.outlasts_replacement(id) {
                     return self.replace(id);
                 }
-                (item.error, item.ended) = (Some("cancelled".into()), 0);
                 self.bury(id, clock);
-                self.owed.retain(|it| *it != id || action == ItemAction::Cancel);
+                self.item(id).is_outdated = is_outdated;
+                self.owed.retain(|it| *it != id || action == ItemAction::Cancel && !is_outdated);
             }
         }
         true
@@ -537,6 +557,7 @@ impl Line {
         for (_, was_delayed, id) in ended {
             if was_delayed {
                 self.make_ready(id);
+                self.hold_behind_flow(id, clock);
             } else if !self.remove_outdated(id) {
                 let most = if self.level >= Level::SNOOZE { 2 } else { 1 };
                 let item = self.item(id);
@@ -546,6 +567,8 @@ impl Line {
                 item.claimed = item.state == State::Ready;
             }
         }
+        let stopped = self.items.iter().filter(|(_, it)| it.stops_at.is_some_and(|it| it <= clock));
+        Vec::from_iter(stopped.map(|(id, _)| *id)).into_iter().for_each(|id| self.end_stop(id));
         self.remove_kept(clock);
     }
 
@@ -554,9 +577,12 @@ impl Line {
         let (keys, dead, since) =
             (self.key_seconds(), self.settings.keep_dead, self.keeps_dead_since);
         self.kept_keys.retain(|_, (since, ..)| clock <= *since + keys);
-        self.items.retain(|_, it| {
-            it.state != State::Dead || dead == 0 || clock <= it.tick.max(since) + u64::from(dead)
+        let old = self.items.iter().filter(|(_, it)| {
+            it.state == State::Dead && dead > 0 && clock > it.tick.max(since) + u64::from(dead)
         });
+        for id in Vec::from_iter(old.map(|(id, _)| *id)) {
+            self.remove(id);
+        }
         self.results.retain(|(parent, _), _| self.items.contains_key(parent));
     }
 
@@ -605,6 +631,7 @@ impl Line {
                 Timer::Due if item.state == State::Delayed => {
                     self.seen.extend(item.delay_end().map(|_| "delay_ended_by_calendar"));
                     self.make_ready(id);
+                    self.hold_behind_flow(id, clock);
                 }
                 Timer::Expiry if item.state != State::Leased => self.take_back(id, 0, clock),
                 Timer::Wait if item.awaited().is_some() => self.time_out(id),
@@ -727,10 +754,11 @@ impl Line {
         let item = self.item(id);
         if item.has_expired {
             item.ended = 0;
-            item.error = Some(match item.error.take().filter(|_| keeps_error) {
-                Some(error) => format!("expired; last error: {error}").into(),
-                None => "expired".into(),
-            });
+            item.error =
+                Some(match item.error.take().filter(|it| keeps_error && **it != *BEHIND_FLOW) {
+                    Some(error) => format!("expired; last error: {error}").into(),
+                    None => "expired".into(),
+                });
             self.bury(id, clock);
         } else if delay == 0 {
             self.make_ready(id);
@@ -750,6 +778,7 @@ impl Line {
         let item = self.item(id);
         (item.state, item.claimed, item.due) = (State::Ready, false, None);
         item.awaits_children = false;
+        item.error.take_if(|it| **it == *BEHIND_FLOW);
         if item.place == 0 {
             item.place = counter;
         }

@@ -48,7 +48,7 @@ impl Line {
         self.is_ordered(item) && self.items.range(..id).any(|(_, it)| is_ahead(it))
     }
 
-    fn is_ordered(&self, item: &Known) -> bool {
+    pub(super) fn is_ordered(&self, item: &Known) -> bool {
         self.level >= Level::SNOOZE
             && self.settings.max_leased_per_group == 1
             && item.group.is_some()
@@ -60,8 +60,10 @@ impl Line {
     pub(crate) fn moved(&self, ids: &[u64], move_time: u64) -> Vec<(u64, Known)> {
         let is_free = |id: &u64| self.items.get(id).is_some_and(|it| !it.is_tied());
         let ids = Vec::from_iter(ids.iter().copied().filter(is_free));
-        let holds_up =
-            |id, it: &Known| it.state == State::Leased || it.holds_up_group() && !ids.contains(&id);
+        let holds_up = |id, it: &Known| {
+            it.state == State::Leased
+                || it.holds_up_group() && (it.state == State::Dead || !ids.contains(&id))
+        };
         let can_move = |item: &Known| {
             let is_held = self.is_ordered(item)
                 && self.items.iter().any(|(id, it)| it.group == item.group && holds_up(*id, it));

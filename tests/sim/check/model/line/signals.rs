@@ -174,7 +174,11 @@ impl Line {
             }
             handler.flow.failure = Some(Box::new(failure));
             self.seen.push(seen);
-            self.append(handler);
+            let (stops_at, id) = (dead.stops_at, self.append(handler));
+            if let Some(tick) = stops_at {
+                let handler = self.item(id);
+                (handler.state, handler.tick) = (State::Delayed, tick);
+            }
         }
     }
 

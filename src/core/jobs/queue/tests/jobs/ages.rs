@@ -51,8 +51,9 @@ fn a_dead_job_that_owes_its_handler_outlasts_its_age_and_a_later_version() {
     let texts = TextChanges { on_failure: [("t".into(), true)].into(), ..Default::default() };
     set_texts(queues, "q", SettingChanges::default(), texts);
     // As a death leaves it while the memory is full.
+    let now = queues.now();
     queues.change(1, |queue, _| {
-        queue.cancel(1, 0);
+        queue.cancel(1, now);
         queue.with_work(|work, ready| work.change(ready, 1, |it| it.flow_mut().owes_handler = true))
     });
     push_with(queues, "q", &[version]);

@@ -25,6 +25,7 @@ mod memory;
 mod model;
 mod moves;
 mod options;
+mod overlaps;
 mod overrides;
 mod pacing;
 mod pairs;

@@ -54,6 +54,18 @@ fn by_route(usual: &str, route: &str, setup: &Setup, ending: &str) -> String {
     jobs.join(" ")
 }
 
+/// With a key and an ordered group, job 2 waits while job 1 is a parent, unless it is a child itself.
+fn by_succession(usual: &str, setup: &Setup, ending: &str) -> String {
+    let is_ordered = setup.job.group.is_some() && setup.queue.max_leased_per_group.is_none();
+    let could_overtake = has("join join-hurry join-retry", ending)
+        || setup.role == Some(Role::Parent) && has("revive resend uncancel", ending);
+    match setup.role {
+        _ if !is_ordered || setup.job.key.is_none() || !could_overtake => usual.to_owned(),
+        Some(Role::Children | Role::Siblings) => usual.replace("1 2", "2 1"),
+        Some(Role::Parent) | None => usual.replace("2 1", "1 2"),
+    }
+}
+
 #[test]
 fn each_pair_ends_as_users_expect() {
     let neutral = || FEATURES.iter().filter(|(.., differences)| differences.is_empty());
@@ -74,6 +86,7 @@ fn each_pair_ends_as_users_expect() {
                         let pair = format!("{name} ({mix}), {ending}, by {route}");
                         let outcome = Story::play(&pair, Setup::of(features), route, *end);
                         let expected = by_route(expected, route, &setup, ending);
+                        let expected = by_succession(&expected, &setup, ending);
                         (normal(&outcome) != normal(&expected))
                             .then(|| format!("{pair}: {outcome:?}, not {expected:?}"))
                     },
@@ -105,6 +118,7 @@ fn jobs_of_flows_end_like_others_but_never_move_and_no_parent_is_replaced() {
                     let tied = || Setup { role: Some(*role), ..Setup::of(&[feature]) };
                     if suits(route, &tied(), ending) {
                         let outcome = Story::play(&pair, tied(), route, *end);
+                        let expected = by_succession(&expected, &tied(), ending);
                         let [outcome, expected] =
                             [&outcome, &expected].map(|it| normal(it, &tied(), ending));
                         assert_eq!(outcome, expected, "{pair}, by {route}");

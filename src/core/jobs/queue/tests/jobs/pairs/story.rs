@@ -162,7 +162,7 @@ impl Story {
     }
 
     pub(super) fn purge(&mut self) -> &mut Self {
-        for state in [State::Leased, State::Ready] {
+        for state in [State::Leased, State::Ready, State::Delayed] {
             self.call(JobOp::Remove { queue: "q".into(), which: Which::State(state) });
         }
         self.call(JobOp::FreeOldestKeys { queue: "q".into() })
@@ -177,10 +177,10 @@ impl Story {
         self.pass(3_600_000)
     }
 
-    /// Workers finish what they get within eight seconds: those of the first queue, and then those of the other.
+    /// Workers finish what they get within 16 s, which outlasts the stop of a cancelled job: those of the first queue, and then those of the other.
     pub(super) fn work(&mut self) -> &mut Self {
         for queue in ["q", "other"] {
-            for _ in 0..8 {
+            for _ in 0..16 {
                 // The calendar removes a job that has outlived its age while it ran.
                 self.pass(0);
                 while let Some(item) = self.receive(queue) {

@@ -1,0 +1,143 @@
+//! Nothing overlaps a cancelled job that still runs, or an earlier flow.
+
+use super::lean::*;
+use super::*;
+use crate::model::types::Level;
+
+fn job(key: Option<&str>) -> Content {
+    let options =
+        ItemOptions { key: key.map(Into::into), replace: key.map(|_| true), ..in_group("g") };
+    Content::with_options(NOW, &options, vec![("task", "t")], b"1")
+}
+
+fn send(queues: &mut Queues, item: Content) {
+    call(queues, JobOp::Push { queue: "q".into(), items: vec![item] }).unwrap();
+}
+
+/// Job 1 runs with the lease 1, and job 2 is next in its group.
+fn running(level: Level, key: Option<&str>) -> Queues {
+    let mut queues = lean_at(level, 1 << 30);
+    if level >= Level::SIGNALS {
+        let texts = TextChanges { on_failure: [("t".into(), true)].into(), ..Default::default() };
+        set_texts(&mut queues, "q", SettingChanges::default(), texts);
+    }
+    send(&mut queues, job(key));
+    assert_eq!(delivered(&mut queues), [1]);
+    send(&mut queues, job(key));
+    queues
+}
+
+/// It goes through a snapshot first.
+fn delivered(queues: &mut Queues) -> Vec<u64> {
+    *queues = again(queues);
+    let mut ids = ids_of(&receive(queues, "q", 9, None));
+    ids.sort_unstable();
+    ids
+}
+
+fn change(queues: &mut Queues, action: ItemAction) {
+    let selection = Selection { ids: vec![1], states: StateSet::default(), before_lease: 0 };
+    assert_eq!(
+        call(queues, JobOp::Change { queue: "q".into(), action, selection }),
+        Ok(JobReply::Changed(1))
+    );
+}
+
+fn spawn(queues: &mut Queues, (queue, child): (&str, Content), wait: Option<u64>) {
+    let children = vec![Batch { queue: queue.into(), items: vec![child] }];
+    call(queues, JobOp::Save(Save { lease: 1, version: 1, children, wait, ..Save::default() }))
+        .unwrap();
+}
+
+fn ack(queues: &mut Queues, lease: u64) -> Result<JobReply, Rejection> {
+    call(queues, JobOp::Ack { leases: vec![lease] })
+}
+
+#[test]
+fn the_group_and_the_handler_of_a_cancelled_job_wait_until_it_has_stopped() {
+    let ends: [fn(&mut Queues); 3] = [
+        tick,
+        |it| assert_eq!(ack(it, 1), LOST),
+        |it| assert_eq!(release(it, 1, Released::Untried(0), ""), LOST),
+    ];
+    for end in ends {
+        let mut queues = running(Level::HIGHEST, None);
+        change(&mut queues, ItemAction::Cancel);
+        assert_eq!(call(&mut queues, JobOp::Renew { leases: vec![1], lease: None }), LOST);
+        (0..10).for_each(|_| tick(&mut queues));
+        assert!(delivered(&mut queues).is_empty());
+        end(&mut queues);
+        assert_eq!(delivered(&mut queues), [2, 3]);
+    }
+}
+
+#[test]
+fn a_retry_during_the_stop_comes_after_the_handler() {
+    let mut queues = running(Level::HIGHEST, None);
+    call(&mut queues, JobOp::Remove { queue: "q".into(), which: Which::Ids(vec![2]) }).unwrap();
+    change(&mut queues, ItemAction::Cancel);
+    change(&mut queues, ItemAction::Retry);
+    for (ticks, ids) in [(10, &[][..]), (1, &[3]), (2, &[1])] {
+        (0..ticks).for_each(|_| tick(&mut queues));
+        assert_eq!(delivered(&mut queues), ids);
+    }
+}
+
+#[test]
+fn a_replaced_job_holds_its_group_until_it_has_stopped_and_cannot_be_retried() {
+    let mut queues = running(Level::HIGHEST, Some("k"));
+    change(&mut queues, ItemAction::Cancel);
+    send(&mut queues, job(Some("k")));
+    assert!(delivered(&mut queues).is_empty());
+    assert_eq!(
+        call(&mut queues, JobOp::Retry { queue: "q".into(), ids: vec![1] }),
+        Ok(JobReply::Changed(0))
+    );
+    assert_eq!(ack(&mut queues, 1), LOST);
+    assert_eq!(delivered(&mut queues), [3]);
+    assert_eq!(ids_of(&listed(&mut queues, "q")), [3]);
+}
+
+#[test]
+fn the_handler_of_a_cancelled_parent_leaves_its_children_the_whole_time() {
+    let mut queues = running(Level::HIGHEST, None);
+    spawn(&mut queues, ("other", job(None)), Some(0));
+    change(&mut queues, ItemAction::Cancel);
+    assert_eq!(ack(&mut queues, 1), LOST);
+    change(&mut queues, ItemAction::Remove);
+    assert_eq!(delivered(&mut queues), [2]);
+    (0..11).for_each(|_| tick(&mut queues));
+    assert_eq!(delivered(&mut queues), [3]);
+}
+
+#[test]
+fn a_job_waits_for_the_flow_with_its_key_whose_child_needs_their_group() {
+    let mut queues = running(Level::HIGHEST, Some("k"));
+    spawn(&mut queues, ("q", job(None)), Some(0));
+    for (id, lease) in [(3, 2), (1, 3)] {
+        tick(&mut queues);
+        assert_eq!(delivered(&mut queues), [id]);
+        assert!(listed(&mut queues, "q")[1].last_error.as_ref().unwrap().contains("earlier flow"));
+        assert_eq!(ack(&mut queues, lease), NONE_LOST);
+    }
+    assert_eq!(told(&receive(&mut queues, "q", 9, None)), [("1".to_owned(), 1, "")]);
+}
+
+#[test]
+fn a_child_with_the_key_of_its_parent_does_not_wait_for_it() {
+    let mut queues = running(Level::HIGHEST, Some("k"));
+    call(&mut queues, JobOp::Remove { queue: "q".into(), which: Which::Ids(vec![2]) }).unwrap();
+    spawn(&mut queues, ("q", job(Some("k"))), Some(0));
+    assert_eq!(delivered(&mut queues), [3]);
+}
+
+#[test]
+fn the_logs_of_release_0_5_keep_their_overlaps() {
+    let causes: [fn(&mut Queues); 2] =
+        [|it| change(it, ItemAction::Cancel), |it| spawn(it, ("other", job(None)), Some(0))];
+    for cause in causes {
+        let mut queues = running(Level::SNOOZE, Some("k"));
+        cause(&mut queues);
+        assert_eq!(delivered(&mut queues), [2]);
+    }
+}
