@@ -17,6 +17,11 @@ func (w *Worker) settle(ctx context.Context, job *Job, err error) {
 	job.saver.end()
 	if cause := context.Cause(ctx); errors.Is(cause, ErrCancelled) || errors.Is(cause, ErrLeaseLost) {
 		job.log(slog.LevelWarn, cause.Error())
+		// The group and the failure handler of a cancelled job wait for this, but only for some seconds.
+		confirms := errors.Is(cause, ErrCancelled)
+		if w.update(func() { confirms = confirms && job.hasReturned }); confirms {
+			_, _ = w.client.API.Release(w.reporting, api.ReleaseRequest{Leases: []uint64{job.Lease}})
+		}
 		return
 	}
 	wait, waits := errors.AsType[waiting](err)

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -48,6 +48,8 @@ pub(super) struct Attempt {
     pub(super) has_discarded: AtomicBool,
     /// Locked while a finished step is saved. A time limit waits for that, or an outage would make the step run again.
     pub(super) saving: Mutex<()>,
+    /// It has a receiver while something of the job outlives its future, such as a process.
+    pub(super) remains: watch::Sender<()>,
 }
 
 impl Attempt {
@@ -57,6 +59,7 @@ impl Attempt {
             is_first_again: false.into(),
             has_discarded: false.into(),
             saving: Mutex::default(),
+            remains: watch::Sender::new(()),
         }
     }
 }
@@ -91,16 +94,15 @@ impl Worker {
             }
             is_cancelled = cancellations.of(item.lease) => {
                 job.shutdown().await;
-                self.tell(if is_cancelled { Trouble::Cancelled(&item) } else { Trouble::Lost(&item) });
+                self.stopped(&item, is_cancelled, &attempt).await;
                 return None;
             }
             unkept = &mut keeping => {
                 job.shutdown().await;
-                self.tell(match unkept {
-                    Unkept::Lost if cancellations.explains(item.lease).await => Trouble::Cancelled(&item),
-                    Unkept::Lost => Trouble::Lost(&item),
-                    Unkept::Unrenewed => Trouble::Abandoned(&item),
-                });
+                match unkept {
+                    Unkept::Lost => self.stopped(&item, cancellations.explains(item.lease).await, &attempt).await,
+                    Unkept::Unrenewed => self.tell(Trouble::Abandoned(&item)),
+                }
                 return None;
             }
         };
@@ -112,10 +114,9 @@ impl Worker {
         let mut reporting = Box::pin(async {
             match async { self.finish(&item, result?, committer, is_stopping).await }.await {
                 Ok(()) => pace.succeeded(&item.queue),
-                Err(Stop::Lost) if cancellations.explains(item.lease).await => {
-                    self.tell(Trouble::Cancelled(&item))
+                Err(Stop::Lost) => {
+                    self.stopped(&item, cancellations.explains(item.lease).await, &attempt).await
                 }
-                Err(Stop::Lost) => self.tell(Trouble::Lost(&item)),
                 Err(Stop::Release(release)) => self.release(&item, release, &attempt).await,
             }
         });
@@ -126,6 +127,17 @@ impl Worker {
             _ = keeping => reporting.await,
         }
         None
+    }
+
+    /// A job was dropped, because its lease no longer counts. After a cancel, its group and its failure handler wait for a release.
+    async fn stopped(&self, item: &Job, is_cancelled: bool, attempt: &Attempt) {
+        if !is_cancelled {
+            return self.tell(Trouble::Lost(item));
+        }
+        self.tell(Trouble::Cancelled(item));
+        attempt.remains.closed().await;
+        // If this fails, they only wait for some seconds more.
+        drop(Box::pin(self.client.release(&[item.lease], Release::failed("cancelled"))).await);
     }
 
     /// Acks a job, and gives the next one if that can start at once.

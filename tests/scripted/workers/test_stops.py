@@ -87,6 +87,18 @@ def test_a_cancel_ends_the_job_and_the_worker_goes_on(bench):
     assert runs_in_turn(bench) == [(cancelled, 1), (other, 1)]
 
 
+def test_the_group_of_a_cancelled_job_goes_on_when_the_worker_has_stopped_it(bench, proxy):
+    bench.set(lease=3600)
+    cancelled, other = bench.send("hold", 2, group="g")
+    bench.start(ftqueue_endpoints=proxy.endpoint)
+    bench.until("one runs", lambda: bench.notes("tick"))
+    bench.client.change_items(QUEUE, "cancel", [cancelled])
+    bench.until("the other has run for a while", lambda: bench.notes("tick").count(("tick", other, 1)) >= 5)
+    assert runs_in_turn(bench) == [(cancelled, 1), (other, 1)]
+    lease = bench.client.get_item(QUEUE, id=cancelled).lease
+    assert [list(it.leases) for it in proxy.requests("Release")] == [[lease]]
+
+
 # Python's workers wait for the earlier attempt without a limit, and those of Rust and the shell end it.
 @only("go", "typescript")
 def test_a_retry_right_after_a_cancel_begins_only_after_the_grace_period_of_the_earlier_attempt(bench):

@@ -40,7 +40,11 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
   }
   const [ofTask, ofQueue] = [task?.options.maxAttempts || Infinity, item.maxAttempts || Infinity];
   const stop = thrown instanceof Stop ? thrown.why : undefined;
-  if (stop === "lost" || stop === "cancelled") return void log("warn", `was ${error}`);
+  if (stop === "lost" || stop === "cancelled") {
+    log("warn", `was ${error}`);
+    // The group and the failure handler of a cancelled job wait for its release.
+    return stop === "cancelled" && !attempt.running ? {} : undefined;
+  }
   if (stop === "forced" && !attempt.isSingle) {
     log("warn", `does not count: ${error}`);
     return { error, untried: true };

@@ -98,11 +98,11 @@ impl Jobs {
             .group(item.group().unwrap_or_default())
             .priority(item.priority());
         let (mut tell, ended) = oneshot::channel();
-        let (jobs, flow) = (self.clone(), item.clone());
+        let (jobs, flow, remains) = (self.clone(), item.clone(), item.remains());
         tasks::spawn(async move {
             let progress = |done, total| flow.set_progress(done, total);
             let end = jobs.guards.run(job, &flow.body, &jobs.phase, tell.closed(), progress).await;
-            drop((permit, tell.send(end)));
+            drop((permit, remains, tell.send(end)));
         });
         let output = self.judge(&item, ended.await?).await?;
         let value = result(format, &output).map_err(|why| Release::failed(why).dead())?;

@@ -99,6 +99,12 @@ impl Flow {
         self.run.follow_up(|commit| commit.siblings(queue, jobs));
     }
 
+    /// While this lives, the job does not count as stopped.
+    #[cfg(feature = "server")]
+    pub(crate) fn remains(&self) -> tokio::sync::watch::Receiver<()> {
+        self.run.attempt.remains.subscribe()
+    }
+
     pub(super) fn new(worker: Arc<Worker>, job: Job, attempt: Arc<Attempt>) -> Self {
         Self { run: Arc::new(Run::new(worker, &job, attempt)), job: Arc::new(job) }
     }

@@ -28,7 +28,7 @@ pub(super) struct Run {
     pub(super) saver: Arc<Saver>,
     /// Locked during a call.
     log: Mutex<Log>,
-    attempt: Arc<Attempt>,
+    pub(super) attempt: Arc<Attempt>,
     replays: AtomicBool,
     began: Instant,
     notes: sync::Mutex<Notes>,

@@ -127,6 +127,8 @@ class Job(FlowMethods):
         # Why the worker stops the job, if it does.
         self._stopped = ""
         self._has_begun = False
+        # Whether its function goes on after its attempt.
+        self._is_stuck = False
         # The task's own limit; 0 for none.
         self._max_attempts = 0
         self._follow_up_bytes = 0

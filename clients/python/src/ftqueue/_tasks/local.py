@@ -233,6 +233,7 @@ class Local:
         message = "%r does not stop, and keeps its slot: %s. Only `python -m ftqueue` can kill a job"
         log.log(logging.WARNING if failure else logging.ERROR, message, call.job, remains.describe(call))
         self._stuck[ending], self._last_stuck = call, time.monotonic()
+        call.job._is_stuck = True
         ending.add_done_callback(self._stuck.pop)
 
     def helpers_of(self, call: Call) -> set[int]:

@@ -108,6 +108,8 @@ class Runner:
             back = await self._attempt(job, stop)
             if job.cancelled:
                 # Its item is dead already, and a cancellation says nothing about its task's health.
+                if not job._is_stuck:
+                    await self._settler.confirm_stop(job)
                 return
             if back:
                 await self._give_back(job, back)

@@ -1,6 +1,7 @@
 """Reports how jobs ended. It retries for as long as the cluster is down, so that a finished job does not run again."""
 
 import asyncio
+import contextlib
 import dataclasses
 import logging
 import math
@@ -139,6 +140,11 @@ class Settler:
                 self.tracebacks.add(job.item.queue, job.item.lease, back.traceback)
         except Error as error:
             log.error("%r returns only when its lease ends: %s", job, error)
+
+    async def confirm_stop(self, job: Job) -> None:
+        """The group and the failure handler of a cancelled job wait for this, but only for some seconds."""
+        with contextlib.suppress(Error):
+            await self._client.release([job.item])
 
     async def _release(self, job: Job, back: GiveBack, delay: float | None) -> None:
         try:
