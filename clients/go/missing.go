@@ -4,15 +4,29 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"time"
+
+	"ftqueue/api"
 )
 
-// missing has the declarations for which the cluster has no room, by name. A worker works without them, and tries them again.
+// How many queues one round looks at. An app can declare thousands.
+const mostLooks = 10
+
+// missing has the declarations for which the cluster has no room, or whose queue was deleted. A worker stores them again.
 // One goroutine uses it at a time.
 type missing struct {
-	worker  *Worker
-	refused map[string]*refusedDeclaration
+	worker *Worker
+	// By name, and by queue.
+	refused  map[string]*refusedDeclaration
+	declared map[string]declaredQueue
+}
+
+type declaredQueue struct {
+	// Its id when the declarations were stored, or 0 if that is not known.
+	id  int64
+	all []declaration
 }
 
 type refusedDeclaration struct {
@@ -24,9 +38,8 @@ type refusedDeclaration struct {
 // declare stores what the worker needs before its first job. The function that it returns goes on with that until the worker stops.
 // canNote is false if it declares nothing, or cannot use the register.
 func (w *Worker) declare() (keep func(), canNote bool, err error) {
-	m := &missing{w, map[string]*refusedDeclaration{}}
+	m := &missing{w, map[string]*refusedDeclaration{}, map[string]declaredQueue{}}
 	w.update(func() { clear(w.withheld) })
-	all := w.resultsQueues()
 	keep = m.keep
 	switch {
 	case w.config.NoDeclare:
@@ -35,10 +48,10 @@ func (w *Worker) declare() (keep func(), canNote bool, err error) {
 		keep, err = r.keep, w.persist(w.accepting, r.begin)
 		canNote = !r.isAlone && r.failure == ""
 	default:
-		all, canNote = append(all, w.allDeclarations()...), true
+		canNote, err = true, w.persist(w.accepting, func() error { return m.declare(w.accepting, w.allDeclarations()) })
 	}
 	if err == nil {
-		err = w.persist(w.accepting, func() error { return m.store(w.accepting, all...) })
+		err = w.persist(w.accepting, func() error { return m.store(w.accepting, w.resultsQueues()...) })
 	}
 	m.tell()
 	return keep, canNote, err
@@ -49,6 +62,27 @@ func (w *Worker) allDeclarations() (all []declaration) {
 		all = append(all, w.declarationsOf(queue, nil)...)
 	}
 	return all
+}
+
+// declare is like store, for all declarations of their queues. renew stores them again if their queue is deleted.
+func (m *missing) declare(ctx context.Context, all []declaration) error {
+	if err := m.store(ctx, all...); err != nil {
+		return err
+	}
+	byQueue := map[string][]declaration{}
+	for _, one := range all {
+		byQueue[one.queue] = append(byQueue[one.queue], one)
+	}
+	for queue, its := range byQueue {
+		id, _ := m.idOf(ctx, queue)
+		m.declared[queue] = declaredQueue{id, its}
+	}
+	return nil
+}
+
+func (m *missing) idOf(ctx context.Context, queue string) (int64, error) {
+	response, err := m.worker.client.API.GetQueue(ctx, api.GetQueueRequest{Queue: queue})
+	return value(response).Queue.QueueID, unless(err, ErrNotFound)
 }
 
 // store returns any error but [ErrFull].
@@ -100,15 +134,36 @@ func (m *missing) retry(ctx context.Context) {
 	}
 }
 
-// keep tries until all are stored, or the worker stops.
+// renew is one round. The next send or receive creates a deleted queue again, but without its limits and schedules.
+func (m *missing) renew(ctx context.Context) {
+	queues := slices.Collect(maps.Keys(m.declared))
+	for _, at := range rand.Perm(len(queues))[:min(len(queues), mostLooks)] {
+		queue, known := queues[at], m.declared[queues[at]]
+		switch present, err := m.idOf(ctx, queue); {
+		case err != nil:
+		case known.id == 0 || known.id == present:
+			m.declared[queue] = declaredQueue{present, known.all}
+		case m.declare(ctx, known.all) == nil:
+			m.worker.config.Logger.Warn("the queue was deleted: the worker has declared it again", "queue", queue)
+		}
+	}
+	m.tell()
+	m.retry(ctx)
+}
+
+// keep does rounds until the worker stops.
 func (m *missing) keep() {
-	ctx := m.worker.accepting
-	for pause := time.Second; len(m.refused) > 0 && sleep(ctx, pause); pause = min(2*pause, 30*time.Second) {
-		m.retry(ctx)
+	ctx, pause := m.worker.accepting, round
+	if len(m.refused) > 0 {
+		pause = time.Second
+	}
+	for ; len(m.refused)+len(m.declared) > 0 && sleep(ctx, pause); pause = min(2*pause, round) {
+		m.renew(ctx)
 	}
 }
 
 // forget leaves a queue to a newer release, with its jobs if its limits were refused.
 func (m *missing) forget(queue string) {
+	delete(m.declared, queue)
 	maps.DeleteFunc(m.refused, func(_ string, one *refusedDeclaration) bool { return one.queue == queue })
 }

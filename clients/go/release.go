@@ -73,7 +73,7 @@ func (r *release) begin() error {
 	}
 	r.isAlone, r.failure = unless(err, ErrDenied, ErrUnsupported) == nil, reason(err)
 	all, level := r.allDeclarations(), slog.LevelWarn
-	if err := r.missing.store(r.accepting, all...); err != nil {
+	if err := r.missing.declare(r.accepting, all); err != nil {
 		return err
 	}
 	if len(all) == 0 {
@@ -101,8 +101,7 @@ func (r *release) keep() {
 		}
 		r.failure = reason(err)
 		// Right after a round, which has shown which queues a newer release has taken over.
-		r.missing.tell()
-		r.missing.retry(r.accepting)
+		r.missing.renew(r.accepting)
 	}
 	if r.ownKey != "" {
 		_ = r.removeKey(r.ctx, r.ownKey)

@@ -87,7 +87,7 @@ func (r *release) store(ctx context.Context, queue string, earlier []note) error
 	if err := r.write(ctx, r.noteOf(queue).item("stored/"+r.id+"/"+queue, true)); err != nil {
 		return err
 	}
-	return r.missing.store(ctx, r.declarationsOf(queue, func(ctx context.Context) error { return r.remember(ctx, queue, unnoted) })...)
+	return r.missing.declare(ctx, r.declarationsOf(queue, func(ctx context.Context) error { return r.remember(ctx, queue, unnoted) }))
 }
 
 // clear removes what only other releases have declared for the queue. It returns the notes that it has undone.

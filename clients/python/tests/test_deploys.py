@@ -60,7 +60,7 @@ class Worker:
     """Only a worker's part in deploys, so that the test decides the order of all rounds."""
 
     def __init__(self, app, queues=None):
-        self._session, self.missing = app.client._session, missing.Missing()
+        self._session, self.missing = app.client._session, missing.Missing(app.client._session)
         self.part = release.Release(self._session, app._declared, queues or app._queues(), self.missing)
         run(self.part.begin())
 

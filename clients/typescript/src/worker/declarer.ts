@@ -11,6 +11,7 @@ import { Release } from "./release.js";
 import { noteRenames } from "./renames.js";
 import type { Settler } from "./settler.js";
 
+const ROUND = 10_000;
 const DECLARE_EVERY = 30_000;
 // During an upgrade, the client repeats a refused call until its timeout.
 const PROBE = 2000;
@@ -29,7 +30,7 @@ export class Declarer {
     private readonly declares: boolean,
     private readonly settler: Settler,
   ) {
-    this.#missing = new Missing(app.logger);
+    this.#missing = new Missing(app);
     this.#tasks = declares ? app.handled().filter((task) => task.failureTask || ownAttempts(app, task)) : [];
     if (declares && app.name) this.#release = new Release(app, queues, this.#missing);
   }
@@ -42,9 +43,9 @@ export class Declarer {
   /** After an outage, call it again. */
   async begin(): Promise<void> {
     await this.#release?.begin();
-    for (const declaration of this.declares ? declarationsOf(this.app) : []) {
-      if (!this.#release || declaration.kind === "results") await this.#missing.store(declaration);
-    }
+    const all = this.declares ? declarationsOf(this.app) : [];
+    if (!this.#release) await this.#missing.declare(all.filter(({ kind }) => kind !== "results"));
+    for (const declaration of all) if (declaration.kind === "results") await this.#missing.store(declaration);
     await this.#declareTasks();
     if (this.declares && !this.#release?.hasFailed) await noteRenames(this.app, this.queues);
     for (const task of this.app.handled().filter(({ queue }) => this.queues.includes(queue))) {
@@ -63,7 +64,7 @@ export class Declarer {
       onChange();
     };
     retry();
-    this.#rounds = this.#release?.keep(signal, retry);
+    if (this.declares) this.#rounds = this.#doRounds(signal, retry);
     if (this.#tasks.length) this.#keepTasks(signal).catch(() => {});
   }
 
@@ -72,6 +73,17 @@ export class Declarer {
     // A note that arrived later would count as a running worker.
     await this.#rounds;
     await this.#release?.leave();
+  }
+
+  async #doRounds(signal: AbortSignal, onRound: () => void): Promise<void> {
+    for (;;) {
+      await sleep(ROUND, signal).catch(() => {});
+      if (signal.aborted) return;
+      await this.#release?.round();
+      // Right after that, which has shown which queues a newer release has taken over.
+      await this.#missing.renew(signal);
+      onRound();
+    }
   }
 
   /** A queue can be deleted, or another release declared. */

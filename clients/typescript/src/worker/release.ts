@@ -12,13 +12,12 @@ import { type Declaration, declarationsOf, storeSchedule, subscriptionsOf } from
 import { oneLine } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
 import { declaredValues } from "../tasks/settings.js";
-import { MINUTE, sleep } from "../time.js";
+import { MINUTE } from "../time.js";
 import { makeUp } from "./firings.js";
 import type { Missing } from "./missing.js";
 import { Orphans } from "./orphans.js";
 import { KEEP_KEYS, keyOf, type Note, type Notes, newNote, Register } from "./register.js";
 
-const ROUND = 10_000;
 // After this silence a worker counts as gone.
 const SILENCE = MINUTE;
 // Further workers share notes, so that a round costs the same with any number of workers.
@@ -78,29 +77,25 @@ export class Release {
       const isFinal = is(error, "PERMISSION_DENIED", "UNIMPLEMENTED");
       if (!isFinal && !is(error, "CLOCKS_DIFFER") && (!is(error, "RESOURCE_EXHAUSTED") || isOutage(error))) throw error;
       [this.#isAlone, this.#reason] = [isFinal, (error as CallError).reason];
-      for (const declaration of this.#declarations) await this.missing.store(declaration);
+      await this.missing.declare(this.#declarations);
       const cure = is(error, "PERMISSION_DENIED") ? "; give the worker push, work, read and manage on it" : "";
       const line = `a deploy can leave old schedules and settings behind: cannot use ${this.#register.queue}: ${error}${cure}`;
       this.app.logger[this.#declarations.length ? "warn" : "info"](oneLine(line));
     }
   }
 
-  /** Does further rounds until the signal aborts. */
-  async keep(signal: AbortSignal, onRound: () => void): Promise<void> {
-    while (!this.#isAlone) {
-      await sleep(ROUND, signal).catch(() => {});
-      if (signal.aborted) return;
-      try {
-        await this.#apply(await this.#announce());
-        if (this.#reason) this.app.logger.info("schedules and settings are kept up to date again");
-        this.#reason = "";
-      } catch (error) {
-        const reason = error instanceof CallError ? error.reason : `${error}`;
-        const line = oneLine(`cannot keep schedules and settings up to date: ${error}; trying again`);
-        if (reason !== this.#reason) this.app.logger.warn(line);
-        this.#reason = reason;
-      }
-      onRound();
+  /** A further round. It only warns of a failure. */
+  async round(): Promise<void> {
+    if (this.#isAlone) return;
+    try {
+      await this.#apply(await this.#announce());
+      if (this.#reason) this.app.logger.info("schedules and settings are kept up to date again");
+      this.#reason = "";
+    } catch (error) {
+      const reason = error instanceof CallError ? error.reason : `${error}`;
+      const line = oneLine(`cannot keep schedules and settings up to date: ${error}; trying again`);
+      if (reason !== this.#reason) this.app.logger.warn(line);
+      this.#reason = reason;
     }
   }
 
@@ -204,10 +199,11 @@ export class Release {
     // The notes come first, so that whatever is stored can be undone after a crash.
     await register.write([newNote("stored", `${release}/${queue}`, { queue, release, ...own }, true)]);
     const fresh = register.settingsOf(queue).filter((name) => !earlier.some((it) => it.queue === queue && it.setting === name));
-    for (const each of this.#declarations.filter((it) => it.queue === queue)) {
-      const store = () => register.remember(queue, each.kind === "settings" ? fresh : []).then(each.store);
-      await this.missing.store({ ...each, store });
-    }
+    const noting = (each: Declaration) => ({
+      ...each,
+      store: () => register.remember(queue, each.kind === "settings" ? fresh : []).then(each.store),
+    });
+    await this.missing.declare(this.#declarations.filter((it) => it.queue === queue).map(noting));
     const cure = `If that task has moved to ${queue}, its jobs are sent twice: keep the old queue, with app.queue(name, {})`;
     for (const note of staying) {
       const warn = (what: string) =>

@@ -76,7 +76,7 @@ class Release:
             if not isinstance(error, Denied | Unsupported | Full) and error.reason != "CLOCKS_DIFFER":
                 raise
             self._is_alone, self._reason = not error.temporary, error.reason
-            yield from self._missing.store(*self._declared.all(self._session))
+            yield from self._missing.declare(self._declared.all(self._session))
             message = "a deploy can leave old schedules and settings behind: cannot use the queue %r: %s"
             level = logging.WARNING if self._declared.queue_names() else logging.INFO
             log.log(level, message, self._register.queue, error)
@@ -101,8 +101,7 @@ class Release:
                     log.warning("cannot keep schedules and settings up to date: %s; trying again", error)
                 self._reason = error.reason
             # Right after a round, which has shown which queues a newer release has taken over.
-            self._missing.tell()
-            await run_async(self._missing.retry())
+            await run_async(self._missing.renew())
 
     def leave(self, session: Session) -> Steps[None]:
         """Lets an older release take over without waiting for this worker's silence."""
@@ -203,7 +202,7 @@ class Release:
         fields = {"queue": queue, "release": self._id, **names}
         yield from self._register.write([new_note("stored", f"{self._id}/{queue}", fields, replace=True)])
         remember = functools.partial(undo.remember, self._session, self._register, queue, unnoted)
-        yield from self._missing.store(*self._declared.of_queue(self._session, queue, remember))
+        yield from self._missing.declare(self._declared.of_queue(self._session, queue, remember))
         for note in staying:
             for kind, field in (("schedule", "schedules"), ("subscription", "patterns")):
                 for name in set(names[field]).intersection(note.fields.get(field, ())):

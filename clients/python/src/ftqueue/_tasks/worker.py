@@ -134,7 +134,7 @@ class Worker:
         self._declared = declared if self._options.get("declare", True) else None
         # Only a name tells an earlier release from another app, whose schedules must stay.
         has_releases = self._declared and declared.app
-        self._missing = Missing()
+        self._missing = Missing(self._client._session)
         self._release = Release(self._client._session, declared, self._queues, self._missing) if has_releases else None
 
     def _in_this_process(self, tasks: Mapping[str, Task[Any]], concurrency: int) -> tuple[Host, Keeper]:
@@ -222,7 +222,7 @@ class Worker:
         if release := self._release:
             await self._settler.persist(lambda: run_async(release.begin()))
         elif declared := self._declared:
-            await self._settler.persist(lambda: run_async(missing.store(*declared.all(self._client._session))))
+            await self._settler.persist(lambda: run_async(missing.declare(declared.all(self._client._session))))
         own = [task for task in self._tasks.values() if task.queue in self._queues]
         await self._settler.persist(lambda: run_async(missing.store(*self._settler.bounds.of(own))))
         missing.tell()
