@@ -50,6 +50,7 @@ func (j *job) waitsForSignal() bool {
 func (f *Fake) isBehindFlow(j *job) bool {
 	q := f.queues[j.Queue]
 	return j.Lease == 0 && j.parent == nil && j.Key != "" && j.Group != "" && q != nil && *q.Policy.MaxLeasedPerGroup == 1 &&
+		(*q.Policy.KeyWindow == 0 || j.Replace) &&
 		slices.ContainsFunc(q.parents[j.Key], func(o *job) bool {
 			return o.hasChildren() && o.Group == j.Group && overlap(o.KeyScope, j.KeyScope) &&
 				o.State != api.StateDead && !o.waitsForSignal() && slices.Contains(q.jobs, o)

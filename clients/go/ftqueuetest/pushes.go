@@ -210,13 +210,16 @@ func (f *Fake) carryOut(p *plan) {
 	f.sent = append(f.sent, p.Item)
 }
 
-// removeOutdated removes the dead jobs and dead letters that the job would have replaced, so no retry runs old data after new.
+// removeOutdated removes the sleeping jobs, dead jobs and dead letters that the job would have replaced, so none runs old data after new.
 func (f *Fake) removeOutdated(q *queue, newer *job) {
+	for _, old := range filter(q.jobs, func(o *job) bool { return o.waitsForSignal() && o.children.Live == 0 && newer.replaces(o) }) {
+		f.remove(old, &old.family().Skipped)
+	}
 	dead := filter(q.jobs, func(o *job) bool { return o.State == api.StateDead })
 	letters := filter(value(f.queues[*q.Policy.DeadQueue]).jobs, func(o *job) bool { return value(o.Source).Queue == q.Name && o.State != api.StateLeased })
 	for _, old := range append(dead, letters...) {
 		asWaiting := *old
-		if asWaiting.Queue = q.Name; newer.replaces(&asWaiting) && !old.hasSaved() {
+		if asWaiting.Queue = q.Name; newer.replaces(&asWaiting) && (!old.hasChildren() || old.State == api.StateDead && old.children.Live == 0) {
 			f.remove(old, &old.family().Removed)
 		}
 	}

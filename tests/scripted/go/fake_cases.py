@@ -829,6 +829,24 @@ CASES: dict[str, list[Step]] = {
         expect(signal("a"), Refused("JOB_DEAD")),
         expect(signal("a", key="k"), {"id": 2}),
     ],
+    **{
+        f"NewItem.replace: it removes a parent that {what} once its children have ended": [
+            push(REPLACE),
+            receive(1),
+            save(1, 1, children=[{"queue": Q, "items": [{}]}]),
+            rest,
+            push(REPLACE, ids=[3]),
+            job(1, state=state),
+            receive(2, 3),
+            ack(2),
+            push(REPLACE, ids=[4]),
+            gone(1),
+        ]
+        for what, rest, state in [
+            ("is dead", fail(1, dead=True), DEAD),
+            ("waits for a signal", save(1, 2, checkpoint="e30=", wait_for={"name": "go"}), DELAYED),
+        ]
+    },
     "a job waits for the earlier flow with its key and group": [
         push(A | REPLACE),
         receive(1),

@@ -115,8 +115,9 @@ export class Pushes {
     const letters = withKey(this.store.queues.get(queue.policy.deadQueue), item).filter(
       (it) => it.item.source?.queue === queue.name && it.item.state !== "STATE_LEASED",
     );
-    const dead = [...withKey(queue, item).filter(isDead), ...letters].filter((it) => replaces(item, it.item) && !it.children);
-    plan.replaced = [...(plan.replaced ?? []), ...dead];
+    const resting = withKey(queue, item).filter((it) => (isDead(it) || waitsForSignal(it)) && !it.children?.live);
+    const outdated = [...resting, ...letters.filter((it) => !it.children)].filter((it) => replaces(item, it.item));
+    plan.replaced = [...new Set([...(plan.replaced ?? []), ...outdated])];
   }
 
   #overflows(queue: string, plans: Plan[], acks: Stored[]): boolean {

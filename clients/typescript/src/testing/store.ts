@@ -66,6 +66,7 @@ export class Store {
   #isBehindFlow({ item, parent }: Stored): boolean {
     const queue = this.queues.get(item.queue);
     if (item.lease || parent || !item.key || !item.group || queue?.policy.maxLeasedPerGroup !== 1) return false;
+    if (queue.policy.keyWindow && !item.replace) return false;
     const flows = [...(this.#parents.get(item.key) ?? [])].filter((it) => queue.jobs.has(it) && it.children && !isDead(it));
     return flows.some((it) => it.item.group === item.group && sharesKey(it.item.keyScope, item.keyScope) && !waitsForSignal(it));
   }

@@ -7,7 +7,7 @@ use ftqueue::testing::work::State;
 use ftqueue::testing::{Level, QueueId};
 
 use super::Model;
-use super::line::{Known, key_of, meet};
+use super::line::{Known, Line, key_of, meet};
 
 impl Model {
     /// Takes the duplicates out of the ids that go from one queue to another, or are retried in one. Gives how many.
@@ -42,14 +42,43 @@ impl Model {
         skipped.len()
     }
 
+    /// Gives how many jobs `retry` has changed.
+    pub(super) fn retry_each(
+        &mut self,
+        queue: QueueId,
+        ids: &[u64],
+        retry: impl Fn(&mut Line, u64) -> bool,
+    ) -> u32 {
+        let line = &self.queues[&queue];
+        let handler_wait = |id: &u64| {
+            let job = line.items.get(id).filter(|it| it.state == State::Dead)?;
+            let above = self.ancestors(job).filter_map(|(line, id, _)| line.handler_wait(id)).max();
+            Some((*id, above.max(line.handler_wait(*id))?, above.is_some()))
+        };
+        let (mut waits, mut count) = (Vec::from_iter(ids.iter().filter_map(handler_wait)), 0);
+        for id in ids {
+            if retry(self.at(queue), *id) {
+                let (clock, wait) = (self.clock, waits.iter().find(|it| it.0 == *id).copied());
+                waits.retain(|it| it.0 != *id);
+                self.hit("child_retried_during_stop", wait.is_some_and(|it| it.2));
+                self.at(queue).hold_retried(*id, wait.map(|it| it.1), clock);
+                count += 1;
+            }
+        }
+        count
+    }
+
     fn has_duplicate_above(&self, job: &Known) -> bool {
-        let parent_of = |child: &Known| {
+        self.ancestors(job)
+            .any(|(line, id, it)| it.state == State::Dead && line.has_used_key_of(id, it))
+    }
+
+    fn ancestors(&self, job: &Known) -> impl Iterator<Item = (&Line, u64, &Known)> {
+        let parent_of = move |child: &Known| {
             let link = child.flow.parent?;
             let line = self.queues.get(&link.queue)?;
             Some((line, link.id, line.items.get(&link.id)?))
         };
-        successors(parent_of(job), |(.., it)| parent_of(it))
-            .take(16)
-            .any(|(line, id, it)| it.state == State::Dead && line.has_used_key_of(id, it))
+        successors(parent_of(job), move |(.., it)| parent_of(it)).take(16)
     }
 }

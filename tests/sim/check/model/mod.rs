@@ -225,21 +225,22 @@ impl Model {
                 let queue = self.find(queue).ok_or(Rejection::NameNotFound)?;
                 let mut ids =
                     if ids.is_empty() { self.at(queue).ids_in(State::Dead) } else { ids.clone() };
-                let (skipped, line) = (self.skip_duplicates([queue; 2], &mut ids), self.at(queue));
-                JobReply::Changed(ids.into_iter().map(|id| u32::from(line.retry(id))).sum())
-                    .except(skipped)
+                let skipped = self.skip_duplicates([queue; 2], &mut ids);
+                JobReply::Changed(self.retry_each(queue, &ids, Line::retry)).except(skipped)
             }
             JobOp::Change { queue, action, selection } => {
                 let queue = self.find(queue).ok_or(Rejection::NameNotFound)?;
-                let (mut ids, mut skipped) = (selection.ids.clone(), 0);
+                let mut ids = selection.ids.clone();
+                let change = |line: &mut Line, id| line.change(id, *action, selection, clock);
                 if [ItemAction::Retry, ItemAction::RetryNow, ItemAction::Restart].contains(action) {
                     let items = &self.queues[&queue].items;
                     ids.retain(|id| items.get(id).is_some_and(|it| it.is_among(selection)));
-                    skipped = self.skip_duplicates([queue; 2], &mut ids);
+                    let skipped = self.skip_duplicates([queue; 2], &mut ids);
+                    JobReply::Changed(self.retry_each(queue, &ids, change)).except(skipped)
+                } else {
+                    let line = self.at(queue);
+                    JobReply::Changed(ids.iter().filter(|id| change(line, **id)).count() as u32)
                 }
-                let line = self.at(queue);
-                let changed = ids.iter().filter(|id| line.change(**id, *action, selection, clock));
-                JobReply::Changed(changed.count() as u32).except(skipped)
             }
             JobOp::GetKey { queue, key, scope } => {
                 JobReply::Key(self.line(queue)?.key_status((key, scope.as_deref()), clock))

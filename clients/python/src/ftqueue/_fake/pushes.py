@@ -153,8 +153,8 @@ class Pushes:
         store = self._store
         for old in [it for it in store.with_key(name, item.key, item.key_scope) if _replaces(item, it.item)]:
             old.is_outdated |= old.status == "leased" and not old.children
-            if old.status == "dead" and not old.has_begun_flow:
-                store.remove(old)
+            if (old.status == "dead" or old.waits_for_signal) and not store.children(old).live:
+                store.remove(old, is_replaced=old.status != "dead")
         target = store.queue(name).policy.dead_queue
         for letter in store.with_key(target, item.key, item.key_scope) if target else ():
             if letter.item.source.queue == name and letter.status != "leased" and _replaces(item, letter.item):

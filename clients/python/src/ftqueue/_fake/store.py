@@ -187,8 +187,9 @@ class Store:
         item = entry.item
         if item.lease or entry.parent or not (item.key and item.group):
             return self.waits_for_children(entry)
-        queue = self.queues[item.queue]
-        return queue.policy.max_leased_per_group == 1 and any(
+        policy = self.queues[item.queue].policy
+        can_wait = policy.max_leased_per_group == 1 and (item.replace or not policy.key_window.seconds)
+        return can_wait and any(
             it.children
             and it.status in ("waiting", "leased")
             and not it.waits_for_signal

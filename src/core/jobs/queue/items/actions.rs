@@ -1,5 +1,6 @@
 //! What an operator does to one item: retries or restarts it, runs it now, or cancels it. Each says whether it changed the item.
 
+use super::error::Error;
 use super::item_record::{ItemState, Stop};
 use super::value::Value;
 use super::{Now, StoredQueue};
@@ -24,7 +25,7 @@ impl StoredQueue {
                     (details.expires, details.has_expired) = (None, false);
                 }
             });
-            work.revive(&mut self.ready, id);
+            work.join(&mut self.ready, id, false);
         }
         is_dead
     }
@@ -62,13 +63,14 @@ impl StoredQueue {
         is_clean && self.retry(id)
     }
 
-    /// A delayed item gets ready, as if its time had come. A wait for children or for a signal has no such time, but a sleep has.
+    /// A delayed item gets ready, as if its time had come. A wait for children, a signal or an earlier flow has no such time, but a sleep has.
     pub(in crate::core::jobs::queue) fn end_delay(&mut self, id: u64) -> bool {
         let Some(record) = self.record(id).filter(|it| it.state() == State::Delayed) else {
             return false;
         };
         if record.state != ItemState::Waiting {
-            return self.with_work(|work, ready| work.end_delay(ready, id)).is_some();
+            return record.error != Error::BehindFlow
+                && self.with_work(|work, ready| work.end_delay(ready, id)).is_some();
         }
         record.mailbox().and_then(Mailbox::open_wait).is_some_and(|wait| wait.name.is_empty())
             && self.with_work(|work, ready| work.time_out(ready, id)).is_some()

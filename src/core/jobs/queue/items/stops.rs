@@ -57,6 +57,27 @@ impl StoredQueue {
         self.stop_of(id).is_some() && self.with_work(accept).flatten() == Some(true)
     }
 
+    /// The last tick of a job's stop, if a handler waits for that.
+    pub(in crate::core::jobs::queue) fn handler_wait(&self, id: u64) -> Option<u64> {
+        self.stop_of(id)?;
+        self.work()?.handled_task(self.ready(), id)?;
+        self.record(id)?.stop_end()
+    }
+
+    /// A job was just retried. It comes after the handler that waits until this tick, or else after an earlier flow.
+    pub(in crate::core::jobs::queue) fn hold_retried(
+        &mut self,
+        id: u64,
+        handler_wait: Option<u64>,
+        now: Now,
+    ) {
+        self.with_work(|work, ready| {
+            let Some(end) = handler_wait else { return work.hold_behind_flow(ready, id, now) };
+            let state = ItemState::Delayed { until: end + HEAD_START };
+            work.change(ready, id, |record| (record.state, record.place) = (state, NO_PLACE));
+        });
+    }
+
     /// A later version replaces a job. Gives whether that must stay until it has stopped, so that it holds its group.
     /// A child must go at once, or its parent would take it for failed.
     pub(in crate::core::jobs::queue) fn defer_replacement(&mut self, id: u64) -> bool {
@@ -80,13 +101,5 @@ impl WorkState {
             });
         self.change(ready, id, |record| record.error = Error::Cancelled);
         self.bury_as(ready, id, now.clock, is_stopping.then_some(Stop::Plain));
-    }
-
-    /// A dead job joins its line. If its handler still waits for its stop, it comes after that.
-    pub(super) fn revive(&mut self, ready: &mut ReadyList, id: u64) {
-        let end = self.handled_task(ready, id).and_then(|_| self.records.get(id)?.stop_end());
-        let Some(end) = end else { return self.join(ready, id, false) };
-        let state = ItemState::Delayed { until: end + HEAD_START };
-        self.change(ready, id, |record| (record.state, record.place) = (state, NO_PLACE));
     }
 }

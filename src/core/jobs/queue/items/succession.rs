@@ -50,13 +50,15 @@ impl WorkState {
     }
 
     /// The parent for which a ready job must wait. A child waits for none, because that could be its ancestor. No job waits for a
-    /// parent that sleeps or waits for a signal, because that can take for ever.
+    /// parent that sleeps or waits for a signal, because that can take for ever. In a `key_window`, only `replace` keeps the
+    /// successors of one flow from piling up, so no other job waits there.
     fn flow_before(&self, id: u64) -> Option<u64> {
         let keys = self.indexes.keys().filter(|_| self.settings.max_leased_per_group == 1)?;
         let new = self
             .records
             .get(id)
-            .filter(|it| it.state() == State::Ready && it.lease == 0 && it.parent().is_none())?;
+            .filter(|it| it.state() == State::Ready && it.lease == 0 && it.parent().is_none())
+            .filter(|it| self.settings.key_window == 0 || it.replaces())?;
         let (group, key) = (new.group()?, new.scoped_key()?);
         let is_flow = |old: &ItemRecord| {
             old.children().is_some()

@@ -36,13 +36,13 @@ impl StoredQueue {
         let limit = self.settings().max_leased_per_group;
         let (groups, work) = (self.groups().filter(|_| limit == 1)?, self.work()?);
         let since = |id| Some((self.waits_since(id, &work.records.value(id)?)?, id));
-        let (waits_since, id) = groups.behind_retries().take(BLOCKED).filter_map(since).min()?;
+        let blocker = |id| groups.blocker_of(&work.records.group_of(id)?, limit);
+        // A cancelled job holds its group only for some seconds.
+        let has_failed = |id: &u64| blocker(*id).is_none_or(|it| self.stop_of(it).is_none());
+        let behind = groups.behind_retries().take(BLOCKED).filter(has_failed);
+        let (waits_since, id) = behind.filter_map(since).min()?;
         let name = work.records.group_of(id)?;
-        Some(BlockedGroup {
-            blocker: groups.blocker_of(&name, limit).unwrap_or(0),
-            name,
-            waits_since,
-        })
+        Some(BlockedGroup { blocker: blocker(id).unwrap_or(0), name, waits_since })
     }
 }
 

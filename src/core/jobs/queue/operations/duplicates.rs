@@ -14,7 +14,7 @@ use crate::model::operation::QueueId;
 use crate::model::operation::work::{Cause, Link, State};
 use crate::model::types::Level;
 
-/// How far up a flow the look for a duplicate goes.
+/// How far up a flow a retry looks.
 const MOST_ANCESTORS: usize = 16;
 
 /// A job that is about to come back: its id in the queue in which it died, its present id, and its record.
@@ -88,14 +88,21 @@ impl Queues {
 
     /// A retry of a flow begins with its deepest jobs. Those would repeat the work of the flow that has used the key.
     fn descends_from_duplicate(&self, record: &ItemRecord) -> bool {
-        let parent_of = |child: &ItemRecord| -> Option<(Link, Cow<'_, ItemRecord>)> {
-            let link = child.parent()?;
-            Some((link, self.record_of(link)?))
-        };
-        let ancestors = successors(parent_of(record), |(_, it)| parent_of(it));
-        ancestors.take(MOST_ANCESTORS).any(|(Link { queue, id }, it)| {
+        self.ancestors(record).any(|(Link { queue, id }, it)| {
             it.state() == State::Dead
                 && self.queues.get(&queue).is_some_and(|queue| queue.has_used_key_of(id, &it))
         })
+    }
+
+    /// A job's nearest ancestors, its parent first.
+    pub(super) fn ancestors(
+        &self,
+        record: &ItemRecord,
+    ) -> impl Iterator<Item = (Link, Cow<'_, ItemRecord>)> {
+        let parent_of = move |child: &ItemRecord| {
+            let link = child.parent()?;
+            Some((link, self.record_of(link)?))
+        };
+        successors(parent_of(record), move |(_, it)| parent_of(it)).take(MOST_ANCESTORS)
     }
 }

@@ -1,5 +1,7 @@
 //! What an operator does to a queue: changes its settings, retries, cancels or removes items, and frees keys.
 
+use std::collections::BTreeMap;
+
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::rate_limit::Rate;
 use crate::core::jobs::queue::items::scopes::Key;
@@ -90,7 +92,7 @@ impl Queues {
         let skipped = self.dead_duplicates(id, &ids);
         ids.retain(|item| !skipped.contains(item));
         self.steps += skipped.len() as u64;
-        Ok(self.change_each(id, &ids, EventKind::Retried, StoredQueue::retry).except(skipped.len()))
+        Ok(self.retry_each(id, &ids, StoredQueue::retry).except(skipped.len()))
     }
 
     pub(super) fn change_items(
@@ -113,11 +115,9 @@ impl Queues {
         let mut outdated: Vec<u64> = chosen.iter().copied().filter(is_outdated).collect();
         self.steps += (ids.len() - chosen.len()) as u64;
         let reply = match action {
-            ItemAction::Retry => {
-                self.change_each(id, &chosen, EventKind::Retried, StoredQueue::retry)
-            }
+            ItemAction::Retry => self.retry_each(id, &chosen, StoredQueue::retry),
             ItemAction::RetryNow => {
-                self.change_each(id, &chosen, EventKind::Retried, |queue, item| {
+                self.retry_each(id, &chosen, |queue, item| {
                     // An id can come twice. The first can revive a job into its sleep, which the second must not end.
                     queue.state_of(item).is_some_and(holds)
                         && (queue.retry(item) || queue.end_delay(item))
@@ -125,7 +125,7 @@ impl Queues {
             }
             ItemAction::Restart => {
                 self.steps += MAX_TOUCHED as u64;
-                self.change_each(id, &chosen, EventKind::Retried, |queue, item| {
+                self.retry_each(id, &chosen, |queue, item| {
                     queue.restart(item, MAX_TOUCHED / chosen.len())
                 })
             }
@@ -159,6 +159,31 @@ impl Queues {
             ItemAction::Remove => self.remove_by_id(id, &chosen)?,
         };
         Ok(reply.except(skipped.len()))
+    }
+
+    /// As [`Self::change_each`]. A dead job comes after the handler of its own cancel, and after that of its flow's.
+    fn retry_each(
+        &mut self,
+        id: QueueId,
+        items: &[u64],
+        retry: impl Fn(&mut StoredQueue, u64) -> bool,
+    ) -> JobReply {
+        let handler_wait = |item: &u64| {
+            let own = Link { queue: id, id: *item };
+            let record = self.record_of(own).filter(|it| it.state() == State::Dead)?;
+            let flow = self.ancestors(&record).map(|(link, _)| link).chain([own]);
+            let ends = flow.filter_map(|it| self.queues.get(&it.queue)?.handler_wait(it.id));
+            Some((*item, ends.max()?))
+        };
+        let (waits, now) = (BTreeMap::from_iter(items.iter().filter_map(handler_wait)), self.now());
+        self.change_each(id, items, EventKind::Retried, |queue, item| {
+            let was_dead = matches!(queue.state_of(item), Some((State::Dead, _)));
+            let is_retried = retry(queue, item);
+            if is_retried {
+                queue.hold_retried(item, waits.get(&item).copied().filter(|_| was_dead), now);
+            }
+            is_retried
+        })
     }
 
     /// Counts the items for which `change` is true, and notes that event for each.

@@ -1,6 +1,6 @@
 //! Items with one key and `replace` are versions of one job. From level 4 on, no version begins an attempt once a later one is
 //! stored. Only an operator could bring a dead one back, so from level 5 on those are removed too, also from the dead queue.
-//! A parent counts as running until it ends, so it can finish like any running job.
+//! A parent that works or has live children can finish like any running job.
 
 use std::sync::Arc;
 
@@ -27,13 +27,15 @@ pub(super) struct Version {
 }
 
 impl Version {
-    /// Whether an item is an earlier version. A parent is none, nor is a job that owes its failure handler.
+    /// Whether an item is an earlier version. A parent is one only if no child lives, and it is dead, sleeps or waits for a signal.
+    /// A job that owes its failure handler is none.
     ///
     /// A publisher has no right on the queue. So it reaches only the items of the topic to which it publishes.
     fn follows(&self, old: &ItemRecord) -> bool {
+        let rests = matches!(old.state, ItemState::Waiting | ItemState::Dead { .. });
         old.replaces()
             && old.scoped_key().is_some_and(|key| key.meets(&self.key))
-            && old.children().is_none()
+            && old.children().is_none_or(|it| it.live == 0 && rests)
             && !old.owes_handler()
             && (self.topic.is_none() || self.topic == old.value.content().options().topic)
     }

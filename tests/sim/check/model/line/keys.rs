@@ -147,7 +147,8 @@ impl Line {
         });
         let is_reached = |id: &u64| {
             let old = self.items[id].content.options();
-            self.items[id].children().is_none()
+            let rests = runs.is_none() || self.items[id].awaited().is_some();
+            self.items[id].children().is_none_or(|it| it.live == 0 && rests)
                 && old.replace.is_some()
                 && [&None, &old.topic].contains(&&new.topic)
                 && [None, self.items[id].source()].contains(&source)

@@ -500,12 +500,10 @@ impl Line {
         if self.items.get(&id).is_none_or(|item| item.state != State::Dead || item.is_outdated) {
             return false;
         }
-        let (is_handled, item) = (self.is_handled(id), self.item(id));
+        let item = self.item(id);
         (item.attempts, item.place, item.expires, item.has_expired) = (0, 0, None, false);
-        match item.stops_at.take().filter(|_| is_handled) {
-            Some(end) => (item.state, item.tick, item.ends) = (State::Delayed, end + 2, None),
-            None => self.make_ready(id),
-        }
+        item.stops_at = None;
+        self.make_ready(id);
         self.drop_if_empty(&self.items[&id].group.clone());
         true
     }
@@ -520,6 +518,11 @@ impl Line {
         let Some(item) = self.items.get_mut(&id).filter(|it| it.is_among(of)) else { return false };
         match (action, item.state) {
             (ItemAction::Remove, _) => return self.remove(id),
+            (ItemAction::RetryNow, State::Delayed)
+                if item.error.as_deref() == Some(BEHIND_FLOW) =>
+            {
+                return false;
+            }
             (ItemAction::RetryNow, State::Delayed) if !item.awaits_children => self.make_ready(id),
             (ItemAction::RetryNow, State::Delayed)
                 if item.awaited().is_some_and(|it| it.name.is_empty()) =>

@@ -18,9 +18,21 @@ impl Line {
         }
     }
 
-    pub(super) fn is_handled(&self, id: u64) -> bool {
+    fn is_handled(&self, id: u64) -> bool {
         let item = &self.items[&id];
         item.flow.failure.is_none() && self.texts.on_failure.iter().any(|task| item.has_task(task))
+    }
+
+    pub(crate) fn handler_wait(&self, id: u64) -> Option<u64> {
+        self.items[&id].stops_at.filter(|_| self.is_handled(id))
+    }
+
+    pub(crate) fn hold_retried(&mut self, id: u64, handler_wait: Option<u64>, clock: u64) {
+        let Some(end) = handler_wait else { return self.hold_behind_flow(id, clock) };
+        let item = self.item(id);
+        (item.state, item.tick, item.ends, item.place) = (State::Delayed, end + 2, None, 0);
+        item.awaits_children = false;
+        self.drop_if_empty(&self.items[&id].group.clone());
     }
 
     /// Whether it stays until it has stopped, if a later version comes.
@@ -56,7 +68,10 @@ impl Line {
         let (options, group) = (new.options(), new.group.clone());
         let is_fresh = new.state == State::Ready && new.lease == 0 && new.flow.parent.is_none();
         let is_ordered = self.level >= Level::SIGNALS && self.is_ordered(new);
-        let Some(key) = key_of(&options).filter(|_| is_fresh && is_ordered) else { return };
+        let is_alone = self.settings.key_window == 0 || options.replace.is_some();
+        let Some(key) = key_of(&options).filter(|_| is_fresh && is_ordered && is_alone) else {
+            return;
+        };
         let same = self.with_key(key).into_iter().rev().map(|id| &self.items[&id]);
         let is_flow =
             |it: &Known| it.children().is_some() && it.group == group && !it.has_open_wait();

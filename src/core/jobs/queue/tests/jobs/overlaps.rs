@@ -36,11 +36,15 @@ fn delivered(queues: &mut Queues) -> Vec<u64> {
 }
 
 fn change(queues: &mut Queues, action: ItemAction) {
-    let selection = Selection { ids: vec![1], states: StateSet::default(), before_lease: 0 };
-    assert_eq!(
-        call(queues, JobOp::Change { queue: "q".into(), action, selection }),
-        Ok(JobReply::Changed(1))
-    );
+    assert_eq!(change_in(queues, ("q", 1), action), 1);
+}
+
+fn change_in(queues: &mut Queues, (queue, id): (&str, u64), action: ItemAction) -> u32 {
+    let selection = Selection { ids: vec![id], states: StateSet::default(), before_lease: 0 };
+    match call(queues, JobOp::Change { queue: queue.into(), action, selection }) {
+        Ok(JobReply::Changed(count)) => count,
+        other => panic!("{other:?}"),
+    }
 }
 
 fn spawn(queues: &mut Queues, (queue, child): (&str, Content), wait: Option<u64>) {
@@ -66,6 +70,7 @@ fn the_group_and_the_handler_of_a_cancelled_job_wait_until_it_has_stopped() {
         assert_eq!(call(&mut queues, JobOp::Renew { leases: vec![1], lease: None }), LOST);
         (0..10).for_each(|_| tick(&mut queues));
         assert!(delivered(&mut queues).is_empty());
+        assert!(queues.named_queue("q").unwrap().1.blocked_group().is_none());
         end(&mut queues);
         assert_eq!(delivered(&mut queues), [2, 3]);
     }
@@ -121,6 +126,42 @@ fn a_job_waits_for_the_flow_with_its_key_whose_child_needs_their_group() {
         assert_eq!(ack(&mut queues, lease), NONE_LOST);
     }
     assert_eq!(told(&receive(&mut queues, "q", 9, None)), [("1".to_owned(), 1, "")]);
+}
+
+#[test]
+fn a_child_that_is_retried_during_the_stop_of_its_flow_comes_after_the_handler() {
+    let mut queues = running(Level::HIGHEST, None);
+    spawn(&mut queues, ("other", job(None)), Some(0));
+    change(&mut queues, ItemAction::Cancel);
+    change_in(&mut queues, ("other", 1), ItemAction::CancelQuietly);
+    change_in(&mut queues, ("other", 1), ItemAction::Retry);
+    (0..11).for_each(|_| tick(&mut queues));
+    assert_eq!(delivered(&mut queues), [2, 3]);
+    assert!(receive(&mut queues, "other", 9, None).is_empty());
+    (0..2).for_each(|_| tick(&mut queues));
+    assert_eq!(ids_of(&receive(&mut queues, "other", 9, None)), [1]);
+}
+
+#[test]
+fn no_retry_lets_a_job_overtake_the_flow_with_its_key() {
+    let mut queues = running(Level::HIGHEST, Some("k"));
+    spawn(&mut queues, ("other", job(None)), Some(0));
+    assert_eq!(change_in(&mut queues, ("q", 2), ItemAction::RetryNow), 0);
+    assert_eq!(change_in(&mut queues, ("q", 2), ItemAction::CancelQuietly), 1);
+    assert_eq!(change_in(&mut queues, ("q", 2), ItemAction::Retry), 1);
+    assert!(delivered(&mut queues).is_empty());
+}
+
+#[test]
+fn a_later_version_removes_a_dead_flow_once_its_children_have_ended() {
+    let mut queues = running(Level::HIGHEST, Some("k"));
+    spawn(&mut queues, ("other", job(None)), None);
+    release(&mut queues, 1, Released::Dead, "no").unwrap();
+    for is_removed in [false, true] {
+        send(&mut queues, job(Some("k")));
+        assert_eq!(!ids_of(&listed(&mut queues, "q")).contains(&1), is_removed);
+        change_in(&mut queues, ("other", 1), ItemAction::CancelQuietly);
+    }
 }
 
 #[test]

@@ -101,18 +101,21 @@ fn each_pair_ends_as_users_expect() {
 }
 
 #[test]
-fn jobs_of_flows_end_like_others_but_never_move_and_no_parent_is_replaced() {
+fn jobs_of_flows_end_like_others_but_never_move_and_no_running_parent_is_replaced() {
     for feature in FEATURES {
         for (ending, _, end, _) in ENDINGS {
             for (_, role) in ROLES {
                 let mut plain =
                     Setup { stays: true, has_dead_queue: false, ..Setup::of(&[feature]) };
-                if plain.job.replace.take_if(|_| *role == Role::Parent).is_some() {
+                let is_version = plain.job.replace.take_if(|_| *role == Role::Parent).is_some();
+                if is_version {
                     // Its key skips no later version.
                     (plain.queue.keep_keys, plain.queue.key_window) = (None, None);
                 }
                 let pair = format!("{} as {role:?}, {ending}", feature.0);
                 let expected = Story::play(&pair, plain, ROUTES[0], *end);
+                // Job 3 removes it if it is dead by then.
+                let expected = if is_version { expected.replace("1:dead", "") } else { expected };
                 // Topics and schedules start no children.
                 for route in ROUTES.iter().filter(|it| *role == Role::Parent || has(it, "Push")) {
                     let tied = || Setup { role: Some(*role), ..Setup::of(&[feature]) };

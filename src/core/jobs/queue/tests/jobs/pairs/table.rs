@@ -62,11 +62,14 @@ const LAST_ATTEMPT: &str = "late-ack crash fail overtaken stall reject";
 /// Endings, and the outcome that they have instead.
 type Differences = &'static [(&'static str, &'static str)];
 
-/// Old data never runs after new data, unless it has started children.
+/// Old data never runs after new data, unless it has started children. Then a later version removes it once it is dead.
 const LATEST_WINS: Differences = &[
     (AGAIN, "2 3"),
     (MOVED, "2 3"),
-    ("reject revive resend cancel uncancel no-wait wait-signal wait-early wait-sleep", "2 3"),
+    (
+        "reject revive resend cancel uncancel join-cancel no-wait wait-signal wait-early wait-sleep",
+        "2 3",
+    ),
 ];
 /// The key's job is done once. If it leaves undone, the key is free, and the job does not come back once another has used it.
 #[rustfmt::skip]
