@@ -171,7 +171,9 @@ impl Story {
         datagram: &Datagram,
         fate: Option<Fate>,
     ) {
-        let told = datagram.chunks.iter();
+        // FORMATTED goes with each KNOWN, and tells something only to a new disk.
+        let is_routine = datagram.chunks.iter().any(|chunk| kind(chunk) == "KNOWN");
+        let told = datagram.chunks.iter().filter(|chunk| !is_routine || kind(chunk) != "FORMATTED");
         let told = told.filter(|chunk| {
             !matches!(kind(chunk), "HEARTBEAT" | "SLOWNESS" | "KNOWN" | "CAPACITY" | "ATTAINED")
         });

@@ -17,6 +17,7 @@ mod inspect;
 mod key_window;
 mod logs;
 pub(crate) mod metrics;
+mod other_cluster;
 mod paused_restore;
 mod recover;
 mod released;

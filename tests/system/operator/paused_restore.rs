@@ -15,7 +15,7 @@ fn at(cluster: &Cluster, line: &str) -> Ran {
 }
 
 #[track_caller]
-fn done(cluster: &Cluster, line: &str) -> Ran {
+pub(super) fn done(cluster: &Cluster, line: &str) -> Ran {
     let ran = at(cluster, line);
     assert_eq!(ran.exit, 0, "{line}: {ran:?}");
     ran

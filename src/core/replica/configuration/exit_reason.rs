@@ -53,7 +53,9 @@ impl fmt::Display for ExitReason {
             }
             Self::OtherCluster => write!(
                 f,
-                "its disk belongs to another cluster of the same name: start it with an empty data directory and --join"
+                "its disk belongs to another cluster of the same name. If the others began on empty directories by mistake, \
+                 stop all replicas, and start each on its earlier directory. Otherwise start this one with an empty data directory \
+                 and --join"
             ),
         }
     }
@@ -96,7 +98,7 @@ impl Replica {
         self.is_shut_out() || self.awaits_slot() || self.is_lost_at_other_address()
     }
 
-    pub(super) fn note_other_cluster(&mut self, now: Instant) {
+    pub(in crate::core::replica) fn note_other_cluster(&mut self, now: Instant) {
         if self.membership.ends.told.replace((ExitReason::OtherCluster, u64::MAX)).is_none() {
             self.enter_outside(now, "its disk belongs to another cluster");
         }

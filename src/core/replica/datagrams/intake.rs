@@ -41,6 +41,10 @@ impl Replica {
         if !self.admits(sender) {
             return self.count_dropped(now, Dropped::OldIncarnation);
         }
+        if self.is_of_other_cluster(now, &header, &datagram.chunks) {
+            self.counters.datagrams_dropped += 1;
+            return;
+        }
         self.counters.datagrams_accepted += 1;
         self.datagrams.paths.note_arrival(sender, bytes.len());
         self.note_level(sender, datagram.level);

@@ -1,22 +1,25 @@
 //! Whether this replica's disk has all that it promised and acked. If not, the replica must not vote.
 //!
 //! ```text
-//! own_disk     the disk's state: new, sound or lost
-//! first_start  all disks are new                                 NEWDISKS, FORMATTED
-//! old_copy     the others reveal that the disk is an old copy    KNOWN
-//! wait_for_all the start for a disk that may be one
-//! lost         it recovers from the others                       RECOVER, RECOVERY
+//! own_disk      the disk's state: new, sound or lost
+//! first_start   all disks are new                                 NEWDISKS, FORMATTED
+//! old_copy      the others reveal that the disk is an old copy    KNOWN
+//! other_cluster the disk belongs to another cluster               FORMATTED
+//! wait_for_all  the start for a disk that may be one
+//! lost          it recovers from the others                       RECOVER, RECOVERY
 //! ```
 
 mod first_start;
 mod lost;
 mod old_copy;
+mod other_cluster;
 mod own_disk;
 mod wait_for_all;
 
 use self::first_start::NewDisks;
 use self::lost::Recovering;
 use self::old_copy::Heard;
+use self::other_cluster::Strangers;
 use self::own_disk::Began;
 use self::wait_for_all::WaitForAll;
 use crate::core::messages::entry::DiskState;
@@ -33,6 +36,7 @@ pub(crate) struct OwnDisk {
     id: Option<DiskId>,
     /// The disks of all replicas when the cluster was first started; none if that is not known.
     first_disks: Vec<DiskId>,
+    strangers: Strangers,
     /// The new disks that the others last reported.
     others_new: NewDisks,
     /// What others say while it is lost.

@@ -84,10 +84,12 @@ impl Replica {
         // Before they suspect this replica of being silent.
         let long = self.config.silence / 2;
         let incarnations: Vec<Known> = self.replicas().filter_map(|id| self.known_of(id)).collect();
-        for id in self.replicas().filter(|id| *id != self.me.id) {
+        let me = self.me.id;
+        for id in self.replicas().filter(|id| *id != me) {
             let view = self.status.view_number();
             let unheard = self.peers.unheard_for(id, now).is_some_and(|time| time > long);
             if view == ViewNumber::NONE || self.peers.view_of(id) != view || unheard {
+                self.tell_first_disks(id);
                 self.outbox.for_one_once(id, Chunk::Known { incarnations: incarnations.clone() });
             }
         }
