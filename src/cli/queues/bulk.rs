@@ -10,7 +10,8 @@ use super::letters::{self, Letters};
 use super::{Caller, interruptible, jobs, named, names, tell};
 use crate::cli::exit::Exit;
 use crate::cli::output::progress::Progress;
-use crate::client::{CallError, Change, ItemState, Selection};
+use crate::client::{CallError, Change, Filter, ItemState, Selection};
+use crate::model::operation::work::limits::HANDLER;
 
 /// Whether a command asks, and whether it acts.
 #[derive(Args, Clone, Copy, Debug)]
@@ -56,11 +57,10 @@ impl Bulk<'_> {
             return Ok(Exit::Usage);
         }
         // This changes nothing, so a signal may end the process.
-        let selected =
-            match self.caller.client.select_jobs(self.queue, &filter.for_items(states)).await {
-                Ok(selected) => selected,
-                Err(error) => return self.failed(0, &error).await,
-            };
+        let selected = match self.select(&filter.for_items(states)).await {
+            Ok(selected) => selected,
+            Err(error) => return self.failed(0, &error).await,
+        };
         let count = selected.ids().len() as u64 + letters::count(&self.letters);
         let states = filter.state().map_or_else(|| states.to_vec(), |state| vec![state]);
         let found = format!("{} of {}", jobs_in(count, &states), named(self.queue));
@@ -83,12 +83,36 @@ impl Bulk<'_> {
             0 if self.change == Change::RetryNow => {
                 "the others wait for children or a signal, or had changed since they were found"
             }
-            0 => "the others had changed since they were found",
+            0 => {
+                "the others had changed since they were found, or were changed by a call whose response was lost"
+            }
             _ => {
                 "the others had changed since they were found, their source is gone, or their group holds them back"
             }
         };
         self.run(&selected, count, why_not_all).await
+    }
+
+    /// The jobs that this change takes for a filter.
+    pub(super) async fn select(&self, filter: &Filter) -> Result<Selection, CallError> {
+        let client = &self.caller.client;
+        let mut selected = client.select_jobs(self.queue, filter).await?;
+        let found = selected.ids().len();
+        if self.change != Change::Cancel || found == 0 || !filter.0.task.is_empty() {
+            return Ok(selected);
+        }
+        // A handler has the body of its job, so the filter of an earlier cancel finds it too. Without it, nothing undoes that job.
+        for task in client.get_queue(self.queue).await?.answer.on_failure() {
+            let handlers = filter.clone().task(format!("{task}{HANDLER}"));
+            selected.leave_out(&client.select_jobs(self.queue, &handlers).await?);
+        }
+        if let count @ 1.. = found - selected.ids().len() {
+            let handlers = if count == 1 { "handler" } else { "handlers" };
+            tell(&format!(
+                "this leaves out {count} failure {handlers}: to cancel those, add --task TASK{HANDLER}"
+            ));
+        }
+        Ok(selected)
     }
 
     /// Changes these jobs, and the letters. If fewer than `total` change, `why_not_all` is said.

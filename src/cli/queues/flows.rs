@@ -7,6 +7,7 @@ use serde_json::json;
 use super::bulk::{Bulk, ConsentArguments, refused};
 use super::filter::{FilterArguments, Simple};
 use super::json::{cause_name, since_1970};
+use super::letters::{self, Places};
 use super::visits::visit_all;
 use super::{Caller, interruptible, jobs, named, tell};
 use crate::cli::exit::Exit;
@@ -84,10 +85,27 @@ async fn change(
         so_far = counts.jobs + counts.descendants;
         show(so_far);
     };
-    let result = match key {
-        Some(key) => caller.client.change_flow(queue, Target::Key(key), action, note).await,
-        None => caller.client.change_flows(queue, ids, action, note).await,
-    };
+    let result = async {
+        let own = match key {
+            Some(key) => caller.client.change_flow(queue, Target::Key(key), action, note).await,
+            None => caller.client.change_flows(queue, ids, action, note).await,
+        };
+        let is_missing = match &own {
+            Ok(counts) => counts.jobs < ids.len() as u64,
+            Err(error) => error.reason() == "ITEM_NOT_FOUND",
+        };
+        if action == FlowAction::Cancel || !is_missing {
+            return own;
+        }
+        let letters = retry_letters(bulk, action, (ids, filter)).await?;
+        match own {
+            Err(error) if letters == 0 => Err(error),
+            own => {
+                Ok(own.unwrap_or_default()).map(|it| FlowChange { jobs: it.jobs + letters, ..it })
+            }
+        }
+    }
+    .await;
     drop(bar);
     let FlowChange { jobs: roots, descendants, unreached, gone } = match result {
         Ok(counts) => counts,
@@ -118,6 +136,29 @@ async fn change(
         return Ok(Exit::Refused);
     }
     Ok(Exit::Ok)
+}
+
+/// Moves the dead letters with these ids back, or else the newest one with the filter's key. A letter has no children left.
+async fn retry_letters(
+    Bulk { caller, queue, .. }: &Bulk<'_>,
+    action: FlowAction,
+    (ids, filter): (&[u64], &FilterArguments),
+) -> Result<u64, CallError> {
+    let (dead, mut count) = (filter.for_items(&[ItemState::Dead]), 0);
+    let mut found = Places::of(caller, queue).await?.select(caller, &dead, ids).await?;
+    found.retain(|(_, letters)| !letters.ids().is_empty());
+    for (place, letters) in &mut found {
+        if ids.is_empty() {
+            *letters = letters.ids().last().copied().into_iter().collect();
+        }
+        // Only a dead job can drop its steps. It must do that before a worker of its source can see it.
+        if action == FlowAction::Restart {
+            caller.client.change_jobs(place, Change::Cancel, letters, drop).await?;
+            caller.client.change_flows(place, letters.ids(), action, drop).await?;
+        }
+    }
+    letters::retry(caller, &found, |more| count += more).await?;
+    Ok(count)
 }
 
 /// [`change`] for ids or a key, or else for the jobs in these states that the filter finds. A retry takes only parents.
@@ -165,7 +206,7 @@ async fn to_cancel(
     filter: &FilterArguments,
     states: &[ItemState],
 ) -> Result<Vec<u64>, CallError> {
-    let live = bulk.caller.client.select_jobs(bulk.queue, &filter.for_items(states)).await?;
+    let live = bulk.select(&filter.for_items(states)).await?;
     let mut ids = live.ids().to_vec();
     if filter.state().is_none() && !filter.is_about_death() {
         let dead = filter.for_items(&[ItemState::Dead]).cause(Cause::Cancelled).has_children();

@@ -1,6 +1,6 @@
 //! A failure handler must not run beside the retry of its job, or after it: it would undo that job's work.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use super::bulk::Bulk;
 use super::visits::{visit, visit_all};
@@ -82,7 +82,26 @@ fn in_words(handlers: &mut [Handler]) -> Option<(String, String)> {
     Some((format!("{whose} not finished"), cure(handlers)))
 }
 
-/// Leaves out the jobs and letters whose handlers have not finished, and says so.
+/// The queues with failure handlers in which the chosen jobs can have died: the named one, and those that send it their dead letters.
+pub(super) async fn handled_sources(bulk: &Bulk<'_>) -> Result<Vec<QueueInfo>, CallError> {
+    let (Bulk { caller, queue, .. }, mut found) = (bulk, Vec::new());
+    let has_letters = bulk.letters.iter().any(|(place, it)| place == queue && !it.ids().is_empty());
+    let mut next = has_letters.then(String::new);
+    found.push(caller.client.get_queue(queue).await?.answer);
+    while let Some(after) = next {
+        let page = caller.client.describe_queues("", 1_000, Some(&after)).await?.answer;
+        for source in page.entries.iter().filter(|it| it.dead_queue() == Some(queue)) {
+            if flows::is_readable(caller, &source.name).await? {
+                found.push(caller.client.get_queue(&source.name).await?.answer);
+            }
+        }
+        next = page.next;
+    }
+    found.retain(|it| !it.on_failure().is_empty());
+    Ok(found)
+}
+
+/// Leaves out the jobs and letters of one source whose handlers have not finished, and says so.
 pub(super) async fn leave_out_unhandled(
     bulk: &mut Bulk<'_>,
     info: &QueueInfo,
@@ -105,7 +124,7 @@ pub(super) async fn leave_out_unhandled(
                 unhandled.push(job.id);
             }
         };
-        visit(client, (place, letters), &Filter::default().source(bulk.queue), note).await?;
+        visit(client, (place, letters), &Filter::default().source(&info.name), note).await?;
         letters.leave_out(&unhandled.into_iter().collect());
     }
     handlers.retain(|it| left_out.contains(&it.death));
@@ -149,27 +168,32 @@ fn dead_of(queue: &str, place: &str) -> Filter {
     }
 }
 
-/// Leaves out the jobs and letters that handle the death of another chosen one, and counts them. They would undo that job's work.
+/// Leaves out the dead handlers of one source that would undo their jobs' work, and counts them. Those are the handlers of chosen
+/// jobs and, unless a filter `names_task`, of jobs that are no longer dead.
 pub(super) async fn leave_out_handlers(
     bulk: &mut Bulk<'_>,
-    info: &QueueInfo,
+    (info, names_task): (&QueueInfo, bool),
     jobs: &mut Selection,
 ) -> Result<u64, CallError> {
-    let (client, queue, mut count) = (&bulk.caller.client, bulk.queue, 0);
+    let (client, queue, mut count) = (&bulk.caller.client, &*info.name, 0);
+    let letters = bulk.letters.iter_mut().map(|(place, letters)| (place.as_str(), letters));
+    let mut places = Vec::from_iter(letters.chain([(queue, jobs)]));
     for task in info.on_failure() {
-        // The ids that the chosen ones have or had in this queue.
-        let mut chosen: HashSet<u64> = jobs.ids().iter().copied().collect();
-        for (place, letters) in &bulk.letters {
-            let filter = Filter::default().source(queue).task(task);
-            let note = |job: &Job| chosen.extend(job.source().map(|source| source.id));
-            visit(client, (place, letters), &filter, note).await?;
+        // Whether each dead job is chosen, by the id that it has or had in this queue.
+        let mut dead = HashMap::new();
+        for (place, selected) in &places {
+            let note = |job: &Job| {
+                let id = job.source().filter(|_| *place != queue).map_or(job.id, |it| it.id);
+                *dead.entry(id).or_default() |= selected.ids().binary_search(&job.id).is_ok();
+            };
+            visit_all(client, place, &dead_of(queue, place).task(task), note).await?;
         }
-        let letters = bulk.letters.iter_mut().map(|(place, letters)| (place.as_str(), letters));
-        for (place, selected) in letters.chain([(queue, &mut *jobs)]) {
-            let filter = dead_of(queue, place).task(format!("{task}.on_failure"));
+        for (place, selected) in &mut places {
+            let filter = dead_of(queue, place).task(format!("{task}{HANDLER}"));
             let mut clashing = Vec::new();
             let note = |job: &Job| {
-                if job.failure().is_some_and(|death| chosen.contains(&death.id)) {
+                if job.failure().is_some_and(|it| dead.get(&it.id).copied().unwrap_or(!names_task))
+                {
                     clashing.push(job.id);
                 }
             };

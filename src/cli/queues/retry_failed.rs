@@ -6,9 +6,9 @@ use serde_json::json;
 
 use super::bulk::Bulk;
 use super::letters::{self, Places};
-use super::retry_clashes::{leave_out_handlers, leave_out_unhandled};
+use super::retry_clashes::{handled_sources, leave_out_handlers, leave_out_unhandled};
 use super::retry_flows::{leave_out_cancelled, leave_out_unhandled_flows};
-use super::{flows, interruptible, jobs, named};
+use super::{flows, interruptible, jobs, named, tell};
 use crate::cli::exit::Exit;
 use crate::client::{CallError, Cause, Filter, FlowChange, ItemState, Selection};
 
@@ -35,8 +35,9 @@ pub(super) async fn run(mut bulk: Bulk<'_>, filter: Filter, is_dry: bool) -> io:
     let count = found.jobs.ids().len() as u64 + letters::count(&bulk.letters);
     if found.handlers > 0 {
         let handlers = flows::counted(found.handlers, "failure handler", "failure handlers");
-        caller.hint(&format!(
-            "this leaves out {handlers}: a handler must not run beside the retry of its job"
+        tell(&format!(
+            "this leaves out {handlers}: a handler must not run beside or after the retry of its job\n\
+             if that job was removed instead, add --task TASK.on_failure"
         ));
     }
     if is_dry {
@@ -86,11 +87,20 @@ async fn find(bulk: &mut Bulk<'_>, filter: &Filter) -> Result<Found, CallError> 
     let parents = flows::parents(bulk, filter.clone()).await?;
     let queue = bulk.caller.client.get_queue(bulk.queue).await?.answer;
     leave_out_cancelled(bulk, (&queue, filter), &mut jobs).await?;
-    leave_out_unhandled(bulk, &queue, &mut jobs).await?;
+    // Another source has only letters among the chosen jobs.
+    let (sources, mut none) = (handled_sources(bulk).await?, Selection::from_iter([]));
+    for source in &sources {
+        let its = if source.name == queue.name { &mut jobs } else { &mut none };
+        leave_out_unhandled(bulk, source, its).await?;
+    }
     if !parents.is_empty() {
         leave_out_unhandled_flows(bulk, &mut jobs).await?;
     }
     let parents = parents.into_iter().filter(|id| jobs.ids().binary_search(id).is_ok()).collect();
-    let handlers = leave_out_handlers(bulk, &queue, &mut jobs).await?;
+    let mut handlers = 0;
+    for source in &sources {
+        let its = if source.name == queue.name { &mut jobs } else { &mut none };
+        handlers += leave_out_handlers(bulk, (source, !filter.0.task.is_empty()), its).await?;
+    }
     Ok(Found { jobs, parents, handlers })
 }

@@ -131,6 +131,41 @@ async fn failed_runs_no_handler_beside_the_retry_of_its_job() {
     bury(&client, "r", 1, "the handler fails too").await;
     tells(&cluster, "retry r --failed", 0, &["leaves out 1 failure handler"]);
     assert_eq!(record(&cluster, "peek letters")["task"], "pay.on_failure");
+
+    // Nor after it, unless they are named.
+    for queue in ["q", "r", "letters"] {
+        let retry = format!("retry {queue} --failed");
+        let said = tells(&cluster, &retry, 0, &["leaves out 1 failure handler"]);
+        assert_eq!(said, format!("retried 0 jobs of {queue}\n"));
+    }
+    assert_eq!(record(&cluster, "retry q --failed --task pay.on_failure")["retried"], 1);
+}
+
+#[tokio::test]
+async fn a_repeated_cancel_leaves_the_handlers_of_the_first_one() {
+    let (cluster, _) = start().await;
+    quietly(&cluster, &["set q --create --on-failure pay", "send q acme --header task=pay"]);
+    let cancel = "cancel q --waiting --body acme --yes";
+    tells(&cluster, cancel, 0, &["found 1 "]);
+    for cancel in [cancel, &format!("{cancel} --with-children")] {
+        tells(&cluster, cancel, 0, &["leaves out 1 failure handler"]);
+    }
+    assert_eq!(record(&cluster, &format!("{cancel} --task pay.on_failure"))["cancelled"], 1);
+}
+
+#[tokio::test]
+async fn a_dead_letter_starts_again_without_its_steps() {
+    let (cluster, client) = start().await;
+    let set = "set q --create --dead-queue letters";
+    quietly(&cluster, &["set letters --create", set, "send q x --key k"]);
+    for (version, retry) in [(1, "retry q 1 --from-start"), (2, "retry q --key k --from-start")] {
+        let job = take(&client, "q", "w", 1).await.remove(0);
+        client.save(Save::new(job.lease, version).checkpoint("charged")).await.unwrap();
+        client.release(&[job.lease], Release::failed("no").dead()).await.unwrap();
+        assert_eq!(record(&cluster, retry)["retried"], 1);
+        let job = client.get_job("q", job.id + 1).await.unwrap().answer;
+        assert!(job.saved().is_none_or(|it| it.checkpoint.is_empty()), "{job:?}");
+    }
 }
 
 #[tokio::test]
@@ -146,6 +181,9 @@ async fn failed_retries_no_job_before_its_handler_has_finished() {
         let cure = format!("cancel {queue} 4");
         let retry = format!("retry {queue} --failed");
         tells(&cluster, &retry, 0, &["leaves out 1 job whose failure handler", &cure]);
+        if queue == "r" {
+            tells(&cluster, "retry letters --failed", 0, &["leaves out 1 job whose", &cure]);
+        }
         let retried = || bodies(&cluster, &format!("{queue} --task pay --state ready"));
         assert_eq!(retried(), json!(["handled"]));
         quietly(&cluster, &[&cure]);
