@@ -56,7 +56,12 @@ async fn a_killed_import_continues_a_day_later_after_workers_took_its_jobs() {
     start(&mut cluster, 0, &[("FTQ_CLOCK_BEHIND", "0")]).await;
 
     import(&cluster, &[], &lines(100..400), (1, "is unfinished after 150 jobs"));
-    import(&cluster, &[], &lines(0..400), (0, "imported 250 jobs into q\n150 jobs done"));
+    import(
+        &cluster,
+        &[],
+        &lines(0..400),
+        (0, "imported 250 jobs into q\n150 jobs imported or skipped"),
+    );
     import(&cluster, &[], &lines(0..400), (0, "imported 0 jobs"));
     import(&cluster, &[], &lines(0..400).replace("77", "78"), (1, "but then differs"));
     import(&cluster, &[], &lines(400..402), (0, "imported 2 jobs"));
@@ -89,7 +94,12 @@ async fn lost_answers_double_nothing() {
         deaf.count("commit") > 0 && exit == 5 && run(&cluster, &["peek", "q", "--id", "2"]).0 == 0
     });
     let once = Proxy::start(&cluster, Mode::LosesFirst("commit")).await.address.to_string();
-    import(&cluster, &["--endpoints", &once], &lines(0..300), (0, "jobs done by an earlier"));
+    import(
+        &cluster,
+        &["--endpoints", &once],
+        &lines(0..300),
+        (0, "jobs imported or skipped by an earlier"),
+    );
     holds(&cluster, 0..300);
 }
 
@@ -173,7 +183,7 @@ async fn another_input_with_the_same_jobs_is_refused() {
     import(&cluster, &[], r#"{"id": 160, "task": "mail", "body": "own"}"#, (0, "imported 1 job"));
     assert_eq!(bodies(&cluster, "q --task mail"), json!(["own"]));
     import(&cluster, &[], &all, (1, "line 151 may be imported already"));
-    import(&cluster, &[], &part(0..150), (0, "done by an earlier"));
+    import(&cluster, &[], &part(0..150), (0, "imported or skipped by an earlier"));
     import(&cluster, &[], &part(1..3), (1, "ids from 1 to 150"));
     assert_eq!(peek(&cluster, &[]), Value::from_iter(1..=201));
     import(&cluster, &["--allow-overlap"], &part(1..3), (0, "imported 2 jobs"));

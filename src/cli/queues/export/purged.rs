@@ -19,6 +19,9 @@ use crate::net::proto::{
     GetOverviewRequest, GroupPlace, Item, JobEvent, ListEventsRequest, item::State,
 };
 
+/// Removals within so many milliseconds pass for one purge.
+const ONE_PURGE: u64 = 10_000;
+
 /// A bit for each id, in words by id / 64. The ids of a queue follow each other.
 #[derive(Default)]
 struct Ids(BTreeMap<u64, u64>);
@@ -42,6 +45,8 @@ pub(super) struct Purged {
     left: Ids,
     /// How many jobs both took after the backup.
     count: u64,
+    /// When the first and the last job were purged after the backup.
+    span: Option<(u64, u64)>,
     /// When the last purge before the backup was.
     earlier: Option<u64>,
     /// From when to when events after the backup can be missing.
@@ -121,6 +126,8 @@ impl Purged {
         } else if is_purge {
             self.purged.insert(event.id);
             self.count += 1;
+            let (first, last) = self.span.unwrap_or((u64::MAX, 0));
+            self.span = Some((first.min(event.time_ms), last.max(event.time_ms)));
         } else if event.state.is_empty() && self.deleted.contains(&event.id) {
             self.left.insert(event.id);
         } else if event.sequence >= backup_sequence && !event.state.is_empty() && self.has(event.id)
@@ -182,14 +189,22 @@ impl Purged {
             0 => format!("{shows}, and the backup has them all"),
             lacking => {
                 format!(
-                    "{shows}. The backup lacks {lacking} of them, which came after it was made: `ftqueue events` shows their ids and keys"
+                    "{shows}. The backup lacks {lacking} of them, which were sent or moved here after it was made. \
+                     `ftqueue events` shows their ids and keys. A moved job can be in the backup under its earlier queue and id"
                 )
             }
         };
         let earlier = self.earlier.map(|time| {
             format!("the purge of {} was before this backup: its jobs need an older one", utc(time))
         });
-        [count].into_iter().chain(earlier)
+        let several = self.span.filter(|(first, last)| last - first > ONE_PURGE).map(|(first, last)| {
+            format!(
+                "this has all purges from {} to {}: if an earlier one was meant, add --purged-since",
+                utc(first),
+                utc(last)
+            )
+        });
+        [count].into_iter().chain(several).chain(earlier)
     }
 }
 

@@ -49,7 +49,7 @@ impl Report {
         for (count, what) in [
             (
                 self.earlier,
-                "done by an earlier import of this input: --restart would import those again",
+                "imported or skipped by an earlier import of this input: --restart would try those again",
             ),
             (self.skipped, "skipped"),
             (self.left_out, left_out),
