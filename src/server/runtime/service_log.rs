@@ -3,8 +3,9 @@
 
 use std::time::Duration;
 
-use tracing::{info, warn};
+use tracing::{error, info, warn};
 
+use crate::core::messages::event::Reason;
 use crate::core::replica::{Readiness, Replica, View};
 use crate::model::types::{Instant, Member, ReplicaId, in_words};
 
@@ -31,6 +32,8 @@ enum News {
     Stopped(String),
     /// They still are not.
     Waits(String),
+    /// They will not be, until an operator acts.
+    Diverged(String),
     /// Another replica was removed from the view.
     Lost(ReplicaId),
     /// Another replica was added to the view, or has been restarted.
@@ -52,6 +55,12 @@ impl ServiceLog {
                     warn!(reason, "no longer serving calls: 'ftqueue status' says what to do");
                 }
                 News::Waits(reason) => info!(reason, "not serving calls yet"),
+                News::Diverged(reason) => {
+                    error!(
+                        reason,
+                        "this replica has calls that the cluster lost: 'ftqueue status' says what to do"
+                    );
+                }
                 News::Lost(peer) => {
                     let peers = replica.report(now).peers;
                     let reason =
@@ -83,14 +92,18 @@ impl ServiceLog {
                 *self = Self { view: Some(view.clone()), why: None, since: None };
                 news
             }
-            (Readiness::NotReady(_, why), _) => {
+            (Readiness::NotReady(reason, why), _) => {
                 let stopped = self.view.take().is_some();
                 let waited = now.since(*self.since.get_or_insert(now)) >= TIMEOUT;
                 if !stopped && (!waited || self.why.as_ref() == Some(why)) {
                     return Vec::new();
                 }
                 (self.why, self.since) = (Some(why.clone()), Some(now));
-                vec![if stopped { News::Stopped(why.clone()) } else { News::Waits(why.clone()) }]
+                vec![match reason {
+                    Reason::Diverged => News::Diverged(why.clone()),
+                    _ if stopped => News::Stopped(why.clone()),
+                    _ => News::Waits(why.clone()),
+                }]
             }
         }
     }
