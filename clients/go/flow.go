@@ -290,7 +290,8 @@ func (j *Job) runStep(ctx context.Context, e *entry, function func() (any, error
 	// It could be dead before another worker gets it.
 	expiresSoon := !j.ExpireTime.IsZero() && time.Until(j.ExpireTime) < time.Hour
 	if j.worker.accepting.Err() != nil && hasStep && !j.hasSingleAttempt() && !expiresSoon {
-		return j.decide(&ending{error: ErrStopped, untried: true, silent: true})
+		// It would otherwise wait for a second delivery of its rate.
+		return j.decide(&ending{error: ErrStopped, untried: true, notBegun: true, silent: true})
 	}
 	if ctx.Err() != nil {
 		return j.decide(ctx.Err())

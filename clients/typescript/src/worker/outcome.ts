@@ -24,7 +24,8 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
     return judge(attempt, new Reject("a job can wait for up to 366 days", { cause: thrown }), logger);
   if (thrown instanceof Wait) {
     log("info", "leaves before its next step, because its worker stops");
-    return { untried: true };
+    // It would otherwise wait for a second delivery of its rate.
+    return { untried: true, notBegun: true };
   }
   if (thrown instanceof Snooze) {
     const error = cut(thrown.message ? `snoozed: ${thrown.message}` : "snoozed", ROOM_FOR_CAUSES);

@@ -249,7 +249,8 @@ impl Turn<'_> {
         let is_stopping = attempt.shared.is_stopping.load(Ordering::Relaxed);
         let expires_soon = saver.expiry.is_some_and(|it| it < SystemTime::now() + HAND_OVER);
         if is_stopping && saver.can_run_twice && !expires_soon && self.log.has_finished_step() {
-            return Err(self.run.stop(Release::untried().into()));
+            // It would otherwise wait for a second delivery of its rate.
+            return Err(self.run.stop(Release::not_begun().into()));
         }
         // Otherwise the step would run again and again until its value fits.
         let Some(length) = self.log.lacked.take() else { return Ok(()) };

@@ -31,7 +31,8 @@ def pause(session: Session, job: Job, ending: Ending) -> Steps[GiveBack | None]:
         with contextlib.suppress(Error):
             if ending.checkpoint:
                 yield from flows.save(session, job.item, ending.version + 1, checkpoint=ending.checkpoint)
-        return GiveBack(ending.why, ending.delay, untried=True)
+        # A job that only changes its worker would otherwise wait for a second delivery of its rate.
+        return GiveBack(ending.why, ending.delay, untried=True, not_begun=not ending.why)
     log.debug("%r waits", job)
     try:
         yield from flows.save(
