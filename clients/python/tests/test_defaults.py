@@ -261,6 +261,24 @@ def test_a_worker_acks_no_job_of_another_language(shared, options, work, left):
     assert not [it for it in app._differences() if it.is_drift]
 
 
+def test_a_worker_gives_back_the_jobs_of_another_language_in_its_own_queue(shared):
+    app = ftqueue.App(**NEW)
+
+    @app.task
+    def render(job): ...
+
+    @app.task
+    def translate(job) -> str:
+        """Another team runs this one."""
+        raise NotImplementedError
+
+    for task in (render, translate, app.task(lambda job: None, name="own")):
+        task.send()
+    app.run(until_empty=True)
+    left = [(it.task, it.state, it.attempts) for it in app.client.list_items("default")]
+    assert left == [("render", "delayed", 0), ("translate", "delayed", 0)]
+
+
 @pytest.mark.parametrize(("settings", "attempts"), [(None, 1), ({}, 1), ({"work": True}, 2)])
 def test_dead_letters_are_not_worked_on(fake_or_shared, caplog, settings, attempts):
     app, runs = ftqueue.App(**NEW), []

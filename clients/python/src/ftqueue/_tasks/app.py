@@ -26,7 +26,7 @@ from .result_task import ResultDecorator, ResultTask
 from .results import Bounds
 from .rules import LONGEST_NAME, rules_of
 from .signals import handle_signals
-from .stubs import queues_of_stubs
+from .stubs import queues_of_stubs, stubs_among
 from .task import Task, TaskDecorator, TaskOptions, TypedTask
 from .undo import remember_all
 from .worker import Worker, WorkOptions
@@ -307,7 +307,9 @@ class App:
 
     def _served(self, options: WorkOptions) -> list[str]:
         """The same for a worker that starts. It says what it leaves out."""
-        served = self._queues()
+        served, declared = self._queues(), self._declared
+        stubs = stubs_among(self.tasks.values()) if declared.has_new_defaults else ()
+        declared.stubs = {name for name in stubs if not declared.works.get(self.tasks[name].queue)}
         for queue in self._queues(with_stubs=True) if options.get("queues") is None else ():
             if queue not in served:
                 message = "queue %r is left to other workers: its tasks have the body `...`. Else give it work=True"

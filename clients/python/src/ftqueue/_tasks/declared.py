@@ -28,11 +28,13 @@ class Declared:
         has_new_defaults: The app has `defaults="0.6"`.
         settings: Those of its queues.
         tasks: The names of its tasks.
+        stubs: Those whose jobs its workers give back, because they stand for functions of another program.
     """
 
     def __init__(self, app: str, *, has_new_defaults: bool = False) -> None:
         self.app, self.has_new_defaults = app, has_new_defaults
         self.tasks: set[str] = set()
+        self.stubs: set[str] = set()
         self.settings: dict[str, QueueSettings] = {}
         # Whether workers serve a queue, where the app says so.
         self.works: dict[str, bool] = {}

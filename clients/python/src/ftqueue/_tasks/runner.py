@@ -65,6 +65,8 @@ class Runner:
 
     def start(self, item: Item) -> None:
         task = task_of(self._host.tasks, item)
+        if task and task.name in self._settler.declared.stubs:
+            task = None
         job, stop = Job(item, task=task.name if task else ""), self._loop.create_future()
         if task:
             job._max_attempts = task.max_attempts

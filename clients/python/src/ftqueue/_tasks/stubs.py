@@ -8,14 +8,22 @@ from typing import Any
 from .._flows.values import ON_FAILURE
 from .task import Task
 
+# Type checkers refuse the first one in a function with a result.
+_BODIES = ("...", "raise NotImplementedError", "raise NotImplementedError()")
+
+
+def stubs_among(tasks: Collection[Task[Any]]) -> set[str]:
+    """The names of such tasks. An app without any other task is a first sketch, and has none."""
+    names = {task.name for task in tasks if not task.name.endswith(ON_FAILURE)}
+    stubs = {task.name for task in tasks if task.name in names and _is_stub(task)}
+    return stubs if stubs != names else set()
+
 
 def queues_of_stubs(tasks: Collection[Task[Any]]) -> set[str]:
-    """The queues that have only such tasks. An app without any other task is a first sketch, and has none."""
-    with_code: set[str] = set()
-    for task in tasks:
-        if task.queue not in with_code and not task.name.endswith(ON_FAILURE) and not _is_stub(task):
-            with_code.add(task.queue)
-    return {task.queue for task in tasks} - with_code if with_code else set()
+    """The queues that have only such tasks."""
+    stubs = stubs_among(tasks)
+    with_code = {task.queue for task in tasks if task.name.removesuffix(ON_FAILURE) not in stubs}
+    return {task.queue for task in tasks} - with_code
 
 
 def _is_stub(task: Task[Any]) -> bool:
@@ -31,4 +39,4 @@ def _is_stub(task: Task[Any]) -> bool:
     if not isinstance(definition, ast.FunctionDef | ast.AsyncFunctionDef):
         return False
     has_docstring = ast.get_docstring(definition) is not None
-    return [ast.unparse(each) for each in definition.body[has_docstring:]] == ["..."]
+    return "\n".join(ast.unparse(each) for each in definition.body[has_docstring:]) in _BODIES
