@@ -57,6 +57,10 @@ func TestFailureHandlerRunsOnceForEachDeath(t *testing.T) {
 		status := must(last.Status(s.ctx, s.client, id))
 		s.equal([]uint64{status.Done, status.Total}, []uint64{0, 3})
 		one := drained()
+		// A cluster gives the children 10 s to stop.
+		for deadline := time.Now().Add(time.Minute); len(one) == 0 && time.Now().Before(deadline); one = drained() {
+			time.Sleep(200 * time.Millisecond)
+		}
 		s.equal([]any{len(one), one[0].Task, one[0].Cause}, []any{1, "last", api.CauseCancelled})
 
 		must(ftqueue.NewTask[map[string]string]("last", ftqueue.Queue(s.queue)).Send(s.ctx, s.client, map[string]string{"n": "x"}, ftqueue.Key("k")))

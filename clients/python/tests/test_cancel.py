@@ -25,10 +25,14 @@ def passing_on(cluster, *methods):
 
 
 @pytest.mark.parametrize("kind", ["asyncio", "thread", "returns"])
-def test_a_cancelled_job_stops_and_is_never_settled(cluster, client, caplog, monkeypatch, kind):
+def test_a_cancelled_job_stops_and_is_only_released(cluster, client, caplog, monkeypatch, kind):
     started, seen, settled = threading.Event(), queue.SimpleQueue(), []
+
+    async def note(method, *_, **__):
+        settled.append(method)
+
     for method in ("ack", "release", "commit"):
-        monkeypatch.setattr(ftqueue.AsyncClient, method, lambda *_, method=method, **__: settled.append(method))
+        monkeypatch.setattr(ftqueue.AsyncClient, method, functools.partial(note, method))
 
     async def waits(job):
         try:
@@ -60,7 +64,7 @@ def test_a_cancelled_job_stops_and_is_never_settled(cluster, client, caplog, mon
 
     work_during(app, scenario, lease=LEASE)
     assert [record.getMessage() for record in caplog.records] == ["job 1 of queue 'default' was cancelled"]
-    assert (settled, counts(client, "default")) == ([], (0, 0, 0, 1))
+    assert (settled, counts(client, "default")) == (["release"], (0, 0, 0, 1))
 
 
 def test_a_keeper_asks_once_for_all_leases_and_tells_cancelled_from_lost(cluster, client):

@@ -231,6 +231,9 @@ onBoth("a cancelled flow shows no progress, fires one handler, and can start aga
   await run();
   assert.equal(await parent.cancel({ key: "flow" }), 3);
   await run();
+  // A cluster gives the children 10 s to stop.
+  for (const deadline = Date.now() + 60_000; !failures.length && Date.now() < deadline; await run())
+    await new Promise((resolve) => setTimeout(resolve, 200));
   const { done, total } = await parent.status({ key: "flow" });
   assert.deepEqual([done, total, failures], [0, 2, ["parent"]]);
   await parent.retry({ key: "flow" }, { fromStart: true });

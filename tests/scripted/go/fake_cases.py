@@ -635,6 +635,7 @@ CASES: dict[str, list[Step]] = {
         Call("CheckLeases", {"leases": [1]}, {"cancelled": [1]}),
         Call("Renew", {"leases": [1]}, {"lost": [1]}),
         Call("Commit", {"acks": [1], "pushes": [{"queue": Q, "items": [{}]}]}, Refused("LEASE_LOST")),
+        Call("Release", {"leases": [1]}, {"lost": [1]}),
         receive(2),
         push(KEY, ids=[5]),
         change("REMOVE", 2, 4, states=[DEAD], changed=1),
@@ -833,13 +834,13 @@ CASES: dict[str, list[Step]] = {
         f"NewItem.replace: it removes a parent that {what} once its children have ended": [
             push(REPLACE),
             receive(1),
-            save(1, 1, children=[{"queue": Q, "items": [{}]}]),
+            save(1, 1, children=[{"queue": OTHER, "items": [{}]}]),
             rest,
-            push(REPLACE, ids=[3]),
+            push(REPLACE, ids=[2]),
             job(1, state=state),
-            receive(2, 3),
+            receive(1, queue=OTHER),
             ack(2),
-            push(REPLACE, ids=[4]),
+            push(REPLACE, ids=[3]),
             gone(1),
         ]
         for what, rest, state in [
