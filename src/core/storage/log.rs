@@ -7,7 +7,7 @@ use super::compact::Cut;
 use super::disk::Disk;
 use super::error::{Error, damaged, is_full};
 use super::foreign::refuse_foreign;
-use super::names::{AHEAD, DISTRUSTED, is_of_log, is_unfinished, name_of, snapshot_name};
+use super::names::{AHEAD, DISTRUSTED, is_of_log, is_superseded, name_of, newest, snapshot_name};
 use super::rules::Rules;
 use super::scan::{Scan, scan};
 use super::segment::{
@@ -343,15 +343,17 @@ impl<D: Disk> Storage<D> {
         self.whole.iter().map(|(_, length)| length).sum::<u64>() + self.end.offset
     }
 
-    /// The length of all segments and snapshots, and that of an unfinished snapshot among them, in bytes.
+    /// The length of all segments and snapshots, and the part of it that a snapshot in progress takes for the moment, in bytes.
+    /// That is its unfinished file, and later the files that it has yet to remove.
     pub(crate) fn lengths(&self) -> (u64, u64) {
         let Ok(names) = self.disk.list() else {
             return (self.uncovered() + self.snapshot.map_or(0, |it| it.bytes), 0);
         };
-        let sum = |counts: fn(&str) -> bool| -> u64 {
+        let sum = |counts: &dyn Fn(&str) -> bool| -> u64 {
             names.iter().filter(|it| counts(it)).filter_map(|it| self.disk.length(it).ok()).sum()
         };
-        (sum(is_of_log), sum(is_unfinished))
+        let first = newest(&names).unwrap_or(0);
+        (sum(&is_of_log), sum(&|name| is_superseded(name, first)))
     }
 
     /// The length at which a new segment begins, in bytes.

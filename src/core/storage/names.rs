@@ -50,6 +50,12 @@ pub(super) fn is_unfinished(name: &str) -> bool {
     name.strip_suffix(UNFINISHED).is_some_and(|name| snapshot_of(name).is_some())
 }
 
+/// Whether the snapshot before segment `first` replaces a file, or the file is an unfinished snapshot.
+pub(super) fn is_superseded(name: &str, first: u64) -> bool {
+    let number = segment_of(name).or_else(|| snapshot_of(name));
+    number.is_some_and(|number| number < first) || is_unfinished(name)
+}
+
 /// Whether a file is a part of what a replica's storage holds.
 pub(super) fn is_of_log(name: &str) -> bool {
     segment_of(name).is_some() || is_snapshots(name) || name == AHEAD

@@ -18,7 +18,7 @@ use std::io;
 
 use super::disk::Disk;
 use super::error::{Error, damaged, is_full};
-use super::names::{UNFINISHED, is_unfinished, segment_of, snapshot_name, snapshot_of};
+use super::names::{UNFINISHED, is_superseded, snapshot_name};
 use super::rules::Rules;
 use super::segment::{Check, SEGMENT_HEADER_LEN, SegmentHeader, check, check_of_contents};
 use super::version::magic;
@@ -102,11 +102,7 @@ pub(super) fn remove_superseded(disk: &mut impl Disk, first: u64) -> Result<(), 
         Ok(names) => names,
         Err(source) => return failed(disk, "", source),
     };
-    let past = |name: &&String| {
-        let number = segment_of(name).or_else(|| snapshot_of(name));
-        number.is_some_and(|number| number < first) || is_unfinished(name)
-    };
-    for name in names.iter().filter(past) {
+    for name in names.iter().filter(|name| is_superseded(name, first)) {
         if let Err(source) = disk.remove(name) {
             return failed(disk, name, source);
         }
@@ -116,10 +112,7 @@ pub(super) fn remove_superseded(disk: &mut impl Disk, first: u64) -> Result<(), 
 
 /// Whether there is anything for [`remove_superseded`] to remove.
 pub(super) fn leaves_superseded(names: &[String], first: u64) -> bool {
-    names.iter().any(|name| {
-        let number = segment_of(name).or_else(|| snapshot_of(name));
-        number.is_some_and(|number| number < first) || is_unfinished(name)
-    })
+    names.iter().any(|name| is_superseded(name, first))
 }
 
 /// A file that is written part by part.

@@ -1,5 +1,6 @@
 //! The log as the disk's thread uses it.
 
+use std::cmp::max_by_key;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
@@ -103,14 +104,23 @@ impl Log {
         Ok(())
     }
 
-    fn measure(&mut self) -> Space {
+    fn look_at_files(&self) -> Space {
         // In this order, files that a snapshot removes meanwhile do not make the disk look smaller.
         let (log, unfinished) = self.storage.lengths();
         let (log, (size, free)) = (log + self.shared.removal.pending(), self.shared.disk_space());
         // Without those files the limit falls, and errors are dropped until a snapshot fits.
         let log = if self.failed_at.is_some() { unfinished } else { log };
-        let space =
-            Space { size, free, stored: self.shared.files.sweepable_bytes(), log, unfinished };
+        Space { size, free, stored: self.shared.files.sweepable_bytes(), log, unfinished }
+    }
+
+    fn measure(&mut self) -> Space {
+        let mut space = self.look_at_files();
+        if self.snapshots.is_busy() && !self.is_ample {
+            // What the snapshot writes or renames during a look counts as taken for good. That could refuse a small queue's push.
+            let room = |it: &Space| it.free.saturating_add(it.unfinished);
+            space = max_by_key(space, self.look_at_files(), room);
+        }
+        let Space { size, free, .. } = space;
         let snapshot = match self.snapshots.is_busy() {
             true => self.image_size,
             false => self.shared.snapshot_size.load(Relaxed),
@@ -285,18 +295,44 @@ fn written(done: Result<Append, Error>) -> Result<(), NotWritten> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+    use std::path::Path;
+
     use super::*;
     use crate::core::storage::{Disk as _, SEGMENT_LENGTH, SpillLimits};
 
+    const QUOTA: u64 = 1_000;
+
+    fn log_in(path: &Path) -> (Log, Shared) {
+        let shared = Shared::open(path, Some(QUOTA), SpillLimits::default()).unwrap();
+        let opened = Storage::open(Folder::new(path), 1, SEGMENT_LENGTH, &mut |_: Record| {});
+        let snapshots = SnapshotThread::start(shared.clone(), 1, 1).unwrap();
+        (Log::new(opened.unwrap().0, snapshots, shared.clone()), shared)
+    }
+
+    #[test]
+    fn a_snapshot_takes_no_room_for_good_before_it_has_removed_the_old_files() {
+        let path = tempfile::tempdir().unwrap();
+        let (mut log, _) = log_in(path.path());
+        (0..20).for_each(|_| assert!(log.append(&[Record::Lost]).is_ok()));
+        assert!(log.sync().is_ok());
+        let before = log.measure();
+        let snapshot = path.path().join(format!("snapshot-{:020}", 2));
+        let mut room = || Some(log.measure()).map(|it| it.free + it.unfinished).unwrap();
+
+        fs::write(snapshot.with_extension("new"), [7; 100]).unwrap();
+        assert_eq!(room(), before.free);
+        fs::rename(snapshot.with_extension("new"), snapshot).unwrap();
+        let afterwards = before.free + before.log - 100;
+        assert_eq!(room(), afterwards);
+        fs::remove_file(path.path().join(format!("log-{:020}", 1))).unwrap();
+        assert_eq!(room(), afterwards);
+    }
+
     #[test]
     fn every_writer_stops_at_the_quota() {
-        const QUOTA: u64 = 1_000;
         let path = tempfile::tempdir().unwrap();
-        let shared = Shared::open(path.path(), Some(QUOTA), SpillLimits::default()).unwrap();
-        let opened =
-            Storage::open(Folder::new(path.path()), 1, SEGMENT_LENGTH, &mut |_: Record| {});
-        let snapshots = SnapshotThread::start(shared.clone(), 1, 1).unwrap();
-        let mut log = Log::new(opened.unwrap().0, snapshots, shared.clone());
+        let (mut log, shared) = log_in(path.path());
 
         let refusal = (0..QUOTA).find_map(|_| log.append(&[Record::Lost]).err());
         assert!(matches!(refusal, Some(NotWritten::Full)));

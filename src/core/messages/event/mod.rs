@@ -200,7 +200,7 @@ pub struct Space {
     pub stored: u64,
     /// The segments and snapshots, which later snapshots replace. 0 while no snapshot fits.
     pub log: u64,
-    /// The part of that which a snapshot in progress has written.
+    /// The part of that which a snapshot in progress has written, or has replaced and not yet removed.
     pub unfinished: u64,
 }
 
