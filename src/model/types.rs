@@ -389,6 +389,19 @@ pub struct ViewNumber {
 }
 
 impl ViewNumber {
+    /// A cluster that began empty counts its rounds from 1, and never counts this far.
+    const FIRST_RESTORED_ROUND: u64 = 1 << 32;
+
+    /// The number with which a restored cluster begins. `mark` tells its backup from others.
+    pub(crate) fn of_restore(mark: u32) -> Self {
+        Self { round: Self::FIRST_RESTORED_ROUND + u64::from(mark), proposer: ReplicaId(0) }
+    }
+
+    /// False once a loss was accepted: the rounds of any cluster then follow the clock in milliseconds, which is far higher.
+    pub(crate) fn is_of_restored_cluster(self) -> bool {
+        (Self::FIRST_RESTORED_ROUND..3 * Self::FIRST_RESTORED_ROUND).contains(&self.round)
+    }
+
     /// No view.
     pub const NONE: Self = Self { round: 0, proposer: ReplicaId(0) };
 }

@@ -265,10 +265,8 @@ fn read_all(
 /// its views from 1, so it has no such entry. A paused beginning is another state, so it has another number too.
 fn replacement(queues: Queues, check: [u8; 16], is_paused: bool) -> Replacement {
     let [one, two, three, four, ..] = check;
-    let round =
-        u64::from(u32::from_be_bytes([one, two, three, four ^ u8::from(is_paused)])) + (1 << 32);
-    Snapshot::beginning(queues.into(), ViewNumber { round, proposer: ReplicaId(0) })
-        .make_replacement()
+    let mark = u32::from_be_bytes([one, two, three, four ^ u8::from(is_paused)]);
+    Snapshot::beginning(queues.into(), ViewNumber::of_restore(mark)).make_replacement()
 }
 
 /// The next steps if the replicas get their settings from the environment, as in the compose file. Then only the cluster's

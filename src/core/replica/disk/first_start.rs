@@ -110,9 +110,11 @@ impl Replica {
     pub(in crate::core::replica) fn on_formatted(
         &mut self,
         now: Instant,
+        from: ReplicaId,
         disks: Vec<DiskId>,
         effects: &mut Vec<Effect>,
     ) {
+        self.own_disk.recovering.note_first_disks(from, &disks);
         let (DiskState::New, Some(own)) = (self.own_disk.state, self.own_disk.id) else {
             return;
         };

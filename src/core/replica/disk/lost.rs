@@ -13,12 +13,16 @@ use crate::core::planted::planted;
 use crate::core::replica::Replica;
 use crate::core::replica::backoff::Backoff;
 use crate::core::replica::status::{Change, Status};
-use crate::model::types::{Instant, MAX_SLOTS, Member, ReplicaSet, Seq, ViewNumber, in_words};
+use crate::model::types::{
+    DiskId, Instant, MAX_SLOTS, Member, ReplicaId, ReplicaSet, Seq, ViewNumber, in_words,
+};
 
 /// What others answered.
 #[derive(Debug, Default)]
 pub(crate) struct Recovering {
     answers: [Option<Answer>; MAX_SLOTS],
+    /// The first disks that each has named last.
+    first_disks: [Vec<DiskId>; MAX_SLOTS],
     again: Backoff,
     /// When the answers are asked for again.
     stale: Option<Instant>,
@@ -28,6 +32,16 @@ impl Recovering {
     /// When to ask next.
     pub(crate) fn due(&self) -> Option<Instant> {
         self.again.due()
+    }
+
+    pub(super) fn note_first_disks(&mut self, from: ReplicaId, disks: &[DiskId]) {
+        disks.clone_into(&mut self.first_disks[from.index()]);
+    }
+
+    /// The first disks that a replica has named whose answer counts; none if no such replica knows them.
+    fn first_disks(&self) -> Vec<DiskId> {
+        let mut named = self.counting().map(|answer| &self.first_disks[answer.from.id.index()]);
+        named.find(|disks| !disks.is_empty()).cloned().unwrap_or_default()
     }
 
     /// The answers that count. A later answer can show that a replica has lost its disk since it answered. That replica no
@@ -168,6 +182,7 @@ impl Replica {
         if !self.log.configuration().former.is_empty() && !self.has_bodies_that_others_have(now) {
             return;
         }
+        self.adopt_first_disks(self.own_disk.recovering.first_disks(), effects);
         let answers = std::mem::take(&mut self.own_disk.recovering).answers;
         for Answer { promised, fences, .. } in answers.into_iter().flatten() {
             if promised > self.promised {
