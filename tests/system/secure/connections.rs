@@ -67,13 +67,14 @@ async fn flood_with_handshakes(api_threads: &str) {
     let mut greeting = Vec::new();
     let session = ClientConnection::new(tls(&site).unwrap(), "ftqueue".try_into().unwrap());
     session.unwrap().write_tls(&mut greeting).unwrap();
+    let load = Bystander::pushing(client(&cluster, site.options("admin")), 1).await;
+    site.view(&cluster).await;
+    let upsets = cluster.upsets();
+    // Nothing slow comes after this: the replica closes a connection that has not begun within 10 s.
     let mut streams = Vec::new();
     for _ in 0..1_000 {
         streams.push(TcpStream::connect(cluster.replicas[0].grpc).await.unwrap());
     }
-    let load = Bystander::pushing(client(&cluster, site.options("admin")), 1).await;
-    site.view(&cluster).await;
-    let upsets = cluster.upsets();
     for stream in &streams {
         assert_eq!(stream.try_write(&greeting).unwrap(), greeting.len());
     }
