@@ -1133,7 +1133,7 @@ type ReleaseRequest struct {
 	// With untried: the job itself asks to run later. After the delay it joins the end of the queue, so it holds up no
 	// other job. In a group it keeps its place. Until all replicas run 0.5.0, every job keeps its place.
 	Snooze bool `wire:"8"`
-	// With untried, and without snooze: none of the jobs' code has run. So the delivery does not count against a rate either.
+	// With untried, and without snooze: this delivery ran none of the jobs' work. So it does not count against a rate either.
 	NotBegun bool `wire:"9"`
 }
 

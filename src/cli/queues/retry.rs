@@ -228,7 +228,7 @@ The jobs become dead, with the error `cancelled`, so `ftqueue retry` can run the
 workers notice within about 2 seconds. Other workers notice when they next renew the lease.
 
 An id can be that of a running or a waiting job. A filter finds running jobs, unless it has --state or --waiting. It asks first; a script \
-must pass --yes. `ftqueue workers` shows which jobs run longest.
+must pass --yes. `ftqueue workers` shows which jobs run longest. A filter leaves out failure handlers, unless --task names them.
 
 --with-children takes ids, or --key for all jobs with that key, and then does not ask. With any other filter, it cancels the \
 running and waiting jobs that it finds, with their descendants.

@@ -44,7 +44,7 @@ impl Release {
         Self { untried: true, ..Self::default() }
     }
 
-    /// As [`Self::untried`], and none of the job's code has run. So the delivery does not count against a
+    /// As [`Self::untried`], and this delivery has run none of the job's work. So the delivery does not count against a
     /// [rate](crate::QueueUpdate::rate) either. Replicas before 0.6.0 do count it.
     pub fn not_begun() -> Self {
         Self { not_begun: true, ..Self::untried() }
