@@ -171,7 +171,7 @@ impl Replica {
             Chunk::Endpoint(endpoint) => self.on_endpoint(from, endpoint),
             Chunk::Known { incarnations } => self.on_known(now, from, &incarnations, effects),
             Chunk::NewDisks { disks } => self.on_new_disks(now, from, disks),
-            Chunk::Formatted { disks } => self.on_formatted(now, from, disks, effects),
+            Chunk::Formatted { disks } => self.on_formatted(now, sender, disks, effects),
             Chunk::Recover => self.on_recover(sender, effects),
             Chunk::Recovery { last_view, last, fences, voters } => {
                 self.on_recovery(sender, header.promised, (last_view, last), fences, voters);

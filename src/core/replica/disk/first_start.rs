@@ -10,7 +10,9 @@ use crate::core::messages::event::Effect;
 use crate::core::messages::wire::Chunk;
 use crate::core::planted::planted;
 use crate::core::replica::Replica;
-use crate::model::types::{DiskId, Instant, MAX_SLOTS, ReplicaId, Seq, ViewNumber, in_words};
+use crate::model::types::{
+    DiskId, Instant, MAX_SLOTS, Member, ReplicaId, Seq, ViewNumber, in_words,
+};
 
 /// For each other replica with a new disk, the disks that it last said it has heard of, its own included.
 #[derive(Debug, Default)]
@@ -110,7 +112,7 @@ impl Replica {
     pub(in crate::core::replica) fn on_formatted(
         &mut self,
         now: Instant,
-        from: ReplicaId,
+        from: Member,
         disks: Vec<DiskId>,
         effects: &mut Vec<Effect>,
     ) {

@@ -14,15 +14,15 @@ use crate::core::replica::Replica;
 use crate::core::replica::backoff::Backoff;
 use crate::core::replica::status::{Change, Status};
 use crate::model::types::{
-    DiskId, Instant, MAX_SLOTS, Member, ReplicaId, ReplicaSet, Seq, ViewNumber, in_words,
+    DiskId, Instant, MAX_SLOTS, Member, ReplicaSet, Seq, ViewNumber, in_words,
 };
 
 /// What others answered.
 #[derive(Debug, Default)]
 pub(crate) struct Recovering {
     answers: [Option<Answer>; MAX_SLOTS],
-    /// The first disks that each has named last.
-    first_disks: [Vec<DiskId>; MAX_SLOTS],
+    /// The first disks that each has named last, and in which incarnation.
+    first_disks: [Option<(Member, Vec<DiskId>)>; MAX_SLOTS],
     again: Backoff,
     /// When the answers are asked for again.
     stale: Option<Instant>,
@@ -34,14 +34,16 @@ impl Recovering {
         self.again.due()
     }
 
-    pub(super) fn note_first_disks(&mut self, from: ReplicaId, disks: &[DiskId]) {
-        disks.clone_into(&mut self.first_disks[from.index()]);
+    pub(super) fn note_first_disks(&mut self, from: Member, disks: &[DiskId]) {
+        self.first_disks[from.id.index()] = Some((from, disks.to_vec()));
     }
 
     /// The first disks that a replica has named whose answer counts; none if no such replica knows them.
     fn first_disks(&self) -> Vec<DiskId> {
-        let mut named = self.counting().map(|answer| &self.first_disks[answer.from.id.index()]);
-        named.find(|disks| !disks.is_empty()).cloned().unwrap_or_default()
+        let counts = |member: Member| self.counting().any(|answer| answer.from == member);
+        let mut named = self.first_disks.iter().flatten();
+        let found = named.find(|(from, disks)| counts(*from) && !disks.is_empty());
+        found.map(|(_, disks)| disks.clone()).unwrap_or_default()
     }
 
     /// The answers that count. A later answer can show that a replica has lost its disk since it answered. That replica no

@@ -20,10 +20,11 @@ impl Replica {
     /// The first disks, or what stands for them; none if this disk does not tell which cluster it belongs to.
     fn origin(&self) -> Cow<'_, [DiskId]> {
         let (disks, named) = (&self.own_disk.first_disks, self.configuration().first_disk);
-        if disks.is_empty() && named != DiskId(0) {
-            vec![named].into()
-        } else if disks.is_empty() && self.log.delivered_view().is_of_restored_cluster() {
+        if self.log.delivered_view().is_of_restored_cluster() {
+            // Under 0.5.0, a disk could join it and keep the list of another start.
             vec![RESTORED].into()
+        } else if disks.is_empty() && named != DiskId(0) {
+            vec![named].into()
         } else {
             disks.into()
         }
@@ -31,7 +32,9 @@ impl Replica {
 
     /// A lost disk takes over the first disks of a replica that it has recovered from. A copy brings them, but entries do not.
     pub(super) fn adopt_first_disks(&mut self, disks: Vec<DiskId>, effects: &mut Vec<Effect>) {
-        if self.origin().is_empty() && !disks.is_empty() && disks != [RESTORED] {
+        // On a short disk, the recovery could wait for ever for a snapshot that does not fit.
+        let is_list = !disks.is_empty() && disks != [RESTORED];
+        if is_list && self.origin().is_empty() && !self.disk_is_short() {
             self.own_disk.first_disks = disks;
             // Only a snapshot can give them to a disk that is in use.
             self.write_log_again(effects);
