@@ -227,12 +227,14 @@ impl DiskLog {
             },
             _ => false,
         };
-        let fenced = |written: &Written| match written {
-            Written::Record(Record::Fence(fence)) => *fence == member,
-            Written::Record(_) => false,
-            Written::Replacement(..) => true,
-        };
-        self.records[..self.durable].iter().any(fenced) || self.records.iter().any(named)
+        let fence =
+            |it: &Written| matches!(it, Written::Record(Record::Fence(of)) if *of == member);
+        let (durable, later) = self.records.split_at(self.durable);
+        // A fence is written only if it is new, so a replacement before it lacks it.
+        let replaced = durable.iter().any(|it| matches!(it, Written::Replacement(..)));
+        durable.iter().any(fence)
+            || replaced && !later.iter().any(fence)
+            || self.records.iter().any(named)
     }
 
     /// Whether a durable record says that the disk is sound.
