@@ -22,6 +22,8 @@ const (
 	rememberedReleases = 100
 	// How long a worker that stops has for its notes.
 	leaving = 2 * time.Second
+	// Begins the id of a release. The ids of 0.5.0 name no language, and have no dash.
+	language = "go-"
 )
 
 // A release is one worker's part in rolling deploys and rollbacks: each queue has the declarations of the newest release
@@ -61,7 +63,7 @@ func newRelease(w *Worker, m *missing) *release {
 		hash.Write(encoded)
 		r.pending[queue] = true
 	}
-	r.id = fmt.Sprintf("%.8x", hash.Sum(nil))
+	r.id = fmt.Sprintf("%s%.8x", language, hash.Sum(nil))
 	return r
 }
 
@@ -171,8 +173,7 @@ func (r *release) apply(ctx context.Context, notes map[string][]note) error {
 	for _, queue := range slices.Sorted(maps.Keys(stored)) {
 		isDue := newest[queue] == r.id && (r.pending[queue] || slices.ContainsFunc(stored[queue], r.isOfOther) || len(stored[queue]) == 0)
 		if newest[queue] == "" {
-			// A release that shares no queue with this one may be of another app with the same name.
-			isDue = !slices.ContainsFunc(stored[queue], func(n note) bool { return !slices.ContainsFunc(claims[n.Release], r.hasClaim) })
+			isDue = !slices.ContainsFunc(stored[queue], func(n note) bool { return !r.isKin(n.Release, claims[n.Release]) })
 		}
 		if newest[queue] != r.id {
 			r.missing.forget(queue)
@@ -195,6 +196,11 @@ func (r *release) apply(ctx context.Context, notes map[string][]note) error {
 	r.undone = where(r.undone, func(n note) bool { return r.seen[n.id] })
 	unneeded := where(notes["release"], func(n note) bool { return !needed[n.Release] })
 	return r.remove(ctx, unneeded[:max(len(unneeded)-rememberedReleases, 0)])
+}
+
+// isKin is false for a release in another language, or with no queue of this one. That may be another program with the same name.
+func (r *release) isKin(id string, claims []string) bool {
+	return (!strings.Contains(id, "-") || strings.HasPrefix(id, language)) && slices.ContainsFunc(claims, r.hasClaim)
 }
 
 func (r *release) isOfOther(n note) bool { return n.Release != r.id }

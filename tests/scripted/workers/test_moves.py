@@ -2,7 +2,7 @@
 
 import json
 
-from bench import only
+from bench import SAMPLES, only
 from test_room import set_quota
 
 pytestmark = only("supervisor", "python", "go", "typescript")
@@ -68,3 +68,12 @@ def test_a_worker_warns_if_the_old_queue_stays_subscribed(bench):
     [warning] = [line for line in bench.log().splitlines() if "also has the" in line]
     assert TWICE in warning and "former" in warning and "paid" in warning
     assert sorted(subscribers(bench)) == ["former", "mail"]
+
+
+def test_a_program_in_another_language_keeps_the_schedule_of_its_own_queue(bench):
+    own = bench.sample
+    bench.sample = SAMPLES["go" if own is SAMPLES["typescript"] else "typescript"]
+    deploy(bench, topic_queue="jobs", cron_queue="night")
+    bench.sample = own
+    deploy(bench, topic_queue="jobs")
+    assert len(list(bench.client.list_schedules("night"))) == 1

@@ -23,6 +23,8 @@ const SILENCE = MINUTE;
 // Further workers share notes, so that a round costs the same with any number of workers.
 const WORKER_NOTES = 64;
 const REMEMBERED = 100;
+// Begins the id of a release. The ids of 0.5.0 name no language, and have no dash.
+const LANGUAGE = "ts-";
 
 type Names = Pick<Note, "schedules" | "patterns">;
 
@@ -61,7 +63,7 @@ export class Release {
       ...subscriptionsOf(app),
       ...app.schedules.map((schedule) => encode("Schedule", schedule)),
     ];
-    this.#id = sha256(`${parts.map((part) => JSON.stringify(part)).sort()}`).slice(0, 16);
+    this.#id = LANGUAGE + sha256(`${parts.map((part) => JSON.stringify(part)).sort()}`).slice(0, 16);
   }
 
   /** Whether the last round could not use the register. */
@@ -134,8 +136,9 @@ export class Release {
       const stored = byQueue.get(queue) ?? [];
       const isOwn = newest.get(queue) === this.#id;
       const isStored = stored.length && stored.every(({ release }) => release === this.#id) && !this.#pending.has(queue);
-      // A release that shares no queue with this one may be of another app with the same name.
-      const isKin = ({ release }: Note) => claims.get(release)?.some((it) => this.#claims.includes(it));
+      // A release in another language, or with no queue of this one, may be another program with the same name.
+      const isKin = ({ release }: Note) =>
+        (!release.includes("-") || release.startsWith(LANGUAGE)) && claims.get(release)?.some((it) => this.#claims.includes(it));
       if (!isOwn) this.missing.forget(queue);
       if (newest.has(queue) ? isOwn && !isStored : stored.every(isKin)) {
         this.#pending.add(queue);

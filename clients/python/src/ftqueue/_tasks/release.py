@@ -31,6 +31,8 @@ SILENCE = timedelta(seconds=60)
 # Further workers share notes, so that a round costs the same with any number of workers.
 _WORKER_NOTES = 64
 _REMEMBERED = 100
+# Begins the id of a release. The ids of 0.5.0 name no language, and have no dash.
+_LANGUAGE = "py-"
 _TWICE = (
     "queue %r also has the %s %r, from another release. If that task has moved to %r, its jobs are sent twice: "
     "keep the old queue in the app, with app.queue"
@@ -49,7 +51,7 @@ class Release:
         self._register = Register(session, declared.app)
         self._orphans = Orphans(session, declared.tasks)
         self._claims = sorted({*works_on, *declared.queue_names()})
-        self._id = declared.digest(self._claims)
+        self._id = _LANGUAGE + declared.digest(self._claims)
         self._worker = ""
         # The cluster's time at the last round.
         self._last: datetime | None = None
@@ -136,8 +138,7 @@ class Release:
         for queue, of_queue in stored.items():
             releases = {note.fields["release"] for note in of_queue}
             if queue not in newest:
-                # A release that shares no queue with this one may be of another app with the same name.
-                is_due = all(not set(self._claims).isdisjoint(claims.get(release, ())) for release in releases)
+                is_due = all(self._is_kin(release, claims.get(release, ())) for release in releases)
             else:
                 is_due = newest[queue] == self._id and (queue in self._pending or releases != {self._id})
             if newest.get(queue) != self._id:
@@ -155,6 +156,10 @@ class Release:
         needed = running | {note.fields["release"] for note in notes["stored"]}
         unneeded = [note for note in notes["release"] if note.fields["release"] not in needed]
         yield from self._register.remove(unneeded[:-_REMEMBERED])
+
+    def _is_kin(self, release: str, claims: Iterable[str]) -> bool:
+        """A release in another language, or with no queue of this one, may be another program with the same name."""
+        return ("-" not in release or release.startswith(_LANGUAGE)) and not set(self._claims).isdisjoint(claims)
 
     def _running(self, workers: list[Note]) -> Steps[set[str]]:
         now = max((note.time for note in workers), default=None)
