@@ -178,6 +178,10 @@ func (j *Job) runMiddleware(ctx context.Context) error {
 func (j *Job) run(ctx context.Context) error {
 	return j.conclude(recovering(func() error {
 		result, err := j.handler.run(ctx, j)
+		// Many functions return nil once their context has ended, although they have not done their work.
+		if cause := context.Cause(ctx); err == nil && errors.Is(cause, ErrStopped) && j.Client().hasDefaults() {
+			err = cause
+		}
 		if err = j.conclude(err); err == nil {
 			err = j.endFlow(ctx)
 		}
