@@ -124,6 +124,10 @@ func (w *Worker) RunUntilSignal(ctx context.Context) error {
 	signals, ended := make(chan os.Signal, 2), make(chan error)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	defer signal.Stop(signals)
+	// Ctrl-C also ends the `tee` that reads the output. The next line of the log would then end the process, and all its jobs.
+	broken := make(chan os.Signal, 1)
+	signal.Notify(broken, syscall.SIGPIPE)
+	defer signal.Stop(broken)
 	go func() { ended <- w.Run(ctx) }()
 	for first := (time.Time{}); ; {
 		select {

@@ -16,6 +16,7 @@ import pytest
 
 QUEUE = "jobs"
 DAY = 86_400
+LISTENS = r"health probe at http://127.0.0.1:(\d+)"
 # How many seconds a test waits for an event.
 PATIENCE = float(os.environ.get("FTQ_PATIENCE", "120"))
 
@@ -104,10 +105,10 @@ class Bench:
             self.worker.terminate()
         self.worker.wait(PATIENCE)
 
-    def probe(self, path):
-        """The status and the text of a health probe."""
-        ports = self.until("it listens", lambda: re.findall(r"health probe at http://127.0.0.1:(\d+)", self.log()))
-        connection = http.client.HTTPConnection("127.0.0.1", int(ports[-1]), timeout=PATIENCE)
+    def probe(self, path, port=None):
+        """The status and the text of a health probe. Without a port, it asks the one that the log names."""
+        port = port or self.until("it listens", lambda: re.findall(LISTENS, self.log()))[-1]
+        connection = http.client.HTTPConnection("127.0.0.1", int(port), timeout=PATIENCE)
         with contextlib.closing(connection):
             connection.request("GET", path)
             response = connection.getresponse()

@@ -1,11 +1,13 @@
 """Jobs that the worker stops."""
 
+import os
+import re
 import signal
 import time
 from itertools import groupby
 
 import pytest
-from bench import PATIENCE, QUEUE, only
+from bench import LISTENS, PATIENCE, QUEUE, only
 
 
 def runs_in_turn(bench):
@@ -23,6 +25,21 @@ def test_the_first_signal_lets_jobs_finish(bench):
     assert bench.worker.wait(PATIENCE) == 0
     assert bench.done() == [running]
     assert [(job.id, job.state, job.attempts) for job in bench.jobs()] == [(waiting, "ready", 0)]
+
+
+@only("supervisor", "python", "go", "typescript")
+def test_jobs_finish_although_ctrl_c_has_ended_the_reader_of_the_log(bench):
+    [id] = bench.send("hold")
+    os.mkfifo(bench.folder / "pipe")
+    bench.start(f"{bench.sample.command} >pipe 2>&1", health="127.0.0.1:0")
+    with (bench.folder / "pipe").open() as pipe:
+        port = next(found[1] for line in pipe if (found := re.search(LISTENS, line)))
+        bench.until("it runs", bench.begun)
+    bench.worker.send_signal(signal.SIGINT)
+    bench.until("it is stopping", lambda: bench.probe("/readyz", port)[0] == 503)
+    bench.open()
+    bench.worker.wait(PATIENCE)
+    assert (bench.done(), bench.jobs()) == ([id], [])
 
 
 def test_a_forced_stop_costs_no_attempt(bench):

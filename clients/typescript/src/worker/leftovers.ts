@@ -19,6 +19,15 @@ export function quietPipes(abort: () => void): void {
   for (const child of alive) if (child.killed) child.stdin?.on("error", () => {});
 }
 
+/** Ctrl-C also ends the `tee` that reads the output. The next line of the log would then end the process, and all its jobs. */
+export function outliveReaders(): () => void {
+  const [streams, ignore] = [[process.stdout, process.stderr], () => {}];
+  for (const stream of streams) stream.on("error", ignore);
+  return () => {
+    for (const stream of streams) stream.off("error", ignore);
+  };
+}
+
 /** The subprocesses that start between its construction and `close`. */
 export class Leftovers {
   readonly #children = new Set<ChildProcess>();

@@ -13,7 +13,7 @@ import { Attempt, GRACE, Stop } from "./attempt.js";
 import { blocksOf, isSuspect } from "./blame.js";
 import { Declarer } from "./declarer.js";
 import { Keeper } from "./keeper.js";
-import { Leftovers } from "./leftovers.js";
+import { Leftovers, outliveReaders } from "./leftovers.js";
 import { DONE, NOT_BEGUN, now, ONCE, RUNNING } from "./marks.js";
 import { isFault, judge, STILL_RUNS, traceback } from "./outcome.js";
 import { Pace } from "./pace.js";
@@ -141,6 +141,7 @@ export class Worker {
   async run(): Promise<void> {
     const { signal, force } = this.options;
     const leftovers = new Leftovers();
+    const mindReaders = signal ? undefined : outliveReaders();
     let hasSignal = false;
     const onSignal = () => {
       hasSignal = true;
@@ -171,6 +172,7 @@ export class Worker {
     leftovers.close();
     // The worker took the signal that would have ended the process.
     if (hasSignal) leftovers.letProcessEnd(this.app.logger);
+    else mindReaders?.();
     if (this.#failure) throw this.#failure;
     if (this.#stuck.size) throw this.#stuckError();
   }
