@@ -216,15 +216,17 @@ func TestMiddlewareLearnsWhetherAStoppedAttemptCounts(t *testing.T) {
 
 func TestAFunctionThatReturnsNilAtAnAbortHasNotDoneItsWork(t *testing.T) {
 	for defaults, state := range map[string]string{"0.6": "ready", "": "gone"} {
-		s := newSite(t, ftqueuetest.NewWith(t, ftqueue.Config{Defaults: defaults}).Client)
-		task := s.task("cut short", func(ctx context.Context, _ *ftqueue.Job, _ int) (int, error) {
-			s.worker.Abort()
-			<-ctx.Done()
-			return 0, nil
+		t.Run(state, func(t *testing.T) {
+			s := newSite(t, ftqueuetest.NewWith(t, ftqueue.Config{Defaults: defaults}).Client)
+			task := s.task("cut short", func(ctx context.Context, _ *ftqueue.Job, _ int) (int, error) {
+				s.worker.Abort()
+				<-ctx.Done()
+				return 0, nil
+			})
+			id := s.send(task, 0)
+			s.drain()
+			s.equal(must(task.Status(s.ctx, s.client, id)).State, state)
 		})
-		id := s.send(task, 0)
-		s.drain()
-		s.equal(must(task.Status(s.ctx, s.client, id)).State, state)
 	}
 }
 
