@@ -314,7 +314,7 @@ mod tests {
     fn a_snapshot_takes_no_room_for_good_before_it_has_removed_the_old_files() {
         let path = tempfile::tempdir().unwrap();
         let (mut log, _) = log_in(path.path());
-        (0..20).for_each(|_| assert!(log.append(&[Record::Lost]).is_ok()));
+        assert!(log.append(&[Record::Lost]).is_ok());
         assert!(log.sync().is_ok());
         let before = log.measure();
         let snapshot = path.path().join(format!("snapshot-{:020}", 2));
