@@ -32,9 +32,14 @@ impl Listed {
         self.options.priority.unwrap_or(0)
     }
 
-    /// Whether it is leased, or may wait for a retry.
+    /// Whether it is leased, may wait for a retry, or may still stop after a cancel. The model knows when that stop ends.
     fn is_busy(&self) -> bool {
-        self.item.state == State::Leased || self.item.state == State::Delayed && self.item.lease > 0
+        let is_cancelled = self.item.last_error.as_deref() == Some("cancelled");
+        match self.item.state {
+            State::Leased => true,
+            State::Delayed => self.item.lease > 0,
+            state => state == State::Dead && is_cancelled && self.item.lease > 0,
+        }
     }
 }
 
