@@ -415,12 +415,17 @@ fn a_snapshot_after_an_early_cancel_is_read_back() {
     assert_eq!(World::new(options, None).run().probes.of("early_call"), 1);
 }
 
-/// Runs of [`jobs`] that once failed: a joiner beside a view of the first list, a disk that stays slow, a retried dead item, and
-/// a worker at a replica that knows no calendar.
+/// Runs of [`jobs`] that once failed: a joiner beside a view of the first list, a disk that stays slow, a retried dead item,
+/// a worker at a replica that knows no calendar, and a refill from before a rate was turned off and on.
 #[test]
 fn jobs_that_once_failed() {
-    for seed in [202_612_260_000_023, 202_612_260_000_128, 202_612_260_000_581, 202_612_260_002_889]
-    {
+    for seed in [
+        202_612_260_000_023,
+        202_612_260_000_128,
+        202_612_260_000_581,
+        202_612_260_002_889,
+        202_701_030_300_405,
+    ] {
         World::new(Options::of_seed(seed).with_jobs(), None).run();
     }
 }

@@ -86,7 +86,7 @@ impl Service {
             } else {
                 let executed = self.state.deliver(origin, operation);
                 self.image_if_begun();
-                self.refills.note(self.state.queues.drain_taken().filter(|_| origin == self.me));
+                self.refills.follow(&mut self.state.queues, origin == self.me);
                 executed
             };
             // Only the origin has calls. Some go on, such as a receive that waits for items.

@@ -28,6 +28,7 @@ impl Queues {
         let (queue, changes) = (found.map(|(_, queue)| queue), changes.completed(self.level));
         let (settings, texts, more) = after_set(queue, &changes, texts)?;
         let more = more + size_of_rates(queue.and_then(StoredQueue::work), &settings);
+        let rate = queue.map(|it| Rate::of_queue(it.settings()));
         let id = match found {
             // Like the first settings, texts can use the last tenth.
             Some((id, queue)) if queue.is_in_use() => {
@@ -39,6 +40,9 @@ impl Queues {
                 .admit_queue(name, Size::IN_USE + more)
                 .map(|()| self.make(Name::from(name)))?,
         };
+        if rate.is_some_and(|it| it != Rate::of_queue(&settings)) {
+            self.new_rate = Some(id);
+        }
         let now = self.now();
         let report = self.change(id, |queue, _| {
             queue.set(settings, texts, now);

@@ -39,6 +39,11 @@ impl Queues {
         self.taken.drain(..)
     }
 
+    /// Gives the queue whose rate has changed last, once.
+    pub(crate) fn take_new_rate(&mut self) -> Option<QueueId> {
+        self.new_rate.take()
+    }
+
     /// Whether any of these slots are still held. Those of a rate with another `time` can only have the same tick by chance.
     pub(crate) fn holds(&self, batch: SlotBatch, time: Duration) -> bool {
         self.queues.get(&batch.queue).is_some_and(|queue| {

@@ -117,6 +117,8 @@ pub struct Queues {
     pub(super) recorder: Recorder,
     /// The slots of rates that the last call took. No part of the state.
     pub(super) taken: Vec<Taken>,
+    /// The queue whose rate has changed, until somebody asks. No part of the state.
+    pub(super) new_rate: Option<QueueId>,
     /// No part of the state.
     pub(super) tries: Tries,
     /// How many of all items are ready, leased, delayed and dead.
@@ -171,6 +173,7 @@ impl Queues {
             noted: None,
             recorder: Recorder::default(),
             taken: Vec::new(),
+            new_rate: None,
             tries: Tries::default(),
             by_state: [0; 4],
             announced: [0; 4],
@@ -207,6 +210,7 @@ impl Queues {
             noted: None,
             recorder: Recorder::default(),
             taken: Vec::new(),
+            new_rate: None,
             tries: Tries::default(),
             ..*self
         }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::core::jobs::queue::{LONGEST_REFILL, Taken};
+use crate::core::jobs::queue::{LONGEST_REFILL, Queues, Taken};
 use crate::core::jobs::service::{Cluster, Service};
 use crate::core::planted::planted;
 use crate::model::operation::{InternalOp, RatedGroup, SlotBatch};
@@ -29,9 +29,16 @@ pub(crate) struct Refills {
 }
 
 impl Refills {
-    /// A call of this replica has taken these.
-    pub(in crate::core::jobs::service) fn note(&mut self, taken: impl Iterator<Item = Taken>) {
-        self.new.extend(taken.filter(|taken| taken.time <= LONGEST_REFILL));
+    /// Notes what an operation has done to the slots. Only this replica's own calls need its refills.
+    pub(in crate::core::jobs::service) fn follow(&mut self, queues: &mut Queues, is_own: bool) {
+        self.new.extend(queues.drain_taken().filter(|it| is_own && it.time <= LONGEST_REFILL));
+        // A change of the rate can discard slots. Later ones can get the same tick, and must not be freed in their place.
+        if let Some(queue) = queues.take_new_rate() {
+            let is_held =
+                |batch: SlotBatch, time| batch.queue != queue || queues.holds(batch, time);
+            self.new.retain(|it| it.group.is_some() || is_held(it.batch, it.time));
+            self.due.retain(|(_, batch, time), _| is_held(*batch, *time));
+        }
     }
 
     /// When the next ones are freed.

@@ -7,7 +7,9 @@ use crate::core::config::{Config, UNSENT_BYTES};
 use crate::core::jobs::service::{Cluster, Service};
 use crate::core::messages::event::{CallId, Effect, Refusal, Unavailable};
 use crate::model::operation::work::limits::{MAX_DELAY, MAX_IDS};
-use crate::model::operation::work::{Content, JobOp, ReceiveExtras, Released, Report, Save};
+use crate::model::operation::work::{
+    Content, JobOp, ReceiveExtras, Released, Report, Save, SettingChanges,
+};
 use crate::model::operation::{
     Actor, Command, IntegerOp, InternalOp, Operation, Sender, decode_operations,
 };
@@ -351,4 +353,44 @@ fn a_release_goes_by_ticks_while_the_clocks_differ() {
     let call = Call { id: CallId(1), operation, deadline: Instant(9), wait_until: None };
     let admitted = service.admit(&Alone(Level::SIGNALS), START, call);
     assert_eq!(admitted.ok().map(|call| call.operation), Some(by_ticks));
+}
+
+/// Seed 202701030300405 of `hunt::jobs` found the first case.
+#[test]
+fn no_refill_is_sent_for_a_slot_that_a_change_of_the_rate_has_discarded() {
+    // A job is delivered under the first rate, and one under the last. The number is that of the slots that are refilled.
+    let cases: [(&[(u32, u32)], u64); 4] = [
+        (&[(5, 1), (0, 1), (5, 1)], 1),
+        (&[(1, 2), (0, 1), (1, 2)], 1),
+        (&[(1, 2), (1, 9), (1, 2)], 1),
+        (&[(5, 1), (7, 1)], 2),
+    ];
+    let set = |&(count, seconds): &(u32, u32)| {
+        let (max_per_period, rate_period) = (Some(count), Some(seconds));
+        let changes = SettingChanges { max_per_period, rate_period, ..Default::default() };
+        Operation::new(
+            JobOp::Set { queue: "mail".into(), changes, texts: Default::default() },
+            None,
+        )
+    };
+    let (queues, extras) = (vec!["mail".into()], Default::default());
+    let receive = Operation::new(JobOp::Receive { queues, most: 1, lease: None, extras }, None);
+    for (rates, expected) in cases {
+        let mut service = service();
+        let raise = Operation::new(InternalOp::Raise { level: Level::HIGHEST }, None);
+        let first = [raise, push(), push(), set(&rates[0]), receive.clone()];
+        for operation in
+            first.into_iter().chain(rates[1..].iter().map(set)).chain([receive.clone()])
+        {
+            service.state.deliver(ME, &operation);
+            service.refills.follow(&mut service.state.queues, true);
+            service.refill(ALONE, START);
+        }
+        service.refill(ALONE, START + Duration::from_secs(3));
+        let counts = internal(&mut service).into_iter().map(|internal| match internal {
+            InternalOp::Refill { count, .. } => count,
+            other => panic!("{other:?}"),
+        });
+        assert_eq!(counts.sum::<u64>(), expected, "{rates:?}");
+    }
 }
