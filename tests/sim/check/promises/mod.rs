@@ -20,6 +20,9 @@ type Group = Option<Arc<str>>;
 /// The items of each queue.
 type Lists = [Vec<Listed>; QUEUES.len()];
 
+/// For how many ticks a cancelled job can hold its group: 10 s, and the second that has begun.
+const STOP_TICKS: u64 = 11;
+
 /// An item in a list.
 #[derive(PartialEq)]
 struct Listed {
@@ -32,14 +35,9 @@ impl Listed {
         self.options.priority.unwrap_or(0)
     }
 
-    /// Whether it is leased, may wait for a retry, or may still stop after a cancel. The model knows when that stop ends.
+    /// Whether it is leased, or may wait for a retry.
     fn is_busy(&self) -> bool {
-        let is_cancelled = self.item.last_error.as_deref() == Some("cancelled");
-        match self.item.state {
-            State::Leased => true,
-            State::Delayed => self.item.lease > 0,
-            state => state == State::Dead && is_cancelled && self.item.lease > 0,
-        }
+        self.item.state == State::Leased || self.item.state == State::Delayed && self.item.lease > 0
     }
 }
 
@@ -58,6 +56,8 @@ struct Watched {
     retried: BTreeSet<u64>,
     /// By group and priority: the items of idle groups that waited when it was last served.
     passed_over: BTreeMap<(Group, i32), Vec<(Group, u64)>>,
+    /// The jobs that were cancelled while they ran, and the last value of the clock at which each can hold its group.
+    stopping: BTreeMap<u64, u64>,
     /// For each skipped push: the leases that the items with its key had then. One of them must run again.
     owed: Vec<BTreeSet<u64>>,
 }
@@ -155,6 +155,7 @@ impl Promises {
                 | JobOp::Commit { .. }
                 | JobOp::Publish { .. }
                 | JobOp::Retry { .. }
+                | JobOp::Change { .. }
         );
         let before = if is_judged { self.lists() } else { Default::default() };
         let Some((false, result)) = self.execute(operation) else { return };
@@ -206,6 +207,10 @@ impl Promises {
                 let watched = &mut self.queues[place(queue)];
                 watched.passed_over.clear();
                 watched.retried.extend(&selection.ids);
+                let items = before[place(queue)].iter().map(|it| &it.item);
+                let ran =
+                    items.filter(|it| it.state == State::Leased && selection.ids.contains(&it.id));
+                watched.stopping.extend(ran.map(|it| (it.id, self.state.clock() + STOP_TICKS)));
                 self.hit("items_changed");
             }
             (JobOp::Renew { .. }, _) => {
@@ -251,6 +256,7 @@ impl Promises {
             let list = &mut lists[queue];
             let index = list.iter().position(|it| it.item.id == item.id).expect("it is listed");
             let watched = &mut self.queues[queue];
+            watched.stopping.retain(|_, until| *until >= self.state.clock());
             let checked = [
                 ("group_in_order", watched.check_order(list, &list[index])),
                 ("group_waited_its_turn", watched.check_turns(list, &list[index])),
@@ -337,8 +343,10 @@ impl Watched {
     /// At one priority, no group is served twice while an idle one waits.
     fn check_turns(&mut self, list: &[Listed], next: &Listed) -> bool {
         let (group, priority) = (&next.options.group, next.priority());
+        let is_stopping = |it: &Item| it.state == State::Dead && self.stopping.contains_key(&it.id);
+        let is_busy = |it: &Listed| it.is_busy() || is_stopping(&it.item);
         let is_idle =
-            |group: &Group| !list.iter().any(|it| it.options.group == *group && it.is_busy());
+            |group: &Group| !list.iter().any(|it| it.options.group == *group && is_busy(it));
         let waiting = list.iter().filter(|it| {
             (it.item.state, it.priority()) == (State::Ready, priority)
                 && it.options.group != *group
