@@ -149,6 +149,21 @@ async fn dead_jobs_run_only_if_asked_and_skipped_ones_are_named() {
 }
 
 #[tokio::test]
+async fn an_import_into_a_dead_letter_queue_names_the_queue_that_runs_its_letters() {
+    let cluster = Cluster::start_with(1, &[QUICK]).await;
+    for line in ["send mail letter", "set mail --dead-queue q"] {
+        said(&cluster, line);
+    }
+    bury(&client_of(&cluster), "mail", 1, "no").await;
+    let input = said(&cluster, "export q").0;
+    for flags in [&[][..], &["--dead"]] {
+        import(&cluster, flags, &input, (0, "import only them into mail, with --dead"));
+    }
+    let of_another_queue = input.replace(r#""queue":"q""#, r#""queue":"letters""#);
+    assert_eq!(try_import(&cluster, &["--dead", "--restart"], &of_another_queue).2, "");
+}
+
+#[tokio::test]
 async fn an_import_names_the_permissions_that_it_needs() {
     let site = Site::new();
     site.add_caller(

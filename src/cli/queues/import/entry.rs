@@ -46,6 +46,8 @@ pub(super) struct Entry {
     pub(super) item: NewItem,
     /// Whether it is dead, or a dead letter.
     pub(super) is_dead: bool,
+    /// The queue that a dead letter came from.
+    source: Option<String>,
     /// Where it was, if it is from an export.
     pub(super) origin: Option<Origin>,
     /// Whether a worker has had it.
@@ -98,6 +100,9 @@ impl Entry {
         if let Some(name) = fields.take("task", text)? {
             task::apply(name, exported_task, &mut headers, body.as_deref().unwrap_or_default())?;
         }
+        let source = fields.take("source", |json| {
+            Ok(members(json)?.get("queue").and_then(|queue| text(queue).ok()))
+        })?;
         let length = |length: Duration| length.try_into().ok();
         let mut entry = Self {
             line,
@@ -116,8 +121,8 @@ impl Entry {
                 ttl: fields.take("ttl", |json| positive_duration(&text(json)?))?.and_then(length),
                 ..NewItem::default()
             },
-            is_dead: (fields.take("state", state)? == Some(ItemState::Dead))
-                | fields.take("source", |json| members(json).map(drop))?.is_some(),
+            is_dead: fields.take("state", state)? == Some(ItemState::Dead) || source.is_some(),
+            source: source.flatten(),
             origin,
             has_begun: attempts.is_some_and(|it| it != "0") || fields.0.contains_key("lease"),
             has_topic: fields.take("topic", text)?.is_some(),
@@ -151,6 +156,12 @@ impl Entry {
         }
         let now = SystemTime::now();
         check_item(self.to_push(now, now, false).as_ref().unwrap_or(&self.item))
+    }
+
+    /// The queue that it came from, if it is a dead letter that was exported from `queue`.
+    pub(super) fn source_if_letter_of(&self, queue: &str) -> Option<&str> {
+        let was_there = self.origin?.queue == XxHash3_64::oneshot(queue.as_bytes());
+        self.source.as_deref().filter(|_| was_there)
     }
 
     /// Whether a push would cut its links or lose its checkpoint.

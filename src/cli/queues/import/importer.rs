@@ -116,6 +116,9 @@ impl<'a> Importer<'a> {
             return Ok(Some(entry));
         }
         while let Some(entry) = self.input.recv().await.transpose().map_err(Stop::Line)? {
+            if let Some(source) = entry.source_if_letter_of(&self.arguments.queue) {
+                self.report.source_of_letters.get_or_insert_with(|| source.to_owned());
+            }
             if entry.is_dead == self.arguments.dead {
                 return Ok(Some(entry));
             }

@@ -21,6 +21,9 @@ pub(super) struct Report {
     pub(super) without_retry_delay: u64,
     pub(super) without_topic: u64,
     pub(super) without_flow: u64,
+    /// Where the first dead letter came from, if the import goes into its dead-letter queue.
+    #[serde(skip)]
+    pub(super) source_of_letters: Option<String>,
 }
 
 impl Report {
@@ -67,6 +70,15 @@ impl Report {
                 text += &format!("\n{} {what}", jobs(count));
             }
         }
-        caller.done(&text, self).map(drop)
+        caller.done(&text, self)?;
+        if let Some(source) = &self.source_of_letters {
+            tell(&format!(
+                "an import forgets where dead letters came from, so they would stay in {}. \
+                 To run those of {source}, import only them into {source}, with --dead",
+                named(queue),
+                source = named(source)
+            ));
+        }
+        Ok(())
     }
 }
