@@ -172,7 +172,7 @@ fn stands_still(cluster: &Cluster<'_>, troubles: &Troubles) -> Finding {
         (_, true) => critical(format!("{matter}; no call is answered here"), "")
             .and(remedy)
             .and((troubles.count(Trouble::Down) > 0).then_some(
-                "If a replica runs but counts as down, check the network between the replicas (UDP).",
+                "If a replica runs but counts as down, check its log, and the network between the replicas (UDP).",
             ))
             .and([format!("Replica {} reports: {}.", cluster.hub.replica, cluster.hub.why_not)])
             .and(["Without a majority, jobs stay where they are, and leases stand still."]),

@@ -14,7 +14,7 @@ fn one_replica_claims_only_what_it_can_know() {
             "ok down down",
             Severity::Critical,
             "Replicas 1 and 2 are down; no call is answered here. Start them: one is enough. If a replica runs but counts \
-             as down, check the network between the replicas (UDP). Replica 0 reports: no_majority.",
+             as down, check its log, and the network between the replicas (UDP). Replica 0 reports: no_majority.",
         ),
         // The others serve in these.
         ("cut ok ok", Severity::Critical, "Replicas 1 and 2 are down; no call is answered here."),
