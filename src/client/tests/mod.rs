@@ -317,9 +317,12 @@ async fn clones_call_at_the_same_time_once_the_first_request_is_answered() {
 async fn a_call_that_times_out_behind_others_has_sent_nothing() {
     let queues = one_queue().await;
     let replica = TestReplica::start(&queues, Behaviour::Serve).await;
-    let client = client([&replica.endpoint], Duration::from_millis(50));
+    let client = client([&replica.endpoint], TIMEOUT);
     let first = client.inner.names.take().await;
+    // A short timeout would also hold for the last push, which a busy machine can miss.
+    tokio::time::pause();
     let error = client.push(1, 6).await.unwrap_err();
+    tokio::time::resume();
     assert_eq!((error.reason(), error.outcome()), ("NOT_SENT", Outcome::NotExecuted));
     assert_eq!(error.request(), None);
     first.end(Ended::Executed);

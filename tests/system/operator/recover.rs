@@ -312,7 +312,8 @@ async fn what_was_set_aside_in_part_is_read_as_one_log() {
         // A round is at least a segment of work, however long that takes.
         let last = named("log-").pop();
         let grew = (0..600).any(|_| {
-            assert_eq!(run(&load).exit, 0);
+            let ran = run(&load);
+            assert_eq!(ran.exit, 0, "{ran:?}");
             named("log-").pop() != last
         });
         assert!(grew, "the log does not grow");

@@ -32,8 +32,8 @@ impl Replica {
 
     /// A lost disk takes over the first disks of a replica that it has recovered from. A copy brings them, but entries do not.
     pub(super) fn adopt_first_disks(&mut self, disks: Vec<DiskId>, effects: &mut Vec<Effect>) {
-        // On a short disk, the recovery could wait for ever for a snapshot that does not fit.
         let is_list = !disks.is_empty() && disks != [RESTORED];
+        // On a short disk, the recovery could wait for ever for a snapshot that does not fit.
         if is_list && self.origin().is_empty() && !self.disk_is_short() {
             self.own_disk.first_disks = disks;
             // Only a snapshot can give them to a disk that is in use.
