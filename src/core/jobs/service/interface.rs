@@ -4,6 +4,7 @@
 use bytes::Bytes;
 
 use super::calls::admit::Call;
+use super::calls::refills::Refills;
 use super::cluster::Cluster;
 use super::execute::Message;
 use super::space::headroom::Headroom;
@@ -208,6 +209,8 @@ impl Service {
     /// Goes on with the state of a snapshot. Returns the old one.
     pub(crate) fn restore(&mut self, state: ServiceState) -> ServiceState {
         let old = std::mem::replace(&mut self.state, state);
+        // Rates can have changed in what was skipped.
+        self.refills = Refills::default();
         self.look_again();
         self.doubt_state();
         old

@@ -193,10 +193,9 @@ impl Slots {
         }
     }
 
-    pub(in crate::core::jobs::queue) fn count_of(&self, batch: SlotBatch) -> u64 {
-        let mut all = self.batches();
-        all.find(|it| (it.0, it.1) == (batch.is_fraction, batch.until))
-            .map_or(0, |(.., count)| count)
+    /// Whether this rate holds any of these slots. Those of a burst that is only kept do not count.
+    pub(in crate::core::jobs::queue) fn holds(&self, rate: Rate, batch: SlotBatch) -> bool {
+        self.batches_of(rate.has_burst()).any(|it| (it.0, it.1) == (batch.is_fraction, batch.until))
     }
 
     fn batches(&self) -> impl Iterator<Item = (bool, u64, u64)> {

@@ -47,8 +47,8 @@ impl Queues {
     /// Whether any of these slots are still held. Those of a rate with another `time` can only have the same tick by chance.
     pub(crate) fn holds(&self, batch: SlotBatch, time: Duration) -> bool {
         self.queues.get(&batch.queue).is_some_and(|queue| {
-            queue.slots().count_of(batch) > 0
-                && Rate::of_queue(queue.settings()).time_of_slot(batch.is_fraction) == time
+            let rate = Rate::of_queue(queue.settings());
+            queue.slots().holds(rate, batch) && rate.time_of_slot(batch.is_fraction) == time
         })
     }
 

@@ -109,7 +109,7 @@ fn push() -> Operation {
 /// The internal operations that wait to be multicast, as the others will read them.
 fn internal(service: &mut Service) -> Vec<InternalOp> {
     let mut payload = Vec::new();
-    if service.calls.unsent.has_internal() {
+    if service.calls.unsent.least_message().is_some() {
         payload = service.calls.pack(START, LocalSeq(1), usize::MAX, Level::WIDE, false);
     }
     let operations = decode_operations(&payload).expect("replicas read what replicas write");
@@ -359,15 +359,16 @@ fn a_release_goes_by_ticks_while_the_clocks_differ() {
 #[test]
 fn no_refill_is_sent_for_a_slot_that_a_change_of_the_rate_has_discarded() {
     // A job is delivered under the first rate, and one under the last. The number is that of the slots that are refilled.
-    let cases: [(&[(u32, u32)], u64); 4] = [
-        (&[(5, 1), (0, 1), (5, 1)], 1),
-        (&[(1, 2), (0, 1), (1, 2)], 1),
-        (&[(1, 2), (1, 9), (1, 2)], 1),
-        (&[(5, 1), (7, 1)], 2),
+    let cases: [(&[[u32; 3]], u64); 5] = [
+        (&[[5, 1, 0], [0, 1, 0], [5, 1, 0]], 1),
+        (&[[1, 2, 0], [0, 1, 0], [1, 2, 0]], 1),
+        (&[[1, 2, 0], [1, 9, 0], [1, 2, 0]], 1),
+        (&[[3, 4, 2], [1, 2, 0]], 1),
+        (&[[5, 1, 0], [7, 1, 0]], 2),
     ];
-    let set = |&(count, seconds): &(u32, u32)| {
-        let (max_per_period, rate_period) = (Some(count), Some(seconds));
-        let changes = SettingChanges { max_per_period, rate_period, ..Default::default() };
+    let set = |rate: &[u32; 3]| {
+        let [max_per_period, rate_period, burst] = rate.map(Some);
+        let changes = SettingChanges { max_per_period, rate_period, burst, ..Default::default() };
         Operation::new(
             JobOp::Set { queue: "mail".into(), changes, texts: Default::default() },
             None,
