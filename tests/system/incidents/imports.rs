@@ -151,16 +151,16 @@ async fn dead_jobs_run_only_if_asked_and_skipped_ones_are_named() {
 #[tokio::test]
 async fn an_import_into_a_dead_letter_queue_names_the_queue_that_runs_its_letters() {
     let cluster = Cluster::start_with(1, &[QUICK]).await;
-    for line in ["send mail letter", "set mail --dead-queue q"] {
+    for line in ["set q --create", "send mail letter", "set mail --dead-queue q"] {
         said(&cluster, line);
     }
     bury(&client_of(&cluster), "mail", 1, "no").await;
     let input = said(&cluster, "export q").0;
-    for flags in [&[][..], &["--dead"]] {
-        import(&cluster, flags, &input, (0, "import only them into mail, with --dead"));
-    }
+    import(&cluster, &[], &input, (0, "the queue that they came from, such as mail"));
+    import(&cluster, &["--dead"], &input, (0, "purge them here, and import them into mail"));
     let of_another_queue = input.replace(r#""queue":"q""#, r#""queue":"letters""#);
-    assert_eq!(try_import(&cluster, &["--dead", "--restart"], &of_another_queue).2, "");
+    let (_, out, _) = try_import(&cluster, &["--dead", "--restart"], &of_another_queue);
+    assert_eq!(out, "imported 1 job into q\n");
 }
 
 #[tokio::test]

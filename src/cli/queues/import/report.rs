@@ -44,9 +44,13 @@ impl Report {
     }
 
     pub(super) fn print(&self, caller: &Caller, queue: &str, only_dead: bool) -> io::Result<()> {
-        let left_out = match only_dead {
-            true => "left out, because --dead takes only dead jobs",
-            false => "left out as dead: to run those, import the same input with --dead",
+        let source = self.source_of_letters.as_deref().map(named);
+        let left_out = match &source {
+            _ if only_dead => "left out, because --dead takes only dead jobs",
+            None => "left out as dead: to run those, import the same input with --dead",
+            Some(source) => &format!(
+                "left out as dead: to run dead letters, import them with --dead into the queue that they came from, such as {source}"
+            ),
         };
         let mut text = format!("imported {} into {}", jobs(self.imported), named(queue));
         for (count, what) in [
@@ -70,15 +74,12 @@ impl Report {
                 text += &format!("\n{} {what}", jobs(count));
             }
         }
-        caller.done(&text, self)?;
-        if let Some(source) = &self.source_of_letters {
-            tell(&format!(
-                "an import forgets where dead letters came from, so they would stay in {}. \
-                 To run those of {source}, import only them into {source}, with --dead",
-                named(queue),
-                source = named(source)
-            ));
+        if let Some(source) = source.filter(|_| only_dead && self.imported > 0) {
+            text += &format!(
+                "\nno retry takes these dead letters back, because an import forgets their source. To run those of {source}, \
+                 purge them here, and import them into {source}"
+            );
         }
-        Ok(())
+        caller.done(&text, self).map(drop)
     }
 }
