@@ -430,6 +430,18 @@ fn jobs_that_once_failed() {
     }
 }
 
+/// A parent is cancelled, and replaced before it has stopped. No retry runs it.
+#[test]
+fn a_replaced_parent_stays_dead() {
+    World::new(Options::of_flows(202_701_040_130_061), None).run();
+}
+
+/// The only replica's disk takes 5 s for each sync.
+#[test]
+fn workers_finish_on_a_very_slow_disk() {
+    World::new(Options::of_seed(202_701_040_201_700).with_workers(), None).run();
+}
+
 /// A job saves its first long checkpoint at a replica whose file system does not tell its size.
 #[test]
 fn a_first_checkpoint_fits_a_disk_of_unknown_size() {

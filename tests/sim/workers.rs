@@ -352,8 +352,9 @@ impl Workers {
             terms = sqs.vary_work(&mut work, time_of_day);
         }
         let node = random.pick(healed.unwrap_or(&all));
-        // A disk can stay so slow that a sync takes 3 s, and the jobs must still end.
-        let timeout = if self.has_options && healed.is_some() { 15 } else { 3 } * SECOND;
+        // A disk can stay so slow that a sync takes 5 s, and the jobs must still end.
+        let is_patient = healed.is_some() && (self.has_options || self.backlog.is_none());
+        let timeout = if is_patient { 15 } else { 3 } * SECOND;
         Some(self.add(index, node, (work, name, terms), now, (timeout, wait)))
     }
 

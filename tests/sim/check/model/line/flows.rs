@@ -15,9 +15,9 @@ impl Known {
         self.children().map_or(0, |it| it.live)
     }
 
-    /// Makes it a parent, if it is none yet.
+    /// Makes it a parent, if it is none yet. Only that saves it from a later version.
     pub(crate) fn children_mut(&mut self) -> &mut Children {
-        self.is_outdated = false;
+        self.is_outdated &= self.children().is_some();
         self.flow.saved.get_or_insert_default().children.get_or_insert_default()
     }
 
