@@ -436,6 +436,12 @@ fn a_replaced_parent_stays_dead() {
     World::new(Options::of_flows(202_701_040_130_061), None).run();
 }
 
+/// All replicas crash just after the first start, when the level has risen only part of the way.
+#[test]
+fn a_new_cluster_sets_no_limit_before_its_level() {
+    World::new(Options::of_flows(202_701_040_122_607), None).run();
+}
+
 /// The only replica's disk takes 5 s for each sync.
 #[test]
 fn workers_finish_on_a_very_slow_disk() {

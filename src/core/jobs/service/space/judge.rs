@@ -179,8 +179,10 @@ impl Service {
         cluster: &impl Cluster,
         now: Instant,
     ) {
+        // With a limit, a cluster no longer looks new, and its first calls would not wait for the level.
+        let needed = if self.looks_new() { Level::PREVIOUS } else { Level::WIDE };
         if cluster.rank() != Some(0)
-            || self.state.queues.level() < Level::WIDE
+            || self.state.queues.level() < needed
             || now < self.space_usage.next_limit
         {
             return;
