@@ -45,6 +45,7 @@ fn generate_grpc() -> Result<(), Box<dyn Error>> {
     fs::write(out.join("calls.rs"), calls::generate(&compiler.descriptor_pool())?)?;
     tonic_prost_build::configure()
         .build_transport(false)
+        .codec_path("crate::net::codec::SmallCodec")
         // Bodies share the buffers that they come from.
         .bytes(".ftqueue.v1.NewItem.body")
         .bytes(".ftqueue.v1.Item.body")

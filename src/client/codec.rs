@@ -4,13 +4,10 @@ use bytes::{Buf as _, BufMut as _, Bytes};
 use tonic::Status;
 use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 
+use crate::net::codec::small_buffers;
+
 /// Passes encoded messages through.
 pub(super) struct Encoded;
-
-/// Most messages are small, and tonic's default allocates 8 KiB for each.
-fn small_buffers() -> BufferSettings {
-    BufferSettings::new(256, 32 << 10)
-}
 
 impl Codec for Encoded {
     type Encode = Vec<u8>;
