@@ -96,6 +96,22 @@ func TestDeployLeavesAJobToOtherCodeForADay(t *testing.T) {
 	s.isDead(id, "code changed")
 }
 
+func TestAFlowThatWakesAfterDaysStillWaitsForItsTask(t *testing.T) {
+	inBubble(t, func(s *site, _ *proxy) {
+		id := s.send(s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+			return amount.Wait(ctx, job, 100*time.Hour)
+		}), 0)
+		s.drain()
+		time.Sleep(48 * time.Hour)
+		older := s.with(ftqueue.Config{})
+		order := ftqueue.NewTask[number]("order", ftqueue.Queue(s.queue))
+		older.task("other", func(context.Context, *ftqueue.Job, int) (int, error) { return 0, nil })
+		must(amount.Send(s.ctx, s.client, order.ByID(id), 1))
+		older.drain()
+		older.isOffered(id, "has no task")
+	})
+}
+
 func TestStepsResetTheAttemptsAndAShutdownLeavesBeforeTheNextOne(t *testing.T) {
 	onBoth(t, func(s *site) {
 		running, stop := context.WithCancel(s.ctx)

@@ -75,7 +75,7 @@ func (j *Job) unfit(err error) error {
 	return j.misfit(err)
 }
 
-// leave offers the job again for up to a day, which costs no attempt.
+// leave offers the job again, which costs no attempt for as long as nextOffer says so.
 func (j *Job) leave(err error, notBegun bool) error {
 	if delay, ok := j.nextOffer(); ok {
 		return &ending{error: err, delay: new(j.worker.spread(delay)), untried: true, notBegun: notBegun}
@@ -85,7 +85,9 @@ func (j *Job) leave(err error, notBegun bool) error {
 
 // nextOffer returns how soon a job that cannot run yet is tried again, and whether that still costs no attempt.
 func (j *Job) nextOffer() (time.Duration, bool) {
-	return offerAfter(min(time.Since(j.PushTime), time.Since(j.DueTime)))
+	delay, isYoung := offerAfter(min(time.Since(j.PushTime), time.Since(j.DueTime)))
+	// A flow can wake at any age, and nothing tells when it did.
+	return delay, isYoung || len(value(j.Saved).Checkpoint) > 0
 }
 
 func offerAfter(age time.Duration) (time.Duration, bool) {

@@ -235,6 +235,42 @@ def test_a_mismatch_is_final_a_day_after_the_first(ftqueue_fake, deploy, fits_in
     assert ftqueue_fake.run_one(new, order, raise_errors=False).state == ("delayed" if fits_in_between else "dead")
 
 
+@pytest.mark.parametrize("obstacle", ["other code", "full queue"])
+def test_a_flow_that_wakes_after_days_still_waits_at_no_cost(ftqueue_fake, obstacle):
+    app, other = ftqueue.App(defaults="0.6"), ftqueue.App(defaults="0.6")
+    other.task(lambda job: None, name="other")
+    app.client.set_queue("seals", max_items=1)
+    seal = app.task(lambda job: None, name="seal", queue="seals")
+    seal.send()
+
+    @app.task(max_attempts=1)
+    def envelope(job):
+        job.wait_for("signed")
+        job.spawn("seal", [seal.child()])
+
+    id = envelope.send()
+    ftqueue_fake.run_one(app, envelope)
+    ftqueue_fake._store.entries[1].item.push_time.seconds -= 2 * 86_400
+    envelope.signal(id, "signed")
+    for _ in range(2):
+        ftqueue_fake.run(other if obstacle == "other code" else app, queues=["default"], raise_errors=False)
+        job = next(iter(app.client.list_items("default")))
+        assert (job.state, job.attempts) == ("delayed", 0)
+        assert ("has no task" if obstacle == "other code" else "no child fits") in job.last_error
+        app.client.change_items("default", "retry_now", [id])
+
+
+def test_a_child_has_the_arguments_of_its_call(ftqueue_fake):
+    app, query, children = ftqueue.App(defaults="0.6"), {}, []
+    fetch = app.task(lambda job, query: query["page"], name="fetch")
+    report = app.task(lambda job, results: list(results), name="report", keep_result=60)
+    for query["page"] in range(3):
+        children.append(fetch.child(query))
+    id = report.after(children).send()
+    ftqueue_fake.run(app)
+    assert report.result(id) == [0, 1, 2]
+
+
 def test_the_fingerprint_follows_the_sources_and_not_the_imports(tmp_path):
     def fingerprint(more="pass"):
         show = "from ftqueue._flows.fingerprint import fingerprint; print(fingerprint(shop.tasks.work))"

@@ -88,6 +88,29 @@ test("a job waits for code that fits, keeps its timeout meanwhile, and is dead a
   assert.equal((await task.status(id)).state, "dead");
 });
 
+test("a flow that wakes after days still waits for space and for its task, at no cost", async (context) => {
+  const { app, run, job } = faked();
+  const refusal = new CallError("full", "RESOURCE_EXHAUSTED", "QUEUE_AT_LIMIT", "executed", { setting: "max_items" });
+  refuseSaves(app, ({ children }) => Boolean(children?.length) && refusal);
+  const child = app.task("child", () => {});
+  const parent = app.task("parent", async (_, job) => {
+    await job.waitFor("go");
+    await job.spawn("all", child, [{}]);
+  });
+  const id = await parent.send({});
+  await run();
+  const later = Date.now() + 2 * 86_400_000;
+  context.mock.method(Date, "now", () => later);
+  await parent.signal(id, "go", null);
+  for (const error of [/no child fits/, /has no task/]) {
+    await run();
+    const { lastError, attempts } = await job(id);
+    assert.match(lastError, error);
+    assert.equal(attempts, 0);
+    Object.assign(parent, { handler: undefined });
+  }
+});
+
 test("the version of the code follows the project's sources, also those that are not loaded", () => {
   const cwd = scratch();
   const code = new URL("../dist/tasks/code.js", import.meta.url);

@@ -7,6 +7,8 @@ use crate::client::{Job, Release};
 
 /// How long a job waits for a worker that fits, or for space in its children's queue.
 const PATIENCE: Duration = Duration::from_secs(86_400);
+/// From this age on, offers are as far apart as they get.
+const OLDEST_FLOW: Duration = Duration::from_secs(600);
 /// How long a signal waits for a worker that can read it.
 const LONGEST_FOR_SIGNAL: Duration = Duration::from_secs(3_600);
 const LONGEST_FOR_SPACE: Duration = Duration::from_secs(10);
@@ -64,6 +66,25 @@ pub(super) fn pass_on(since: Option<SystemTime>, untried: Release, why: String) 
     }
 }
 
+/// From when its patience counts. A flow can wake at any age, and nothing tells when it did. So it never gets old.
 pub(super) fn first_due(job: &Job) -> Option<SystemTime> {
-    job.due_time().max(job.push_time)
+    let is_flow = job.saved().is_some_and(|saved| !saved.checkpoint.is_empty());
+    job.due_time().max(job.push_time).max(is_flow.then(|| SystemTime::now() - OLDEST_FLOW))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::net::proto::{Item, Saved};
+
+    #[test]
+    fn after_two_days_only_a_job_with_a_checkpoint_still_waits() {
+        let offer = |checkpoint: &[u8]| {
+            let push_time = Some((SystemTime::now() - 2 * PATIENCE).into());
+            let saved = Some(Saved { checkpoint: checkpoint.to_vec(), ..Saved::default() });
+            next_offer(first_due(&Item { push_time, saved, ..Item::default() }.into()))
+        };
+        assert_eq!(offer(b""), None);
+        assert_eq!(offer(b"{}"), Some(Duration::from_secs(60)));
+    }
 }

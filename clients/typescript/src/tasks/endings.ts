@@ -48,8 +48,9 @@ export class Misfit extends Error {
 }
 
 /** How soon a job that cannot run yet is tried again. After a day there is no such delay: its attempts count. */
-export function nextOffer({ pushTime, dueTime }: Item): number | undefined {
-  return offerAfter(Math.max(Number(pushTime ?? 0), Number(dueTime ?? 0)));
+export function nextOffer({ pushTime, dueTime, saved }: Item): number | undefined {
+  // A flow can wake at any age, and nothing tells when it did.
+  return offerAfter(Math.max(Number(pushTime ?? 0), Number(dueTime ?? 0))) ?? (saved?.checkpoint?.length ? MINUTE : undefined);
 }
 
 export function offerAfter(since: number): number | undefined {

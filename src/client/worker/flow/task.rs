@@ -34,7 +34,7 @@ impl Job {
     }
 
     /// What a worker returns if it lacks this job's task. During a deploy another worker can have it, so this costs no attempt
-    /// for a day.
+    /// for a day. If the job has a checkpoint, it never does.
     pub fn unknown_task(&self) -> Release {
         self.pass_on(format!("this worker has no task '{}'", self.task().unwrap_or_default()))
     }

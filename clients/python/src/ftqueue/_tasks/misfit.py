@@ -53,7 +53,8 @@ def next_offer(item: Item) -> float | None:
     """In how many seconds a job that cannot run yet is tried again. None if its attempts must count by now."""
     times = [time for time in (item.push_time, item.due_time) if time]
     age = (datetime.now(UTC) - max(times)).total_seconds() if times else _PATIENCE
-    return offer_after(age)
+    # A flow can wake at any age, and nothing tells when it did.
+    return offer_after(age) or (_LONGEST if item.saved and item.saved.checkpoint else None)
 
 
 def offer_after(age: float) -> float | None:
