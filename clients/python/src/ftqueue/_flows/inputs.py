@@ -27,7 +27,7 @@ class Child(NamedTuple):
 
     @classmethod
     def of(cls, new: NewChild[Any]) -> "Child":
-        return cls(new._task.queue, new._task.name, new._task._item(new._args, new._kwargs), new)
+        return cls(new._task.queue, new._task.name, new._item or new._task._item(new._args, new._kwargs), new)
 
 
 class Input:
