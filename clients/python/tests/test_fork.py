@@ -62,3 +62,25 @@ waiting.join()
     )
     without_support = os.environ | {"GRPC_ENABLE_FORK_SUPPORT": "0"}
     assert "FORK_SUPPORT is off" in python(FORKING + "in_child(client.status)", env=without_support)
+
+
+def test_sigterm_ends_a_process_that_a_job_has_just_forked(client):
+    """As `multiprocessing.Pool` does at the end of its block."""
+    program = """
+import os, signal, time, ftqueue
+app = ftqueue.App()
+
+@app.task(max_attempts=1)
+def forks(job):
+    for _ in range(200):
+        if not (child := os.fork()):
+            time.sleep(20)
+            os._exit(0)
+        os.kill(child, signal.SIGTERM)
+        assert os.waitpid(child, 0)[1] == signal.SIGTERM
+    print(signal.pthread_sigmask(signal.SIG_BLOCK, []))
+
+forks.send()
+app.run(until_empty=True)
+"""
+    assert python(program) == "set()\n"

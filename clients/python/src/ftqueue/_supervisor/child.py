@@ -16,7 +16,7 @@ import traceback
 from collections.abc import Callable
 
 from .._plain import family
-from .._tasks import helpers, offshoots, remains, sockets
+from .._tasks import helpers, offshoots, remains, sockets, stop_signals
 from .._tasks.app import App
 from .._tasks.call import Call
 from .._tasks.job import Job
@@ -172,15 +172,14 @@ class _Child:
         process = os.getpid()
 
         def handle(number: int, _: object) -> None:
-            # A process that a job has forked inherits this handler.
+            # In a fork, the application's own handler can call this one.
             if os.getpid() != process:
                 signal.signal(number, signal.SIG_DFL)
                 signal.raise_signal(number)
             with contextlib.suppress(RuntimeError):
                 loop.call_soon_threadsafe(self._channel.send, Leave())
 
-        for number in (signal.SIGTERM, signal.SIGINT):
-            signal.signal(number, handle)
+        stop_signals.install(handle)
 
     def _read(self) -> None:
         loop = asyncio.get_running_loop()

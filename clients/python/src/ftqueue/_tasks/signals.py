@@ -9,6 +9,7 @@ import threading
 import time
 from collections.abc import Iterator
 
+from . import stop_signals
 from .worker import Worker
 
 # Seconds after a signal in which further ones do not count.
@@ -44,14 +45,14 @@ def handle_signals(worker: Worker) -> Iterator[list[int]]:
         if os.getpid() == process and not echoes.counts():
             return
         received.append(number)
-        # A job may block the event loop. And a process that a job has forked inherits this handler.
+        # A job may block the event loop. And in a fork, the application's own handler can call this one.
         if len(received) > 2 or os.getpid() != process:
             signal.signal(number, signal.SIG_DFL)
             signal.raise_signal(number)
         loop.call_soon_threadsafe(worker.drain if len(received) == 1 else worker.abort)
 
     is_main = threading.current_thread() is threading.main_thread()
-    before = {number: signal.signal(number, handle) for number in (signal.SIGTERM, signal.SIGINT) if is_main}
+    before = stop_signals.install(handle) if is_main else {}
     try:
         yield received
     finally:
