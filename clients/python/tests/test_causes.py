@@ -5,6 +5,7 @@ import contextlib
 import fcntl
 import json
 import threading
+import traceback
 
 import pytest
 from support import TIMEOUT, Fake, Refusal, counts, forward, until
@@ -12,6 +13,7 @@ from test_tasks import work_during
 
 import ftqueue
 from ftqueue._tasks import local
+from ftqueue._tasks.causes import describe
 from ftqueue.testing import Cluster
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
@@ -189,3 +191,13 @@ def test_without_a_supervisor_an_attempt_waits_for_the_thread_of_the_one_before(
 
     slow.send()
     work_during(app, scenario)
+
+
+def test_a_chain_of_a_thousand_errors_is_read_only_once(monkeypatch):
+    """Each error that Python formats reads the rest of the chain again. That blocked a worker for half a minute."""
+    error, formatted, real = KeyError("root"), [], traceback.format_exception_only
+    for _ in range(1000):
+        error, error.__context__ = ConnectionError("refused"), error
+    monkeypatch.setattr(traceback, "format_exception_only", lambda each: formatted.append(each) or real(each))
+    assert describe(error) == "ConnectionError: refused; while handling KeyError: 'root'"
+    assert len(formatted) == 1

@@ -15,6 +15,8 @@ from .job import FlowError, JobStopped, Reject, Retry, Snooze
 _ROOM = 1000
 _FRAME_ROOM = 250
 _MOST_SHOWN = 8
+# Python reads all causes of each exception that it formats. So a job that retries by recursion would block its worker for long.
+_MOST_FORMATTED = 50
 # These are decisions, not faults, so their reason says all.
 _CHOSEN = (Retry, Reject, JobStopped)
 _STANDARD = (sysconfig.get_path("stdlib") + os.sep, "<frozen ")
@@ -42,7 +44,7 @@ def describe(error: BaseException) -> str:
     related = list(_related(error))
     texts: dict[str, str] = {}
     for link, each in related:
-        texts.setdefault(_text(each), link)
+        texts.setdefault(_text(each, is_one_of_many=len(related) > _MOST_FORMATTED), link)
     parts = [link + text for text, link in texts.items()]
     if len(parts) > _MOST_SHOWN:
         # The root cause is the last.
@@ -86,12 +88,14 @@ def _related(error: BaseException, *, hidden: bool = False) -> Iterator[tuple[st
             rest += [("; with ", inner) for inner in reversed(each.exceptions)]
 
 
-def _text(error: BaseException) -> str:
+def _text(error: BaseException, *, is_one_of_many: bool = False) -> str:
     with contextlib.suppress(Exception):
         if isinstance(error, Snooze):
             return f"snoozed: {error}".removesuffix(": ")
         if isinstance(error, (*_CHOSEN, FlowError)):
             return str(error) or type(error).__name__
+        if is_one_of_many and (error.__cause__ is not None or error.__context__ is not None):
+            return f"{type(error).__name__}: {error}".removesuffix(": ")
         return "".join(traceback.format_exception_only(error)).strip()
     return type(error).__name__
 
