@@ -24,6 +24,21 @@ onBoth("a sender's mistakes have their cures", async (app) => {
   assert.throws(() => app.task("other", { topics: ["order.paid"] }), /give each task its own queue/);
 });
 
+test("a generator is no handler, because its body would never run", () => {
+  const { app } = newApp();
+  assert.throws(() => app.task("plain", function* () {}), /'plain' cannot be a generator/);
+  assert.throws(() => app.task("async", async function* () {}), /'async' cannot be a generator/);
+  assert.throws(() => app.task("handled", () => {}, { onFailure: async function* () {} }), /cannot be a generator/);
+});
+
+onBoth("an error that cannot be read fails only its job", async (app, run) => {
+  const unreadable = Object.defineProperty(new Error(), "message", { get: assert.fail });
+  const task = app.task("task", () => Promise.reject(unreadable), { maxAttempts: 1 });
+  const id = await task.send({});
+  await run();
+  assert.match((await task.status(id)).error ?? "", /its error cannot be read/);
+});
+
 onBoth("a job's mistakes have their cures", async (app, run) => {
   const other = app.task<object>("other");
   const child = app.task("child", () => "x".repeat(70_000));

@@ -92,6 +92,9 @@ export class Task<A extends object, R = void> {
   /** Sets the functions, so that senders need not import them. */
   handle(handler: Handler<A, R>, { onFailure = this.options.onFailure }: { onFailure?: FailureHandler<A> } = {}): this {
     if (this.handler) throw new TypeError(`the task '${this.name}' has a handler already`);
+    // Its body would never run, and its jobs would count as done.
+    if ([handler, onFailure].some((each) => /GeneratorFunction]$/.test(Object.prototype.toString.call(each))))
+      throw new TypeError(`a handler of the task '${this.name}' cannot be a generator`);
     if (onFailure) {
       if (Buffer.byteLength(this.name + ON_FAILURE) > 100)
         throw new RangeError("with onFailure, a task's name can have 89 bytes");

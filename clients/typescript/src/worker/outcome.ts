@@ -87,6 +87,16 @@ export function traceback(thrown: unknown): string {
   return causes(thrown).map(whole).join("\nCaused by: ");
 }
 
+/** The error, or a stand-in if a getter of it throws. That would end the worker. */
+export function readable(thrown: unknown): unknown {
+  try {
+    describe(thrown);
+    return thrown;
+  } catch {
+    return new Error("its error cannot be read, because a getter of that throws");
+  }
+}
+
 function summary(error: unknown): string {
   if (error instanceof Stop || error instanceof Misfit || error instanceof Reject) return error.message;
   return error instanceof Error || types.isNativeError(error) ? `${error.name}: ${error.message}` : inspect(error);

@@ -15,7 +15,7 @@ import { Declarer } from "./declarer.js";
 import { Keeper } from "./keeper.js";
 import { Leftovers, outliveReaders } from "./leftovers.js";
 import { DONE, NOT_BEGUN, now, ONCE, RUNNING } from "./marks.js";
-import { isFault, judge, STILL_RUNS, traceback } from "./outcome.js";
+import { isFault, judge, readable, STILL_RUNS, traceback } from "./outcome.js";
 import { Pace } from "./pace.js";
 import { Settler } from "./settler.js";
 import { onSignals } from "./signals.js";
@@ -384,7 +384,8 @@ export class Worker {
       return this.#giveBack([attempt]);
     try {
       await this.#finish(attempt);
-    } catch (thrown) {
+    } catch (caught) {
+      const thrown = readable(caught);
       const isLost = attempt.hasFlow && causes(thrown).some((cause) => is(cause, "LEASE_LOST"));
       const error = attempt.stopped ?? (isLost ? new Stop("lost") : thrown);
       if (!(error instanceof Wait)) this.onError?.(error);
