@@ -149,6 +149,15 @@ fn stands_still(cluster: &Cluster<'_>, troubles: &Troubles) -> Finding {
              that fails, see 'ftqueue recover --help'.",
         );
     }
+    // A single replica that differs can make all others say so of themselves, until they have formed a view without it.
+    if troubles.count(Trouble::Diverged) >= majority {
+        return critical(
+            "The replicas have different operations; no call is answered",
+            "Any of them can be the one that differs, so change none yet. A majority that agrees begins by itself within a \
+             minute. If none does, see 'ftqueue recover --help'.",
+        )
+        .and([AFTER_A_RESTORE]);
+    }
     let needed = majority.saturating_sub(able);
     let remedy = troubles.remedy().map(|(remedy, helps)| match needed {
         1 if helps > 1 => format!("{remedy}: one is enough."),

@@ -347,6 +347,13 @@ fn a_cluster_that_stands_still_with_other_operations_may_be_restored_unevenly() 
 }
 
 #[test]
+fn a_majority_is_not_named_as_the_replicas_that_differ() {
+    let told = verdict(&cluster("ok diverged diverged"));
+    assert!(told.starts_with("The replicas have different operations"), "{told}");
+    assert!(verdict(&cluster("ok down diverged")).contains("replica 2 has operations"));
+}
+
+#[test]
 fn another_address_is_named_only_if_its_replica_does_not_get_in() {
     for (words, is_named) in [("ok ok behind", true), ("ok ok cut", true), ("ok ok ok", false)] {
         let mut answers = cluster(words);
