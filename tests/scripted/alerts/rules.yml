@@ -296,6 +296,20 @@ tests:
           - {labels: '{alertname="FTQueueCertificateExpires"}', value: 1}
           - {labels: '{alertname="FTQueueClientCaExpires"}', value: 1}
 
+  - name: a certificate has expired, so its replica can no longer be scraped
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x2 0+0x20}
+      - {series: 'ftqueue_certificate_expiry_timestamp_seconds{job="ftqueue", instance="q0"}', values: 150 150 150 stale}
+      # This one was renewed, and its replica has another address now.
+      - {series: 'up{job="ftqueue", instance="q1"}', values: 1 1 1 stale}
+      - {series: 'ftqueue_certificate_expiry_timestamp_seconds{job="ftqueue", instance="q1"}', values: 150 150 150 stale}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="FTQueueCertificateExpires", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{instance="q0"}', value: 1}
+
   - name: a file cannot be read
     interval: 1m
     input_series:

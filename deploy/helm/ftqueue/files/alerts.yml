@@ -221,7 +221,10 @@ groups:
           summary: "one call in a hundred takes more than {{ $value | humanizeDuration }}"
           runbook: docs/operations/unavailable.md#calls-are-slow
       - alert: FTQueueCertificateExpires
-        expr: ftqueue_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        # Once it has expired, scrapes over TLS fail, and the metric is gone.
+        expr: >
+          ftqueue_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+          or (last_over_time(ftqueue_certificate_expiry_timestamp_seconds[7d]) - time() < 0 and on (job, instance) up == 0)
         labels:
           severity: warning
         annotations:
