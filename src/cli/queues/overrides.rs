@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::options::format_length;
 use super::rate::Rate;
-use super::{named, tell};
+use super::{Caller, named, tell};
 use crate::cli::output::paste::quoted_visibly;
 use crate::client::{CallError, Client, Policy, QueueInfo, QueueUpdate};
 use crate::model::text::shown;
@@ -160,6 +160,13 @@ pub(super) fn warn_if_hidden(queue: &QueueInfo, changed: &[&str]) -> bool {
         ));
     }
     !hidden.is_empty()
+}
+
+/// An override takes memory, and a plain setting of a queue in use mostly none. So the cure for a full memory can fit only without it.
+pub(super) fn tell_if_without_room(caller: &Caller, is_override: bool, error: &CallError) {
+    if is_override && error.reason() == "ITEMS_FULL" && !caller.json {
+        tell("  or       leave out --override, which takes memory, and add it once there is room");
+    }
 }
 
 /// A setting has one override, so a pause on top of that of a restore ends with it.

@@ -166,6 +166,7 @@ pub(super) async fn set(arguments: SetArguments) -> io::Result<Exit> {
             if error.reason() == "QUEUE_NOT_FOUND" && !caller.json {
                 tell("  or       create the queue with --create");
             }
+            overrides::tell_if_without_room(&caller, overrides.is_override, &error);
             Ok(exit)
         }
     }
@@ -297,6 +298,10 @@ async fn set_paused(target: &TargetArguments, paused: bool, is_override: bool) -
             let text = format!("{done} {name}: {ready} ready, {leased} leased");
             caller.done(&text, &QueueRecord::from(&queue))
         }
-        Err(error) => names::failed(&caller, verb, name, &error).await,
+        Err(error) => {
+            let exit = names::failed(&caller, verb, name, &error).await?;
+            overrides::tell_if_without_room(&caller, is_override, &error);
+            Ok(exit)
+        }
     }
 }
