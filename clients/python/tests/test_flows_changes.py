@@ -269,6 +269,21 @@ def test_a_child_has_the_arguments_of_its_call(ftqueue_fake):
     id = report.after(children).send()
     ftqueue_fake.run(app)
     assert report.result(id) == [0, 1, 2]
+    for query["page"] in (object(), 3):
+        children.append(fetch.child(query))
+    with pytest.raises(TypeError, match="cannot send fetch"):
+        report.after(children)
+
+
+def test_a_checkpoint_of_another_format_is_final_after_a_day(ftqueue_fake):
+    app, order = release("a")
+    order.send()
+    ftqueue_fake.run(app)
+    item = ftqueue_fake._store.entries[0].item
+    item.saved.checkpoint = b"offset=17"
+    assert ftqueue_fake.run_one(app, order).state == "delayed"
+    item.push_time.seconds -= 86_400
+    assert ftqueue_fake.run_one(app, order, raise_errors=False).state == "dead"
 
 
 def test_the_fingerprint_follows_the_sources_and_not_the_imports(tmp_path):

@@ -111,6 +111,20 @@ test("a flow that wakes after days still waits for space and for its task, at no
   }
 });
 
+test("a checkpoint of another format costs attempts after a day", async (context) => {
+  const { app, run, job, queue } = faked();
+  const id = await app.task("task", () => {}).send({});
+  const { items } = await app.client.call("Receive", { queues: [queue] });
+  const checkpoint = new TextEncoder().encode("offset=17");
+  await app.client.call("Save", { lease: items[0]?.lease, version: 1n, checkpoint, wait: 0n });
+  await run();
+  assert.equal((await job(id)).attempts, 0);
+  const later = Date.now() + 2 * 86_400_000;
+  context.mock.method(Date, "now", () => later);
+  await run();
+  assert.ok((await job(id)).attempts > 0);
+});
+
 test("the version of the code follows the project's sources, also those that are not loaded", () => {
   const cwd = scratch();
   const code = new URL("../dist/tasks/code.js", import.meta.url);

@@ -46,10 +46,11 @@ export interface Checkpoint {
   mismatch?: number;
 }
 
-export function readCheckpoint(data?: Uint8Array): Checkpoint {
+/** If it has another format, its job is offered again after `delay`. Without one, the attempt counts. */
+export function readCheckpoint(data?: Uint8Array, delay = 0): Checkpoint {
   if (!data?.length) return { log: [] };
   const { flow, log, spare, code, mismatch } = readObject(data) ?? {};
-  if (flow !== 1 || !isLog(log)) throw new Misfit(`${OTHER_CODE}code changed: the checkpoint has another format`);
+  if (flow !== 1 || !isLog(log)) throw new Misfit(`${OTHER_CODE}code changed: the checkpoint has another format`, { delay });
   return {
     log,
     spare: isLog(spare) ? spare : undefined,

@@ -35,7 +35,7 @@ export class Reject extends Error {
 
 /** This worker's code cannot run the job, but that of another release may. */
 export class Misfit extends Error {
-  /** In milliseconds. By default it follows from the job's age. */
+  /** In milliseconds. By default it follows from the job's age. With 0, the attempt counts. */
   readonly delay?: number;
   /** Begins the job's last error for as long as it costs no attempt. */
   readonly lead: string;
@@ -47,10 +47,14 @@ export class Misfit extends Error {
   }
 }
 
-/** How soon a job that cannot run yet is tried again. After a day there is no such delay: its attempts count. */
-export function nextOffer({ pushTime, dueTime, saved }: Item): number | undefined {
+/** How soon a job that cannot run yet is tried again. There is no such delay if its attempts must count by now. */
+export function nextOffer(item: Item): number | undefined {
   // A flow can wake at any age, and nothing tells when it did.
-  return offerAfter(Math.max(Number(pushTime ?? 0), Number(dueTime ?? 0))) ?? (saved?.checkpoint?.length ? MINUTE : undefined);
+  return offerAfter(firstDue(item)) ?? (item.saved?.checkpoint?.length ? MINUTE : undefined);
+}
+
+export function firstDue({ pushTime, dueTime }: Item): number {
+  return Math.max(Number(pushTime ?? 0), Number(dueTime ?? 0));
 }
 
 export function offerAfter(since: number): number | undefined {

@@ -6,7 +6,7 @@ import type { Item, SaveRequest } from "../generated/api.js";
 import { MINUTE } from "../time.js";
 import { type Checkpoint, type Entry, OTHER_CODE, readCheckpoint, title, writeCheckpoint } from "./checkpoint.js";
 import { codeVersion } from "./code.js";
-import { isWait, Misfit, nextOffer, nextTurn, offerAfter, Reject, refused, Snooze, Wait } from "./endings.js";
+import { firstDue, isWait, Misfit, nextOffer, nextTurn, offerAfter, Reject, refused, Snooze, Wait } from "./endings.js";
 import { MAX_SAVED } from "./items.js";
 import type { Registry } from "./registry.js";
 import { Saver } from "./saver.js";
@@ -55,7 +55,7 @@ export class Log {
     readonly host: Host,
   ) {
     this.saver = new Saver(app.client, host.item, host.signal, (call) => host.untimed(call));
-    this.#saved = readCheckpoint(host.item.saved?.checkpoint);
+    this.#saved = readCheckpoint(host.item.saved?.checkpoint, offerAfter(firstDue(host.item)));
     // A retry waits again. With the saved timeout, the job would only die again, and fire its failure handler twice.
     if (hasDiedOf(this.#saved.log.at(-1), host.item)) this.#saved.log.pop();
     this.#needed = Math.min(Number(/no space for a checkpoint of (\d+) bytes/.exec(host.item.lastError)?.[1] ?? 0), MAX_SAVED);

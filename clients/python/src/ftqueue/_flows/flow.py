@@ -13,7 +13,7 @@ from .._tasks import outcome
 from .._tasks.arguments import ReturnCodec
 from .._tasks.causes import leaves
 from .._tasks.job import FlowError, Job, JobStopped, Snooze
-from .._tasks.misfit import OTHER_CODE, next_offer, offer_after
+from .._tasks.misfit import OTHER_CODE, age_of, next_offer, offer_after
 from .._tasks.signature import check_ran
 from .._tasks.task import Task
 from ..errors import Denied, Error, Full, InvalidRequest, LeaseLost
@@ -141,7 +141,7 @@ class Flow:
         if isinstance(error, UnfitResult) or (isinstance(error, Mismatch) and not self._log.is_own):
             item, since = self._job.item, self._log.mismatch
             marked = None if since else self._log.with_mismatch(item.saved.wait_for if item.saved else None)
-            if delay := offer_after(time.time() - since) if since else offer_after(0) if marked else next_offer(item):
+            if delay := offer_after(time.time() - since if since else 0 if marked else age_of(item)):
                 self._await_other_code(str(error), delay, marked or b"")
         # Its last error begins with the name of the class.
         self._end(FlowError(*error.args).with_traceback(error.__traceback__) if isinstance(error, Mismatch) else error)

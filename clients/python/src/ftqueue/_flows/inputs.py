@@ -27,7 +27,9 @@ class Child(NamedTuple):
 
     @classmethod
     def of(cls, new: NewChild[Any]) -> "Child":
-        return cls(new._task.queue, new._task.name, new._item or new._task._item(new._args, new._kwargs), new)
+        if isinstance(new._item, str):
+            raise TypeError(new._item)
+        return cls(new._task.queue, new._task.name, new._item, new)
 
 
 class Input:

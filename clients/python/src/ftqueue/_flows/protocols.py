@@ -1,6 +1,5 @@
 """What `Job` needs of a task and of a flow, which both need `Job`."""
 
-import contextlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Generic, Protocol, TypeVar
@@ -32,13 +31,15 @@ class NewChild(Generic[R_co]):
     _task: Spawnable
     _args: tuple[Any, ...]
     _kwargs: Mapping[str, Any]
-    # None if the arguments do not fit. The call that takes the child then says so.
-    _item: NewItem | None = field(default=None, init=False, repr=False, compare=False)
+    # Or else why the arguments do not fit. The call that takes the child raises that.
+    _item: NewItem | str = field(init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
         # At once, because a loop can change one dict or list for the next child.
-        with contextlib.suppress(TypeError):
+        try:
             object.__setattr__(self, "_item", self._task._item(self._args, self._kwargs))
+        except TypeError as error:
+            object.__setattr__(self, "_item", str(error))
 
 
 @dataclass(frozen=True, slots=True)

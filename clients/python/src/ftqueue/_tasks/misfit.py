@@ -51,10 +51,14 @@ def misfit(item: Item, error: Exception, lead: str = "") -> Exception:
 
 def next_offer(item: Item) -> float | None:
     """In how many seconds a job that cannot run yet is tried again. None if its attempts must count by now."""
-    times = [time for time in (item.push_time, item.due_time) if time]
-    age = (datetime.now(UTC) - max(times)).total_seconds() if times else _PATIENCE
     # A flow can wake at any age, and nothing tells when it did.
-    return offer_after(age) or (_LONGEST if item.saved and item.saved.checkpoint else None)
+    return offer_after(age_of(item)) or (_LONGEST if item.saved and item.saved.checkpoint else None)
+
+
+def age_of(item: Item) -> float:
+    """The seconds since it was first due."""
+    times = [time for time in (item.push_time, item.due_time) if time]
+    return (datetime.now(UTC) - max(times)).total_seconds() if times else _PATIENCE
 
 
 def offer_after(age: float) -> float | None:
