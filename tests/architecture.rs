@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 const LAYERS: &[(&str, &[&str])] = &[
     ("", &["lib main", "cli", "server client", "core net", "model", "test_tools"]),
     ("server::", &["metrics", "api", "monitor console", "runtime", "callers journal"]),
-    ("net::", &["calls", "proto tls", "tasks watched"]),
+    ("net::", &["calls", "proto tls", "codec tasks watched"]),
     (
         "core::",
         &[
