@@ -71,7 +71,7 @@ def test_refused_parents_return_far_enough_apart_for_children_to_run(monkeypatch
     # All runs began together, and one ends every 0.1 s.
     ends = (number / 10 for number in range(1, 1001))
     monkeypatch.setattr(pause, "time", SimpleNamespace(monotonic=lambda: 0.0, process_time=ends.__next__))
-    item = SimpleNamespace(push_time=None, due_time=None)
+    item = SimpleNamespace(push_time=None, due_time=None, saved=None)
     delays = [pause.snooze_for_turn(item, "no child fits", began=0.0).delay for _ in range(1000)]
     assert delays[0] == 10 and delays[499] == pytest.approx(250) and max(delays) == 300
 
