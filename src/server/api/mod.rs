@@ -180,6 +180,9 @@ pub(crate) async fn serve(
     }
     let stop = Box::pin(async {
         stop.await;
+        // A caller that is sent away connects again at once. A port that was still open would take its call and never read it,
+        // and the caller could not know that it was not executed.
+        permits.close_ports().await;
         tell.send_replace(true);
     });
     run(http_2, capacity, http::grpc_port::beside(service, connect), stop).await?;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::task::coop;
 use tokio::time::{Instant, Sleep, sleep, sleep_until, timeout_at};
 use tokio_stream::StreamExt as _;
@@ -50,11 +50,20 @@ const HINT_EVERY: Duration = Duration::from_secs(60);
 pub(in crate::server::api) struct Permits {
     free: Arc<Semaphore>,
     shares: Shares,
+    /// Each open port has a receiver.
+    ports: watch::Sender<()>,
 }
 
 impl Permits {
     pub(in crate::server::api) fn of(shares: Shares) -> Self {
-        Self { free: Arc::new(Semaphore::new(shares.most_connections() + CLOSING)), shares }
+        let free = Arc::new(Semaphore::new(shares.most_connections() + CLOSING));
+        Self { free, shares, ports: watch::Sender::new(()) }
+    }
+
+    /// Returns once all ports refuse new connections. Those that are open stay.
+    pub(in crate::server::api) async fn close_ports(&self) {
+        self.ports.send_replace(());
+        self.ports.closed().await;
     }
 
     /// So many seats, and one guest.
@@ -112,10 +121,12 @@ fn accept_within(
     permits: Permits,
 ) -> Incoming {
     let (ready, incoming) = mpsc::unbounded_channel();
+    let mut told_to_close = permits.ports.subscribe();
     tasks::spawn(async move {
         loop {
             let (stream, peer, permit) = tokio::select! {
-                () = ready.closed() => return,
+                () = ready.closed() => break,
+                Ok(()) = told_to_close.changed() => break,
                 admitted = admit(&listener, &permits.free) => admitted,
             };
             let (presence, is_crowded) = (permits.shares.enter(peer), permits.shares.is_crowded());
@@ -128,6 +139,8 @@ fn accept_within(
                 }
             });
         }
+        // In this order, because `close_ports` waits for the receiver.
+        drop((listener, told_to_close));
     });
     incoming.into()
 }
@@ -380,6 +393,21 @@ mod tests {
             }
         }
         assert!(tokio::time::timeout(SOON, first.read_u8()).await.is_err());
+    }
+
+    #[tokio::test]
+    async fn a_closed_port_refuses_at_once_and_keeps_its_connections() {
+        let ((listener, address), permits) = (bind().await, Permits::up_to(9));
+        let mut connections = accept(listener, Protocol::Grpc, Arc::default(), permits.clone());
+        let mut caller = TcpStream::connect(address).await.unwrap();
+        let mut connection = connections.next().await.unwrap().unwrap();
+
+        permits.close_ports().await;
+        // This blocks, so no task can close the port meanwhile.
+        let refused = std::net::TcpStream::connect(address).unwrap_err();
+        assert_eq!(refused.kind(), io::ErrorKind::ConnectionRefused);
+        caller.write_u8(7).await.unwrap();
+        assert_eq!(connection.read_u8().await.unwrap(), 7);
     }
 
     #[tokio::test]
