@@ -8,6 +8,7 @@ import fcntl
 import functools
 import hashlib
 import logging
+import multiprocessing
 import os
 import queue
 import re
@@ -138,6 +139,17 @@ def own_pool(job):
 async def async_own_pool(job):
     with ProcessPoolExecutor(1) as pool:
         await asyncio.get_running_loop().run_in_executor(pool, time.sleep, 600)
+
+
+def render(page):
+    note("page", page)
+    time.sleep(600 if page else 0)
+
+
+@app.task
+def pages(job, per_process):
+    with multiprocessing.Pool(1, maxtasksperchild=per_process) as pool:
+        pool.map(render, range(8), chunksize=1)
 
 
 @app.task

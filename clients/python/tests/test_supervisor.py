@@ -102,6 +102,17 @@ def test_a_time_limit_ends_the_process_pool_that_a_job_has_made_for_itself(site,
     assert site.noted("neighbour") == [1]
 
 
+@pytest.mark.parametrize("per_process", [None, 1])
+def test_the_multiprocessing_pool_of_a_cancelled_job_begins_no_more_work(site, per_process):
+    job = site.send("pages", per_process=per_process)
+    with site.worker("--kill-after", "1"):
+        until(lambda: site.noted("page") == [0, 1])
+        site.client.change_items("default", "cancel", [job])
+        until(lambda: len(site.noted("import")) == 2)
+        assert "this ends too" in site.log()
+    assert site.noted("page") == [0, 1]
+
+
 @pytest.mark.parametrize("is_weak", [False, True])
 def test_a_cancel_spares_a_process_pool_that_the_job_has_cached(site, is_weak):
     maker = site.send("in_cached_pool", is_weak=is_weak)

@@ -7,6 +7,7 @@ import asyncio
 import concurrent.futures
 import contextvars
 import functools
+import multiprocessing.pool
 import multiprocessing.process
 import subprocess
 import sys
@@ -137,6 +138,7 @@ def follow_all() -> None:
     _follow(subprocess.Popen, "__init__", _open_process)
     _follow(multiprocessing.process.BaseProcess, "start", _start_process)
     _follow(concurrent.futures.ProcessPoolExecutor, "__init__", _make_pool)
+    _follow(multiprocessing.pool.Pool, "__init__", _make_pool)
 
 
 def _follow(owner: type, name: str, in_job: Callable[..., object]) -> None:
@@ -174,7 +176,8 @@ def _submit_to_process(offshoots: Offshoots, submit: Any, pool: Any, /, *args: o
 
 def _make_pool(offshoots: Offshoots, make: Any, pool: Any, /, *args: object, **kwargs: object) -> None:
     make(pool, *args, **kwargs)
-    offshoots._pools.add(pool)
+    if not isinstance(pool, multiprocessing.pool.ThreadPool):
+        offshoots._pools.add(pool)
 
 
 def _create_task(offshoots: Offshoots, create: Any, loop: object, /, coro: object, **kwargs: object) -> object:

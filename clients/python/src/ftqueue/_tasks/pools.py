@@ -5,6 +5,7 @@ import functools
 import sys
 import weakref
 from concurrent.futures import Future, InvalidStateError, ProcessPoolExecutor
+from multiprocessing.pool import Pool
 from typing import Any
 
 from .helpers import is_held_by_app
@@ -12,15 +13,15 @@ from .helpers import is_held_by_app
 # The search for what holds a pool blocks the event loop.
 _MOST = 8
 # The lease of the job that has made each pool, until another job uses it.
-_only_users = weakref.WeakKeyDictionary[ProcessPoolExecutor, int]()
+_only_users = weakref.WeakKeyDictionary[ProcessPoolExecutor | Pool, int]()
 
 
 class Pools:
     def __init__(self, lease: int) -> None:
         self._lease = lease
-        self._made: set[weakref.ref[ProcessPoolExecutor]] = set()
+        self._made: set[weakref.ref[ProcessPoolExecutor | Pool]] = set()
 
-    def add(self, pool: ProcessPoolExecutor) -> None:
+    def add(self, pool: ProcessPoolExecutor | Pool) -> None:
         _only_users[pool] = self._lease
         self._made.add(weakref.ref(pool, self._made.discard))
 
@@ -33,13 +34,24 @@ class Pools:
         found: list[object] = []
         for reference in list(self._made.copy())[:_MOST]:
             pool = reference()
-            if pool and pool in _only_users and (processes := pool._processes) and not is_held_by_app(pool):
-                found += dict(processes).values()
-                if sys.version_info < (3, 12):
-                    # There, a pool that breaks with a cancelled call never fails its other calls.
-                    for item in dict(pool._pending_work_items).values():
-                        vars(item.future)["set_exception"] = functools.partial(_fail_unless_cancelled, item.future)
+            if pool and pool in _only_users and (processes := _processes(pool)) and not is_held_by_app(pool):
+                found += processes
+                _prepare_for_end(pool)
         return found
+
+
+def _processes(pool: Any) -> list[object]:
+    return list(vars(pool)["_pool"] if isinstance(pool, Pool) else dict(pool._processes or {}).values())
+
+
+def _prepare_for_end(pool: Any) -> None:
+    if isinstance(pool, Pool):
+        # Otherwise it would replace them, and go on with its work. `terminate` can block for ever.
+        vars(pool)["_worker_handler"]._state = "TERMINATE"
+    elif sys.version_info < (3, 12):
+        # There, a pool that breaks with a cancelled call never fails its other calls.
+        for item in dict(pool._pending_work_items).values():
+            vars(item.future)["set_exception"] = functools.partial(_fail_unless_cancelled, item.future)
 
 
 def _fail_unless_cancelled(future: Future[Any], error: BaseException) -> None:
