@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import ctypes
 import itertools
+import logging
 import queue
 import threading
 from collections import deque
@@ -15,6 +16,7 @@ from .job import JobStopped
 T = TypeVar("T")
 # Seconds between two looks at a thread that frees its thread-locals.
 _POLL = 0.005
+_RLock = type(threading.RLock())
 
 
 class Interrupted(JobStopped, Exception):
@@ -24,6 +26,16 @@ class Interrupted(JobStopped, Exception):
 def raise_in(thread: int, kind: type[JobStopped] = JobStopped) -> None:
     """Raises it in the thread when it next runs Python code."""
     ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(kind))
+
+
+def _release_logging() -> None:
+    """Before Python 3.13, `logging` takes its locks ahead of a `try`. A stop in between would block every later log line."""
+    handlers = [reference() for reference in vars(logging)["_handlerList"].copy()]
+    for lock in [vars(logging)["_lock"], *(getattr(handler, "lock", None) for handler in handlers)]:
+        # Only this kind refuses a thread that does not hold it.
+        with contextlib.suppress(RuntimeError):
+            while isinstance(lock, _RLock):
+                lock.release()
 
 
 class _Call:
@@ -54,6 +66,8 @@ class _Call:
         except BaseException as error:  # noqa: BLE001 - `Threads.run` raises it
             self.error = error
             self.spoils_thread |= isinstance(error, JobStopped)
+        if self.spoils_thread:
+            _release_logging()
 
     def stop(self) -> None:
         """At most once."""
