@@ -152,6 +152,46 @@ def pages(job, per_process):
         pool.map(render, range(8), chunksize=1)
 
 
+def hold(data):
+    time.sleep(600)
+
+
+@app.task(time_limit=2)
+def pool_map(job):
+    # The idle process holds the lock of the pipe when it ends.
+    with multiprocessing.Pool(2) as pool:
+        pool.map(hold, [0])
+
+
+@app.task(time_limit=2)
+def pool_imap(job):
+    pool = multiprocessing.Pool(1)
+    try:
+        # These do not fit into the pipe.
+        list(pool.imap_unordered(hold, [bytes(100_000)] * 5))
+    finally:
+        pool.close()
+        pool.join()
+
+
+@app.task(time_limit=2)
+def pool_results(job):
+    pool = multiprocessing.Pool(1)
+    try:
+        # The process is most likely in the middle of a result when it ends.
+        for _ in pool.imap(bytes, [3_000_000] * 100_000):
+            pass
+    finally:
+        pool.terminate()
+        pool.join()
+
+
+@app.task(time_limit=2)
+async def async_pool_apply(job):
+    with multiprocessing.Pool(2) as pool:
+        await asyncio.to_thread(pool.apply, hold, [0])
+
+
 @app.task
 def in_cached_pool(job, is_weak):
     cache = weak_pools if is_weak else pools

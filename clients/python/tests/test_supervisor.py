@@ -90,7 +90,7 @@ def test_a_time_limit_ends_the_subprocesses_of_a_job_and_costs_no_child(site, ta
     assert re.search(r"is stopped, so this ends too: .*process \d+ \('sleep'\)", site.log())
 
 
-@pytest.mark.parametrize("task", ["own_pool", "async_own_pool"])
+@pytest.mark.parametrize("task", ["own_pool", "async_own_pool", "pool_map", "pool_imap", "pool_results", "async_pool_apply"])
 def test_a_time_limit_ends_the_process_pool_that_a_job_has_made_for_itself(site, task):
     site.send("neighbour")
     site.send(task)
@@ -105,11 +105,11 @@ def test_a_time_limit_ends_the_process_pool_that_a_job_has_made_for_itself(site,
 @pytest.mark.parametrize("per_process", [None, 1])
 def test_the_multiprocessing_pool_of_a_cancelled_job_begins_no_more_work(site, per_process):
     job = site.send("pages", per_process=per_process)
-    with site.worker("--kill-after", "1"):
+    with site.worker():
         until(lambda: site.noted("page") == [0, 1])
         site.client.change_items("default", "cancel", [job])
-        until(lambda: len(site.noted("import")) == 2)
-        assert "this ends too" in site.log()
+        until(lambda: "this ends too" in site.log())
+    assert "does not stop" not in site.log()
     assert site.noted("page") == [0, 1]
 
 

@@ -1,11 +1,13 @@
 """The process pools that one job has made. Those that serve no other job end with it."""
 
+import asyncio
 import contextlib
 import functools
 import sys
 import weakref
 from concurrent.futures import Future, InvalidStateError, ProcessPoolExecutor
-from multiprocessing.pool import Pool
+from concurrent.futures.process import BrokenProcessPool
+from multiprocessing.pool import AsyncResult, Pool
 from typing import Any
 
 from .helpers import is_held_by_app
@@ -46,12 +48,39 @@ def _processes(pool: Any) -> list[object]:
 
 def _prepare_for_end(pool: Any) -> None:
     if isinstance(pool, Pool):
-        # Otherwise it would replace them, and go on with its work. `terminate` can block for ever.
-        vars(pool)["_worker_handler"]._state = "TERMINATE"
+        _shut_down(pool)
     elif sys.version_info < (3, 12):
         # There, a pool that breaks with a cancelled call never fails its other calls.
         for item in dict(pool._pending_work_items).values():
             vars(item.future)["set_exception"] = functools.partial(_fail_unless_cancelled, item.future)
+
+
+def _shut_down(pool: Any) -> None:
+    """Replaces `terminate`, which blocks for ever if a process has ended while it held a lock of the pool's pipes."""
+    pool._terminate.cancel()
+    # Otherwise it would replace its processes, and go on with its work.
+    for part in pool, pool._worker_handler, pool._task_handler, pool._result_handler:
+        part._state = "TERMINATE"
+    # Its threads then see the end of the processes, also in the middle of a call or a result.
+    pool._inqueue._reader.close()
+    pool._outqueue._writer.close()
+    pool._outqueue._wlock = None
+    # By then the job's thread was told to stop. So it raises that, and not this error.
+    asyncio.get_running_loop().call_soon(_fail_calls, pool)
+
+
+def _fail_calls(pool: Any) -> None:
+    """A `Pool` never notices that a process has ended. So `map` would wait for ever."""
+    error = BrokenProcessPool("the pool has ended, because its job was stopped")
+    for call in pool._cache.copy().values():
+        if isinstance(call, AsyncResult):
+            vars(call).update(_success=False, _value=error)
+            vars(call)["_event"].set()
+        else:
+            with call._cond:
+                call._items.append((False, error))
+                call._length = call._index
+                call._cond.notify_all()
 
 
 def _fail_unless_cancelled(future: Future[Any], error: BaseException) -> None:
