@@ -402,14 +402,24 @@ impl ViewNumber {
         (Self::FIRST_RESTORED_ROUND..3 * Self::FIRST_RESTORED_ROUND).contains(&self.round)
     }
 
+    /// How many rounds above this view show an accepted loss, in a state of this level.
+    pub(crate) fn gap_of_loss(self, level: Level) -> u64 {
+        let follows_clock = self.round >= 3 * Self::FIRST_RESTORED_ROUND;
+        // Half of it: a sound disk may know of some later views than the disk of which the loss was accepted.
+        if follows_clock && level >= Level::SIGNALS { NEXT_LOSS_ROUNDS } else { LOST_ROUNDS / 2 }
+    }
+
     /// No view.
     pub const NONE: Self = Self { round: 0, proposer: ReplicaId(0) };
 }
 
-/// After an operator has accepted a loss, view numbers continue at least this many rounds above the known ones. The lost
-/// views cannot have used that many, since there are only a few a second. Consecutive views are never this far apart
-/// otherwise.
+/// After an operator has accepted a loss, view numbers continue this many rounds above the known ones, unless the clock is
+/// far enough ahead. The lost views cannot have used that many, since there are only a few a second. Consecutive views are
+/// never this far apart otherwise.
 pub const LOST_ROUNDS: u64 = 1 << 20;
+/// Fewer milliseconds than any recovery takes. An emptied disk knows nothing of the previous loss, so only the time since
+/// then is between their rounds.
+const NEXT_LOSS_ROUNDS: u64 = 100;
 
 impl fmt::Display for ViewNumber {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

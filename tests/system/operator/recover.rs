@@ -240,6 +240,41 @@ async fn leases_that_are_lost_are_never_given_out_again() {
     assert_eq!(acked.lost, lost.collect::<Vec<_>>());
 }
 
+/// The emptied disks know nothing of the first loss, and the clock has hardly moved since.
+#[tokio::test]
+async fn leases_are_not_given_out_again_after_two_losses_in_a_row() {
+    async fn hand_out(cluster: &Cluster, id: usize) -> (u64, u64) {
+        let mut client = QueuesClient::new(cluster.replicas[id].channel().await);
+        let (queue, items) = ("mail".to_owned(), vec![NewItem::default()]);
+        let queues = vec![queue.clone()];
+        client.push(PushRequest { queue, items, ..Default::default() }).await.unwrap();
+        let request = ReceiveRequest { queues, max_items: 1, ..Default::default() };
+        let item = client.receive(request).await.unwrap().into_inner().items.remove(0);
+        (item.id, item.lease)
+    }
+    let mut cluster = Cluster::start(3).await;
+    let mut given = vec![hand_out(&cluster, 0).await];
+    for _ in 0..2 {
+        cluster.replicas[0].kill().await;
+        until_status(&cluster, "two serving", |replicas| serving(replicas) == 2);
+        given.push(hand_out(&cluster, 1).await);
+        for id in [1, 2] {
+            cluster.replicas[id].kill().await;
+            fs::remove_dir_all(&cluster.replicas[id].data).unwrap();
+        }
+        cluster.start_all();
+        until_status(&cluster, "two that recover", |replicas| {
+            (1..3).all(|id| replicas[id]["status"] == "recovering")
+        });
+        cluster.replicas[1].kill().await;
+        assert_eq!(recover(&cluster.replicas[1].data).exit, 0);
+        cluster.replicas[1].start();
+        until_status(&cluster, "all serving", |replicas| serving(replicas) == 3);
+        given.push(hand_out(&cluster, 0).await);
+    }
+    assert!(given.is_sorted_by(|one, next| one.0 < next.0 && one.1 < next.1), "{given:?}");
+}
+
 /// What cannot be read at all is no reason not to go on without it, where an operator says so.
 #[tokio::test]
 async fn one_that_is_alone_goes_on_without_what_cannot_be_read() {

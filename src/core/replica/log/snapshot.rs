@@ -496,14 +496,13 @@ impl Salvage for Snapshot {
     }
 
     fn promise_beyond_lost(&mut self, incarnation: Incarnation) {
-        // The incarnation's number is usually higher, since it is the time in milliseconds. But the clock may be wrong.
-        let round = self
-            .promised
-            .round
-            .saturating_add(LOST_ROUNDS)
-            .max(incarnation.within_generation())
-            .min(MAX_NUMBER / 2);
-        self.raise_promise(ViewNumber { round, ..self.promised });
+        // The incarnation's number is the time in milliseconds. A round ahead of it could hide the next loss.
+        let (clock, known) = (incarnation.within_generation(), self.promised.round);
+        let gap = 2 * self.promised.gap_of_loss(self.state.level());
+        // But the clock may be wrong.
+        let is_ahead = clock >= known.saturating_add(gap);
+        let round = if is_ahead { clock } else { known.saturating_add(LOST_ROUNDS) };
+        self.raise_promise(ViewNumber { round: round.min(MAX_NUMBER / 2), ..self.promised });
     }
 
     fn to_replacement(&mut self, disk: DiskState) -> Replacement {
@@ -572,8 +571,8 @@ impl Replica {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::operation::{IntegerOp, Operation};
-    use crate::model::types::{Incarnation, LocalSeq, MessageName, ReplicaId};
+    use crate::model::operation::{IntegerOp, InternalOp, Operation};
+    use crate::model::types::{Incarnation, Level, LocalSeq, Member, MessageName, ReplicaId};
 
     const VIEW: ViewNumber = ViewNumber { round: 1, proposer: ReplicaId(0) };
 
@@ -604,6 +603,25 @@ mod tests {
         parts.iter().for_each(|part| snapshot.part(part).unwrap());
         snapshot.parts_end().unwrap();
         read(snapshot, 3..=4)
+    }
+
+    #[test]
+    fn the_round_after_a_loss_is_ahead_of_the_clock_only_if_it_must_be() {
+        let now = 1_800_000_000_000;
+        for (level, known, clock, round) in [
+            (Level::SIGNALS, 12, now, now),
+            (Level::SIGNALS, 12, 5000, 12 + LOST_ROUNDS),
+            (Level::SIGNALS, now, now + 5000, now + 5000),
+            (Level::SIGNALS, now, now - 5000, now + LOST_ROUNDS),
+            (Level::SNOOZE, now, now + 5000, now + LOST_ROUNDS),
+        ] {
+            let mut snapshot = Snapshot::default();
+            let origin = Member { id: ReplicaId(0), incarnation: Incarnation(1) };
+            snapshot.state.replay(origin, &Operation::new(InternalOp::Raise { level }, None));
+            snapshot.raise_promise(ViewNumber { round: known, ..VIEW });
+            snapshot.promise_beyond_lost(Incarnation(clock));
+            assert_eq!(snapshot.promised.round, round);
+        }
     }
 
     #[test]

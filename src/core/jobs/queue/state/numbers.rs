@@ -3,7 +3,7 @@
 
 use super::Queues;
 use crate::core::planted::planted;
-use crate::model::types::{LOST_ROUNDS, ViewNumber};
+use crate::model::types::ViewNumber;
 
 /// More leases or items than a cluster gives out in a millisecond.
 const PER_ROUND: u64 = 1 << 10;
@@ -21,9 +21,10 @@ impl Queues {
     /// What follows in the log is of this view. Where its number is far above that of the one before, an operator accepted a
     /// loss between them, and what is lost may have given out more numbers.
     pub(super) fn enter_view(&mut self, view: ViewNumber) {
-        let rounds = view.round.saturating_sub(self.round);
+        let before = ViewNumber { round: self.round, ..view };
+        let rounds = view.round.saturating_sub(before.round);
         self.round = view.round;
-        if self.has_worked {
+        if self.has_worked && rounds >= before.gap_of_loss(self.level) {
             self.skip_lost_numbers(rounds);
         }
     }
@@ -35,16 +36,15 @@ impl Queues {
 
     /// The first call of `Queues` is executed, as far as this log knows: there may have been others, and they were lost.
     pub(super) fn begin_numbers(&mut self) {
-        self.skip_lost_numbers(self.round);
+        if self.round >= ViewNumber::NONE.gap_of_loss(self.level) {
+            self.skip_lost_numbers(self.round);
+        }
     }
 
     /// After a loss, rounds follow the clock in milliseconds. So this skips more than the lost entries can have given out, and
     /// more after each further loss.
     fn skip_lost_numbers(&mut self, rounds: u64) {
-        // Half of it: a sound disk may know of some later views than the disk of which the loss was accepted.
-        if rounds >= LOST_ROUNDS / 2 {
-            self.skip_numbers(rounds.min(MOST_ROUNDS) * PER_ROUND);
-        }
+        self.skip_numbers(rounds.min(MOST_ROUNDS) * PER_ROUND);
     }
 
     fn skip_numbers(&mut self, more: u64) {
@@ -66,7 +66,7 @@ mod tests {
     use crate::core::planted::PlantedBug;
     use crate::model::operation::work::{Content, JobOp, JobReply};
     use crate::model::operation::{Operation, Reply};
-    use crate::model::types::{Incarnation, Member, ReplicaId};
+    use crate::model::types::{Incarnation, Level, Member, ReplicaId};
 
     const ORIGIN: Member = Member { id: ReplicaId(0), incarnation: Incarnation(7) };
 
@@ -121,5 +121,24 @@ mod tests {
             assert!(!rise(worked, Some(PlantedBug::ReuseLeases)));
         }
         assert_eq!(given_out(false, &[2, 3], None)[0], (1, 1), "a view is no loss");
+    }
+
+    #[test]
+    fn a_loss_a_second_after_another_skips_numbers_once_all_replicas_would() {
+        let now = 1_800_000_000_000;
+        for (level, rounds, skipped) in [
+            (Level::SIGNALS, [now, now + 1000], 1000 * PER_ROUND),
+            (Level::SNOOZE, [now, now + 1000], 0),
+            (Level::SIGNALS, [now, now + 3], 0),
+            (Level::SIGNALS, [2, 1002], 0),
+        ] {
+            let mut queues = Queues::new(Limits::DEFAULT);
+            queues.level = level;
+            let [first, second] = rounds.map(|round| {
+                queues.begin_view(view(round), &[ORIGIN]);
+                hand_out(&mut queues).1
+            });
+            assert_eq!(second - first - 1, skipped, "{level:?} {rounds:?}");
+        }
     }
 }
