@@ -61,7 +61,7 @@ impl DataDirectory {
 /// # Errors
 /// [`Error::Foreign`], [`Error::Failed`].
 pub fn find_loss<D: Disk, S: Salvage>(
-    disk: D,
+    mut disk: D,
     owner: u64,
     headless: bool,
     empty: impl Fn() -> S,
@@ -76,6 +76,11 @@ pub fn find_loss<D: Disk, S: Salvage>(
     };
     let path = disk.path("");
     let names = disk.list().map_err(|source| Error::Failed { doing: "listing", path, source })?;
+    for name in names.iter().filter(|name| is_of_log(name_before(name).unwrap_or(name))) {
+        // A killed replica leaves writes in the page cache. A power loss must not take back what the operator is shown.
+        // A disk that fails this can still be read.
+        disk.sync(name).ok();
+    }
     let progress = SetAside::of(&names);
     let files = |name_in_log: fn(&str) -> Option<&str>| {
         let names =
