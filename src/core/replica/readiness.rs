@@ -74,10 +74,8 @@ impl Replica {
             return Some((Reason::Removed, why));
         }
         if self.is_mute() {
-            return because(
-                Reason::Joining,
-                "it waits to be added to the cluster: see 'ftqueue replicas set --help'",
-            );
+            let why = "it waits to be added to the cluster: see 'ftqueue replicas set --help'";
+            return Some((Reason::Joining, why.to_owned() + &self.describe_rejected(now)));
         }
         if self.own_disk.is_full() {
             return because(Reason::StorageFull, "its disk is full");
@@ -123,6 +121,12 @@ impl Replica {
                 Some(copying) => (Reason::CatchingUp, copying.describe()),
                 None => learner.describe(),
             }),
+            // It tries to join again and again. Only a view that takes it shows that this is over.
+            Status::Changing(_) | Status::Installing(_)
+                if let Readiness::NotReady(Reason::Diverged, why) = &self.readiness =>
+            {
+                because(Reason::Diverged, why)
+            }
             Status::Changing(change) => {
                 let why = format!("the replicas are agreeing on view {}", change.number);
                 Some((Reason::ChangingView, why))

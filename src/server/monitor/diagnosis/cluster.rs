@@ -30,6 +30,12 @@ impl<'a> Cluster<'a> {
         let answered = || voters.values().flatten().copied();
         let links = |one| answered().filter(|other| connected(one, other)).count();
         let hub = answered().rev().max_by_key(|status| (status.serving, links(status)))?;
+        // A voter with an empty disk and `--join` waits for a datagram, but may reject them all.
+        let rejects =
+            |it: &&StatusResponse| it.reason == "JOINING" && differing(&it.rejects).is_some();
+        for status in told(answers).filter(rejects).filter(|it| !hears(hub, it.replica)) {
+            voters.entry(status.replica).and_modify(|voter| *voter = voter.or(Some(status)));
+        }
         let some_silent = answers.iter().any(|(_, answer)| answer.is_err());
         Some(Self { told: voters, some_silent, hub })
     }

@@ -341,6 +341,14 @@ fn a_replica_that_rejects_only_one_member_is_not_taken_to_be_catching_up() {
 }
 
 #[test]
+fn a_voter_that_joins_with_another_key_is_not_taken_for_down() {
+    let mut answers = cluster("ok ok down");
+    let (reason, rejects) = ("JOINING".to_owned(), "unknown_key".to_owned());
+    answers[2].1 = Ok(StatusResponse { replica: 2, reason, rejects, ..Default::default() });
+    assert!(verdict(&answers).starts_with("Replica 2 has another cluster key than the others"));
+}
+
+#[test]
 fn a_cluster_that_stands_still_with_other_operations_may_be_restored_unevenly() {
     assert!(verdict(&cluster("ok diverged diverged")).contains("only some got --paused"));
     assert!(!verdict(&cluster("ok ok diverged")).contains("restore"));
