@@ -354,15 +354,14 @@ def test_a_mistake_inside_a_job(fake, app, mistake, cure):
 
 
 @pytest.mark.parametrize("by_key", [True, False])
-@pytest.mark.parametrize("with_children", [None, False, True])
-def test_a_cancel_that_leaves_children(fake, app, caplog, by_key, with_children):
+@pytest.mark.parametrize(("options", "state"), [({}, "dead"), ({"with_children": False}, "delayed")])
+def test_a_cancel_reaches_children_by_default(fake, app, by_key, options, state):
     child = app.task(lambda job: None, name="child", delay=60)
     parent = app.task(lambda job: job.spawn("one", [child.child()]), name="parent", key="7")
     id = parent.send()
     fake.run(app)
-    parent.cancel(**({"key": "7"} if by_key else {"id": id}), with_children=with_children)
-    assert fake.sent(child)[0].state == ("dead" if with_children else "delayed")
-    assert ("go on: cancel with with_children=True" in caplog.text) == (with_children is None)
+    parent.cancel(**({"key": "7"} if by_key else {"id": id}), **options)
+    assert fake.sent(child)[0].state == state
 
 
 def test_a_client_that_knows_one_of_several_replicas(cluster, caplog):

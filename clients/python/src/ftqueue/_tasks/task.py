@@ -20,7 +20,7 @@ from .._json.write import write
 from .._plain import convert, find, flows, queues
 from .._plain.steps import Steps, run, run_async
 from ..client import AsyncClient, Client
-from ..errors import Denied, Error, Full, NotFound
+from ..errors import Error, Full, NotFound
 from ..values import Failure, Filter, Item, ItemOptions, NewItem, Scoped, Seconds, key_within
 from . import limits, parts
 from .arguments import HEADER, Codec, ReturnCodec, passed_on
@@ -225,18 +225,15 @@ class Task(Generic[P]):
         """`signal` for asyncio."""
         return await run_async(self._signal(job, name, value, request_id))
 
-    def cancel(self, id: int | None = None, *, key: str | None = None, with_children: bool | None = None) -> int:
+    def cancel(self, id: int | None = None, *, key: str | None = None, with_children: bool = True) -> int:
         """Cancels the job with this id, or all with this key. Returns how many jobs that were: 0 if none is left.
 
         Args:
-            with_children: Also their descendants, as `Client.cancel_flow` does. By default those go on, and the log
-                says so.
+            with_children: Also their descendants, as `Client.cancel_flow` does. Otherwise those go on.
         """
         return run(self._cancel(id, key, with_children))
 
-    async def cancel_async(
-        self, id: int | None = None, *, key: str | None = None, with_children: bool | None = None
-    ) -> int:
+    async def cancel_async(self, id: int | None = None, *, key: str | None = None, with_children: bool = True) -> int:
         """`cancel` for asyncio."""
         return await run_async(self._cancel(id, key, with_children))
 
@@ -347,7 +344,7 @@ class Task(Generic[P]):
         session, scope = self._app.client._session, self._scope_to_find
         return flows.send_signal(session, self.queue, id, name, body, key=key, key_scope=scope, request_id=request_id)
 
-    def _cancel(self, id: int | None, key: str | None, with_children: bool | None) -> Steps[int]:
+    def _cancel(self, id: int | None, key: str | None, with_children: bool) -> Steps[int]:
         session, key, scope = self._app.client._session, self._stored(key), self._scope_to_find
         which, jobs = flows.which(id, key, scope), list[Item]()
         with contextlib.suppress(NotFound):
@@ -357,14 +354,8 @@ class Task(Generic[P]):
                 live = Filter(state=("ready", "leased", "delayed"), key=key)
                 jobs = yield from find.find_items(session, self.queue, live, limit=None)
                 jobs = [job for job in jobs if not scope or job.key_scope in ("", scope)]
-            elif with_children is None:
-                with contextlib.suppress(Denied):
-                    jobs = [(yield from queues.get_item(session, self.queue, id=id))]
             ids = [job.id for job in jobs] if id is None else [id]
-            count = yield from find.change_items(session, self.queue, "cancel", ids)
-            if with_children is None and any(job.saved and job.saved.children.live for job in jobs):
-                self._warn("the children of a cancelled job of %s go on: cancel with with_children=True", self.name)
-            return count
+            return (yield from find.change_items(session, self.queue, "cancel", ids))
         return 0
 
     def _push(self, items: list[NewItem]) -> list[int | None]:
