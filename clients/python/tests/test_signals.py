@@ -211,6 +211,19 @@ class NewBid(Bid):
     is_sealed: bool = False
 
 
+def test_a_handler_gets_the_defaults_with_which_its_job_ran(ftqueue_fake, app):
+    seen = []
+
+    @app.task(on_failure=lambda job, failure, arguments: seen.append(arguments))
+    def charge(job, order, currency="EUR"):
+        raise ftqueue.Reject("declined")
+
+    charge.send(1)
+    charge.send(2, "USD")
+    ftqueue_fake.run(app, raise_errors=False)
+    assert seen == [{"order": 1, "currency": "EUR"}, {"order": 2, "currency": "USD"}]
+
+
 def test_a_handler_gets_its_dataclass_without_the_fields_of_other_code(either, app):
     seen = []
 

@@ -90,7 +90,9 @@ def test_a_time_limit_ends_the_subprocesses_of_a_job_and_costs_no_child(site, ta
     assert re.search(r"is stopped, so this ends too: .*process \d+ \('sleep'\)", site.log())
 
 
-@pytest.mark.parametrize("task", ["own_pool", "async_own_pool", "pool_map", "pool_imap", "pool_results", "async_pool_apply"])
+@pytest.mark.parametrize(
+    "task", ["own_pool", "async_own_pool", "pool_map", "pool_imap", "pool_results", "async_pool_apply"]
+)
 def test_a_time_limit_ends_the_process_pool_that_a_job_has_made_for_itself(site, task):
     site.send("neighbour")
     site.send(task)

@@ -166,7 +166,7 @@ def _arguments(task: Task[Any], job: Job) -> tuple[dict[str, Any], batch.Batch |
     if task._handles:
         if not job.item.failure:
             raise Reject("only the cluster can send a failure handler")
-        given = job.item.failure, _of_the_dead(task._handles, job, plain)
+        given = job.item.failure, task._handles._binder.defaults | _of_the_dead(task._handles, job, plain)
         return dict(zip(task._signature.parameters, given, strict=False)), None
     if not isinstance(plain, dict):
         raise Reject("the body is not a JSON object")
