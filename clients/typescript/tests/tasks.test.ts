@@ -1,7 +1,7 @@
 // Each of these runs on a replica and on the fake, so that the two cannot drift apart.
 
 import assert from "node:assert/strict";
-import { isWait, type Job, JobFailed, NoResult, Reject, Retry, Snooze, type Task } from "ftqueue";
+import { App, CallError, isWait, type Job, JobFailed, NoResult, Reject, Retry, Snooze, type Task } from "ftqueue";
 import { bothWays, startCluster } from "./support.ts";
 
 const onBoth = bothWays((await startCluster(1)).options);
@@ -23,6 +23,17 @@ onBoth("priorities, keys, delays and groups choose what runs", async (app, run) 
   assert.deepEqual(ran, [2, 0, 4, 6, 7]);
   assert.equal((await task.status(late)).state, "delayed");
   assert.equal((await task.status("1")).state, "gone");
+});
+
+onBoth("a task that only sends finds the result that its worker has kept, if it may", async (app, run) => {
+  const task = app.task("render", () => "ok.pdf", { keepResult: "1h" });
+  const [id, { queue }] = [await task.send({}), task];
+  await run();
+  const sender = Object.assign(new App({ queue }), { client: app.client }).task("render");
+  assert.equal((await sender.status(id)).state, "done");
+  const [call, denied] = [app.client.call.bind(app.client), new CallError("no", "PERMISSION_DENIED", "RIGHT_MISSING")];
+  app.client.call = (method, request) => (Object(request).queue === queue ? call(method, request) : Promise.reject(denied));
+  assert.equal((await sender.status(id)).state, "gone");
 });
 
 onBoth("a result is found by id and by key, and so is a failure", async (app, run) => {

@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import type { CallOptions } from "../client/client.js";
-import { CallError } from "../client/errors.js";
+import { CallError, ignore } from "../client/errors.js";
 import { chosenName, sha256 } from "../client/names.js";
 import { checkOptions } from "../client/settings.js";
 import { type Duration, millis } from "../time.js";
@@ -158,7 +158,10 @@ export class Task<A extends object, R = void> {
 
   /** A job's state and progress. Throws `CallError`. */
   async status(job: JobRef, { queue = this.queue, signal }: Omit<ResultOptions, "timeout"> = {}): Promise<Status> {
-    return this.#results(queue, signal, Boolean(this.options.keepResult)).status(job);
+    const look = (areKept: boolean) => this.#results(queue, signal, areKept).status(job);
+    if (this.options.keepResult || this.handler) return look(Boolean(this.options.keepResult));
+    // Only the worker's code says whether results are kept. Without them, a sender needs no permission for their queue.
+    return (await look(true).catch(ignore("PERMISSION_DENIED"))) ?? look(false);
   }
 
   /**
