@@ -94,7 +94,7 @@ fn no_voter(answers: &[Answer]) -> Finding {
         [(at, _)] => critical(format!("No replica answers at {at}"), format!("Start it, {or_say}")),
         _ if told(answers).next().is_some() => critical(
             "Only replicas answer that wait to be added, or were removed",
-            "Say with --endpoints where the cluster is. A new or restored cluster starts only without --join, and if the ids in --cluster count from 0 without a gap.",
+            "Say with --endpoints where the cluster is. If these have served before, their disks are lost or not mounted: check the mounts, and then see 'ftqueue recover --help'. A new cluster needs empty directories. A new or restored one starts only without --join, and if the ids in --cluster count from 0 without a gap.",
         ),
         _ => critical("No replica answers", format!("Start them, {or_say}")),
     }
@@ -153,8 +153,8 @@ fn stands_still(cluster: &Cluster<'_>, troubles: &Troubles) -> Finding {
     if troubles.count(Trouble::Diverged) >= majority {
         return critical(
             "The replicas have different operations; no call is answered",
-            "Any of them can be the one that differs, so change none yet. A majority that agrees begins by itself within a \
-             minute. If none does, see 'ftqueue recover --help'.",
+            "Any of them can be the one that differs, so empty no directory. If calls were answered until one started, stop \
+             that one. Otherwise a majority that agrees can begin by itself within a minute. If none does, see 'ftqueue recover --help'.",
         )
         .and([AFTER_A_RESTORE]);
     }
