@@ -192,6 +192,19 @@ async def async_pool_apply(job):
         await asyncio.to_thread(pool.apply, hold, [0])
 
 
+@app.task(time_limit=1, max_attempts=1)
+def slow_import(job):
+    Path("slow_module.py").write_text("import time\nfor _ in range(6000): time.sleep(0.1)")
+    sys.path.insert(0, os.getcwd())
+    __import__("slow_module")
+
+
+@app.task(time_limit=1, max_attempts=1)
+def bare_acquire(job):
+    turn.acquire()
+    turn.acquire(timeout=2)
+
+
 @app.task
 def in_cached_pool(job, is_weak):
     cache = weak_pools if is_weak else pools

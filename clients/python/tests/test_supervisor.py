@@ -104,6 +104,15 @@ def test_a_time_limit_ends_the_process_pool_that_a_job_has_made_for_itself(site,
     assert site.noted("neighbour") == [1]
 
 
+@pytest.mark.parametrize(("task", "where"), [("slow_import", "an import"), ("bare_acquire", "`acquire()`")])
+def test_a_stop_that_can_harm_later_jobs_replaces_the_child(site, task, where):
+    site.send(task)
+    with site.worker():
+        site.settle()
+        assert f"was stopped in {where}" in site.log()
+        until(lambda: len(site.noted("import")) == 2)
+
+
 @pytest.mark.parametrize("per_process", [None, 1])
 def test_the_multiprocessing_pool_of_a_cancelled_job_begins_no_more_work(site, per_process):
     job = site.send("pages", per_process=per_process)

@@ -3,7 +3,9 @@
 import asyncio
 import io
 import logging
+import queue
 import sys
+import threading
 
 import pytest
 
@@ -33,3 +35,29 @@ def test_a_function_that_is_stopped_while_it_logs_blocks_no_other():
     threads.close()
     assert handler.lock.acquire(blocking=False)
     handler.lock.release()
+
+
+@pytest.mark.parametrize("kind", ["semaphore", "queue"])
+def test_a_function_that_is_stopped_while_it_waits_for_a_pool_wakes_the_next(kind):
+    threads, places, pool = Threads(), threading.Semaphore(0), queue.Queue()
+    take, give = (places.acquire, places.release) if kind == "semaphore" else (pool.get, lambda: pool.put(1))
+    waiters = (places._cond if kind == "semaphore" else pool.not_empty)._waiters
+
+    async def stop_the_first():
+        calls = []
+        for count in 1, 2:
+            calls.append(asyncio.create_task(threads.run(take)))
+            while len(waiters) < count:
+                await asyncio.sleep(0.01)
+        calls[0].cancel()
+        await asyncio.sleep(0)
+        give()
+        with pytest.raises(JobStopped):
+            await calls[0]
+        woken, _ = await asyncio.wait([calls[1]], timeout=10)
+        # Otherwise a failure would hang the test.
+        give()
+        assert woken
+
+    asyncio.run(stop_the_first())
+    threads.close()

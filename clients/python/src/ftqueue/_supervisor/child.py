@@ -119,8 +119,8 @@ class _Killable(Local):
     async def has_stopped(self, call: Call) -> None:
         if call.offshoots.processes and await call.offshoots.processes.has_ended_a_helper():
             self._leave(call)
-        if self._threads.is_spoiled:
-            self._leave(call, "%r was stopped on the thread of the start hooks, and may have left work half done")
+        if self._threads.spoiled:
+            self._leave(call, f"%r was stopped {self._threads.spoiled}")
 
     def has_cut(self) -> None:
         self._channel.send(messages.Cut())

@@ -4,19 +4,18 @@ import asyncio
 import contextlib
 import ctypes
 import itertools
-import logging
 import queue
 import threading
 from collections import deque
 from collections.abc import Callable
 from typing import TypeVar, cast
 
+from .damage import Damage, release_logging
 from .job import JobStopped
 
 T = TypeVar("T")
 # Seconds between two looks at a thread that frees its thread-locals.
 _POLL = 0.005
-_RLock = type(threading.RLock())
 
 
 class Interrupted(JobStopped, Exception):
@@ -28,16 +27,6 @@ def raise_in(thread: int, kind: type[JobStopped] = JobStopped) -> None:
     ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(kind))
 
 
-def _release_logging() -> None:
-    """Before Python 3.13, `logging` takes its locks ahead of a `try`. A stop in between would block every later log line."""
-    handlers = [reference() for reference in vars(logging)["_handlerList"].copy()]
-    for lock in [vars(logging)["_lock"], *(getattr(handler, "lock", None) for handler in handlers)]:
-        # Only this kind refuses a thread that does not hold it.
-        with contextlib.suppress(RuntimeError):
-            while isinstance(lock, _RLock):
-                lock.release()
-
-
 class _Call:
     def __init__(self, function: Callable[[], object], ended: asyncio.Future[None]) -> None:
         self._function = function
@@ -45,6 +34,7 @@ class _Call:
         self._thread: int | None = None
         self._is_stopped = False
         self.spoils_thread = False
+        self.damage: Damage | None = None
         self.ended_thread: threading.Thread | None = None
         self.ended = ended
         self.has_ended = False
@@ -67,14 +57,16 @@ class _Call:
             self.error = error
             self.spoils_thread |= isinstance(error, JobStopped)
         if self.spoils_thread:
-            _release_logging()
+            release_logging()
+        if self.damage:
+            self.damage.pass_on_wake_up()
 
     def stop(self) -> None:
         """At most once."""
         with self._lock:
             self._is_stopped = True
             if self._thread is not None:
-                self.spoils_thread = True
+                self.spoils_thread, self.damage = True, Damage(self._thread)
                 raise_in(self._thread)
 
 
@@ -87,7 +79,7 @@ class Threads:
 
     Attributes:
         has_run_hook: Later jobs need what the hook has opened on its thread, so no thread ends early.
-        is_spoiled: A thread was kept for that reason.
+        spoiled: Where a job was stopped, if later jobs need a new process for that.
     """
 
     def __init__(self) -> None:
@@ -98,7 +90,7 @@ class Threads:
         self._is_waking = False
         self._owners = 1
         self._names = (f"ftqueue-job-{number}" for number in itertools.count())
-        self.has_run_hook = self.is_spoiled = False
+        self.has_run_hook, self.spoiled = False, ""
 
     async def run(self, function: Callable[[], T]) -> T:
         """If cancelled, stops the function and waits until it has ended. If cancelled again, leaves it behind."""
@@ -118,7 +110,10 @@ class Threads:
                 await call.ended
         self._busy -= 1
         self._threads -= bool(call.ended_thread)
-        self.is_spoiled |= call.spoils_thread and self.has_run_hook
+        if call.spoils_thread and self.has_run_hook:
+            self.spoiled = "on the thread of the start hooks, and may have left work half done"
+        elif call.damage and call.damage.lasting:
+            self.spoiled = call.damage.lasting
         while call.ended_thread and call.ended_thread.is_alive():
             await asyncio.sleep(_POLL)
         if call.error is not None:
