@@ -78,8 +78,10 @@ pub fn find_loss<D: Disk, S: Salvage>(
     let names = disk.list().map_err(|source| Error::Failed { doing: "listing", path, source })?;
     for name in names.iter().filter(|name| is_of_log(name_before(name).unwrap_or(name))) {
         // A killed replica leaves writes in the page cache. A power loss must not take back what the operator is shown.
-        // A disk that fails this can still be read.
-        disk.sync(name).ok();
+        // A disk that fails this can still be read. Opening a pipe would block, and that has no length.
+        if disk.length(name).is_ok_and(|length| length > 0) {
+            disk.sync(name).ok();
+        }
     }
     let progress = SetAside::of(&names);
     let files = |name_in_log: fn(&str) -> Option<&str>| {

@@ -32,7 +32,7 @@ use crate::core::replica::Replica;
 use crate::model::codec::{Malformed, Reader};
 use crate::model::operation::decode_message;
 use crate::model::types::{
-    Boundary, DiskId, Incarnation, LOST_ROUNDS, MAX_SLOTS, ReplicaId, Seq, Stub, ViewNumber,
+    Boundary, DiskId, Incarnation, LOST_ROUNDS, Level, MAX_SLOTS, ReplicaId, Seq, Stub, ViewNumber,
 };
 
 const _: () = assert!(MAX_STATE_PART < MAX_PART && MAX_MESSAGE + 1_024 <= MAX_PART);
@@ -498,7 +498,8 @@ impl Salvage for Snapshot {
     fn promise_beyond_lost(&mut self, incarnation: Incarnation) {
         // The incarnation's number is the time in milliseconds. A round ahead of it could hide the next loss.
         let (clock, known) = (incarnation.within_generation(), self.promised.round);
-        let gap = 2 * self.promised.gap_of_loss(self.state.level());
+        // What is left of a disk does not tell the cluster's level.
+        let gap = 2 * self.promised.gap_of_loss(Level::HIGHEST);
         // But the clock may be wrong.
         let is_ahead = clock >= known.saturating_add(gap);
         let round = if is_ahead { clock } else { known.saturating_add(LOST_ROUNDS) };
@@ -571,8 +572,8 @@ impl Replica {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::operation::{IntegerOp, InternalOp, Operation};
-    use crate::model::types::{Incarnation, Level, LocalSeq, Member, MessageName, ReplicaId};
+    use crate::model::operation::{IntegerOp, Operation};
+    use crate::model::types::{Incarnation, LocalSeq, MessageName, ReplicaId};
 
     const VIEW: ViewNumber = ViewNumber { round: 1, proposer: ReplicaId(0) };
 
@@ -608,16 +609,13 @@ mod tests {
     #[test]
     fn the_round_after_a_loss_is_ahead_of_the_clock_only_if_it_must_be() {
         let now = 1_800_000_000_000;
-        for (level, known, clock, round) in [
-            (Level::SIGNALS, 12, now, now),
-            (Level::SIGNALS, 12, 5000, 12 + LOST_ROUNDS),
-            (Level::SIGNALS, now, now + 5000, now + 5000),
-            (Level::SIGNALS, now, now - 5000, now + LOST_ROUNDS),
-            (Level::SNOOZE, now, now + 5000, now + LOST_ROUNDS),
+        for (known, clock, round) in [
+            (12, now, now),
+            (12, 5000, 12 + LOST_ROUNDS),
+            (now, now + 5000, now + 5000),
+            (now, now - 5000, now + LOST_ROUNDS),
         ] {
             let mut snapshot = Snapshot::default();
-            let origin = Member { id: ReplicaId(0), incarnation: Incarnation(1) };
-            snapshot.state.replay(origin, &Operation::new(InternalOp::Raise { level }, None));
             snapshot.raise_promise(ViewNumber { round: known, ..VIEW });
             snapshot.promise_beyond_lost(Incarnation(clock));
             assert_eq!(snapshot.promised.round, round);
