@@ -65,6 +65,8 @@ def _shut_down(pool: Any) -> None:
     pool._inqueue._reader.close()
     pool._outqueue._writer.close()
     pool._outqueue._wlock = None
+    # Another job's fork can keep the pipes open, and so the threads alive. The worker waits for the processes.
+    pool.join = lambda: None
     # By then the job's thread was told to stop. So it raises that, and not this error.
     asyncio.get_running_loop().call_soon(_fail_calls, pool)
 
