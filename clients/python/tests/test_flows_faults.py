@@ -218,6 +218,18 @@ def test_a_whole_flow_is_cancelled_and_retried(cluster, client, app, echo):
         client.cancel_flow("trees", id)
 
 
+def test_a_cancel_by_key_reaches_all_its_jobs_at_an_older_replica(cluster, client, app):
+    def too_old(request, send):
+        raise Refusal("UNIMPLEMENTED", "")
+
+    task = app.task(lambda job: None, name="sync", key="7")
+    task.send()
+    assert client.receive("default")
+    task.send()
+    with proxy(cluster, ChangeFlow=too_old):
+        assert task.cancel(key="7") == 2
+
+
 def test_a_handler_of_dead_letters_need_not_repeat_their_steps(cluster, client, app):
     client.set_queue("letters")
     client.set_queue("default", dead_queue="letters", max_attempts=1)

@@ -218,5 +218,12 @@ def _change(session: Session, request: pb.ChangeFlowRequest) -> Steps[tuple[int,
                 raise Denied(message, code="PERMISSION_DENIED", reason="RIGHT_MISSING")
             return changed, skipped
     job = yield from queues.get_item(session, request.queue, **which(None if request.key else request.id, request.key))
-    by_walk = walk.cancel_flow if request.action == request.ACTION_CANCEL else walk.retry_flow
-    return changed + (yield from by_walk(session, request.queue, job.id)), skipped
+    if request.action != request.ACTION_CANCEL:
+        return changed + (yield from walk.retry_flow(session, request.queue, job.id)), skipped
+    ids = {job.id}
+    if request.key:
+        live = Filter(state=("ready", "leased", "delayed"), key=request.key)
+        ids.update(it.id for it in (yield from find.find_items(session, request.queue, live, limit=None)))
+    for id in sorted(ids):
+        changed += yield from walk.cancel_flow(session, request.queue, id)
+    return changed, skipped
