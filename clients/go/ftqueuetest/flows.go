@@ -209,5 +209,6 @@ func (f *Fake) handleDeath(j *job) {
 		handler := f.newJob(api.Batch{Queue: j.Queue}, api.NewItem{Body: j.Body, Headers: headers})
 		handler.Failure, j.needsHandler = j.failure(), false
 		f.add(q, handler)
+		j.handlers, handler.handles = append(j.handlers, handler), j
 	}
 }

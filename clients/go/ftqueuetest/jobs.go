@@ -29,6 +29,10 @@ type job struct {
 	lastSignal uint64
 	// Whether it has ever waited, and whether it then frees its group while it is delayed.
 	hasWaited, hasNoPlace bool
+	// The failure handlers of its deaths, and those that must end before its retry runs.
+	handlers, awaited []*job
+	// For a handler, its job.
+	handles *job
 }
 
 // family returns the counts in which the job appears. Without a parent, nobody reads them.
@@ -57,8 +61,14 @@ func (f *Fake) isBehindFlow(j *job) bool {
 		})
 }
 
+func (f *Fake) isBehindHandler(j *job) bool {
+	return slices.ContainsFunc(j.awaited, func(h *job) bool {
+		return h.State != api.StateDead && f.queues[h.Queue] != nil && slices.Contains(f.queues[h.Queue].jobs, h)
+	})
+}
+
 func (f *Fake) state(j *job) api.State {
-	if j.State == api.StateReady && (j.due.After(f.now) || j.waits() || j.waitsForSignal() || f.isBehindFlow(j)) {
+	if j.State == api.StateReady && (j.due.After(f.now) || j.waits() || j.waitsForSignal() || f.isBehindFlow(j) || f.isBehindHandler(j)) {
 		return api.StateDelayed
 	}
 	return j.State

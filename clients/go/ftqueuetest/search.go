@@ -113,7 +113,15 @@ func (f *Fake) act(j *job, action api.Action, isHandled bool) bool {
 			f.die(j, api.CauseCancelled, f.now, isHandled)
 		}
 	case action != api.ActionCancel && isDead:
+		// A handler is outdated once its job was retried, and no longer waits.
+		if j.handles != nil && slices.Contains(j.handles.awaited, j) && !f.isBehindHandler(j.handles) {
+			return false
+		}
 		f.restart(j)
+		j.awaited = nil
+		for above := j; above != nil; above = above.parent {
+			j.awaited = append(j.awaited, above.handlers...)
+		}
 	case action == api.ActionRetryNow && j.due.After(f.now):
 		if j.due = f.now; j.joined.After(f.now) {
 			j.joined = f.now

@@ -273,11 +273,6 @@ pub(super) async fn are_in(caller: &Caller, queue: &str) -> bool {
 
 /// A hint must not put a refusal into the audit log.
 pub(super) async fn may_read(caller: &Caller, queue: &str) -> bool {
-    is_readable(caller, queue).await.unwrap_or(false)
-}
-
-/// It needs no particular right.
-pub(super) async fn is_readable(caller: &Caller, queue: &str) -> Result<bool, CallError> {
-    let report = caller.client.read(GetQueueReportRequest { name: queue.to_owned() }).await?;
-    Ok(report.queue.and_then(|it| it.may).is_some_and(|may| may.read))
+    let report = caller.client.read(GetQueueReportRequest { name: queue.to_owned() }).await;
+    report.is_ok_and(|it| it.queue.and_then(|it| it.may).is_some_and(|may| may.read))
 }

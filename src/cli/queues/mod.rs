@@ -22,7 +22,6 @@ mod prefix;
 mod quota;
 mod rate;
 mod retry;
-mod retry_clashes;
 mod retry_failed;
 mod retry_flows;
 mod schedule;

@@ -8,7 +8,6 @@ use super::bulk::{Bulk, ConsentArguments, jobs_in};
 use super::filter::{FILTER, FilterArguments, Simple};
 use super::letters::{self, Places, left_in};
 use super::manage::QueueArguments;
-use super::retry_clashes::warn_of_handlers;
 use super::{flows, interruptible, jobs, retry_failed, tell};
 use crate::cli::exit::Exit;
 use crate::client::{CallError, Cause, Change, Client, Filter, FlowAction, ItemState, Selection};
@@ -18,7 +17,8 @@ use crate::model::operation::work::limits::MAX_IDS;
 #[derive(Args, Debug)]
 #[command(after_help = "\
 A dead job gets the queue's full number of attempts again. One that dies again while this runs stays dead. `ftqueue peek NAME \
---state dead` shows why they failed. With --keep-keys, a job stays dead if another one has used its key since.
+--state dead` shows why they failed. With --keep-keys, a job stays dead if another one has used its key since. A retried job \
+waits until its failure handler has ended. A dead handler is then outdated, and stays dead.
 
 --failed retries what has failed, wherever it lies: dead jobs, dead letters, and the failed descendants of those jobs in any queue. It \
 revives no job that was cancelled or has expired. A filter narrows it down.
@@ -105,12 +105,6 @@ async fn retry_chosen(mut bulk: Bulk<'_>, arguments: &RetryArguments) -> io::Res
             return Ok(Exit::Usage);
         }
         return retry_failed::run(bulk, filter.for_items(states), consent.dry_run).await;
-    }
-    if filter.state() != Some(Delayed)
-        && filter.contradiction().is_none()
-        && let Err(error) = warn_of_handlers(&bulk, named.ids()).await
-    {
-        return bulk.failed(0, &error).await;
     }
     if with_children || from_start {
         let action = if from_start { FlowAction::Restart } else { FlowAction::Retry };
@@ -216,7 +210,9 @@ async fn retry_dead(bulk: &Bulk<'_>, ids: &[u64]) -> io::Result<Exit> {
     let dead = retried + client.skipped_retries();
     let is_less = dead < ids.len() as u64 || dead == 0 && is_any_delayed;
     if exit == Exit::Ok && is_less && !bulk.caller.json {
-        tell("only dead jobs are retried; --now also runs those that are delayed");
+        tell(
+            "only dead jobs are retried, and no outdated failure handler; --now also runs those that are delayed",
+        );
     }
     Ok(exit)
 }

@@ -6,9 +6,8 @@ use serde_json::json;
 
 use super::bulk::Bulk;
 use super::letters::{self, Places};
-use super::retry_clashes::{handled_sources, leave_out_handlers, leave_out_unhandled};
-use super::retry_flows::{leave_out_cancelled, leave_out_unhandled_flows};
-use super::{flows, interruptible, jobs, named, tell};
+use super::retry_flows::leave_out_cancelled;
+use super::{flows, interruptible, jobs, named};
 use crate::cli::exit::Exit;
 use crate::client::{CallError, Cause, Filter, FlowChange, ItemState, Selection};
 
@@ -16,8 +15,6 @@ use crate::client::{CallError, Cause, Filter, FlowChange, ItemState, Selection};
 struct Found {
     jobs: Selection,
     parents: Selection,
-    /// How many failure handlers are left out.
-    handlers: u64,
 }
 
 fn failed(filter: Filter) -> Filter {
@@ -33,13 +30,6 @@ pub(super) async fn run(mut bulk: Bulk<'_>, filter: Filter, is_dry: bool) -> io:
     };
     let (caller, queue) = (&bulk.caller, bulk.queue);
     let count = found.jobs.ids().len() as u64 + letters::count(&bulk.letters);
-    if found.handlers > 0 {
-        let handlers = flows::counted(found.handlers, "failure handler", "failure handlers");
-        tell(&format!(
-            "this leaves out {handlers}: a handler must not run beside or after the retry of its job\n\
-             if that job was removed instead, add --task TASK.on_failure"
-        ));
-    }
     if is_dry {
         let below =
             if found.parents.ids().is_empty() { "" } else { ", not counting their descendants" };
@@ -72,7 +62,7 @@ pub(super) async fn run(mut bulk: Bulk<'_>, filter: Filter, is_dry: bool) -> io:
             caller.hint("some descendants were cancelled, expired, removed or out of your reach, so their parents can fail again: see --with-children and --from-start");
         }
         if retried + below.descendants + caller.client.skipped_retries() < count {
-            caller.hint("the others had changed since they were found, their source is gone, or their group holds them back");
+            caller.hint("the others are failure handlers of retried jobs, had changed since they were found, have lost their source, or are held back by their group");
         }
         Ok(exit)
     })
@@ -87,20 +77,6 @@ async fn find(bulk: &mut Bulk<'_>, filter: &Filter) -> Result<Found, CallError> 
     let parents = flows::parents(bulk, filter.clone()).await?;
     let queue = bulk.caller.client.get_queue(bulk.queue).await?.answer;
     leave_out_cancelled(bulk, (&queue, filter), &mut jobs).await?;
-    // Another source has only letters among the chosen jobs.
-    let (sources, mut none) = (handled_sources(bulk).await?, Selection::from_iter([]));
-    for source in &sources {
-        let its = if source.name == queue.name { &mut jobs } else { &mut none };
-        leave_out_unhandled(bulk, source, its).await?;
-    }
-    if !parents.is_empty() {
-        leave_out_unhandled_flows(bulk, &mut jobs).await?;
-    }
     let parents = parents.into_iter().filter(|id| jobs.ids().binary_search(id).is_ok()).collect();
-    let mut handlers = 0;
-    for source in &sources {
-        let its = if source.name == queue.name { &mut jobs } else { &mut none };
-        handlers += leave_out_handlers(bulk, (source, !filter.0.task.is_empty()), its).await?;
-    }
-    Ok(Found { jobs, parents, handlers })
+    Ok(Found { jobs, parents })
 }

@@ -1,10 +1,9 @@
 //! The parts of flows that `retry --failed` leaves out, because of another job of their flow.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap};
 
 use super::bulk::Bulk;
 use super::flows::counted;
-use super::retry_clashes::{cure, unfinished_in};
 use super::visits::visit;
 use super::{jobs, named, tell};
 use crate::client::{CallError, Client, Filter, ItemState, Job, QueueInfo, Selection};
@@ -97,36 +96,6 @@ pub(super) async fn leave_out_cancelled(
         let count = jobs(left_out.len() as u64);
         tell(&format!(
             "this leaves out {count} of cancelled flows: to revive a flow, retry its top job with --with-children"
-        ));
-    }
-    chosen.leave_out(&left_out.into_iter().collect());
-    Ok(())
-}
-
-/// Leaves out the parents above a job whose failure handler has not finished. Their retry would take that job too.
-pub(super) async fn leave_out_unhandled_flows(
-    bulk: &Bulk<'_>,
-    chosen: &mut Selection,
-) -> Result<(), CallError> {
-    let (mut lineage, mut left_out) = (Lineage::default(), HashSet::new());
-    let mut blocking = Vec::new();
-    for handler in unfinished_in(&bulk.caller, "").await? {
-        let note_if_chosen = |(queue, id): &Place, _: &Node| {
-            let is_chosen = queue == bulk.queue && chosen.ids().binary_search(id).is_ok();
-            left_out.extend(is_chosen.then_some(*id));
-            is_chosen
-        };
-        let dead = (handler.queue.clone(), handler.death);
-        if lineage.any_from(&bulk.caller.client, dead, note_if_chosen).await? {
-            blocking.push(handler);
-        }
-    }
-    if !blocking.is_empty() {
-        tell(&format!(
-            "this leaves out {} with a descendant whose failure handler has not finished: a handler could undo the retry\n\
-             wait for that, or run {}, and then repeat this",
-            counted(left_out.len() as u64, "parent", "parents"),
-            cure(&mut blocking)
         ));
     }
     chosen.leave_out(&left_out.into_iter().collect());

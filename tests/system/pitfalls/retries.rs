@@ -116,29 +116,29 @@ async fn no_retry_touches_a_flow_whose_key_is_kept() {
 }
 
 #[tokio::test]
-async fn failed_runs_no_handler_beside_the_retry_of_its_job() {
+async fn no_retry_runs_a_dead_handler_beside_the_retry_of_its_job_or_after_it() {
     let (cluster, client) = start().await;
-    quietly(&cluster, &["set q --create --on-failure pay", "send q x --header task=pay"]);
-    bury(&client, "q", 1, "no").await;
-    bury(&client, "q", 1, "the handler fails too").await;
-    tells(&cluster, "retry q --failed", 0, &["leaves out 1 failure handler"]);
-    assert_eq!(record(&cluster, "peek q --state dead")["task"], "pay.on_failure");
-
-    // The same if both are dead letters.
-    let set = "set r --create --on-failure pay --dead-queue letters";
-    quietly(&cluster, &["set letters --create", set, "send r x --header task=pay"]);
-    bury(&client, "r", 1, "no").await;
-    bury(&client, "r", 1, "the handler fails too").await;
-    tells(&cluster, "retry r --failed", 0, &["leaves out 1 failure handler"]);
-    assert_eq!(record(&cluster, "peek letters")["task"], "pay.on_failure");
-
-    // Nor after it, unless they are named.
-    for queue in ["q", "r", "letters"] {
-        let retry = format!("retry {queue} --failed");
-        let said = tells(&cluster, &retry, 0, &["leaves out 1 failure handler"]);
-        assert_eq!(said, format!("retried 0 jobs of {queue}\n"));
+    quietly(&cluster, &["set letters --create"]);
+    let (dead, letters) = ("", " --dead-queue letters");
+    for (queue, flags, retry) in [
+        ("a", dead, "retry a --failed"),
+        ("b", dead, "retry b"),
+        ("c", dead, "retry c --error 503"),
+        ("d", letters, "retry d --failed"),
+        ("e", letters, "move letters --back"),
+    ] {
+        let set = format!("set {queue} --create --on-failure pay{flags}");
+        quietly(&cluster, &[&set, &format!("send {queue} x --header task=pay")]);
+        bury(&client, queue, 1, "503").await;
+        bury(&client, queue, 1, "503 in the handler").await;
+        for _ in 0..2 {
+            said(&cluster, retry);
+            assert_eq!(record(&cluster, &format!("peek {queue} --state ready"))["task"], "pay");
+        }
+        let outdated = record(&cluster, &format!("peek {queue} --state dead --error outdated"));
+        assert_eq!(outdated["task"], "pay.on_failure", "{retry}");
+        assert_eq!(record(&cluster, &format!("retry {queue} --failed --dry-run"))["found"], 0);
     }
-    assert_eq!(record(&cluster, "retry q --failed --task pay.on_failure")["retried"], 1);
 }
 
 #[tokio::test]
@@ -169,31 +169,36 @@ async fn a_dead_letter_starts_again_without_its_steps() {
 }
 
 #[tokio::test]
-async fn failed_retries_no_job_before_its_handler_has_finished() {
+async fn a_retried_job_waits_until_its_handler_has_finished() {
     let (cluster, client) = start().await;
     quietly(&cluster, &["set letters --create"]);
-    for (queue, flags) in [("q", ""), ("r", " --dead-queue letters")] {
+    let (dead, letters) = ("", " --dead-queue letters");
+    for (queue, flags, retry) in [
+        ("a", dead, "retry a --failed"),
+        ("b", dead, "retry b 1 2"),
+        ("c", dead, "retry c 1 2 --with-children"),
+        ("d", dead, "retry d 1 2 --from-start"),
+        ("e", letters, "retry e --failed"),
+        ("f", letters, "retry f 1 2 --from-start"),
+        ("g", letters, "move letters --back"),
+    ] {
         let set = format!("set {queue} --create --on-failure pay{flags}");
         quietly(&cluster, &[&set, &format!("send {queue} handled waits --header task=pay")]);
         bury(&client, queue, 2, "no").await;
-        client.ack(&leases(&take(&client, queue, "w", 1).await)).await.unwrap();
+        let handlers = leases(&take(&client, queue, "w", 2).await);
+        client.ack(&handlers[..1]).await.unwrap();
 
-        let cure = format!("cancel {queue} 4");
-        let retry = format!("retry {queue} --failed");
-        tells(&cluster, &retry, 0, &["leaves out 1 job whose failure handler", &cure]);
-        if queue == "r" {
-            tells(&cluster, "retry letters --failed", 0, &["leaves out 1 job whose", &cure]);
-        }
-        let retried = || bodies(&cluster, &format!("{queue} --task pay --state ready"));
-        assert_eq!(retried(), json!(["handled"]));
-        quietly(&cluster, &[&cure]);
-        quietly(&cluster, &[&retry]);
-        assert_eq!(retried(), json!(["handled", "waits"]));
+        said(&cluster, retry);
+        let with = |filter| bodies(&cluster, &format!("{queue} {filter}"));
+        assert_eq!(with("--state ready"), json!(["handled"]), "{retry}");
+        assert_eq!(with("--state delayed --error handler"), json!(["waits"]));
+        client.ack(&handlers[1..]).await.unwrap();
+        until("the job is ready", || with("--state ready") == json!(["handled", "waits"]));
     }
 }
 
 #[tokio::test]
-async fn failed_retries_no_flow_before_the_handlers_of_its_descendants_have_finished() {
+async fn a_retried_descendant_waits_until_its_handler_has_finished() {
     let (cluster, client) = start().await;
     quietly(&cluster, &["set leaves --create --on-failure pay", "send q root alone"]);
     let root = branch(&client, "q", "parts", &["middle"], false).await;
@@ -204,11 +209,11 @@ async fn failed_retries_no_flow_before_the_handlers_of_its_descendants_have_fini
     client.release(&[middle, root], Release::failed("a child").dead()).await.unwrap();
     bury(&client, "q", 1, "503").await;
 
-    let told = ["leaves out 1 parent with a descendant", "`ftqueue cancel leaves 2`"];
-    assert_eq!(tells(&cluster, "retry q --failed", 0, &told), "retried 1 job of q\n");
-    assert_eq!(bodies(&cluster, "q --state dead"), json!(["root"]));
-    client.ack(&leases(&take(&client, "leaves", "w", 1).await)).await.unwrap();
-    assert_eq!(ok(&cluster, &words("retry q --failed")), "retried 1 job of q and 2 descendants\n");
+    assert_eq!(ok(&cluster, &words("retry q --failed")), "retried 2 jobs of q and 2 descendants\n");
+    let [handler] = &take(&client, "leaves", "w", 1).await[..] else { panic!("it has one") };
+    assert_eq!(record(&cluster, "peek leaves --state delayed")["task"], "pay");
+    client.ack(&[handler.lease]).await.unwrap();
+    until("the leaf is ready", || bodies(&cluster, "leaves --state ready") != json!([]));
 }
 
 #[tokio::test]
@@ -247,22 +252,6 @@ async fn a_cancel_with_children_reaches_those_that_a_plain_cancel_has_left() {
     tells(&cluster, "cancel q --group g --waiting --yes", 0, &["add --with-children"]);
     let cancel = words("cancel q --group g --waiting --yes --with-children");
     assert_eq!(ok(&cluster, &cancel), "cancelled 0 jobs of q and 2 descendants\n");
-}
-
-#[tokio::test]
-async fn other_retries_warn_of_a_handler_that_has_not_finished() {
-    let (cluster, client) = start().await;
-    quietly(&cluster, &["set q --create --on-failure pay", "send q a b c --header task=pay"]);
-    bury(&client, "q", 3, "no").await;
-    client.ack(&leases(&take(&client, "q", "w", 1).await)).await.unwrap();
-    quietly(&cluster, &["retry q 1"]);
-    tells(
-        &cluster,
-        "retry q 2",
-        0,
-        &["1 job whose failure handler has not finished", "`ftqueue cancel q 5`"],
-    );
-    tells(&cluster, "retry q", 0, &["2 jobs whose", "`ftqueue cancel q 5 6`"]);
 }
 
 #[tokio::test]

@@ -92,7 +92,7 @@ export function changeFlow(store: Store, request: api.ChangeFlowRequest): object
       for (const job of below) store.remove(job);
       Object.assign(root, { children: undefined, results: [], allowsSiblings: false, hasWaited: false });
       root.item.saved &&= { version: root.item.saved.version, checkpoint: new Uint8Array() };
-      store.restart(root);
+      act(store, root, "ACTION_RETRY");
       [total.jobs, total.descendants] = [1, below.length];
     }
   }

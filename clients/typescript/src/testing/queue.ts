@@ -33,6 +33,11 @@ export interface Stored {
   hasWaited?: boolean;
   /** It does not hold up its group while it is delayed. */
   hasNoPlace?: boolean;
+  /** The failure handlers of its deaths, and those that must end before its retry runs. */
+  handlers?: Stored[];
+  awaited?: Stored[];
+  /** For a handler, its job. */
+  handles?: Stored;
 }
 
 /** A queue's jobs and settings, and the limits that follow from those. */

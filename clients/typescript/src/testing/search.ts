@@ -4,7 +4,7 @@ import { CallError } from "../client/errors.js";
 import type * as api from "../generated/api.js";
 import { sharesKey } from "../tasks/items.js";
 import type { Stored } from "./queue.js";
-import { isDead, type Store } from "./store.js";
+import { handlersOfFlow, isDead, type Store } from "./store.js";
 
 const PAGE = 1000;
 
@@ -73,7 +73,10 @@ export function act(store: Store, job: Stored, action: api.ChangeItemsRequest["a
     store.kill(job, "CAUSE_CANCELLED", store.now, isHandled && !job.isOutdated);
     if (job.isOutdated) store.remove(job, "skipped");
   } else if (isDead(job)) {
+    // A handler is outdated once its job was retried, and no longer waits.
+    if (job.handles?.awaited?.includes(job) && !store.awaitsHandler(job.handles)) return false;
     store.restart(job);
+    job.awaited = handlersOfFlow(job);
   } else {
     if (action !== "ACTION_RETRY_NOW" || job.due <= store.now) return false;
     job.due = store.now;

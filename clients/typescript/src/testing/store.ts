@@ -58,8 +58,13 @@ export class Store {
   }
 
   state(job: Stored): api.Item["state"] {
-    const isHeld = job.due > this.now || waitsForChildren(job) || waitsForSignal(job) || this.#isBehindFlow(job);
+    const isBehind = this.awaitsHandler(job) || this.#isBehindFlow(job);
+    const isHeld = job.due > this.now || waitsForChildren(job) || waitsForSignal(job) || isBehind;
     return job.item.state === "STATE_READY" && isHeld ? "STATE_DELAYED" : job.item.state;
+  }
+
+  awaitsHandler({ awaited = [] }: Stored): boolean {
+    return awaited.some((it) => !isDead(it) && this.queues.get(it.item.queue)?.jobs.has(it));
   }
 
   /** Whether it waits for an earlier flow with its key and group. */
@@ -175,7 +180,9 @@ export class Store {
     if (!isHandled || job.item.failure || !queue.settings.onFailure.includes(headers.task ?? "")) return;
     const fields = { body, headers: { ...headers, task: headers.task + ON_FAILURE }, failure: failureOf(job) };
     const item = { ...(decode("Item", {}) as api.Item), ...fields, state: "STATE_READY" as const, pushTime: new Date(this.now) };
-    this.add(queue, { item, pushed: this.now, due: this.now, expiry: Infinity, place: [0, 0], results: [] });
+    const handler: Stored = { item, pushed: this.now, due: this.now, expiry: Infinity, place: [0, 0], results: [], handles: job };
+    this.add(queue, handler);
+    (job.handlers ??= []).push(handler);
   }
 
   remove(job: Stored, how: "removed" | "skipped" | "done" = "removed"): void {
@@ -250,6 +257,11 @@ export function waitsForChildren({ item, children }: Stored): boolean {
 
 export function waitsForSignal({ item }: Stored): boolean {
   return item.state === "STATE_READY" && item.saved?.waitFor?.state === "STATE_WAITING";
+}
+
+/** Its own, and those of its ancestors. */
+export function handlersOfFlow({ handlers = [], parent }: Stored): Stored[] {
+  return [...handlers, ...(parent ? handlersOfFlow(parent) : [])];
 }
 
 export function failureOf({ item: { queue, id, headers, lastError, attempts, key }, cause }: Stored): api.Failure {

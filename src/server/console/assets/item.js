@@ -203,6 +203,13 @@ function finding(queue, item) {
           advice: "That has the same key and group. This job begins once that has ended.",
         };
       }
+      if (item.lastError?.startsWith("waits for a failure handler")) {
+        return {
+          level: "note",
+          headline: `Job ${item.id} waits for a failure handler`,
+          advice: "It was retried, and runs once its handler and those of its ancestors have ended. They could undo its work.",
+        };
+      }
       return {
         level: item.lastError ? "warning" : "note",
         headline: `Job ${item.id} is delayed for ${left}`,

@@ -1,4 +1,4 @@
-//! The dead jobs of the model that stay, because their keys were used since.
+//! The dead jobs of the model that stay, because their keys were used since, and those that wait for a handler.
 
 use std::collections::BTreeSet;
 use std::iter::successors;
@@ -49,34 +49,90 @@ impl Model {
         ids: &[u64],
         retry: impl Fn(&mut Line, u64) -> bool,
     ) -> u32 {
+        let items = &self.queues[&queue].items;
+        let is_handler = |id: &&u64| items.get(id).is_some_and(|it| it.flow.failure.is_some());
+        let (handlers, jobs): (Vec<u64>, Vec<u64>) = ids.iter().partition(is_handler);
+        self.retry_some(queue, &jobs, &retry) + self.retry_some(queue, &handlers, &retry)
+    }
+
+    pub(super) fn outdate_handlers(&mut self, queue: QueueId, died_as: u64) {
+        let source = &self.queues[&queue];
+        let letters = source.texts.dead_queue.as_ref().and_then(|name| self.find(name));
+        let name = source.name.to_string();
+        for place in [Some(queue), letters].into_iter().flatten() {
+            let mut is_any = false;
+            for it in self.at(place).items.values_mut().filter(|it| !it.is_outdated_handler()) {
+                if it.flow.failure.as_ref().is_some_and(|it| it.id == died_as && *it.queue == name)
+                    && (it.state == State::Dead || place != queue && it.state == State::Ready)
+                {
+                    it.outdate_handler();
+                    is_any = true;
+                }
+            }
+            self.hit("handler_outdated", is_any);
+        }
+    }
+
+    fn retry_some(
+        &mut self,
+        queue: QueueId,
+        ids: &[u64],
+        retry: impl Fn(&mut Line, u64) -> bool,
+    ) -> u32 {
         let line = &self.queues[&queue];
-        let handler_wait = |id: &u64| {
-            let job = line.items.get(id).filter(|it| it.state == State::Dead)?;
-            let above = self.ancestors(job).filter_map(|(line, id, _)| line.handler_wait(id)).max();
-            Some((*id, above.max(line.handler_wait(*id))?, above.is_some()))
+        let must_wait = |id: &&u64| {
+            let job = line.items.get(id).filter(|it| it.state == State::Dead);
+            job.is_some_and(|job| self.has_live_handler((queue, line), **id, job))
         };
-        let (mut waits, mut count) = (Vec::from_iter(ids.iter().filter_map(handler_wait)), 0);
+        let (held, clock, mut count) =
+            (Vec::from_iter(ids.iter().filter(must_wait)), self.clock, 0);
         for id in ids {
             if retry(self.at(queue), *id) {
-                let (clock, wait) = (self.clock, waits.iter().find(|it| it.0 == *id).copied());
-                waits.retain(|it| it.0 != *id);
-                self.hit("child_retried_during_stop", wait.is_some_and(|it| it.2));
-                self.at(queue).hold_retried(*id, wait.map(|it| it.1), clock);
+                if held.contains(&id) {
+                    let is_own = self.queues[&queue].live_handlers(*id).next().is_some();
+                    self.hit(
+                        if is_own { "behind_handler" } else { "behind_ancestors_handler" },
+                        true,
+                    );
+                    self.at(queue).hold_behind_handler([*id, *id], clock);
+                } else {
+                    self.at(queue).hold_behind_flow(*id, clock);
+                    self.outdate_handlers(queue, *id);
+                }
                 count += 1;
             }
         }
         count
     }
 
+    /// For a job of this line or one of its ancestors. The model lacks the line while that is swept.
+    pub(super) fn has_live_handler(
+        &self,
+        own: (QueueId, &Line),
+        died_as: u64,
+        job: &Known,
+    ) -> bool {
+        let above = self.ancestors(Some(own), job).filter_map(|(.., it)| it.flow.parent);
+        let line_of = |queue| if queue == own.0 { Some(own.1) } else { self.queues.get(&queue) };
+        let has_one =
+            |queue, id| line_of(queue).is_some_and(|it| it.live_handlers(id).next().is_some());
+        has_one(own.0, died_as) || above.chain(job.flow.parent).any(|it| has_one(it.queue, it.id))
+    }
+
     fn has_duplicate_above(&self, job: &Known) -> bool {
-        self.ancestors(job)
+        self.ancestors(None, job)
             .any(|(line, id, it)| it.state == State::Dead && line.has_used_key_of(id, it))
     }
 
-    fn ancestors(&self, job: &Known) -> impl Iterator<Item = (&Line, u64, &Known)> {
+    fn ancestors<'a>(
+        &'a self,
+        own: Option<(QueueId, &'a Line)>,
+        job: &Known,
+    ) -> impl Iterator<Item = (&'a Line, u64, &'a Known)> {
         let parent_of = move |child: &Known| {
             let link = child.flow.parent?;
-            let line = self.queues.get(&link.queue)?;
+            let own = own.filter(|(id, _)| *id == link.queue).map(|(_, line)| line);
+            let line = own.or_else(|| self.queues.get(&link.queue))?;
             Some((line, link.id, line.items.get(&link.id)?))
         };
         successors(parent_of(job), move |(.., it)| parent_of(it)).take(16)

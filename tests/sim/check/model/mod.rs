@@ -353,8 +353,12 @@ impl Model {
         let clock = self.clock;
         self.queues.values_mut().for_each(|line| line.remove_kept(clock.saturating_sub(1)));
         for id in Vec::from_iter(self.queues.keys().copied()) {
-            self.at(id).sweep(clock);
+            let mut line = self.queues.remove(&id).expect("only its own turn deletes it");
+            let revived = line
+                .sweep(clock, |line, died_as, job| self.has_live_handler((id, line), died_as, job));
+            self.queues.insert(id, line);
             self.pass_on_dead(id);
+            revived.into_iter().for_each(|died_as| self.outdate_handlers(id, died_as));
             if self.at(id).ends_idle(clock) {
                 self.delete(id);
             }

@@ -80,10 +80,34 @@ impl Model {
         let (skipped, line) = (self.skip_duplicates([from, to], &mut ids), &self.queues[&from]);
         let stays =
             |id| !is_trusted && line.items.get(id).is_some_and(|it| self.is_foreign(it, to));
-        let items = line.moved(&Vec::from_iter(ids.iter().filter(|id| !stays(*id)).copied()), time);
+        let mut items =
+            line.moved(&Vec::from_iter(ids.iter().filter(|id| !stays(*id)).copied()), time);
+        let (mut is_any_held, mut revived) = (false, Vec::new());
+        for (id, item) in &mut items {
+            let letter = &line.items[id];
+            let died_as =
+                letter.source_id().filter(|_| self.find(letter.source().unwrap()) == Some(to));
+            if let Some(died_as) =
+                died_as.filter(|it| self.has_live_handler((to, &self.queues[&to]), *it, letter))
+            {
+                item.hold_behind_handler(died_as, self.clock);
+                is_any_held = true;
+            } else {
+                revived.extend(died_as);
+            }
+        }
+        items.retain(|(id, it)| {
+            let failure = it.flow.failure.as_ref().filter(|it| self.find(&it.queue) == Some(to));
+            failure
+                .is_none_or(|it| !line.items[id].is_outdated_handler() && !revived.contains(&it.id))
+        });
         let count = items.len() as u32;
         let result = self.transfer([from, to], items, is_trusted);
+        if result.is_ok() && count > 0 {
+            revived.into_iter().for_each(|died_as| self.outdate_handlers(to, died_as));
+        }
         self.hit("items_moved", result.is_ok() && count > 0);
+        self.hit("letter_behind_handler", result.is_ok() && is_any_held);
         self.hit("move_refused", result.is_err());
         result.map(|()| JobReply::Changed(count).except(skipped))
     }

@@ -92,10 +92,11 @@ def change(
             store.kill(entry, "cancelled")
             if entry.is_outdated:
                 store.remove(entry, is_replaced=True)
-        elif action != "cancel" and entry.status == "dead":
+        elif action != "cancel" and entry.status == "dead" and not entry.is_outdated_handler:
             entry.item.attempts, entry.expiry, entry.cause = 0, math.inf, ""
             entry.item.ClearField("expire_time")
             store.make_ready(entry)
+            entry.awaited = entry.handlers_of_flow
         elif action == "retry_now" and entry.waits_for_signal and not entry.item.saved.wait_for.name:
             entry.item.saved.wait_for.state = pb.SignalWait.STATE_TIMED_OUT
         elif action == "retry_now" and entry.status == "waiting" and entry.due > store.now:

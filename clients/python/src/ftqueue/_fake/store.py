@@ -33,6 +33,9 @@ class Entry:
         has_waited: It has waited for children, a signal or a time.
         has_place: Whether it holds up its group while it is delayed.
         failure: Its death, until a handler has it.
+        handlers: Those of its deaths.
+        handles: For a handler, its job.
+        awaited: The handlers that must end before its retry runs.
     """
 
     new: pb.NewItem
@@ -57,10 +60,27 @@ class Entry:
     has_waited: bool = False
     has_place: bool = True
     failure: pb.Failure | None = None
+    handlers: "list[Entry]" = dataclasses.field(default_factory=list)
+    handles: "Entry | None" = None
+    awaited: "list[Entry]" = dataclasses.field(default_factory=list)
 
     @property
     def waits_for_signal(self) -> bool:
         return self.status == "waiting" and self.item.saved.wait_for.state == pb.SignalWait.STATE_WAITING
+
+    @property
+    def handlers_of_flow(self) -> "list[Entry]":
+        """Its own, and those of its ancestors."""
+        return self.handlers + (self.parent.handlers_of_flow if self.parent else [])
+
+    @property
+    def awaits_handler(self) -> bool:
+        return any(it.status in ("waiting", "leased") for it in self.awaited)
+
+    @property
+    def is_outdated_handler(self) -> bool:
+        """Whether its job was retried since, and no longer waits."""
+        return self.handles is not None and self in self.handles.awaited and not self.handles.awaits_handler
 
     @property
     def has_begun_flow(self) -> bool:
@@ -183,8 +203,10 @@ class Store:
         return bool(entry.children) and saved.HasField("wait") and self.children(entry).live > saved.wait
 
     def _waits_for_jobs(self, entry: Entry) -> bool:
-        """For its children, or for an earlier flow with its key and group."""
+        """For a failure handler, for its children, or for an earlier flow with its key and group."""
         item = entry.item
+        if entry.awaits_handler:
+            return True
         if item.lease or entry.parent or not (item.key and item.group):
             return self.waits_for_children(entry)
         policy = self.queues[item.queue].policy
@@ -329,6 +351,8 @@ class Store:
                 handler, entry.failure = self.new_entry(pb.NewItem(body=entry.item.body, headers=headers), ""), None
                 handler.item.failure.CopyFrom(failure)
                 self.add(failure.queue, handler)
+                entry.handlers.append(handler)
+                handler.handles = entry
 
     def remove(self, entry: Entry, *, is_replaced: bool = False) -> None:
         entry.status = "skipped" if is_replaced else "removed"

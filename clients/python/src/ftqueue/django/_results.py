@@ -27,6 +27,8 @@ from ._project import get_app
 
 _ID = re.compile(r"(.+)-([0-9a-f]{32})", re.DOTALL)
 _TIMES = ("enqueued_at", "started_at", "last_attempted_at", "finished_at")
+# These last errors only say why a job has not begun.
+_HOLDS = ("waits for the earlier flow", "waits for a failure handler")
 _STATUS = {"leased": TaskResultStatus.RUNNING, "dead": TaskResultStatus.FAILED}
 
 
@@ -111,7 +113,7 @@ def _read(item: Item, id: str, backend: str, *, is_done: bool) -> TaskResult:
         update(result, _return_value=fields["return_value"], task=_using.apply(result.task, fields.get("using", "{}")))
     else:
         update_from_item(result, item)
-        if item.last_error and not item.last_error.startswith("waits for the earlier flow"):
+        if item.last_error and not item.last_error.startswith(_HOLDS):
             result.errors.append(TaskError(exception_class_path="ftqueue.JobFailed", traceback=item.last_error))
     return result
 

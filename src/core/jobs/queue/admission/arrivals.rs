@@ -92,7 +92,10 @@ impl Admission<'_> {
     ) -> Result<(), Rejection> {
         let Some(queue) = self.contents.queues.get(&queue) else { return Ok(()) };
         let (items, bytes) = (queue.settings().max_items, queue.settings().max_bytes);
-        let dead = queue.work().map_or([0; 2], |it| [it.indexes.dead.len(), it.dead_payload]);
+        // A job that waits for its handler must not keep out that handler's follow-ups.
+        let dead = queue.work().map_or([0; 2], |it| {
+            [it.indexes.dead.len() + queue.behind_handlers(), it.dead_payload]
+        });
         let [more_items, more_bytes] = match (leeway, dead) {
             (Leeway::None, _) => [0; 2],
             (Leeway::ForWork, dead) => dead,

@@ -1,6 +1,5 @@
 //! What an operator does to one item: retries or restarts it, runs it now, or cancels it. Each says whether it changed the item.
 
-use super::error::Error;
 use super::item_record::{ItemState, Stop};
 use super::value::Value;
 use super::{Now, StoredQueue};
@@ -15,8 +14,7 @@ impl StoredQueue {
 
     /// A dead item gets ready. Its attempts count from 0 again, and it no longer expires.
     pub(in crate::core::jobs::queue) fn retry(&mut self, id: u64) -> bool {
-        let is_dead = matches!(self.state_of(id), Some((State::Dead, _)))
-            && self.stop_of(id) != Some(Stop::Outdated);
+        let is_dead = matches!(self.state_of(id), Some((State::Dead, _))) && !self.is_retired(id);
         if let Some(work) = self.work.as_mut().filter(|_| is_dead) {
             work.change(&mut self.ready, id, |record| {
                 record.attempts = 0;
@@ -30,15 +28,19 @@ impl StoredQueue {
         is_dead
     }
 
+    /// Whether a dead job must not come back: a later version is to replace it, or it is the handler of a job that runs again.
+    fn is_retired(&self, id: u64) -> bool {
+        self.stop_of(id) == Some(Stop::Outdated)
+            || self.flows().and_then(|_| self.record(id)).is_some_and(|it| it.is_outdated_handler())
+    }
+
     /// A dead job without children loses up to `most` results. With none left, it is retried without what it has saved.
     /// Its unread signals go too, because they answered the earlier run.
     pub(in crate::core::jobs::queue) fn restart(&mut self, id: u64, most: usize) -> bool {
         let Some(record) = self.record(id).filter(|it| it.state() == State::Dead) else {
             return false;
         };
-        if record.children().is_some_and(|it| it.live + it.dead > 0)
-            || self.stop_of(id) == Some(Stop::Outdated)
-        {
+        if record.children().is_some_and(|it| it.live + it.dead > 0) || self.is_retired(id) {
             return false;
         }
         let is_clean = record.saved().is_none()
@@ -63,13 +65,13 @@ impl StoredQueue {
         is_clean && self.retry(id)
     }
 
-    /// A delayed item gets ready, as if its time had come. A wait for children, a signal or an earlier flow has no such time, but a sleep has.
+    /// A delayed item gets ready, as if its time had come. A wait for children, a signal, an earlier flow or a handler has no such time, but a sleep has.
     pub(in crate::core::jobs::queue) fn end_delay(&mut self, id: u64) -> bool {
         let Some(record) = self.record(id).filter(|it| it.state() == State::Delayed) else {
             return false;
         };
         if record.state != ItemState::Waiting {
-            return record.error != Error::BehindFlow
+            return !record.error.is_hold()
                 && self.with_work(|work, ready| work.end_delay(ready, id)).is_some();
         }
         record.mailbox().and_then(Mailbox::open_wait).is_some_and(|wait| wait.name.is_empty())

@@ -22,6 +22,10 @@ pub(in crate::core::jobs::queue) enum Error {
     Cancelled,
     /// No error, but why a job has not begun.
     BehindFlow,
+    /// The same for a retried job. It had this id when it died, and a dead letter gets another one.
+    BehindHandler(u64),
+    /// A dead failure handler whose job runs again. It has what was told of its last attempt, which can be nothing.
+    Outdated(Arc<str>),
 }
 
 /// How many attempts in a row have ended with their leases. Below [`Level::SNOOZE`] it is always one.
@@ -40,6 +44,8 @@ pub(in crate::core::jobs::queue) const NOT_KEPT: &str =
     "the error was not kept: the queues are full";
 /// And of an item whose time to live is over.
 const EXPIRED: &str = "expired";
+/// And of a failure handler that must not run any more.
+const OUTDATED: &str = "outdated by the retry of its job";
 
 impl Error {
     /// What a worker said, if there is room for so many bytes.
@@ -75,6 +81,11 @@ impl Error {
         *self == Self::LeaseEnded(Streak::Several)
     }
 
+    /// Whether it only says what its job waits for. No operator can end that wait, and the text goes with it.
+    pub(in crate::core::jobs::queue) fn is_hold(&self) -> bool {
+        matches!(self, Self::BehindFlow | Self::BehindHandler(_))
+    }
+
     /// What it becomes when its item expires. That never takes more room.
     pub(in crate::core::jobs::queue) fn after_expiry(&self, level: Level) -> Self {
         match self {
@@ -95,6 +106,9 @@ impl Error {
             Self::Expired => EXPIRED.into(),
             Self::Cancelled => "cancelled".into(),
             Self::BehindFlow => "waits for the earlier flow with its key and group".into(),
+            Self::BehindHandler(_) => "waits for a failure handler to finish".into(),
+            Self::Outdated(error) if error.is_empty() => OUTDATED.into(),
+            Self::Outdated(error) => format!("{OUTDATED}; last error: {error}").into(),
             Self::ExpiredAfterLease => expired_after(LEASE_ENDED),
             Self::ExpiredAfter(error) => expired_after(error),
         })
@@ -104,6 +118,7 @@ impl Error {
     pub(in crate::core::jobs::queue) fn told_text(&self) -> Option<&str> {
         match self {
             Self::Told(error) | Self::ExpiredAfter(error) => Some(error),
+            Self::Outdated(error) if !error.is_empty() => Some(error),
             _ => None,
         }
     }
@@ -113,6 +128,7 @@ impl Error {
         match self {
             Self::Told(_) => Self::NotKept,
             Self::ExpiredAfter(_) => Self::Expired,
+            Self::Outdated(_) => Self::Outdated("".into()),
             other => other.clone(),
         }
     }
@@ -131,7 +147,13 @@ impl Error {
             Self::LeaseEnded(Streak::Several) => 8,
             Self::LeaseEnded(Streak::Zero) => 9,
             Self::BehindFlow => 10,
+            Self::BehindHandler(_) => BEHIND_HANDLER,
+            Self::Outdated(error) if error.is_empty() => 12,
+            Self::Outdated(_) => OUTDATED_AFTER,
         });
+        if let Self::BehindHandler(id) = self {
+            writer.u64(*id);
+        }
         if let Some(text) = self.told_text() {
             writer.count(text.len());
             writer.bytes(text.as_bytes());
@@ -141,9 +163,9 @@ impl Error {
     /// # Errors
     /// If [`Self::encode`] cannot have written it.
     pub(in crate::core::jobs::queue) fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let (tag, text) = split(reader)?;
+        let (tag, rest) = split(reader)?;
         let text =
-            || str::from_utf8(text).map(Arc::from).map_err(|_| Malformed("a text is not UTF-8"));
+            || str::from_utf8(rest).map(Arc::from).map_err(|_| Malformed("a text is not UTF-8"));
         Ok(match tag {
             0 => Self::None,
             1 => Self::LeaseEnded(Streak::One),
@@ -156,6 +178,9 @@ impl Error {
             8 => Self::LeaseEnded(Streak::Several),
             9 => Self::LeaseEnded(Streak::Zero),
             10 => Self::BehindFlow,
+            BEHIND_HANDLER => Self::BehindHandler(Reader::new(rest).u64()?),
+            12 => Self::Outdated("".into()),
+            OUTDATED_AFTER if !rest.is_empty() => Self::Outdated(text()?),
             _ => return Err(Malformed("an item's error is unknown")),
         })
     }
@@ -172,10 +197,17 @@ impl Error {
 /// The tags that a text follows.
 const TOLD: u8 = 2;
 const EXPIRED_AFTER: u8 = 6;
+const OUTDATED_AFTER: u8 = 13;
+/// The tag that an id follows.
+const BEHIND_HANDLER: u8 = 11;
 
-/// The tag and the text of an encoded error.
+/// The tag of an encoded error, and its text or id.
 fn split<'a>(reader: &mut Reader<'a>) -> Result<(u8, &'a [u8]), Malformed> {
     let tag = reader.u8()?;
-    let length = if matches!(tag, TOLD | EXPIRED_AFTER) { reader.count(MAX_ERROR)? } else { 0 };
+    let length = match tag {
+        TOLD | EXPIRED_AFTER | OUTDATED_AFTER => reader.count(MAX_ERROR)?,
+        BEHIND_HANDLER => size_of::<u64>(),
+        _ => 0,
+    };
     Ok((tag, reader.take(length)?))
 }

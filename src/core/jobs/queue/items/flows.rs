@@ -1,4 +1,4 @@
-//! What a queue has only while its jobs take part in flows. [`Flows::shift`] is told of every change of such a job's record, so
+//! What a queue has only while its jobs take part in flows, or have failure handlers. [`Flows::shift`] is told of every change of such a job's record, so
 //! no ending of a child escapes its parent.
 
 use super::StoredQueue;
@@ -79,24 +79,31 @@ impl Busy {
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Standing {
     child: Option<(Link, Fate)>,
-    /// For a live child that waits for no signal and no time.
+    /// For a live child that waits for no signal, time or handler.
     busy: Option<Busy>,
     has_saved: bool,
     waits: bool,
     /// When its wait for a signal times out.
     timeout: Option<u64>,
     checkpoint: Option<Stub>,
+    /// For a failure handler: the id of its dead job.
+    handles: Option<u64>,
+    is_behind_handler: bool,
 }
 
 impl Standing {
     /// None for a job outside flows.
     #[inline]
     pub(super) fn of(record: &ItemRecord) -> Option<Self> {
-        let flow = record.flow()?;
+        let is_behind_handler = record.behind_handler().is_some();
+        let Some(flow) = record.flow() else {
+            return is_behind_handler.then(|| Self { is_behind_handler, ..Self::default() });
+        };
         let fate = if record.state() == State::Dead { Fate::Dead } else { Fate::Live };
         let waits = record.state == ItemState::Waiting;
         let wait = record.mailbox().filter(|_| waits).and_then(Mailbox::open_wait);
-        let rests = wait.is_some() || matches!(record.state, ItemState::NotDue { .. });
+        let rests =
+            wait.is_some() || is_behind_handler || matches!(record.state, ItemState::NotDue { .. });
         let busy = Busy { is_fresh: record.lease == 0, has_group: record.group().is_some() };
         Some(Self {
             child: flow.parent.map(|parent| (parent, fate)),
@@ -105,6 +112,8 @@ impl Standing {
             waits,
             timeout: wait.map(|wait| wait.end.unwrap_or(u64::MAX)),
             checkpoint: flow.checkpoint().and_then(Content::stub),
+            handles: flow.failure.as_ref().map(|it| it.id),
+            is_behind_handler,
         })
     }
 }
@@ -122,6 +131,10 @@ pub(in crate::core::jobs::queue) struct Flows {
     /// The ids of the jobs that have saved, and of those that wait for their children or a signal.
     pub(in crate::core::jobs::queue) saved: Table<u64>,
     pub(in crate::core::jobs::queue) waiting: Table<u64>,
+    /// The failure handlers, by the ids of their dead jobs. Their own ids are inverted, so that the newest comes first.
+    pub(super) handlers: Table<(u64, u64)>,
+    /// How many jobs wait for a handler.
+    pub(super) behind_handlers: u64,
     pub(in crate::core::jobs::queue) results: Results,
     /// What a change of the queue means outside of it: for parents, and for long bodies. Both are empty between changes.
     shifts: Vec<(Link, Shift)>,
@@ -135,6 +148,9 @@ impl Flows {
         let both = [before, after];
         shift_entry(&mut self.children, both.map(|it| Some((it.child?.0, id))), &());
         shift_entry(&mut self.timeouts, both.map(|it| Some((it.timeout?, id))), &());
+        shift_entry(&mut self.handlers, both.map(|it| Some((it.handles?, !id))), &());
+        self.behind_handlers += u64::from(after.is_behind_handler);
+        self.behind_handlers -= u64::from(before.is_behind_handler);
         for (kind, count) in Busy::ALL.map(Some).into_iter().zip(&mut self.busy) {
             *count = *count + u32::from(after.busy == kind) - u32::from(before.busy == kind);
         }
@@ -188,6 +204,11 @@ impl Flows {
         assert_eq!(self.busy, fresh.busy, "the busy children are counted");
         assert!(self.saved == fresh.saved, "each job that has saved is listed");
         assert!(self.waiting == fresh.waiting, "each waiting job is listed");
+        assert!(self.handlers == fresh.handlers, "each handler is listed by its dead job");
+        assert_eq!(
+            self.behind_handlers, fresh.behind_handlers,
+            "the jobs behind handlers are counted"
+        );
         assert!(self.timeouts == fresh.timeouts, "each wait for a signal is listed by its timeout");
     }
 
@@ -222,7 +243,12 @@ impl StoredQueue {
         for (parent, shift) in std::mem::take(&mut flows.shifts) {
             tell(parent, shift, flows.count(parent, shift));
         }
-        if flows.children.is_empty() && flows.saved.is_empty() && flows.results.is_empty() {
+        let has_handlers = !flows.handlers.is_empty() || flows.behind_handlers > 0;
+        if flows.children.is_empty()
+            && flows.saved.is_empty()
+            && flows.results.is_empty()
+            && !has_handlers
+        {
             work.flows = None;
             self.tidy();
         }

@@ -105,9 +105,13 @@ impl ItemRecord {
         self.pushed_size() + record + self.changing_size()
     }
 
-    /// What it counts for towards `max_bytes` if it is dead; otherwise 0.
+    /// What it counts for towards `max_bytes` if it is dead, or waits for a handler; otherwise 0.
     pub(super) fn dead_payload(&self) -> u64 {
-        if self.state() == State::Dead { self.size().payload } else { 0 }
+        if self.state() == State::Dead || self.behind_handler().is_some() {
+            self.size().payload
+        } else {
+            0
+        }
     }
 
     /// What it counted for when it was pushed, or moved here.
@@ -284,6 +288,7 @@ impl ItemRecord {
     /// Why it died, if it is dead or a dead letter. A worker's error never counts as a cancellation, whatever it says.
     pub(in crate::core::jobs::queue) fn cause(&self) -> Option<Cause> {
         match self.error {
+            Error::Outdated(_) => Some(Cause::Cancelled),
             _ if self.state() != State::Dead => self.source().map(|_| Cause::Failed),
             Error::Cancelled => Some(Cause::Cancelled),
             Error::Expired | Error::ExpiredAfterLease | Error::ExpiredAfter(_) => {
@@ -362,6 +367,11 @@ impl ItemRecord {
             Error::LeaseEnded(Streak::Several) => digest.add(7),
             Error::LeaseEnded(Streak::Zero) => digest.add(8),
             Error::BehindFlow => digest.add(9),
+            Error::BehindHandler(id) => [10, *id].into_iter().for_each(|word| digest.add(word)),
+            Error::Outdated(error) => {
+                digest.add(11);
+                digest.add_bytes(error.as_bytes());
+            }
             Error::ExpiredAfter(error) => {
                 digest.add(5);
                 digest.add_bytes(error.as_bytes());

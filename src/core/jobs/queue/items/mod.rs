@@ -18,7 +18,8 @@
 //!
 //! The other files answer one question about a queue each: `order` which item is next, `deadlines` what ends next, `search`
 //! where an item is, `key_holders` who has a key, `attempts` how many an item gets. `actions` has what operators do to one item.
-//! `stops` and `succession` keep jobs from overlapping a cancelled job and a flow. `invariants` says what holds between two operations.
+//! `stops`, `succession` and `retries` keep jobs from overlapping a cancelled job, a flow and a failure handler.
+//! `invariants` says what holds between two operations.
 
 mod actions;
 mod attempts;
@@ -44,6 +45,7 @@ pub(super) mod rate_limit;
 pub(super) mod ready_list;
 pub(super) mod record_table;
 mod results;
+mod retries;
 pub(super) mod scopes;
 pub(super) mod search;
 pub(super) mod slots;
@@ -165,7 +167,9 @@ impl StoredQueue {
         let id = self.ready.new_id(least_id);
         let place = match record.state {
             ItemState::Ready { .. } => record.first_place(id),
-            ItemState::Delayed { .. } if record.group().is_some() => (id, 0),
+            ItemState::Delayed { .. } if record.group().is_some() && !record.error.is_hold() => {
+                (id, 0)
+            }
             _ => NO_PLACE,
         };
         self.add_record(id, ItemRecord { place, ..record });

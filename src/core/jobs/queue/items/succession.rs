@@ -16,7 +16,7 @@ use crate::model::types::Level;
 /// How many waiting, running and dead jobs with one key are looked at. A move can bring millions together.
 const MOST_HOLDERS: usize = 16;
 /// About how many successors of one queue look again with one tick. More of them would hold up the clock.
-const LOOKS_PER_TICK: u64 = 250;
+pub(super) const LOOKS_PER_TICK: u64 = 250;
 
 impl WorkState {
     /// A job has just got ready. It is delayed again if it is behind a flow.

@@ -41,7 +41,7 @@ pub(in crate::core::jobs::queue) struct WorkState {
     /// The tick at which a worker last used it, or its settings were changed; 0 without `max_idle`.
     pub(in crate::core::jobs::queue) used_at: u64,
     size: Size,
-    /// The part of its payload that dead items have.
+    /// The part of its payload that dead items have, and those that wait for a handler.
     pub(in crate::core::jobs::queue) dead_payload: u64,
 }
 
@@ -247,7 +247,7 @@ impl WorkState {
         let place = ready.place_at_end();
         self.change(ready, id, |record| {
             (record.state, record.place) = (ItemState::Ready { claimed }, place);
-            if record.error == Error::BehindFlow {
+            if record.error.is_hold() {
                 record.error = Error::None;
             }
         });

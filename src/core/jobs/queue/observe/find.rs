@@ -125,9 +125,10 @@ impl Queues {
     pub(crate) fn cancelled_in(&self, lease: u64) -> Option<&Name> {
         let (queue, id) = self.leases.get(lease)?;
         let queue = self.queues.get(&queue)?;
-        // The error stays through a retry, until the next attempt fails.
+        // The error stays through a retry, until the next attempt fails. A wait for the handler replaces it, and that worker
+        // must stop whatever its job died of.
         let record = queue.record(id).filter(|record| !record.is_claimed_by(lease))?;
-        (record.error == Error::Cancelled).then_some(&queue.name)
+        matches!(record.error, Error::Cancelled | Error::BehindHandler(_)).then_some(&queue.name)
     }
 
     /// Whether a lease was given out, and no longer counts.

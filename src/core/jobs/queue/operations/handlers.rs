@@ -26,7 +26,7 @@ impl Queues {
         };
         // There is none if it was turned off meanwhile.
         if let Some((task, mut handler)) = queue.handler_of(item) {
-            let comes = Load { items: 1, size: handler.size() };
+            let comes = Load { items: 1, size: handler.size() + queue.size_of_first_flow() };
             let prefix = self.queues.get(&id).map(|queue| queue.name.prefix());
             self.admission().admit_items(comes.items, prefix.into_iter())?;
             self.admission().admit_saved(comes.size, id, Stage::New)?;

@@ -1,7 +1,5 @@
 //! What an operator does to a queue: changes its settings, retries, cancels or removes items, and frees keys.
 
-use std::collections::BTreeMap;
-
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::rate_limit::Rate;
 use crate::core::jobs::queue::items::scopes::Key;
@@ -134,13 +132,14 @@ impl Queues {
                 })
             }
             ItemAction::Cancel | ItemAction::CancelQuietly => {
-                let changed = self.change_each(id, &chosen, EventKind::Cancelled, |queue, item| {
-                    let is_cancelled = queue.cancel(item, now);
-                    if is_cancelled && action == ItemAction::CancelQuietly {
-                        queue.forget_handler(item);
-                    }
-                    is_cancelled
-                });
+                let cancelled =
+                    self.change_each(id, &chosen, EventKind::Cancelled, |queue, item| {
+                        let is_cancelled = queue.cancel(item, now);
+                        if is_cancelled && action == ItemAction::CancelQuietly {
+                            queue.forget_handler(item);
+                        }
+                        is_cancelled
+                    });
                 // A retry would run their old data after the new.
                 if !outdated.is_empty() {
                     self.change(id, |queue, _| {
@@ -158,57 +157,32 @@ impl Queues {
                         self.try_handler(id, item);
                     }
                 }
-                changed
+                changed(cancelled.len())
             }
             ItemAction::Remove => self.remove_by_id(id, &chosen)?,
         };
         Ok(reply.except(skipped.len()))
     }
 
-    /// As [`Self::change_each`]. A dead job comes after the handler of its own cancel, and after that of its flow's.
-    fn retry_each(
-        &mut self,
-        id: QueueId,
-        items: &[u64],
-        retry: impl Fn(&mut StoredQueue, u64) -> bool,
-    ) -> JobReply {
-        let handler_wait = |item: &u64| {
-            let own = Link { queue: id, id: *item };
-            let record = self.record_of(own).filter(|it| it.state() == State::Dead)?;
-            let flow = self.ancestors(&record).map(|(link, _)| link).chain([own]);
-            let ends = flow.filter_map(|it| self.queues.get(&it.queue)?.handler_wait(it.id));
-            Some((*item, ends.max()?))
-        };
-        let (waits, now) = (BTreeMap::from_iter(items.iter().filter_map(handler_wait)), self.now());
-        self.change_each(id, items, EventKind::Retried, |queue, item| {
-            let was_dead = matches!(queue.state_of(item), Some((State::Dead, _)));
-            let is_retried = retry(queue, item);
-            if is_retried {
-                queue.hold_retried(item, waits.get(&item).copied().filter(|_| was_dead), now);
-            }
-            is_retried
-        })
-    }
-
-    /// Counts the items for which `change` is true, and notes that event for each.
-    fn change_each(
+    /// Gives the items for which `change` is true, and notes that event for each.
+    pub(super) fn change_each(
         &mut self,
         id: QueueId,
         items: &[u64],
         event: EventKind,
         change: impl Fn(&mut StoredQueue, u64) -> bool,
-    ) -> JobReply {
-        let count = self.change(id, |queue, shared| {
-            let mut count = 0;
+    ) -> Vec<u64> {
+        let changed = self.change(id, |queue, shared| {
+            let mut changed = Vec::new();
             for item in items {
                 if change(queue, *item) {
                     shared.recorder.of_item(event, queue, *item);
-                    count += 1;
+                    changed.push(*item);
                 }
             }
-            count
+            changed
         });
-        changed(count.unwrap_or(0))
+        changed.unwrap_or_default()
     }
 
     pub(super) fn get_key(

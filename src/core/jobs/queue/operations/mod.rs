@@ -46,6 +46,7 @@ mod pause_all;
 mod publish;
 mod refills;
 mod results;
+mod retries;
 mod save;
 mod schedules;
 mod signals;

@@ -176,30 +176,52 @@ impl Queues {
         let skipped = self.duplicate_letters(queue, to, items);
         let records = items.iter().filter(|item| !skipped.contains(item));
         let records = records.filter_map(|item| Some((*item, queue.any_record(*item)?)));
-        let is_free = |it: &ItemRecord| !it.is_tied() && self.may_arrive(it, to, is_trusted);
+        let is_free = |it: &ItemRecord| {
+            !it.is_tied() && it.behind_handler().is_none() && self.may_arrive(it, to, is_trusted)
+        };
         let leaving: Vec<_> =
             records.filter(|(_, it)| can_move(it.state()) && is_free(it)).collect();
         let leaving = if keeps_order { queue.in_order(leaving) } else { leaving };
-        let moving = leaving.iter().filter_map(|(item, record)| {
-            let mut moving = Moving::of(queue, *item, record, past())?;
-            self.vouch_for(&mut moving, record, [id, to], is_trusted);
-            // An item that is useless when late is so in any queue. A dead letter has no expiry left to keep.
-            if self.level >= Level::SNOOZE
-                && let Some(details) = &mut moving.arriving.details
-            {
-                details.expires = record.details.as_ref().and_then(|it| it.expires);
-                // It is about to die here. A receive that is on its way to the other queue would not wait for that.
-                if details.expires.is_some_and(|time| time <= move_time) {
-                    return None;
+        // A move back is a retry. This gives the id with which a letter died, and whether it must wait for a handler.
+        let returns = |letter: &ItemRecord| {
+            let source = letter.source().filter(|it| self.find(&it.queue) == Some(to))?;
+            Some((source.id, self.has_live_handler(to, source.id, letter)))
+        };
+        let revived: BTreeSet<u64> = leaving
+            .iter()
+            .filter_map(|(_, it)| returns(it))
+            .filter_map(|(died_as, waits)| (!waits).then_some(died_as))
+            .collect();
+        let is_outdated = |it: &ItemRecord| {
+            let failure = it.failure().filter(|it| self.find(&it.queue) == Some(to));
+            failure.is_some_and(|its| it.is_outdated_handler() || revived.contains(&its.id))
+        };
+        let moving =
+            leaving.iter().filter(|(_, it)| !is_outdated(it)).filter_map(|(item, record)| {
+                let mut moving = Moving::of(queue, *item, record, past())?;
+                self.vouch_for(&mut moving, record, [id, to], is_trusted);
+                if let Some((died_as, true)) = returns(record) {
+                    let until = self.queues.get(&to)?.next_look(self.clock);
+                    moving.arriving.hold_behind_handler(died_as, until);
                 }
-            }
-            Some(moving)
-        });
+                // An item that is useless when late is so in any queue. A dead letter has no expiry left to keep.
+                if self.level >= Level::SNOOZE
+                    && let Some(details) = &mut moving.arriving.details
+                {
+                    details.expires = record.details.as_ref().and_then(|it| it.expires);
+                    // It is about to die here. A receive that is on its way to the other queue would not wait for that.
+                    if details.expires.is_some_and(|time| time <= move_time) {
+                        return None;
+                    }
+                }
+                Some(moving)
+            });
         let moving: Vec<_> = moving.collect();
         let count = moving.len();
         self.steps += (items.len() - count) as u64;
         if count > 0 {
             self.transfer([id, to], moving)?;
+            revived.into_iter().for_each(|died_as| self.outdate_handlers(to, died_as));
         }
         Ok(changed(count).except(skipped.len()))
     }

@@ -78,6 +78,9 @@ impl Queues {
         let now = Now { clock, ..self.now() };
         let mut budget = Budget { ends: MAX_TOUCHED, cleanings: MAX_TOUCHED };
         while let Some((id, next)) = self.next_due(clock, &mut budget) {
+            if matches!(next, (_, End::Delay(item)) if self.stays_behind_handler(id, item, clock)) {
+                continue;
+            }
             let Some(work) = self.queues.get(&id).and_then(StoredQueue::work) else { return };
             if let (_, End::Dead(item)) = next {
                 self.remove_dead(id, item);

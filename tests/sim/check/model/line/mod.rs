@@ -20,7 +20,7 @@ use ftqueue::testing::{Level, Name, QueueId, Rejection, Timing};
 
 use self::keys::{Kept, Key};
 pub(super) use self::keys::{key_of, meet};
-use self::overlaps::BEHIND_FLOW;
+use self::overlaps::is_hold;
 use super::group_rate::GroupRates;
 use super::rate::{Rate, burst_of};
 use super::settings::Layers;
@@ -79,6 +79,8 @@ pub(super) struct Known {
     pub(super) waits: bool,
     /// After a cancel: the tick by which it has stopped.
     stops_at: Option<u64>,
+    /// While it waits for a handler: the id with which it died.
+    died_as: u64,
     error: Option<Arc<str>>,
     /// How many leases have ended since it had another error, up to 2.
     ended: u8,
@@ -121,6 +123,7 @@ impl Known {
             claimed: false,
             waits: false,
             stops_at: None,
+            died_as: 0,
             error: None,
             ended: 0,
             worker: None,
@@ -296,7 +299,10 @@ impl Line {
         {
             let after = totals[measure] + comes[measure] - goes[measure];
             if limit > 0 && after > totals[measure] && after > limit {
-                let dead = self.items.values().filter(|it| it.state == State::Dead);
+                let dead = self
+                    .items
+                    .values()
+                    .filter(|it| it.state == State::Dead || it.behind_handler().is_some());
                 let live = after - dead.map(|it| [1, it.load()][measure]).sum::<u64>();
                 if leeway.is_none_or(|more| live > limit + more[measure]) {
                     return Err(Rejection::QueueAtLimit { batch, of_bytes: measure == 1, limit });
@@ -497,7 +503,9 @@ impl Line {
     }
 
     pub(super) fn retry(&mut self, id: u64) -> bool {
-        if self.items.get(&id).is_none_or(|item| item.state != State::Dead || item.is_outdated) {
+        if self.items.get(&id).is_none_or(|item| {
+            item.state != State::Dead || item.is_outdated || item.is_outdated_handler()
+        }) {
             return false;
         }
         let item = self.item(id);
@@ -519,7 +527,7 @@ impl Line {
         match (action, item.state) {
             (ItemAction::Remove, _) => return self.remove(id),
             (ItemAction::RetryNow, State::Delayed)
-                if item.error.as_deref() == Some(BEHIND_FLOW) =>
+                if item.error.as_deref().is_some_and(is_hold) =>
             {
                 return false;
             }
@@ -549,7 +557,13 @@ impl Line {
         true
     }
 
-    pub(super) fn sweep(&mut self, clock: u64) {
+    /// `must_wait` tells whether a job that died with this id has a live handler. Gives those ids for the waits that have ended.
+    pub(super) fn sweep(
+        &mut self,
+        clock: u64,
+        must_wait: impl Fn(&Self, u64, &Known) -> bool,
+    ) -> Vec<u64> {
+        let mut revived = Vec::new();
         let ended = self
             .items
             .iter()
@@ -558,6 +572,15 @@ impl Line {
             ended.map(|(id, item)| (item.tick, item.awaits_retry(), *id)).collect();
         ended.sort_unstable();
         for (_, was_delayed, id) in ended {
+            if let Some(died_as) = self.items.get(&id).and_then(Known::behind_handler) {
+                self.send_handlers();
+                if must_wait(self, died_as, &self.items[&id]) {
+                    self.seen.push("still_behind_handler");
+                    self.hold_behind_handler([id, died_as], clock);
+                    continue;
+                }
+                revived.push(died_as);
+            }
             if was_delayed {
                 self.make_ready(id);
                 self.hold_behind_flow(id, clock);
@@ -573,6 +596,7 @@ impl Line {
         let stopped = self.items.iter().filter(|(_, it)| it.stops_at.is_some_and(|it| it <= clock));
         Vec::from_iter(stopped.map(|(id, _)| *id)).into_iter().for_each(|id| self.end_stop(id));
         self.remove_kept(clock);
+        revived
     }
 
     /// Removes the keys and the dead items that were kept long enough by this tick, and the results without a parent.
@@ -757,11 +781,10 @@ impl Line {
         let item = self.item(id);
         if item.has_expired {
             item.ended = 0;
-            item.error =
-                Some(match item.error.take().filter(|it| keeps_error && **it != *BEHIND_FLOW) {
-                    Some(error) => format!("expired; last error: {error}").into(),
-                    None => "expired".into(),
-                });
+            item.error = Some(match item.error.take().filter(|it| keeps_error && !is_hold(it)) {
+                Some(error) => format!("expired; last error: {error}").into(),
+                None => "expired".into(),
+            });
             self.bury(id, clock);
         } else if delay == 0 {
             self.make_ready(id);
@@ -773,6 +796,7 @@ impl Line {
     }
 
     fn make_ready(&mut self, id: u64) {
+        self.item(id).error.take_if(|it| is_hold(it));
         if self.items[&id].must_wait() {
             return self.hold_for_children(id);
         }
@@ -781,7 +805,6 @@ impl Line {
         let item = self.item(id);
         (item.state, item.claimed, item.due) = (State::Ready, false, None);
         item.awaits_children = false;
-        item.error.take_if(|it| **it == *BEHIND_FLOW);
         if item.place == 0 {
             item.place = counter;
         }

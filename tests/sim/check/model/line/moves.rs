@@ -10,6 +10,9 @@ impl Line {
     pub(crate) fn dead_letter(&self, id: u64, lease: u64) -> Option<Known> {
         let item =
             self.items.get(&id).filter(|it| !it.is_integer && !it.has_expired && !it.is_tied())?;
+        if item.is_outdated_handler() {
+            return None;
+        }
         let here = Source { queue: self.name.to_string().into(), id, attempts: 0 };
         let mut source = item.past.source.clone().unwrap_or(here);
         source.attempts += item.attempts;
@@ -58,7 +61,9 @@ impl Line {
 
     /// Those of these items that move at this time, in their new order: their old ids, and what they are afterwards.
     pub(crate) fn moved(&self, ids: &[u64], move_time: u64) -> Vec<(u64, Known)> {
-        let is_free = |id: &u64| self.items.get(id).is_some_and(|it| !it.is_tied());
+        let is_free = |id: &u64| {
+            self.items.get(id).is_some_and(|it| !it.is_tied() && it.behind_handler().is_none())
+        };
         let ids = Vec::from_iter(ids.iter().copied().filter(is_free));
         let holds_up = |id, it: &Known| {
             it.state == State::Leased
@@ -105,7 +110,11 @@ impl Line {
         let item = self.item(id);
         if item.tick > 0 {
             item.state = State::Delayed;
-            item.place = if item.group.is_some() { item.place } else { 0 };
+            item.place = if item.group.is_some() && item.behind_handler().is_none() {
+                item.place
+            } else {
+                0
+            };
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What waits for a cancelled job to stop, and for a flow to end.
+//! What waits for a cancelled job to stop, for a flow to end, and for a failure handler.
 
 use ftqueue::testing::Level;
 use ftqueue::testing::work::State;
@@ -6,7 +6,36 @@ use ftqueue::testing::work::State;
 use super::keys::key_of;
 use super::{Known, Line};
 
-pub(super) const BEHIND_FLOW: &str = "waits for the earlier flow with its key and group";
+const BEHIND_FLOW: &str = "waits for the earlier flow with its key and group";
+const BEHIND_HANDLER: &str = "waits for a failure handler to finish";
+const OUTDATED: &str = "outdated by the retry of its job";
+
+pub(super) fn is_hold(error: &str) -> bool {
+    [BEHIND_FLOW, BEHIND_HANDLER].contains(&error)
+}
+
+impl Known {
+    pub(crate) fn hold_behind_handler(&mut self, died_as: u64, clock: u64) {
+        (self.state, self.tick, self.ends, self.place) = (State::Delayed, clock + 1, None, 0);
+        (self.error, self.ended, self.died_as) = (Some(BEHIND_HANDLER.into()), 0, died_as);
+        (self.awaits_children, self.due) = (false, None);
+    }
+
+    pub(crate) fn is_outdated_handler(&self) -> bool {
+        self.error.as_ref().is_some_and(|it| it.starts_with(OUTDATED))
+    }
+
+    pub(crate) fn outdate_handler(&mut self) {
+        let told = self.error.as_deref().filter(|it| !["cancelled", "lease ended"].contains(it));
+        let text = told.map_or(OUTDATED.into(), |it| format!("{OUTDATED}; last error: {it}"));
+        (self.error, self.ended) = (Some(text.into()), 0);
+    }
+
+    /// The id with which it died, if it waits for a handler.
+    pub(super) fn behind_handler(&self) -> Option<u64> {
+        (self.error.as_deref() == Some(BEHIND_HANDLER)).then_some(self.died_as)
+    }
+}
 
 impl Line {
     /// A job is about to be cancelled.
@@ -23,15 +52,19 @@ impl Line {
         item.flow.failure.is_none() && self.texts.on_failure.iter().any(|task| item.has_task(task))
     }
 
-    pub(crate) fn handler_wait(&self, id: u64) -> Option<u64> {
-        self.items[&id].stops_at.filter(|_| self.is_handled(id))
+    /// The handlers that wait or run for the job that died here with this id.
+    pub(crate) fn live_handlers(&self, id: u64) -> impl Iterator<Item = u64> {
+        let name = self.name.to_string();
+        let handles = move |it: &Known| {
+            it.state != State::Dead
+                && !it.is_outdated_handler()
+                && it.flow.failure.as_ref().is_some_and(|it| it.id == id && *it.queue == name)
+        };
+        self.items.iter().filter(move |(_, it)| handles(it)).map(|(id, _)| *id)
     }
 
-    pub(crate) fn hold_retried(&mut self, id: u64, handler_wait: Option<u64>, clock: u64) {
-        let Some(end) = handler_wait else { return self.hold_behind_flow(id, clock) };
-        let item = self.item(id);
-        (item.state, item.tick, item.ends, item.place) = (State::Delayed, end + 2, None, 0);
-        item.awaits_children = false;
+    pub(crate) fn hold_behind_handler(&mut self, [id, died_as]: [u64; 2], clock: u64) {
+        self.item(id).hold_behind_handler(died_as, clock);
         self.drop_if_empty(&self.items[&id].group.clone());
     }
 
@@ -45,13 +78,11 @@ impl Line {
     pub(crate) fn report_late(&mut self, lease: u64) {
         let found = self.items.iter().find(|(_, it)| it.lease == lease && it.children().is_none());
         let Some((id, tick)) = found.and_then(|(id, it)| Some((*id, it.stops_at?))) else { return };
-        let delayed = self.items.iter().filter(|(_, it)| it.awaits_retry() && it.tick == tick);
-        let handles = |it: &Known| it.flow.failure.as_ref().is_some_and(|it| it.id == id);
-        if let Some((&handler, _)) = delayed.clone().take(16).find(|(_, it)| handles(it)) {
+        let waits = |it: &u64| self.items[it].awaits_retry() && self.items[it].tick == tick;
+        let handler = self.live_handlers(id).find(waits);
+        if let Some(handler) = handler {
             self.seen.push("handler_after_stop");
             self.make_ready(handler);
-        } else if delayed.count() >= 16 {
-            return;
         }
         self.end_stop(id);
     }

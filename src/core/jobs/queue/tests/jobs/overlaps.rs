@@ -1,4 +1,4 @@
-//! Nothing overlaps a cancelled job that still runs, or an earlier flow.
+//! Nothing overlaps a cancelled job that still runs, an earlier flow, or the failure handler of its own death.
 
 use super::lean::*;
 use super::*;
@@ -82,10 +82,152 @@ fn a_retry_during_the_stop_comes_after_the_handler() {
     call(&mut queues, JobOp::Remove { queue: "q".into(), which: Which::Ids(vec![2]) }).unwrap();
     change(&mut queues, ItemAction::Cancel);
     change(&mut queues, ItemAction::Retry);
-    for (ticks, ids) in [(10, &[][..]), (1, &[3]), (2, &[1])] {
+    assert!(queues.cancelled_in(1).is_some(), "its worker must still stop it");
+    for (ticks, ids) in [(10, &[][..]), (1, &[3]), (5, &[])] {
         (0..ticks).for_each(|_| tick(&mut queues));
         assert_eq!(delivered(&mut queues), ids);
     }
+    assert_eq!(ack(&mut queues, 2), NONE_LOST);
+    tick(&mut queues);
+    assert_eq!(delivered(&mut queues), [1]);
+}
+
+/// Job 1 has failed, and its handler, job 3, runs with the lease that this gives.
+fn handled(dead_queue: Option<&str>) -> (Queues, u64) {
+    let mut queues = running(Level::HIGHEST, None);
+    call(&mut queues, JobOp::Remove { queue: "q".into(), which: Which::Ids(vec![2]) }).unwrap();
+    if let Some(name) = dead_queue {
+        set_texts(&mut queues, name, SettingChanges::default(), TextChanges::default());
+        let texts = TextChanges { dead_queue: Some(name.into()), ..Default::default() };
+        set_texts(&mut queues, "q", SettingChanges::default(), texts);
+    }
+    release(&mut queues, 1, Released::Dead, "no").unwrap();
+    let [handler] = &receive(&mut queues, "q", 9, None)[..] else { panic!("it has one handler") };
+    (queues, handler.lease)
+}
+
+#[test]
+fn every_retry_waits_until_the_handler_has_ended_in_any_way() {
+    let retries: [(_, fn(&mut Queues), _); 5] = [
+        (None, |it| change(it, ItemAction::Retry), 1),
+        (None, |it| change(it, ItemAction::RetryNow), 1),
+        (None, |it| change(it, ItemAction::Restart), 1),
+        (None, |it| drop(call(it, JobOp::Retry { queue: "q".into(), ids: vec![] })), 1),
+        (Some("letters"), move_back, 4),
+    ];
+    let ends: [fn(&mut Queues, u64); 4] = [
+        |it, lease| assert_eq!(ack(it, lease), NONE_LOST),
+        |it, lease| assert_eq!(release(it, lease, Released::Dead, "no"), NONE_LOST),
+        |it, _| assert_eq!(change_in(it, ("q", 3), ItemAction::Cancel), 1),
+        |it, _| assert_eq!(change_in(it, ("q", 3), ItemAction::Remove), 1),
+    ];
+    for (dead_queue, retry, id) in retries {
+        for end in ends {
+            let (mut queues, lease) = handled(dead_queue);
+            retry(&mut queues);
+            (0..3).for_each(|_| tick(&mut queues));
+            assert_eq!(change_in(&mut queues, ("q", id), ItemAction::RetryNow), 0);
+            assert!(delivered(&mut queues).is_empty());
+            let job = listed(&mut queues, "q").into_iter().find(|it| it.id == id).unwrap();
+            assert_eq!(job.last_error.as_deref(), Some("waits for a failure handler to finish"));
+            end(&mut queues, lease);
+            tick(&mut queues);
+            assert_eq!(told(&receive(&mut queues, "q", 9, None)), [("1".to_owned(), 1, "")]);
+        }
+    }
+}
+
+fn move_back(queues: &mut Queues) {
+    assert_eq!(moved(queues, ["letters", "q"], &[1]), 1);
+}
+
+fn moved(queues: &mut Queues, [from, to]: [&str; 2], ids: &[u64]) -> u32 {
+    let (queue, to, ids) = (from.into(), Some(to.into()), ids.to_vec());
+    match call(queues, JobOp::Move { queue, to, ids, time: NOW, is_trusted: true }) {
+        Ok(JobReply::Changed(count)) => count,
+        other => panic!("{other:?}"),
+    }
+}
+
+fn retried(queues: &mut Queues, ids: &[u64]) -> Result<JobReply, Rejection> {
+    call(queues, JobOp::Retry { queue: "q".into(), ids: ids.to_vec() })
+}
+
+#[test]
+fn no_retry_brings_back_a_dead_handler_with_its_job_or_after_it() {
+    for first in [&[][..], &[1], &[3, 1]] {
+        let (mut queues, lease) = handled(None);
+        release(&mut queues, lease, Released::Dead, "503").unwrap();
+        assert_eq!(retried(&mut queues, first), Ok(JobReply::Changed(1)));
+        assert_eq!(delivered(&mut queues), [1]);
+        for action in [ItemAction::Retry, ItemAction::RetryNow, ItemAction::Restart] {
+            assert_eq!(change_in(&mut queues, ("q", 3), action), 0);
+        }
+        let error = listed(&mut queues, "q")[1].last_error.clone();
+        assert_eq!(error.as_deref(), Some("outdated by the retry of its job; last error: 503"));
+    }
+}
+
+#[test]
+fn no_move_brings_back_a_dead_handler_with_its_job_or_after_it() {
+    for first in [&[1][..], &[1, 2]] {
+        let (mut queues, lease) = handled(Some("letters"));
+        release(&mut queues, lease, Released::Dead, "503").unwrap();
+        assert_eq!(moved(&mut queues, ["letters", "q"], first), 1);
+        assert_eq!(delivered(&mut queues), [4]);
+        assert_eq!(moved(&mut queues, ["letters", "q"], &[2]), 0);
+    }
+}
+
+#[test]
+fn a_dead_handler_can_be_retried_until_its_job_is_ready_again() {
+    let (mut queues, lease) = handled(None);
+    release(&mut queues, lease, Released::Dead, "503").unwrap();
+    for id in [3, 1] {
+        assert_eq!(retried(&mut queues, &[id]), Ok(JobReply::Changed(1)));
+    }
+    assert_eq!(delivered(&mut queues), [3]);
+    release(&mut queues, lease + 1, Released::Dead, "").unwrap();
+    tick(&mut queues);
+    assert_eq!(delivered(&mut queues), [1]);
+    assert_eq!(retried(&mut queues, &[3]), Ok(JobReply::Changed(0)));
+}
+
+#[test]
+fn a_job_that_waits_for_its_handler_stays_in_its_queue_and_leaves_room_for_follow_ups() {
+    let (mut queues, lease) = handled(None);
+    set_texts(&mut queues, "other", SettingChanges::default(), TextChanges::default());
+    change(&mut queues, ItemAction::Retry);
+    assert_eq!(moved(&mut queues, ["q", "other"], &[1]), 0);
+    let limit = SettingChanges { max_items: Some(2), ..Default::default() };
+    set_texts(&mut queues, "q", limit, TextChanges::default());
+    let children = vec![Batch { queue: "q".into(), items: vec![job(None)] }];
+    call(&mut queues, JobOp::Save(Save { lease, version: 1, children, ..Save::default() }))
+        .unwrap();
+}
+
+#[test]
+fn a_job_that_waits_for_its_handler_does_not_hold_its_group() {
+    for dead_queue in [None, Some("letters")] {
+        let (mut queues, _) = handled(dead_queue);
+        match dead_queue {
+            None => change(&mut queues, ItemAction::Retry),
+            Some(_) => move_back(&mut queues),
+        }
+        send(&mut queues, job(None));
+        assert_eq!(delivered(&mut queues).len(), 1);
+    }
+}
+
+#[test]
+fn the_handler_of_another_queues_job_holds_up_no_retry() {
+    let (mut queues, lease) = handled(None);
+    release(&mut queues, lease, Released::Untried(0), "").unwrap();
+    call(&mut queues, JobOp::Push { queue: "other".into(), items: vec![job(None)] }).unwrap();
+    assert_eq!(moved(&mut queues, ["q", "other"], &[3]), 1);
+    change_in(&mut queues, ("other", 1), ItemAction::Cancel);
+    change_in(&mut queues, ("other", 1), ItemAction::Retry);
+    assert_eq!(receive(&mut queues, "other", 9, None).len(), 2);
 }
 
 #[test]
@@ -137,8 +279,12 @@ fn a_child_that_is_retried_during_the_stop_of_its_flow_comes_after_the_handler()
     change_in(&mut queues, ("other", 1), ItemAction::Retry);
     (0..11).for_each(|_| tick(&mut queues));
     assert_eq!(delivered(&mut queues), [2, 3]);
+    let handler = listed(&mut queues, "q").last().unwrap().lease;
+    change(&mut queues, ItemAction::Remove);
+    (0..5).for_each(|_| tick(&mut queues));
     assert!(receive(&mut queues, "other", 9, None).is_empty());
-    (0..2).for_each(|_| tick(&mut queues));
+    assert_eq!(ack(&mut queues, handler), NONE_LOST);
+    tick(&mut queues);
     assert_eq!(ids_of(&receive(&mut queues, "other", 9, None)), [1]);
 }
 

@@ -1,0 +1,83 @@
+//! No failure handler runs beside the retry of its job, or after it. It could undo the new attempt's work, as a refund after the
+//! shipment. So the job waits until its handlers and those of its ancestors have ended, and its dead ones are then outdated.
+//!
+//! The job is delayed, and looks again with each tick. So the ways in which a handler can end need not know of it. It does not
+//! hold its group, because the handler's children may need that.
+
+use super::StoredQueue;
+use super::error::Error;
+use super::item_record::{ItemRecord, ItemState, end_of};
+use super::ready_list::NO_PLACE;
+use super::succession::LOOKS_PER_TICK;
+use crate::model::operation::Name;
+use crate::model::operation::work::State;
+
+/// How many of the newest handlers with one dead job's id are looked at. Moves can bring any number together.
+const MOST_HANDLERS: usize = 16;
+
+impl ItemRecord {
+    /// It waits for a handler, and looks again at this tick.
+    pub(in crate::core::jobs::queue) fn hold_behind_handler(&mut self, died_as: u64, until: u64) {
+        (self.state, self.place) = (ItemState::Delayed { until }, NO_PLACE);
+        self.error = Error::BehindHandler(died_as);
+    }
+
+    /// The id with which it died, if it waits for a handler.
+    pub(in crate::core::jobs::queue) fn behind_handler(&self) -> Option<u64> {
+        if let Error::BehindHandler(died_as) = self.error { Some(died_as) } else { None }
+    }
+
+    pub(in crate::core::jobs::queue) fn is_outdated_handler(&self) -> bool {
+        matches!(self.error, Error::Outdated(_))
+    }
+}
+
+impl StoredQueue {
+    /// The handlers here of the job that died with this id in the queue with this name, with their states.
+    pub(in crate::core::jobs::queue) fn handlers_of(
+        &self,
+        queue: &Name,
+        id: u64,
+    ) -> impl Iterator<Item = (u64, State)> {
+        let all = self.flows().into_iter().flat_map(move |flows| flows.handlers.under(&id));
+        all.take(MOST_HANDLERS).filter_map(|(inverted, ())| {
+            let record = self.record(!inverted).filter(|it| !it.is_outdated_handler())?;
+            (Name::from(&*record.failure()?.queue) == *queue).then_some((!inverted, record.state()))
+        })
+    }
+
+    /// The handlers that wait or run for the job that died here with this id.
+    pub(in crate::core::jobs::queue) fn live_handlers(&self, id: u64) -> impl Iterator<Item = u64> {
+        let all = self.handlers_of(&self.name, id);
+        all.filter_map(|(handler, state)| (state != State::Dead).then_some(handler))
+    }
+
+    /// How many of its jobs wait for a handler.
+    pub(in crate::core::jobs::queue) fn behind_handlers(&self) -> u64 {
+        self.flows().map_or(0, |flows| flows.behind_handlers)
+    }
+
+    /// At which tick such a job looks again.
+    pub(in crate::core::jobs::queue) fn next_look(&self, clock: u64) -> u64 {
+        end_of(clock, 0) + self.behind_handlers() / LOOKS_PER_TICK
+    }
+
+    pub(in crate::core::jobs::queue) fn hold_behind_handler(
+        &mut self,
+        [id, died_as]: [u64; 2],
+        clock: u64,
+    ) {
+        let until = self.next_look(clock);
+        self.with_work(|work, ready| {
+            work.change(ready, id, |record| record.hold_behind_handler(died_as, until))
+        });
+    }
+
+    /// A dead handler stays for the operator, but no retry brings it back.
+    pub(in crate::core::jobs::queue) fn outdate_handler(&mut self, id: u64) {
+        let outdate = |record: &mut ItemRecord| {
+            record.error = Error::Outdated(record.error.told_text().unwrap_or_default().into());
+        };
+        self.with_work(|work, ready| work.change(ready, id, outdate));
+    }
+}

@@ -1,0 +1,104 @@
+//! Dead jobs come back, in the right order with their failure handlers. `items::retries` has the rule.
+
+use std::collections::BTreeSet;
+use std::iter::once;
+
+use super::manage::changed;
+use crate::core::jobs::queue::items::StoredQueue;
+use crate::core::jobs::queue::items::item_record::ItemRecord;
+use crate::core::jobs::queue::state::Queues;
+use crate::model::operation::QueueId;
+use crate::model::operation::work::job_event::EventKind;
+use crate::model::operation::work::{JobReply, Link, State};
+
+impl Queues {
+    /// Counts the items for which `retry` is true. Failure handlers come last, so that none is revived with its job.
+    pub(super) fn retry_each(
+        &mut self,
+        id: QueueId,
+        items: &[u64],
+        retry: impl Fn(&mut StoredQueue, u64) -> bool,
+    ) -> JobReply {
+        let queue = self.queues.get(&id).filter(|it| it.flows().is_some());
+        let is_handler = |item: &u64| {
+            queue.and_then(|it| it.record(*item)).is_some_and(|it| it.failure().is_some())
+        };
+        let (handlers, jobs): (Vec<u64>, Vec<u64>) = items.iter().partition(|it| is_handler(it));
+        changed(self.retry_some(id, &jobs, &retry) + self.retry_some(id, &handlers, &retry))
+    }
+
+    /// A dead job waits for its failure handlers, or else for an earlier flow.
+    fn retry_some(
+        &mut self,
+        id: QueueId,
+        items: &[u64],
+        retry: &dyn Fn(&mut StoredQueue, u64) -> bool,
+    ) -> usize {
+        let must_wait = |item: &u64| {
+            let record = self.record_of(Link { queue: id, id: *item });
+            record.is_some_and(|it| {
+                it.state() == State::Dead && self.has_live_handler(id, *item, &it)
+            })
+        };
+        let (held, now) =
+            (BTreeSet::from_iter(items.iter().copied().filter(must_wait)), self.now());
+        let retried = self.change_each(id, items, EventKind::Retried, |queue, item| {
+            let is_retried = retry(queue, item);
+            if is_retried && held.contains(&item) {
+                queue.hold_behind_handler([item, item], now.clock);
+            } else if is_retried {
+                queue.with_work(|work, ready| work.hold_behind_flow(ready, item, now));
+            }
+            is_retried
+        });
+        retried
+            .iter()
+            .filter(|it| !held.contains(it))
+            .for_each(|it| self.outdate_handlers(id, *it));
+        retried.len()
+    }
+
+    /// Whether a job that died in this queue with this id must wait for a handler before it runs again.
+    pub(super) fn has_live_handler(&self, id: QueueId, died_as: u64, record: &ItemRecord) -> bool {
+        // A link outlasts the removal of its parent, and so does that parent's handler.
+        let above = self.ancestors(record).filter_map(|(_, it)| it.parent());
+        let mut flow = once(Link { queue: id, id: died_as }).chain(record.parent()).chain(above);
+        self.ancestors(record).any(|(_, it)| it.owes_handler())
+            || flow.any(|Link { queue, id }| {
+                self.queues.get(&queue).is_some_and(|it| it.live_handlers(id).next().is_some())
+            })
+    }
+
+    /// A delay is over. Gives whether it begins again, because its job still waits for a handler.
+    pub(super) fn stays_behind_handler(&mut self, id: QueueId, item: u64, clock: u64) -> bool {
+        let queue = self.queues.get(&id).filter(|it| it.behind_handlers() > 0);
+        let Some(record) = queue.and_then(|it| it.record(item)) else { return false };
+        let Some(died_as) = record.behind_handler() else { return false };
+        let stays = self.has_live_handler(id, died_as, &record);
+        if stays {
+            self.change(id, |queue, _| queue.hold_behind_handler([item, died_as], clock));
+        } else {
+            self.outdate_handlers(id, died_as);
+        }
+        stays
+    }
+
+    /// A job that died here with this id can run again. Its dead handlers are here, or are letters in the dead-letter queue.
+    pub(super) fn outdate_handlers(&mut self, id: QueueId, died_as: u64) {
+        let Some(source) = self.queues.get(&id) else { return };
+        let letters = source.texts().and_then(|it| self.find(it.dead_queue.as_deref()?));
+        let mut found = Vec::new();
+        for place in once(id).chain(letters.filter(|it| *it != id)) {
+            let all = self
+                .queues
+                .get(&place)
+                .into_iter()
+                .flat_map(|it| it.handlers_of(&source.name, died_as));
+            let has_ended = |state| state == State::Dead || place != id && state == State::Ready;
+            found.extend(all.filter(|(_, state)| has_ended(*state)).map(|(it, _)| (place, it)));
+        }
+        for (place, handler) in found {
+            self.change(place, |queue, _| queue.outdate_handler(handler));
+        }
+    }
+}
