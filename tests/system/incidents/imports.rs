@@ -164,6 +164,20 @@ async fn an_import_into_a_dead_letter_queue_names_the_queue_that_runs_its_letter
 }
 
 #[tokio::test]
+async fn an_import_takes_only_its_own_letters_of_a_shared_dead_letter_queue() {
+    let cluster = Cluster::start_with(1, &[QUICK]).await;
+    said(&cluster, "set letters --create");
+    for queue in ["mail", "q"] {
+        said(&cluster, &format!("set {queue} --create --dead-queue letters"));
+        said(&cluster, &format!("send {queue} of-{queue}"));
+        bury(&client_of(&cluster), queue, 1, "no").await;
+    }
+    let input = said(&cluster, "export letters").0;
+    import(&cluster, &["--dead"], &input, (0, "1 job left out as dead letters of other queues"));
+    assert_eq!(bodies(&cluster, "q"), json!(["of-q"]));
+}
+
+#[tokio::test]
 async fn an_import_names_the_permissions_that_it_needs() {
     let site = Site::new();
     site.add_caller(

@@ -164,6 +164,11 @@ impl Entry {
         self.source.as_deref().filter(|_| was_there)
     }
 
+    /// Whether it is the dead letter of a queue that shares the `dead_queue` of this one.
+    pub(super) fn is_letter_of_another(&self, queue: &str, dead_queue: &str) -> bool {
+        self.source_if_letter_of(dead_queue).is_some_and(|source| source != queue)
+    }
+
     /// Whether a push would cut its links or lose its checkpoint.
     pub(super) fn is_in_flow(&self) -> bool {
         self.is_child || self.has_state

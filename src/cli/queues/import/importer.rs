@@ -29,6 +29,8 @@ pub(super) struct Importer<'a> {
     arguments: &'a ImportArguments,
     progress: Progress,
     input: Input,
+    /// With `--dead`: the dead-letter queue of the queue that gets the jobs.
+    dead_queue: Option<String>,
     /// A job that was read, and is not in a batch yet.
     held: Option<Entry>,
     store: Option<Store>,
@@ -53,6 +55,7 @@ impl<'a> Importer<'a> {
             arguments,
             progress,
             input,
+            dead_queue: None,
             held: None,
             store: None,
             begun,
@@ -69,6 +72,10 @@ impl<'a> Importer<'a> {
     }
 
     pub(super) async fn run(&mut self) -> Result<(), Stop> {
+        if self.arguments.dead {
+            let queue = self.caller.client.describe_queue(&self.arguments.queue).await?;
+            self.dead_queue = queue.and_then(|it| it.dead_queue().map(str::to_owned));
+        }
         let Some(first) = self.next().await? else { return Ok(()) };
         let first = self.held.insert(first).hash;
         if let Some(queue) = self.arguments.checkpoint_queue() {
@@ -119,10 +126,15 @@ impl<'a> Importer<'a> {
             if let Some(source) = entry.source_if_letter_of(&self.arguments.queue) {
                 self.report.source_of_letters.get_or_insert_with(|| source.to_owned());
             }
-            if entry.is_dead == self.arguments.dead {
+            let is_foreign =
+                |dead_queue| entry.is_letter_of_another(&self.arguments.queue, dead_queue);
+            if self.dead_queue.as_deref().is_some_and(is_foreign) {
+                self.report.of_other_queues += 1;
+            } else if entry.is_dead == self.arguments.dead {
                 return Ok(Some(entry));
+            } else {
+                self.report.left_out += 1;
             }
-            self.report.left_out += 1;
         }
         Ok(None)
     }

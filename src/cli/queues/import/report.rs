@@ -18,6 +18,8 @@ pub(super) struct Report {
     pub(super) skipped: u64,
     /// The dead ones, or with `--dead` the others.
     pub(super) left_out: u64,
+    /// The letters of other queues that share the dead-letter queue.
+    pub(super) of_other_queues: u64,
     pub(super) without_retry_delay: u64,
     pub(super) without_topic: u64,
     pub(super) without_flow: u64,
@@ -34,7 +36,7 @@ impl Report {
         let (cause, why) = match skip {
             Skip::KeyTaken => ("key_taken", format!("its key {} is taken", shown_apart(key))),
             Skip::Expired => ("expired", "it expires before it could run".to_owned()),
-            Skip::InFlow => ("in_flow", "it belongs to a flow".to_owned()),
+            Skip::InFlow => ("in_flow", "it belongs to a flow, or is a failure handler".to_owned()),
             Skip::BodyLost => ("body_lost", "its body was lost".to_owned()),
         };
         // A reader that has left must not end the import.
@@ -60,6 +62,10 @@ impl Report {
             ),
             (self.skipped, "skipped"),
             (self.left_out, left_out),
+            (
+                self.of_other_queues,
+                "left out as dead letters of other queues: import the same input into those too",
+            ),
             (self.without_flow, "imported without parent, children and checkpoint"),
             (
                 self.without_retry_delay,
