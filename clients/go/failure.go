@@ -26,12 +26,13 @@ type Failure[A any] struct {
 // It needs FTQueue 0.6.0. It panics if the task has a handler already, or a name of more than 89 bytes.
 //
 // The cluster adds one job of the task NAME.on_failure for each death, also by a crash, a cancel or an expiry.
-// That job has default retries, and can use steps and follow-ups. No worker turns a handler off: ftqueue set --no-on-failure does.
+// That job has default retries and the task's time limit, and can use steps and follow-ups. No worker turns a handler off: ftqueue set --no-on-failure does.
 func (t Task[A]) OnFailure(worker *Worker, function func(context.Context, *Job, Failure[A]) error) {
 	if len(t.Name()) > longestHandled {
 		panic(fmt.Sprintf("ftqueue: the name %q is too long for a task with a failure handler", t.Name()))
 	}
 	h := &handler{spec: spec{defaults: NewJob{Task: t.Name() + handlerSuffix, Queue: t.spec.defaults.Queue}}, place: placeOf(function), isOnFailure: true}
+	h.timeLimit = t.spec.timeLimit
 	h.run = func(ctx context.Context, job *Job) (any, error) {
 		if job.Failure == nil {
 			return nil, Reject(errors.New("no job has died: only the cluster can start a failure handler"))

@@ -72,6 +72,25 @@ func TestFailureHandlerRunsOnceForEachDeath(t *testing.T) {
 	})
 }
 
+func TestFailureHandlerHasTheTimeLimitOfItsTask(t *testing.T) {
+	onBoth(t, func(s *site) {
+		task := ftqueue.NewTask[number]("task", ftqueue.Queue(s.queue), ftqueue.TimeLimit(50*time.Millisecond))
+		task.Handle(s.worker, func(context.Context, *ftqueue.Job, number) error { return ftqueue.Reject(errors.New("no")) })
+		var isStopped atomic.Bool
+		task.OnFailure(s.worker, func(ctx context.Context, _ *ftqueue.Job, _ ftqueue.Failure[number]) error {
+			select {
+			case <-ctx.Done():
+				isStopped.Store(true)
+			case <-time.After(20 * time.Second):
+			}
+			return nil
+		})
+		must(task.Send(s.ctx, s.client, number{}))
+		s.drain()
+		s.equal(isStopped.Load(), true)
+	})
+}
+
 func TestFailureOfAChildKeepsItsCauseThroughAnyNesting(t *testing.T) {
 	s, _ := onFake(t)
 	var nested task

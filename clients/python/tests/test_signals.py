@@ -206,6 +206,22 @@ def test_each_death_gets_one_handler_with_its_arguments(either, app):
     assert [job.id for job in app.client.list_items("default") if job.task == "child.on_failure"] == [forged]
 
 
+def test_a_handler_has_the_time_limit_of_its_task(either, app):
+    async def handler(job, failure, arguments):
+        await asyncio.sleep(20)
+
+    @app.task(on_failure=handler, time_limit=0.05)
+    def charge(job):
+        raise ftqueue.Reject("declined")
+
+    app.queue("default", max_attempts=1)
+    app.declare()
+    charge.send()
+    either.run(app, raise_errors=False)
+    [handled] = [job for job in app.client.list_items("default") if job.task == "charge.on_failure"]
+    assert "time limit" in handled.last_error
+
+
 @dataclass
 class NewBid(Bid):
     is_sealed: bool = False

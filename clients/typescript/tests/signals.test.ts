@@ -1,6 +1,7 @@
 // Signals, failure handlers and changes of whole flows. Most run on a replica and on the fake.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { test } from "node:test";
 import { type App, type Failure, type Job, Reject, Signal, type Task, WaitTimeout } from "ftqueue";
 import { Fake } from "ftqueue/testing";
@@ -173,6 +174,19 @@ onBoth("a failure handler gets each death, with the arguments if they fit", asyn
   ]);
   assert.match((await task.status(3n)).error, /only the cluster/);
   assert.match(log.join(), /none of its follow-ups.*onFailure/);
+});
+
+onBoth("a failure handler has the time limit of its task", async (app, run) => {
+  let isStopped = false;
+  const onFailure = async (_: Failure, __: unknown, job: Job) => {
+    await once(AbortSignal.any([job.signal, AbortSignal.timeout(20_000)]), "abort");
+    isStopped = job.signal.aborted;
+  };
+  const task = app.task("task", () => Promise.reject(new Reject("no")), { timeLimit: 50, onFailure });
+  await app.declare();
+  await task.send({});
+  await run().catch(() => {});
+  assert.ok(isStopped);
 });
 
 onBoth("a worker declares its handlers in each queue, and only declare removes those that are gone", async (app, run) => {

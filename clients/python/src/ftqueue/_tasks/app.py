@@ -279,7 +279,7 @@ class App:
             raise TypeError(f"the on_failure of the task {task.name} must take (job, failure, arguments)")
         if task.topics:
             log.warning("the on_failure of the task %s does not run for events, because those name no task", task.name)
-        handler._handles = task
+        handler._handles, handler.time_limit = task, task.time_limit
         return handler
 
     def _publishing(
