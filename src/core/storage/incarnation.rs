@@ -81,7 +81,7 @@ impl DataDirectory {
     pub(crate) fn of_another(&self, stored: &Owner, taken_for: &Owner) -> Error {
         let detail = format!(
             "the data directory belongs to replica {} of cluster '{}', not to replica {} of '{}'. \
-             It keeps the --id and --cluster-name of its first start. If those were a mistake, and it has never served, use an empty one",
+             Start it with the --id and --cluster-name of its first start, or of its restore. If those were a mistake, and it has never served, use an empty one",
             stored.replica.0, stored.cluster, taken_for.replica.0, taken_for.cluster
         );
         Error::Foreign { path: self.path_of(FILE), detail }
