@@ -60,8 +60,29 @@ impl Run {
                     ..save
                 })
             }
+            20..22 if self.has_sqs() => self.outage(queue),
             _ => self.signal(queue),
         }
+    }
+
+    /// Jobs die into a dead-letter queue, and sometimes their handlers too. Then all that is there moves back.
+    fn outage(&mut self, queue: Box<str>) -> JobOp {
+        let (letters, declare) = (self.queue(), self.declare(queue.clone()));
+        self.execute(declare.into());
+        if letters != queue {
+            let texts = TextChanges { dead_queue: Some(letters.clone()), ..Default::default() };
+            self.execute(
+                JobOp::Set { queue: queue.clone(), changes: Default::default(), texts }.into(),
+            );
+        }
+        for _ in 0..self.random.between(1, 2) {
+            let leases = self.delivered_jobs(&queue).iter().map(|it| it.lease).chain([0]).collect();
+            self.execute(
+                JobOp::Release { leases, as_what: Released::Dead, error: "503".into() }.into(),
+            );
+        }
+        let ids = self.all_jobs(&letters).iter().map(|it| it.id).collect();
+        JobOp::Move { queue: letters, to: Some(queue), ids, time: self.now, is_trusted: true }
     }
 
     fn move_saved(&mut self, queue: Box<str>, to: Box<str>) -> JobOp {
