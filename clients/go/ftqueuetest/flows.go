@@ -169,6 +169,9 @@ func (f *Fake) changeFlow(r *api.ChangeFlowRequest) (*api.ChangeFlowResponse, er
 			if theirs = api.ActionRemove; j.State != api.StateDead {
 				continue
 			}
+			if slices.ContainsFunc(f.descendants(j), func(it *job) bool { return f.hasLive(it.handlers) }) {
+				return nil, refusal("failed_precondition", "HANDLER_LIVE", "the failure handler of a descendant has not ended")
+			}
 		}
 		for _, member := range append(f.descendants(j), j) {
 			if r.Action == api.FlowActionRetry {

@@ -61,14 +61,14 @@ func (f *Fake) isBehindFlow(j *job) bool {
 		})
 }
 
-func (f *Fake) isBehindHandler(j *job) bool {
-	return slices.ContainsFunc(j.awaited, func(h *job) bool {
+func (f *Fake) hasLive(handlers []*job) bool {
+	return slices.ContainsFunc(handlers, func(h *job) bool {
 		return h.State != api.StateDead && f.queues[h.Queue] != nil && slices.Contains(f.queues[h.Queue].jobs, h)
 	})
 }
 
 func (f *Fake) state(j *job) api.State {
-	if j.State == api.StateReady && (j.due.After(f.now) || j.waits() || j.waitsForSignal() || f.isBehindFlow(j) || f.isBehindHandler(j)) {
+	if j.State == api.StateReady && (j.due.After(f.now) || j.waits() || j.waitsForSignal() || f.isBehindFlow(j) || f.hasLive(j.awaited)) {
 		return api.StateDelayed
 	}
 	return j.State

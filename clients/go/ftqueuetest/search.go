@@ -114,7 +114,7 @@ func (f *Fake) act(j *job, action api.Action, isHandled bool) bool {
 		}
 	case action != api.ActionCancel && isDead:
 		// A handler is outdated once its job was retried, and no longer waits.
-		if j.handles != nil && slices.Contains(j.handles.awaited, j) && !f.isBehindHandler(j.handles) {
+		if j.handles != nil && slices.Contains(j.handles.awaited, j) && !f.hasLive(j.handles.awaited) {
 			return false
 		}
 		f.restart(j)

@@ -74,7 +74,7 @@ export function act(store: Store, job: Stored, action: api.ChangeItemsRequest["a
     if (job.isOutdated) store.remove(job, "skipped");
   } else if (isDead(job)) {
     // A handler is outdated once its job was retried, and no longer waits.
-    if (job.handles?.awaited?.includes(job) && !store.awaitsHandler(job.handles)) return false;
+    if (job.handles?.awaited?.includes(job) && !store.hasLive(job.handles.awaited)) return false;
     store.restart(job);
     job.awaited = handlersOfFlow(job);
   } else {

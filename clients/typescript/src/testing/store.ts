@@ -58,13 +58,13 @@ export class Store {
   }
 
   state(job: Stored): api.Item["state"] {
-    const isBehind = this.awaitsHandler(job) || this.#isBehindFlow(job);
+    const isBehind = this.hasLive(job.awaited) || this.#isBehindFlow(job);
     const isHeld = job.due > this.now || waitsForChildren(job) || waitsForSignal(job) || isBehind;
     return job.item.state === "STATE_READY" && isHeld ? "STATE_DELAYED" : job.item.state;
   }
 
-  awaitsHandler({ awaited = [] }: Stored): boolean {
-    return awaited.some((it) => !isDead(it) && this.queues.get(it.item.queue)?.jobs.has(it));
+  hasLive(jobs: Stored[] = []): boolean {
+    return jobs.some((it) => !isDead(it) && this.queues.get(it.item.queue)?.jobs.has(it));
   }
 
   /** Whether it waits for an earlier flow with its key and group. */

@@ -80,6 +80,8 @@ pub(super) enum Failure {
     },
     /// The replica's own state has no queue of this name. Nothing was executed.
     QueueNotHere,
+    /// A restart would remove a descendant whose failure handler, this job, waits or runs.
+    HandlerLive { queue: Name, id: u64 },
     /// No cluster can have this list of replicas.
     ListInvalid {
         /// For people.
@@ -299,6 +301,15 @@ fn row(failure: Failure) -> Row {
             },
             message: objection.to_string(),
             metadata: vec![outcome(false)],
+        },
+        Failure::HandlerLive { queue, id } => Row {
+            code: Code::FailedPrecondition,
+            reason: "HANDLER_LIVE",
+            message: format!(
+                "the failure handler of a descendant has not ended, and could undo the new run: try again once it has, or cancel it (job {id} of queue {})",
+                crate::model::text::shown_apart(&queue.to_string())
+            ),
+            metadata: vec![outcome(true)],
         },
         Failure::BackupUnderWay => Row {
             code: Code::ResourceExhausted,

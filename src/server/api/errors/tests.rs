@@ -281,6 +281,11 @@ fn every_failure() -> Vec<Expected> {
             "this replica cannot answer: r1 and r2 are silent; the operation was not executed",
         ),
         (
+            Failure::HandlerLive { queue: "stock".into(), id: 7 },
+            (Code::FailedPrecondition, "HANDLER_LIVE", "outcome=unknown"),
+            "the failure handler of a descendant has not ended, and could undo the new run: try again once it has, or cancel it (job 7 of queue stock)",
+        ),
+        (
             Failure::BackupUnderWay,
             (Code::ResourceExhausted, "BACKUP_UNDER_WAY", "limit=1 outcome=not_executed"),
             "this replica is making another backup; it makes one at a time",

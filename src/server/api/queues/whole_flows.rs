@@ -188,12 +188,19 @@ impl Changer<'_> {
         let read = move |it: &Queues| {
             // A page can be repeated after the restart. It must not remove the children of the new run.
             (!is_restart || it.is_dead_before(walk.root, before_lease)).then(|| {
-                it.walk(walk, (wanted, goes_up), &|queue| viewer.has(Right::Manage, queue))
+                let slice =
+                    it.walk(walk, (wanted, goes_up), &|queue| viewer.has(Right::Manage, queue));
+                // The new run has other children, which could not wait for these handlers.
+                ((pass == Pass::Remove).then(|| it.live_handler_among(&slice)).flatten(), slice)
             })
         };
-        let Some(Slice { mut jobs, unreached, removed, next }) = self.read(read).await? else {
+        let Some((handler, Slice { mut jobs, unreached, removed, next })) = self.read(read).await?
+        else {
             return Ok(None);
         };
+        if let Some((queue, id)) = handler {
+            return Err(Failure::HandlerLive { queue, id }.into());
+        }
         if pass == Pass::Cancel && !is_restart || goes_up {
             self.counts.unreached += unreached;
         }
