@@ -106,15 +106,15 @@ impl Line {
 
     /// An item comes from another queue. If it has a tick, it waits for that.
     pub(crate) fn arrive(&mut self, item: Known) {
+        let died_as = item.behind_handler();
         let id = self.append(item);
         let item = self.item(id);
-        if item.tick > 0 {
+        if let Some(died_as) = died_as {
+            let clock = item.tick - 1;
+            self.hold_behind_handler([id, died_as], clock);
+        } else if item.tick > 0 {
             item.state = State::Delayed;
-            item.place = if item.group.is_some() && item.behind_handler().is_none() {
-                item.place
-            } else {
-                0
-            };
+            item.place = if item.group.is_some() { item.place } else { 0 };
         }
     }
 }
