@@ -189,6 +189,17 @@ onBoth("a failure handler has the time limit of its task", async (app, run) => {
   assert.ok(isStopped);
 });
 
+onBoth("a step that finishes after the time limit is not repeated", async (app, run) => {
+  let charges = 0;
+  const charge = (job: Job) => once(job.signal, "abort").then(() => ++charges);
+  const task = app.task("task", (_, job) => job.step("charge", () => charge(job)), { timeLimit: 50 });
+  const id = await task.send({});
+  await until("it has ended an attempt", () => run().then(() => charges));
+  const found = await app.client.call("GetItem", { queue: task.queue, id: id ?? 0n }).catch(() => undefined);
+  assert.ok(!found || found.item.saved?.checkpoint?.length, "the job is done, or has saved its step");
+  assert.equal(charges, 1);
+});
+
 onBoth("a worker declares its handlers in each queue, and only declare removes those that are gone", async (app, run) => {
   const task = app.task("task", () => {}, { onFailure: () => {} });
   app.task("plain", () => {}, { queue: `${task.queue}-b` });

@@ -97,7 +97,11 @@ export class Saver {
   async #sendPending(patience: number): Promise<void> {
     const request = this.#pending;
     if (!request) return;
-    this.children = counts((await this.#persist(() => this.client.call("Save", request), patience)).children);
+    const save = () => this.client.call("Save", request);
+    // A step can finish just after the time limit. The next attempt would do its work again.
+    const isLate = this.signal.aborted && request.finishedStep !== undefined;
+    const late = isLate ? await save().catch(() => undefined) : undefined;
+    this.children = counts((late ?? (await this.#persist(save, patience))).children);
     this.#pending = undefined;
     this.#version++;
   }

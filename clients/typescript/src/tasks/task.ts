@@ -98,7 +98,9 @@ export class Task<A extends object, R = void> {
     if (onFailure) {
       if (Buffer.byteLength(this.name + ON_FAILURE) > 100)
         throw new RangeError("with onFailure, a task's name can have 89 bytes");
-      this.failureTask = new Task<object, unknown>(this.#app, this.name + ON_FAILURE, this.queue, { timeLimit: this.options.timeLimit });
+      this.failureTask = new Task<object, unknown>(this.#app, this.name + ON_FAILURE, this.queue, {
+        timeLimit: this.options.timeLimit,
+      });
       this.failureTask.isFailureTask = true;
       this.failureTask.handle((_, job) => runHandler(onFailure, this.options, job));
     }
