@@ -11,14 +11,16 @@ use super::letters::{self, Places};
 use super::visits::visit_all;
 use super::{Caller, interruptible, jobs, named, tell};
 use crate::cli::exit::Exit;
+use crate::cli::output::paste::quoted_visibly;
 use crate::cli::output::progress::Progress;
 use crate::cli::output::utc::utc;
 use crate::client::{
     CallError, Cause, Change, Filter, FlowAction, FlowChange, ItemState, Job, Signal, Target,
     grouped,
 };
+use crate::model::operation::work::limits::HANDLER;
 use crate::model::text::{shown, shown_apart};
-use crate::net::proto::GetQueueReportRequest;
+use crate::net::proto::{GetQueueReportRequest, ListTasksRequest};
 
 /// For how many of the ids on a command line a hint is looked up.
 const HINTS: usize = 10;
@@ -257,6 +259,39 @@ pub(super) async fn hint_at_children(bulk: &Bulk<'_>, ids: &[u64]) {
             _ => continue,
         };
         tell(&format!("this leaves out {left} of job {id}: add --with-children"));
+    }
+}
+
+/// Whether the filter finds a flow that sleeps.
+pub(super) async fn any_sleeps(
+    Bulk { caller, queue, .. }: &Bulk<'_>,
+    filter: &Filter,
+) -> Result<bool, CallError> {
+    let mut sleeps = false;
+    if caller.client.get_queue(queue).await?.answer.waiting_for_signals() > 0 {
+        let note = |job: &Job| sleeps |= job.signal_wait().is_some_and(|it| it.name.is_none());
+        visit_all(&caller.client, queue, filter, note).await?;
+    }
+    Ok(sleeps)
+}
+
+/// Tells a person of the failure handlers for which retried jobs can wait.
+pub(super) async fn hint_at_handlers(caller: &Caller, queue: &str) {
+    if caller.json || !may_read(caller, queue).await {
+        return;
+    }
+    let list = caller
+        .client
+        .read(ListTasksRequest { queue: queue.to_owned(), ..Default::default() })
+        .await;
+    for row in list.into_iter().flat_map(|it| it.tasks).filter(|it| it.task.ends_with(HANDLER)) {
+        if let count @ 1.. = row.ready + row.leased + row.delayed {
+            let [queue, task] = [queue, &row.task].map(quoted_visibly);
+            tell(&format!(
+                "{} not ended, and a retried job waits for its own: if no worker has that task, run `ftqueue cancel {queue} --task {task} --waiting`",
+                counted(count, "failure handler has", "failure handlers have")
+            ));
+        }
     }
 }
 

@@ -223,6 +223,7 @@ async fn until_signal(
 }
 
 /// The client that makes a command's calls, and the output format.
+#[derive(Clone)]
 struct Caller {
     client: Client,
     json: bool,

@@ -97,9 +97,11 @@ pub(super) async fn run(
     if stayed > 0 && !caller.json {
         let why = match back {
             true => {
-                "a job stays if it did not die in another queue, or if that queue is gone; --to moves it"
+                "a job stays if it did not die in another queue, or if that queue is gone; --to moves it\nan outdated failure handler stays too, because its job was retried: purge it"
             }
-            false => "a job stays if a worker has just got it, or if it is an integer",
+            false => {
+                "a job stays if a worker has just got it, if it waits for its failure handler, or if it is an integer"
+            }
         };
         let of_flows = match flows::are_in(&caller, name).await {
             true => {

@@ -26,8 +26,8 @@ revives no job that was cancelled or has expired. A filter narrows it down.
 Without --failed, ids or a filter, it takes all dead jobs in the queue, also cancelled and expired ones, but no dead letters. Otherwise \
 it also moves dead letters back: those of NAME, and those in NAME. They get new ids.
 
-With --now, jobs that wait for their retry or their due time become ready too, and so do flows that sleep. Unless ids or a filter narrow that down, it asks \
-first; a script must pass --yes.
+With --now, jobs that wait for their retry or their due time become ready too, and so do flows that sleep. Without ids or a filter, it asks \
+first, and also if a filter other than --key finds such a flow; a script must pass --yes.
 
 --with-children and --from-start take ids, or --key for the newest job with that key. With any other filter, --with-children \
 retries the flows of the dead parents that it finds, and no other job.
@@ -72,9 +72,12 @@ pub(crate) struct RetryArguments {
 /// Runs `retry`.
 pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
     let bulk = arguments.queue.bulk(if arguments.now { Change::RetryNow } else { Change::Retry });
-    let client = bulk.caller.client.clone();
+    let (caller, queue) = (bulk.caller.clone(), bulk.queue);
     let exit = retry_chosen(bulk, &arguments).await;
-    tell_of_skipped(&client);
+    tell_of_skipped(&caller.client);
+    if matches!(exit, Ok(Exit::Ok)) && !arguments.consent.dry_run {
+        flows::hint_at_handlers(&caller, queue).await;
+    }
     exit
 }
 
@@ -159,9 +162,19 @@ async fn retry_chosen(mut bulk: Bulk<'_>, arguments: &RetryArguments) -> io::Res
             )
             .await;
     }
+    // A sleep is part of its job's work, and nothing undoes its end.
+    let is_broad = now && !is_all && !matches!(filter.simple(), Some(Simple::Key(_)));
+    let sleeps = match is_broad && !consent.yes && filter.contradiction().is_none() {
+        true => flows::any_sleeps(&bulk, &filter.for_items(&[Delayed])).await,
+        false => Ok(false),
+    };
+    let asks = match sleeps {
+        Ok(sleeps) => sleeps || now && is_all,
+        Err(error) => return bulk.failed(0, &error).await,
+    };
     let question: fn(&str) -> String =
         |items| format!("Run {items} now, even those that sleep or are due much later?");
-    bulk.by_filter((filter, states), consent, (now && is_all).then_some(question)).await
+    bulk.by_filter((filter, states), consent, asks.then_some(question)).await
 }
 
 /// Says how many of the dead jobs that match have not failed.

@@ -53,7 +53,8 @@ fn stall((stall, item_id): (Stall, u64)) -> proto::Stall {
         Stall::UnknownTask => [
             "unknown_task",
             "a worker that has their task",
-            "Finish the deploy, or start such a worker.",
+            "Finish the deploy, or start such a worker. A failure handler that was removed holds up the retry of its job: end it with \
+             `ftqueue cancel QUEUE --task TASK.on_failure --waiting`.",
         ],
         Stall::Checkpoint => [
             "checkpoint_space",
