@@ -125,7 +125,7 @@ func (c Client) SendSignal(ctx context.Context, request SendSignalRequest) (*Sen
 // Cancels or retries a job with its descendants, in all queues. A call ends after about half a second: repeat it with its
 // next_page_token until that is empty. It needs the permission `manage` on each queue of the flow.
 //
-// Errors: NOT_FOUND (reasons QUEUE_NOT_FOUND, ITEM_NOT_FOUND), FAILED_PRECONDITION (reason HANDLER_LIVE), and those of every call.
+// Errors: NOT_FOUND (reasons QUEUE_NOT_FOUND, ITEM_NOT_FOUND), FAILED_PRECONDITION (reason HANDLER_UNFINISHED), and those of every call.
 func (c Client) ChangeFlow(ctx context.Context, request ChangeFlowRequest) (*ChangeFlowResponse, error) {
 	call := Call{Path: "/ftqueue.v1.Queues/ChangeFlow", Request: &request, Repeatable: false}
 	if isSet(request.PageToken) {

@@ -169,8 +169,8 @@ func (f *Fake) changeFlow(r *api.ChangeFlowRequest) (*api.ChangeFlowResponse, er
 			if theirs = api.ActionRemove; j.State != api.StateDead {
 				continue
 			}
-			if slices.ContainsFunc(f.descendants(j), func(it *job) bool { return f.hasLive(it.handlers) }) {
-				return nil, refusal("failed_precondition", "HANDLER_LIVE", "the failure handler of a descendant has not ended")
+			if slices.ContainsFunc(f.descendants(j), f.hasUnfinishedHandler) {
+				return nil, refusal("failed_precondition", "HANDLER_UNFINISHED", "the failure handler of a descendant has not finished")
 			}
 		}
 		for _, member := range append(f.descendants(j), j) {
@@ -213,5 +213,6 @@ func (f *Fake) handleDeath(j *job) {
 		handler.Failure, j.needsHandler = j.failure(), false
 		f.add(q, handler)
 		j.handlers, handler.handles = append(j.handlers, handler), j
+		q.handlers[j.Key] = append(q.handlers[j.Key], handler)
 	}
 }

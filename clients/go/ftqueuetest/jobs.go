@@ -61,14 +61,34 @@ func (f *Fake) isBehindFlow(j *job) bool {
 		})
 }
 
-func (f *Fake) hasLive(handlers []*job) bool {
-	return slices.ContainsFunc(handlers, func(h *job) bool {
-		return h.State != api.StateDead && f.queues[h.Queue] != nil && slices.Contains(f.queues[h.Queue].jobs, h)
-	})
+// isBehindKey is true while a new job waits for the first attempt of the handler of an earlier one with its task and key.
+func (f *Fake) isBehindKey(j *job) bool {
+	q := f.queues[j.Queue]
+	return j.State == api.StateReady && j.Lease == 0 && j.parent == nil && j.Key != "" && !j.due.After(f.now) && q != nil &&
+		slices.ContainsFunc(q.handlers[j.Key], func(h *job) bool {
+			return h.Failure.Task == j.Task && h.State != api.StateDead && h.LastError == "" && !h.hasWaited && !h.due.After(f.now) && f.has(h)
+		})
+}
+
+func (f *Fake) has(j *job) bool {
+	return f.queues[j.Queue] != nil && slices.Contains(f.queues[j.Queue].jobs, j)
+}
+
+func (f *Fake) awaitsHandler(j *job) bool {
+	return slices.ContainsFunc(j.awaited, func(h *job) bool { return h.State != api.StateDead && f.has(h) })
+}
+
+// isOutdatedHandler is true for a handler whose job was retried since, and no longer waits.
+func (f *Fake) isOutdatedHandler(j *job) bool {
+	return j.handles != nil && slices.Contains(j.handles.awaited, j) && !f.awaitsHandler(j.handles)
+}
+
+func (f *Fake) hasUnfinishedHandler(j *job) bool {
+	return slices.ContainsFunc(j.handlers, func(h *job) bool { return f.has(h) && !f.isOutdatedHandler(h) })
 }
 
 func (f *Fake) state(j *job) api.State {
-	if j.State == api.StateReady && (j.due.After(f.now) || j.waits() || j.waitsForSignal() || f.isBehindFlow(j) || f.hasLive(j.awaited)) {
+	if j.State == api.StateReady && (j.due.After(f.now) || j.waits() || j.waitsForSignal() || f.isBehindFlow(j) || f.awaitsHandler(j) || f.isBehindKey(j)) {
 		return api.StateDelayed
 	}
 	return j.State
@@ -168,7 +188,8 @@ func (f *Fake) next(q *queue) (best *job) {
 			leases[j.Group]++
 		}
 		// In a group that runs in order, a job that waits for its retry holds up the others.
-		if *p.MaxLeasedPerGroup == 1 && j.State == api.StateReady && j.hasRun && !j.hasNoPlace && j.due.After(f.now) {
+		isRetry := j.State == api.StateReady && j.hasRun && !j.hasNoPlace && j.due.After(f.now)
+		if *p.MaxLeasedPerGroup == 1 && (isRetry || f.isBehindKey(j)) {
 			isBlocked[j.Group] = true
 		}
 	}

@@ -24,6 +24,8 @@ type queue struct {
 	kept map[string][]keptKey
 	// The parents that have waited, by their keys.
 	parents map[string][]*job
+	// The failure handlers, by the keys of their jobs.
+	handlers map[string][]*job
 	// When each group was last served, or else created. The lowest one is next. Jobs without a group have the oldest.
 	turns map[string]int
 	// Whether each pattern is lossy.
@@ -44,7 +46,7 @@ func newQueue(name string, now time.Time) *queue {
 	return &queue{
 		Queue: defaults, plain: defaults, overrides: api.SetQueueRequest{Policy: new(api.Policy)}, used: now,
 		kept: map[string][]keptKey{}, turns: map[string]int{}, subscriptions: map[string]bool{},
-		schedules: map[string]api.Schedule{}, paces: map[string]pace{}, parents: map[string][]*job{},
+		schedules: map[string]api.Schedule{}, paces: map[string]pace{}, parents: map[string][]*job{}, handlers: map[string][]*job{},
 	}
 }
 

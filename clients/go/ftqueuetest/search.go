@@ -113,8 +113,7 @@ func (f *Fake) act(j *job, action api.Action, isHandled bool) bool {
 			f.die(j, api.CauseCancelled, f.now, isHandled)
 		}
 	case action != api.ActionCancel && isDead:
-		// A handler is outdated once its job was retried, and no longer waits.
-		if j.handles != nil && slices.Contains(j.handles.awaited, j) && !f.hasLive(j.handles.awaited) {
+		if f.isOutdatedHandler(j) {
 			return false
 		}
 		f.restart(j)

@@ -885,6 +885,17 @@ CASES: dict[str, list[Step]] = {
         After(1, receive(1)),
         After(1, receive(1, queue=OTHER)),
     ],
+    "a job waits in its place for the first attempt of the handler of an earlier one with its key": [
+        settings(on_failure={"t": True}),
+        push(TASK | KEY | A),
+        receive(1),
+        fail(1, dead=True),
+        push(TASK | KEY | A, A, ids=[3, 4]),
+        receive(2),
+        job(3, state=DELAYED),
+        fail(2, delay="3600s"),
+        After(1, receive(3)),
+    ],
     "a dead failure handler comes back only before its job": [
         settings(on_failure={"t": True}),
         push(TASK),
@@ -899,7 +910,7 @@ CASES: dict[str, list[Step]] = {
         change("RETRY", 2, changed=0),
         receive(1),
     ],
-    "no flow starts again before the failure handlers of its descendants have ended": [
+    "no flow starts again before the failure handlers of its descendants have finished": [
         settings(OTHER, on_failure={"t": True}),
         push({}),
         receive(1),
@@ -908,9 +919,13 @@ CASES: dict[str, list[Step]] = {
         fail(2, dead=True),
         fail(1, dead=True),
         receive(2, queue=OTHER),
-        expect(change_flow("RESTART", 0, 0), Refused("HANDLER_LIVE")),
+        expect(change_flow("RESTART", 0, 0), Refused("HANDLER_UNFINISHED")),
         shows(OTHER, dead=1),
-        ack(3),
+        fail(3, dead=True),
+        expect(change_flow("RESTART", 0, 0), Refused("HANDLER_UNFINISHED")),
+        change("RETRY", 2, changed=1, queue=OTHER),
+        receive(2, queue=OTHER),
+        ack(4),
         change_flow("RESTART", 1, 1),
     ],
     "cancel, retry and restart a whole flow": [

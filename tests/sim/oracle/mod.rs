@@ -544,7 +544,7 @@ impl Run {
         }
         // The longest retry delay is over then.
         self.execute(InternalOp::Due { now: self.now + 1_000_000 }.into());
-        for _ in 0..2_000 {
+        for round in 0..2_000 {
             let receive = JobOp::Receive {
                 queues: queues(),
                 most: 100,
@@ -562,6 +562,10 @@ impl Run {
                 assert_eq!(self.execute(JobOp::Ack { leases }.into()), Some(JobReply::Lost(0)));
             } else if self.unbroken.needs_clock() {
                 self.execute(InternalOp::Tick { from: self.clock }.into());
+                // A job that waits for its handler needs the clock, also while that handler waits for a signal.
+                if round % 200 == 199 {
+                    self.end_reopened_waits();
+                }
             } else if received.handed_out().is_empty() && !self.end_reopened_waits() {
                 break;
             }

@@ -196,6 +196,7 @@ fn signals_and_failure_handlers_are_those_of_the_model_beside_all_other_features
         "handler_after_stop",
         "behind_flow",
         "behind_handler",
+        "behind_key",
         "behind_ancestors_handler",
         "letter_behind_handler",
         "still_behind_handler",

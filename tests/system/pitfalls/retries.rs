@@ -142,6 +142,33 @@ async fn no_retry_runs_a_dead_handler_beside_the_retry_of_its_job_or_after_it() 
 }
 
 #[tokio::test]
+async fn an_outdated_handler_does_not_start_again_and_keeps_its_children() {
+    let (cluster, client) = start().await;
+    quietly(&cluster, &["set q --create --on-failure pay", "send q x --header task=pay"]);
+    bury(&client, "q", 1, "503").await;
+    let handler = branch(&client, "q", "parts", &["refund"], false).await;
+    bury(&client, "parts", 1, "503").await;
+    client.release(&[handler], Release::failed("a child").dead()).await.unwrap();
+    said(&cluster, "retry q 1");
+    for retry in ["retry q 2 --from-start", "retry q 2 --with-children", "retry parts 1"] {
+        assert_eq!(record(&cluster, retry)["retried"], 0, "{retry}");
+        assert_eq!(bodies(&cluster, "parts --state dead"), json!(["refund"]));
+    }
+}
+
+#[tokio::test]
+async fn a_filter_ends_no_sleep_unasked() {
+    let (cluster, client) = start().await;
+    quietly(&cluster, &["send q trial --group a --key k", "send q later --group b --delay 1h"]);
+    let lease = take(&client, "q", "w", 1).await[0].lease;
+    client.save(Save::new(lease, 1).sleep(std::time::Duration::from_secs(86_400))).await.unwrap();
+    tells(&cluster, "retry q --now --group a", 2, &["even those that sleep", "--yes"]);
+    for retry in ["retry q --now --group b", "retry q --now --key k"] {
+        assert_eq!(record(&cluster, retry)["retried"], 1);
+    }
+}
+
+#[tokio::test]
 async fn a_repeated_cancel_leaves_the_handlers_of_the_first_one() {
     let (cluster, _) = start().await;
     quietly(&cluster, &["set q --create --on-failure pay", "send q acme --header task=pay"]);
@@ -188,7 +215,12 @@ async fn a_retried_job_waits_until_its_handler_has_finished() {
         let handlers = leases(&take(&client, queue, "w", 2).await);
         client.ack(&handlers[..1]).await.unwrap();
 
-        said(&cluster, retry);
+        let (_, told) = said(&cluster, retry);
+        assert_eq!(
+            told.contains("1 failure handler has not ended"),
+            retry.starts_with("retry"),
+            "{told}"
+        );
         let with = |filter| bodies(&cluster, &format!("{queue} {filter}"));
         assert_eq!(with("--state ready"), json!(["handled"]), "{retry}");
         assert_eq!(with("--state delayed --error handler"), json!(["waits"]));

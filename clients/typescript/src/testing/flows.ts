@@ -89,8 +89,13 @@ export function changeFlow(store: Store, request: api.ChangeFlowRequest): object
       }
       total.jobs += Number(act(store, root, action));
     } else if (isDead(root)) {
-      if (below.some((job) => store.hasLive(job.handlers)))
-        throw new CallError("the failure handler of a descendant has not ended", "FAILED_PRECONDITION", "HANDLER_LIVE", "unknown");
+      if (below.flatMap((job) => job.handlers ?? []).some((it) => store.has(it) && !store.isOutdatedHandler(it)))
+        throw new CallError(
+          "the failure handler of a descendant has not finished",
+          "FAILED_PRECONDITION",
+          "HANDLER_UNFINISHED",
+          "unknown",
+        );
       for (const job of below) store.remove(job);
       Object.assign(root, { children: undefined, results: [], allowsSiblings: false, hasWaited: false });
       root.item.saved &&= { version: root.item.saved.version, checkpoint: new Uint8Array() };

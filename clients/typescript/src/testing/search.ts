@@ -73,8 +73,7 @@ export function act(store: Store, job: Stored, action: api.ChangeItemsRequest["a
     store.kill(job, "CAUSE_CANCELLED", store.now, isHandled && !job.isOutdated);
     if (job.isOutdated) store.remove(job, "skipped");
   } else if (isDead(job)) {
-    // A handler is outdated once its job was retried, and no longer waits.
-    if (job.handles?.awaited?.includes(job) && !store.hasLive(job.handles.awaited)) return false;
+    if (store.isOutdatedHandler(job)) return false;
     store.restart(job);
     job.awaited = handlersOfFlow(job);
   } else {

@@ -19,6 +19,8 @@ export class Store {
   now = Date.now();
   /** The parents that have waited, by their keys. */
   readonly #parents = new Map<string, Set<Stored>>();
+  /** The failure handlers, by the keys of their jobs. */
+  readonly #handlers = new Map<string, Stored[]>();
   #advanced = 0;
   #lastPlace = 0;
   /** The highest id of a deleted queue. New queues begin above it, so no id is used twice. */
@@ -58,13 +60,30 @@ export class Store {
   }
 
   state(job: Stored): api.Item["state"] {
-    const isBehind = this.hasLive(job.awaited) || this.#isBehindFlow(job);
+    const isBehind = this.#awaitsHandler(job) || this.#isBehindKey(job) || this.#isBehindFlow(job);
     const isHeld = job.due > this.now || waitsForChildren(job) || waitsForSignal(job) || isBehind;
     return job.item.state === "STATE_READY" && isHeld ? "STATE_DELAYED" : job.item.state;
   }
 
-  hasLive(jobs: Stored[] = []): boolean {
-    return jobs.some((it) => !isDead(it) && this.queues.get(it.item.queue)?.jobs.has(it));
+  has(job: Stored): boolean {
+    return Boolean(this.queues.get(job.item.queue)?.jobs.has(job));
+  }
+
+  #awaitsHandler({ awaited = [] }: Stored): boolean {
+    return awaited.some((it) => !isDead(it) && this.has(it));
+  }
+
+  /** Whether it is a handler whose job was retried since, and no longer waits. */
+  isOutdatedHandler(job: Stored): boolean {
+    return Boolean(job.handles?.awaited?.includes(job) && !this.#awaitsHandler(job.handles));
+  }
+
+  /** Whether it is new, and waits for the first attempt of the handler of an earlier job with its task and key. */
+  #isBehindKey({ item, parent, due }: Stored): boolean {
+    if (item.lease || parent || !item.key || due > this.now) return false;
+    const isIts = ({ item: { failure } }: Stored) => failure?.queue === item.queue && failure.task === item.headers.task;
+    const isFirst = (it: Stored) => this.has(it) && !isDead(it) && !it.item.lastError && !it.hasWaited && it.due <= this.now;
+    return (this.#handlers.get(item.key) ?? []).some((it) => isIts(it) && isFirst(it));
   }
 
   /** Whether it waits for an earlier flow with its key and group. */
@@ -182,7 +201,8 @@ export class Store {
     const item = { ...(decode("Item", {}) as api.Item), ...fields, state: "STATE_READY" as const, pushTime: new Date(this.now) };
     const handler: Stored = { item, pushed: this.now, due: this.now, expiry: Infinity, place: [0, 0], results: [], handles: job };
     this.add(queue, handler);
-    (job.handlers ??= []).push(handler);
+    job.handlers = [...(job.handlers ?? []), handler];
+    if (job.item.key) this.#handlers.set(job.item.key, [...(this.#handlers.get(job.item.key) ?? []), handler]);
   }
 
   remove(job: Stored, how: "removed" | "skipped" | "done" = "removed"): void {
@@ -215,7 +235,8 @@ export class Store {
       const waiting = jobs.filter(({ item }) => item.state === "STATE_READY");
       const held = leases.get(group)?.length ?? 0;
       // In a group that runs in order, a job that waits for its retry holds up the others.
-      const isBlocked = maxLeasedPerGroup === 1 && waiting.some((job) => job.hasRun && !job.hasNoPlace && job.due > this.now);
+      const holdsUp = (job: Stored) => (job.hasRun && !job.hasNoPlace && job.due > this.now) || this.#isBehindKey(job);
+      const isBlocked = maxLeasedPerGroup === 1 && waiting.some(holdsUp);
       if (group && (isBlocked || held >= (maxLeasedPerGroup || Infinity))) continue;
       for (const job of waiting.filter((it) => this.state(it) === "STATE_READY")) {
         if (this.appliesRates && !queue.allows(job, this.now)) continue;

@@ -41,11 +41,11 @@ const SAVED: usize = 120;
 /// What saved state pays at least from level 5 on, and a child before it has any. That covers the longest checkpoint without a stub, a wait
 /// with an ordinary name, and any result. So a job that has begun needs no memory to finish. Likewise.
 const PREPAID: usize = SAVED + 256 + 64;
-/// A home and a wait besides its name; a signal and a failure besides their texts. A failure also pays for its entry in the index, and
+/// A home and a wait besides its name; a signal and a failure besides their texts. A failure also pays for its entries in the indexes, and
 /// for the wait of a retry. Likewise.
 const HOME: usize = 36;
 const SIGNAL: usize = 24;
-const FAILURE: usize = 56;
+const FAILURE: usize = 88;
 /// What a flow takes more in a leased record than in a row, and what its saved state adds to that.
 const LEASED_FLOW: u64 = 48;
 const LEASED_SAVED: u64 = 96;

@@ -80,8 +80,8 @@ pub(super) enum Failure {
     },
     /// The replica's own state has no queue of this name. Nothing was executed.
     QueueNotHere,
-    /// A restart would remove a descendant whose failure handler, this job, waits or runs.
-    HandlerLive { queue: Name, id: u64 },
+    /// A restart would remove a descendant whose failure handler, this job, can still run.
+    HandlerUnfinished { queue: Name, id: u64 },
     /// No cluster can have this list of replicas.
     ListInvalid {
         /// For people.
@@ -302,11 +302,11 @@ fn row(failure: Failure) -> Row {
             message: objection.to_string(),
             metadata: vec![outcome(false)],
         },
-        Failure::HandlerLive { queue, id } => Row {
+        Failure::HandlerUnfinished { queue, id } => Row {
             code: Code::FailedPrecondition,
-            reason: "HANDLER_LIVE",
+            reason: "HANDLER_UNFINISHED",
             message: format!(
-                "the failure handler of a descendant has not ended, and could undo the new run: try again once it has, or cancel it (job {id} of queue {})",
+                "the failure handler of a descendant has not finished, and could undo the new run: wait for it, retry it if it is dead, or purge it (job {id} of queue {})",
                 crate::model::text::shown_apart(&queue.to_string())
             ),
             metadata: vec![outcome(true)],

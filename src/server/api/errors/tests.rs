@@ -281,9 +281,9 @@ fn every_failure() -> Vec<Expected> {
             "this replica cannot answer: r1 and r2 are silent; the operation was not executed",
         ),
         (
-            Failure::HandlerLive { queue: "stock".into(), id: 7 },
-            (Code::FailedPrecondition, "HANDLER_LIVE", "outcome=unknown"),
-            "the failure handler of a descendant has not ended, and could undo the new run: try again once it has, or cancel it (job 7 of queue stock)",
+            Failure::HandlerUnfinished { queue: "stock".into(), id: 7 },
+            (Code::FailedPrecondition, "HANDLER_UNFINISHED", "outcome=unknown"),
+            "the failure handler of a descendant has not finished, and could undo the new run: wait for it, retry it if it is dead, or purge it (job 7 of queue stock)",
         ),
         (
             Failure::BackupUnderWay,

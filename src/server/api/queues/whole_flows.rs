@@ -162,6 +162,9 @@ impl Changer<'_> {
             self.counts.skipped += 1;
             return Ok(None);
         }
+        if !is_cancel && self.read(move |it| it.is_outdated(root)).await? {
+            return Ok(None);
+        }
         match self.action {
             Action::Cancel => {
                 self.counts.jobs += self.change_root(ItemAction::Cancel, root.id, 0).await?
@@ -190,8 +193,11 @@ impl Changer<'_> {
             (!is_restart || it.is_dead_before(walk.root, before_lease)).then(|| {
                 let slice =
                     it.walk(walk, (wanted, goes_up), &|queue| viewer.has(Right::Manage, queue));
-                // The new run has other children, which could not wait for these handlers.
-                ((pass == Pass::Remove).then(|| it.live_handler_among(&slice)).flatten(), slice)
+                // The new run has other children, which would neither wait for these handlers nor outdate them.
+                (
+                    (pass == Pass::Remove).then(|| it.unfinished_handler_among(&slice)).flatten(),
+                    slice,
+                )
             })
         };
         let Some((handler, Slice { mut jobs, unreached, removed, next })) = self.read(read).await?
@@ -199,7 +205,7 @@ impl Changer<'_> {
             return Ok(None);
         };
         if let Some((queue, id)) = handler {
-            return Err(Failure::HandlerLive { queue, id }.into());
+            return Err(Failure::HandlerUnfinished { queue, id }.into());
         }
         if pass == Pass::Cancel && !is_restart || goes_up {
             self.counts.unreached += unreached;

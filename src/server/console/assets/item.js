@@ -207,7 +207,7 @@ function finding(queue, item) {
         return {
           level: "note",
           headline: `Job ${item.id} waits for a failure handler`,
-          advice: "It was retried, and runs once its handler and those of its ancestors have ended. They could undo its work.",
+          advice: "That is for an earlier death of this job, of an ancestor, or of a job with its key. It could undo this job's work.",
         };
       }
       return {

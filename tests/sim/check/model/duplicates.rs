@@ -49,10 +49,22 @@ impl Model {
         ids: &[u64],
         retry: impl Fn(&mut Line, u64) -> bool,
     ) -> u32 {
-        let items = &self.queues[&queue].items;
-        let is_handler = |id: &&u64| items.get(id).is_some_and(|it| it.flow.failure.is_some());
-        let (handlers, jobs): (Vec<u64>, Vec<u64>) = ids.iter().partition(is_handler);
-        self.retry_some(queue, &jobs, &retry) + self.retry_some(queue, &handlers, &retry)
+        let is_handler = |it: &Known| it.flow.failure.is_some();
+        let (mut handlers, jobs): (Vec<u64>, Vec<u64>) =
+            ids.iter().partition(|id| self.is_or_descends_from(queue, **id, is_handler));
+        let mut count = self.retry_some(queue, &jobs, &retry);
+        handlers.sort_unstable();
+        for id in handlers {
+            if !self.is_or_descends_from(queue, id, Known::is_outdated_handler) {
+                count += self.retry_some(queue, &[id], &retry);
+            }
+        }
+        count
+    }
+
+    fn is_or_descends_from(&self, queue: QueueId, id: u64, is: fn(&Known) -> bool) -> bool {
+        let job = self.queues[&queue].items.get(&id);
+        job.is_some_and(|own| is(own) || self.ancestors(None, own).any(|(.., it)| is(it)))
     }
 
     pub(super) fn outdate_handlers(&mut self, queue: QueueId, died_as: u64) {

@@ -3,7 +3,7 @@
 use ftqueue::testing::work::{JobOp, JobReply, Link, Save, State, Whose};
 use ftqueue::testing::{Level, Rejection};
 
-use super::line::{Known, Line};
+use super::line::Known;
 use super::terms::BEYOND;
 use super::{Batch, Model};
 
@@ -120,7 +120,7 @@ impl Model {
     }
 
     pub(super) fn end_operation(&mut self) {
-        self.queues.values_mut().for_each(Line::send_handlers);
+        self.queues.values_mut().for_each(|line| line.send_handlers(self.clock));
         self.count_children();
         for what in Vec::from_iter(self.queues.values_mut().flat_map(|it| it.seen.drain(..))) {
             self.hit(what, true);

@@ -11,7 +11,8 @@ use super::line::Known;
 impl Model {
     /// What has just died of its attempts or of a release moves to its dead queue, if it can.
     pub(super) fn pass_on_dead(&mut self, from: QueueId) {
-        self.at(from).send_handlers();
+        let clock = self.clock;
+        self.at(from).send_handlers(clock);
         for id in std::mem::take(&mut self.at(from).just_died) {
             if self.letter(from, id).is_some() && self.queues[&from].holds_letter(id) {
                 self.at(from).items.get_mut(&id).unwrap().waits = true;

@@ -109,9 +109,9 @@ def change_flow(store: Store, request: pb.ChangeFlowRequest) -> dict[str, Any]:
         return {**counts, "gone": gone, "skipped": sum(skipped)}
     if job.status != "dead":
         return {}
-    if any(it.status in ("waiting", "leased") for entry in below if entry.is_stored for it in entry.handlers):
-        message = "the failure handler of a descendant has not ended"
-        raise Error(message, code="FAILED_PRECONDITION", reason="HANDLER_LIVE", outcome="unknown")
+    if any(it.is_stored and not it.is_outdated_handler for job in below if job.is_stored for it in job.handlers):
+        message = "the failure handler of a descendant has not finished"
+        raise Error(message, code="FAILED_PRECONDITION", reason="HANDLER_UNFINISHED", outcome="unknown")
     removed = change("remove", below)
     job.children, job.results, job.allows_siblings, job.has_waited = [], [], False, False
     if job.item.HasField("saved"):

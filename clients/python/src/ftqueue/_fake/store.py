@@ -110,6 +110,8 @@ class Store:
         self.queues: dict[str, Queue] = {}
         # The jobs that have waited, by queue, group and key.
         self.parents: dict[tuple[str, str, str], set[Entry]] = {}
+        # The failure handlers, by the queues and keys of their jobs.
+        self._handlers: dict[tuple[str, str], list[Entry]] = {}
         self.last_lease = 0
         self.cancelled: set[int] = set()
         # The highest id of a deleted queue. New queues begin above it, so no id is used twice.
@@ -205,7 +207,7 @@ class Store:
     def _waits_for_jobs(self, entry: Entry) -> bool:
         """For a failure handler, for its children, or for an earlier flow with its key and group."""
         item = entry.item
-        if entry.awaits_handler:
+        if entry.awaits_handler or self._is_behind_key(entry):
             return True
         if item.lease or entry.parent or not (item.key and item.group):
             return self.waits_for_children(entry)
@@ -217,6 +219,17 @@ class Store:
             and not it.waits_for_signal
             and share_key(it.item.key_scope, item.key_scope)
             for it in self.parents.get((item.queue, item.group, item.key), ())
+        )
+
+    def _is_behind_key(self, entry: Entry) -> bool:
+        """Whether it is new, and waits for the first attempt of the handler of an earlier job with its task and key."""
+        item = entry.item
+        is_new = entry.status == "waiting" and entry.due <= self.now and not item.lease and not entry.parent
+        return is_new and any(
+            it.item.failure.task == item.headers.get("task")
+            and (it.status == "leased" or (it.status == "waiting" and it.due <= self.now))
+            and not (it.item.last_error or it.has_waited)
+            for it in (self._handlers.get((item.queue, item.key), ()) if item.key else ())
         )
 
     def advance(self, to: float, polled: Collection[str] = ()) -> None:
@@ -353,6 +366,7 @@ class Store:
                 self.add(failure.queue, handler)
                 entry.handlers.append(handler)
                 handler.handles = entry
+                self._handlers.setdefault((failure.queue, failure.key), []).append(handler)
 
     def remove(self, entry: Entry, *, is_replaced: bool = False) -> None:
         entry.status = "skipped" if is_replaced else "removed"
@@ -369,6 +383,7 @@ class Store:
         closed = {group for group, count in leases.items() if 0 < most <= count}
         # In a group that runs in order, a job that waits for its retry holds up the others.
         retries = [each for each in waiting if each.deliveries and each.has_place and each.due > self.now]
+        retries += filter(self._is_behind_key, self.of_queue(name))
         closed |= {each.item.group for each in retries if most == 1}
         return min(
             (each for each in waiting if self.allowed_at(each) <= self.now and each.item.group not in closed - {""}),

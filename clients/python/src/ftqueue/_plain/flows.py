@@ -166,7 +166,7 @@ def retry_flow(
     Args:
         key: Without an id, the newest job with this key. With `key_scope`, jobs of other scopes are left out.
         from_start: For a dead job: removes its descendants, its checkpoint and its results, so that all runs again.
-            It fails with the reason `HANDLER_LIVE` until the failure handlers of those descendants have ended.
+            It fails with the reason `HANDLER_UNFINISHED` until the failure handlers of those descendants have finished.
     """
     retried, skipped = yield from retry(session, queue, which(id, key, key_scope), from_start)
     queues.warn_of_skipped(queue, skipped)

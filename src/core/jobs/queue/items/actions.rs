@@ -14,7 +14,8 @@ impl StoredQueue {
 
     /// A dead item gets ready. Its attempts count from 0 again, and it no longer expires.
     pub(in crate::core::jobs::queue) fn retry(&mut self, id: u64) -> bool {
-        let is_dead = matches!(self.state_of(id), Some((State::Dead, _))) && !self.is_retired(id);
+        let is_dead = matches!(self.state_of(id), Some((State::Dead, _)))
+            && self.stop_of(id) != Some(Stop::Outdated);
         if let Some(work) = self.work.as_mut().filter(|_| is_dead) {
             work.change(&mut self.ready, id, |record| {
                 record.attempts = 0;
@@ -28,19 +29,15 @@ impl StoredQueue {
         is_dead
     }
 
-    /// Whether a dead job must not come back: a later version is to replace it, or it is the handler of a job that runs again.
-    fn is_retired(&self, id: u64) -> bool {
-        self.stop_of(id) == Some(Stop::Outdated)
-            || self.flows().and_then(|_| self.record(id)).is_some_and(|it| it.is_outdated_handler())
-    }
-
     /// A dead job without children loses up to `most` results. With none left, it is retried without what it has saved.
     /// Its unread signals go too, because they answered the earlier run.
     pub(in crate::core::jobs::queue) fn restart(&mut self, id: u64, most: usize) -> bool {
         let Some(record) = self.record(id).filter(|it| it.state() == State::Dead) else {
             return false;
         };
-        if record.children().is_some_and(|it| it.live + it.dead > 0) || self.is_retired(id) {
+        if record.children().is_some_and(|it| it.live + it.dead > 0)
+            || self.stop_of(id) == Some(Stop::Outdated)
+        {
             return false;
         }
         let is_clean = record.saved().is_none()

@@ -22,6 +22,8 @@ pub(in crate::core::jobs::queue) enum Error {
     Cancelled,
     /// No error, but why a job has not begun.
     BehindFlow,
+    /// The same for one whose key a job has had whose failure handler is about to run.
+    BehindKey,
     /// The same for a retried job. It had this id when it died, and a dead letter gets another one.
     BehindHandler(u64),
     /// A dead failure handler whose job runs again. It has what was told of its last attempt, which can be nothing.
@@ -83,7 +85,7 @@ impl Error {
 
     /// Whether it only says what its job waits for. No operator can end that wait, and the text goes with it.
     pub(in crate::core::jobs::queue) fn is_hold(&self) -> bool {
-        matches!(self, Self::BehindFlow | Self::BehindHandler(_))
+        matches!(self, Self::BehindFlow | Self::BehindKey | Self::BehindHandler(_))
     }
 
     /// What it becomes when its item expires. That never takes more room.
@@ -106,7 +108,9 @@ impl Error {
             Self::Expired => EXPIRED.into(),
             Self::Cancelled => "cancelled".into(),
             Self::BehindFlow => "waits for the earlier flow with its key and group".into(),
-            Self::BehindHandler(_) => "waits for a failure handler to finish".into(),
+            Self::BehindKey | Self::BehindHandler(_) => {
+                "waits for a failure handler to finish".into()
+            }
             Self::Outdated(error) if error.is_empty() => OUTDATED.into(),
             Self::Outdated(error) => format!("{OUTDATED}; last error: {error}").into(),
             Self::ExpiredAfterLease => expired_after(LEASE_ENDED),
@@ -150,6 +154,7 @@ impl Error {
             Self::BehindHandler(_) => BEHIND_HANDLER,
             Self::Outdated(error) if error.is_empty() => 12,
             Self::Outdated(_) => OUTDATED_AFTER,
+            Self::BehindKey => 14,
         });
         if let Self::BehindHandler(id) = self {
             writer.u64(*id);
@@ -181,6 +186,7 @@ impl Error {
             BEHIND_HANDLER => Self::BehindHandler(Reader::new(rest).u64()?),
             12 => Self::Outdated("".into()),
             OUTDATED_AFTER if !rest.is_empty() => Self::Outdated(text()?),
+            14 => Self::BehindKey,
             _ => return Err(Malformed("an item's error is unknown")),
         })
     }

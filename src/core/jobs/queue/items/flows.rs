@@ -5,6 +5,7 @@ use super::StoredQueue;
 use super::indexes::shift_entry;
 use super::item_record::{ItemRecord, ItemState};
 use super::results::Results;
+use super::retries::listed_as;
 use crate::core::jobs::packed::{Buffer, Pack, Table};
 use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::size::Size;
@@ -86,8 +87,10 @@ pub(super) struct Standing {
     /// When its wait for a signal times out.
     timeout: Option<u64>,
     checkpoint: Option<Stub>,
-    /// For a failure handler: the id of its dead job.
+    /// For a failure handler: what its dead job is [`listed_as`].
     handles: Option<u64>,
+    /// For one that holds up a key: what that key is [`listed_as`].
+    holds_key: Option<u64>,
     is_behind_handler: bool,
 }
 
@@ -112,7 +115,8 @@ impl Standing {
             waits,
             timeout: wait.map(|wait| wait.end.unwrap_or(u64::MAX)),
             checkpoint: flow.checkpoint().and_then(Content::stub),
-            handles: flow.failure.as_ref().map(|it| it.id),
+            handles: flow.failure.as_ref().map(|it| listed_as(&it.queue, it.id)),
+            holds_key: record.held_key().map(|key| listed_as(key, 0)),
             is_behind_handler,
         })
     }
@@ -131,9 +135,11 @@ pub(in crate::core::jobs::queue) struct Flows {
     /// The ids of the jobs that have saved, and of those that wait for their children or a signal.
     pub(in crate::core::jobs::queue) saved: Table<u64>,
     pub(in crate::core::jobs::queue) waiting: Table<u64>,
-    /// The failure handlers, by the ids of their dead jobs. Their own ids are inverted, so that the newest comes first.
+    /// The failure handlers, by their dead jobs. Their own ids are inverted, so that the newest comes first.
     pub(super) handlers: Table<(u64, u64)>,
-    /// How many jobs wait for a handler.
+    /// The same for those that hold up a key, by that.
+    pub(super) key_handlers: Table<(u64, u64)>,
+    /// How many retried jobs wait for a handler.
     pub(super) behind_handlers: u64,
     pub(in crate::core::jobs::queue) results: Results,
     /// What a change of the queue means outside of it: for parents, and for long bodies. Both are empty between changes.
@@ -149,6 +155,7 @@ impl Flows {
         shift_entry(&mut self.children, both.map(|it| Some((it.child?.0, id))), &());
         shift_entry(&mut self.timeouts, both.map(|it| Some((it.timeout?, id))), &());
         shift_entry(&mut self.handlers, both.map(|it| Some((it.handles?, !id))), &());
+        shift_entry(&mut self.key_handlers, both.map(|it| Some((it.holds_key?, !id))), &());
         self.behind_handlers += u64::from(after.is_behind_handler);
         self.behind_handlers -= u64::from(before.is_behind_handler);
         for (kind, count) in Busy::ALL.map(Some).into_iter().zip(&mut self.busy) {
@@ -204,6 +211,10 @@ impl Flows {
         assert_eq!(self.busy, fresh.busy, "the busy children are counted");
         assert!(self.saved == fresh.saved, "each job that has saved is listed");
         assert!(self.waiting == fresh.waiting, "each waiting job is listed");
+        assert!(
+            self.key_handlers == fresh.key_handlers,
+            "each handler is listed by the key that it holds up"
+        );
         assert!(self.handlers == fresh.handlers, "each handler is listed by its dead job");
         assert_eq!(
             self.behind_handlers, fresh.behind_handlers,

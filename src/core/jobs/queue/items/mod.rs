@@ -69,6 +69,7 @@ use self::keys::Kept;
 use self::leases::Leases;
 use self::rate_limit::Rate;
 use self::ready_list::{NO_PLACE, ReadyList};
+use self::scopes::Key;
 use self::tasks::Tasks;
 use self::value::Value;
 use self::work_state::{Payer, WorkState};
@@ -429,7 +430,8 @@ impl StoredQueue {
         // The name of a task leaves with its last job, so the event comes first.
         note(self, &record);
         self.ready.tasks.shift(id, &record.value, [Some(record.state()), None]);
-        if let Some(key) = record.children().and_then(|_| record.scoped_key()) {
+        let handled = record.held_key().map(|key| Key::new(key, None));
+        if let Some(key) = record.children().and_then(|_| record.scoped_key()).or(handled) {
             self.with_work(|work, ready| work.review_successors(ready, &key, now));
         }
         Some(record)

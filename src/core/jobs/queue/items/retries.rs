@@ -4,16 +4,27 @@
 //! The job is delayed, and looks again with each tick. So the ways in which a handler can end need not know of it. It does not
 //! hold its group, because the handler's children may need that.
 
+use std::borrow::Cow;
+
 use super::StoredQueue;
 use super::error::Error;
 use super::item_record::{ItemRecord, ItemState, end_of};
 use super::ready_list::NO_PLACE;
 use super::succession::LOOKS_PER_TICK;
+use crate::core::jobs::queue::digest::Digest;
 use crate::model::operation::Name;
 use crate::model::operation::work::State;
 
-/// How many of the newest handlers with one dead job's id are looked at. Moves can bring any number together.
+/// How many of a job's newest handlers are looked at. It can die any number of times.
 const MOST_HANDLERS: usize = 16;
+
+/// The number under which handlers are listed: by their job's queue and id, or by its key and 0.
+pub(super) fn listed_as(text: &str, id: u64) -> u64 {
+    let mut hash = Digest::new();
+    hash.add_bytes(text.as_bytes());
+    hash.add(id);
+    hash.finish()
+}
 
 impl ItemRecord {
     /// It waits for a handler, and looks again at this tick.
@@ -33,23 +44,27 @@ impl ItemRecord {
 }
 
 impl StoredQueue {
-    /// The handlers here of the job that died with this id in the queue with this name, with their states.
+    /// The handlers here of the job that died with this id in the queue with this name, unless they are outdated.
     pub(in crate::core::jobs::queue) fn handlers_of(
         &self,
         queue: &Name,
         id: u64,
-    ) -> impl Iterator<Item = (u64, State)> {
-        let all = self.flows().into_iter().flat_map(move |flows| flows.handlers.under(&id));
-        all.take(MOST_HANDLERS).filter_map(|(inverted, ())| {
+    ) -> impl Iterator<Item = (u64, Cow<'_, ItemRecord>)> {
+        let table = self.flows().map(|flows| &flows.handlers).filter(|it| !it.is_empty());
+        let all =
+            table.into_iter().flat_map(move |it| it.under(&listed_as(&queue.to_string(), id)));
+        all.take(MOST_HANDLERS).filter_map(move |(inverted, ())| {
             let record = self.record(!inverted).filter(|it| !it.is_outdated_handler())?;
-            (Name::from(&*record.failure()?.queue) == *queue).then_some((!inverted, record.state()))
+            let is_its =
+                record.failure().is_some_and(|it| it.id == id && Name::from(&*it.queue) == *queue);
+            is_its.then_some((!inverted, record))
         })
     }
 
-    /// The handlers that wait or run for the job that died here with this id.
+    /// The handlers that wait or run for the job that died here with this id. A dead one counts while its children go on.
     pub(in crate::core::jobs::queue) fn live_handlers(&self, id: u64) -> impl Iterator<Item = u64> {
         let all = self.handlers_of(&self.name, id);
-        all.filter_map(|(handler, state)| (state != State::Dead).then_some(handler))
+        all.filter(|(_, it)| it.state() != State::Dead || it.has_live_children()).map(|(id, _)| id)
     }
 
     /// How many of its jobs wait for a handler.

@@ -2,13 +2,18 @@
 //!
 //! A waiting parent cannot hold its group, because its children may need that. So its successor is delayed, and looks again at
 //! the parent's ack and with each tick. So the other ways in which a parent can end need not know of it.
+//!
+//! In the same way, a new job waits for the failure handler of an earlier one with its task and key, which could undo its work.
+//! It waits only for the first attempt: a handler that is broken, or that no worker knows, must not stop a schedule.
 
 use super::Now;
 use super::error::Error;
 use super::item_record::{ItemRecord, ItemState, end_of};
 use super::keys::Hold;
 use super::ready_list::{NO_PLACE, ReadyList};
+use super::retries::listed_as;
 use super::scopes::Key;
+use super::value::Value;
 use super::work_state::WorkState;
 use crate::model::operation::work::{Mailbox, State};
 use crate::model::types::Level;
@@ -18,31 +23,79 @@ const MOST_HOLDERS: usize = 16;
 /// About how many successors of one queue look again with one tick. More of them would hold up the clock.
 pub(super) const LOOKS_PER_TICK: u64 = 250;
 
+impl ItemRecord {
+    /// The key of its dead job, if it is a failure handler whose first attempt has not failed, snoozed or begun to wait.
+    pub(in crate::core::jobs::queue) fn held_key(&self) -> Option<&str> {
+        let key = &*self.failure()?.key;
+        let is_first = match self.state() {
+            State::Ready | State::Leased => !self.saved().is_some_and(|it| it.has_waited),
+            State::Delayed => self.lease == 0,
+            State::Dead => false,
+        };
+        (is_first && self.error == Error::None && !key.is_empty()).then_some(key)
+    }
+}
+
 impl WorkState {
-    /// A job has just got ready. It is delayed again if it is behind a flow.
+    /// A job has just got ready. It is delayed again if it is behind a flow, or behind a failure handler.
     pub(in crate::core::jobs::queue) fn hold_behind_flow(
         &mut self,
         ready: &mut ReadyList,
         id: u64,
         now: Now,
     ) {
-        let begun = self.flows.as_ref().map_or(0, |flows| flows.saved.len());
-        if begun == 0 || now.level < Level::SIGNALS || self.flow_before(id).is_none() {
+        let Some(flows) = self.flows.as_ref().filter(|_| now.level >= Level::SIGNALS) else {
             return;
-        }
-        let seconds = begun.min(self.indexes.delayed.len()) / LOOKS_PER_TICK;
-        let state = ItemState::Delayed { until: end_of(now.clock, 0) + seconds };
+        };
+        let (begun, handlers) = (flows.saved.len(), flows.key_handlers.len());
+        let (error, ahead) = if begun > 0 && self.flow_before(id).is_some() {
+            (Error::BehindFlow, begun)
+        } else if handlers > 0 && self.handler_before(ready, id).is_some() {
+            (Error::BehindKey, handlers)
+        } else {
+            return;
+        };
+        let seconds = ahead.min(self.indexes.delayed.len()) / LOOKS_PER_TICK;
         self.change(ready, id, |record| {
-            (record.state, record.place, record.error) = (state, NO_PLACE, Error::BehindFlow)
+            record.state = ItemState::Delayed { until: end_of(now.clock, 0) + seconds };
+            // A handler's first attempt needs no group, so the order can stay.
+            record.place = if error == Error::BehindKey { record.place } else { NO_PLACE };
+            record.error = error;
         });
     }
 
-    /// A parent with this key begins to wait, or is done. A successor can have come before it was a parent.
-    pub(super) fn review_successors(&mut self, ready: &mut ReadyList, key: &Key, now: Now) {
+    /// The failure handler for which a ready job must wait.
+    fn handler_before(&self, ready: &ReadyList, id: u64) -> Option<u64> {
+        let new = self
+            .records
+            .get(id)
+            .filter(|it| it.state() == State::Ready && it.lease == 0 && it.parent().is_none())?;
+        let (key, Value::Content(content)) = (new.key()?, &new.value) else { return None };
+        let is_its = |handler: &ItemRecord| {
+            handler.failure().is_some_and(|dead| {
+                *dead.key == **key && ready.tasks.is_of((id, content), &dead.task)
+            })
+        };
+        let handlers = self.flows.as_ref()?.key_handlers.under(&listed_as(key, 0));
+        let mut handlers = handlers.take(MOST_HOLDERS).map(|(inverted, ())| !inverted);
+        handlers.find(|handler| self.records.get(*handler).is_some_and(|it| is_its(&it)))
+    }
+
+    /// A parent with this key begins to wait, or a handler for it is stored, or either is done. A successor can have come before.
+    pub(in crate::core::jobs::queue) fn review_successors(
+        &mut self,
+        ready: &mut ReadyList,
+        key: &Key,
+        now: Now,
+    ) {
         let waiting =
             self.indexes.keys().into_iter().flat_map(|it| it.newest_first(key, Hold::Waits));
         for id in Vec::from_iter(waiting.take(MOST_HOLDERS)).into_iter().rev() {
-            if self.records.get(id).is_some_and(|it| it.error == Error::BehindFlow) {
+            if self
+                .records
+                .get(id)
+                .is_some_and(|it| matches!(it.error, Error::BehindFlow | Error::BehindKey))
+            {
                 self.end_delay(ready, id);
             }
             self.hold_behind_flow(ready, id, now);

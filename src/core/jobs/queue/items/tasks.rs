@@ -149,6 +149,12 @@ impl Tasks {
         }
     }
 
+    /// The same where no body can be read. If the queue had no place for the name, only the hash can tell.
+    pub(super) fn is_of(&self, job: (u64, &Content), task: &str) -> bool {
+        let by_hash = || job.1.task_mark() == Some(TaskMark::Hash(TaskHash::of(task.as_bytes())));
+        self.has(job, task.as_bytes()).unwrap_or_else(by_hash)
+    }
+
     /// The counts follow from the jobs. They are added all the same, so that a wrong one shows.
     pub(in crate::core::jobs::queue) fn add_to(&self, digest: &mut Digest) {
         for task in &self.0 {

@@ -19,7 +19,6 @@ use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
 use crate::model::codec::Writer;
 use crate::model::operation::Timing;
-use crate::model::operation::work::task::{TaskHash, TaskMark};
 use crate::model::operation::work::{Released, Settings, Texts};
 use crate::model::types::Level;
 
@@ -257,7 +256,12 @@ impl WorkState {
     pub(in crate::core::jobs::queue) fn end_delay(&mut self, ready: &mut ReadyList, id: u64) {
         match self.records.get(id).is_some_and(|record| record.place == NO_PLACE) {
             true => self.join(ready, id, false),
-            false => self.put(ready, id, ItemState::Ready { claimed: false }),
+            false => self.change(ready, id, |record| {
+                record.state = ItemState::Ready { claimed: false };
+                if record.error.is_hold() {
+                    record.error = Error::None;
+                }
+            }),
         }
     }
 
@@ -435,12 +439,7 @@ impl WorkState {
         let tasks = &self.texts.as_ref().filter(|it| !it.on_failure.is_empty())?.on_failure;
         let record = self.records.get(id).filter(|record| record.failure().is_none())?;
         let Value::Content(content) = &record.value else { return None };
-        let is_its = |task: &&str| match ready.tasks.has((id, content), task.as_bytes()) {
-            Some(has) => has,
-            // Its queue had no place for the name, so only the hash can tell.
-            None => content.task_mark() == Some(TaskMark::Hash(TaskHash::of(task.as_bytes()))),
-        };
-        tasks.iter().map(|task| &**task).find(is_its)
+        tasks.iter().map(|task| &**task).find(|task| ready.tasks.is_of((id, content), task))
     }
 
     pub(in crate::core::jobs::queue) fn is_unused(&self) -> bool {

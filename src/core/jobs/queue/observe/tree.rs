@@ -128,16 +128,18 @@ impl Queues {
         state.is_some_and(|(state, its)| state == State::Dead && its < lease)
     }
 
-    /// The first failure handler of these jobs that waits or runs.
-    pub(crate) fn live_handler_among(&self, slice: &Slice) -> Option<(Name, u64)> {
-        let of =
-            |name: &Name, id| Some((name.clone(), self.named(name)?.live_handlers(id).next()?));
-        slice.jobs.iter().find_map(|(_, name, id)| of(name, *id))
+    /// The first failure handler of these jobs that is not done, outdated or removed.
+    pub(crate) fn unfinished_handler_among(&self, slice: &Slice) -> Option<(Name, u64)> {
+        slice.jobs.iter().find_map(|(_, name, id)| {
+            let (handler, _) = self.handlers_of(self.id_of(name)?, *id).pop()?;
+            Some((self.queues.get(&handler.queue)?.name.clone(), handler.id))
+        })
     }
 
     /// Whether a further restart would change such a job.
     pub(crate) fn is_restarting(&self, job: Link, before_lease: u64) -> bool {
         self.is_dead_before(job, before_lease)
+            && !self.is_outdated(job)
             && self.children_of(job).is_some_and(|it| it.live + it.dead == 0)
     }
 

@@ -7,6 +7,7 @@ use crate::core::jobs::queue::admission::flows::Stage;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState};
 use crate::core::jobs::queue::items::ready_list::NO_PLACE;
+use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::items::value::Value;
 use crate::core::jobs::queue::state::Queues;
 use crate::core::planted::planted;
@@ -32,6 +33,7 @@ impl Queues {
             self.admission().admit_saved(comes.size, id, Stage::New)?;
             let (least_id, mut for_tasks) =
                 (self.least_id, self.admission().room_for_tasks(comes.size.lean));
+            let (key, now) = (handler.held_key().map(|key| Key::new(key, None)), self.now());
             self.note(id, |events| events.pushed += 1);
             self.change(id, |queue, shared| {
                 let new_id = queue.ready().next_id().max(least_id);
@@ -53,6 +55,9 @@ impl Queues {
                     });
                 }
                 shared.recorder.arrived(queue, new_id);
+                if let Some(key) = key {
+                    queue.with_work(|work, ready| work.review_successors(ready, &key, now));
+                }
             });
         }
         if !planted!(in self.planted, HandlerStaysOwed) {

@@ -12,19 +12,37 @@ use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::{JobReply, Link, State};
 
 impl Queues {
-    /// Counts the items for which `retry` is true. Failure handlers come last, so that none is revived with its job.
+    /// Counts the items for which `retry` is true. Failure handlers and their descendants come last, so that none is revived
+    /// with its job.
     pub(super) fn retry_each(
         &mut self,
         id: QueueId,
         items: &[u64],
         retry: impl Fn(&mut StoredQueue, u64) -> bool,
     ) -> JobReply {
+        let is_handler = |it: &ItemRecord| it.failure().is_some();
+        let (mut handlers, jobs): (Vec<u64>, Vec<u64>) =
+            items.iter().partition(|item| self.is_or_descends_from(id, **item, is_handler));
+        let mut count = self.retry_some(id, &jobs, &retry);
+        // The child of a handler can have a handler too, which has a higher id.
+        handlers.sort_unstable();
+        for item in handlers {
+            if !self.is_outdated(Link { queue: id, id: item }) {
+                count += self.retry_some(id, &[item], &retry);
+            }
+        }
+        changed(count)
+    }
+
+    /// Whether no retry revives a job, because it is an outdated handler or descends from one.
+    pub(crate) fn is_outdated(&self, job: Link) -> bool {
+        self.is_or_descends_from(job.queue, job.id, ItemRecord::is_outdated_handler)
+    }
+
+    fn is_or_descends_from(&self, id: QueueId, item: u64, is: fn(&ItemRecord) -> bool) -> bool {
         let queue = self.queues.get(&id).filter(|it| it.flows().is_some());
-        let is_handler = |item: &u64| {
-            queue.and_then(|it| it.record(*item)).is_some_and(|it| it.failure().is_some())
-        };
-        let (handlers, jobs): (Vec<u64>, Vec<u64>) = items.iter().partition(|it| is_handler(it));
-        changed(self.retry_some(id, &jobs, &retry) + self.retry_some(id, &handlers, &retry))
+        let record = queue.and_then(|it| it.record(item));
+        record.is_some_and(|own| is(&own) || self.ancestors(&own).any(|(_, it)| is(&it)))
     }
 
     /// A dead job waits for its failure handlers, or else for an earlier flow.
@@ -83,22 +101,29 @@ impl Queues {
         stays
     }
 
-    /// A job that died here with this id can run again. Its dead handlers are here, or are letters in the dead-letter queue.
-    pub(super) fn outdate_handlers(&mut self, id: QueueId, died_as: u64) {
-        let Some(source) = self.queues.get(&id) else { return };
+    /// The handlers of the job that died here with this id, unless they are outdated. Dead ones can be in the dead-letter queue.
+    pub(in crate::core::jobs::queue) fn handlers_of(
+        &self,
+        id: QueueId,
+        died_as: u64,
+    ) -> Vec<(Link, State)> {
+        let Some(source) = self.queues.get(&id) else { return Vec::new() };
         let letters = source.texts().and_then(|it| self.find(it.dead_queue.as_deref()?));
-        let mut found = Vec::new();
-        for place in once(id).chain(letters.filter(|it| *it != id)) {
-            let all = self
-                .queues
-                .get(&place)
-                .into_iter()
-                .flat_map(|it| it.handlers_of(&source.name, died_as));
-            let has_ended = |state| state == State::Dead || place != id && state == State::Ready;
-            found.extend(all.filter(|(_, state)| has_ended(*state)).map(|(it, _)| (place, it)));
-        }
-        for (place, handler) in found {
-            self.change(place, |queue, _| queue.outdate_handler(handler));
+        let places = once(id).chain(letters.filter(|it| *it != id));
+        let places = places.filter_map(|place| Some((place, self.queues.get(&place)?)));
+        let found = places.flat_map(|(queue, its)| {
+            its.handlers_of(&source.name, died_as)
+                .map(move |(id, it)| (Link { queue, id }, it.state()))
+        });
+        found.collect()
+    }
+
+    /// A job that died here with this id can run again.
+    pub(super) fn outdate_handlers(&mut self, id: QueueId, died_as: u64) {
+        for (handler, state) in self.handlers_of(id, died_as) {
+            if state == State::Dead || handler.queue != id && state == State::Ready {
+                self.change(handler.queue, |queue, _| queue.outdate_handler(handler.id));
+            }
         }
     }
 }

@@ -128,7 +128,6 @@ impl Line {
         let item = self.item(id);
         if item.state != State::Dead
             || item.is_outdated
-            || item.is_outdated_handler()
             || item.children().is_some_and(|it| it.live + it.dead > 0)
         {
             return false;

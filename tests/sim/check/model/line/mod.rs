@@ -439,7 +439,9 @@ impl Line {
     }
 
     pub(super) fn ack(&mut self, id: u64, clock: u64) -> bool {
-        let parent = Some(&self.items[&id]).filter(|it| it.children().is_some()).cloned();
+        let parent = Some(&self.items[&id])
+            .filter(|it| it.children().is_some() || it.held_key().is_some())
+            .cloned();
         let is_done = self.finish(id, clock);
         parent.iter().filter(|_| is_done).for_each(|it| self.review_successors(it, clock));
         is_done
@@ -503,9 +505,7 @@ impl Line {
     }
 
     pub(super) fn retry(&mut self, id: u64) -> bool {
-        if self.items.get(&id).is_none_or(|item| {
-            item.state != State::Dead || item.is_outdated || item.is_outdated_handler()
-        }) {
+        if self.items.get(&id).is_none_or(|item| item.state != State::Dead || item.is_outdated) {
             return false;
         }
         let item = self.item(id);
@@ -572,8 +572,16 @@ impl Line {
             ended.map(|(id, item)| (item.tick, item.awaits_retry(), *id)).collect();
         ended.sort_unstable();
         for (_, was_delayed, id) in ended {
+            if was_delayed {
+                self.send_handlers(clock);
+            }
+            // A new handler can have delayed it again, or ended its delay.
+            if was_delayed
+                && self.items.get(&id).is_none_or(|it| !it.awaits_retry() || it.tick > clock)
+            {
+                continue;
+            }
             if let Some(died_as) = self.items.get(&id).and_then(Known::behind_handler) {
-                self.send_handlers();
                 if must_wait(self, died_as, &self.items[&id]) {
                     self.seen.push("still_behind_handler");
                     self.hold_behind_handler([id, died_as], clock);
@@ -665,7 +673,7 @@ impl Line {
                 Timer::Due | Timer::Expiry | Timer::Wait => {}
             }
         }
-        self.send_handlers();
+        self.send_handlers(clock);
         let is_old =
             |it: &Known| it.state != State::Leased && it.removal.is_some_and(|at| at <= now);
         let old = Vec::from_iter(self.items.iter().filter(|(_, it)| is_old(it)).map(|(id, _)| *id));

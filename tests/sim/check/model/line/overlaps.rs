@@ -33,7 +33,18 @@ impl Known {
 
     /// The id with which it died, if it waits for a handler.
     pub(super) fn behind_handler(&self) -> Option<u64> {
-        (self.error.as_deref() == Some(BEHIND_HANDLER)).then_some(self.died_as)
+        (self.error.as_deref() == Some(BEHIND_HANDLER) && self.died_as > 0).then_some(self.died_as)
+    }
+
+    /// The key whose new jobs wait for it.
+    pub(super) fn held_key(&self) -> Option<&str> {
+        let has_waited = self.flow.saved.as_ref().is_some_and(|it| it.has_waited);
+        let is_first = match self.state {
+            State::Delayed => self.lease == 0,
+            state => state != State::Dead && !has_waited,
+        };
+        let key = &*self.flow.failure.as_ref()?.key;
+        (is_first && self.error.is_none() && !key.is_empty()).then_some(key)
     }
 }
 
@@ -56,7 +67,7 @@ impl Line {
     pub(crate) fn live_handlers(&self, id: u64) -> impl Iterator<Item = u64> {
         let name = self.name.to_string();
         let handles = move |it: &Known| {
-            it.state != State::Dead
+            (it.state != State::Dead || it.live_children() > 0)
                 && !it.is_outdated_handler()
                 && it.flow.failure.as_ref().is_some_and(|it| it.id == id && *it.queue == name)
         };
@@ -95,6 +106,23 @@ impl Line {
 
     /// A run has so few flows that each job looks again with each tick.
     pub(crate) fn hold_behind_flow(&mut self, id: u64, clock: u64) {
+        self.hold_behind_parent(id, clock);
+        let new = &self.items[&id];
+        let is_before = |it: &Known| {
+            it.held_key().is_some_and(|key| new.key.as_deref() == Some(key))
+                && it.flow.failure.as_ref().is_some_and(|dead| new.has_task(&dead.task))
+        };
+        let is_fresh = new.state == State::Ready && new.lease == 0 && new.flow.parent.is_none();
+        if is_fresh && new.key.is_some() && self.items.values().any(is_before) {
+            let new = self.item(id);
+            (new.state, new.tick, new.ends, new.died_as) = (State::Delayed, clock + 1, None, 0);
+            new.error = Some(BEHIND_HANDLER.into());
+            self.seen.push("behind_key");
+            self.drop_if_empty(&self.items[&id].group.clone());
+        }
+    }
+
+    fn hold_behind_parent(&mut self, id: u64, clock: u64) {
         let new = &self.items[&id];
         let (options, group) = (new.options(), new.group.clone());
         let is_fresh = new.state == State::Ready && new.lease == 0 && new.flow.parent.is_none();
@@ -117,14 +145,18 @@ impl Line {
         }
     }
 
-    /// A job has begun to wait, or is done.
+    /// A job has begun to wait, or a handler was stored, or either is done.
     pub(super) fn review_successors(&mut self, parent: &Known, clock: u64) {
         let options = parent.options();
-        let Some(key) = parent.children().and_then(|_| key_of(&options)) else { return };
+        let handled = parent.held_key().map(|key| (key, None));
+        let Some(key) = parent.children().and_then(|_| key_of(&options)).or(handled) else {
+            return;
+        };
         let waiting =
             self.with_key(key).into_iter().rev().filter(|id| self.items[id].holds_key(false));
         for id in Vec::from_iter(waiting.take(16)).into_iter().rev() {
-            if self.items[&id].error.as_deref() == Some(BEHIND_FLOW) {
+            let job = &self.items[&id];
+            if job.error.as_deref().is_some_and(is_hold) && job.behind_handler().is_none() {
                 self.make_ready(id);
             }
             self.hold_behind_flow(id, clock);

@@ -128,7 +128,7 @@ impl Line {
     }
 
     /// Each death since the last time gets its handler. Here memory never runs out.
-    pub(crate) fn send_handlers(&mut self) {
+    pub(crate) fn send_handlers(&mut self, clock: u64) {
         for id in std::mem::take(&mut self.owed) {
             let Some(dead) = self.items.get(&id).filter(|it| it.flow.failure.is_none()) else {
                 continue;
@@ -179,6 +179,7 @@ impl Line {
                 let handler = self.item(id);
                 (handler.state, handler.tick) = (State::Delayed, tick);
             }
+            self.review_successors(&self.items[&id].clone(), clock);
         }
     }
 

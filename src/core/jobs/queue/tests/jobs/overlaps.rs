@@ -180,6 +180,42 @@ fn no_move_brings_back_a_dead_handler_with_its_job_or_after_it() {
 }
 
 #[test]
+fn a_dead_letter_queue_that_many_share_hides_no_handler() {
+    let (mut queues, lease) = handled(Some("letters"));
+    release(&mut queues, lease, Released::Dead, "503").unwrap();
+    for queue in (0..20).map(|it| format!("other-{it}")) {
+        let (on_failure, dead_queue) = ([("t".into(), true)].into(), Some("letters".into()));
+        let texts = TextChanges { on_failure, dead_queue, ..Default::default() };
+        set_texts(&mut queues, &queue, SettingChanges::default(), texts);
+        call(&mut queues, JobOp::Push { queue: (*queue).into(), items: vec![job(None)] }).unwrap();
+        for _ in ["the job", "its handler"] {
+            let lease = receive(&mut queues, &queue, 1, None)[0].lease;
+            release(&mut queues, lease, Released::Dead, "503").unwrap();
+        }
+    }
+    move_back(&mut queues);
+    assert_eq!(moved(&mut queues, ["letters", "q"], &[2]), 0);
+}
+
+#[test]
+fn the_children_of_a_dead_handler_count_as_that_handler() {
+    for is_child_dead in [true, false] {
+        let (mut queues, lease) = handled(None);
+        let children = vec![Batch { queue: "q".into(), items: vec![job(None)] }];
+        call(&mut queues, JobOp::Save(Save { lease, version: 1, children, ..Save::default() }))
+            .unwrap();
+        release(&mut queues, lease, Released::Dead, "503").unwrap();
+        assert_eq!(delivered(&mut queues), [4]);
+        if is_child_dead {
+            release(&mut queues, lease + 1, Released::Dead, "503").unwrap();
+        }
+        assert_eq!(retried(&mut queues, &[1, 4]), Ok(JobReply::Changed(1)));
+        let job = listed(&mut queues, "q").remove(0);
+        assert_eq!(job.state == State::Ready, is_child_dead);
+    }
+}
+
+#[test]
 fn a_dead_handler_can_be_retried_until_its_job_is_ready_again() {
     let (mut queues, lease) = handled(None);
     release(&mut queues, lease, Released::Dead, "503").unwrap();
@@ -228,6 +264,61 @@ fn the_handler_of_another_queues_job_holds_up_no_retry() {
     change_in(&mut queues, ("other", 1), ItemAction::Cancel);
     change_in(&mut queues, ("other", 1), ItemAction::Retry);
     assert_eq!(receive(&mut queues, "other", 9, None).len(), 2);
+}
+
+fn keyed(task: &str, key: &str) -> Content {
+    let options = ItemOptions { key: Some(key.into()), ..in_group("g") };
+    Content::with_options(NOW, &options, vec![("task", task)], b"1")
+}
+
+/// Job 1 with the key `k` runs with the lease 1.
+fn running_with_key() -> Queues {
+    let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+    let texts = TextChanges { on_failure: [("t".into(), true)].into(), ..Default::default() };
+    set_texts(&mut queues, "q", SettingChanges::default(), texts);
+    send(&mut queues, keyed("t", "k"));
+    assert_eq!(delivered(&mut queues), [1]);
+    queues
+}
+
+#[test]
+fn a_job_waits_in_its_place_for_the_handler_of_an_earlier_one_with_its_key() {
+    for comes_before_death in [true, false] {
+        let mut queues = running_with_key();
+        let sends = |queues: &mut Queues| ["k", "other"].map(|key| send(queues, keyed("t", key)));
+        let [job, handler] = if comes_before_death { [2, 4] } else { [3, 2] };
+        comes_before_death.then(|| sends(&mut queues));
+        release(&mut queues, 1, Released::Dead, "no").unwrap();
+        (!comes_before_death).then(|| sends(&mut queues));
+        (0..3).for_each(|_| tick(&mut queues));
+        assert_eq!(delivered(&mut queues), [handler]);
+        assert_eq!(ack(&mut queues, 2), NONE_LOST);
+        assert_eq!(told(&receive(&mut queues, "q", 9, None)), [("1".to_owned(), 1, "")]);
+        assert_eq!(listed(&mut queues, "q")[1].id, job);
+        assert_eq!(listed(&mut queues, "q")[1].state, State::Leased);
+    }
+}
+
+#[test]
+fn no_new_job_waits_for_a_handler_that_has_had_its_first_attempt_or_is_of_another_task() {
+    let ends = [
+        (Released::Failed(Some(60)), "503"),
+        (Released::Untried(0), "no such task"),
+        (Released::Snoozed(60), ""),
+    ];
+    for (as_what, error) in ends {
+        let mut queues = running_with_key();
+        release(&mut queues, 1, Released::Dead, "no").unwrap();
+        send(&mut queues, keyed("t", "k"));
+        assert_eq!(delivered(&mut queues), [2]);
+        release(&mut queues, 2, as_what, error).unwrap();
+        tick(&mut queues);
+        assert!(delivered(&mut queues).contains(&3));
+    }
+    let mut queues = running_with_key();
+    release(&mut queues, 1, Released::Dead, "no").unwrap();
+    send(&mut queues, keyed("other", "k"));
+    assert_eq!(delivered(&mut queues), [2, 3]);
 }
 
 #[test]
