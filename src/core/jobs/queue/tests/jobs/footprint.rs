@@ -453,6 +453,35 @@ fn flows_take_no_more_memory_than_they_count_for() {
 }
 
 #[test]
+fn failure_handlers_and_the_jobs_that_wait_for_them_take_no_more_memory_than_they_count_for() {
+    fn cancel_and_retry(queues: &mut Queues, queue: &str, jobs: u64) {
+        let texts = TextChanges { on_failure: [("t".into(), true)].into(), ..Default::default() };
+        set_texts(queues, queue, SettingChanges::default(), texts);
+        for number in 0..jobs {
+            let options = ItemOptions { key: name(number, 16), ..Default::default() };
+            let items = vec![Content::with_options(NOW, &options, vec![("task", "t")], b"1")];
+            call(queues, JobOp::Push { queue: queue.into(), items }).unwrap();
+            let id = queues.named_queue(queue).unwrap().1.ready().next_id() - 1;
+            for action in [ItemAction::Cancel, ItemAction::Retry] {
+                let selection =
+                    Selection { ids: vec![id], states: StateSet::default(), before_lease: 0 };
+                let change = JobOp::Change { queue: queue.into(), action, selection };
+                assert_eq!(call(queues, change), Ok(JobReply::Changed(1)));
+            }
+        }
+        assert_eq!(queues.named_queue(queue).unwrap().1.behind_handlers(), jobs);
+    }
+    for (count, jobs) in [(1, JOBS), (300, 1)] {
+        let (taken, counted) = measured(|queues| {
+            internal(queues, InternalOp::Raise { level: crate::model::types::Level::HIGHEST });
+            (0..count).for_each(|number| cancel_and_retry(queues, &format!("q{number}"), jobs));
+        });
+        println!("{taken} of {counted}");
+        assert!(taken <= counted);
+    }
+}
+
+#[test]
 fn half_a_gibibyte_holds_a_million_children_or_their_results() {
     for length in [64, 600] {
         let mut queues = lean_at(crate::model::types::Level::SNOOZE, 512 << 20);
