@@ -64,7 +64,7 @@ func (f *Fake) isBehindFlow(j *job) bool {
 // isBehindKey is true while a new job waits for the first attempt of the handler of an earlier one with its task and key.
 func (f *Fake) isBehindKey(j *job) bool {
 	q := f.queues[j.Queue]
-	return j.State == api.StateReady && j.Lease == 0 && j.parent == nil && j.Key != "" && !j.due.After(f.now) && q != nil &&
+	return j.State == api.StateReady && j.Lease == 0 && j.parent == nil && j.Key != "" && j.Priority <= 0 && !j.due.After(f.now) && q != nil &&
 		slices.ContainsFunc(q.handlers[j.Key], func(h *job) bool {
 			return h.Failure.Task == j.Task && h.State != api.StateDead && h.LastError == "" && !h.hasWaited && !h.due.After(f.now) && f.has(h)
 		})

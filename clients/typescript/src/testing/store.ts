@@ -80,7 +80,7 @@ export class Store {
 
   /** Whether it is new, and waits for the first attempt of the handler of an earlier job with its task and key. */
   #isBehindKey({ item, parent, due }: Stored): boolean {
-    if (item.lease || parent || !item.key || due > this.now) return false;
+    if (item.lease || parent || !item.key || item.priority > 0 || due > this.now) return false;
     const isIts = ({ item: { failure } }: Stored) => failure?.queue === item.queue && failure.task === item.headers.task;
     const isFirst = (it: Stored) => this.has(it) && !isDead(it) && !it.item.lastError && !it.hasWaited && it.due <= this.now;
     return (this.#handlers.get(item.key) ?? []).some((it) => isIts(it) && isFirst(it));

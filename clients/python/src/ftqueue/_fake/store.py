@@ -225,11 +225,15 @@ class Store:
         """Whether it is new, and waits for the first attempt of the handler of an earlier job with its task and key."""
         item = entry.item
         is_new = entry.status == "waiting" and entry.due <= self.now and not item.lease and not entry.parent
-        return is_new and any(
-            it.item.failure.task == item.headers.get("task")
-            and (it.status == "leased" or (it.status == "waiting" and it.due <= self.now))
-            and not (it.item.last_error or it.has_waited)
-            for it in (self._handlers.get((item.queue, item.key), ()) if item.key else ())
+        return (
+            is_new
+            and item.priority <= 0
+            and any(
+                it.item.failure.task == item.headers.get("task")
+                and (it.status == "leased" or (it.status == "waiting" and it.due <= self.now))
+                and not (it.item.last_error or it.has_waited)
+                for it in (self._handlers.get((item.queue, item.key), ()) if item.key else ())
+            )
         )
 
     def advance(self, to: float, polled: Collection[str] = ()) -> None:

@@ -38,6 +38,11 @@ impl ItemRecord {
         if let Error::BehindHandler(died_as) = self.error { Some(died_as) } else { None }
     }
 
+    /// Whether it waits for a handler, its own or that of its key. A move would end that wait, and the order of its group.
+    pub(in crate::core::jobs::queue) fn awaits_handler(&self) -> bool {
+        matches!(self.error, Error::BehindHandler(_) | Error::BehindKey)
+    }
+
     pub(in crate::core::jobs::queue) fn is_outdated_handler(&self) -> bool {
         matches!(self.error, Error::Outdated(_))
     }

@@ -27,9 +27,12 @@ impl ItemRecord {
     /// The key of its dead job, if it is a failure handler whose first attempt has not failed, snoozed or begun to wait.
     pub(in crate::core::jobs::queue) fn held_key(&self) -> Option<&str> {
         let key = &*self.failure()?.key;
+        let has_waited = self.saved().is_some_and(|it| it.has_waited);
         let is_first = match self.state() {
-            State::Ready | State::Leased => !self.saved().is_some_and(|it| it.has_waited),
-            State::Delayed => self.lease == 0,
+            State::Ready => self.attempts == 0 && !has_waited,
+            State::Leased => self.attempts <= 1 && !has_waited,
+            // It waits for the stop of its job. A move would bring the delay of a retry along.
+            State::Delayed => self.lease == 0 && self.past().is_none(),
             State::Dead => false,
         };
         (is_first && self.error == Error::None && !key.is_empty()).then_some(key)
@@ -64,12 +67,14 @@ impl WorkState {
         });
     }
 
-    /// The failure handler for which a ready job must wait.
+    /// The failure handler for which a ready job must wait. A handler has no priority, so a job with a higher one would wait
+    /// for a whole backlog, and does not wait at all.
     fn handler_before(&self, ready: &ReadyList, id: u64) -> Option<u64> {
         let new = self
             .records
             .get(id)
-            .filter(|it| it.state() == State::Ready && it.lease == 0 && it.parent().is_none())?;
+            .filter(|it| it.state() == State::Ready && it.lease == 0 && it.parent().is_none())
+            .filter(|it| it.rank() >= 0)?;
         let (key, Value::Content(content)) = (new.key()?, &new.value) else { return None };
         let is_its = |handler: &ItemRecord| {
             handler.failure().is_some_and(|dead| {

@@ -33,15 +33,20 @@ impl Known {
 
     /// The id with which it died, if it waits for a handler.
     pub(super) fn behind_handler(&self) -> Option<u64> {
-        (self.error.as_deref() == Some(BEHIND_HANDLER) && self.died_as > 0).then_some(self.died_as)
+        (self.awaits_handler() && self.died_as > 0).then_some(self.died_as)
+    }
+
+    pub(super) fn awaits_handler(&self) -> bool {
+        self.error.as_deref() == Some(BEHIND_HANDLER)
     }
 
     /// The key whose new jobs wait for it.
     pub(super) fn held_key(&self) -> Option<&str> {
         let has_waited = self.flow.saved.as_ref().is_some_and(|it| it.has_waited);
         let is_first = match self.state {
-            State::Delayed => self.lease == 0,
-            state => state != State::Dead && !has_waited,
+            State::Delayed => self.lease == 0 && self.past == Default::default(),
+            State::Dead => false,
+            state => self.attempts <= u32::from(state == State::Leased) && !has_waited,
         };
         let key = &*self.flow.failure.as_ref()?.key;
         (is_first && self.error.is_none() && !key.is_empty()).then_some(key)
@@ -113,7 +118,8 @@ impl Line {
                 && it.flow.failure.as_ref().is_some_and(|dead| new.has_task(&dead.task))
         };
         let is_fresh = new.state == State::Ready && new.lease == 0 && new.flow.parent.is_none();
-        if is_fresh && new.key.is_some() && self.items.values().any(is_before) {
+        if is_fresh && new.key.is_some() && new.priority <= 0 && self.items.values().any(is_before)
+        {
             let new = self.item(id);
             (new.state, new.tick, new.ends, new.died_as) = (State::Delayed, clock + 1, None, 0);
             new.error = Some(BEHIND_HANDLER.into());

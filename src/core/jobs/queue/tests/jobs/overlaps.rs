@@ -237,9 +237,8 @@ fn a_job_that_waits_for_its_handler_stays_in_its_queue_and_leaves_room_for_follo
     assert_eq!(moved(&mut queues, ["q", "other"], &[1]), 0);
     let limit = SettingChanges { max_items: Some(2), ..Default::default() };
     set_texts(&mut queues, "q", limit, TextChanges::default());
-    let children = vec![Batch { queue: "q".into(), items: vec![job(None)] }];
-    call(&mut queues, JobOp::Save(Save { lease, version: 1, children, ..Save::default() }))
-        .unwrap();
+    let pushes = vec![Batch { queue: "q".into(), items: vec![job(None), job(None)] }];
+    call(&mut queues, JobOp::Commit { acks: vec![lease], pushes }).unwrap();
 }
 
 #[test]
@@ -300,9 +299,11 @@ fn a_job_waits_in_its_place_for_the_handler_of_an_earlier_one_with_its_key() {
 }
 
 #[test]
-fn no_new_job_waits_for_a_handler_that_has_had_its_first_attempt_or_is_of_another_task() {
+fn no_new_job_waits_for_a_handler_that_has_had_its_first_attempt_or_for_another_task_or_a_lower_priority()
+ {
     let ends = [
         (Released::Failed(Some(60)), "503"),
+        (Released::Failed(Some(0)), ""),
         (Released::Untried(0), "no such task"),
         (Released::Snoozed(60), ""),
     ];
@@ -315,10 +316,26 @@ fn no_new_job_waits_for_a_handler_that_has_had_its_first_attempt_or_is_of_anothe
         tick(&mut queues);
         assert!(delivered(&mut queues).contains(&3));
     }
+    let urgent = ItemOptions { key: Some("k".into()), priority: Some(1), ..Default::default() };
+    for item in
+        [keyed("other", "k"), Content::with_options(NOW, &urgent, vec![("task", "t")], b"1")]
+    {
+        let mut queues = running_with_key();
+        release(&mut queues, 1, Released::Dead, "no").unwrap();
+        send(&mut queues, item);
+        assert_eq!(delivered(&mut queues), [2, 3]);
+    }
+}
+
+#[test]
+fn no_move_takes_a_job_that_waits_for_the_handler_of_its_key_or_passes_it() {
     let mut queues = running_with_key();
+    set_texts(&mut queues, "other", SettingChanges::default(), TextChanges::default());
+    ["first", "k", "last"].into_iter().for_each(|key| send(&mut queues, keyed("t", key)));
     release(&mut queues, 1, Released::Dead, "no").unwrap();
-    send(&mut queues, keyed("other", "k"));
-    assert_eq!(delivered(&mut queues), [2, 3]);
+    for ids in [&[3][..], &[2, 3, 4]] {
+        assert_eq!(moved(&mut queues, ["q", "other"], ids), 0);
+    }
 }
 
 #[test]
