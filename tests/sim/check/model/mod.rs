@@ -360,6 +360,10 @@ impl Model {
             self.pass_on_dead(id);
             revived.into_iter().for_each(|died_as| self.outdate_handlers(id, died_as));
             if self.at(id).ends_idle(clock) {
+                // The line knows which children this sweep has replaced.
+                if !self.queues[&id].replaced_for.is_empty() {
+                    self.count_children();
+                }
                 self.delete(id);
             }
         }
