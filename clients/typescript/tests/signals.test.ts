@@ -179,7 +179,7 @@ onBoth("a failure handler gets each death, with the arguments if they fit", asyn
 onBoth("a failure handler has the time limit of its task", async (app, run) => {
   let isStopped = false;
   const onFailure = async (_: Failure, __: unknown, job: Job) => {
-    await once(AbortSignal.any([job.signal, AbortSignal.timeout(20_000)]), "abort");
+    await once(job.signal, "abort", { signal: AbortSignal.timeout(20_000) });
     isStopped = job.signal.aborted;
   };
   const task = app.task("task", () => Promise.reject(new Reject("no")), { timeLimit: 50, onFailure });

@@ -207,7 +207,7 @@ function finding(queue, item) {
         return {
           level: "note",
           headline: `Job ${item.id} waits for a failure handler`,
-          advice: "That is for an earlier death of this job, of an ancestor, or of a job with its key. It could undo this job's work.",
+          advice: "That is for a death of this job, an ancestor or a job with its key. It could undo this job's work.",
         };
       }
       return {

@@ -5,9 +5,9 @@ use super::StoredQueue;
 use super::indexes::shift_entry;
 use super::item_record::{ItemRecord, ItemState};
 use super::results::Results;
-use super::retries::listed_as;
 use crate::core::jobs::packed::{Buffer, Pack, Table};
 use crate::core::jobs::queue::bodies::Bodies;
+use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
 use crate::model::operation::work::{Children, Content, Link, Mailbox, State};
 use crate::model::types::Stub;
@@ -74,6 +74,14 @@ impl Busy {
         Self { is_fresh: true, has_group: false },
         Self { is_fresh: true, has_group: true },
     ];
+}
+
+/// The number under which handlers are listed: by their job's queue and id, or by its key and 0.
+pub(super) fn listed_as(text: &str, id: u64) -> u64 {
+    let mut hash = Digest::new();
+    hash.add_bytes(text.as_bytes());
+    hash.add(id);
+    hash.finish()
 }
 
 /// All of a record that [`Flows`] depends on. The default is that of a job outside flows, or outside the queue.

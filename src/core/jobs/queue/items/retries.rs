@@ -8,23 +8,15 @@ use std::borrow::Cow;
 
 use super::StoredQueue;
 use super::error::Error;
+use super::flows::listed_as;
 use super::item_record::{ItemRecord, ItemState, end_of};
 use super::ready_list::NO_PLACE;
 use super::succession::LOOKS_PER_TICK;
-use crate::core::jobs::queue::digest::Digest;
 use crate::model::operation::Name;
 use crate::model::operation::work::State;
 
 /// How many of a job's newest handlers are looked at. It can die any number of times.
 const MOST_HANDLERS: usize = 16;
-
-/// The number under which handlers are listed: by their job's queue and id, or by its key and 0.
-pub(super) fn listed_as(text: &str, id: u64) -> u64 {
-    let mut hash = Digest::new();
-    hash.add_bytes(text.as_bytes());
-    hash.add(id);
-    hash.finish()
-}
 
 impl ItemRecord {
     /// It waits for a handler, and looks again at this tick.

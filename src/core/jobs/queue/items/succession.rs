@@ -8,10 +8,10 @@
 
 use super::Now;
 use super::error::Error;
+use super::flows::listed_as;
 use super::item_record::{ItemRecord, ItemState, end_of};
 use super::keys::Hold;
 use super::ready_list::{NO_PLACE, ReadyList};
-use super::retries::listed_as;
 use super::scopes::Key;
 use super::value::Value;
 use super::work_state::WorkState;
