@@ -667,6 +667,10 @@ impl Line {
                     self.seen.extend(item.delay_end().map(|_| "delay_ended_by_calendar"));
                     self.make_ready(id);
                     self.hold_behind_flow(id, clock);
+                    // A wait that the delay has hidden can be over too.
+                    if self.items[&id].awaited().and_then(|it| it.end).is_some_and(|it| it <= now) {
+                        self.time_out(id);
+                    }
                 }
                 Timer::Expiry if item.state != State::Leased => self.take_back(id, 0, clock),
                 Timer::Wait if item.awaited().is_some() => self.time_out(id),

@@ -27,7 +27,8 @@ impl Known {
 
     pub(crate) fn outdate_handler(&mut self) {
         let told = self.error.as_deref().filter(|it| !["cancelled", "lease ended"].contains(it));
-        let text = told.map_or(OUTDATED.into(), |it| format!("{OUTDATED}; last error: {it}"));
+        let text =
+            told.map_or_else(|| OUTDATED.into(), |it| format!("{OUTDATED}; last error: {it}"));
         (self.error, self.ended) = (Some(text.into()), 0);
     }
 
