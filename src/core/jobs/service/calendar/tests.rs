@@ -394,6 +394,23 @@ fn small_queues_and_other_prefixes_can_use_some_of_the_reserve() {
 }
 
 #[test]
+fn bodies_that_go_to_a_file_during_a_snapshot_take_no_share_of_small_queues() {
+    let mut alone = Alone::start();
+    let items = vec![Content::new(1, Vec::new(), &[7; 200]); 100];
+    alone.call(JobOp::Push { queue: "backlog".into(), items });
+    // The snapshot has written so many MiB, and the state no longer has them.
+    let mut has_share = |free: u64, written: u64| {
+        let (free, unfinished) = (free << 20, written << 20);
+        let log = unfinished + (1 << 20);
+        alone.tell(Event::Space(Space { size: 1 << 40, free, log, unfinished, stored: 0 }));
+        alone.replica.service().has_share_of_disk((None, "mail"), 1)
+    };
+    assert_eq!([has_share(78, 0), has_share(72, 0)], [true, false]);
+    assert_eq!([has_share(48, 30), has_share(42, 30)], [true, false]);
+    assert!(!has_share(28, 50), "that is more than a file holds");
+}
+
+#[test]
 fn a_job_that_has_begun_can_save_short_steps_on_a_tight_disk() {
     let mut alone = Alone::start();
     alone.call(JobOp::Push { queue: "mail".into(), items: vec![Content::new(1, Vec::new(), b"")] });

@@ -54,8 +54,11 @@ impl Service {
         let Some(Space { size, log, unfinished, .. }) = self.space_usage.space else { return 0 };
         // An upgraded replica must not step aside for a rule that the others do not have yet.
         let later = if self.state.queues.level() < Level::SNOOZE { 0 } else { later };
-        next.saturating_sub(unfinished).max((2 * later).saturating_sub(log))
-            + self.log_reserve(size)
+        // Bodies can go to a file while a snapshot in progress holds them too. Its end frees that space, so they count once.
+        let for_log = self.log_reserve(size);
+        let doubled = self.config.body_file_bytes().min(for_log / 3);
+        (next + doubled).saturating_sub(unfinished).max((2 * later + doubled).saturating_sub(log))
+            + (for_log - doubled)
     }
 
     pub(super) fn log_reserve(&self, disk_size: u64) -> u64 {
