@@ -178,6 +178,19 @@ async fn an_import_takes_only_its_own_letters_of_a_shared_dead_letter_queue() {
 }
 
 #[tokio::test]
+async fn an_import_of_failed_jobs_runs_none_that_was_cancelled() {
+    let cluster = Cluster::start_with(1, &[QUICK]).await;
+    said(&cluster, "send old failed");
+    bury(&client_of(&cluster), "old", 1, "no").await;
+    said(&cluster, "send old unwanted");
+    said(&cluster, "cancel old 2");
+    let input = said(&cluster, "export old").0;
+    import(&cluster, &["--failed"], &input, (0, "line 2: skipped, because it was cancelled"));
+    assert_eq!(bodies(&cluster, "q"), json!(["failed"]));
+    import(&cluster, &["--dead", "--restart"], &input, (0, "1 job imported although cancelled"));
+}
+
+#[tokio::test]
 async fn an_import_names_the_permissions_that_it_needs() {
     let site = Site::new();
     site.add_caller(

@@ -21,8 +21,7 @@ use crate::net::proto::NewItem;
 use crate::server::api::offline::check_item;
 
 /// What `export` and `peek --json` tell of a job's past. A new job has none.
-const IGNORED: [&str; 12] = [
-    "last_error",
+const IGNORED: [&str; 11] = [
     "lease",
     "time_left_ms",
     "worker",
@@ -46,6 +45,8 @@ pub(super) struct Entry {
     pub(super) item: NewItem,
     /// Whether it is dead, or a dead letter.
     pub(super) is_dead: bool,
+    /// Whether it is dead because it was cancelled or has expired.
+    pub(super) is_unwanted: bool,
     /// The queue that a dead letter came from.
     source: Option<String>,
     /// Where it was, if it is from an export.
@@ -68,6 +69,7 @@ pub(super) struct Entry {
 pub(super) enum Skip {
     KeyTaken,
     Expired,
+    NotFailed,
     BodyLost,
     InFlow,
 }
@@ -103,6 +105,8 @@ impl Entry {
         let source = fields.take("source", |json| {
             Ok(members(json)?.get("queue").and_then(|queue| text(queue).ok()))
         })?;
+        let is_dead = fields.take("state", state)? == Some(ItemState::Dead);
+        let last_error = fields.0.remove("last_error").and_then(|json| text(json).ok());
         let length = |length: Duration| length.try_into().ok();
         let mut entry = Self {
             line,
@@ -121,7 +125,11 @@ impl Entry {
                 ttl: fields.take("ttl", |json| positive_duration(&text(json)?))?.and_then(length),
                 ..NewItem::default()
             },
-            is_dead: fields.take("state", state)? == Some(ItemState::Dead) || source.is_some(),
+            is_dead: is_dead || source.is_some(),
+            is_unwanted: is_dead
+                && last_error.is_some_and(|it| {
+                    matches!(it.split("; last error: ").next(), Some("cancelled" | "expired"))
+                }),
             source: source.flatten(),
             origin,
             has_begun: attempts.is_some_and(|it| it != "0") || fields.0.contains_key("lease"),

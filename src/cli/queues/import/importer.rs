@@ -213,6 +213,7 @@ impl<'a> Importer<'a> {
             let item = match self.arguments.flow_jobs {
                 Some(FlowJobs::Skip) if entry.is_in_flow() => Err(Skip::InFlow),
                 Some(FlowJobs::Rerun) if entry.is_child => Err(Skip::InFlow),
+                _ if entry.is_unwanted && self.arguments.failed => Err(Skip::NotFailed),
                 _ if taken.contains(&key_hash(&entry.item)) => Err(Skip::KeyTaken),
                 _ => entry.to_push(self.begun, now, self.arguments.dead),
             };
@@ -230,6 +231,7 @@ impl<'a> Importer<'a> {
                 continue;
             }
             self.report.imported += 1;
+            self.report.not_failed += u64::from(entry.is_unwanted);
             self.report.without_flow += u64::from(entry.is_in_flow());
             self.report.without_retry_delay += u64::from(entry.loses_delay(now));
             self.report.without_topic += u64::from(entry.has_topic);

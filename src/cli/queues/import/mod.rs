@@ -56,8 +56,12 @@ pub(crate) struct ImportArguments {
     file: Option<PathBuf>,
 
     /// Import only the dead jobs and dead letters, as new jobs that run
-    #[arg(long)]
+    #[arg(long, default_value_if("failed", "true", "true"))]
     dead: bool,
+
+    /// Like --dead, but skip the jobs that were cancelled or have expired
+    #[arg(long)]
+    failed: bool,
 
     /// What to do with failure handlers, and with jobs that have a parent, children, a checkpoint, a wait or signals. An import cannot restore those [default: stop]
     #[arg(long, value_name = "HOW")]

@@ -20,6 +20,8 @@ pub(super) struct Report {
     pub(super) left_out: u64,
     /// The letters of other queues that share the dead-letter queue.
     pub(super) of_other_queues: u64,
+    /// Imported jobs that were cancelled or had expired.
+    pub(super) not_failed: u64,
     pub(super) without_retry_delay: u64,
     pub(super) without_topic: u64,
     pub(super) without_flow: u64,
@@ -36,6 +38,7 @@ impl Report {
         let (cause, why) = match skip {
             Skip::KeyTaken => ("key_taken", format!("its key {} is taken", shown_apart(key))),
             Skip::Expired => ("expired", "it expires before it could run".to_owned()),
+            Skip::NotFailed => ("not_failed", "it was cancelled or had expired".to_owned()),
             Skip::InFlow => ("in_flow", "it belongs to a flow, or is a failure handler".to_owned()),
             Skip::BodyLost => ("body_lost", "its body was lost".to_owned()),
         };
@@ -66,6 +69,7 @@ impl Report {
                 self.of_other_queues,
                 "left out as dead letters of other queues: import the same input into those too",
             ),
+            (self.not_failed, "imported although cancelled or expired: --failed skips those"),
             (self.without_flow, "imported without parent, children and checkpoint"),
             (
                 self.without_retry_delay,
