@@ -19,6 +19,8 @@ struct Unsettled {
     letters: Table<u64>,
     /// Those that are stopping, by tick.
     stopping: Table<(u64, u64)>,
+    /// How many of those a worker may still run. A parent usually only waits for its children.
+    running: u64,
 }
 
 impl Dead {
@@ -30,10 +32,12 @@ impl Dead {
         &mut self,
         tick: u64,
         id: u64,
-        [waits, is_stopping]: [bool; 2],
+        [waits, is_stopping, runs]: [bool; 3],
     ) -> bool {
         if is_stopping {
-            self.unsettled.get_or_insert_default().stopping.insert(&(tick, id), &());
+            let unsettled = self.unsettled.get_or_insert_default();
+            unsettled.stopping.insert(&(tick, id), &());
+            unsettled.running += u64::from(runs);
         }
         if waits {
             self.unsettled.get_or_insert_default().letters.insert(&id, &());
@@ -44,8 +48,9 @@ impl Dead {
         }
     }
 
-    pub(in crate::core::jobs::queue) fn remove(&mut self, tick: u64, id: u64) -> bool {
+    pub(in crate::core::jobs::queue) fn remove(&mut self, tick: u64, id: u64, ran: bool) -> bool {
         self.unsettled.take_if(|it| {
+            it.running -= u64::from(ran);
             it.letters.remove(&id);
             it.stopping.remove(&(tick, id));
             it.letters.is_empty() && it.stopping.is_empty()
@@ -64,6 +69,11 @@ impl Dead {
     /// The tick and the id of the item that has been stopping longest.
     pub(super) fn first_stopping(&self) -> Option<(u64, u64)> {
         Some(self.unsettled.as_ref()?.stopping.first()?.0)
+    }
+
+    /// How many were cancelled, and may still run.
+    pub(super) fn running(&self) -> u64 {
+        self.unsettled.as_ref().map_or(0, |it| it.running)
     }
 
     /// The tick and the id of the item that died first.

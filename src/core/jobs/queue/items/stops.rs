@@ -1,5 +1,5 @@
 //! A cancelled job is dead at once, but its worker needs time to stop it. Its ordered group and its failure handler wait for that.
-//! Otherwise the job's last effect could follow theirs, as a charge after its refund.
+//! Otherwise the job's last effect could follow theirs, as a charge after its refund. Meanwhile it also counts for `max_leased`.
 
 use super::error::Error;
 use super::item_record::{ItemRecord, ItemState, Stop, end_of};
@@ -70,8 +70,9 @@ impl WorkState {
         // The cancel of a flow reaches the children after their parent.
         let is_stopping = now.level >= Level::SIGNALS
             && self.records.get(id).is_some_and(|it| {
-                (it.state() == State::Leased || it.has_live_children())
-                    && (waits || it.group().is_some())
+                let is_leased = it.state() == State::Leased;
+                (is_leased || it.has_live_children()) && (waits || it.group().is_some())
+                    || is_leased && self.settings.max_leased > 0
             });
         self.change(ready, id, |record| record.error = Error::Cancelled);
         self.bury_as(ready, id, now.clock, is_stopping.then_some(Stop::Plain));

@@ -849,8 +849,11 @@ impl Line {
     }
 
     fn can_lease_more(&self) -> bool {
+        let runs = |it: &&Known| {
+            it.state == State::Leased || it.stops_at.is_some() && it.children().is_none()
+        };
         self.settings.max_leased == 0
-            || self.ids_in(State::Leased).len() < self.settings.max_leased as usize
+            || self.items.values().filter(runs).count() < self.settings.max_leased as usize
     }
 
     fn has_capacity(&self, group: &Group) -> bool {

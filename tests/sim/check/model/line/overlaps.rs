@@ -59,7 +59,9 @@ impl Line {
     pub(super) fn begin_stop(&mut self, id: u64, clock: u64) {
         let item = &self.items[&id];
         let runs = item.state == State::Leased || item.live_children() > 0;
-        if self.level >= Level::SIGNALS && runs && (item.group.is_some() || self.is_handled(id)) {
+        let is_limited = item.state == State::Leased && self.settings.max_leased > 0;
+        let is_awaited = item.group.is_some() || self.is_handled(id) || is_limited;
+        if self.level >= Level::SIGNALS && runs && is_awaited {
             self.item(id).stops_at = Some(clock + 11);
         }
     }

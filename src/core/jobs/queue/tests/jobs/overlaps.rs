@@ -58,6 +58,25 @@ fn ack(queues: &mut Queues, lease: u64) -> Result<JobReply, Rejection> {
 }
 
 #[test]
+fn a_cancelled_job_counts_for_the_concurrency_limit_until_it_has_stopped() {
+    let ends: [fn(&mut Queues); 2] =
+        [tick, |it| assert_eq!(release(it, 1, Released::Untried(0), ""), LOST)];
+    for end in ends {
+        let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+        configure(&mut queues, "q", SettingChanges { max_leased: Some(2), ..Default::default() });
+        push(&mut queues, "q", &["a", "b", "c", "d"]);
+        assert_eq!(delivered(&mut queues), [1, 2]);
+        change(&mut queues, ItemAction::Cancel);
+        assert_eq!(ack(&mut queues, 2), NONE_LOST);
+        assert_eq!(delivered(&mut queues), [3]);
+        (0..10).for_each(|_| tick(&mut queues));
+        assert!(delivered(&mut queues).is_empty());
+        end(&mut queues);
+        assert_eq!(delivered(&mut queues), [4]);
+    }
+}
+
+#[test]
 fn the_group_and_the_handler_of_a_cancelled_job_wait_until_it_has_stopped() {
     let ends: [fn(&mut Queues); 3] = [
         tick,
