@@ -213,7 +213,11 @@ func (f *Fake) next(q *queue) (best *job) {
 }
 
 func (f *Fake) deliver(q *queue, j *job, lease *time.Duration) api.Item {
-	j.spent = q.spend(q.pacedGroup(j), f.now)
+	j.spent = nil
+	// The failure handler of a job that was never delivered is exempt.
+	if j.handles == nil || j.handles.hasRun {
+		j.spent = q.spend(q.pacedGroup(j), f.now)
+	}
 	q.turns[j.Group] = f.nextPlace()
 	f.lastLease++
 	j.State, j.Lease, j.Attempts, j.hasRun, j.hasFailed = api.StateLeased, f.lastLease, j.Attempts+1, true, false
@@ -304,7 +308,8 @@ func (f *Fake) release(j *job, r *api.ReleaseRequest) {
 	default:
 		j.due = f.now.Add(*cmp.Or(r.Delay, &delay))
 		j.hasNoPlace = j.Group != "" && j.hasWaited && r.Untried && !r.Snooze && !r.NotBegun && j.due.After(f.now)
-		if j.hasNoPlace || (j.Group == "" && (r.Snooze || !r.Untried)) {
+		givesWay := r.Snooze || !r.Untried || (r.NotBegun && j.due.After(f.now) && len(q.rates("")) > 0)
+		if j.hasNoPlace || (j.Group == "" && givesWay) {
 			j.joined, j.place = j.due, f.nextPlace()
 		}
 		f.expire(j, j.due)

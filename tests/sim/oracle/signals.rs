@@ -192,6 +192,8 @@ fn signals_and_failure_handlers_are_those_of_the_model_beside_all_other_features
         "firing_beside_flow",
         "flow_frees_group",
         "handler_long",
+        "handler_exempt",
+        "not_begun_gives_way",
         "handler_of_cancel",
         "handler_after_stop",
         "behind_flow",

@@ -88,8 +88,13 @@ export class Queue {
     return this.#pacesOf(job).every((pace) => pace.allows(now));
   }
 
+  isPaced(job: Stored): boolean {
+    return this.#pacesOf(job).length > 0;
+  }
+
   spend(job: Stored, now: number): void {
-    const refunds = this.#pacesOf(job).map((pace) => pace.spend(now));
+    // The failure handler of a job that was never delivered is exempt.
+    const refunds = job.handles && !job.handles.hasRun ? [] : this.#pacesOf(job).map((pace) => pace.spend(now));
     job.refund = () => {
       for (const refund of refunds) refund();
     };

@@ -154,7 +154,8 @@ export class Store {
 
   release(job: Stored, { error = "", delay, untried, dead, snooze, notBegun }: api.ReleaseRequest): void {
     const { item } = job;
-    const { settings, policy } = this.#endLease(job);
+    const queue = this.#endLease(job);
+    const { settings, policy } = queue;
     item.lastError = cut(error, 1000) || item.lastError;
     if (untried) item.attempts--;
     if (untried && notBegun && !snooze) job.refund?.();
@@ -170,7 +171,8 @@ export class Store {
       const usual = untried ? 0 : Math.max(Math.min(retryDelay * 2 ** (item.attempts - 1), maxRetryDelay), retryDelay);
       job.due = this.now + Number(delay ?? usual);
       job.hasNoPlace = Boolean(item.group && job.hasWaited && untried && !snooze && !notBegun && Number(delay));
-      if (job.hasNoPlace || (!item.group && (snooze || !untried))) job.place = [job.due, ++this.#lastPlace];
+      const givesWay = snooze || !untried || (notBegun && Number(delay) && queue.isPaced(job));
+      if (job.hasNoPlace || (!item.group && givesWay)) job.place = [job.due, ++this.#lastPlace];
       this.#expire(job, job.due);
     }
   }

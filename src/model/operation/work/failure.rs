@@ -11,6 +11,8 @@ use crate::model::codec::{Malformed, Reader, Writer};
 
 /// By their bytes.
 const CAUSES: [Cause; 3] = [Cause::Failed, Cause::Expired, Cause::Cancelled];
+/// The bit of the cause's byte for a job that was never delivered.
+const NEVER_DELIVERED: u8 = 4;
 
 /// The death of a job.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -27,6 +29,8 @@ pub struct Failure {
     pub error: Box<str>,
     /// How many of its deliveries counted.
     pub attempts: u32,
+    /// Whether a worker has ever had it. A wait or a retry resets `attempts`, but not this.
+    pub was_delivered: bool,
     /// Empty if it has none.
     pub key: Box<str>,
 }
@@ -46,7 +50,8 @@ impl Failure {
         text(&self.queue, writer);
         writer.varint(self.id);
         text(&self.task, writer);
-        writer.count(CAUSES.iter().take_while(|it| **it != self.cause).count());
+        let cause = CAUSES.iter().take_while(|it| **it != self.cause).count();
+        writer.count(cause | usize::from(if self.was_delivered { 0 } else { NEVER_DELIVERED }));
         text(&self.error, writer);
         writer.varint(self.attempts.into());
         text(&self.key, writer);
@@ -54,11 +59,14 @@ impl Failure {
 
     pub(super) fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
         const WRONG: Malformed = Malformed("a failure has an impossible number");
+        let (queue, id) = (read_text(reader, MAX_NAME)?, reader.varint()?);
+        let (task, cause) = (read_text(reader, MAX_NAME)?, reader.u8()?);
         Ok(Self {
-            queue: read_text(reader, MAX_NAME)?,
-            id: reader.varint()?,
-            task: read_text(reader, MAX_NAME)?,
-            cause: *CAUSES.get(usize::from(reader.u8()?)).ok_or(WRONG)?,
+            queue,
+            id,
+            task,
+            cause: *CAUSES.get(usize::from(cause & !NEVER_DELIVERED)).ok_or(WRONG)?,
+            was_delivered: cause & NEVER_DELIVERED == 0,
             error: read_text(reader, MAX_ERROR + MAX_NAME)?,
             attempts: u32::try_from(reader.varint()?).map_err(|_| WRONG)?,
             key: read_text(reader, MAX_NAME)?,

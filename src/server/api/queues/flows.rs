@@ -127,7 +127,7 @@ pub(super) fn saved(saved: &Saved) -> proto::Saved {
 }
 
 pub(super) fn failure(death: work::Failure) -> proto::Failure {
-    let work::Failure { queue, id, task, cause, error, attempts, key } = death;
+    let work::Failure { queue, id, task, cause, error, attempts, key, .. } = death;
     let cause = match cause {
         Cause::Failed => proto::item_filter::Cause::Failed,
         Cause::Expired => proto::item_filter::Cause::Expired,

@@ -110,6 +110,10 @@ class Queue:
             for scope, (until, replace) in self._kept.get(item.key, {}).items()
         )
 
+    @property
+    def has_rate(self) -> bool:
+        return bool(self._rates(""))
+
     def allows_at(self, group: str) -> float:
         """From when the rates allow a delivery of this group."""
         times = (self._paces[name].next() for name in self._rates(group) if name in self._paces)

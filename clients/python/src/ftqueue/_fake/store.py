@@ -65,6 +65,11 @@ class Entry:
     awaited: "list[Entry]" = dataclasses.field(default_factory=list)
 
     @property
+    def spends_rate(self) -> bool:
+        """All do, except the failure handler of a job that was never delivered."""
+        return not self.handles or self.handles.deliveries > 0
+
+    @property
     def waits_for_signal(self) -> bool:
         return self.status == "waiting" and self.item.saved.wait_for.state == pb.SignalWait.STATE_WAITING
 
@@ -288,7 +293,8 @@ class Store:
 
     def lease(self, entry: Entry, seconds: int = 0) -> pb.Item:
         queue = self.queues[entry.item.queue]
-        queue.spend(self._rated_group(entry), self.now)
+        if entry.spends_rate:
+            queue.spend(self._rated_group(entry), self.now)
         queue.turns[entry.item.group] = next(self._places)
         self.last_lease += 1
         entry.status, entry.item.lease = "leased", self.last_lease
@@ -322,7 +328,8 @@ class Store:
         policy, queue.used = queue.policy, self.now
         item.attempts -= request.untried
         if request.untried and request.not_begun and not request.snooze:
-            queue.refund(self._rated_group(entry))
+            if entry.spends_rate:
+                queue.refund(self._rated_group(entry))
         else:
             entry.is_woken = False
         item.last_error = request.error.encode()[:1000].decode(errors="ignore") or item.last_error
@@ -340,7 +347,8 @@ class Store:
             entry.status, entry.due = "waiting", self.now + delay
             is_offered = request.untried and not request.snooze and not request.not_begun
             entry.has_place = not (item.group and entry.has_waited and is_offered and delay)
-            if not entry.has_place or (not item.group and (request.snooze or not request.untried)):
+            gives_way = request.snooze or not request.untried or (request.not_begun and delay and queue.has_rate)
+            if not entry.has_place or (not item.group and gives_way):
                 entry.place = (entry.due, next(self._places))
             self._expire(entry, entry.due)
 

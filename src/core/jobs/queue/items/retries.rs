@@ -35,6 +35,11 @@ impl ItemRecord {
         matches!(self.error, Error::BehindHandler(_) | Error::BehindKey)
     }
 
+    /// Whether it is the failure handler of a job that was never delivered. It then has nothing to undo.
+    pub(super) fn is_notice(&self) -> bool {
+        self.failure().is_some_and(|it| !it.was_delivered)
+    }
+
     pub(in crate::core::jobs::queue) fn is_outdated_handler(&self) -> bool {
         matches!(self.error, Error::Outdated(_))
     }

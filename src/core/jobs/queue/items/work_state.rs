@@ -44,7 +44,7 @@ pub(in crate::core::jobs::queue) struct WorkState {
     pub(in crate::core::jobs::queue) dead_payload: u64,
 }
 
-/// Who pays for a delivery, besides the queue.
+/// Who pays for a delivery. The queue does too, except for a notice.
 pub(super) enum Payer {
     /// The jobs without a group, with their turn.
     Ungrouped,
@@ -52,11 +52,14 @@ pub(super) enum Payer {
     Group(Arc<str>),
     /// Nobody: it is the wake of a job in this group, with `exempt_wakes`.
     Exempt(Arc<str>),
+    /// Only the jobs without a group, with their turn. If notices spent the rate, each expiry in a backlog would cause the next.
+    Notice,
 }
 
 impl Payer {
     pub(super) fn of(record: &ItemRecord) -> Self {
         match record.group() {
+            None if record.is_notice() => Self::Notice,
             None => Self::Ungrouped,
             Some(name) if is_begun(record.place) => Self::Exempt(Arc::clone(name)),
             Some(name) => Self::Group(Arc::clone(name)),
@@ -277,17 +280,18 @@ impl WorkState {
     /// An item is served: it takes its share of the rate, and its turn. A group has taken that with the lease.
     pub(super) fn serve(&mut self, payer: Payer, lease: Option<u64>, now: Now) {
         let lease = lease.filter(|_| now.level >= Level::SIGNALS);
+        let counts = !matches!(payer, Payer::Notice);
         // An upgrade forgives no debt: both rules hold until it is paid.
-        if now.level < Level::RATES || self.debt.owed > 0 {
+        if counts && (now.level < Level::RATES || self.debt.owed > 0) {
             self.debt.charge(self.settings.max_per_period, now.clock);
         }
-        if now.level >= Level::RATES {
+        if counts && now.level >= Level::RATES {
             self.slots.take(Rate::of_queue(&self.settings), now.clock, lease);
         }
         match payer {
             Payer::Group(name) => self.take_group_slot(name, now, lease),
             Payer::Exempt(name) => self.pass_group_slots(&name),
-            Payer::Ungrouped => {
+            Payer::Ungrouped | Payer::Notice => {
                 self.indexes.of_options.iter_mut().for_each(|it| it.groups.serve(None))
             }
         }
@@ -327,6 +331,10 @@ impl WorkState {
                 let delay = delay.unwrap_or_else(|| retry_delay(&self.settings, &record));
                 return self.fail(ready, id, after(delay), now);
             }
+            // Whole slots of a rate are not given back. At the front, jobs that no worker can run would take them all.
+            Released::NotBegun(delay @ 1..) if self.settings.max_per_period > 0 => {
+                (delay, record.group().is_some())
+            }
             Released::Untried(delay) | Released::NotBegun(delay) => (delay, true),
             Released::Snoozed(delay) => (delay, record.group().is_some()),
         };
@@ -337,7 +345,7 @@ impl WorkState {
             && group.is_some()
             && record.saved().is_some_and(|saved| saved.has_waited);
         let keeps_place = keeps_place && !leaves_order;
-        if matches!(as_what, Released::NotBegun(_)) {
+        if matches!(as_what, Released::NotBegun(_)) && !record.is_notice() {
             self.give_back_slots(group, lease);
         }
         self.change(ready, id, |record| record.attempts = record.attempts.saturating_sub(1));

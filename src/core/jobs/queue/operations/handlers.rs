@@ -88,6 +88,7 @@ impl StoredQueue {
             cause: record.cause()?,
             error: record.error.text().as_deref().unwrap_or_default().into(),
             attempts: record.attempts,
+            was_delivered: record.lease != 0,
             key: record.key().map_or("", |key| key).into(),
         })
     }

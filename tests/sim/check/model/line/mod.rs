@@ -385,6 +385,10 @@ impl Line {
         count
     }
 
+    fn is_free_of_rate(&self, id: u64) -> bool {
+        self.items[&id].flow.failure.as_ref().is_some_and(|it| !it.was_delivered)
+    }
+
     /// A pop has the lease 0.
     pub(super) fn serve(&mut self, id: u64, lease: u64, clock: u64) {
         self.counter += 1;
@@ -396,6 +400,11 @@ impl Line {
             self.group_rates.pass(self.items[&id].group.as_ref());
         } else {
             self.group_rates.serve(self.items[&id].group.clone(), (clock, self.level), lease);
+        }
+        // Neither a pop nor the count of `available` knows of this exemption.
+        if lease > 0 && self.is_free_of_rate(id) {
+            self.seen.extend((self.settings.max_per_period > 0).then_some("handler_exempt"));
+            return;
         }
         self.seen.extend((burst_of(&self.settings) > 0).then_some("served_in_burst"));
         self.rate.serve(&self.settings, (clock, self.level), lease);
@@ -465,6 +474,7 @@ impl Line {
         let lease = self.items[&id].lease;
         let payer = self.items[&id].group.as_ref();
         if matches!(as_what, Released::NotBegun(_))
+            && !self.is_free_of_rate(id)
             && self.rate.give_back(&self.settings, lease) | self.group_rates.give_back(payer, lease)
         {
             self.seen.push("slot_given_back");
@@ -487,6 +497,11 @@ impl Line {
         }
         match as_what {
             Released::Dead => self.give_up(id, clock),
+            Released::NotBegun(delay) if delay > 0 && settings.max_per_period > 0 => {
+                item.attempts -= 1;
+                self.send_to_end(id, delay, clock);
+                self.seen.push("not_begun_gives_way");
+            }
             Released::Untried(delay) | Released::NotBegun(delay) => {
                 item.attempts -= 1;
                 self.take_back(id, delay, clock);

@@ -154,6 +154,7 @@ impl Line {
                 cause,
                 error: error.into(),
                 attempts: dead.attempts,
+                was_delivered: dead.lease > 0,
                 key,
             };
             let (name, time) = (format!("{task}.on_failure"), dead.content.push_time());
