@@ -519,7 +519,7 @@ type Holder struct {
 	ParentID uint64 `wire:"9"`
 	// What those results take.
 	ParentBytes uint64 `wire:"10"`
-	// Only for the memory: what most of that queue is held for. `flows`: children, waiting parents, results and checkpoints;
+	// What most of that queue is held for: `dead_letters`, or for the memory one of these. `flows`: children, waiting parents, results and checkpoints;
 	// `signals`: jobs that wait for a signal, or sleep; `group_rate`: what `rate_per_group` remembers of each group; `kept_keys` and
 	// `key_window`: the keys that `keep_keys` or `key_window` keeps; `annotations`. Empty for none of these. More words can be added.
 	HeldFor string `wire:"11"`

@@ -36,6 +36,7 @@ pub(super) fn holder(
         Some(HeldFor::KeptKeys) => "kept_keys",
         Some(HeldFor::KeyWindow) => "key_window",
         Some(HeldFor::Annotations) => "annotations",
+        Some(HeldFor::DeadLetters) => "dead_letters",
         None => "",
     };
     proto::Holder {

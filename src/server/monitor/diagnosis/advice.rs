@@ -150,6 +150,10 @@ fn remedy(holder: &Holder) -> String {
             "Its jobs mostly wait for a signal or sleep, so no worker frees them. 'ftqueue peek {name} --state delayed' shows \
              for what, and until when."
         ),
+        "ready" if holder.held_for == "dead_letters" => format!(
+            "Its jobs are dead letters: they failed in other queues. Fix the cause, and retry them with \
+             'ftqueue retry {name} --failed'. Or save and remove them with 'ftqueue export {name} --output FILE --remove'."
+        ),
         "ready" if holder.paused => format!(
             "Its jobs are mostly ready, but it is paused: resume it with 'ftqueue resume {name}'."
         ),

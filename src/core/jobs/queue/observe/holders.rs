@@ -28,7 +28,7 @@ pub struct Holder {
     pub bytes: u64,
     /// The id of its job whose results take the most memory, and those bytes. None in a holder of the disk.
     pub parent: Option<(u64, u64)>,
-    /// What at least half of it is held for; without jobs, the most of it. None in a holder of the disk.
+    /// What at least half of it is held for; without jobs, the most of it. A holder of the disk tells only of dead letters.
     pub held_for: Option<HeldFor>,
 }
 
@@ -47,6 +47,8 @@ pub enum HeldFor {
     KeyWindow,
     /// Annotations.
     Annotations,
+    /// Dead letters, judged by its next job.
+    DeadLetters,
 }
 
 /// The largest part of what a queue can hold without any job, and its bytes.
@@ -80,7 +82,8 @@ impl Queues {
             let are_linked = are_most(summary.children + summary.waiting_parents);
             (are_linked || 2 * size.flows >= size.lean).then_some(HeldFor::Flows)
         };
-        Some(Holder { parent, held_for, ..self.holder(id, self.admission().counted(size))? })
+        let holder = self.holder(id, self.admission().counted(size))?;
+        Some(Holder { parent, held_for: held_for.or(holder.held_for), ..holder })
     }
 
     /// The queue whose bodies and headers are the longest together. None if each has less than 64 KiB.
@@ -150,7 +153,7 @@ impl Queues {
             paused: queue.settings().paused,
             bytes,
             parent: None,
-            held_for: None,
+            held_for: queue.offers_letter().then_some(HeldFor::DeadLetters),
         })
     }
 }

@@ -4,13 +4,16 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::state::Queues;
 use crate::core::jobs::queue::tables::holdings::RANKED;
 use crate::model::operation::work::limits::{MAX_SCHEDULES, MAX_SUBSCRIPTIONS};
-use crate::model::operation::{QueueId, Resource, prefix_of};
+use crate::model::operation::{Name, QueueId, Resource, prefix_of};
 
 /// Small amounts are not ranked. So at least this many prefixes are compared.
 const COMPARED: usize = 64;
+/// How many dead letters tell whose they are. The state does not count them by their source.
+const SAMPLED: u64 = 16;
 
 /// What one prefix holds of a resource.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -76,9 +79,35 @@ impl Queues {
     }
 
     /// The length of the bodies and headers of a queue, and that of its whole prefix, in bytes. `name` counts if there is no such queue.
+    /// Its dead letters count too. Otherwise a queue whose jobs die at once would stay small while it fills the disk.
     pub(crate) fn payloads(&self, (id, name): (Option<QueueId>, &str)) -> [u64; 2] {
         let queue = id.and_then(|id| self.queues.get(&id));
         let prefix = queue.map_or_else(|| prefix_of(name), |queue| queue.name.prefix());
-        [queue.map_or(0, |queue| queue.size().payload), self.holdings.of(prefix).of(Resource::Disk)]
+        let own = queue.map_or(0, |queue| queue.size().payload);
+        let of_prefix = self.holdings.of(prefix).of(Resource::Disk);
+        match queue.and_then(|it| self.letters_of(it)) {
+            None => [own, of_prefix],
+            Some((place, bytes)) if place.name.prefix() == prefix => [own + bytes, of_prefix],
+            Some((_, bytes)) => [own + bytes, of_prefix + bytes],
+        }
+    }
+
+    /// A queue's dead-letter queue, and about how many bytes of payload it has there.
+    fn letters_of(&self, source: &StoredQueue) -> Option<(&StoredQueue, u64)> {
+        let place = self.queues.get(&self.find(source.texts()?.dead_queue.as_deref()?)?)?;
+        let records = &place.work()?.records;
+        let (mut its, mut all) = (0, 0);
+        let (mut from, end) = (records.first_id()?, place.ready().next_id());
+        // A step that lands in a gap of the ids leaves the rest of them to the later steps.
+        for left in (1..=SAMPLED).rev() {
+            let Some((id, _)) = records.states_from(from).next() else { break };
+            let (record, stands_for) = (records.get(id)?, end.saturating_sub(id).div_ceil(left));
+            let is_its = record.source().is_some_and(|it| Name::from(&*it.queue) == source.name);
+            all += record.size().payload;
+            its += if is_its { record.size().payload } else { 0 };
+            from = id + stands_for;
+        }
+        let bytes = (u128::from(place.size().payload) * u128::from(its)).checked_div(all.into())?;
+        Some((place, u64::try_from(bytes).ok()?))
     }
 }

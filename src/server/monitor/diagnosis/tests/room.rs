@@ -115,6 +115,11 @@ fn the_advice_names_the_queue_and_fits_its_state() {
             "no worker frees",
             false,
         ),
+        (
+            Holder { held_for: "dead_letters".into(), ..holder("mail", "ready") },
+            "'ftqueue retry mail --failed'",
+            false,
+        ),
         (holder("mail", "leased"), "'ftqueue workers mail'", false),
         (holder("mail", "delayed"), "'ftqueue purge mail --state delayed'", false),
         (holder("mail", "dead"), "'ftqueue purge mail --state dead'", false),

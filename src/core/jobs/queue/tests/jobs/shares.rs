@@ -3,6 +3,7 @@
 use super::flows::{checkpoint, finish};
 use super::lean::*;
 use super::*;
+use crate::core::jobs::queue::HeldFor;
 use crate::model::operation::work::limits::{MAX_QUOTAS, MAX_SCHEDULES, MAX_SUBSCRIPTIONS};
 use crate::model::operation::{Resource, with_reserve};
 use crate::model::types::Level;
@@ -270,4 +271,28 @@ fn the_quotas_have_a_limit_and_the_report_has_them_with_the_largest_holders() {
     let prefixes: Vec<_> = memory.leading.iter().map(|it| (&*it.prefix, it.quota)).collect();
     assert_eq!(prefixes, [("z", None), ("b7", None), ("idle", Some(9))]);
     assert_eq!((memory.used, memory.limit), queues.fill());
+}
+
+#[test]
+fn dead_letters_count_on_the_disk_for_the_queue_that_they_came_from() {
+    let mut queues = shared();
+    configure(&mut queues, "shop.failed", SettingChanges::default());
+    // The letters of an old outage come first.
+    for (queue, count) in [("shop.mail", 4), ("hooks", 300), ("shop.sms", 100), ("idle", 0)] {
+        let texts = TextChanges { dead_queue: Some("shop.failed".into()), ..Default::default() };
+        set_texts(&mut queues, queue, SettingChanges::default(), texts);
+        for _ in 0..count {
+            send(&mut queues, queue, 1).unwrap();
+            let lease = receive(&mut queues, queue, 1, None)[0].lease;
+            release(&mut queues, lease, Released::Dead, "503").unwrap();
+        }
+    }
+    let all = queues.payload();
+    let sixteenths = |name| queues.payloads((queues.find(name), name)).map(|it| it * 16 / all);
+    assert_eq!(sixteenths("hooks"), [11, 11]);
+    assert_eq!(sixteenths("shop.sms"), [4, 16]);
+    assert_eq!(sixteenths("idle"), [0, 0]);
+    for holder in [queues.holder_of_disk(), queues.holder_of_memory()] {
+        assert_eq!(holder.unwrap().held_for, Some(HeldFor::DeadLetters));
+    }
 }
