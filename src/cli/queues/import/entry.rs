@@ -35,6 +35,9 @@ const IGNORED: [&str; 11] = [
     "wait",
 ];
 
+/// The errors that replicas give to dead jobs that did not fail. An export has no other sign of that.
+const UNWANTED: [&str; 3] = ["cancelled", "expired", "outdated by the retry of its job"];
+
 /// A job that a replica would accept.
 #[derive(PartialEq, Debug)]
 pub(super) struct Entry {
@@ -128,7 +131,7 @@ impl Entry {
             is_dead: is_dead || source.is_some(),
             is_unwanted: is_dead
                 && last_error.is_some_and(|it| {
-                    matches!(it.split("; last error: ").next(), Some("cancelled" | "expired"))
+                    UNWANTED.iter().any(|cause| it.split("; last error: ").next() == Some(cause))
                 }),
             source: source.flatten(),
             origin,

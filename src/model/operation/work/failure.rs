@@ -29,7 +29,7 @@ pub struct Failure {
     pub error: Box<str>,
     /// How many of its deliveries counted.
     pub attempts: u32,
-    /// Whether a worker has ever had it. A wait or a retry resets `attempts`, but not this.
+    /// Whether a worker has had it, or may have before a move. A wait or a retry resets `attempts`, but not this.
     pub was_delivered: bool,
     /// Empty if it has none.
     pub key: Box<str>,

@@ -116,6 +116,12 @@ impl RecordTable {
         self.leased.keys().next().copied().into_iter().chain(waiting).min()
     }
 
+    /// The highest id.
+    pub(in crate::core::jobs::queue) fn last_id(&self) -> Option<u64> {
+        let waiting = self.waiting.last_below(&packed(&u64::MAX)).map(unpacked);
+        self.leased.last_key_value().map(|(id, _)| *id).into_iter().chain(waiting).max()
+    }
+
     /// The lowest id of a leased record, or else of any.
     pub(in crate::core::jobs::queue) fn any_id(&self) -> Option<u64> {
         self.leased.keys().next().copied().or_else(|| self.waiting.first().map(unpacked))

@@ -58,10 +58,6 @@ pub(crate) struct Holding {
 }
 
 impl StoredQueue {
-    pub(super) fn offers_letter(&self) -> bool {
-        self.first().and_then(|(id, _)| self.record(id)).is_some_and(|it| it.source().is_some())
-    }
-
     fn facts(&self, id: QueueId) -> QueueFacts {
         let summary = self.report(id);
         let [throttled, others] = self.groups().map_or([0; 2], |groups| groups.throttled());
@@ -82,7 +78,10 @@ impl StoredQueue {
             is_mostly_throttled: throttled > others && self.first().is_some_and(has_group),
             blocked_group: self.blocked_group(),
             stall: self.stall(),
-            offers_letter: self.offers_letter(),
+            offers_letter: self
+                .first()
+                .and_then(|(id, _)| self.record(id))
+                .is_some_and(|it| it.source().is_some()),
         }
     }
 }

@@ -47,7 +47,7 @@ pub enum HeldFor {
     KeyWindow,
     /// Annotations.
     Annotations,
-    /// Dead letters, judged by its next job.
+    /// Dead letters.
     DeadLetters,
 }
 
@@ -147,13 +147,15 @@ impl Queues {
 
     fn holder(&self, id: QueueId, bytes: u64) -> Option<Holder> {
         let queue = self.queues.get(&id)?;
+        let (items, letters) = (queue.counts(), queue.estimate(|it| it.source().is_some().into()));
         Some(Holder {
             name: queue.name.clone(),
-            items: queue.counts(),
+            items,
             paused: queue.settings().paused,
             bytes,
             parent: None,
-            held_for: queue.offers_letter().then_some(HeldFor::DeadLetters),
+            held_for: (letters > 0 && 2 * letters >= items.iter().sum())
+                .then_some(HeldFor::DeadLetters),
         })
     }
 }

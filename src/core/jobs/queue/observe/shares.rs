@@ -5,14 +5,16 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::core::jobs::queue::items::StoredQueue;
+use crate::core::jobs::queue::items::item_record::ItemRecord;
 use crate::core::jobs::queue::state::Queues;
 use crate::core::jobs::queue::tables::holdings::RANKED;
+use crate::model::operation::work::Source;
 use crate::model::operation::work::limits::{MAX_SCHEDULES, MAX_SUBSCRIPTIONS};
 use crate::model::operation::{Name, QueueId, Resource, prefix_of};
 
 /// Small amounts are not ranked. So at least this many prefixes are compared.
 const COMPARED: usize = 64;
-/// How many dead letters tell whose they are. The state does not count them by their source.
+/// How many jobs an estimate looks at. The state does not count dead letters by their source.
 const SAMPLED: u64 = 16;
 
 /// What one prefix holds of a resource.
@@ -95,19 +97,27 @@ impl Queues {
     /// A queue's dead-letter queue, and about how many bytes of payload it has there.
     fn letters_of(&self, source: &StoredQueue) -> Option<(&StoredQueue, u64)> {
         let place = self.queues.get(&self.find(source.texts()?.dead_queue.as_deref()?)?)?;
-        let records = &place.work()?.records;
-        let (mut its, mut all) = (0, 0);
-        let (mut from, end) = (records.first_id()?, place.ready().next_id());
-        // A step that lands in a gap of the ids leaves the rest of them to the later steps.
+        let is_its = |it: &Source| Name::from(&*it.queue) == source.name;
+        let bytes = place.estimate(|it| match it.source().is_some_and(is_its) {
+            true => it.size().payload,
+            false => 0,
+        });
+        Some((place, bytes.min(place.size().payload)))
+    }
+}
+
+impl StoredQueue {
+    /// About the sum of this over its records, from a sample that ends with the newest one.
+    pub(super) fn estimate(&self, amount: impl Fn(&ItemRecord) -> u64) -> u64 {
+        let Some(records) = self.work().map(|work| &work.records) else { return 0 };
+        let Some((mut from, last)) = records.first_id().zip(records.last_id()) else { return 0 };
+        let (mut sum, mut count) = (0_u64, 0);
         for left in (1..=SAMPLED).rev() {
-            let Some((id, _)) = records.states_from(from).next() else { break };
-            let (record, stands_for) = (records.get(id)?, end.saturating_sub(id).div_ceil(left));
-            let is_its = record.source().is_some_and(|it| Name::from(&*it.queue) == source.name);
-            all += record.size().payload;
-            its += if is_its { record.size().payload } else { 0 };
-            from = id + stands_for;
+            let next = from + last.saturating_sub(from) / left;
+            let Some((id, _)) = records.states_from(next).next() else { break };
+            sum += records.get(id).map_or(0, |it| amount(&it));
+            (from, count) = (id + 1, count + 1);
         }
-        let bytes = (u128::from(place.size().payload) * u128::from(its)).checked_div(all.into())?;
-        Some((place, u64::try_from(bytes).ok()?))
+        sum.saturating_mul(records.len()).checked_div(count).unwrap_or(0)
     }
 }

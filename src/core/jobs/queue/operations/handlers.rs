@@ -88,7 +88,8 @@ impl StoredQueue {
             cause: record.cause()?,
             error: record.error.text().as_deref().unwrap_or_default().into(),
             attempts: record.attempts,
-            was_delivered: record.lease != 0,
+            was_delivered: record.lease != 0
+                || record.past().is_some_and(|it| it.move_time > 0 || it.source.is_some()),
             key: record.key().map_or("", |key| key).into(),
         })
     }

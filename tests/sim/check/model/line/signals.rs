@@ -154,7 +154,9 @@ impl Line {
                 cause,
                 error: error.into(),
                 attempts: dead.attempts,
-                was_delivered: dead.lease > 0,
+                was_delivered: dead.lease > 0
+                    || dead.past.move_time > 0
+                    || dead.past.source.is_some(),
                 key,
             };
             let (name, time) = (format!("{task}.on_failure"), dead.content.push_time());

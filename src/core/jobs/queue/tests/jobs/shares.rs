@@ -289,10 +289,16 @@ fn dead_letters_count_on_the_disk_for_the_queue_that_they_came_from() {
     }
     let all = queues.payload();
     let sixteenths = |name| queues.payloads((queues.find(name), name)).map(|it| it * 16 / all);
-    assert_eq!(sixteenths("hooks"), [11, 11]);
+    assert_eq!(sixteenths("hooks"), [12, 12]);
     assert_eq!(sixteenths("shop.sms"), [4, 16]);
     assert_eq!(sixteenths("idle"), [0, 0]);
     for holder in [queues.holder_of_disk(), queues.holder_of_memory()] {
         assert_eq!(holder.unwrap().held_for, Some(HeldFor::DeadLetters));
     }
+
+    // Ordinary jobs there are nobody's letters.
+    let before = queues.payloads((queues.find("hooks"), "hooks"));
+    (0..10).for_each(|_| drop(send(&mut queues, "shop.failed", 100).unwrap()));
+    assert_eq!(queues.payloads((queues.find("hooks"), "hooks")), before);
+    assert_eq!(queues.holder_of_disk().unwrap().held_for, None);
 }
