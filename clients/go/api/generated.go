@@ -1134,7 +1134,7 @@ type ReleaseRequest struct {
 	// other job. In a group it keeps its place. Until all replicas run 0.5.0, every job keeps its place.
 	Snooze bool `wire:"8"`
 	// With untried, and without snooze: this delivery ran none of the jobs' work. So it does not count against a rate either.
-	// With a delay, in a queue with a rate, a job without a group then joins the end.
+	// With a delay, in a queue whose rate has a burst, a job without a group then joins the end.
 	NotBegun bool `wire:"9"`
 }
 

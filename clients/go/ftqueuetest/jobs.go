@@ -308,7 +308,7 @@ func (f *Fake) release(j *job, r *api.ReleaseRequest) {
 	default:
 		j.due = f.now.Add(*cmp.Or(r.Delay, &delay))
 		j.hasNoPlace = j.Group != "" && j.hasWaited && r.Untried && !r.Snooze && !r.NotBegun && j.due.After(f.now)
-		givesWay := r.Snooze || !r.Untried || (r.NotBegun && j.due.After(f.now) && len(q.rates("")) > 0)
+		givesWay := r.Snooze || !r.Untried || (r.NotBegun && j.due.After(f.now) && q.rates("")[""].hasBurst())
 		if j.hasNoPlace || (j.Group == "" && givesWay) {
 			j.joined, j.place = j.due, f.nextPlace()
 		}

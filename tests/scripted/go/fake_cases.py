@@ -910,8 +910,8 @@ CASES: dict[str, list[Step]] = {
         push({}, {}, ids=[5, 6]),
         receive(5),
     ],
-    "under a rate, a job that never began joins the end after its delay": [
-        policy(rate={"count": 99, "period": "1s"}),
+    "under a burst, a job that never began joins the end after its delay": [
+        policy(rate={"count": 99, "period": "99s", "burst": 9}),
         push({}, {}),
         receive(1, most=1),
         fail(1, untried=True, not_begun=True, delay="1s"),

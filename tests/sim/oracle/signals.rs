@@ -194,6 +194,7 @@ fn signals_and_failure_handlers_are_those_of_the_model_beside_all_other_features
         "handler_long",
         "handler_exempt",
         "not_begun_gives_way",
+        "whole_slot_given_back",
         "handler_of_cancel",
         "handler_after_stop",
         "behind_flow",

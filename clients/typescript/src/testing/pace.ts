@@ -21,6 +21,10 @@ export class Pace {
     this.#burst = burst > Math.ceil((count * 1000) / period) ? burst : 0;
   }
 
+  get hasBurst(): boolean {
+    return this.#burst > 0;
+  }
+
   /** A spent burst outlasts a change of the rate, but no slot is held longer than a new one would be. */
   under(rate: Rate, now: number): Pace {
     const pace = new Pace(rate);

@@ -88,8 +88,8 @@ export class Queue {
     return this.#pacesOf(job).every((pace) => pace.allows(now));
   }
 
-  isPaced(job: Stored): boolean {
-    return this.#pacesOf(job).length > 0;
+  hasBurst(job: Stored): boolean {
+    return this.#pacesOf(job).some((pace) => pace.hasBurst);
   }
 
   spend(job: Stored, now: number): void {

@@ -171,7 +171,7 @@ export class Store {
       const usual = untried ? 0 : Math.max(Math.min(retryDelay * 2 ** (item.attempts - 1), maxRetryDelay), retryDelay);
       job.due = this.now + Number(delay ?? usual);
       job.hasNoPlace = Boolean(item.group && job.hasWaited && untried && !snooze && !notBegun && Number(delay));
-      const givesWay = snooze || !untried || (notBegun && Number(delay) && queue.isPaced(job));
+      const givesWay = snooze || !untried || (notBegun && Number(delay) && queue.hasBurst(job));
       if (job.hasNoPlace || (!item.group && givesWay)) job.place = [job.due, ++this.#lastPlace];
       this.#expire(job, job.due);
     }

@@ -11,6 +11,8 @@ pub(super) struct Rate {
     debt: u64,
     /// For each hand-out that holds a slot: whether it is the fraction's, and the tick that frees it.
     held: Vec<(bool, u64)>,
+    /// The ticks of the whole slots among those that were given back.
+    returned: Vec<u64>,
     /// The lease that took the fraction's slot last, and whether it has given that back.
     holder: Option<(u64, bool)>,
     /// With a burst: the kind and the tick of the latest slots, and the first lease that took one of those.
@@ -48,6 +50,7 @@ impl Rate {
                 }
             }
             self.parked.retain(|_| stay);
+            self.returned.retain(|_| stay);
         }
     }
 
@@ -82,7 +85,7 @@ impl Rate {
             let (kind, _) = kinds.into_iter().find(|(kind, slots)| held(*kind) < *slots)?;
             return Some((kind, period.div_ceil(rounds(settings, kind))));
         }
-        if held(false) < count / period {
+        if held(false) - (self.returned.len() as u32) < count / period {
             return Some((false, 1));
         }
         let is_free = held(true) == 0 || self.holder.is_some_and(|(_, is_back)| is_back);
@@ -135,10 +138,22 @@ impl Rate {
         holds
     }
 
+    /// For a hand-out of this tick. Gives whether that frees a slot.
+    pub(super) fn give_back_whole(&mut self, settings: &Settings, lease: u64, clock: u64) -> bool {
+        let had_fraction = self.holder == Some((lease, false)) && self.held.iter().any(|it| it.0);
+        let held = self.held.iter().filter(|it| **it == (false, clock + 2)).count();
+        let frees = !had_fraction
+            && burst_of(settings) == 0
+            && held > self.returned.iter().filter(|it| **it == clock + 2).count();
+        self.returned.extend(frees.then_some(clock + 2));
+        frees
+    }
+
     pub(super) fn tick(&mut self, settings: &Settings, clock: u64) {
         self.debt = self.debt.saturating_sub(settings.max_per_period.into());
         self.held.retain(|(_, until)| *until > clock);
         self.parked.retain(|(_, until)| *until > clock);
+        self.returned.retain(|until| *until > clock);
     }
 
     pub(super) fn refill(&mut self, batch: SlotBatch, count: u64) {
@@ -146,6 +161,8 @@ impl Rate {
         let held = if self.held.contains(&its) { &mut self.held } else { &mut self.parked };
         for _ in 0..count {
             held.iter().position(|it| *it == its).map(|at| held.remove(at));
+            let returned = self.returned.iter().position(|it| (false, *it) == its);
+            returned.map(|at| self.returned.remove(at));
         }
     }
 }

@@ -26,19 +26,19 @@ class _Pace:
     held: list[tuple[float, bool]] = dataclasses.field(default_factory=list)
 
     @property
-    def _has_burst(self) -> bool:
+    def has_burst(self) -> bool:
         return self.rate.burst > math.ceil(self.rate.count / self.rate.period.seconds)
 
     def _slot(self, is_short: bool, now: float) -> tuple[float, bool]:
         return now + self.rate.period.seconds / (self.rate.count // self.rate.burst + is_short), is_short
 
     def next(self) -> float:
-        if not self._has_burst:
+        if not self.has_burst:
             return self.start + self.count * self.rate.period.seconds // self.rate.count
         return sorted(self.held)[-self.rate.burst][0] if len(self.held) >= self.rate.burst else -math.inf
 
     def spend(self, now: float) -> None:
-        if self._has_burst:
+        if self.has_burst:
             self.held = [slot for slot in self.held if slot[0] > now]
             self.held.append(self._slot(sum(short for _, short in self.held) < self.rate.count % self.rate.burst, now))
         # Unused time is not saved up.
@@ -47,7 +47,7 @@ class _Pace:
         self.count += 1
 
     def refund(self) -> None:
-        if self.count and self._has_burst:
+        if self.count and self.has_burst:
             del self.held[-1:]
         self.count = max(self.count - 1, 0)
 
@@ -56,7 +56,7 @@ class _Pace:
         if rate == self.rate:
             return self
         new = _Pace(rate, held=[slot for slot in self.held if slot[0] > now])
-        if new._has_burst:
+        if new.has_burst:
             last = {short: (until, short) for until, short in sorted(new.held)}
             new.held = [min(last[short], new._slot(short, now)) for _, short in new.held]
         return new
@@ -111,8 +111,8 @@ class Queue:
         )
 
     @property
-    def has_rate(self) -> bool:
-        return bool(self._rates(""))
+    def has_burst(self) -> bool:
+        return any(_Pace(rate).has_burst for rate in self._rates("").values())
 
     def allows_at(self, group: str) -> float:
         """From when the rates allow a delivery of this group."""

@@ -347,7 +347,7 @@ class Store:
             entry.status, entry.due = "waiting", self.now + delay
             is_offered = request.untried and not request.snooze and not request.not_begun
             entry.has_place = not (item.group and entry.has_waited and is_offered and delay)
-            gives_way = request.snooze or not request.untried or (request.not_begun and delay and queue.has_rate)
+            gives_way = request.snooze or not request.untried or (request.not_begun and delay and queue.has_burst)
             if not entry.has_place or (not item.group and gives_way):
                 entry.place = (entry.due, next(self._places))
             self._expire(entry, entry.due)

@@ -6,7 +6,8 @@
 //! Ticks alone can only tell that a second has passed when two have come. So the replica that answered measures the time, and
 //! sends `Refill`. If it fails to, the ticks free the slot a little later.
 //!
-//! A delivery that never began gives back the slot for the fraction. A whole one is free within a second anyway.
+//! A delivery that never began gives back the slot for the fraction. A whole one is free within a second anyway, so only a job that
+//! comes again and again must give that back: see [`Slots::give_back_whole`].
 //!
 //! A rate with a burst has the slots of `burst.rs` instead.
 
@@ -39,12 +40,15 @@ pub(in crate::core::jobs::queue) struct Slots {
 struct HeldSlots {
     count: u64,
     until: u64,
-    /// Only for the fraction, from level 5 on: [`RETURNED`], or one more than the lease that holds it.
+    /// From level 5 on. For the fraction: [`RETURNED`], or one more than the lease that holds it. For whole ones: how many of them
+    /// were given back. Those stay in `count`, because their refills still come, and must free no other slot.
     holder: u64,
 }
 
 /// The slot can be taken again. It keeps its tick, because a `Refill` for that can still come.
 const RETURNED: u64 = 1;
+/// How many whole slots of one tick can be given back. A snapshot has that number above the 32 bits of their count.
+const MOST_RETURNED: u64 = 1 << 20;
 
 /// Slots that a call took.
 #[derive(Clone, Debug)]
@@ -91,7 +95,8 @@ impl Slots {
     }
 
     fn free_whole(&self, rate: Rate) -> u64 {
-        rate.whole_slots().saturating_sub(self.even.count + self.odd.count)
+        let held = |it: HeldSlots| it.count.saturating_sub(it.holder);
+        rate.whole_slots().saturating_sub(held(self.even) + held(self.odd))
     }
 
     /// An item is handed out, as the allowance permits. With a `lease`, it can give its slot back.
@@ -107,8 +112,8 @@ impl Slots {
             let until = end_of(clock, 1);
             let held = self.held(false, until);
             // Those of an earlier tick are overdue.
-            let count = if held.until == until { held.count + 1 } else { 1 };
-            *held = HeldSlots { count, until, holder: 0 };
+            let before = if held.until == until { *held } else { HeldSlots::default() };
+            *held = HeldSlots { count: before.count + 1, until, ..before };
         } else if let Some(time) = rate.time_of_fraction() {
             let mut until = end_of_fraction(clock, time);
             // The `Refill` of the delivery before must not free this one's slot.
@@ -124,6 +129,16 @@ impl Slots {
         self.burst.give_back(rate, lease);
         if self.fraction.holder == lease + 1 {
             self.fraction.holder = RETURNED;
+        }
+    }
+
+    /// A delivery of this tick never began, and its job returns after a delay. A backlog of jobs that no worker can run would
+    /// otherwise take the whole rate. After a tick, the delivery's own refill may have come.
+    pub(super) fn give_back_whole(&mut self, clock: u64, lease: u64) {
+        let (until, had_fraction) = (end_of(clock, 1), self.fraction.holder == lease + 1);
+        let held = self.held(false, until);
+        if !had_fraction && held.until == until && held.holder < held.count.min(MOST_RETURNED) {
+            held.holder += 1;
         }
     }
 
@@ -184,9 +199,10 @@ impl Slots {
     pub(in crate::core::jobs::queue) fn refill(&mut self, batch: SlotBatch, count: u64) {
         let held = self.held(batch.is_fraction, batch.until);
         if held.until == batch.until {
+            let holder = held.holder.saturating_sub(if batch.is_fraction { 0 } else { count });
             *held = match held.count.saturating_sub(count) {
                 0 => HeldSlots::default(),
-                count => HeldSlots { count, ..*held },
+                count => HeldSlots { count, holder, ..*held },
             };
         } else {
             self.burst.refill(batch.is_fraction, batch.until, count);
@@ -258,14 +274,18 @@ impl Slots {
     }
 
     fn even_numbers(&self) -> [[u64; 2]; 3] {
-        self.all().map(|held| [held.count + held.holder, held.until])
+        let [even, odd] = [self.even, self.odd].map(|it| [it.count + (it.holder << 32), it.until]);
+        [even, odd, [self.fraction.count + self.fraction.holder, self.fraction.until]]
     }
 
     fn of_even_numbers(numbers: [[u64; 2]; 3]) -> Self {
-        let [even, odd, fraction] =
-            numbers.map(|[count, until]| HeldSlots { count, until, holder: 0 });
-        let (count, holder) = (fraction.count.min(1), fraction.count.saturating_sub(1));
-        let fraction = HeldSlots { count, holder, ..fraction };
+        let [even, odd, [sum, until]] = numbers;
+        let [even, odd] = [even, odd].map(|[sum, until]| HeldSlots {
+            count: sum & u64::from(u32::MAX),
+            until,
+            holder: sum >> 32,
+        });
+        let fraction = HeldSlots { count: sum.min(1), until, holder: sum.saturating_sub(1) };
         Self { even, odd, fraction, burst: Burst::default() }
     }
 }

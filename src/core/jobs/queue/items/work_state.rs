@@ -331,8 +331,8 @@ impl WorkState {
                 let delay = delay.unwrap_or_else(|| retry_delay(&self.settings, &record));
                 return self.fail(ready, id, after(delay), now);
             }
-            // Whole slots of a rate are not given back. At the front, jobs that no worker can run would take them all.
-            Released::NotBegun(delay @ 1..) if self.settings.max_per_period > 0 => {
+            // Most slots of a burst are not given back. At the front, jobs that no worker can run would take them all.
+            Released::NotBegun(delay @ 1..) if Rate::of_queue(&self.settings).has_burst() => {
                 (delay, record.group().is_some())
             }
             Released::Untried(delay) | Released::NotBegun(delay) => (delay, true),
@@ -346,6 +346,13 @@ impl WorkState {
             && record.saved().is_some_and(|saved| saved.has_waited);
         let keeps_place = keeps_place && !leaves_order;
         if matches!(as_what, Released::NotBegun(_)) && !record.is_notice() {
+            // No snapshot has the tick of a hand-out. So this also holds just after a renewal.
+            let fresh = end_of(clock, record.seconds);
+            let is_recent =
+                matches!(record.state, ItemState::Leased { until, .. } if until == fresh);
+            if delay > 0 && is_recent && now.level >= Level::SIGNALS {
+                self.slots.give_back_whole(clock, lease);
+            }
             self.give_back_slots(group, lease);
         }
         self.change(ready, id, |record| record.attempts = record.attempts.saturating_sub(1));

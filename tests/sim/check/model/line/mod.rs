@@ -473,6 +473,15 @@ impl Line {
     pub(super) fn release(&mut self, id: u64, as_what: Released, error: &str, clock: u64) {
         let lease = self.items[&id].lease;
         let payer = self.items[&id].group.as_ref();
+        if matches!(as_what, Released::NotBegun(1..))
+            && self.level >= Level::SIGNALS
+            && !self.is_free_of_rate(id)
+            && self.items[&id].state == State::Leased
+            && self.items[&id].tick == clock + u64::from(self.items[&id].seconds) + 1
+            && self.rate.give_back_whole(&self.settings, lease, clock)
+        {
+            self.seen.push("whole_slot_given_back");
+        }
         if matches!(as_what, Released::NotBegun(_))
             && !self.is_free_of_rate(id)
             && self.rate.give_back(&self.settings, lease) | self.group_rates.give_back(payer, lease)
@@ -497,7 +506,7 @@ impl Line {
         }
         match as_what {
             Released::Dead => self.give_up(id, clock),
-            Released::NotBegun(delay) if delay > 0 && settings.max_per_period > 0 => {
+            Released::NotBegun(delay) if delay > 0 && burst_of(&settings) > 0 => {
                 item.attempts -= 1;
                 self.send_to_end(id, delay, clock);
                 self.seen.push("not_begun_gives_way");

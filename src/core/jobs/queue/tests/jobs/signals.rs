@@ -185,6 +185,31 @@ fn the_refill_of_a_delivery_that_never_began_frees_no_later_one() {
     }
 }
 
+#[test]
+fn jobs_that_no_worker_can_run_leave_the_whole_slots_of_a_rate_to_others() {
+    let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+    let rate =
+        SettingChanges { max_per_period: Some(2), rate_period: Some(1), ..Default::default() };
+    configure(&mut queues, "q", rate);
+    push(&mut queues, "q", &["a", "b", "c", "d", "e", "f", "g"]);
+    let leases = Vec::from_iter(receive(&mut queues, "q", 9, None).iter().map(|it| it.lease));
+    let first = queues.drain_taken().next().unwrap();
+    for lease in leases {
+        assert_eq!(release(&mut queues, lease, Released::NotBegun(60), ""), NONE_LOST);
+    }
+    queues = again(&queues);
+    let late = receive(&mut queues, "q", 9, None);
+    assert_eq!(ids_of(&late), [3, 4]);
+    let second = queues.drain_taken().next().unwrap();
+    internal(&mut queues, InternalOp::Refill { batch: first.batch, count: first.count });
+    assert_eq!(receive(&mut queues, "q", 9, None), [], "that refill was for the returned slots");
+    tick(&mut queues);
+    internal(&mut queues, InternalOp::Refill { batch: second.batch, count: second.count });
+    assert_eq!(ids_of(&receive(&mut queues, "q", 9, None)), [5, 6]);
+    assert_eq!(release(&mut queues, late[0].lease, Released::NotBegun(60), ""), NONE_LOST);
+    assert_eq!(receive(&mut queues, "q", 9, None), [], "its slot was free already");
+}
+
 /// Seed 202701020400418 of `hunt::jobs` found this.
 #[test]
 fn the_refill_of_an_earlier_rate_frees_no_slot_of_the_next() {
