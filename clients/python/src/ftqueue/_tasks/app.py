@@ -147,7 +147,8 @@ class App:
             )
             if task.name in self.tasks:
                 raise ValueError(f"the app has a task {task.name} already: give this one another name")
-            handler = self._handler(task, options["on_failure"]) if "on_failure" in options else None
+            on_failure = options.get("on_failure")
+            handler = None if on_failure is None else self._handler(task, on_failure)
             if "cron" in options:
                 task.schedule(options["cron"], time_zone=options.get("time_zone", ""))
             self._declared.add_subscriptions(task.queue, task.topics, options.get("lossy", False))

@@ -65,7 +65,7 @@ class TaskOptions(ItemOptions, total=False):
     """Queues in which its batches can start any job, with the worker's permissions. See `Task.after`."""
     strict: bool
     """All arguments and the result follow their annotations, also those that are JSON. By default as in the app."""
-    on_failure: Callable[[Job, Failure, dict[str, Any]], object]
+    on_failure: Callable[[Job, Failure, dict[str, Any]], object] | None
     """Runs as a job of its own after each death of a job of this task. It gets that job's arguments by name."""
 
 
