@@ -1,6 +1,6 @@
 //! Which replicas serve, whether calls are answered, and what brings the others back.
 
-use super::answers::{Answer, told};
+use super::answers::{Answer, TIMED_OUT, told};
 use super::cluster::Cluster;
 use super::finding::{Finding, Severity};
 use super::list;
@@ -21,7 +21,7 @@ pub(super) fn diagnose(answers: &[Answer]) -> Finding {
         return conflict;
     }
     let Some(cluster) = Cluster::of(answers) else {
-        return no_voter(answers);
+        return no_voter(answers).and(may_hang(answers));
     };
     let mut troubles = Troubles::default();
     let mut far = Vec::new();
@@ -38,12 +38,19 @@ pub(super) fn diagnose(answers: &[Answer]) -> Finding {
         true => goes_on(&cluster, &troubles),
         false => stands_still(&cluster, &troubles),
     };
-    finding.and(other_address(&cluster)).and((!far.is_empty()).then(|| {
+    let hung = may_hang(answers).filter(|_| troubles.count(Trouble::Down) > 0);
+    finding.and(hung).and(other_address(&cluster)).and((!far.is_empty()).then(|| {
         format!(
             "The other replicas hear {}, but from here there is no answer: check --endpoints and the network.",
             named(&far)
         )
     }))
+}
+
+/// The port of a process that has ended refuses connections. One that hangs keeps its port, so a second start would fail.
+fn may_hang(answers: &[Answer]) -> Option<String> {
+    let (at, _) = answers.iter().find(|(_, it)| it.as_ref().is_err_and(|why| why == TIMED_OUT))?;
+    Some(format!("{at} times out, so its process may hang. If it still runs, kill it first."))
 }
 
 /// Lists can differ on purpose, as behind NAT. So this only speaks of the list and the address of a replica that does not get in.

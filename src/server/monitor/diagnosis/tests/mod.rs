@@ -87,6 +87,17 @@ pub(crate) fn cluster(words: &str) -> Vec<Answer> {
 }
 
 #[test]
+fn a_replica_that_times_out_may_have_to_be_killed_first() {
+    let hint =
+        "127.0.0.1:7001 times out, so its process may hang. If it still runs, kill it first.";
+    for (words, has_hint) in [("down ok ok", true), ("down", true), ("far ok ok", false)] {
+        let mut answers = cluster(words);
+        answers[0].1 = Err(super::TIMED_OUT.to_owned());
+        assert_eq!(verdict(&answers).ends_with(hint), has_hint, "{words}");
+    }
+}
+
+#[test]
 fn each_situation_is_told_with_what_works_and_what_to_do() {
     for (words, expected) in [
         ("ok ok ok", "All 3 replicas serve. Calls go on if one of them fails."),
