@@ -14,7 +14,7 @@ use super::finish::Ending;
 use super::leases::{Asked, Unkept};
 use super::pace::Pace;
 use super::panics::Place;
-use super::patience::Turns;
+use super::patience::{Returns, Turns};
 use super::results::Committer;
 use super::saver::Stop;
 use super::tracebacks::Tracebacks;
@@ -31,6 +31,7 @@ pub(super) type Attempts = JoinSet<Option<(Job, Asked)>>;
 pub(super) struct Shared {
     pub(super) pace: Pace,
     pub(super) turns: Turns,
+    pub(super) returns: Returns,
     pub(super) cancellations: Cancellations,
     pub(super) committer: Committer,
     pub(super) tracebacks: Tracebacks,

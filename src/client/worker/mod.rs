@@ -342,6 +342,7 @@ impl Worker {
             pace: Pace::new(&self.queues, self.max_backoff),
             tracebacks: tracebacks::Tracebacks::default(),
             turns: patience::Turns::default(),
+            returns: patience::Returns::default(),
             cancellations: Cancellations::new(&self.client),
             is_stopping: AtomicBool::new(false),
             is_wary: AtomicBool::new(false),

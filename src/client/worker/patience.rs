@@ -5,6 +5,8 @@ use std::time::{Duration, Instant, SystemTime};
 
 use crate::client::{Job, Release};
 
+/// `ftqueue status` counts the jobs whose error begins with this.
+pub(super) const OTHER_CODE: &str = "waits for a worker with other code";
 /// How long a job waits for a worker that fits, or for space in its children's queue.
 const PATIENCE: Duration = Duration::from_secs(86_400);
 /// From this age on, offers are as far apart as they get.
@@ -15,6 +17,9 @@ const LONGEST_FOR_SPACE: Duration = Duration::from_secs(10);
 /// Refused parents take at most one part in so many of a worker's time.
 const PARTS: u32 = 5;
 const LONGEST_FOR_TURN: Duration = Duration::from_secs(300);
+/// The gap between the returns of jobs that a worker could not run, and the longest delay that this causes.
+const SPACING: Duration = Duration::from_millis(10);
+const LONGEST_SPREAD: Duration = Duration::from_secs(600);
 
 /// When a worker's latest refused parent left, and when it returns.
 ///
@@ -31,6 +36,23 @@ impl Turns {
         let delay = LONGEST_FOR_TURN.min(returns.saturating_duration_since(now) + PARTS * cost);
         *latest = Some((now, now + delay));
         delay
+    }
+}
+
+/// When the latest job returns that this worker could not run.
+///
+/// Such jobs keep their places. If a backlog of them returned at once, the worker would never get past it.
+#[derive(Default)]
+pub(super) struct Returns(Mutex<Option<Instant>>);
+
+impl Returns {
+    /// Lengthens the delay of such a job, if there are many.
+    pub(super) fn spread(&self, delay: Duration) -> Duration {
+        let mut latest = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let now = Instant::now();
+        let ahead = latest.unwrap_or(now).saturating_duration_since(now) + SPACING;
+        *latest = Some(now + ahead.min(LONGEST_SPREAD));
+        delay.max(ahead.min(LONGEST_SPREAD))
     }
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::attempt::Attempt;
+use super::patience::OTHER_CODE;
 use super::{PAUSE, Trouble, Worker};
 use crate::client::{Item, Job, Release};
 use crate::model::operation::work::limits::{MAX_AHEAD, MAX_ERROR};
@@ -22,6 +23,9 @@ impl Worker {
             .then(|| Item { attempts: 1, ..job.item.clone() });
         let item = first.as_ref().unwrap_or(job);
         let (traceback, mut release) = (traceback_of(&release), within_limit(release));
+        if release.not_begun || release.untried && release.error.starts_with(OTHER_CODE) {
+            release.delay = release.delay.map(|delay| attempt.shared.returns.spread(delay));
+        }
         let why = release.summary.as_ref().unwrap_or(&release.error);
         if !release.untried {
             let is_at_limit = |most| (1..=item.attempts).contains(&most);

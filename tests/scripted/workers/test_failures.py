@@ -3,7 +3,8 @@
 import re
 import time
 
-from bench import DAY
+import ftqueue
+from bench import DAY, only
 
 
 def test_a_healthy_job_does_not_wait_for_100_that_fail(bench):
@@ -13,6 +14,21 @@ def test_a_healthy_job_does_not_wait_for_100_that_fail(bench):
     # With pauses, this takes a quarter of an hour.
     bench.until("all have run", lambda: healthy in bench.done() and set(failing) <= set(bench.begun()))
     assert "keep failing" not in bench.log()
+
+
+@only("python", "supervisor", "typescript", "go", "rust")
+def test_a_backlog_of_an_unknown_task_returns_too_slowly_to_hold_up_a_healthy_job(bench):
+    def count_deliveries():
+        bench.client.push("probe", [ftqueue.NewItem("")])
+        return bench.client.receive("probe", lease=600)[0].lease
+
+    bench.send("unknown", 6000)
+    [healthy] = bench.send("sleep")
+    before, start = count_deliveries(), time.monotonic()
+    bench.start()
+    bench.until("the healthy job is done", lambda: bench.done() == [healthy])
+    returns = count_deliveries() - before - 6002
+    assert 0 <= returns <= 100 * (time.monotonic() - start) + 200
 
 
 def test_max_backoff_slows_down_and_says_so(bench):

@@ -398,6 +398,7 @@ export class Worker {
         hangsAgain && isFault(error) ? new Reject("it hung twice", { cause: error }) : error,
         this.app.logger,
       );
+      if (release?.untried && release.delay && !release.snooze) release.delay = this.#pace.spread(Number(release.delay));
       // Otherwise this worker's last Receive would get the job again.
       if (this.#isDraining) await within(WAIT, this.#receiving);
       if (release) await this.#settler.release([attempt], release);

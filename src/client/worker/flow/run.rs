@@ -13,7 +13,7 @@ use super::code;
 use super::log::{Call, Entry, Log, Unfit, changed};
 use crate::client::worker::attempt::Attempt;
 use crate::client::worker::finish::Ending;
-use crate::client::worker::patience::{next_offer, next_try_for_space};
+use crate::client::worker::patience::{OTHER_CODE, next_offer, next_try_for_space};
 use crate::client::worker::saver::{Saver, Stop, Wait, is_for_flows};
 use crate::client::{CallError, Commit, Job, Release, Results, Worker};
 use crate::net::proto::SaveRequest;
@@ -21,8 +21,6 @@ use crate::net::proto::SaveRequest;
 /// The error by which a call ends the function in order to wait.
 const WAITS: &str = "the job waits, and will run again";
 const CAUGHT: &str = "the function caught the wait: pass the errors of spawn, join, fold, wait_for and sleep on with `?`";
-/// `ftqueue status` counts the jobs whose error begins with this.
-pub(super) const OTHER_CODE: &str = "waits for a worker with other code";
 
 pub(super) struct Run {
     pub(super) saver: Arc<Saver>,

@@ -8,8 +8,8 @@ use serde_json::Value;
 
 use super::Flow;
 use super::log::timeout_of;
-use super::run::{OTHER_CODE, Turn};
-use crate::client::worker::patience::next_offer_of_signal;
+use super::run::Turn;
+use crate::client::worker::patience::{OTHER_CODE, next_offer_of_signal};
 use crate::client::worker::saver::Wait;
 use crate::client::{Release, Signal, Trouble};
 use crate::net::proto::SaveRequest;
