@@ -126,13 +126,14 @@ func (w *Worker) succeed(job *Job) error {
 }
 
 // skipsOwnKey takes the ids that the job's follow-ups have got.
+// skipsOwnKey is false for a debounced follow-up, which gives way to a later send.
 func (j *Job) skipsOwnKey(ids []uint64) bool {
 	for _, batch := range j.followUps.batches {
 		for _, item := range batch.Items {
 			if batch.Topic != "" || len(ids) == 0 {
 				break
 			}
-			if ids[0] == 0 && batch.Queue == j.Queue && item.Key == j.Key {
+			if ids[0] == 0 && batch.Queue == j.Queue && item.Key == j.Key && !item.Replace {
 				return true
 			}
 			ids = ids[1:]

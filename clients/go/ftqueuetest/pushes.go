@@ -39,7 +39,7 @@ func (f *Fake) push(batches []api.Batch, acks []*job, parent *job) (*api.CommitR
 	response, plans, byQueue := new(api.CommitResponse), slices.Concat(pushed, copies), map[string][]*plan{}
 	for _, p := range plans {
 		if p.Key != "" {
-			f.askKey(p, byQueue[p.Queue])
+			f.askKey(p, byQueue[p.Queue], acks...)
 		}
 		byQueue[p.Queue] = append(byQueue[p.Queue], p)
 		if p.isLossy && !p.isSkipped && f.overflows(byQueue[p.Queue], acks) {
@@ -140,7 +140,7 @@ func (q *queue) keeps(j *job, now time.Time) bool {
 	})
 }
 
-func (f *Fake) askKey(p *plan, before []*plan) {
+func (f *Fake) askKey(p *plan, before []*plan, acks ...*job) {
 	q := cmp.Or(f.queues[p.Queue], newQueue(p.Queue, f.now))
 	earlier := filter(before, func(o *plan) bool { return !o.isSkipped && o.hasKey(p.Key, p.KeyScope) })
 	same := filter(q.jobs, func(o *job) bool { return o.hasKey(p.Key, p.KeyScope) && o.State != api.StateDead })
@@ -150,6 +150,8 @@ func (f *Fake) askKey(p *plan, before []*plan) {
 	yields := func(replace bool) bool { return p.Replace && replace }
 	isHeld := *q.Policy.KeepKeys > 0 && slices.ContainsFunc(same, func(o *job) bool { return !yields(o.Replace) })
 	switch {
+	case p.isStale(filter(same, p.replaces), acks):
+		p.isSkipped = true
 	case p.Replace && (slices.ContainsFunc(waiting, func(o *job) bool { return o.Replace }) || (earlier != nil && earlier[0].Replace)):
 		p.replaced = filter(waiting, p.replaces)
 		for _, o := range earlier {
@@ -160,6 +162,14 @@ func (f *Fake) askKey(p *plan, before []*plan) {
 	case *q.Policy.KeyWindow == 0:
 		p.isSkipped = waiting != nil || isHeld || (!p.Replace && slices.ContainsFunc(same, (*job).waitsForSignal))
 	}
+}
+
+// isStale is true for the follow-up of a version after which a later one was pushed.
+func (j *job) isStale(versions, acks []*job) bool {
+	own := filter(versions, func(o *job) bool { return o.KeyScope == j.KeyScope && slices.Contains(acks, o) })
+	return j.Topic == "" && own != nil && !slices.ContainsFunc(own, func(old *job) bool {
+		return !old.isOutdated && !slices.ContainsFunc(versions, func(o *job) bool { return o.ID > old.ID })
+	})
 }
 
 func (j *job) replaces(old *job) bool {

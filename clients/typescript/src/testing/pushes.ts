@@ -39,7 +39,7 @@ export class Pushes {
     let dropped = 0;
     for (const [queue, own] of Map.groupBy(plans, (plan) => plan.queue)) {
       for (const [at, plan] of own.entries()) {
-        if (plan.job.item.key) this.#askKey(plan, own.slice(0, at));
+        if (plan.job.item.key) this.#askKey(plan, own.slice(0, at), acks);
         if (!plan.isLossy || plan.isSkipped || !this.#overflows(queue, own.slice(0, at + 1), acks)) continue;
         plan.isSkipped = true;
         dropped++;
@@ -89,7 +89,7 @@ export class Pushes {
     });
   }
 
-  #askKey(plan: Plan, before: Plan[]): void {
+  #askKey(plan: Plan, before: Plan[], acks: Stored[] = []): void {
     const { item } = plan.job;
     const queue = this.store.queues.get(plan.queue);
     const earlier = before.filter((it) => !it.isSkipped && hasKeyOf(item, it.job.item));
@@ -101,7 +101,9 @@ export class Pushes {
     const holds = (other: { replace: boolean }) => !(item.replace && other.replace);
     // A job that has saved holds its key as a running one does.
     const waiting = same.filter((it) => it.item.state === "STATE_READY" && !hasSaved(it));
-    if (item.replace && [...waiting, ...earlier.map(({ job }) => job)].some((it) => it.item.replace)) {
+    if (isStale(item, same, acks)) {
+      plan.isSkipped = true;
+    } else if (item.replace && [...waiting, ...earlier.map(({ job }) => job)].some((it) => it.item.replace)) {
       plan.replaced = waiting.filter((it) => replaces(item, it.item));
       for (const other of earlier) other.isSkipped = replaces(item, other.job.item);
     } else if (earlier.length || kept.some(holds)) {
@@ -147,6 +149,13 @@ export class Pushes {
     if (queue.policy.keyWindow) queue.keep(item, store.now + queue.policy.keyWindow);
     if (!name.startsWith("ftqueue.")) this.sent.push(item);
   }
+}
+
+/** Whether it is the follow-up of a version after which a later one was pushed. */
+function isStale(item: api.Item, same: Stored[], acks: Stored[]): boolean {
+  const versions = same.filter((it) => item.replace && it.item.replace && !item.topic);
+  const own = versions.filter((it) => acks.includes(it) && it.item.keyScope === item.keyScope);
+  return own.length > 0 && own.every((old) => old.isOutdated || versions.some((it) => it.item.id > old.item.id));
 }
 
 function hasKeyOf(item: api.Item, other: api.Item): boolean {

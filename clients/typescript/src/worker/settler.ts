@@ -129,8 +129,10 @@ export class Settler {
 
   #checkOwnKey(attempt: Attempt, { ids }: CommitResponse): void {
     const { item, followUps } = attempt;
-    const sent = followUps.batches.flatMap(({ queue, items = [] }) => (queue ? items.map(({ key }) => ({ queue, key })) : []));
-    if (this.#hasToldOfKey || !sent.some(({ queue, key }, at) => !ids[at] && queue === item.queue && key === item.key)) return;
+    const sent = followUps.batches.flatMap(({ queue, items = [] }) => (queue ? items.map((it) => ({ ...it, queue })) : []));
+    // A debounced follow-up gives way to a later send.
+    const skipped = sent.filter((it, at) => !ids[at] && !it.replace);
+    if (this.#hasToldOfKey || !skipped.some(({ queue, key }) => queue === item.queue && key === item.key)) return;
     this.#hasToldOfKey = true;
     this.app.logger.warn(oneLine(`${attempt}: ${OWN_KEY}`));
   }

@@ -413,6 +413,11 @@ impl Model {
                 batches[*of].0 == name && key_of(&it.options()).is_some_and(|its| meet(its, key))
             };
             let both_replace = |it: &ItemOptions| it.replace.and(new.replace).is_some();
+            let acked = |queue| holders.iter().filter(move |it| it.0 == queue).map(|it| it.1);
+            if line.is_some_and(|(id, line)| line.is_stale_follow_up(acked(id), &new)) {
+                self.hit("stale_follow_up", true);
+                continue;
+            }
             if line.is_some_and(|(_, line)| line.skips(&new))
                 || stored.iter().any(|it| is_rival(it) && !both_replace(&it.1.options()))
             {

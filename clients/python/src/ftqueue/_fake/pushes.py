@@ -76,7 +76,7 @@ class Pushes:
             own = [plan for plan in plans if plan.queue == name]
             for at, plan in enumerate(own):
                 if plan.entry.item.key:
-                    self._ask_key(plan, own[:at])
+                    self._ask_key(plan, own[:at], acks)
                 if plan.is_lossy and plan.is_stored and self._overflows(own[: at + 1], acks):
                     plan.is_stored, dropped = False, dropped + 1
             if self._overflows(own, acks):
@@ -96,14 +96,16 @@ class Pushes:
             self._add(plan)
         return dropped
 
-    def _ask_key(self, plan: _Plan, before: list[_Plan]) -> None:
+    def _ask_key(self, plan: _Plan, before: list[_Plan], acks: Collection[Entry]) -> None:
         item, queue = plan.entry.item, self._store.queues.get(plan.queue)
         earlier = [it for it in before if it.is_stored and it.entry.item.key == item.key]
         earlier = [it for it in earlier if share_key(it.entry.item.key_scope, item.key_scope)]
         same = [it for it in self._store.with_key(plan.queue, item.key, item.key_scope) if it.status != "dead"]
         # A job that has saved holds its key as a running one does.
         waiting = [it for it in same if it.status == "waiting" and not it.has_begun_flow]
-        if item.replace and any(it.item.replace for it in [*waiting, *(it.entry for it in earlier)]):
+        if _is_stale(item, same, acks):
+            plan.is_stored = False
+        elif item.replace and any(it.item.replace for it in [*waiting, *(it.entry for it in earlier)]):
             plan.replaced = [it for it in waiting if _replaces(item, it.item)]
             for other in earlier:
                 other.is_stored = not _replaces(item, other.entry.item)
@@ -159,6 +161,14 @@ class Pushes:
         for letter in store.with_key(target, item.key, item.key_scope) if target else ():
             if letter.item.source.queue == name and letter.status != "leased" and _replaces(item, letter.item):
                 store.remove(letter)
+
+
+def _is_stale(new: pb.Item, same: list[Entry], acks: Collection[Entry]) -> bool:
+    """Whether it is the follow-up of a version after which a later one was pushed."""
+    versions = [it for it in same if new.replace and it.item.replace and not new.topic]
+    own = [it for it in versions if it in acks and it.item.key_scope == new.key_scope]
+    last = max(own, key=lambda it: it.item.id, default=None)
+    return last is not None and (last.is_outdated or any(it.item.id > last.item.id for it in versions))
 
 
 def _replaces(new: pb.Item, old: pb.Item) -> bool:

@@ -226,8 +226,9 @@ class Settler:
             ids = await self.persist(commit, for_space=patience, even_in_queue=bool(job._siblings))
         finally:
             self.waiting.pop(job.item.lease, None)
-        keys = [(queue, item.key) for queue, items in job.follow_ups.items() for item in items]
-        skipped = {key for key, id in zip(keys, ids, strict=False) if id is None}
+        sent = [(queue, item) for queue, items in job.follow_ups.items() for item in items]
+        # A debounced follow-up gives way to a later send.
+        skipped = {(queue, it.key) for (queue, it), id in zip(sent, ids, strict=False) if id is None and not it.replace}
         if job.item.key and (job.item.queue, job.item.key) in skipped and not self._has_told_of_key:
             self._has_told_of_key = True
             log.warning("%r: %s", job, _OWN_KEY)

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use twox_hash::XxHash3_64;
 
+use super::store::Acked;
 use super::versions::Version;
 use crate::core::jobs::queue::admission::arrivals::Leeway;
 use crate::core::jobs::queue::items::details::Details;
@@ -96,13 +97,14 @@ impl Queues {
     pub(super) fn judge_keys<'a>(
         &self,
         targets: impl Iterator<Item = Target<'a>>,
+        acks: &[Acked],
     ) -> Vec<NewBatch<'a>> {
         let batch = |target: Target<'a>| {
             let queue = self.find(target.name);
             NewBatch {
                 target,
                 queue,
-                items: target.pushed.iter().map(|it| self.judge(queue, it)).collect(),
+                items: target.pushed.iter().map(|it| self.judge(queue, it, acks)).collect(),
             }
         };
         let mut batches: Vec<_> = targets.map(batch).collect();
@@ -113,13 +115,20 @@ impl Queues {
     }
 
     /// Judges one item against its queue.
-    fn judge<'a>(&self, queue: Option<QueueId>, pushed: &'a Content) -> NewItem<'a> {
+    fn judge<'a>(
+        &self,
+        queue: Option<QueueId>,
+        pushed: &'a Content,
+        acks: &[Acked],
+    ) -> NewItem<'a> {
         let options = Details::of(pushed).map(|(details, due)| (Box::new(details), due));
         let mut item = NewItem { pushed, options, version: None, verdict: Verdict::Stored };
         if let Some((key, true)) = item.key().filter(|_| self.level >= Level::SNOOZE) {
             item.version = Some(Version { key, topic: pushed.options().topic });
         }
-        if let Some((key, replaces)) = item.key()
+        if queue.zip(item.version.as_ref()).is_some_and(|(id, new)| self.is_stale(id, new, acks)) {
+            item.verdict = Verdict::Skipped;
+        } else if let Some((key, replaces)) = item.key()
             && let Some(queue) = queue.and_then(|id| self.queues.get(&id))
             && queue.is_taken(&key, replaces)
         {

@@ -10,6 +10,7 @@ use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::flows::{Fate, Shift};
 use crate::core::jobs::queue::items::keys::Kept;
+use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::job_event::EventKind;
@@ -35,9 +36,12 @@ impl Planned<'_> {
 
 /// A job that a call is about to ack.
 pub(super) struct Acked {
-    queue: QueueId,
+    pub(super) queue: QueueId,
+    pub(super) id: u64,
     freed: Size,
     pub(super) parent: Option<Link>,
+    /// Its key, if it has `replace`.
+    pub(super) version: Option<Key>,
 }
 
 /// A call that has passed all checks.
@@ -94,7 +98,7 @@ impl Queues {
     ) -> Result<Plan<'a>, Rejection> {
         let mut leaving =
             Vec::from_iter(acks.iter().map(|it| (it.queue, Load { items: 1, size: it.freed })));
-        let batches = self.judge_keys(targets);
+        let batches = self.judge_keys(targets, acks);
         // A pushed item and a published one can replace the same one.
         let mut seen = BTreeSet::new();
         let replaced: Vec<_> =
@@ -195,8 +199,10 @@ impl Queues {
             }
             Ok(Acked {
                 queue: job.queue,
+                id: job.id,
                 freed: queue.freed_by_ack(&record),
                 parent: record.parent(),
+                version: record.replaces().then(|| record.scoped_key()).flatten(),
             })
         };
         (0..).zip(acks).map(plan).collect()

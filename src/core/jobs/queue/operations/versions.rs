@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use super::store::Acked;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::flows::Fate;
 use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState, Stop};
@@ -103,6 +104,18 @@ impl StoredQueue {
 }
 
 impl Queues {
+    /// Whether a version is the follow-up of an earlier one, after which a later one was pushed. It would replace that newer data.
+    pub(super) fn is_stale(&self, id: QueueId, new: &Version, acks: &[Acked]) -> bool {
+        let is_own = |it: &&Acked| it.queue == id && it.version.as_ref() == Some(&new.key);
+        let own = acks.iter().filter(is_own).map(|it| it.id).max();
+        let Some((own, queue)) = own.zip(self.queues.get(&id)) else { return false };
+        // A parent is never marked as outdated.
+        let has_later = |hold| queue.versions_before(new, hold).any(|it| it > own);
+        self.level >= Level::SIGNALS
+            && new.topic.is_none()
+            && (queue.is_outdated(own) || has_later(Hold::Waits) || has_later(Hold::Runs))
+    }
+
     /// A version is about to be stored. Earlier ones are removed, or marked if they are leased. A look for later versions at the
     /// end of the attempt would not do: those can be done and gone by then.
     pub(super) fn outdate(&mut self, id: QueueId, new: &Version) {

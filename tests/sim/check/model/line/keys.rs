@@ -174,6 +174,24 @@ impl Line {
         any_runs
     }
 
+    /// Whether a follow-up of these jobs is skipped, because a later version came while they ran.
+    pub(crate) fn is_stale_follow_up(
+        &self,
+        acked: impl Iterator<Item = u64>,
+        new: &ItemOptions,
+    ) -> bool {
+        let is_own = |id: &u64| {
+            let old = self.items[id].options();
+            old.replace.and(new.replace).is_some() && key_of(&old) == key_of(new)
+        };
+        let Some(own) = acked.filter(is_own).max() else { return false };
+        let mut live =
+            [false, true].into_iter().flat_map(|runs| self.versions(new, Some(runs), None));
+        self.level >= Level::SIGNALS
+            && new.topic.is_none()
+            && (self.items[&own].is_outdated || live.any(|id| id > own))
+    }
+
     pub(super) fn remove_outdated(&mut self, id: u64) -> bool {
         self.items[&id].is_outdated && self.replace(id)
     }

@@ -39,6 +39,27 @@ fn an_earlier_version_is_gone_after_its_attempt_or_its_window() {
 }
 
 #[test]
+fn the_follow_up_of_an_outdated_version_does_not_replace_the_later_one() {
+    // Job 1 runs, and has a follow-up in each queue. Job 2 can be a later version.
+    for (level, is_outdated, left) in
+        [(Level::SIGNALS, true, 2), (Level::SIGNALS, false, 2), (Level::SNOOZE, true, 3)]
+    {
+        let mut queues = at(level);
+        push_with(&mut queues, "q", &[version("")]);
+        let acks = vec![receive(&mut queues, "q", 1, None)[0].lease];
+        if is_outdated {
+            push_with(&mut queues, "q", &[version("")]);
+        }
+        let items = vec![Content::with_options(1, &version(""), Vec::new(), b"")];
+        let pushes = ["q", "other"].map(|it| Batch { queue: it.into(), items: items.clone() });
+        let mut queues = again(&queues);
+        call(&mut queues, JobOp::Commit { acks, pushes: pushes.into() }).unwrap();
+        assert_eq!(ids_of(&listed(&mut queues, "q")), [left], "{level:?} {is_outdated}");
+        assert_eq!(ids_of(&listed(&mut queues, "other")), [1]);
+    }
+}
+
+#[test]
 fn a_publisher_replaces_only_the_items_of_its_topic() {
     for (level, left) in [(Level::RATES, &[1, 5][..]), (Level::SNOOZE, &[1, 2, 5, 6])] {
         let mut queues = at(level);
