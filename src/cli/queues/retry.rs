@@ -158,7 +158,7 @@ async fn retry_chosen(mut bulk: Bulk<'_>, arguments: &RetryArguments) -> io::Res
             .run(
                 &named,
                 named.ids().len() as u64,
-                "a job that is ready, leased or finished stays as it is",
+                "a job stays as it is if it is ready, leased or finished, or waits for another job",
             )
             .await;
     }

@@ -197,6 +197,8 @@ fn signals_and_failure_handlers_are_those_of_the_model_beside_all_other_features
         "whole_slot_given_back",
         "handler_of_cancel",
         "handler_after_stop",
+        "behind_stop",
+        "stale_follow_up",
         "behind_flow",
         "behind_handler",
         "behind_key",

@@ -12,7 +12,7 @@ impl StoredQueue {
         of_record.or_else(|| self.ready.plain_runs().get(id).map(|_| (State::Ready, 0)))
     }
 
-    /// A dead item gets ready. Its attempts count from 0 again, and it no longer expires.
+    /// A dead item gets ready, once it has stopped. Its attempts count from 0 again, and it no longer expires.
     pub(in crate::core::jobs::queue) fn retry(&mut self, id: u64) -> bool {
         let is_dead = matches!(self.state_of(id), Some((State::Dead, _)))
             && self.stop_of(id) != Some(Stop::Outdated);
@@ -20,11 +20,14 @@ impl StoredQueue {
             work.change(&mut self.ready, id, |record| {
                 record.attempts = 0;
                 record.clear_debt();
+                record.hold_behind_stop();
                 if let Some(details) = &mut record.details {
                     (details.expires, details.has_expired) = (None, false);
                 }
             });
-            work.join(&mut self.ready, id, false);
+            if work.records.get(id).is_some_and(|it| it.state() == State::Dead) {
+                work.join(&mut self.ready, id, false);
+            }
         }
         is_dead
     }
@@ -62,7 +65,7 @@ impl StoredQueue {
         is_clean && self.retry(id)
     }
 
-    /// A delayed item gets ready, as if its time had come. A wait for children, a signal, an earlier flow or a handler has no such time, but a sleep has.
+    /// A delayed item gets ready, as if its time had come. A wait for children, a signal, an earlier flow, a handler or a stop has no such time, but a sleep has.
     pub(in crate::core::jobs::queue) fn end_delay(&mut self, id: u64) -> bool {
         let Some(record) = self.record(id).filter(|it| it.state() == State::Delayed) else {
             return false;

@@ -19,8 +19,14 @@ struct Unsettled {
     letters: Table<u64>,
     /// Those that are stopping, by tick.
     stopping: Table<(u64, u64)>,
-    /// How many of those a worker may still run. A parent usually only waits for its children.
+    /// How many cancelled jobs a worker may still run. It includes those that were retried since.
     running: u64,
+}
+
+impl Unsettled {
+    fn is_empty(&self) -> bool {
+        self.letters.is_empty() && self.stopping.is_empty() && self.running == 0
+    }
 }
 
 impl Dead {
@@ -32,12 +38,10 @@ impl Dead {
         &mut self,
         tick: u64,
         id: u64,
-        [waits, is_stopping, runs]: [bool; 3],
+        [waits, is_stopping]: [bool; 2],
     ) -> bool {
         if is_stopping {
-            let unsettled = self.unsettled.get_or_insert_default();
-            unsettled.stopping.insert(&(tick, id), &());
-            unsettled.running += u64::from(runs);
+            self.unsettled.get_or_insert_default().stopping.insert(&(tick, id), &());
         }
         if waits {
             self.unsettled.get_or_insert_default().letters.insert(&id, &());
@@ -48,12 +52,11 @@ impl Dead {
         }
     }
 
-    pub(in crate::core::jobs::queue) fn remove(&mut self, tick: u64, id: u64, ran: bool) -> bool {
+    pub(in crate::core::jobs::queue) fn remove(&mut self, tick: u64, id: u64) -> bool {
         self.unsettled.take_if(|it| {
-            it.running -= u64::from(ran);
             it.letters.remove(&id);
             it.stopping.remove(&(tick, id));
-            it.letters.is_empty() && it.stopping.is_empty()
+            it.is_empty()
         });
         match tick {
             0 => self.undated.remove(&id),
@@ -74,6 +77,15 @@ impl Dead {
     /// How many were cancelled, and may still run.
     pub(super) fn running(&self) -> u64 {
         self.unsettled.as_ref().map_or(0, |it| it.running)
+    }
+
+    /// A job changes. It was among those before, and is so now, or not.
+    pub(super) fn shift_running(&mut self, [ran, runs]: [bool; 2]) {
+        if ran != runs {
+            let unsettled = self.unsettled.get_or_insert_default();
+            unsettled.running = unsettled.running + u64::from(runs) - u64::from(ran);
+            self.unsettled.take_if(|it| it.is_empty());
+        }
     }
 
     /// The tick and the id of the item that died first.

@@ -26,6 +26,8 @@ pub(in crate::core::jobs::queue) enum Error {
     BehindKey,
     /// The same for a retried job. It had this id when it died, and a dead letter gets another one.
     BehindHandler(u64),
+    /// The same for a job that was retried while it was stopping.
+    BehindStop,
     /// A dead failure handler whose job runs again. It has what was told of its last attempt, which can be nothing.
     Outdated(Arc<str>),
 }
@@ -85,7 +87,17 @@ impl Error {
 
     /// Whether it only says what its job waits for. No operator can end that wait, and the text goes with it.
     pub(in crate::core::jobs::queue) fn is_hold(&self) -> bool {
-        matches!(self, Self::BehindFlow | Self::BehindKey | Self::BehindHandler(_))
+        matches!(
+            self,
+            Self::BehindFlow | Self::BehindKey | Self::BehindHandler(_) | Self::BehindStop
+        )
+    }
+
+    /// Its job gets ready. One that was cancelled still says so, as after any other retry.
+    pub(in crate::core::jobs::queue) fn end_hold(&mut self) {
+        if self.is_hold() {
+            *self = if *self == Self::BehindStop { Self::Cancelled } else { Self::None };
+        }
     }
 
     /// What it becomes when its item expires. That never takes more room.
@@ -111,6 +123,7 @@ impl Error {
             Self::BehindKey | Self::BehindHandler(_) => {
                 "waits for a failure handler to finish".into()
             }
+            Self::BehindStop => "waits for its cancelled attempt to stop".into(),
             Self::Outdated(error) if error.is_empty() => OUTDATED.into(),
             Self::Outdated(error) => format!("{OUTDATED}; last error: {error}").into(),
             Self::ExpiredAfterLease => expired_after(LEASE_ENDED),
@@ -155,6 +168,7 @@ impl Error {
             Self::Outdated(error) if error.is_empty() => 12,
             Self::Outdated(_) => OUTDATED_AFTER,
             Self::BehindKey => 14,
+            Self::BehindStop => 15,
         });
         if let Self::BehindHandler(id) = self {
             writer.u64(*id);
@@ -187,6 +201,7 @@ impl Error {
             12 => Self::Outdated("".into()),
             OUTDATED_AFTER if !rest.is_empty() => Self::Outdated(text()?),
             14 => Self::BehindKey,
+            15 => Self::BehindStop,
             _ => return Err(Malformed("an item's error is unknown")),
         })
     }

@@ -48,7 +48,6 @@ pub(in crate::core::jobs::queue) struct Position {
     /// Its last lease.
     lease: u64,
     has_notes: bool,
-    /// It is stopping, and is no parent.
     still_runs: bool,
     hold: Hold,
 }
@@ -67,7 +66,7 @@ impl Position {
             removal,
             lease,
             has_notes: record.has_notes(),
-            still_runs: record.stop_end().is_some() && record.children().is_none(),
+            still_runs: record.still_runs(),
             hold: Hold::of(record),
         }
     }
@@ -111,7 +110,7 @@ impl Indexes {
         }
         shift_entry(&mut self.noted, positions.map(|it| it?.noted()), &id);
         let is_in_line = record.group().is_none();
-        let [ran, runs] = positions.map(|it| it.is_some_and(|it| it.still_runs));
+        self.dead.shift_running(positions.map(|it| it.is_some_and(|it| it.still_runs)));
         match before.map(|before| (before.state, before.place)) {
             Some((ItemState::Ready { .. }, place)) if is_in_line => {
                 ready.leave(record.rank(), place)
@@ -121,7 +120,7 @@ impl Indexes {
                 self.leased.remove(&(until, id));
             }
             Some((ItemState::Delayed { until }, _)) => drop(self.delayed.remove(&(until, id))),
-            Some((ItemState::Dead { since, .. }, _)) => drop(self.dead.remove(since, id, ran)),
+            Some((ItemState::Dead { since, .. }, _)) => drop(self.dead.remove(since, id)),
             _ => {}
         }
         if record.has_options() {
@@ -138,7 +137,7 @@ impl Indexes {
             }
             Some((ItemState::Delayed { until }, _)) => self.delayed.insert(&(until, id), &()),
             Some((ItemState::Dead { since, waits, stop }, _)) => {
-                self.dead.insert(since, id, [waits, stop.is_some(), runs])
+                self.dead.insert(since, id, [waits, stop.is_some()])
             }
             _ => true,
         }

@@ -368,6 +368,7 @@ impl ItemRecord {
             Error::LeaseEnded(Streak::Zero) => digest.add(8),
             Error::BehindFlow => digest.add(9),
             Error::BehindKey => digest.add(12),
+            Error::BehindStop => digest.add(13),
             Error::BehindHandler(id) => [10, *id].into_iter().for_each(|word| digest.add(word)),
             Error::Outdated(error) => {
                 digest.add(11);

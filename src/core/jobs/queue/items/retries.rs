@@ -30,9 +30,9 @@ impl ItemRecord {
         if let Error::BehindHandler(died_as) = self.error { Some(died_as) } else { None }
     }
 
-    /// Whether it waits for a handler, its own or that of its key. A move would end that wait, and the order of its group.
-    pub(in crate::core::jobs::queue) fn awaits_handler(&self) -> bool {
-        matches!(self.error, Error::BehindHandler(_) | Error::BehindKey)
+    /// Whether it waits for its stop, its handler or that of its key. A move would end that wait, and the order of its group.
+    pub(in crate::core::jobs::queue) fn must_stay(&self) -> bool {
+        matches!(self.error, Error::BehindStop | Error::BehindHandler(_) | Error::BehindKey)
     }
 
     /// Whether it is the failure handler of a job that was never delivered. It then has nothing to undo.

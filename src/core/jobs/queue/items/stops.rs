@@ -1,9 +1,10 @@
-//! A cancelled job is dead at once, but its worker needs time to stop it. Its ordered group and its failure handler wait for that.
-//! Otherwise the job's last effect could follow theirs, as a charge after its refund. Meanwhile it also counts for `max_leased`.
+//! A cancelled job is dead at once, but its worker needs time to stop it. Its ordered group, its failure handler and its retry
+//! wait for that. Otherwise the job's last effect could follow theirs, as a charge after its refund. Meanwhile it also counts
+//! for `max_leased`.
 
 use super::error::Error;
 use super::item_record::{ItemRecord, ItemState, Stop, end_of};
-use super::ready_list::ReadyList;
+use super::ready_list::{NO_PLACE, ReadyList};
 use super::work_state::WorkState;
 use super::{Now, StoredQueue};
 use crate::model::operation::work::State;
@@ -13,10 +14,25 @@ use crate::model::types::Level;
 pub(super) const STOP_TIME: u32 = 10;
 
 impl ItemRecord {
-    /// The last tick of its stop, if it is stopping.
+    /// The last tick of its stop, if it is stopping. It can have been retried meanwhile.
     pub(in crate::core::jobs::queue) fn stop_end(&self) -> Option<u64> {
-        let ItemState::Dead { since, stop: Some(_), .. } = self.state else { return None };
-        Some(end_of(since, STOP_TIME))
+        match self.state {
+            ItemState::Dead { since, stop: Some(_), .. } => Some(end_of(since, STOP_TIME)),
+            ItemState::Delayed { until } if self.error == Error::BehindStop => Some(until),
+            _ => None,
+        }
+    }
+
+    /// Whether a worker may still run it, although it was cancelled. A parent usually only waits for its children.
+    pub(super) fn still_runs(&self) -> bool {
+        self.stop_end().is_some() && self.children().is_none()
+    }
+
+    /// It is retried, and waits for its stop if it still runs. Until then it keeps its place in a group, and so holds that.
+    pub(super) fn hold_behind_stop(&mut self) {
+        let Some(until) = self.stop_end().filter(|_| self.still_runs()) else { return };
+        (self.state, self.error) = (ItemState::Delayed { until }, Error::BehindStop);
+        self.place = if self.group().is_some() { self.place } else { NO_PLACE };
     }
 
     fn set_stop(&mut self, new: Option<Stop>) {
@@ -37,11 +53,16 @@ impl StoredQueue {
         self.with_work(|work, ready| work.change(ready, id, |record| record.set_stop(stop)));
     }
 
-    /// A worker acks or releases a job, so it no longer runs that. Gives whether a stop can end now, and then wakes its handler.
-    /// It cannot if the job has children, for which that worker does not speak.
+    /// A worker acks or releases a job, so it no longer runs that. That wakes its handler or its retry. Gives whether it is dead,
+    /// and its stop can end now. That cannot if the job has children, for which that worker does not speak.
     pub(in crate::core::jobs::queue) fn accept_late_report(&mut self, id: u64) -> bool {
-        let end = |_| self.record(id).filter(|it| it.children().is_none())?.stop_end();
-        let Some(until) = self.stop_of(id).and_then(end) else { return false };
+        let running = self.work().filter(|work| work.indexes.dead.running() > 0);
+        let running = running.and_then(|_| self.record(id)).filter(|it| it.still_runs());
+        let Some(until) = running.and_then(|it| it.stop_end()) else { return false };
+        if self.stop_of(id).is_none() {
+            self.with_work(|work, ready| work.end_delay(ready, id));
+            return false;
+        }
         let waits = |handler: &u64| {
             self.record(*handler).is_some_and(|it| it.state == ItemState::Delayed { until })
         };
@@ -70,9 +91,9 @@ impl WorkState {
         // The cancel of a flow reaches the children after their parent.
         let is_stopping = now.level >= Level::SIGNALS
             && self.records.get(id).is_some_and(|it| {
-                let is_leased = it.state() == State::Leased;
-                (is_leased || it.has_live_children()) && (waits || it.group().is_some())
-                    || is_leased && self.settings.max_leased > 0
+                it.state() == State::Leased
+                    || it.still_runs()
+                    || it.has_live_children() && (waits || it.group().is_some())
             });
         self.change(ready, id, |record| record.error = Error::Cancelled);
         self.bury_as(ready, id, now.clock, is_stopping.then_some(Stop::Plain));

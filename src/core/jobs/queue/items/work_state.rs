@@ -249,21 +249,21 @@ impl WorkState {
         let place = ready.place_at_end();
         self.change(ready, id, |record| {
             (record.state, record.place) = (ItemState::Ready { claimed }, place);
-            if record.error.is_hold() {
-                record.error = Error::None;
-            }
+            record.error.end_hold();
         });
     }
 
-    /// A delayed item gets ready: in its old place if it has kept that, or else at the end.
+    /// A delayed item gets ready: in its old place if it has kept that, or else at the end. A retried one joins the end.
     pub(in crate::core::jobs::queue) fn end_delay(&mut self, ready: &mut ReadyList, id: u64) {
-        match self.records.get(id).is_some_and(|record| record.place == NO_PLACE) {
+        match self
+            .records
+            .get(id)
+            .is_some_and(|it| it.place == NO_PLACE || it.error == Error::BehindStop)
+        {
             true => self.join(ready, id, false),
             false => self.change(ready, id, |record| {
                 record.state = ItemState::Ready { claimed: false };
-                if record.error.is_hold() {
-                    record.error = Error::None;
-                }
+                record.error.end_hold();
             }),
         }
     }

@@ -38,7 +38,8 @@ impl StoredQueue {
         let since = |id| Some((self.waits_since(id, &work.records.value(id)?)?, id));
         let blocker = |id| groups.blocker_of(&work.records.group_of(id)?, limit);
         // A cancelled job holds its group only for some seconds.
-        let has_failed = |id: &u64| blocker(*id).is_none_or(|it| self.stop_of(it).is_none());
+        let has_failed =
+            |id: &u64| blocker(*id).and_then(|it| self.record(it)?.stop_end()).is_none();
         let behind = groups.behind_retries().take(BLOCKED).filter(has_failed);
         let (waits_since, id) = behind.filter_map(since).min()?;
         let name = work.records.group_of(id)?;
@@ -125,10 +126,11 @@ impl Queues {
     pub(crate) fn cancelled_in(&self, lease: u64) -> Option<&Name> {
         let (queue, id) = self.leases.get(lease)?;
         let queue = self.queues.get(&queue)?;
-        // The error stays through a retry, until the next attempt fails. A wait for the handler replaces it, and that worker
-        // must stop whatever its job died of.
+        // The error stays through a retry, until the next attempt fails. A wait for the stop or the handler replaces it, and that
+        // worker must stop whatever its job died of.
         let record = queue.record(id).filter(|record| !record.is_claimed_by(lease))?;
-        matches!(record.error, Error::Cancelled | Error::BehindHandler(_)).then_some(&queue.name)
+        matches!(record.error, Error::Cancelled | Error::BehindStop | Error::BehindHandler(_))
+            .then_some(&queue.name)
     }
 
     /// Whether a lease was given out, and no longer counts.

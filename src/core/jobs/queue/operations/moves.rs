@@ -177,7 +177,7 @@ impl Queues {
         let records = items.iter().filter(|item| !skipped.contains(item));
         let records = records.filter_map(|item| Some((*item, queue.any_record(*item)?)));
         let is_free = |it: &ItemRecord| {
-            !it.is_tied() && !it.awaits_handler() && self.may_arrive(it, to, is_trusted)
+            !it.is_tied() && !it.must_stay() && self.may_arrive(it, to, is_trusted)
         };
         let leaving: Vec<_> =
             records.filter(|(_, it)| can_move(it.state()) && is_free(it)).collect();

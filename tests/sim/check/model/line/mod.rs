@@ -533,9 +533,11 @@ impl Line {
             return false;
         }
         let item = self.item(id);
-        (item.attempts, item.place, item.expires, item.has_expired) = (0, 0, None, false);
-        item.stops_at = None;
-        self.make_ready(id);
+        (item.attempts, item.expires, item.has_expired) = (0, None, false);
+        if !self.hold_behind_stop(id) {
+            self.item(id).place = 0;
+            self.make_ready(id);
+        }
         self.drop_if_empty(&self.items[&id].group.clone());
         true
     }
@@ -568,8 +570,8 @@ impl Line {
                     return false;
                 }
                 let is_outdated = item.is_outdated && self.level >= Level::SIGNALS;
-                (item.error, item.ended) = (Some("cancelled".into()), 0);
                 self.begin_stop(id, clock);
+                (self.item(id).error, self.item(id).ended) = (Some("cancelled".into()), 0);
                 if is_outdated && !self.outlasts_replacement(id) {
                     return self.replace(id);
                 }
@@ -832,6 +834,9 @@ impl Line {
     }
 
     fn make_ready(&mut self, id: u64) {
+        if self.items[&id].awaits_stop() {
+            (self.item(id).error, self.item(id).place) = (Some("cancelled".into()), 0);
+        }
         self.item(id).error.take_if(|it| is_hold(it));
         if self.items[&id].must_wait() {
             return self.hold_for_children(id);
@@ -874,7 +879,9 @@ impl Line {
 
     fn can_lease_more(&self) -> bool {
         let runs = |it: &&Known| {
-            it.state == State::Leased || it.stops_at.is_some() && it.children().is_none()
+            it.state == State::Leased
+                || it.awaits_stop()
+                || it.stops_at.is_some() && it.children().is_none()
         };
         self.settings.max_leased == 0
             || self.items.values().filter(runs).count() < self.settings.max_leased as usize

@@ -61,8 +61,11 @@ impl Line {
 
     /// Those of these items that move at this time, in their new order: their old ids, and what they are afterwards.
     pub(crate) fn moved(&self, ids: &[u64], move_time: u64) -> Vec<(u64, Known)> {
-        let is_free =
-            |id: &u64| self.items.get(id).is_some_and(|it| !it.is_tied() && !it.awaits_handler());
+        let is_free = |id: &u64| {
+            self.items
+                .get(id)
+                .is_some_and(|it| !it.is_tied() && !it.awaits_handler() && !it.awaits_stop())
+        };
         let ids = Vec::from_iter(ids.iter().copied().filter(is_free));
         let holds_up = |id, it: &Known| {
             it.state == State::Leased

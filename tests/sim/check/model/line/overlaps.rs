@@ -8,10 +8,11 @@ use super::{Known, Line};
 
 const BEHIND_FLOW: &str = "waits for the earlier flow with its key and group";
 const BEHIND_HANDLER: &str = "waits for a failure handler to finish";
+const BEHIND_STOP: &str = "waits for its cancelled attempt to stop";
 const OUTDATED: &str = "outdated by the retry of its job";
 
 pub(super) fn is_hold(error: &str) -> bool {
-    [BEHIND_FLOW, BEHIND_HANDLER].contains(&error)
+    [BEHIND_FLOW, BEHIND_HANDLER, BEHIND_STOP].contains(&error)
 }
 
 impl Known {
@@ -41,6 +42,10 @@ impl Known {
         self.error.as_deref() == Some(BEHIND_HANDLER)
     }
 
+    pub(super) fn awaits_stop(&self) -> bool {
+        self.error.as_deref() == Some(BEHIND_STOP)
+    }
+
     /// The key whose new jobs wait for it.
     pub(super) fn held_key(&self) -> Option<&str> {
         let has_waited = self.flow.saved.as_ref().is_some_and(|it| it.has_waited);
@@ -58,12 +63,24 @@ impl Line {
     /// A job is about to be cancelled.
     pub(super) fn begin_stop(&mut self, id: u64, clock: u64) {
         let item = &self.items[&id];
-        let runs = item.state == State::Leased || item.live_children() > 0;
-        let is_limited = item.state == State::Leased && self.settings.max_leased > 0;
-        let is_awaited = item.group.is_some() || self.is_handled(id) || is_limited;
-        if self.level >= Level::SIGNALS && runs && is_awaited {
+        let runs = item.state == State::Leased || item.awaits_stop();
+        let is_awaited = item.live_children() > 0 && (item.group.is_some() || self.is_handled(id));
+        if self.level >= Level::SIGNALS && (runs || is_awaited) {
             self.item(id).stops_at = Some(clock + 11);
         }
+    }
+
+    /// A dead job is retried. Gives whether it waits for its stop.
+    pub(super) fn hold_behind_stop(&mut self, id: u64) -> bool {
+        let item = self.item(id);
+        let Some(tick) = item.stops_at.take().filter(|_| item.children().is_none()) else {
+            return false;
+        };
+        (item.state, item.tick, item.ends) = (State::Delayed, tick, None);
+        item.error = Some(BEHIND_STOP.into());
+        item.place = if item.group.is_some() { item.place } else { 0 };
+        self.seen.push("behind_stop");
+        true
     }
 
     fn is_handled(&self, id: u64) -> bool {
@@ -96,6 +113,9 @@ impl Line {
     /// An ack or a release names a lease that does not count.
     pub(crate) fn report_late(&mut self, lease: u64) {
         let found = self.items.iter().find(|(_, it)| it.lease == lease && it.children().is_none());
+        if let Some((&id, _)) = found.filter(|(_, it)| it.awaits_stop()) {
+            return self.make_ready(id);
+        }
         let Some((id, tick)) = found.and_then(|(id, it)| Some((*id, it.stops_at?))) else { return };
         let waits = |it: &u64| self.items[it].awaits_retry() && self.items[it].tick == tick;
         let handler = self.live_handlers(id).find(waits);
@@ -165,7 +185,8 @@ impl Line {
             self.with_key(key).into_iter().rev().filter(|id| self.items[id].holds_key(false));
         for id in Vec::from_iter(waiting.take(16)).into_iter().rev() {
             let job = &self.items[&id];
-            if job.error.as_deref().is_some_and(is_hold) && job.behind_handler().is_none() {
+            let is_own_wait = job.behind_handler().is_some() || job.awaits_stop();
+            if job.error.as_deref().is_some_and(is_hold) && !is_own_wait {
                 self.make_ready(id);
             }
             self.hold_behind_flow(id, clock);

@@ -96,6 +96,42 @@ fn the_group_and_the_handler_of_a_cancelled_job_wait_until_it_has_stopped() {
 }
 
 #[test]
+fn a_retry_waits_for_the_stop_and_holds_its_group_and_the_limit_meanwhile() {
+    let ends: [fn(&mut Queues); 3] = [
+        tick,
+        |it| assert_eq!(ack(it, 1), LOST),
+        |it| assert_eq!(release(it, 1, Released::Untried(0), ""), LOST),
+    ];
+    let (plain, grouped) = (Content::new(NOW, Vec::new(), b"1"), job(None));
+    // What is delivered during the stop, and after it.
+    let cases = [(&plain, 0, &[2][..], [1]), (&plain, 1, &[], [2]), (&grouped, 0, &[], [2])];
+    for (item, limit, during, after) in cases {
+        for (end, cancels) in ends.into_iter().zip([1, 1, 2]) {
+            let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+            let changes = SettingChanges { max_leased: Some(limit), ..Default::default() };
+            configure(&mut queues, "q", changes);
+            configure(&mut queues, "other", changes);
+            send(&mut queues, item.clone());
+            assert_eq!(delivered(&mut queues), [1]);
+            send(&mut queues, item.clone());
+            for _ in 0..cancels {
+                change(&mut queues, ItemAction::Cancel);
+                change(&mut queues, ItemAction::Retry);
+            }
+            (0..10).for_each(|_| tick(&mut queues));
+            assert_eq!(change_in(&mut queues, ("q", 1), ItemAction::RetryNow), 0);
+            assert_eq!(moved(&mut queues, ["q", "other"], &[1]), 0);
+            assert_eq!(delivered(&mut queues), during);
+            assert!(queues.cancelled_in(1).is_some(), "its worker must still stop it");
+            assert!(queues.named_queue("q").unwrap().1.blocked_group().is_none());
+            end(&mut queues);
+            assert_eq!(listed(&mut queues, "q")[0].last_error.as_deref(), Some("cancelled"));
+            assert_eq!(delivered(&mut queues), after);
+        }
+    }
+}
+
+#[test]
 fn a_retry_during_the_stop_comes_after_the_handler() {
     let mut queues = running(Level::HIGHEST, None);
     call(&mut queues, JobOp::Remove { queue: "q".into(), which: Which::Ids(vec![2]) }).unwrap();
