@@ -14,6 +14,8 @@ pub(super) struct Places {
     pub(super) all: Vec<DeadLetters>,
     /// Whether the caller may read the queue itself.
     pub(super) may_read: bool,
+    /// How many letters `select` has left out, because the caller may not retry them.
+    pub(super) barred: u64,
 }
 
 impl Places {
@@ -34,7 +36,7 @@ impl Places {
             caller.hint(&format!("the dead-letter queue {name} is left out: it is missing, you lack the permission `read`, or the replica is older than 0.5.0"));
         }
         let may_read = report.queue.and_then(|it| it.may).is_some_and(|it| it.read);
-        Ok(Self { all: report.dead_letters, may_read })
+        Ok(Self { all: report.dead_letters, may_read, barred: 0 })
     }
 
     /// Where a filter finds more than it does in the queue itself. Unless it `has_state`, it finds the letters in that queue anyway.
@@ -67,12 +69,12 @@ impl Places {
 
     /// The letters that match, and that the caller may retry. If there are `ids`, they have or had one of those in the queue.
     pub(super) async fn select(
-        &self,
+        &mut self,
         caller: &Caller,
         filter: &Filter,
         ids: &[u64],
     ) -> Result<Letters, CallError> {
-        let mut letters = Vec::new();
+        let (mut letters, mut barred) = (Vec::new(), 0);
         for (place, mut filter) in self.searches(filter) {
             let mut found = Vec::new();
             if ids.is_empty() || place.source_queue.is_empty() {
@@ -91,12 +93,14 @@ impl Places {
             if place.may_retry {
                 letters.push((place.queue.clone(), Selection::from_iter(found)));
             } else if !found.is_empty() {
+                barred += found.len() as u64;
                 caller.hint(&format!(
                     "{}: a retry needs `manage` and `work` there, and `push` on the source",
                     left_in(place, found.len() as u64)
                 ));
             }
         }
+        self.barred = barred;
         Ok(letters)
     }
 }

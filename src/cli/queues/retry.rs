@@ -21,7 +21,7 @@ A dead job gets the queue's full number of attempts again. One that dies again w
 waits until its failure handler has ended. A dead handler is then outdated, and stays dead.
 
 --failed retries what has failed, wherever it lies: dead jobs, dead letters, and the failed descendants of those jobs in any queue. It \
-revives no job that was cancelled or has expired. A filter narrows it down.
+revives no job that was cancelled or has expired. Ids or a filter narrow it down.
 
 Without --failed, ids or a filter, it takes all dead jobs in the queue, also cancelled and expired ones, but no dead letters. Otherwise \
 it also moves dead letters back: those of NAME, and those in NAME. They get new ids.
@@ -48,7 +48,7 @@ pub(crate) struct RetryArguments {
     ids: Vec<u64>,
 
     /// Retry what has failed, with dead letters and parts of flows, and no cancelled or expired job
-    #[arg(long, conflicts_with_all = ["ids", "cause", "state", "now", "with_children", "from_start"])]
+    #[arg(long, conflicts_with_all = ["cause", "state", "now", "with_children", "from_start"])]
     failed: bool,
 
     /// Also make delayed jobs ready at once
@@ -107,7 +107,8 @@ async fn retry_chosen(mut bulk: Bulk<'_>, arguments: &RetryArguments) -> io::Res
             tell(why);
             return Ok(Exit::Usage);
         }
-        return retry_failed::run(bulk, filter.for_items(states), consent.dry_run).await;
+        return retry_failed::run(bulk, (filter.for_items(states), named.ids()), consent.dry_run)
+            .await;
     }
     if with_children || from_start {
         let action = if from_start { FlowAction::Restart } else { FlowAction::Retry };
@@ -123,7 +124,7 @@ async fn retry_chosen(mut bulk: Bulk<'_>, arguments: &RetryArguments) -> io::Res
         {
             return Ok(Vec::new());
         }
-        let (places, wanted) =
+        let (mut places, wanted) =
             (Places::of(&bulk.caller, bulk.queue).await?, filter.for_items(&[Dead]));
         if places.may_read
             && named.ids().is_empty()

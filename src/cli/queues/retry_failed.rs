@@ -2,7 +2,7 @@
 
 use std::io;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::bulk::Bulk;
 use super::letters::{self, Places};
@@ -15,6 +15,8 @@ use crate::client::{CallError, Cause, Filter, FlowChange, ItemState, Selection};
 struct Found {
     jobs: Selection,
     parents: Selection,
+    /// How many dead letters the caller may not retry.
+    barred: u64,
 }
 
 fn failed(filter: Filter) -> Filter {
@@ -22,14 +24,26 @@ fn failed(filter: Filter) -> Filter {
 }
 
 /// Retries the failed jobs that match a filter of dead jobs, such dead letters, and the failed descendants of those jobs.
-pub(super) async fn run(mut bulk: Bulk<'_>, filter: Filter, is_dry: bool) -> io::Result<Exit> {
+/// If there are `ids`, which are in order, it takes only those.
+pub(super) async fn run(
+    mut bulk: Bulk<'_>,
+    (filter, ids): (Filter, &[u64]),
+    is_dry: bool,
+) -> io::Result<Exit> {
     // This changes nothing, so a signal may end the process.
-    let found = match find(&mut bulk, &failed(filter)).await {
+    let found = match find(&mut bulk, &failed(filter), ids).await {
         Ok(found) => found,
         Err(error) => return bulk.failed(0, &error).await,
     };
     let (caller, queue) = (&bulk.caller, bulk.queue);
     let count = found.jobs.ids().len() as u64 + letters::count(&bulk.letters);
+    let end = |text: &str, mut record: Value| {
+        if found.barred == 0 {
+            return caller.done(text, &record);
+        }
+        record["unreached"] = found.barred.into();
+        caller.done(text, &record).map(|_| Exit::Refused)
+    };
     if is_dry {
         let below =
             if found.parents.ids().is_empty() { "" } else { ", not counting their descendants" };
@@ -38,7 +52,7 @@ pub(super) async fn run(mut bulk: Bulk<'_>, filter: Filter, is_dry: bool) -> io:
             flows::counted(count, "failed job", "failed jobs"),
             named(queue)
         );
-        return caller.done(&text, &json!({ "found": count }));
+        return end(&text, json!({ "found": count }));
     }
     interruptible(async {
         // The descendants come first, or their parents would die of them again.
@@ -57,7 +71,7 @@ pub(super) async fn run(mut bulk: Bulk<'_>, filter: Filter, is_dry: bool) -> io:
             count => format!(" and {}", flows::counted(count, "descendant", "descendants")),
         };
         let record = json!({ "retried": retried, "descendants": below.descendants });
-        let exit = caller.done(&format!("retried {} of {}{and}", jobs(retried), named(queue)), &record)?;
+        let exit = end(&format!("retried {} of {}{and}", jobs(retried), named(queue)), record)?;
         if below.unreached + below.gone > 0 {
             caller.hint("some descendants were cancelled, expired, removed or out of your reach, so their parents can fail again: see --with-children and --from-start");
         }
@@ -70,13 +84,16 @@ pub(super) async fn run(mut bulk: Bulk<'_>, filter: Filter, is_dry: bool) -> io:
 }
 
 /// Also gives `bulk` its letters.
-async fn find(bulk: &mut Bulk<'_>, filter: &Filter) -> Result<Found, CallError> {
-    let places = Places::of(&bulk.caller, bulk.queue).await?;
-    bulk.letters = places.select(&bulk.caller, filter, &[]).await?;
+async fn find(bulk: &mut Bulk<'_>, filter: &Filter, ids: &[u64]) -> Result<Found, CallError> {
+    let mut places = Places::of(&bulk.caller, bulk.queue).await?;
+    bulk.letters = places.select(&bulk.caller, filter, ids).await?;
     let mut jobs = bulk.caller.client.select_jobs(bulk.queue, filter).await?;
+    if !ids.is_empty() {
+        jobs = ids.iter().copied().filter(|id| jobs.ids().binary_search(id).is_ok()).collect();
+    }
     let parents = flows::parents(bulk, filter.clone()).await?;
     let queue = bulk.caller.client.get_queue(bulk.queue).await?.answer;
     leave_out_cancelled(bulk, (&queue, filter), &mut jobs).await?;
     let parents = parents.into_iter().filter(|id| jobs.ids().binary_search(id).is_ok()).collect();
-    Ok(Found { jobs, parents })
+    Ok(Found { jobs, parents, barred: places.barred })
 }

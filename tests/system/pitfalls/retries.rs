@@ -27,6 +27,29 @@ async fn failed_retries_dead_jobs_and_dead_letters_and_nothing_else() {
 }
 
 #[tokio::test]
+async fn failed_with_ids_takes_only_those_that_have_failed() {
+    let cluster = with_all_deaths().await;
+    for (ids, ready) in [("4 3 2", json!(["letter"])), ("1 3", json!(["failed", "letter"]))] {
+        assert_eq!(
+            ok(&cluster, &words(&format!("retry q --failed {ids}"))),
+            "retried 1 job of q\n"
+        );
+        assert_eq!(bodies(&cluster, "q --state ready"), ready);
+    }
+}
+
+#[tokio::test]
+async fn a_schedule_that_does_not_run_says_why() {
+    let (cluster, _) = start().await;
+    quietly(&cluster, &["set full --create --max-items 1", "send full x", "send q x --key k"]);
+    ok(&cluster, &["schedule", "set", "full", "s", "@every 1s", "x"]);
+    ok(&cluster, &["schedule", "set", "q", "s", "@every 1s", "x", "--key", "k"]);
+    until("it is overdue", || said(&cluster, "schedule list").1.contains("s of full is overdue"));
+    let (_, err) = said(&cluster, "schedule list q");
+    assert!(err.contains("`ftqueue events q --key k`") && !err.contains("overdue"), "{err}");
+}
+
+#[tokio::test]
 async fn a_plain_retry_says_what_it_revives_and_what_it_leaves() {
     let cluster = with_all_deaths().await;
     let cures = [
