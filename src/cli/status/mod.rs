@@ -125,6 +125,7 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
             // Unless another replica knows better, the first finding takes this one for down.
             paragraphs.splice(..usize::from(told(&answers).next().is_none()), [obstacle]);
         }
+        paragraphs.extend(security::cannot_start(&answers));
         paragraphs.extend(queues::paragraphs(&queues));
         paragraphs.iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
         let table = if arguments.verbose { table::wide(&answers) } else { table::narrow(&answers) };

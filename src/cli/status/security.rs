@@ -6,7 +6,7 @@ use crate::model::text::shown;
 use crate::model::types::{ReplicaId, in_words};
 use crate::net::proto::Security;
 use crate::net::tls::NO_TLS;
-use crate::server::monitor::diagnosis::Answer;
+use crate::server::monitor::diagnosis::{Answer, told};
 
 const LEFT_OPEN: &str = "it runs without TLS, unlike the other replicas, and can be open to everybody: restart it with \
 --tls-cert, --tls-key and --callers";
@@ -19,6 +19,16 @@ pub(super) fn blame_replicas_without_tls(asked: &mut [Asked]) {
             failure.message = failure.message.replace(NO_TLS, LEFT_OPEN);
         }
     }
+}
+
+/// A paragraph, if a replica only serves because it still has what it read earlier.
+pub(super) fn cannot_start(answers: &[Answer]) -> Option<String> {
+    let broken = told(answers)
+        .filter(|it| it.security.as_ref().is_some_and(|it| !it.file_errors.is_empty()));
+    let ids: Vec<_> = broken.filter_map(|it| it.replica.try_into().ok().map(ReplicaId)).collect();
+    (!ids.is_empty()).then(|| {
+        format!("A changed file is not in force at {}. Correct the error below before a restart, which can fail.", in_words(&ids))
+    })
 }
 
 /// Lines for people. A cluster on loopback without TLS and callers has none, unless `verbose` asks for its key.

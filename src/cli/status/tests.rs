@@ -1,7 +1,7 @@
 //! What `status` shows of each replica.
 
-use super::{space, table};
-use crate::net::proto::Usage;
+use super::{security, space, table};
+use crate::net::proto::{Security, Usage};
 use crate::server::monitor::diagnosis::tests::cluster;
 
 #[test]
@@ -32,6 +32,16 @@ fn only_replicas_that_say_how_full_they_are_have_percentages() {
     let last_words = |line: &str| line.split_whitespace().skip(5).collect::<Vec<_>>().join(" ");
     let ends: Vec<_> = text.lines().map(last_words).collect();
     assert_eq!(ends, ["memory full disk full", "0", "0 25% ?", "0"], "{text}");
+}
+
+#[test]
+fn a_broken_file_warns_against_a_restart() {
+    let mut answers = cluster("ok ok ok");
+    answers[0].1.as_mut().unwrap().security = Some(Security::default());
+    assert_eq!(security::cannot_start(&answers), None);
+    let broken = Security { file_errors: vec!["callers.toml".into()], ..Security::default() };
+    answers[1].1.as_mut().unwrap().security = Some(broken);
+    assert!(security::cannot_start(&answers).unwrap().contains("at replica 1. Correct"));
 }
 
 #[test]
