@@ -199,7 +199,7 @@ impl Purged {
         });
         let several = self.span.filter(|(first, last)| last - first > ONE_PURGE).map(|(first, last)| {
             format!(
-                "this has all purges from {} to {}: if an earlier one was meant, add --purged-since",
+                "this has all removals from {} to {}, also those of `export --remove`: to leave out the earlier ones, add --purged-since",
                 utc(first),
                 utc(last)
             )
