@@ -19,12 +19,15 @@ use super::{Caller, named, names, print, queue_name, tell};
 use crate::cli::call::explain;
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
+use crate::cli::output::paste::quoted_visibly;
 use crate::client::{CallError, Client, NewJob, NewSchedule, Schedule};
 use crate::core::jobs::cron::{NEVER, Timetable, is_interval, zone_warning};
 use crate::model::text::{shown, shown_apart};
 
 /// How many queues are asked about at a time. Each call waits for the disks.
 pub(super) const AT_ONCE: usize = 16;
+/// A firing is stored within a second or so. The rest allows for this machine's clock.
+const OVERDUE: Duration = Duration::from_secs(5);
 
 /// The arguments of `schedule`.
 #[derive(Args, Debug)]
@@ -222,7 +225,10 @@ async fn list(ListArguments { queue, connection, output }: &ListArguments) -> io
             table.add_row(&row[hidden..]);
         }
         writeln!(io::stdout(), "{}", table.trim_fmt())?;
-        schedules.iter().for_each(|it| tell_of_skips(it, |time| local(time, it)));
+        schedules.iter().for_each(|it| {
+            tell_of_skips(it, |time| local(time, it));
+            tell_if_overdue(it);
+        });
     }
     Ok(Exit::Ok)
 }
@@ -357,4 +363,20 @@ fn tell_of_skips(schedule: &Schedule, local: impl Fn(Option<SystemTime>) -> Stri
     tell(&format!(
         "{name} of {queue} was skipped {times} because its key was taken, last at {last}"
     ));
+    if let Some(key) =
+        schedule.key.as_ref().filter(|_| schedule.last_skipped_time > schedule.last_time)
+    {
+        let [queue, key] = [&schedule.queue, key].map(|it| quoted_visibly(it));
+        tell(&format!("  `ftqueue events {queue} --key {key}` shows which jobs had it"));
+    }
+}
+
+fn tell_if_overdue(schedule: &Schedule) {
+    if schedule.next_time.and_then(|it| it.elapsed().ok()).is_some_and(|late| late > OVERDUE) {
+        tell(&format!(
+            "{} of {} is overdue: `ftqueue status` shows if its queue or the cluster is full, or the clocks differ",
+            shown_apart(&schedule.name),
+            named(&schedule.queue)
+        ));
+    }
 }
