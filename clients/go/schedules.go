@@ -27,6 +27,12 @@ func (w *Worker) Schedule(name, cron string, job NewJob) {
 	if slices.Contains(w.scheduleNames(job.Queue), name) {
 		panic(fmt.Sprintf("ftqueue: queue %q has a schedule %q already: give this one another name", job.Queue, name))
 	}
+	for _, other := range w.schedules[job.Queue] {
+		if old, item := other.Item, schedule.Item; item.Key != "" && old.Key == item.Key && old.KeyScope == item.KeyScope && !slices.Equal(old.Body, item.Body) {
+			w.config.Logger.Warn("two schedules share a key, so one can skip the other: give each its own", "schedule", name, "other", other.Name, "key", item.Key)
+			break
+		}
+	}
 	w.schedules[job.Queue] = append(w.schedules[job.Queue], schedule)
 }
 

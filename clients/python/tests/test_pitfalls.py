@@ -485,6 +485,21 @@ def test_a_job_that_waits_for_a_result(fake, app, caplog):
     assert "deadlock if all slots do: use job.spawn and job.join" in caplog.text
 
 
+def test_the_group_of_a_task_with_topics(app, caplog):
+    app.task(lambda job: None, name="audit", topics="order.*")
+    app.task(lambda job, page: None, name="preview", topics="page.saved", group="{page}")
+    [warning] = [message for message in caplog.messages if "give them to publish" in message]
+    assert "task preview" in warning
+
+
+def test_two_schedules_with_one_key_and_other_arguments(app, caplog):
+    task = app.task(lambda job, tenant: None, name="sync", key="sync")
+    for name, tenant in [("morning", "acme"), ("evening", "acme"), ("zenith", "zenith")]:
+        task.schedule("@daily", name=name, arguments={"tenant": tenant})
+    [warning] = [message for message in caplog.messages if "share the key" in message]
+    assert "'morning' and 'zenith'" in warning
+
+
 def test_a_time_zone_without_daylight_saving_time(app, caplog):
     task = app.task(lambda job: None)
     for zone in ("", "UTC", "Asia/Tokyo", "EST", "Etc/GMT+5"):

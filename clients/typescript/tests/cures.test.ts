@@ -24,6 +24,21 @@ onBoth("a sender's mistakes have their cures", async (app) => {
   assert.throws(() => app.task("other", { topics: ["order.paid"] }), /give each task its own queue/);
 });
 
+test("two schedules with one key and other arguments get a warning", () => {
+  const { app, log } = newApp({ name: "shop" });
+  const task = app.task<{ tenant: string }>("sync", { key: "sync" });
+  for (const [at, tenant] of ["acme", "acme", "zenith"].entries()) task.schedule("@daily", { tenant }, { name: `s${at}` });
+  assert.equal(log.length, 1);
+  assert.match(`${log[0]}`, /'s0' and 's2' share the key 'sync'/);
+});
+
+test("the group of a task with topics gets a warning", () => {
+  const { app, log } = newApp({ name: "shop" });
+  app.task("audit", () => {}, { topics: ["order.*"] });
+  app.task("preview", () => {}, { topics: ["page.saved"], group: "pages" });
+  assert.deepEqual(log, ["the group and replace of the task 'preview' do not hold for events: give them to publish"]);
+});
+
 test("a generator is no handler, because its body would never run", () => {
   const { app } = newApp();
   assert.throws(() => app.task("plain", function* () {}), /'plain' cannot be a generator/);

@@ -8,7 +8,17 @@ import { asBatch } from "./batch.js";
 import { cancelOnly, changeFlow, retry } from "./change.js";
 import type { JoinOptions } from "./children.js";
 import { type FailureHandler, ON_FAILURE, runHandler } from "./failure.js";
-import { JOB_OPTIONS, type JobOptions, newItem, type Outgoing, Parcel, type SendOptions, shortened, withCure } from "./items.js";
+import {
+  JOB_OPTIONS,
+  type JobOptions,
+  newItem,
+  type Outgoing,
+  oneLine,
+  Parcel,
+  type SendOptions,
+  shortened,
+  withCure,
+} from "./items.js";
 import type { Job } from "./job.js";
 import type { Registry } from "./registry.js";
 import { type JobRef, type ResultOptions, Results, type Status, targetOf } from "./results.js";
@@ -95,6 +105,10 @@ export class Task<A extends object, R = void> {
     // Its body would never run, and its jobs would count as done.
     if ([handler, onFailure].some((each) => /GeneratorFunction]$/.test(Object.prototype.toString.call(each))))
       throw new TypeError(`a handler of the task '${this.name}' cannot be a generator`);
+    if (this.options.topics?.length && (this.options.group || this.options.replace))
+      this.#app.logger.warn(
+        oneLine(`the group and replace of the task '${this.name}' do not hold for events: give them to publish`),
+      );
     if (onFailure) {
       if (Buffer.byteLength(this.name + ON_FAILURE) > 100)
         throw new RangeError("with onFailure, a task's name can have 89 bytes");
@@ -147,6 +161,18 @@ export class Task<A extends object, R = void> {
     this.#app.demandName(`the schedule '${name}'`);
     if (this.#app.schedules.some((other) => other.queue === queue && other.name === name)) {
       throw new TypeError(`the queue '${queue}' has a schedule '${name}' already: give this one another name`);
+    }
+    const twin = this.#app.schedules.find(
+      ({ queue: its, item: other = {} }) =>
+        its === queue &&
+        item.key &&
+        other.key === item.key &&
+        other.keyScope === item.keyScope &&
+        `${other.body}` !== `${item.body}`,
+    );
+    if (twin) {
+      const cure = "so one can skip the other: give each its own";
+      this.#app.logger.warn(oneLine(`the schedules '${twin.name}' and '${name}' share the key '${item.key}', ${cure}`));
     }
     this.#app.schedules.push({ queue, name, cron, timeZone, item: { ...item, delay: undefined, dueTime: undefined } });
   }

@@ -63,6 +63,12 @@ class Declared:
                 "the time zone %r of the schedule %r has no daylight saving time: name a city, such as Europe/London"
             )
             log.warning(message, table.zone, name)
+        for other in self._schedules.values() if item.key else ():
+            has_key = (other.queue, other.item.key, other.item.key_scope) == (queue, item.key, item.key_scope)
+            if has_key and other.item.body != item.body:
+                message = "the schedules %r and %r share the key %r, so one can skip the other: give each its own"
+                log.warning(message, other.name, name, item.key)
+                break
         self._schedules[queue, name] = NewSchedule(queue, name, cron, time_zone, marked)
 
     def add_subscriptions(self, queue: str, patterns: list[str], lossy: bool) -> None:
