@@ -47,6 +47,9 @@ func (f *Fake) save(r *api.SaveRequest) (*api.SaveResponse, error) {
 		wait.State = api.WaitStateWaiting
 		f.endWait(j)
 	}
+	if r.WaitFor != nil && j.waitsForSignal() && f.isOvertaken(j) {
+		f.remove(j, &j.family().Skipped)
+	}
 	return &api.SaveResponse{Children: &j.children, Waits: r.WaitFor != nil}, nil
 }
 

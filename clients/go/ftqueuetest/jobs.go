@@ -297,12 +297,14 @@ func (f *Fake) release(j *job, r *api.ReleaseRequest) {
 	} else {
 		j.wakes = false
 	}
+	dies := r.Dead || (!r.Untried && q.maxAttempts(j) > 0 && j.Attempts >= q.maxAttempts(j))
+	stays := (r.Untried && !r.Snooze) || (dies && slices.Contains(q.OnFailure, j.Task))
 	switch {
-	case j.isOutdated:
+	case j.isOutdated && !j.hasChildren(), !stays && f.isOvertaken(j):
 		f.remove(j, &j.family().Skipped)
 	case f.isTooOld(j):
 		f.remove(j, &j.family().Removed)
-	case r.Dead || (!r.Untried && q.maxAttempts(j) > 0 && j.Attempts >= q.maxAttempts(j)):
+	case dies:
 		f.die(j, api.CauseFailed, f.now, true)
 		f.moveDead(j, f.queues[*q.Policy.DeadQueue])
 	default:
@@ -314,6 +316,16 @@ func (f *Fake) release(j *job, r *api.ReleaseRequest) {
 		}
 		f.expire(j, j.due)
 	}
+}
+
+// hasLaterVersion is true if a live job was pushed later that could replace it.
+func (f *Fake) hasLaterVersion(j *job) bool {
+	return slices.ContainsFunc(f.queues[j.Queue].jobs, func(o *job) bool { return o.ID > j.ID && o.State != api.StateDead && o.replaces(j) })
+}
+
+// isOvertaken is true for a parent that gives way to a later version, if it fails, snoozes or rests.
+func (f *Fake) isOvertaken(j *job) bool {
+	return j.hasChildren() && j.children.Live == 0 && f.hasLaterVersion(j)
 }
 
 // restart lets a dead job, or a parent that begins to wait, join the end of its queue or group without attempts.

@@ -150,7 +150,7 @@ func (f *Fake) askKey(p *plan, before []*plan, acks ...*job) {
 	yields := func(replace bool) bool { return p.Replace && replace }
 	isHeld := *q.Policy.KeepKeys > 0 && slices.ContainsFunc(same, func(o *job) bool { return !yields(o.Replace) })
 	switch {
-	case p.isStale(filter(same, p.replaces), acks):
+	case f.isStale(p.job, acks):
 		p.isSkipped = true
 	case p.Replace && (slices.ContainsFunc(waiting, func(o *job) bool { return o.Replace }) || (earlier != nil && earlier[0].Replace)):
 		p.replaced = filter(waiting, p.replaces)
@@ -165,11 +165,9 @@ func (f *Fake) askKey(p *plan, before []*plan, acks ...*job) {
 }
 
 // isStale is true for the follow-up of a version after which a later one was pushed.
-func (j *job) isStale(versions, acks []*job) bool {
-	own := filter(versions, func(o *job) bool { return o.KeyScope == j.KeyScope && slices.Contains(acks, o) })
-	return j.Topic == "" && own != nil && !slices.ContainsFunc(own, func(old *job) bool {
-		return !old.isOutdated && !slices.ContainsFunc(versions, func(o *job) bool { return o.ID > old.ID })
-	})
+func (f *Fake) isStale(j *job, acks []*job) bool {
+	own := filter(acks, func(o *job) bool { return j.replaces(o) && o.KeyScope == j.KeyScope })
+	return j.Topic == "" && own != nil && !slices.ContainsFunc(own, func(o *job) bool { return !o.isOutdated && !f.hasLaterVersion(o) })
 }
 
 func (j *job) replaces(old *job) bool {

@@ -867,6 +867,27 @@ CASES: dict[str, list[Step]] = {
             ("waits for a signal", save(1, 2, checkpoint="e30=", wait_for={"name": "go"}), DELAYED),
         ]
     },
+    **{
+        f"NewItem.replace: a parent goes if it {what} while a later version waits": [
+            push(A | REPLACE),
+            receive(1),
+            save(1, 1, wait=0, children=[{"queue": OTHER, "items": [{}]}]),
+            push(A | REPLACE, ids=[2]),
+            receive(1, queue=OTHER),
+            ack(2),
+            receive(1),
+            fail(3, untried=True),
+            receive(1),
+            rest,
+            gone(1),
+            After(0, receive(2)),
+        ]
+        for what, rest in [
+            ("fails", fail(4)),
+            ("dies", fail(4, dead=True)),
+            ("sleeps", save(4, 2, checkpoint="e30=", wait_for={"timeout": AN_HOUR})),
+        ]
+    },
     "a job waits for the earlier flow with its key and group": [
         push(A | REPLACE),
         receive(1),

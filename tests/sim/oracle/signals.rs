@@ -14,7 +14,7 @@ impl Run {
 
     pub(super) fn about_signals(&mut self) -> JobOp {
         let queue = self.queue();
-        match self.random.below(30) {
+        match self.random.below(32) {
             0..2 => self.declare(queue),
             2..5 => {
                 let jobs = self.delivered_jobs(&queue);
@@ -61,8 +61,47 @@ impl Run {
                 })
             }
             20..22 if self.has_sqs() => self.outage(queue),
+            30.. => self.debounce(queue),
             _ => self.signal(queue),
         }
+    }
+
+    /// A later version comes while a job runs, sometimes just after its cancel and retry. Then that job sends itself again,
+    /// or fails as a parent.
+    fn debounce(&mut self, queue: Box<str>) -> JobOp {
+        let group = self.maybe(600, &["g"]).map(Into::into);
+        let options =
+            ItemOptions { key: Some("v".into()), replace: Some(true), group, ..Default::default() };
+        let items = vec![Content::with_options(self.now, &options, vec![("task", "a")], b"")];
+        let push = || JobOp::Push { queue: queue.clone(), items: items.clone() };
+        self.execute(push().into());
+        let Some(job) = self.delivered_jobs(&queue).pop() else { return push() };
+        if self.random.per_mille(200) {
+            let child =
+                Batch { queue: "parts".into(), items: vec![Content::new(self.now, vec![], b"")] };
+            let save =
+                Save { children: vec![child], wait: None, wait_for: None, ..self.save(&job) };
+            self.execute(JobOp::Save(save).into());
+            self.execute(JobOp::Delete { queue: "parts".into() }.into());
+            self.execute(push().into());
+            return JobOp::Release {
+                leases: vec![job.lease],
+                as_what: Released::Failed(None),
+                error: "503".into(),
+            };
+        }
+        if self.random.per_mille(300) {
+            for action in [ItemAction::Cancel, ItemAction::Retry] {
+                let selection =
+                    Selection { ids: vec![job.id], states: Default::default(), before_lease: 0 };
+                self.execute(JobOp::Change { queue: queue.clone(), action, selection }.into());
+            }
+        }
+        self.execute(push().into());
+        self.execute(
+            JobOp::Commit { acks: vec![job.lease], pushes: vec![Batch { queue, items }] }.into(),
+        );
+        JobOp::Ack { leases: vec![job.lease] }
     }
 
     /// Jobs die into a dead-letter queue, and sometimes their handlers too. Then all that is there moves back.
@@ -198,7 +237,10 @@ fn signals_and_failure_handlers_are_those_of_the_model_beside_all_other_features
         "handler_of_cancel",
         "handler_after_stop",
         "behind_stop",
+        "retry_undone",
         "stale_follow_up",
+        "parent_overtaken",
+        "stop_then_handler",
         "behind_flow",
         "behind_handler",
         "behind_key",

@@ -32,6 +32,7 @@ export function save(store: Store, job: Stored, request: api.SaveRequest): void 
   const open = saved.waitFor;
   if (!open || open.state === "STATE_TIMED_OUT") return;
   open.state = saved.signals.some((it) => it.name === open.name) ? "STATE_SIGNALLED" : "STATE_WAITING";
+  if (waitFor && open.state === "STATE_WAITING" && store.isOvertaken(job)) store.remove(job, "skipped");
   store.advance(0);
 }
 

@@ -101,7 +101,9 @@ export class Pushes {
     const holds = (other: { replace: boolean }) => !(item.replace && other.replace);
     // A job that has saved holds its key as a running one does.
     const waiting = same.filter((it) => it.item.state === "STATE_READY" && !hasSaved(it));
-    if (isStale(item, same, acks)) {
+    const own = same.filter((it) => acks.includes(it) && it.item.replace && it.item.keyScope === item.keyScope);
+    const isStale = own.length && own.every((it) => it.isOutdated || this.store.hasLaterVersion(it));
+    if (isStale && item.replace && !item.topic) {
       plan.isSkipped = true;
     } else if (item.replace && [...waiting, ...earlier.map(({ job }) => job)].some((it) => it.item.replace)) {
       plan.replaced = waiting.filter((it) => replaces(item, it.item));
@@ -149,13 +151,6 @@ export class Pushes {
     if (queue.policy.keyWindow) queue.keep(item, store.now + queue.policy.keyWindow);
     if (!name.startsWith("ftqueue.")) this.sent.push(item);
   }
-}
-
-/** Whether it is the follow-up of a version after which a later one was pushed. */
-function isStale(item: api.Item, same: Stored[], acks: Stored[]): boolean {
-  const versions = same.filter((it) => item.replace && it.item.replace && !item.topic);
-  const own = versions.filter((it) => acks.includes(it) && it.item.keyScope === item.keyScope);
-  return own.length > 0 && own.every((old) => old.isOutdated || versions.some((it) => it.item.id > old.item.id));
 }
 
 function hasKeyOf(item: api.Item, other: api.Item): boolean {

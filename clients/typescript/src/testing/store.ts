@@ -160,9 +160,12 @@ export class Store {
     if (untried) item.attempts--;
     if (untried && notBegun && !snooze) job.refund?.();
     else job.isWoken = false;
-    if (job.isOutdated || Number(item.removeTime) <= this.now) {
-      this.remove(job, job.isOutdated ? "skipped" : "removed");
-    } else if (dead || (!untried && item.attempts >= (settings.attemptsOf(item) || Infinity))) {
+    const dies = dead || (!untried && item.attempts >= (settings.attemptsOf(item) || Infinity));
+    const stays = (untried && !snooze) || (dies && settings.onFailure.includes(item.headers.task ?? ""));
+    const isReplaced = (job.isOutdated && !job.children) || (!stays && this.isOvertaken(job));
+    if (isReplaced || Number(item.removeTime) <= this.now) {
+      this.remove(job, isReplaced ? "skipped" : "removed");
+    } else if (dies) {
       this.kill(job, "CAUSE_FAILED");
       this.#moveDead(job, this.queues.get(policy.deadQueue));
     } else {
@@ -175,6 +178,18 @@ export class Store {
       if (job.hasNoPlace || (!item.group && givesWay)) job.place = [job.due, ++this.#lastPlace];
       this.#expire(job, job.due);
     }
+  }
+
+  /** Whether a live job was pushed later that could replace it. */
+  hasLaterVersion({ item }: Stored): boolean {
+    const isLater = ({ id, key, keyScope, replace, topic }: api.Item) =>
+      id > item.id && replace && key === item.key && sharesKey(keyScope, item.keyScope) && ["", item.topic].includes(topic);
+    return item.replace && [...this.existing(item.queue).jobs].some((it) => !isDead(it) && isLater(it.item));
+  }
+
+  /** Whether it is a parent that gives way to a later version, if it fails, snoozes or rests. */
+  isOvertaken(job: Stored): boolean {
+    return job.children?.live === 0n && this.hasLaterVersion(job);
   }
 
   /** A dead job, or a parent that begins to wait, joins the end of its queue or group without attempts. */

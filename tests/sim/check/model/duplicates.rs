@@ -106,7 +106,9 @@ impl Model {
                         if is_own { "behind_handler" } else { "behind_ancestors_handler" },
                         true,
                     );
-                    self.at(queue).hold_behind_handler([*id, *id], clock);
+                    if !self.queues[&queue].items[id].awaits_stop() {
+                        self.at(queue).hold_behind_handler([*id, *id], clock);
+                    }
                 } else {
                     self.at(queue).hold_behind_flow(*id, clock);
                     self.outdate_handlers(queue, *id);

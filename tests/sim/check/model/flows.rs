@@ -55,10 +55,10 @@ impl Model {
         let (clock, dropped) = (self.clock, self.at(link.queue).save(link.id, save));
         self.note_use(link.queue);
         self.count_children();
-        let children = self.job(link).unwrap().children().unwrap_or_default();
         if save.wait.is_some() || save.wait_for.is_some() {
             self.at(link.queue).begin_wait(link.id, save.wait, clock);
         }
+        let children = self.job(link).and_then(|it| it.children()).unwrap_or_default();
         self.hit("saved", true);
         self.hit("saved_late", job.state != State::Leased);
         self.hit("results_dropped", dropped > 0);

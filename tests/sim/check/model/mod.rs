@@ -433,6 +433,7 @@ impl Model {
             self.hit("spared_by_publisher", its != waiting);
             self.hit("stored_beside_other_scope", is_shared && !is_taken && key.1.is_some());
             self.hit("stored_despite_kept_key", is_taken && waiting.is_none());
+            let its = its.filter(|(queue, id)| !self.queues[queue].outlasts_replacement(*id));
             goes.extend(its.map(|its| ((batch, place), its)));
             stored.push((batch, item, place));
         }
@@ -556,7 +557,7 @@ impl Model {
         for (place, lease) in leases.iter().enumerate() {
             let holder = self.holder(*lease);
             if ends_attempt && holder.is_none() {
-                self.queues.values_mut().for_each(|line| line.report_late(*lease));
+                self.queues.values_mut().for_each(|line| line.report_late(*lease, self.clock));
             }
             let counts =
                 holder.is_some_and(|(queue, id)| each(self.queues.get_mut(&queue).unwrap(), id));

@@ -37,6 +37,8 @@ def save(store: Store, pushes: Pushes, request: pb.SaveRequest) -> dict[str, Any
         store.wait(entry)
     elif request.HasField("wait_for"):
         _wait_for(store, entry, request.wait_for)
+        if entry.waits_for_signal and store.is_overtaken(entry):
+            store.remove(entry, is_replaced=True)
     elif saved.HasField("wait_for"):
         _judge_wait(saved)
         store.advance(store.now)

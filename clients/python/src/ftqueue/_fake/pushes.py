@@ -103,7 +103,9 @@ class Pushes:
         same = [it for it in self._store.with_key(plan.queue, item.key, item.key_scope) if it.status != "dead"]
         # A job that has saved holds its key as a running one does.
         waiting = [it for it in same if it.status == "waiting" and not it.has_begun_flow]
-        if _is_stale(item, same, acks):
+        own = [it for it in same if it in acks and _replaces(item, it.item) and it.item.key_scope == item.key_scope]
+        is_stale = own and all(it.is_outdated or self._store.has_later_version(it) for it in own)
+        if is_stale and item.replace and not item.topic:
             plan.is_stored = False
         elif item.replace and any(it.item.replace for it in [*waiting, *(it.entry for it in earlier)]):
             plan.replaced = [it for it in waiting if _replaces(item, it.item)]
@@ -161,14 +163,6 @@ class Pushes:
         for letter in store.with_key(target, item.key, item.key_scope) if target else ():
             if letter.item.source.queue == name and letter.status != "leased" and _replaces(item, letter.item):
                 store.remove(letter)
-
-
-def _is_stale(new: pb.Item, same: list[Entry], acks: Collection[Entry]) -> bool:
-    """Whether it is the follow-up of a version after which a later one was pushed."""
-    versions = [it for it in same if new.replace and it.item.replace and not new.topic]
-    own = [it for it in versions if it in acks and it.item.key_scope == new.key_scope]
-    last = max(own, key=lambda it: it.item.id, default=None)
-    return last is not None and (last.is_outdated or any(it.item.id > last.item.id for it in versions))
 
 
 def _replaces(new: pb.Item, old: pb.Item) -> bool:

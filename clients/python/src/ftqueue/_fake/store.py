@@ -205,6 +205,16 @@ class Store:
         statuses = ("live" if it.status in ("waiting", "leased") else it.status for it in entry.children)
         return pb.Children(**collections.Counter(statuses))
 
+    def has_later_version(self, entry: Entry) -> bool:
+        """Whether a live job was pushed later that could replace it."""
+        old = entry.item
+        live = [it.item for it in self.with_key(old.queue, old.key, old.key_scope) if it.status != "dead"]
+        return old.replace and any(new.id > old.id and new.replace and new.topic in ("", old.topic) for new in live)
+
+    def is_overtaken(self, entry: Entry) -> bool:
+        """Whether it is a parent that gives way to a later version, if it fails, snoozes or rests."""
+        return bool(entry.children) and not self.children(entry).live and self.has_later_version(entry)
+
     def waits_for_children(self, entry: Entry) -> bool:
         saved = entry.item.saved
         return bool(entry.children) and saved.HasField("wait") and self.children(entry).live > saved.wait
@@ -334,9 +344,14 @@ class Store:
             entry.is_woken = False
         item.last_error = request.error.encode()[:1000].decode(errors="ignore") or item.last_error
         entry.status = "waiting"
-        if entry.is_outdated or self._is_too_old(entry):
-            self.remove(entry, is_replaced=entry.is_outdated)
-        elif request.dead or (not request.untried and 0 < queue.max_attempts(item) <= item.attempts):
+        dies = request.dead or (not request.untried and 0 < queue.max_attempts(item) <= item.attempts)
+        stays = (request.untried and not request.snooze) or (
+            dies and item.headers.get("task") in queue.settings.on_failure
+        )
+        is_replaced = (entry.is_outdated and not entry.children) or (not stays and self.is_overtaken(entry))
+        if is_replaced or self._is_too_old(entry):
+            self.remove(entry, is_replaced=is_replaced)
+        elif dies:
             self.kill(entry, "failed")
             self._move_dead(entry, policy.dead_queue)
         else:

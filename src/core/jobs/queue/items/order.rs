@@ -91,10 +91,7 @@ impl StoredQueue {
     pub(in crate::core::jobs::queue) fn free_leases(&self) -> u64 {
         match self.settings().max_leased {
             0 => u64::MAX,
-            most => {
-                let stopping = self.work().map_or(0, |work| work.indexes.dead.running());
-                u64::from(most).saturating_sub(self.leased() + stopping)
-            }
+            most => u64::from(most).saturating_sub(self.leased() + self.still_running()),
         }
     }
 

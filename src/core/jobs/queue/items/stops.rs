@@ -18,9 +18,18 @@ impl ItemRecord {
     pub(in crate::core::jobs::queue) fn stop_end(&self) -> Option<u64> {
         match self.state {
             ItemState::Dead { since, stop: Some(_), .. } => Some(end_of(since, STOP_TIME)),
-            ItemState::Delayed { until } if self.error == Error::BehindStop => Some(until),
+            ItemState::Delayed { until } if self.is_behind_stop() => Some(until),
             _ => None,
         }
+    }
+
+    pub(in crate::core::jobs::queue) fn is_behind_stop(&self) -> bool {
+        self.error == Error::BehindStop
+    }
+
+    /// The last tick of its stop, if a later version must not remove it before that.
+    pub(in crate::core::jobs::queue) fn holds_group_until(&self) -> Option<u64> {
+        self.stop_end().filter(|_| self.group().is_some() && self.parent().is_none())
     }
 
     /// Whether a worker may still run it, although it was cancelled. A parent usually only waits for its children.
@@ -43,6 +52,11 @@ impl ItemRecord {
 }
 
 impl StoredQueue {
+    /// How many of its jobs were cancelled, and may still run.
+    pub(in crate::core::jobs::queue) fn still_running(&self) -> u64 {
+        self.work().map_or(0, |work| work.indexes.dead.running())
+    }
+
     pub(in crate::core::jobs::queue) fn stop_of(&self, id: u64) -> Option<Stop> {
         self.work()?.indexes.dead.first_stopping()?;
         let ItemState::Dead { stop, .. } = self.record(id)?.state else { return None };
@@ -55,33 +69,48 @@ impl StoredQueue {
 
     /// A worker acks or releases a job, so it no longer runs that. That wakes its handler or its retry. Gives whether it is dead,
     /// and its stop can end now. That cannot if the job has children, for which that worker does not speak.
-    pub(in crate::core::jobs::queue) fn accept_late_report(&mut self, id: u64) -> bool {
-        let running = self.work().filter(|work| work.indexes.dead.running() > 0);
-        let running = running.and_then(|_| self.record(id)).filter(|it| it.still_runs());
-        let Some(until) = running.and_then(|it| it.stop_end()) else { return false };
-        if self.stop_of(id).is_none() {
-            self.with_work(|work, ready| work.end_delay(ready, id));
+    pub(in crate::core::jobs::queue) fn accept_late_report(&mut self, id: u64, clock: u64) -> bool {
+        let running = (self.still_running() > 0).then(|| self.record(id)).flatten();
+        let Some(until) = running.filter(|it| it.still_runs()).and_then(|it| it.stop_end()) else {
             return false;
-        }
+        };
         let waits = |handler: &u64| {
             self.record(*handler).is_some_and(|it| it.state == ItemState::Delayed { until })
         };
-        let handler = self.live_handlers(id).find(waits);
-        if let Some(handler) = handler {
+        for handler in Vec::from_iter(self.live_handlers(id).filter(waits)) {
             self.with_work(|work, ready| work.end_delay(ready, handler));
         }
-        true
+        if self.stop_of(id).is_some() {
+            return true;
+        }
+        // Only a tick can look for handlers in other queues: those of its ancestors, and dead letters.
+        let is_handled = self.work().is_some_and(|it| it.handled_task(self.ready(), id).is_some());
+        let is_child = self.record(id).is_some_and(|it| it.parent().is_some());
+        if is_child || is_handled || self.handlers_of(&self.name, id).next().is_some() {
+            self.hold_behind_handler([id, id], clock);
+        } else {
+            self.with_work(|work, ready| work.end_delay(ready, id));
+        }
+        false
     }
 
     /// A later version replaces a job. Gives whether that must stay until it has stopped, so that it holds its group.
     /// A child must go at once, or its parent would take it for failed.
     pub(in crate::core::jobs::queue) fn defer_replacement(&mut self, id: u64) -> bool {
-        let stays = self.stop_of(id).is_some()
-            && self.record(id).is_some_and(|it| it.group().is_some() && it.parent().is_none());
-        if stays {
-            self.set_stop(id, Some(Stop::Outdated));
-        }
-        stays
+        let Some(until) = self.record(id).and_then(|it| it.holds_group_until()) else {
+            return false;
+        };
+        let outdate = |record: &mut ItemRecord| {
+            // This undoes a retry.
+            if record.is_behind_stop() {
+                let since = until - end_of(0, STOP_TIME);
+                record.state = ItemState::Dead { since, waits: false, stop: None };
+                record.error = Error::Cancelled;
+            }
+            record.set_stop(Some(Stop::Outdated));
+        };
+        self.with_work(|work, ready| work.change(ready, id, outdate));
+        true
     }
 }
 

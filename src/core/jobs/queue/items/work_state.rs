@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use super::Now;
-use super::error::Error;
 use super::flows::{Fate, Flows, Standing};
 use super::group_slots::GroupRate;
 use super::groups::Turns;
@@ -255,11 +254,7 @@ impl WorkState {
 
     /// A delayed item gets ready: in its old place if it has kept that, or else at the end. A retried one joins the end.
     pub(in crate::core::jobs::queue) fn end_delay(&mut self, ready: &mut ReadyList, id: u64) {
-        match self
-            .records
-            .get(id)
-            .is_some_and(|it| it.place == NO_PLACE || it.error == Error::BehindStop)
-        {
+        match self.records.get(id).is_some_and(|it| it.place == NO_PLACE || it.is_behind_stop()) {
             true => self.join(ready, id, false),
             false => self.change(ready, id, |record| {
                 record.state = ItemState::Ready { claimed: false };

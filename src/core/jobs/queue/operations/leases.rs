@@ -51,7 +51,7 @@ impl Queues {
                             done += 1;
                         }
                         _ => {
-                            queue.note_late_report(item, shared);
+                            queue.note_late_report(item, now.clock, shared);
                             lost |= 1 << place;
                         }
                     }
@@ -202,12 +202,15 @@ impl Queues {
         self.each_lease(leases, |state, lease, (id, item)| {
             let (now, room) = (state.now(), state.admission().room_for_notes());
             let has_failed = as_what.is_failure();
+            // A worker that stops must not end a healthy flow.
+            let can_go = now.level >= Level::SIGNALS
+                && (has_failed || matches!(as_what, Released::Snoozed(_)));
             let awaits_turn =
                 matches!(as_what, Released::Snoozed(1..)) && state.admission().has_many_flows();
             let released = state.change(id, |queue, shared| {
-                queue.note_late_report(item, shared);
+                queue.note_late_report(item, now.clock, shared);
                 let kind = if has_failed { EventKind::Failed } else { EventKind::Released };
-                queue.end_attempt((item, kind), shared, |queue| {
+                queue.end_attempt((item, kind, can_go), shared, |queue| {
                     queue.release((item, lease), (as_what, timing), (error, room), now)
                 })
             })?;

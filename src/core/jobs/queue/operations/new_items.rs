@@ -145,6 +145,9 @@ impl Queues {
                 (Some(_), Some(new)) => queue
                     .versions_before(new, Hold::Waits)
                     .next()
+                    .filter(|id| {
+                        queue.record(*id).is_some_and(|it| it.holds_group_until().is_none())
+                    })
                     .map_or(Verdict::Stored, Verdict::Replaces),
             };
         }

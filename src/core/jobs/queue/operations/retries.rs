@@ -62,7 +62,9 @@ impl Queues {
             (BTreeSet::from_iter(items.iter().copied().filter(must_wait)), self.now());
         let retried = self.change_each(id, items, EventKind::Retried, |queue, item| {
             let is_retried = retry(queue, item);
-            if is_retried && held.contains(&item) {
+            if queue.record(item).is_some_and(|it| it.is_behind_stop()) {
+                // It looks for its handlers once it has stopped.
+            } else if is_retried && held.contains(&item) {
                 queue.hold_behind_handler([item, item], now.clock);
             } else if is_retried {
                 queue.with_work(|work, ready| work.hold_behind_flow(ready, item, now));
@@ -87,11 +89,14 @@ impl Queues {
             })
     }
 
-    /// A delay is over. Gives whether it begins again, because its job still waits for a handler.
+    /// A delay is over. Gives whether it begins again, because its job must wait for a handler.
     pub(super) fn stays_behind_handler(&mut self, id: QueueId, item: u64, clock: u64) -> bool {
-        let queue = self.queues.get(&id).filter(|it| it.behind_handlers() > 0);
+        let queue = self.queues.get(&id).filter(|it| it.behind_handlers() + it.still_running() > 0);
         let Some(record) = queue.and_then(|it| it.record(item)) else { return false };
-        let Some(died_as) = record.behind_handler() else { return false };
+        let died_as = if record.is_behind_stop() { Some(item) } else { record.behind_handler() };
+        let Some(died_as) = died_as else {
+            return false;
+        };
         let stays = self.has_live_handler(id, died_as, &record);
         if stays {
             self.change(id, |queue, _| queue.hold_behind_handler([item, died_as], clock));

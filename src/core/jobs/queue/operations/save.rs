@@ -98,9 +98,11 @@ impl Queues {
         let now = self.now();
         self.skip_overlapping_firing(job);
         self.change(queue, |queue, shared| {
-            queue.end_attempt((id, EventKind::Saved), shared, |queue| {
-                queue.with_work(|work, ready| work.wait(ready, id, saved, now)).is_some()
-            });
+            queue.end_attempt(
+                (id, EventKind::Saved, now.level >= Level::SIGNALS),
+                shared,
+                |queue| queue.with_work(|work, ready| work.wait(ready, id, saved, now)).is_some(),
+            );
             // Afterwards, because the event has the attempt.
             queue.with_work(|work, ready| work.change(ready, id, |record| record.attempts = 0));
         });

@@ -109,9 +109,11 @@ impl Queues {
                         queue.with_work(|work, ready| work.end(ready, next, now)).is_some()
                     };
                     match next {
-                        (_, End::Lease(item)) => {
-                            queue.end_attempt((item, EventKind::Failed), shared, end)
-                        }
+                        (_, End::Lease(item)) => queue.end_attempt(
+                            (item, EventKind::Failed, now.level >= Level::SIGNALS),
+                            shared,
+                            end,
+                        ),
                         _ => end(queue),
                     }
                 });

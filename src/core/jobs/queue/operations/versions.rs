@@ -1,6 +1,6 @@
 //! Items with one key and `replace` are versions of one job. From level 4 on, no version begins an attempt once a later one is
 //! stored. Only an operator could bring a dead one back, so from level 5 on those are removed too, also from the dead queue.
-//! A parent that works or has live children can finish like any running job.
+//! A parent that works or has live children can finish like any running job. It goes if it fails or rests while a later one lives.
 
 use std::sync::Arc;
 
@@ -58,10 +58,11 @@ impl StoredQueue {
             .collect()
     }
 
-    /// An attempt ends without an ack, if `end` returns true. The item is then removed if it was outdated.
+    /// An attempt ends without an ack, if `end` returns true. The item is then removed if it was outdated. So is a parent that was
+    /// overtaken, if that `can_go`.
     pub(super) fn end_attempt(
         &mut self,
-        (id, event): (u64, EventKind),
+        (id, event, can_go): (u64, EventKind, bool),
         shared: &mut Shared<'_>,
         end: impl FnOnce(&mut Self) -> bool,
     ) -> bool {
@@ -69,7 +70,7 @@ impl StoredQueue {
         if !end(self) {
             return false;
         }
-        if is_outdated {
+        if is_outdated || can_go && self.is_overtaken(id, event) {
             shared.recorder.of_item(event, self, id);
             shared.remove(self, id, EventKind::Replaced);
         } else {
@@ -79,8 +80,8 @@ impl StoredQueue {
     }
 
     /// An ack or a release names a job's last lease, which may no longer count.
-    pub(super) fn note_late_report(&mut self, id: u64, shared: &mut Shared<'_>) {
-        if self.accept_late_report(id) {
+    pub(super) fn note_late_report(&mut self, id: u64, clock: u64, shared: &mut Shared<'_>) {
+        if self.accept_late_report(id, clock) {
             self.end_stop(id, shared);
         }
     }
@@ -98,6 +99,34 @@ impl StoredQueue {
         matches!(self.leased_state(id), Some(ItemState::Leased { is_outdated: true, .. }))
     }
 
+    /// Whether a parent without live children gives way to a later version. No push could mark it while it waited for those.
+    /// It stays if it goes on at once, or if its death needs a handler, which can undo what its children did.
+    fn is_overtaken(&self, id: u64, event: EventKind) -> bool {
+        self.flows().and_then(|_| self.record(id)).is_some_and(|it| {
+            it.children().is_some_and(|it| it.live == 0)
+                && !it.owes_handler()
+                && (event != EventKind::Saved || it.state == ItemState::Waiting)
+                && self.has_later_version(id, &it)
+        })
+    }
+
+    /// Whether a live job was pushed later that could replace this one. A move gives an old job a new id.
+    fn has_later_version(&self, id: u64, old: &ItemRecord) -> bool {
+        let Some((key, keys)) = old.scoped_key().filter(|_| old.replaces()).zip(self.keys()) else {
+            return false;
+        };
+        let topic = |it: &ItemRecord| it.value.content().options().topic;
+        let live =
+            [Hold::Waits, Hold::Runs].map(|it| keys.newest_first(&key, it).take(MOST_VERSIONS));
+        let mut later =
+            live.into_iter().flatten().filter(|it| *it > id).filter_map(|it| self.record(it));
+        later.any(|new| {
+            new.replaces()
+                && new.past().is_none_or(|it| it.move_time == 0 && it.source.is_none())
+                && [None, topic(old)].contains(&topic(&new))
+        })
+    }
+
     fn leased_state(&self, id: u64) -> Option<ItemState> {
         Some(self.work()?.records.leased(id)?.state)
     }
@@ -110,10 +139,10 @@ impl Queues {
         let own = acks.iter().filter(is_own).map(|it| it.id).max();
         let Some((own, queue)) = own.zip(self.queues.get(&id)) else { return false };
         // A parent is never marked as outdated.
-        let has_later = |hold| queue.versions_before(new, hold).any(|it| it > own);
+        let has_later = || queue.record(own).is_some_and(|it| queue.has_later_version(own, &it));
         self.level >= Level::SIGNALS
             && new.topic.is_none()
-            && (queue.is_outdated(own) || has_later(Hold::Waits) || has_later(Hold::Runs))
+            && (queue.is_outdated(own) || has_later())
     }
 
     /// A version is about to be stored. Earlier ones are removed, or marked if they are leased. A look for later versions at the
@@ -139,11 +168,10 @@ impl Queues {
                     let state = ItemState::Leased { until, since, is_outdated: true };
                     queue.with_work(|work, ready| work.put(ready, item, state));
                 }
+                _ if queue.defer_replacement(item) => {}
                 // A join can have judged a dead child already. It would take a new skip for that of a later child.
                 _ if queue.record(item).is_some_and(|it| it.state() == State::Dead) => {
-                    if !queue.defer_replacement(item) {
-                        shared.remove_as(queue, item, EventKind::Replaced, Fate::Removed);
-                    }
+                    shared.remove_as(queue, item, EventKind::Replaced, Fate::Removed);
                 }
                 _ => drop(shared.remove(queue, item, EventKind::Replaced)),
             });

@@ -71,6 +71,9 @@ impl Line {
             (item.attempts, item.error, item.ended, item.place) = (0, None, 0, place);
             self.take_back(id, 0, clock);
             self.review_successors(&self.items[&id].clone(), clock);
+            if self.items[&id].awaits_children {
+                self.remove_overtaken(id);
+            }
         }
     }
 

@@ -166,6 +166,7 @@ impl Line {
             self.seen.extend(source.map(|_| "letter_replaced"));
             self.seen.extend((self.items[&id].state == State::Dead).then_some("dead_replaced"));
             if self.items[&id].state == State::Leased || self.outlasts_replacement(id) {
+                self.undo_retry(id);
                 (self.item(id).is_outdated, any_runs) = (true, true);
             } else {
                 self.replace(id);
@@ -185,11 +186,48 @@ impl Line {
             old.replace.and(new.replace).is_some() && key_of(&old) == key_of(new)
         };
         let Some(own) = acked.filter(is_own).max() else { return false };
-        let mut live =
-            [false, true].into_iter().flat_map(|runs| self.versions(new, Some(runs), None));
         self.level >= Level::SIGNALS
             && new.topic.is_none()
-            && (self.items[&own].is_outdated || live.any(|id| id > own))
+            && (self.items[&own].is_outdated || self.has_later_version(own))
+    }
+
+    fn has_later_version(&self, id: u64) -> bool {
+        let old = self.items[&id].options();
+        let is_later = |it: u64| {
+            let (new, past) = (self.items[&it].options(), &self.items[&it].past);
+            let is_moved = past.move_time > 0 || past.source.is_some();
+            it > id
+                && new.replace.is_some()
+                && !is_moved
+                && [&None, &old.topic].contains(&&new.topic)
+        };
+        let all = key_of(&old)
+            .filter(|_| old.replace.is_some())
+            .map_or(Vec::new(), |key| self.with_key(key));
+        [false, true].into_iter().any(|runs| {
+            all.iter()
+                .rev()
+                .filter(|it| self.items[it].holds_key(runs))
+                .take(16)
+                .any(|it| is_later(*it))
+        })
+    }
+
+    /// A job has failed, snoozed or begun to rest. A parent without live children then gives way to a later version.
+    pub(super) fn remove_overtaken(&mut self, id: u64) {
+        let job = &self.items[&id];
+        if self.level >= Level::SIGNALS
+            && job.children().is_some_and(|it| it.live == 0)
+            && !(job.state == State::Dead && self.is_handled(id))
+            && self.has_later_version(id)
+        {
+            self.seen.push("parent_overtaken");
+            self.owed.retain(|it| *it != id);
+            self.just_died.retain(|it| *it != id);
+            // Its own parent never sees its death.
+            self.item(id).state = State::Ready;
+            self.replace(id);
+        }
     }
 
     pub(super) fn remove_outdated(&mut self, id: u64) -> bool {

@@ -526,6 +526,9 @@ impl Line {
         }
         self.seen.extend(group.is_some().then_some("flow_frees_group"));
         self.drop_if_empty(&group);
+        if !matches!(as_what, Released::Untried(_) | Released::NotBegun(_)) {
+            self.remove_overtaken(id);
+        }
     }
 
     pub(super) fn retry(&mut self, id: u64) -> bool {
@@ -607,7 +610,9 @@ impl Line {
             {
                 continue;
             }
-            if let Some(died_as) = self.items.get(&id).and_then(Known::behind_handler) {
+            let died_as =
+                |it: &Known| it.behind_handler().or_else(|| it.awaits_stop().then_some(id));
+            if let Some(died_as) = self.items.get(&id).and_then(died_as) {
                 if must_wait(self, died_as, &self.items[&id]) {
                     self.seen.push("still_behind_handler");
                     self.hold_behind_handler([id, died_as], clock);
@@ -625,6 +630,7 @@ impl Line {
                 self.fail(id, 0, clock);
                 let item = self.item(id);
                 item.claimed = item.state == State::Ready;
+                self.remove_overtaken(id);
             }
         }
         let stopped = self.items.iter().filter(|(_, it)| it.stops_at.is_some_and(|it| it <= clock));

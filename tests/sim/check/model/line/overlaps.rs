@@ -42,8 +42,12 @@ impl Known {
         self.error.as_deref() == Some(BEHIND_HANDLER)
     }
 
-    pub(super) fn awaits_stop(&self) -> bool {
+    pub(crate) fn awaits_stop(&self) -> bool {
         self.error.as_deref() == Some(BEHIND_STOP)
+    }
+
+    fn stop_end(&self) -> Option<u64> {
+        self.stops_at.or_else(|| self.awaits_stop().then_some(self.tick))
     }
 
     /// The key whose new jobs wait for it.
@@ -83,17 +87,21 @@ impl Line {
         true
     }
 
-    fn is_handled(&self, id: u64) -> bool {
+    pub(super) fn is_handled(&self, id: u64) -> bool {
         let item = &self.items[&id];
         item.flow.failure.is_none() && self.texts.on_failure.iter().any(|task| item.has_task(task))
     }
 
     /// The handlers that wait or run for the job that died here with this id.
     pub(crate) fn live_handlers(&self, id: u64) -> impl Iterator<Item = u64> {
+        let is_live = |it: &Known| it.state != State::Dead || it.live_children() > 0;
+        self.handlers(id).filter(move |it| is_live(&self.items[it]))
+    }
+
+    fn handlers(&self, id: u64) -> impl Iterator<Item = u64> {
         let name = self.name.to_string();
         let handles = move |it: &Known| {
-            (it.state != State::Dead || it.live_children() > 0)
-                && !it.is_outdated_handler()
+            !it.is_outdated_handler()
                 && it.flow.failure.as_ref().is_some_and(|it| it.id == id && *it.queue == name)
         };
         self.items.iter().filter(move |(_, it)| handles(it)).map(|(id, _)| *id)
@@ -105,25 +113,43 @@ impl Line {
     }
 
     /// Whether it stays until it has stopped, if a later version comes.
-    pub(super) fn outlasts_replacement(&self, id: u64) -> bool {
+    pub(crate) fn outlasts_replacement(&self, id: u64) -> bool {
         let item = &self.items[&id];
-        item.stops_at.is_some() && item.group.is_some() && item.flow.parent.is_none()
+        item.stop_end().is_some() && item.group.is_some() && item.flow.parent.is_none()
     }
 
     /// An ack or a release names a lease that does not count.
-    pub(crate) fn report_late(&mut self, lease: u64) {
+    pub(crate) fn report_late(&mut self, lease: u64, clock: u64) {
         let found = self.items.iter().find(|(_, it)| it.lease == lease && it.children().is_none());
-        if let Some((&id, _)) = found.filter(|(_, it)| it.awaits_stop()) {
-            return self.make_ready(id);
-        }
-        let Some((id, tick)) = found.and_then(|(id, it)| Some((*id, it.stops_at?))) else { return };
+        let Some((id, tick)) = found.and_then(|(id, it)| Some((*id, it.stop_end()?))) else {
+            return;
+        };
         let waits = |it: &u64| self.items[it].awaits_retry() && self.items[it].tick == tick;
-        let handler = self.live_handlers(id).find(waits);
-        if let Some(handler) = handler {
+        for handler in Vec::from_iter(self.live_handlers(id).filter(waits)).into_iter().rev() {
             self.seen.push("handler_after_stop");
             self.make_ready(handler);
         }
-        self.end_stop(id);
+        if !self.items[&id].awaits_stop() {
+            self.end_stop(id);
+        } else if self.items[&id].flow.parent.is_some()
+            || self.is_handled(id)
+            || self.handlers(id).next().is_some()
+        {
+            self.seen.push("stop_then_handler");
+            self.hold_behind_handler([id, id], clock);
+        } else {
+            self.make_ready(id);
+        }
+    }
+
+    /// A later version comes for a job that outlasts that.
+    pub(super) fn undo_retry(&mut self, id: u64) {
+        let item = self.item(id);
+        if item.awaits_stop() {
+            (item.state, item.error) = (State::Dead, Some("cancelled".into()));
+            (item.stops_at, item.tick) = (Some(item.tick), item.tick - 11);
+            self.seen.push("retry_undone");
+        }
     }
 
     pub(super) fn end_stop(&mut self, id: u64) {

@@ -147,6 +147,49 @@ fn a_retry_during_the_stop_comes_after_the_handler() {
     assert_eq!(delivered(&mut queues), [1]);
 }
 
+#[test]
+fn a_retry_that_waits_for_a_handler_holds_its_group_until_the_worker_reports() {
+    let mut queues = running(Level::HIGHEST, None);
+    for _ in 0..2 {
+        change(&mut queues, ItemAction::Cancel);
+        change(&mut queues, ItemAction::Retry);
+        assert!(delivered(&mut queues).is_empty());
+    }
+    assert_eq!(ack(&mut queues, 1), LOST);
+    assert_eq!(delivered(&mut queues), [2, 3, 4]);
+    assert_eq!(call(&mut queues, JobOp::Ack { leases: vec![2, 3, 4] }), NONE_LOST);
+    tick(&mut queues);
+    assert_eq!(delivered(&mut queues), [1]);
+}
+
+#[test]
+fn a_later_version_of_a_retried_job_waits_for_its_stop() {
+    let ends: [fn(&mut Queues); 2] = [tick, |it| assert_eq!(ack(it, 1), LOST)];
+    for end in ends {
+        let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+        send(&mut queues, job(Some("k")));
+        assert_eq!(delivered(&mut queues), [1]);
+        change(&mut queues, ItemAction::Cancel);
+        change(&mut queues, ItemAction::Retry);
+        send(&mut queues, job(Some("k")));
+        (0..10).for_each(|_| tick(&mut queues));
+        assert!(delivered(&mut queues).is_empty());
+        end(&mut queues);
+        assert_eq!(delivered(&mut queues), [2]);
+        assert_eq!(ids_of(&listed(&mut queues, "q")), [2]);
+    }
+}
+
+#[test]
+fn a_parent_that_dies_before_a_later_version_still_gets_its_handler() {
+    let mut queues = running(Level::HIGHEST, Some("k"));
+    spawn(&mut queues, ("parts", job(None)), None);
+    let child = receive(&mut queues, "parts", 1, None)[0].lease;
+    assert_eq!(ack(&mut queues, child), NONE_LOST);
+    assert_eq!(release(&mut queues, 1, Released::Dead, "no"), NONE_LOST);
+    assert_eq!(ids_of(&listed(&mut queues, "q")), [1, 2, 3]);
+}
+
 /// Job 1 has failed, and its handler, job 3, runs with the lease that this gives.
 fn handled(dead_queue: Option<&str>) -> (Queues, u64) {
     let mut queues = running(Level::HIGHEST, None);

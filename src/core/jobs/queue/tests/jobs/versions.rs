@@ -60,6 +60,22 @@ fn the_follow_up_of_an_outdated_version_does_not_replace_the_later_one() {
 }
 
 #[test]
+fn no_event_and_no_moved_job_makes_a_follow_up_stale() {
+    let mut queues = at(Level::SIGNALS);
+    call(&mut queues, subscribe("q", "*", false)).unwrap();
+    push_with(&mut queues, "q", &[version("")]);
+    let acks = vec![receive(&mut queues, "q", 1, None)[0].lease];
+    let publications = vec![publication("paid")];
+    call(&mut queues, JobOp::Publish { acks: vec![], pushes: vec![], publications }).unwrap();
+    let ids = push_with(&mut queues, "other", &[version("")]);
+    moves::move_items(&mut queues, ["other", "q"], ids, 1).unwrap();
+    let items = vec![Content::with_options(1, &version(""), Vec::new(), b"")];
+    call(&mut queues, JobOp::Commit { acks, pushes: vec![Batch { queue: "q".into(), items }] })
+        .unwrap();
+    assert_eq!(ids_of(&listed(&mut queues, "q")), [4]);
+}
+
+#[test]
 fn a_publisher_replaces_only_the_items_of_its_topic() {
     for (level, left) in [(Level::RATES, &[1, 5][..]), (Level::SNOOZE, &[1, 2, 5, 6])] {
         let mut queues = at(level);

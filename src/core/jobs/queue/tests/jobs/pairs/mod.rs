@@ -16,7 +16,7 @@ use prost_reflect::DescriptorPool;
 
 use self::flows::Role;
 use self::story::{Setup, Story};
-use self::table::{APART, ENDINGS, FEATURES, ROLES, ROUTES, WAITED};
+use self::table::{APART, ENDINGS, FEATURES, PARENT_GOES, ROLES, ROUTES, WAITED};
 use crate::net::proto::DESCRIPTORS;
 
 fn has(names: &str, name: &str) -> bool {
@@ -107,7 +107,11 @@ fn jobs_of_flows_end_like_others_but_never_move_and_no_running_parent_is_replace
             for (_, role) in ROLES {
                 let mut plain =
                     Setup { stays: true, has_dead_queue: false, ..Setup::of(&[feature]) };
-                let is_version = plain.job.replace.take_if(|_| *role == Role::Parent).is_some();
+                // Without a group, job 2 is done before an overtaken parent fails, so nothing tells of it.
+                let goes =
+                    has(PARENT_GOES, ending) || *ending == "overtaken" && plain.job.group.is_some();
+                let is_version =
+                    plain.job.replace.take_if(|_| *role == Role::Parent && !goes).is_some();
                 if is_version {
                     // Its key skips no later version.
                     (plain.queue.keep_keys, plain.queue.key_window) = (None, None);

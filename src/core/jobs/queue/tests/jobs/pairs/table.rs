@@ -57,12 +57,15 @@ const AGAIN: &str = "crash fail overtaken stall hurry untried not-begun snooze";
 /// A wait ends the order of a group, and resets the attempts.
 pub(super) const WAITED: &str = "no-wait join join-lost early-ack join-hurry join-retry join-stall wait-signal wait-early wait-sleep";
 const MOVED: &str = "move move-retry move-stall";
+/// A parent fails, snoozes or rests, while a later version waits.
+pub(super) const PARENT_GOES: &str =
+    "crash fail stall hurry snooze reject revive resend move-retry wait-signal wait-sleep";
 const LAST_ATTEMPT: &str = "late-ack crash fail overtaken stall reject";
 
 /// Endings, and the outcome that they have instead.
 type Differences = &'static [(&'static str, &'static str)];
 
-/// Old data never runs after new data, unless it has started children. Then a later version removes it once it is dead.
+/// Old data never runs after new data, unless it has started children. Then see [`PARENT_GOES`].
 const LATEST_WINS: Differences = &[
     (AGAIN, "2 3"),
     (MOVED, "2 3"),
