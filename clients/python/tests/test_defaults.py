@@ -242,10 +242,10 @@ def test_arguments_follow_their_annotations_also_in_jobs_from_before(ftqueue_fak
     assert got[1:] == [(UUID, str)]
 
 
-def test_none_as_a_failure_handler_means_that_the_task_has_none():
+def test_none_as_a_failure_handler_or_a_cron_means_that_the_task_has_none():
     app = ftqueue.App(**NEW)
-    app.task(lambda job: None, name="mail", on_failure=None)
-    assert list(app.tasks) == ["mail"]
+    app.task(lambda job: None, name="mail", on_failure=None, cron=None)
+    assert list(app.tasks) == ["mail"] and not app._declared.queue_names()
 
 
 @pytest.mark.parametrize(("options", "work", "left"), [(NEW, None, 1), (NEW, True, 0), ({}, None, 0)])

@@ -149,8 +149,8 @@ class App:
                 raise ValueError(f"the app has a task {task.name} already: give this one another name")
             on_failure = options.get("on_failure")
             handler = None if on_failure is None else self._handler(task, on_failure)
-            if "cron" in options:
-                task.schedule(options["cron"], time_zone=options.get("time_zone", ""))
+            if (cron := options.get("cron")) is not None:
+                task.schedule(cron, time_zone=options.get("time_zone", ""))
             if task.topics and (options.get("group") or options.get("replace")):
                 log.warning(
                     "the group and replace of the task %s do not hold for events: give them to publish", task.name

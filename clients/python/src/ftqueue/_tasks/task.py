@@ -54,7 +54,7 @@ class TaskOptions(ItemOptions, total=False):
     """A job is stopped after this time, and the attempt has failed. By default there is no limit."""
     max_attempts: int | None
     """The item is dead after this many attempts. A limit of the queue holds too; with `defaults`, only one that was set."""
-    cron: str
+    cron: str | None
     """The cluster sends the task at these times, without arguments. See `Task.schedule`."""
     time_zone: str
     topics: str | Sequence[str]
