@@ -485,6 +485,19 @@ def test_a_job_that_waits_for_a_result(fake, app, caplog):
     assert "deadlock if all slots do: use job.spawn and job.join" in caplog.text
 
 
+@pytest.mark.parametrize("base", [ftqueue.Retry, ftqueue.Snooze])
+def test_a_subclass_of_retry_without_a_delay_fails_its_attempt(fake, app, base):
+    class Busy(base):
+        def __init__(self, status):
+            self.status = status
+
+    def pay(job):
+        raise Busy(503)
+
+    assert "503" in last_error(fake, app, pay, max_attempts=2)
+    assert [(job.state, job.attempts) for job in fake.sent(app.tasks["tried"])] == [("dead", 2)]
+
+
 def test_the_group_of_a_task_with_topics(app, caplog):
     app.task(lambda job: None, name="audit", topics="order.*")
     app.task(lambda job, page: None, name="preview", topics="page.saved", group="{page}")

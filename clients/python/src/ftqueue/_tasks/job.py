@@ -30,6 +30,9 @@ class Retry(Exception):
         ValueError: The delay is too long. Unless the job catches this, it is dead at once.
     """
 
+    # A subclass need not call `__init__`.
+    delay: Seconds | None = None
+
     def __init__(self, why: str = "", *, delay: Seconds | None = None) -> None:
         if delay is None and (isinstance(why, int | float | timedelta) or str(why).isdecimal()):
             log.warning("Retry(%r) takes that as the reason: for a delay, write Retry(delay=%r)", why, why)

@@ -65,8 +65,8 @@ def raised(job: Job, error: BaseException) -> GiveBack:
     text, inner = describe(error), leaves(error)
     retry = longest_retry(inner)
     delay = None if retry is None or retry.delay is None else seconds(retry.delay)
-    if all(isinstance(each, Snooze) for each in inner):
-        log.info("%r runs again in %s s: %s", job, f"{delay or 0:.3f}".rstrip("0").rstrip("."), text)
+    if delay is not None and all(isinstance(each, Snooze) for each in inner):
+        log.info("%r runs again in %s s: %s", job, f"{delay:.3f}".rstrip("0").rstrip("."), text)
         return GiveBack(text, delay, untried=True, snooze=True)
     is_fault = not all(isinstance(each, Retry | Reject) for each in inner)
     is_final = any(isinstance(each, Reject | Refused) for each in inner)
