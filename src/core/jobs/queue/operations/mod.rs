@@ -3,6 +3,7 @@
 //! ```text
 //! execute        where each operation begins
 //! store          a push or a commit
+//! acks           what their acks take away
 //! new_items      what their keys decide
 //! versions       which items a new one replaces, at once or after their attempts
 //! publish        a call that publishes
@@ -28,6 +29,7 @@
 //! changes        what the audit log shows of a call
 //! ```
 
+mod acks;
 mod actions;
 mod by_id;
 mod changes;

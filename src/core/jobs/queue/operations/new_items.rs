@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use twox_hash::XxHash3_64;
 
-use super::store::Acked;
+use super::acks::Acked;
 use super::versions::Version;
 use crate::core::jobs::queue::admission::arrivals::Leeway;
 use crate::core::jobs::queue::items::details::Details;

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::acks::Acked;
 use super::new_items::{NewBatch, Target};
 use crate::core::jobs::queue::admission::arrivals::{Beside, Commit, Leeway, Load};
 use crate::core::jobs::queue::admission::quotas::Arrival;
@@ -10,7 +11,6 @@ use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::flows::{Fate, Shift};
 use crate::core::jobs::queue::items::keys::Kept;
-use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::job_event::EventKind;
@@ -32,16 +32,6 @@ impl Planned<'_> {
         let Target { name: queue, place: batch, .. } = self.new.target;
         Arrival { queue, is_new: self.new.queue.is_none(), batch, size: self.load.size }
     }
-}
-
-/// A job that a call is about to ack.
-pub(super) struct Acked {
-    pub(super) queue: QueueId,
-    pub(super) id: u64,
-    freed: Size,
-    pub(super) parent: Option<Link>,
-    /// Its key, if it has `replace`.
-    pub(super) version: Option<Key>,
 }
 
 /// A call that has passed all checks.
@@ -184,28 +174,6 @@ impl Queues {
         self.recorder.aim(self.sequence, *id);
         self.recorder.skipped(queue, pushed);
         self.note(*id, |events| events.skipped += 1);
-    }
-
-    /// What leaves its queue with each ack.
-    pub(super) fn plan_acks(&self, acks: &[u64]) -> Result<Vec<Acked>, Rejection> {
-        let mut seen = BTreeSet::new();
-        let plan = |(place, &lease): (u8, &u64)| {
-            let found = self
-                .last_leased(lease)
-                .filter(|(.., it)| it.is_claimed_by(lease) && seen.insert(lease));
-            let (job, queue, record) = found.ok_or(Rejection::LeaseLost { place })?;
-            if record.has_live_children() {
-                return Err(Rejection::ChildrenLive { place });
-            }
-            Ok(Acked {
-                queue: job.queue,
-                id: job.id,
-                freed: queue.freed_by_ack(&record),
-                parent: record.parent(),
-                version: record.replaces().then(|| record.scoped_key()).flatten(),
-            })
-        };
-        (0..).zip(acks).map(plan).collect()
     }
 
     /// What each batch will store. `some_leave` says whether the call also acks or replaces items.

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use super::store::Acked;
+use super::acks::Acked;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::flows::Fate;
 use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState, Stop};
