@@ -112,7 +112,7 @@ def test_a_flow_of_ten_thousand_says_what_it_waits_for(alone, page, look):
     expect(page.locator("#notice")).to_have_text("Cancelled 8,999 jobs.")
     agree(page, "Retry the flow…", "Retry")
     expect(page.locator("#notice")).to_have_text("Retried 9,001 jobs.")
-    assert alone.counts("pages") == {"ready": 8999, "dead": 1}
+    until("the child that was leased has stopped", lambda: alone.counts("pages") == {"ready": 8999, "dead": 1})
 
     page.goto(alone.url("#/queues/books?state=delayed"))
     press(page, "Run these now…")
