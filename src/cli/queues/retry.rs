@@ -286,7 +286,7 @@ pub(super) async fn cancel(arguments: CancelArguments) -> io::Result<Exit> {
     if !ids.is_empty() {
         let named = Selection::from_iter(ids);
         let exit = bulk
-            .run(&named, named.ids().len() as u64, "the others were dead or finished already, or were cancelled by a call whose response was lost")
+            .run(&named, named.ids().len() as u64, "the others never existed, were dead or finished already, or were cancelled by a call whose response was lost")
             .await?;
         if exit == Exit::Ok {
             flows::hint_at_children(&bulk, named.ids()).await;

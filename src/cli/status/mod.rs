@@ -22,9 +22,7 @@ use super::output::screen::wrapped;
 use crate::client::{Credentials, Endpoint, Failure, FailureCause, Link};
 use crate::model::text::{shown, shown_json};
 use crate::net::proto::StatusResponse;
-use crate::server::monitor::diagnosis::{
-    Answer, TIMED_OUT, counted, diagnose, states_differ, told,
-};
+use crate::server::monitor::diagnosis::{Answer, counted, diagnose, states_differ, told};
 
 /// How long a replica has to answer.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -182,7 +180,7 @@ async fn ask(endpoint: &Endpoint, credentials: &Credentials) -> Result<StatusRes
 
 fn why(failure: Failure) -> String {
     match failure.cause {
-        FailureCause::NoAnswer => TIMED_OUT.to_owned(),
+        FailureCause::NoAnswer => "no answer in time".to_owned(),
         _ => failure.message,
     }
 }

@@ -5,9 +5,6 @@ use crate::net::proto::{Peer, StatusResponse, Usage};
 /// A replica that was not heard for longer is silent: so the replicas themselves judge.
 const SILENCE_MS: u64 = 300;
 
-/// Why an endpoint has no status, if it neither answered nor refused.
-pub(crate) const TIMED_OUT: &str = "no answer in time";
-
 /// An endpoint, and the status of its replica or why there is none.
 pub(crate) type Answer = (String, Result<StatusResponse, String>);
 

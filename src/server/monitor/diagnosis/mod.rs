@@ -40,7 +40,7 @@ mod verdict;
 mod words;
 
 pub(crate) use self::advice::{disk_advice, memory_advice};
-pub(crate) use self::answers::{Answer, TIMED_OUT, told, usages};
+pub(crate) use self::answers::{Answer, told, usages};
 pub(crate) use self::disks::disk_percent;
 use self::finding::Finding;
 pub(crate) use self::keys::idempotency_window;

@@ -1,6 +1,6 @@
 //! Which replicas serve, whether calls are answered, and what brings the others back.
 
-use super::answers::{Answer, TIMED_OUT, told};
+use super::answers::{Answer, told};
 use super::cluster::Cluster;
 use super::finding::{Finding, Severity};
 use super::list;
@@ -49,7 +49,9 @@ pub(super) fn diagnose(answers: &[Answer]) -> Finding {
 
 /// The port of a process that has ended refuses connections. One that hangs keeps its port, so a second start would fail.
 fn may_hang(answers: &[Answer]) -> Option<String> {
-    let (at, _) = answers.iter().find(|(_, it)| it.as_ref().is_err_and(|why| why == TIMED_OUT))?;
+    // With TLS, the time is up before there is a connection.
+    let is_late = |why: &String| why.ends_with(" in time");
+    let (at, _) = answers.iter().find(|(_, it)| it.as_ref().is_err_and(is_late))?;
     Some(format!("{at} times out, so its process may hang. If it still runs, kill it first."))
 }
 

@@ -92,8 +92,10 @@ fn a_replica_that_times_out_may_have_to_be_killed_first() {
         "127.0.0.1:7001 times out, so its process may hang. If it still runs, kill it first.";
     for (words, has_hint) in [("down ok ok", true), ("down", true), ("far ok ok", false)] {
         let mut answers = cluster(words);
-        answers[0].1 = Err(super::TIMED_OUT.to_owned());
-        assert_eq!(verdict(&answers).ends_with(hint), has_hint, "{words}");
+        for why in ["no answer in time", "no connection in time"] {
+            answers[0].1 = Err(why.to_owned());
+            assert_eq!(verdict(&answers).ends_with(hint), has_hint, "{words}: {why}");
+        }
     }
 }
 
