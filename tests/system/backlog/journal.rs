@@ -34,7 +34,17 @@ async fn the_journal_gives_up_its_space_before_a_push_is_refused() {
     until("the journal has space again", async || {
         jobs.pushes_return().await;
         let endpoints = endpoints(&site.cluster);
-        let ran = run(&["events", "backlog", "--kind", "pushed", "--endpoints", &endpoints]);
+        // A snapshot can free space while the queue still fills. The gap then lies before more events than the default limit.
+        let ran = run(&[
+            "events",
+            "backlog",
+            "--kind",
+            "pushed",
+            "--limit",
+            "10000",
+            "--endpoints",
+            &endpoints,
+        ]);
         if ran.out.is_empty() {
             return Err(ran.exit);
         }
